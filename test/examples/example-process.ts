@@ -1,10 +1,9 @@
 /** An example that serves, registered at a node. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { readCommands, runCommand, type ShownNode } from "./shown-commands.ts";
+import { runShownCommands, type ShownNode } from "./shown-commands.ts";
 
 /** How an example is started. */
 export interface Example {
@@ -20,11 +19,7 @@ const LOOK_MS = 50;
 
 /** Starts an example and does what it shows. @throws Error if something else comes out */
 export async function proveExample(example: Example, node: ShownNode, port: number): Promise<void> {
-  const commands = readCommands(readFileSync(example.file, "utf8"));
-  if (commands.length === 0) throw new Error(`${example.file} shows no command`);
-  await withExample(example, node, port, async () => {
-    for (const command of commands) await runCommand(command, node);
-  });
+  await withExample(example, node, port, () => runShownCommands(example.file, node));
 }
 
 /** Does something while an example serves. @throws Error of it, with the output of the example */

@@ -1,5 +1,6 @@
 /** Commands that examples show in their first lines, with what they print. */
 import { execFile } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -28,6 +29,13 @@ export function readCommands(text: string): readonly ShownCommand[] {
     command,
     expected,
   }));
+}
+
+/** Runs all that a source file shows. @throws Error if something else comes out */
+export async function runShownCommands(file: string, node: ShownNode): Promise<void> {
+  const commands = readCommands(readFileSync(file, "utf8"));
+  if (commands.length === 0) throw new Error(`${file} shows no command`);
+  for (const command of commands) await runCommand(command, node);
 }
 
 /** Runs a command as somebody who copies it. @throws Error if it prints something else */
