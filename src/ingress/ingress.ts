@@ -188,12 +188,12 @@ export class Ingress {
   }
 
   /** Stops accepting, finishes what is in flight for up to 5 s, then refuses it. Idempotent. */
-  close(): Promise<void> {
-    this.#closing ??= this.#drain();
+  close(drainMs = this.#options.limits.drainMs ?? DRAIN_MS): Promise<void> {
+    this.#closing ??= this.#drain(drainMs);
     return this.#closing;
   }
 
-  async #drain(): Promise<void> {
+  async #drain(drainMs: number): Promise<void> {
     this.#stopping.abort();
     await Promise.all(this.#listeners.map((listener) => listener.stopAccepting()));
     const drained = Promise.all(this.#listeners.map((listener) => listener.drained));
@@ -201,7 +201,7 @@ export class Ingress {
     // A client that has just connected is about to send a request.
     await within(SILENT_MS, drained);
     for (const listener of this.#listeners) listener.dropSilent();
-    await within(this.#options.limits.drainMs ?? DRAIN_MS, drained);
+    await within(drainMs, drained);
     const refusal = allowCrossOrigin(ingressErrorResponse(shuttingDown()), []);
     for (const server of this.#servers) server.abandon(refusal);
     await within(ABANDON_MS, drained);

@@ -13,6 +13,13 @@ export interface TestPortNumbers {
   readonly admin?: number;
 }
 
+/** What a `RestateContainer` has been told. */
+export interface ContainerSetup {
+  readonly settings: TestSettings;
+  /** Where the server's log goes, if the suite reads it. */
+  readonly log: { write(line: string): unknown } | undefined;
+}
+
 export interface TestServerOptions extends Omit<EndpointOptions, "services"> {
   /** Services, objects and workflows of the SDK, which run in this process. */
   readonly services?: EndpointOptions["services"];
@@ -26,6 +33,12 @@ export interface TestServerOptions extends Omit<EndpointOptions, "services"> {
   readonly fates?: Fates;
   readonly settings?: TestSettings;
   readonly ports?: TestPortNumbers;
+  /** Settings in the way of suites that were written for a container. */
+  readonly container?: () => ContainerSetup;
+  /** Accepted for such suites; everything is in memory anyway. */
+  readonly storage?: "disk" | "memory";
+  /** Accepted for such suites; services are reached without a network. */
+  readonly serviceEndpointAccess?: "testcontainers" | "docker-host";
 }
 
 /** A length of time: parts of it, milliseconds, or a text such as `30d` or `1h 30m`. */
@@ -66,21 +79,36 @@ export interface Serde<T> {
   deserialize(bytes: Uint8Array): T;
 }
 
+/** State whose type a test has not named: each call may name the type of its values. */
+export type UntypedState = Record<string, unknown>;
+
+/** What the type of the state says, or else what the call does. */
+type Typed<TState, TOfState, TOfCall> = string extends keyof TState
+  ? unknown extends TState[keyof TState]
+    ? TOfCall
+    : TOfState
+  : TOfState;
+
 /** The state of one object or workflow, for a test to read and write; values are JSON. */
-export interface StateProxy<TState extends object = Record<string, unknown>> {
-  get<TKey extends keyof TState & string>(
+export interface StateProxy<TState extends object = UntypedState> {
+  get<TValue, TKey extends keyof TState & string = keyof TState & string>(
     name: TKey,
-    serde?: Serde<TState[TKey]>,
-  ): Promise<TState[TKey] | null>;
-  getAll(serde?: Serde<unknown>): Promise<TState>;
+    serde?: Serde<Typed<TState, TState[TKey], TValue>>,
+  ): Promise<Typed<TState, TState[TKey], TValue> | null>;
+  getAll<TValues extends object = UntypedState>(
+    serde?: Serde<unknown>,
+  ): Promise<Typed<TState, TState, TValues>>;
   /** Changes one value; it waits for a handler that runs for this key. */
-  set<TKey extends keyof TState & string>(
+  set<TValue, TKey extends keyof TState & string = keyof TState & string>(
     name: TKey,
-    value: TState[TKey],
-    serde?: Serde<TState[TKey]>,
+    value: Typed<TState, TState[TKey], TValue>,
+    serde?: Serde<Typed<TState, TState[TKey], TValue>>,
   ): Promise<void>;
   /** Replaces the whole state. */
-  setAll(values: TState, serde?: Serde<unknown>): Promise<void>;
+  setAll<TValues extends object>(
+    values: Typed<TState, TState, TValues>,
+    serde?: Serde<unknown>,
+  ): Promise<void>;
 }
 
 /** A message that a handler has sent. */

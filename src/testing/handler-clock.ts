@@ -16,13 +16,23 @@ export function withClock<T>(clock: Clock, run: () => T): T {
 /** Lets `Date` follow the clocks of test servers; to be given back with `restoreDate`. */
 export function replaceDate(): void {
   users++;
-  if (users === 1) globalThis.Date = TestDate;
+  if (users !== 1) return;
+  globalThis.Date = TestDate;
+  // Libraries recognise a date by `value.constructor === Date`.
+  RealDate.prototype.constructor = TestDate;
 }
 
 export function restoreDate(): void {
   users--;
+  if (users !== 0) return;
+  RealDate.prototype.constructor = RealDate;
   // A test may have put another one in its place.
-  if (users === 0 && globalThis.Date === TestDate) globalThis.Date = RealDate;
+  if (globalThis.Date === TestDate) globalThis.Date = RealDate;
+}
+
+/** The time that other processes go by, also in code that a handler has set off. */
+export function realNowMs(): number {
+  return RealDate.now();
 }
 
 function now(): number {

@@ -9,8 +9,10 @@ export type {
   StateProxy,
   TestPortNumbers,
   TestServerOptions,
+  TestServerOptions as TestEnvironmentOptions,
   TestSettings,
   TimeControl,
+  UntypedState,
 } from "./api.ts";
 export {
   everyCrash,
@@ -18,6 +20,7 @@ export {
   randomFaults,
   type Scenario,
 } from "./crashes.ts";
+export { RestateContainer } from "./restate-container.ts";
 export {
   TestServer,
   /** Under the name of the package that starts the original in a container. */

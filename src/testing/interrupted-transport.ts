@@ -18,6 +18,8 @@ export interface Interference {
 }
 
 const HEADER_BYTES = 8;
+/** A larger message passes as it comes: the server decides by its header whether to accept it. */
+const READ_BYTES_MAX = 32 * 1024 * 1024;
 const LATE_MS = 20;
 const INVOCATION = /\/invoke\/([^/]+)\/([^/?]+)/;
 
@@ -27,7 +29,7 @@ const INVOCATION = /\/invoke\/([^/]+)\/([^/?]+)/;
  */
 export function interfere(
   create: typeof createTransport,
-  { decide = () => "arrives", rewrite = (frame) => frame }: Interference,
+  { decide, rewrite = (frame) => frame }: Interference,
 ): typeof createTransport {
   const names = new MessageNames();
   return (...options) => {
@@ -40,8 +42,12 @@ export function interfere(
         if (service === undefined) return inner.open(request, handlers);
         const target = `${service}/${handler}`;
         const response = new InterruptedResponse(handlers, {
-          decide: (frame) => decide(names.describe(target, frame)),
-          rewrite,
+          decide: (frame) => {
+            if (decide === undefined) return "arrives";
+            const message = unlessMalformed(() => names.describe(target, frame));
+            return message === undefined ? "arrives" : decide(message);
+          },
+          rewrite: (frame) => unlessMalformed(() => rewrite(frame)) ?? frame,
         });
         const stream = inner.open(request, response);
         response.onCut = () => stream.reset();
@@ -49,6 +55,15 @@ export function interfere(
       },
     } satisfies Transport;
   };
+}
+
+/** A malformed message reaches the server unchanged, which fails the attempt as it always does. */
+function unlessMalformed<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
 }
 
 interface FrameOptions {
@@ -61,6 +76,8 @@ class InterruptedResponse implements StreamHandlers {
   readonly #options: FrameOptions;
   onCut: () => void = () => undefined;
   #received = Buffer.alloc(0);
+  /** How many of the next bytes pass without being read. */
+  #unreadBytes = 0;
   /** What is late holds up what follows. */
   #late: Promise<void> | undefined;
   #isOver = false;
@@ -71,21 +88,28 @@ class InterruptedResponse implements StreamHandlers {
   }
 
   onHead(...head: Parameters<StreamHandlers["onHead"]>): void {
+    // The body of a refusal is a text, not messages.
+    if (head[0] !== 200) this.#unreadBytes = Number.POSITIVE_INFINITY;
     this.#then(() => this.#handlers.onHead(...head));
   }
 
   onData(chunk: Uint8Array): void {
     this.#received = Buffer.concat([this.#received, chunk]);
-    while (this.#received.length >= HEADER_BYTES) {
-      const end = HEADER_BYTES + this.#received.readUInt32BE(4);
-      if (this.#received.length < end) return;
-      const frame = this.#received.subarray(0, end);
-      this.#received = this.#received.subarray(end);
-      if (!this.#isOver) this.#pass(frame);
+    while (this.#received.length > 0 && !this.#isOver) {
+      if (this.#unreadBytes > 0) {
+        this.#unreadBytes -= this.#passUnread(this.#unreadBytes);
+        continue;
+      }
+      if (this.#received.length < HEADER_BYTES) return;
+      const bytes = HEADER_BYTES + this.#received.readUInt32BE(4);
+      if (bytes > READ_BYTES_MAX) this.#unreadBytes = bytes;
+      else if (this.#received.length < bytes) return;
+      else this.#pass(this.#take(bytes));
     }
   }
 
   onEnd(): void {
+    if (this.#received.length > 0) this.#passUnread(this.#received.length);
     this.#then(() => this.#handlers.onEnd());
   }
 
@@ -95,6 +119,19 @@ class InterruptedResponse implements StreamHandlers {
 
   onDrain(): void {
     this.#handlers.onDrain?.();
+  }
+
+  #take(bytesMax: number): Buffer {
+    const taken = this.#received.subarray(0, bytesMax);
+    this.#received = this.#received.subarray(taken.length);
+    return taken;
+  }
+
+  /** @returns how many bytes have passed */
+  #passUnread(bytesMax: number): number {
+    const part = this.#take(bytesMax);
+    this.#then(() => this.#handlers.onData(part));
+    return part.length;
   }
 
   #pass(frame: Frame): void {

@@ -20,13 +20,6 @@ type Handler = (request: Request) => Promise<Response>;
 /** Under which services of this process are registered; no connection leads there. */
 export const OWN_SERVICES = "http://services-of-this-test/";
 const SDK = "@restatedev/restate-sdk/fetch";
-const NO_STATS = {
-  connections: 0,
-  connecting: 0,
-  streamsActive: 0,
-  streamsQueued: 0,
-  connectionsOpenedTotal: 0,
-};
 
 /**
  * Connects to the services of this process without a socket, and to others as ever.
@@ -40,19 +33,52 @@ export async function connectTo(
 ): Promise<typeof createTransport> {
   const { createEndpointHandler } = await findSdk(options.services);
   const handler: Handler = createEndpointHandler({ ...options, bidirectional: true });
-  const transport: Transport = {
-    open: (request, handlers) => withClock(clock, () => new OwnStream(handler, request, handlers)),
-    close: () => Promise.resolve(),
-    stats: () => NO_STATS,
-  };
   return (address, settings) =>
-    address.uri === OWN_SERVICES ? transport : create(address, settings);
+    address.uri === OWN_SERVICES ? new OwnTransport(handler, clock) : create(address, settings);
+}
+
+class OwnTransport implements Transport {
+  readonly #handler: Handler;
+  readonly #clock: Clock;
+  readonly #streams = new Set<OwnStream>();
+
+  constructor(handler: Handler, clock: Clock) {
+    this.#handler = handler;
+    this.#clock = clock;
+  }
+
+  open(request: OpenRequest, handlers: StreamHandlers): RequestStream {
+    const stream = withClock(this.#clock, () => new OwnStream(this.#handler, request, handlers));
+    this.#streams.add(stream);
+    void stream.ended.then(() => this.#streams.delete(stream));
+    return stream;
+  }
+
+  async close(): Promise<void> {
+    const error = new TransportError("TRANSPORT_CLOSED", "Transport is closed");
+    for (const stream of this.#streams) stream.fail(error);
+  }
+
+  stats(): ReturnType<Transport["stats"]> {
+    return {
+      connections: 0,
+      connecting: 0,
+      streamsActive: this.#streams.size,
+      streamsQueued: 0,
+      connectionsOpenedTotal: 0,
+    };
+  }
 }
 
 /** One request to a handler of this process. */
 class OwnStream implements RequestStream {
   readonly bufferedBytes = 0;
+  readonly ended: Promise<void>;
   readonly #handlers: StreamHandlers;
+  /** Tells the handler that its attempt is over, as a closed connection does. */
+  readonly #abort = new AbortController();
+  /** Kept, since its signal follows `#abort` only as long as the request is not collected. */
+  readonly #request: Request;
   #body: ReadableStreamDefaultController<Uint8Array> | undefined;
   #reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
   #isOver = false;
@@ -70,17 +96,23 @@ class OwnStream implements RequestStream {
       },
     });
     const headers = [...(request.staticHeaders ?? []), ...request.headers];
-    const asked = new Request(new URL(path, OWN_SERVICES), {
+    this.#request = new Request(new URL(path, OWN_SERVICES), {
       method,
+      signal: this.#abort.signal,
       headers: headers.map(([name, value]): [string, string] => [name, value]),
       ...(method === "GET" ? {} : { body, duplex: "half" }),
     });
-    this.#run(handler, asked).catch((cause: unknown) => {
+    this.ended = this.#run(handler).catch((cause: unknown) => {
       const message = `The handler broke off: ${cause instanceof Error ? cause.message : cause}`;
-      if (!this.#isOver)
-        handlers.onError(new TransportError("CONNECTION_LOST", message, { cause }));
-      this.#isOver = true;
+      this.fail(new TransportError("CONNECTION_LOST", message, { cause }));
     });
+  }
+
+  /** Ends it for both sides. */
+  fail(error: TransportError): void {
+    if (this.#isOver) return;
+    this.reset();
+    this.#handlers.onError(error);
   }
 
   write(data: Uint8Array | readonly Uint8Array[]): boolean {
@@ -98,6 +130,7 @@ class OwnStream implements RequestStream {
     this.#isOver = true;
     this.#body?.error(new Error("The server has ended the request"));
     this.#body = undefined;
+    this.#abort.abort();
     this.#reader?.cancel().catch(() => undefined);
     this.resumeReading();
   }
@@ -111,8 +144,8 @@ class OwnStream implements RequestStream {
     this.#paused = undefined;
   }
 
-  async #run(handler: Handler, request: Request): Promise<void> {
-    const response = await handler(request);
+  async #run(handler: Handler): Promise<void> {
+    const response = await handler(this.#request);
     if (this.#isOver) return;
     this.#handlers.onHead(response.status, new Map(response.headers));
     const reader = response.body?.getReader();

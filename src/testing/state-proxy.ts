@@ -1,5 +1,5 @@
 import type { PartitionScanner } from "#partition";
-import type { Serde, StateProxy } from "./api.ts";
+import type { Serde } from "./api.ts";
 
 const JSON_SERDE: Serde<unknown> = {
   serialize: (value) => new TextEncoder().encode(JSON.stringify(value)),
@@ -15,37 +15,29 @@ export interface StateOptions {
   readonly key: string;
 }
 
-export class ServerState<TState extends object> implements StateProxy<TState> {
+/** A `StateProxy`, without the types that only the test knows. */
+export class ServerState {
   readonly #options: StateOptions;
 
   constructor(options: StateOptions) {
     this.#options = options;
   }
 
-  async get<TKey extends keyof TState & string>(
-    name: TKey,
-    serde: Serde<TState[TKey]> = JSON_SERDE as Serde<TState[TKey]>,
-  ): Promise<TState[TKey] | null> {
+  async get(name: string, serde = JSON_SERDE): Promise<unknown> {
     const value = (await this.#read()).get(name);
     return value === undefined ? null : serde.deserialize(value);
   }
 
-  async getAll(serde: Serde<unknown> = JSON_SERDE): Promise<TState> {
+  async getAll(serde = JSON_SERDE): Promise<object> {
     const state = await this.#read();
-    return Object.fromEntries(
-      [...state].map(([name, value]) => [name, serde.deserialize(value)]),
-    ) as TState;
+    return Object.fromEntries([...state].map(([name, value]) => [name, serde.deserialize(value)]));
   }
 
-  async set<TKey extends keyof TState & string>(
-    name: TKey,
-    value: TState[TKey],
-    serde: Serde<TState[TKey]> = JSON_SERDE as Serde<TState[TKey]>,
-  ): Promise<void> {
+  async set(name: string, value: unknown, serde = JSON_SERDE): Promise<void> {
     await this.#write((await this.#read()).set(name, serde.serialize(value)));
   }
 
-  async setAll(values: TState, serde: Serde<unknown> = JSON_SERDE): Promise<void> {
+  async setAll(values: object, serde = JSON_SERDE): Promise<void> {
     const state = Object.entries(values).map(
       ([name, value]) => [name, serde.serialize(value)] as const,
     );

@@ -17,6 +17,8 @@ const SETTINGS: TestSettings = {
   STET_NODE_NAME: "test",
   STET_DEFAULT_NUM_PARTITIONS: "1",
   STET_AUTO_PROVISION: "true",
+  // Where `TestPorts` listens; the node would otherwise warn of ports that are open to all.
+  STET_BIND_IP: "127.0.0.1",
   STET_INGRESS__SHUTDOWN_DELAY: "0s",
   STET_LOG_FILTER: "error",
 };
@@ -25,6 +27,8 @@ export interface TestNodeParts {
   readonly time: TestTime;
   readonly connect: typeof createTransport;
   readonly ports?: TestPortNumbers | undefined;
+  /** Takes the log instead of the standard error output. */
+  readonly log?: { write(line: string): unknown } | undefined;
 }
 
 /** A node with disks in memory, which are still there when it starts again. */
@@ -34,6 +38,7 @@ export class TestMachine {
   readonly #rows = new SortedRows();
   readonly #platform: NodePlatform;
   #node: RunningNode | undefined;
+  #ports: TestPorts | undefined;
 
   constructor(settings: TestSettings, parts: TestNodeParts) {
     this.#configuration = configurationOf(settings);
@@ -51,12 +56,14 @@ export class TestMachine {
   }
 
   async start(ports = this.#parts.ports ?? {}): Promise<void> {
-    const { time, connect } = this.#parts;
+    const { time, connect, log = process.stderr } = this.#parts;
     const logger = createLogger({
       ...this.#configuration.telemetry,
       isTerminal: false,
-      write: (_, line) => void process.stderr.write(line),
+      write: (_, line) => void log.write(line),
     });
+    const testPorts = new TestPorts(ports);
+    this.#ports = testPorts;
     this.#node = await startNode({
       configuration: this.#configuration,
       logger,
@@ -77,7 +84,7 @@ export class TestMachine {
         openSuspects: () => undefined,
         connect,
         watchProcess: () => async () => IDLE_PROCESS,
-        openPorts: () => new TestPorts(ports),
+        openPorts: () => testPorts,
         end: (error) => {
           throw error;
         },
@@ -88,11 +95,14 @@ export class TestMachine {
   /** Ends the node, and starts it again at the same addresses with what it has stored. */
   async restart(): Promise<void> {
     const { ingress, admin } = this.node.addresses;
-    await this.node.close();
+    await this.close();
     await this.start({ ingress: portOf(ingress), admin: portOf(admin) });
   }
 
+  /** Interrupts handlers at once: a node would wait seconds for them, of a time that may stand. */
   async close(): Promise<void> {
+    await this.#ports?.dismissCallers();
+    this.#node?.invoker.close();
     await this.#node?.close();
   }
 }

@@ -12,6 +12,7 @@ const PLACE = { host: "127.0.0.1", isBackground: true } as const;
 export class TestPorts implements NodePorts {
   readonly #numbers: TestPortNumbers;
   #admin: Listener | undefined;
+  #ingress: Ingress | undefined;
 
   constructor(numbers: TestPortNumbers) {
     this.#numbers = numbers;
@@ -35,7 +36,13 @@ export class TestPorts implements NodePorts {
   }
 
   async serveIngress(ingress: Ingress): Promise<string> {
+    this.#ingress = ingress;
     return urlOfBound(await ingress.listen({ ...PLACE, port: this.#numbers.ingress ?? 0 }));
+  }
+
+  /** Refuses the callers who still wait, without the seconds that a node would give them. */
+  async dismissCallers(): Promise<void> {
+    await this.#ingress?.close(0);
   }
 
   async serveNode(): Promise<string> {

@@ -7,10 +7,17 @@ import type {
 import type { Ingress, IngressClient } from "@restatedev/restate-sdk-clients";
 import { createTransport } from "#invoker";
 import { createScanner } from "#partition";
-import type { StateProxy, TestServerOptions, TestSettings, TimeControl } from "./api.ts";
-import { replaceDate, restoreDate } from "./handler-clock.ts";
+import type {
+  ContainerSetup,
+  StateProxy,
+  TestServerOptions,
+  TimeControl,
+  UntypedState,
+} from "./api.ts";
+import { realNowMs, replaceDate, restoreDate } from "./handler-clock.ts";
 import { interfere } from "./interrupted-transport.ts";
 import { connectTo, OWN_SERVICES } from "./own-services.ts";
+import { RestateContainer } from "./restate-container.ts";
 import { shiftTimes } from "./shifted-times.ts";
 import { ServerState } from "./state-proxy.ts";
 import { stayAwake } from "./stay-awake.ts";
@@ -41,13 +48,21 @@ export class TestServer {
     this.#close = parts.close;
   }
 
-  /** Starts a server, and registers the services. */
-  static start(options: TestServerOptions): Promise<TestServer> {
-    return stayAwake(() => TestServer.#start(options));
+  /**
+   * Starts a server, and registers the services.
+   *
+   * @param container as the option of that name, over which it wins
+   */
+  static start(options: TestServerOptions, container = options.container): Promise<TestServer> {
+    return stayAwake(() => TestServer.#start(options, container?.()));
   }
 
-  static async #start(options: TestServerOptions): Promise<TestServer> {
-    const { services = [], deployments = [], alwaysReplay, disableRetries, fates } = options;
+  static async #start(options: TestServerOptions, container?: ContainerSetup): Promise<TestServer> {
+    const { services = [], deployments = [], fates, ports } = options;
+    const setup = new RestateContainer().withEnvironment(container?.settings ?? {});
+    if (options.alwaysReplay === true) setup.alwaysReplay();
+    if (options.disableRetries === true) setup.disableRetries();
+    const { settings } = setup.withEnvironment(options.settings ?? {});
     const time = new TestTime();
     const closers: (() => Promise<void> | void)[] = [() => time.close()];
     const close = async (): Promise<void> => {
@@ -55,7 +70,7 @@ export class TestServer {
     };
     try {
       const uris = [...deployments];
-      const aheadMs = (): number => time.nowMs() - Date.now();
+      const aheadMs = (): number => time.nowMs() - realNowMs();
       let connect = interfere(createTransport, {
         rewrite: (frame) => shiftTimes(frame, aheadMs()),
       });
@@ -66,14 +81,7 @@ export class TestServer {
         uris.push(OWN_SERVICES);
       }
       if (fates !== undefined) connect = interfere(connect, { decide: fates });
-      const machine = new TestMachine(
-        {
-          ...(alwaysReplay === true ? { STET_WORKER__INVOKER__INACTIVITY_TIMEOUT: "0s" } : {}),
-          ...(disableRetries === true ? NO_RETRIES : {}),
-          ...options.settings,
-        },
-        { time, connect, ports: options.ports },
-      );
+      const machine = new TestMachine(settings, { time, connect, ports, log: container?.log });
       closers.push(() => machine.close());
       await machine.start();
       const { addresses } = machine.node;
@@ -112,12 +120,14 @@ export class TestServer {
   }
 
   /** The state of an object or workflow. */
-  stateOf<TState extends object = Record<string, unknown>>(
+  stateOf<TState extends object = UntypedState>(
     { name: service }: { readonly name: string },
     key: string,
   ): StateProxy<TState> {
     const scanner = () => createScanner(this.#machine.node.partitions);
-    return new ServerState({ scanner, adminUrl: this.#machine.node.addresses.admin, service, key });
+    const adminUrl = this.#machine.node.addresses.admin;
+    const state: unknown = new ServerState({ scanner, adminUrl, service, key });
+    return state as StateProxy<TState>;
   }
 
   /** Ends the server, and starts it again: running handlers are interrupted, and continue. */
@@ -136,11 +146,6 @@ export class TestServer {
     return stayAwake(this.#close);
   }
 }
-
-const NO_RETRIES: TestSettings = {
-  STET_DEFAULT_RETRY_POLICY__MAX_ATTEMPTS: "1",
-  STET_DEFAULT_RETRY_POLICY__ON_MAX_ATTEMPTS: "kill",
-};
 
 async function register(adminUrl: string, uri: string): Promise<void> {
   const response = await fetch(new URL("deployments", adminUrl), {
