@@ -1,12 +1,11 @@
 import {
   COMMAND_TYPES,
-  completionIdsOfCommand,
   decodeEagerState,
-  decodeNotification,
   type InvocationId,
   type InvocationTarget,
   isNotificationType,
   type JournalEntry,
+  type Uint64Halves,
 } from "#model";
 
 /** A call with its journal, as a cluster has recorded it. */
@@ -17,6 +16,11 @@ export interface RecordedCall {
   /** That it began with. */
   readonly protocolVersion: number | undefined;
   readonly entries: readonly JournalEntry[];
+  readonly hasEnded?: boolean | undefined;
+  readonly idempotencyKey?: string | undefined;
+  readonly limitKey?: string | undefined;
+  /** Of the calls that it is a restart of: a restart from a step keeps their random numbers. */
+  readonly earlierSeeds?: readonly Uint64Halves[] | undefined;
 }
 
 /** A step that no handler takes: whatever comes behind the journal differs from it. */
@@ -26,37 +30,22 @@ const END: JournalEntry = {
   appendedAtMs: 0,
 };
 
-/** What a handler is given to repeat. */
-export interface Rehearsal {
-  /** Without the steps behind the first one whose function would have to run. */
-  readonly entries: readonly JournalEntry[];
-  /** The same with a step behind it that stops the handler, and its place among the commands. */
-  readonly guarded: readonly JournalEntry[];
-  readonly endIndex: number;
+/** The steps to repeat, from the input on. The result is none: new code may return another. */
+export function stepsOf(entries: readonly JournalEntry[]): readonly JournalEntry[] {
+  return entries.filter(({ type }) => !isNotificationType(type) && type !== COMMAND_TYPES.output);
 }
 
 /**
- * Makes of a journal what can be repeated without any effect. A function in `ctx.run` whose result
- * is not recorded would run: the journal ends before it.
+ * The journal with its first `count` steps, and one behind them that stops the handler. The SDK
+ * never gets past that one, so it is still replaying when it stops, and runs no function in
+ * `ctx.run`, not even one whose result is missing.
  */
-export function rehearse(entries: readonly JournalEntry[]): Rehearsal {
-  const notified = new Set<number>();
-  for (const { type, body } of entries) {
-    if (!isNotificationType(type)) continue;
-    const { id } = decodeNotification(body);
-    if (id.kind === "completion") notified.add(id.completionId);
-  }
-  const unfinished = entries.findIndex(({ type, body }) => {
-    const isRun = type === COMMAND_TYPES.run;
-    return isRun && completionIdsOfCommand(type, body).some((id) => !notified.has(id));
-  });
-  const kept = entries.filter(({ type }, index) => {
-    // A call that runs may return something else by then.
-    if (type === COMMAND_TYPES.output) return false;
-    return unfinished < 0 || index < unfinished || isNotificationType(type);
-  });
-  const endIndex = kept.filter(({ type }) => !isNotificationType(type)).length;
-  return { entries: kept, guarded: [...kept, END], endIndex };
+export function guarded(entries: readonly JournalEntry[], count: number): readonly JournalEntry[] {
+  let seen = 0;
+  const kept = entries.filter(
+    ({ type }) => isNotificationType(type) || (type !== COMMAND_TYPES.output && seen++ < count),
+  );
+  return [...kept, END];
 }
 
 /** State as the handler has read it: what it has written since must not be there. */

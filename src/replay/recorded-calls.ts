@@ -1,9 +1,12 @@
 import {
   COMMAND_TYPES,
   entryTypeName,
+  invocationIdToBytes,
   NOTIFICATION_TYPES,
   parseInvocationId,
+  randomSeedOf,
   type ServiceType,
+  type Uint64Halves,
 } from "#model";
 import type { RecordedCall } from "./recorded-call.ts";
 
@@ -18,19 +21,29 @@ export interface CallChoice {
   readonly exceptDeployment?: string | undefined;
 }
 
-interface CallRow {
+interface OriginRow {
   readonly id: string;
+  readonly created_at: string;
+  readonly restarted_from?: string;
+}
+
+interface CallRow extends OriginRow {
   readonly target_service_name: string;
   readonly target_handler_name: string;
   readonly target_service_key?: string;
   readonly target_service_ty: string;
   readonly pinned_service_protocol_version?: number;
-  readonly created_at: string;
+  readonly scope?: string;
+  readonly idempotency_key?: string;
+  readonly limit_key?: string;
+  readonly has_ended: boolean;
 }
 
 interface EntryRow {
   readonly entry_type: string;
   readonly raw?: string;
+  /** Of the whole journal. */
+  readonly bytes: number;
 }
 
 const TYPES: ReadonlyMap<string, number> = new Map(
@@ -43,27 +56,31 @@ const SERVICE_TYPES: Readonly<Record<string, ServiceType>> = {
   virtual_object: "virtual-object",
   workflow: "workflow",
 };
+/** How far a restart of a restart is followed. */
+const RESTARTS_MAX = 16;
+const JOURNAL_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Names the calls to replay: those that are under way first, and of each handler the latest. */
 export async function findCalls(
   ask: AskRows,
   { services, count, exceptDeployment }: CallChoice,
 ): Promise<readonly Omit<RecordedCall, "entries">[]> {
-  const names = services.map((name) => `'${name.replaceAll("'", "''")}'`).join(", ");
+  const names = listOf(services);
   const elsewhere =
     exceptDeployment === undefined
       ? ""
-      : `AND pinned_deployment_id IS DISTINCT FROM '${exceptDeployment}'`;
+      : `AND pinned_deployment_id IS DISTINCT FROM ${listOf([exceptDeployment])}`;
   const columns =
     "id, target_service_name, target_handler_name, target_service_key, target_service_ty, " +
-    "pinned_service_protocol_version, created_at";
+    "pinned_service_protocol_version, created_at, scope, idempotency_key, limit_key, restarted_from";
   const rows = await ask<CallRow>(
-    `SELECT ${columns} FROM (SELECT ${columns}, row_number() OVER (PARTITION BY ` +
+    `SELECT ${columns}, has_ended FROM (SELECT ${columns}, row_number() OVER (PARTITION BY ` +
       "target_service_name, target_handler_name, status = 'completed' ORDER BY created_at DESC) " +
       "AS place, status = 'completed' AS has_ended FROM sys_invocation " +
       `WHERE journal_size > 1 AND target_service_name IN (${names}) ${elsewhere}) ` +
       `ORDER BY has_ended, place LIMIT ${count}`,
   );
+  const origins = await findOrigins(ask, rows);
   return rows.flatMap((row) => {
     const id = parseInvocationId(row.id);
     if (!id.ok) return [];
@@ -75,19 +92,78 @@ export async function findCalls(
       service: row.target_service_name,
       handler: row.target_handler_name,
       key: row.target_service_key,
-      scope: undefined,
+      scope: row.scope,
     };
-    const protocolVersion = row.pinned_service_protocol_version;
-    return { id: id.value, target, createdAtMs: Date.parse(row.created_at), protocolVersion };
+    return {
+      id: id.value,
+      target,
+      createdAtMs: Date.parse(row.created_at),
+      protocolVersion: row.pinned_service_protocol_version,
+      hasEnded: row.has_ended,
+      idempotencyKey: row.idempotency_key,
+      limitKey: row.limit_key,
+      earlierSeeds: earlierSeedsOf(row, origins),
+    };
   });
 }
 
-/** Reads the journal of a call; empty if it is gone by now. */
-export async function readJournal(ask: AskRows, id: string): Promise<RecordedCall["entries"]> {
+/** The calls that these are restarts of, by id, as far as the cluster still has them. */
+async function findOrigins(
+  ask: AskRows,
+  calls: readonly OriginRow[],
+): Promise<ReadonlyMap<string, OriginRow>> {
+  const origins = new Map<string, OriginRow>();
+  let rows = calls;
+  for (let depth = 0; depth < RESTARTS_MAX; depth++) {
+    const ids = rows.flatMap((row) => row.restarted_from ?? []).filter((id) => !origins.has(id));
+    if (ids.length === 0) break;
+    rows = await ask<OriginRow>(
+      `SELECT id, created_at, restarted_from FROM sys_invocation WHERE id IN (${listOf(ids)})`,
+    );
+    for (const row of rows) origins.set(row.id, row);
+  }
+  return origins;
+}
+
+function earlierSeedsOf(call: OriginRow, origins: ReadonlyMap<string, OriginRow>): Uint64Halves[] {
+  const seeds: Uint64Halves[] = [];
+  let row = origins.get(call.restarted_from ?? "");
+  while (row !== undefined && seeds.length < RESTARTS_MAX) {
+    const id = parseInvocationId(row.id);
+    if (!id.ok) break;
+    seeds.push(randomSeedOf(invocationIdToBytes(id.value), Date.parse(row.created_at)));
+    row = origins.get(row.restarted_from ?? "");
+  }
+  return seeds;
+}
+
+function listOf(texts: readonly string[]): string {
+  return texts.map((text) => `'${text.replaceAll("'", "''")}'`).join(", ");
+}
+
+/** A journal has more bytes than a replay reads. */
+export class JournalTooLong extends Error {}
+
+/**
+ * Reads the journal of a call; empty if it is gone by now.
+ *
+ * @throws JournalTooLong
+ */
+export async function readJournal(
+  ask: AskRows,
+  id: string,
+  bytesMax = JOURNAL_BYTES_MAX,
+): Promise<RecordedCall["entries"]> {
+  // Of a journal that is too long, only the first row comes.
   const rows = await ask<EntryRow>(
-    `SELECT entry_type, raw, raw_length FROM sys_journal WHERE id = '${id}' ORDER BY "index"`,
+    'SELECT entry_type, raw, raw_length, bytes FROM (SELECT "index", entry_type, raw, raw_length, ' +
+      `sum(raw_length) OVER () AS bytes FROM sys_journal WHERE id = '${id}') AS entries ` +
+      `WHERE bytes <= ${bytesMax} OR "index" = 0 ORDER BY "index"`,
     "raw",
   );
+  if (Number(rows[0]?.bytes) > bytesMax) {
+    throw new JournalTooLong(`The journal of ${id} has more than ${bytesMax} bytes`);
+  }
   return rows.map(({ entry_type: name, raw = "" }) => {
     const type = TYPES.get(name);
     if (type === undefined) throw new Error(`Its journal has an entry of an unknown kind: ${name}`);

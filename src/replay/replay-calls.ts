@@ -1,9 +1,15 @@
-import { describeEntry, traitsOf } from "#journal";
-import { type InvocationId, isNotificationType } from "#model";
+import type { InvocationId } from "#model";
+import { describeProblem, type Finding } from "./describe-problem.ts";
 import type { RecordedCall } from "./recorded-call.ts";
-import { type AskRows, type CallChoice, findCalls, readJournal } from "./recorded-calls.ts";
-import type { HandlerReport, ReplayedStep, ReplayProblem, ReplayReport } from "./replay-report.ts";
-import type { ReplayTarget, Verdict } from "./replay-target.ts";
+import {
+  type AskRows,
+  type CallChoice,
+  findCalls,
+  JournalTooLong,
+  readJournal,
+} from "./recorded-calls.ts";
+import type { HandlerReport, ReplayProblem, ReplayReport } from "./replay-report.ts";
+import type { ReplayTarget } from "./replay-target.ts";
 
 /** What to replay against which code. */
 export interface ReplayRequest extends Omit<CallChoice, "services"> {
@@ -23,8 +29,10 @@ export interface ReplayRequest extends Omit<CallChoice, "services"> {
 export class ReplayUnanswered extends Error {}
 
 type Mutable<T> = { -readonly [Member in keyof T]: T[Member] };
-interface Collected extends Mutable<HandlerReport> {
-  readonly problems: Mutable<ReplayProblem>[];
+interface Collected {
+  calls: number;
+  /** By their sort. */
+  readonly problems: Map<string, Mutable<ReplayProblem>>;
 }
 
 /** Journals read and replayed at a time. */
@@ -46,7 +54,7 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
   let skipped = 0;
   const replayNext = async (): Promise<void> => {
     for (let call = calls.shift(); call !== undefined; call = calls.shift()) {
-      const entries = isOver() ? undefined : await journalOf(call.id);
+      const entries = isOver() ? undefined : await journalOf(call.id).catch(skipIfTooLong);
       if (entries === undefined) skipped++;
       // It may be gone by now.
       else if (entries.length > 1)
@@ -60,7 +68,13 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
     // After a failure, nobody wants to know about the others.
     calls.length = 0;
   }
-  const handlers = [...reports.values()];
+  const handlers = [...reports].map(
+    ([handler, { calls: count, problems: found }]): HandlerReport => ({
+      handler,
+      calls: count,
+      problems: [...found.values()],
+    }),
+  );
   const problems = handlers.flatMap((report) => report.problems);
   return {
     calls: sum(handlers.map((report) => report.calls)),
@@ -70,50 +84,31 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
   };
 }
 
+function skipIfTooLong(error: unknown): undefined {
+  if (!(error instanceof JournalTooLong)) throw error;
+}
+
 /** What is wrong with a call; undefined if nothing is. */
-async function replayOne(
-  target: ReplayTarget,
-  call: RecordedCall,
-): Promise<Omit<ReplayProblem, "example" | "count"> | undefined> {
+async function replayOne(target: ReplayTarget, call: RecordedCall): Promise<Finding | undefined> {
   const verdict = await target.replay(call).catch((cause: Error) => {
     const name = `${call.target.service}/${call.target.handler}`;
     throw new ReplayUnanswered(`${name} cannot repeat ${call.id}: ${cause.message}`, { cause });
   });
-  return verdict.kind === "same" ? undefined : describe(call, verdict);
-}
-
-function describe(
-  { id, entries }: RecordedCall,
-  { step, message, attempted }: Extract<Verdict, { kind: "differs" }>,
-): Omit<ReplayProblem, "example" | "count"> {
-  const problem = `${step === undefined ? "" : `step ${step}: `}${message.trim()}`;
-  const commands = entries.filter(({ type }) => !isNotificationType(type));
-  const entry = step === undefined ? undefined : commands[step];
-  if (entry === undefined || attempted === undefined) return { problem, step };
-  const { kind, name, target } = describeEntry(id, entry);
-  const called = target === undefined ? "" : `${target.service}/${target.handler ?? "run"}`;
-  return {
-    ...{ problem, step },
-    recorded: { kind: kind === "completion" ? "other" : kind, name: name || called },
-    attempted: {
-      kind: traitsOf(attempted.type)?.kind ?? "other",
-      name: attempted.name,
-    } satisfies ReplayedStep,
-  };
+  return verdict.kind === "same" ? undefined : describeProblem(call, verdict);
 }
 
 function note(
   reports: Map<string, Collected>,
   { id: example, target }: Pick<RecordedCall, "id" | "target">,
-  found: Awaited<ReturnType<typeof replayOne>>,
+  found: Finding | undefined,
 ): void {
   const handler = `${target.service}/${target.handler}`;
-  const report = reports.get(handler) ?? { handler, calls: 0, problems: [] };
+  const report: Collected = reports.get(handler) ?? { calls: 0, problems: new Map() };
   reports.set(handler, report);
   report.calls++;
   if (found === undefined) return;
-  const known = report.problems.find(({ problem }) => problem === found.problem);
-  if (known === undefined) report.problems.push({ ...found, example, count: 1 });
+  const known = report.problems.get(found.sort);
+  if (known === undefined) report.problems.set(found.sort, { ...found.details, example, count: 1 });
   else known.count++;
 }
 

@@ -6,34 +6,21 @@ import {
   fetchOnce,
   parseDeploymentUri,
 } from "#invoker";
-import type { Manifest } from "#model";
+import type { Manifest, Uint64Halves } from "#model";
 import {
   CONTROL_TYPES,
   chooseVersion,
   DISCOVERY_ACCEPT,
   DISCOVERY_PATH,
   decodeErrorMessage,
-  type ErrorMessage,
   FrameDecoder,
   invocationContentType,
   PROTOCOL_VERSION_MAX,
+  type ProtocolVersion,
   parseManifest,
 } from "#service-protocol";
-import { type RecordedCall, rehearse, stateOf } from "./recorded-call.ts";
-
-/** What new code made of a recorded call. */
-export type Verdict =
-  /** It took the same steps. */
-  | { readonly kind: "same" }
-  /** It took another step, or failed. */
-  | {
-      readonly kind: "differs";
-      /** Place among the steps, from 0; undefined if it is not known. */
-      readonly step: number | undefined;
-      readonly message: string;
-      /** The step that it took there, by its type in the protocol. */
-      readonly attempted?: { readonly type: number; readonly name: string } | undefined;
-    };
+import { guarded, type RecordedCall, stateOf } from "./recorded-call.ts";
+import { judge, type Stop, type Verdict } from "./verdict.ts";
 
 /** Sends a POST request to a deployment; every status is an answer. */
 export type Exchange = (request: {
@@ -42,14 +29,16 @@ export type Exchange = (request: {
   readonly body: Uint8Array;
 }) => Promise<{ readonly status: number; readonly body: Uint8Array }>;
 
+interface Run {
+  readonly count: number;
+  readonly version: ProtocolVersion;
+  /** The call's own if undefined. */
+  readonly randomSeed: Uint64Halves | undefined;
+}
+
 const DISCOVERY_MS_MAX = 30_000;
 const REPLAY_MS_MAX = 30_000;
 const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
-/** The handler has taken another step than the journal has. */
-const JOURNAL_MISMATCH = 570;
-/** It has ended, with a part of the journal before it. */
-const ENDED_EARLY = 571;
-const SAME: Verdict = { kind: "same" };
 
 /** A deployment that recorded calls are replayed against; it need not be registered. */
 export class ReplayTarget {
@@ -85,37 +74,50 @@ export class ReplayTarget {
 
   /** Repeats a call up to the end of its journal. No function of the handler's steps runs. */
   async replay(call: RecordedCall): Promise<Verdict> {
-    const { service, handler } = call.target;
+    const { service, handler, serviceType } = call.target;
     const described = this.manifest.services.find(({ name }) => name === service);
+    const refuse = (message: string): Verdict => ({ kind: "differs", step: 0, message });
     if (!described?.handlers.some(({ name }) => name === handler)) {
-      return { kind: "differs", step: 0, message: `There is no handler ${service}/${handler}` };
+      return refuse(`There is no handler ${service}/${handler}`);
     }
-    const { entries, guarded, endIndex } = rehearse(call.entries);
-    const failure = await this.#run(call, guarded);
-    if (failure === undefined || failure.code === ENDED_EARLY) return SAME;
-    if (failure.relatedCommandIndex === endIndex) return SAME;
-    if (failure.code !== JOURNAL_MISMATCH || failure.relatedCommandIndex !== undefined) {
-      return differs(failure);
+    if (described.type !== serviceType) {
+      const [before, now] = [serviceType, described.type].map((type) => type.replace("-", " "));
+      return refuse(`${service} was a ${before}, and is a ${now} now`);
     }
-    // It waits for something that is not there. Without the step behind the journal it may say so.
-    const second = await this.#run(call, entries);
-    return second === undefined ? SAME : differs(second);
+    const { minProtocolVersion: min, maxProtocolVersion: max } = this.manifest;
+    const { protocolVersion: pinned } = call;
+    if (pinned !== undefined && call.hasEnded !== true && (pinned < min || pinned > max)) {
+      return refuse(`The call uses protocol version ${pinned}; the new SDK has ${min} to ${max}`);
+    }
+    const version =
+      chooseVersion({ min, max }, pinned ?? PROTOCOL_VERSION_MAX - 1) ??
+      chooseVersion({ min, max }, max);
+    if (version === undefined) throw new Error(`It speaks only versions ${min} to ${max}`);
+    const withSeed = (randomSeed?: Uint64Halves): Promise<Verdict> =>
+      judge(call, (count) => this.#run(call, { count, version, randomSeed }));
+    // SQL does not tell whose seed a restart has. The right one gets furthest.
+    let verdict = await withSeed();
+    for (const seed of call.earlierSeeds ?? []) {
+      if (verdict.kind === "same") break;
+      const other = await withSeed(seed);
+      if (other.kind === "same" || (other.step ?? Infinity) > (verdict.step ?? Infinity)) {
+        verdict = other;
+      }
+    }
+    return verdict;
   }
 
-  /** Why the handler gave up; undefined if it has ended, or waits. */
-  async #run(
-    call: RecordedCall,
-    entries: RecordedCall["entries"],
-  ): Promise<ErrorMessage | undefined> {
-    const { id, target, createdAtMs, protocolVersion = PROTOCOL_VERSION_MAX - 1 } = call;
-    const { minProtocolVersion: min, maxProtocolVersion: max } = this.manifest;
-    const version =
-      chooseVersion({ min, max }, protocolVersion) ?? chooseVersion({ min, max }, max);
-    if (version === undefined) throw new Error(`It speaks only versions ${min} to ${max}`);
+  /** Gives the handler the first `count` steps of a call. */
+  async #run(call: RecordedCall, { count, version, randomSeed }: Run): Promise<Stop> {
+    const { id, target, createdAtMs, idempotencyKey, limitKey } = call;
+    const entries = guarded(call.entries, count);
     const input = {
-      ...{ target, entries, createdAtMs, traceParent: undefined },
-      ...{ limitKey: undefined, idempotencyKey: undefined },
-      ...{ pinnedDeploymentId: undefined, pinnedProtocolVersion: undefined },
+      ...{ target, entries, createdAtMs, randomSeed, limitKey, idempotencyKey },
+      ...{
+        traceParent: undefined,
+        pinnedDeploymentId: undefined,
+        pinnedProtocolVersion: undefined,
+      },
     };
     const nowMs = Date.now();
     const state = stateOf(entries);
@@ -131,15 +133,19 @@ export class ReplayTarget {
       body,
     });
     if (answer.status !== 200) throw new Error(`It answers with status ${answer.status}`);
-    const decoder = new FrameDecoder(ANSWER_BYTES_MAX);
-    decoder.push(answer.body);
-    for (let frame = decoder.next(); frame !== undefined; frame = decoder.next()) {
-      if (frame.kind === "frame" && frame.type === CONTROL_TYPES.error) {
-        return decodeErrorMessage(frame.body);
-      }
-    }
-    return undefined;
+    return stopOf(answer.body);
   }
+}
+
+/** @throws Error if the answer is none that an SDK gives to a guarded journal */
+function stopOf(answer: Uint8Array): Stop {
+  const decoder = new FrameDecoder(ANSWER_BYTES_MAX);
+  decoder.push(answer);
+  for (let frame = decoder.next(); frame?.kind === "frame"; frame = decoder.next()) {
+    if (frame.type === CONTROL_TYPES.error) return decodeErrorMessage(frame.body);
+    if (frame.type === CONTROL_TYPES.suspension) return "suspended";
+  }
+  throw new Error("Its answer is cut off, or does not come from an SDK");
 }
 
 function exchangeOver(transport: Transport, uri: string): Exchange {
@@ -152,10 +158,4 @@ function exchangeOver(transport: Transport, uri: string): Exchange {
       timeoutMs: REPLAY_MS_MAX,
       bodyBytesMax: ANSWER_BYTES_MAX,
     });
-}
-
-function differs(failure: ErrorMessage): Verdict {
-  const { message, relatedCommandIndex: step, relatedCommandType: type } = failure;
-  const name = failure.relatedCommandName ?? "";
-  return { kind: "differs", step, message, attempted: type === undefined ? type : { type, name } };
 }
