@@ -1,5 +1,6 @@
 import { systemRandom } from "#cluster";
 import type { Fate, Fates, HandlerMessage, TestServerOptions } from "./api.ts";
+import { describeMismatch, type Mismatch } from "./describe-mismatch.ts";
 import { TestServer } from "./test-server.ts";
 
 /** What a test does with a server: it calls handlers, and checks what comes of it. */
@@ -80,14 +81,14 @@ async function run(
   when: string,
 ): Promise<void> {
   const { options, scenario, decide } = parts;
-  let mismatch: string | undefined;
+  let mismatch: Mismatch | undefined;
   const server = await TestServer.start({
     // The SDK would report each interruption.
     logger: () => undefined,
     ...options,
     settings: { ...QUICK_RETRIES, ...options.settings },
     fates: (message) => {
-      if (message.failure?.code === JOURNAL_MISMATCH) mismatch ??= message.failure.message;
+      if (message.failure?.code === JOURNAL_MISMATCH) mismatch ??= message.failure;
       return decide(message);
     },
   });
@@ -100,7 +101,9 @@ async function run(
     await server.time.settle();
     if (mismatch !== undefined) throw new Error("The handler did not do the same again");
   } catch (cause) {
-    const reason = mismatch ?? (cause instanceof Error ? cause.message : String(cause));
+    const said = cause instanceof Error ? cause.message : String(cause);
+    const reason =
+      mismatch === undefined ? said : await describeMismatch(server.adminAPIBaseUrl(), mismatch);
     throw new Error(`${when}: ${reason}`, { cause });
   } finally {
     clearTimeout(timer);

@@ -322,7 +322,7 @@ export const LAYERS: readonly Layer[] = [
   },
   { folder: replayReport, imports: [stepKinds] },
   // For tests of services: a node in their own process, in a world without disks.
-  { folder: "src/testing", imports: [...EVERYTHING, "src/node"] },
+  { folder: "src/testing", imports: [...EVERYTHING, "src/node", "src/replay"] },
   { folder: "src/version.ts", imports: [] },
   // Wires everything; only `main.ts` and `serve.ts` import it.
   { folder: "src/node", imports: EVERYTHING },

@@ -54,6 +54,6 @@ test("a handler that does something else when it runs again is found", async () 
     await context.sleep(1);
   });
   await expect(everyCrash(options, scenario)).rejects.toThrow(
-    /^Interrupted when .*: Found a mismatch/,
+    /^Interrupted when .*: step 1 \(run "first"\): The handler now takes another step here: sleep/,
   );
 });
