@@ -72,7 +72,8 @@ export async function findCalls(
       : `AND pinned_deployment_id IS DISTINCT FROM ${listOf([exceptDeployment])}`;
   const columns =
     "id, target_service_name, target_handler_name, target_service_key, target_service_ty, " +
-    "pinned_service_protocol_version, created_at, scope, idempotency_key, limit_key, restarted_from";
+    "pinned_service_protocol_version, created_at, scope, idempotency_key, limit_key, " +
+    "restarted_from";
   const rows = await ask<CallRow>(
     `SELECT ${columns}, has_ended FROM (SELECT ${columns}, row_number() OVER (PARTITION BY ` +
       "target_service_name, target_handler_name, status = 'completed' ORDER BY created_at DESC) " +
@@ -156,9 +157,9 @@ export async function readJournal(
 ): Promise<RecordedCall["entries"]> {
   // Of a journal that is too long, only the first row comes.
   const rows = await ask<EntryRow>(
-    'SELECT entry_type, raw, raw_length, bytes FROM (SELECT "index", entry_type, raw, raw_length, ' +
-      `sum(raw_length) OVER () AS bytes FROM sys_journal WHERE id = '${id}') AS entries ` +
-      `WHERE bytes <= ${bytesMax} OR "index" = 0 ORDER BY "index"`,
+    'SELECT entry_type, raw, raw_length, bytes FROM (SELECT "index", entry_type, raw, ' +
+      "raw_length, sum(raw_length) OVER () AS bytes FROM sys_journal " +
+      `WHERE id = '${id}') AS entries WHERE bytes <= ${bytesMax} OR "index" = 0 ORDER BY "index"`,
     "raw",
   );
   if (Number(rows[0]?.bytes) > bytesMax) {

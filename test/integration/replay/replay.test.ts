@@ -15,6 +15,7 @@ import {
 } from "../../../src/replay/index.ts";
 import { TestServer } from "../../../src/testing/index.ts";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
+import { rowsOf, serve as serveServices } from "./recording.ts";
 
 type Context = restate.ObjectContext;
 /** Functions of steps that ran; none may while a call is replayed. */
@@ -78,14 +79,7 @@ beforeAll(async () => {
   const waits = server.client(service, "waits").order(30);
   waits.then(undefined, () => undefined);
   await server.time.settle();
-  const ask = async <T>(query: string): Promise<readonly T[]> => {
-    const response = await fetch(`${server.adminAPIBaseUrl()}/query`, {
-      method: "POST",
-      headers: { "content-type": "application/json", accept: "application/json" },
-      body: JSON.stringify({ query }),
-    });
-    return ((await response.json()) as { readonly rows: readonly T[] }).rows;
-  };
+  const ask = rowsOf(server);
   const found = await findCalls(ask, { services: ["Orders"], count: 10 });
   calls = await Promise.all(
     found.map(async (call) => ({ ...call, entries: await readJournal(ask, call.id) })),
@@ -94,18 +88,8 @@ beforeAll(async () => {
 afterAll(() => server.stop());
 
 /** Serves a changed handler while something is done with it. */
-async function serve<T>(changes: Partial<Steps>, use: (uri: string) => Promise<T>): Promise<T> {
-  const handler = restate.createEndpointHandler({
-    services: [orders(changes)],
-    logger: () => undefined,
-  });
-  const endpoint = createServer(handler).listen(0, "127.0.0.1");
-  await once(endpoint, "listening");
-  try {
-    return await use(`http://127.0.0.1:${(endpoint.address() as AddressInfo).port}`);
-  } finally {
-    endpoint.close();
-  }
+function serve<T>(changes: Partial<Steps>, use: (uri: string) => Promise<T>): Promise<T> {
+  return serveServices([orders(changes)], use);
 }
 
 /** What is wrong with each call; empty for one that takes the same steps. */
