@@ -1,3 +1,4 @@
+import { stateVersion } from "#model";
 import type { PartitionScanner } from "#partition";
 import type { Serde } from "./api.ts";
 
@@ -5,6 +6,9 @@ const JSON_SERDE: Serde<unknown> = {
   serialize: (value) => new TextEncoder().encode(JSON.stringify(value)),
   deserialize: (bytes) => JSON.parse(new TextDecoder().decode(bytes)),
 };
+
+/** How often `set` starts again because a handler has changed the state meanwhile. */
+const TRIES_MAX = 20;
 
 /** Whose state it is, and how to reach it. */
 export interface StateOptions {
@@ -34,7 +38,13 @@ export class ServerState {
   }
 
   async set(name: string, value: unknown, serde = JSON_SERDE): Promise<void> {
-    await this.#write((await this.#read()).set(name, serde.serialize(value)));
+    // Only the whole state can be written, which must not undo what a handler has just done.
+    for (let tries = 0; tries < TRIES_MAX; tries++) {
+      const state = await this.#read();
+      const version = stateVersion(state);
+      if (await this.#write(state.set(name, serde.serialize(value)), version)) return;
+    }
+    throw new Error(`"${name}" cannot be set: handlers keep changing the state`);
   }
 
   async setAll(values: object, serde = JSON_SERDE): Promise<void> {
@@ -53,15 +63,18 @@ export class ServerState {
     return state;
   }
 
-  async #write(state: ReadonlyMap<string, Uint8Array>): Promise<void> {
+  /** @returns false if the state is no longer of that version */
+  async #write(state: ReadonlyMap<string, Uint8Array>, version?: string): Promise<boolean> {
     const { adminUrl, service, key } = this.#options;
     const newState = Object.fromEntries([...state].map(([name, value]) => [name, [...value]]));
     const response = await fetch(new URL(`services/${service}/state?wait=10s`, adminUrl), {
       method: "POST",
       headers: { "content-type": "application/json" },
-      body: JSON.stringify({ object_key: key, new_state: newState }),
+      body: JSON.stringify({ object_key: key, new_state: newState, version }),
     });
     const text = await response.text();
+    if (response.status === 409 && version !== undefined) return false;
     if (response.status !== 200) throw new Error(`State cannot be changed: ${text || "it waits"}`);
+    return true;
   }
 }

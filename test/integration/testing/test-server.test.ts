@@ -16,6 +16,10 @@ const reminders = restate.object({
       context.set("sent", ((await context.get<number>("sent")) ?? 0) + 1);
       context.set("waited", nowMs - askedAtMs);
     },
+    noteLater: async (context: restate.ObjectContext) => {
+      await context.sleep(300);
+      context.set("noted", true);
+    },
     sleepTwice: async (context: restate.ObjectContext, days: number) => {
       const startMs = await context.date.now();
       await context.sleep({ days });
@@ -56,4 +60,13 @@ test("what was begun goes on after a restart, at the same address", async () => 
 
   await server.time.advance("2d");
   expect(await counted.get("sent")).toBe(1);
+});
+
+test("setting one value keeps what a running handler writes meanwhile", async () => {
+  const state = server.stateOf(reminders, "joe");
+  await server.ingress.objectSendClient(reminders, "joe").noteLater();
+
+  await state.set("sent", 5);
+
+  expect(await state.getAll()).toEqual({ noted: true, sent: 5 });
 });
