@@ -166,7 +166,7 @@ export class ClusterKeys {
     return this.#isCertain || this.#sealing.isActive;
   }
 
-  /** @throws ServerError `KEYS_UNKNOWN` before `whenCertain`: contents might be written in plain text */
+  /** @throws ServerError `KEYS_UNKNOWN` before `whenCertain`: contents might stay plain text */
   get sealing(): Sealing {
     if (!this.#knowsKeys) throw unknownKeys();
     return this.#sealing;
