@@ -24,6 +24,11 @@ export const additionalHeadersSchema = z
     return Object.entries(headers).map(([name, value]) => [name.toLowerCase(), value] as const);
   });
 
+export const requireReplaySchema = z
+  .boolean()
+  .default(false)
+  .describe("Change nothing unless recorded calls take the same steps with this code");
+
 /**
  * Reads the address of a deployment, and prints it in the form that is stored.
  *

@@ -13,6 +13,14 @@ export const DEPLOYMENT_ERRORS = defineErrors({
     meaning: "A deployment is already registered at this address",
     advice: "If it has not changed, no action is needed; otherwise replace it with force",
   },
+  REPLAY_FAILED: {
+    status: 409,
+    grpc: "FAILED_PRECONDITION",
+    meaning: "The request has `require_replay`, and recorded calls would fail with the new code",
+    advice:
+      "Keep the steps that the message names, or register the code at a new address without " +
+      "`require_replay`, so that running calls finish on the old one",
+  },
   DEPLOYMENT_UNREACHABLE: {
     status: 500,
     grpc: "UNAVAILABLE",

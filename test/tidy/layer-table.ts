@@ -247,6 +247,7 @@ export const LAYERS: readonly Layer[] = [
       journal,
       "src/calls",
       "src/schedules",
+      "src/replay",
     ],
   },
   // Types alone, which pages read as well.
@@ -265,6 +266,7 @@ export const LAYERS: readonly Layer[] = [
       listTypes,
       viewTypes,
       operationTypes,
+      replayReport,
       machines,
     ],
   },
@@ -314,8 +316,11 @@ export const LAYERS: readonly Layer[] = [
     imports: [base, messages, "src/invoker", "src/outbound", "src/service-protocol"],
   },
   // Beside a node in its process, and no part of it.
-  { folder: "src/dev", imports: [base, errors, model, "src/partition", "src/endpoint"] },
-  // A part of commands: what the old code has begun, tried with new code.
+  {
+    folder: "src/dev",
+    imports: [base, errors, model, "src/partition", "src/endpoint", replayReport],
+  },
+  // What the old code has begun, tried with new code.
   {
     folder: "src/replay",
     imports: [base, model, "src/invoker", "src/service-protocol", journal],

@@ -19,6 +19,7 @@ import { modifyState } from "./modify-state.ts";
 import { operationRoutes } from "./operations.ts";
 import { query } from "./query.ts";
 import { registerDeployment } from "./register-deployment.ts";
+import { replay } from "./replay.ts";
 import { ruleRoutes } from "./rules.ts";
 import { scheduleRoutes } from "./schedules.ts";
 import { serdes } from "./serdes.ts";
@@ -47,6 +48,7 @@ export const ALL_ROUTES: readonly Route[] = [
   updateDeployment,
   putDeployment,
   deleteDeployment,
+  replay,
   listServices,
   getService,
   modifyService,

@@ -3,8 +3,14 @@ import { findDeployment, type SchemaSnapshot } from "#schema";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { servicesOf } from "../deployment-body.ts";
-import { additionalHeadersSchema, deploymentUriOf, refuseLambda } from "../deployment-request.ts";
+import {
+  additionalHeadersSchema,
+  deploymentUriOf,
+  refuseLambda,
+  requireReplaySchema,
+} from "../deployment-request.ts";
 import { discoverDeployment } from "../discovery.ts";
+import { requireReplay } from "../replay-check.ts";
 import { type RouteReply, route } from "../route.ts";
 
 type Outcome = Awaited<ReturnType<AdminServices["registry"]["registerDeployment"]>>;
@@ -20,6 +26,7 @@ const bodySchema = z
     breaking: z.boolean().default(false).describe("Allow incompatible changes"),
     force: z.boolean().nullish().describe("Overwrite a known deployment; implies breaking"),
     dry_run: z.boolean().default(false).describe("Discover and validate, but store nothing"),
+    require_replay: requireReplaySchema,
     auth: z.unknown().optional(),
   })
   .refine((body) => body.uri !== undefined || body.arn !== undefined, {
@@ -41,7 +48,8 @@ export const registerDeployment = route({
   },
   errors: [400, 409, 422, 500],
 
-  async handle({ body, apiVersion, userAgent, signal }, services) {
+  async handle(request, services) {
+    const { body, apiVersion } = request;
     if (body.uri === undefined) return refuseLambda(body.arn ?? "");
     if (body.auth !== undefined && body.auth !== null) {
       throw new AdminError(
@@ -62,10 +70,12 @@ export const registerDeployment = route({
     if (known !== undefined && !isForced) {
       return reply({ outcome: "unchanged", deployment: known, snapshot }, apiVersion);
     }
+    const discovered = await discoverDeployment(services, connection, request);
+    if (body.require_replay) await requireReplay(services, { ...connection, discovered }, request);
     const registration = {
       ...connection,
       metadata: body.metadata,
-      discovered: await discoverDeployment(services, connection, { userAgent, signal }),
+      discovered,
       isForced,
       isBreakingAllowed: body.breaking,
     };

@@ -2,9 +2,15 @@ import { z } from "zod";
 import { AdminError, deploymentNotFound } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { deploymentDetails } from "../deployment-body.ts";
-import { additionalHeadersSchema, deploymentUriOf, refuseLambda } from "../deployment-request.ts";
+import {
+  additionalHeadersSchema,
+  deploymentUriOf,
+  refuseLambda,
+  requireReplaySchema,
+} from "../deployment-request.ts";
 import { discoverDeployment } from "../discovery.ts";
 import { deploymentIdOf } from "../path-parameters.ts";
+import { requireReplay } from "../replay-check.ts";
 import { type RouteReply, type RouteRequest, route } from "../route.ts";
 
 const bodySchema = z.object({
@@ -15,6 +21,7 @@ const bodySchema = z.object({
   additional_headers: additionalHeadersSchema.describe("Replaces all headers"),
   overwrite: z.boolean().default(false).describe("Replace the services too, in place"),
   dry_run: z.boolean().default(false),
+  require_replay: requireReplaySchema,
 });
 
 const definition = {
@@ -23,7 +30,7 @@ const definition = {
   tag: "deployment",
   body: bodySchema,
   replies: { 200: "The updated deployment" },
-  errors: [400, 404, 422, 500],
+  errors: [400, 404, 409, 422, 500],
 };
 
 export const updateDeployment = route({
@@ -55,9 +62,10 @@ export const putDeployment = route({
 });
 
 async function update(
-  { params, body, userAgent, signal }: RouteRequest<unknown, z.output<typeof bodySchema>>,
+  request: RouteRequest<unknown, z.output<typeof bodySchema>>,
   services: AdminServices,
 ): Promise<RouteReply> {
+  const { params, body } = request;
   const { registry } = services;
   const id = deploymentIdOf(params["deployment"]);
   const snapshot = registry.view();
@@ -83,7 +91,8 @@ async function update(
     httpVersion: httpVersionOf(useHttp11) ?? present.httpVersion,
     additionalHeaders: headers ?? present.additionalHeaders,
   };
-  const discovered = await discoverDeployment(services, connection, { userAgent, signal });
+  const discovered = await discoverDeployment(services, connection, request);
+  if (body.require_replay) await requireReplay(services, { ...connection, discovered }, request);
   const change = { ...connection, id, discovered, isOverwriting: body.overwrite };
   const updated = await registry.updateDeployment(change, body.dry_run);
   return { status: 200, json: deploymentDetails(updated.deployment, updated.snapshot) };

@@ -85,6 +85,21 @@ const ADMIN: readonly Limit[] = [
     "QUERY_INVALID",
   ],
   [
+    "replay checks at a time, on one node",
+    ["src/admin/replay-check.ts", "REPLAY_CHECKS_MAX"],
+    "TOO_MANY_REQUESTS",
+  ],
+  [
+    "time of a replay check on a node",
+    ["src/admin/replay-check.ts", "REPLAY_CHECK_MS_MAX"],
+    "the other calls count as skipped",
+  ],
+  [
+    "a journal in such a check",
+    ["src/admin/replay-check.ts", "REPLAYED_JOURNAL_BYTES_MAX"],
+    "it counts as skipped",
+  ],
+  [
     "ids in one request that changes many",
     ["src/admin/routes/operations.ts", "IDS_MAX"],
     "INVALID_ARGUMENT",

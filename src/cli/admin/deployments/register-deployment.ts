@@ -1,4 +1,5 @@
 import { type Command, Option } from "commander";
+import type { ReplayReport } from "../../../replay/index.ts";
 import { changingCommand, type Run, runs } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import {
@@ -8,7 +9,7 @@ import {
   readServices,
   type ServiceReply,
 } from "../registry.ts";
-import { describeReplay, replayFromHere } from "../replay-calls.ts";
+import { describeReplay } from "../replay-calls.ts";
 import { readSchedules } from "../schedules/read-schedules.ts";
 
 interface RegisterOptions {
@@ -35,8 +36,8 @@ interface ServiceChange {
   readonly kept: readonly string[];
 }
 
-/** Calls that the new code is tried with. */
-const REPLAYED = 1_000;
+/** The node ends its check before. */
+const REPLAY_MS_MAX = 120_000;
 /** Names of schedules that people read. */
 const NAMES_MAX = 10;
 
@@ -97,16 +98,21 @@ async function register(run: Run<RegisterOptions>): Promise<0 | 1> {
   return 0;
 }
 
-/** Whether calls that run could go on there; shows those that could not. */
+/** Whether recorded calls could go on there, as the node reaches it; shows those that could not. */
 async function understandsCalls(
   run: Run<RegisterOptions>,
-  { uri, use_http_11: http1 }: Record<string, unknown>,
+  { uri, use_http_11, additional_headers }: Record<string, unknown>,
 ): Promise<boolean> {
-  const request = { deployment: String(uri), usesHttp1: http1 === true, count: REPLAYED };
-  const report = await replayFromHere(run, request);
-  if (report.failures === 0) return true;
+  const report = await run.client.call<ReplayReport>("/stet/replay", {
+    method: "POST",
+    body: { uri, use_http_11, additional_headers },
+    timeoutMs: Math.max(run.client.timeoutMs, REPLAY_MS_MAX),
+  });
+  const { calls, failures, skipped } = report;
+  if (skipped > 0) run.note(`${skipped} calls were too long or too many: "stet replay" takes all`);
+  if (failures === 0 && (calls > 0 || skipped === 0)) return true;
   run.show(describeReplay(run, report));
-  run.note(`Not registered: ${report.failures} calls would take other steps`);
+  run.note(`Not registered: ${calls - failures} of ${calls + skipped} calls take the same steps`);
   return false;
 }
 

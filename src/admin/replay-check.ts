@@ -1,0 +1,120 @@
+/** Replays recorded calls against a deployment, as the nodes reach it. */
+import { seesPayloads } from "#access/roles";
+import { ByteGatherer } from "#base/byte-gatherer";
+import { decodeJson } from "#base/json-bytes";
+import type { DiscoveredDeployment } from "#schema";
+import type { AskRows, CallChoice, ReplayReport } from "../replay/index.ts";
+import { AdminError } from "./admin-error.ts";
+import type { AdminServices, QueryRunner } from "./admin-services.ts";
+import type { DiscoverRequest } from "./discovery.ts";
+import type { RouteRequest } from "./route.ts";
+
+/** New code, and which calls to replay against it. */
+export interface ReplayCheck extends Partial<CallChoice> {
+  readonly uri: string;
+  readonly httpVersion: DiscoverRequest["httpVersion"];
+  readonly additionalHeaders: DiscoverRequest["headers"];
+  readonly discovered: DiscoveredDeployment;
+}
+
+type Asker = Pick<RouteRequest<unknown, unknown>, "identity" | "signal">;
+
+export const REPLAYED_CALLS = 1_000;
+/** Calls that have not had their turn by then are skipped; proxies wait for a minute. */
+export const REPLAY_CHECK_MS_MAX = 45_000;
+/** Longer journals are skipped. */
+export const REPLAYED_JOURNAL_BYTES_MAX = 16 * 1024 * 1024;
+export const REPLAY_CHECKS_MAX = 2;
+/** Problems that a refusal spells out. */
+const PROBLEMS_SHOWN = 5;
+
+/** Checks that are running, by the clock of their node: a process may have several nodes. */
+const running = new WeakMap<object, number>();
+
+class AnswerTooLong extends Error {}
+
+/** @throws AdminError if the client may not, or it cannot be known what the new code would do */
+export async function checkReplay(
+  { introspection, post, clock }: AdminServices,
+  check: ReplayCheck,
+  { identity, signal }: Asker,
+): Promise<ReplayReport> {
+  // The client chooses where journals go, and reads how they differ.
+  if (!seesPayloads(identity.roles)) {
+    const text =
+      "The replay check sends recorded payloads to the deployment: " +
+      "it needs the role admin, or deployer together with operator";
+    throw new AdminError("ROLE_INSUFFICIENT", text);
+  }
+  if (introspection === undefined) {
+    throw new AdminError("QUERY_UNAVAILABLE", "The replay check needs a node that answers SQL");
+  }
+  const { ReplayTarget, ReplayUnanswered, readJournal, replayCalls } = await import(
+    "../replay/index.ts"
+  );
+  const others = running.get(clock) ?? 0;
+  if (others >= REPLAY_CHECKS_MAX) {
+    const text = `This node runs ${others} replay checks already; ask again when one has ended`;
+    throw new AdminError("TOO_MANY_REQUESTS", text, { headers: { "retry-after": "5" } });
+  }
+  running.set(clock, others + 1);
+  const { uri, httpVersion, additionalHeaders, discovered, ...choice } = check;
+  const ask = askThrough(introspection, signal);
+  const endMs = clock.monotonicMs() + REPLAY_CHECK_MS_MAX;
+  try {
+    return await replayCalls({
+      ...choice,
+      count: choice.count ?? REPLAYED_CALLS,
+      ask,
+      target: new ReplayTarget(discovered, ({ headers, ...request }) =>
+        post({ ...request, uri, httpVersion, headers: [...headers, ...additionalHeaders] }),
+      ),
+      journalOf: (id) =>
+        readJournal(ask, id).catch((error: unknown) => {
+          if (error instanceof AnswerTooLong) return undefined;
+          throw error;
+        }),
+      isOver: () => signal.aborted || clock.monotonicMs() > endMs,
+    });
+  } catch (cause) {
+    if (!(cause instanceof ReplayUnanswered)) throw cause;
+    throw new AdminError("DEPLOYMENT_UNREACHABLE", cause.message, { cause });
+  } finally {
+    running.set(clock, (running.get(clock) ?? 1) - 1);
+  }
+}
+
+/** @throws AdminError `REPLAY_FAILED` unless all replayed calls take the same steps there */
+export async function requireReplay(
+  services: AdminServices,
+  check: ReplayCheck,
+  asker: Asker,
+): Promise<void> {
+  const { calls, failures, skipped, handlers } = await checkReplay(services, check, asker);
+  // The check has ended early, and nothing may be changed on the strength of it.
+  if (asker.signal.aborted) throw new AdminError("REQUEST_ABORTED", "The request was aborted");
+  if (calls === 0 && skipped > 0) {
+    const text = `None of ${skipped} calls could be replayed within the limits: use "stet replay"`;
+    throw new AdminError("REPLAY_FAILED", text);
+  }
+  if (failures === 0) return;
+  const problems = handlers.flatMap(({ handler, problems: found }) =>
+    found.map(
+      ({ count, example, problem }) => `${handler}, ${count} such as ${example}: ${problem}`,
+    ),
+  );
+  const summary = `Nothing was changed: ${failures} of ${calls} calls would fail with this code`;
+  throw new AdminError("REPLAY_FAILED", [summary, ...problems.slice(0, PROBLEMS_SHOWN)].join("\n"));
+}
+
+function askThrough(runner: QueryRunner, signal: AbortSignal): AskRows {
+  return async <T>(query: string): Promise<readonly T[]> => {
+    const answer = new ByteGatherer();
+    for await (const chunk of (await runner.query(query, "json", signal)).chunks) {
+      answer.add(chunk);
+      // Entries come as hexadecimal digits.
+      if (answer.byteCount > 2 * REPLAYED_JOURNAL_BYTES_MAX) throw new AnswerTooLong();
+    }
+    return decodeJson<{ readonly rows: readonly T[] }>(answer.take()).rows;
+  };
+}

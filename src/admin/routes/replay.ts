@@ -1,0 +1,74 @@
+import { z } from "zod";
+import { deploymentNotFound, invalidField } from "../admin-error.ts";
+import type { AdminServices } from "../admin-services.ts";
+import { additionalHeadersSchema, deploymentUriOf } from "../deployment-request.ts";
+import { discoverDeployment } from "../discovery.ts";
+import { deploymentIdOf } from "../path-parameters.ts";
+import { checkReplay, REPLAYED_CALLS, type ReplayCheck } from "../replay-check.ts";
+import { route } from "../route.ts";
+
+const SAMPLE_MAX = 10_000;
+
+const bodySchema = z.strictObject({
+  uri: z.string().optional().describe("Address of the new code; it need not be registered"),
+  use_http_11: z.boolean().default(false),
+  additional_headers: additionalHeadersSchema,
+  deployment: z
+    .string()
+    .optional()
+    .describe("In place of `uri`: a registered deployment, tried with the calls of the others"),
+  services: z.array(z.string()).optional().describe("All of the deployment if left out"),
+  unfinished: z.boolean().default(false).describe("Leave out completed calls"),
+  sample: z.int().min(1).max(SAMPLE_MAX).default(REPLAYED_CALLS).describe("Calls to replay"),
+});
+
+export const replay = route({
+  method: "POST",
+  path: "/stet/replay",
+  operationId: "replay_calls",
+  // It changes nothing, but makes the node send journals to an address of the client's choice.
+  access: "change",
+  subject: "deployments",
+  summary: "Check whether new code understands recorded calls",
+  tag: "deployment",
+  body: bodySchema,
+  replies: { 200: "For each handler, how many calls were replayed, and where they would fail" },
+  errors: [400, 404, 422, 429, 500],
+
+  async handle(request, services) {
+    const { body } = request;
+    const target = targetOf(body, services);
+    const discovered = await discoverDeployment(services, target, request);
+    const known = discovered.services.map(({ name }) => name);
+    const unknown = body.services?.find((name) => !known.includes(name));
+    if (unknown !== undefined) {
+      throw invalidField("services", `the deployment has ${known.join(", ")}, but no ${unknown}`);
+    }
+    const check = {
+      ...{ ...target, discovered, count: body.sample, isUnfinished: body.unfinished },
+      services: body.services ?? known,
+    };
+    return { status: 200, json: await checkReplay(services, check, request) };
+  },
+});
+
+function targetOf(
+  body: z.output<typeof bodySchema>,
+  { registry }: AdminServices,
+): Omit<ReplayCheck, "discovered"> {
+  if ((body.uri === undefined) === (body.deployment === undefined)) {
+    throw invalidField("uri", "give either the address of new code, or `deployment` with an id");
+  }
+  if (body.uri !== undefined) {
+    return {
+      uri: deploymentUriOf(body.uri),
+      httpVersion: body.use_http_11 ? "http1" : "h2",
+      additionalHeaders: body.additional_headers ?? [],
+    };
+  }
+  const id = deploymentIdOf(body.deployment);
+  const stored = registry.view().storedDeployment(id);
+  if (stored === undefined) throw deploymentNotFound(id);
+  const { uri, httpVersion, additionalHeaders } = stored;
+  return { uri, httpVersion, additionalHeaders, exceptDeployment: id };
+}
