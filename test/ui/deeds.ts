@@ -3,6 +3,7 @@ import { execFile } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import type { Page } from "playwright-core";
+import { changedSignup, serveShop } from "./sample/services.ts";
 import type { Shop } from "./sample/shop.ts";
 
 export interface Deed {
@@ -244,6 +245,23 @@ export const DEEDS: readonly Deed[] = [
       await press(page, "Create");
       await press(page, "Call now");
       await says(page, "1 call so far");
+    },
+  },
+  {
+    does: "asks which runs would break with new code, before and after it is registered",
+    async run(page, { ingress }, ui) {
+      const { server, uri } = await serveShop([changedSignup]);
+      const headers = { "content-type": "application/json" };
+      await fetch(`${ingress}/Signup/zoe/run/send`, { method: "POST", headers, body: '"zoe"' });
+      await page.goto(`${ui}deployments`);
+      await page.getByLabel("New deployment").fill(uri);
+      await press(page, "Look at it");
+      await press(page, "Which runs would break?");
+      await says(page, "Step 1 was run send mail, and is now run send welcome mail.");
+      await press(page, "Register");
+      await press(page, "Could older runs move here?");
+      await says(page, "would break with this code");
+      server.close();
     },
   },
   {

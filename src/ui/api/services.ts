@@ -1,5 +1,6 @@
 /** Services and deployments, as the admin API answers them. */
 import type { ServiceSettings } from "../../admin/console/api-types.ts";
+import type { ReplayReport } from "../../replay/replay-report.ts";
 import { request } from "./client.ts";
 
 export interface Handler {
@@ -64,6 +65,14 @@ export function registerDeployment(
   isDryRun: boolean,
 ): Promise<{ readonly id: string; readonly services: readonly Service[] }> {
   return request(["deployments"], { method: "POST", json: { uri, dry_run: isDryRun } });
+}
+
+/** New code at an address, or a registered deployment by its id. */
+export type ReplayedCode = { readonly uri: string } | { readonly deployment: string };
+
+/** Replays unfinished runs against some code, without effects. */
+export function replayCalls(code: ReplayedCode): Promise<ReplayReport> {
+  return request(["stet", "replay"], { method: "POST", json: { ...code, unfinished: true } });
 }
 
 export function removeDeployment(id: string): Promise<void> {

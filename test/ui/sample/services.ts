@@ -125,8 +125,19 @@ const checkout = restate.object({
 });
 
 /** Serves the shop on this machine; resolves with the server and its address. */
-export async function serveShop(): Promise<{ readonly server: Http2Server; readonly uri: string }> {
-  const services = [payments, orders, inventory, signup, checkout];
+/** The next release of `Signup`, in which a step has another name. */
+export const changedSignup = restate.workflow({
+  name: "Signup",
+  handlers: {
+    run: async (context: restate.WorkflowContext): Promise<void> => {
+      await context.run("send welcome mail", () => "code");
+    },
+  },
+});
+
+export async function serveShop(
+  services: restate.EndpointOptions["services"] = [payments, orders, inventory, signup, checkout],
+): Promise<{ readonly server: Http2Server; readonly uri: string }> {
   const handler = restate.createEndpointHandler({ services, logger: () => {} });
   const server = createServer(handler).listen(0, "127.0.0.1");
   await once(server, "listening");

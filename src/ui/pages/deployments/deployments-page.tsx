@@ -16,6 +16,7 @@ import { Problem, SentenceLine } from "../../parts/sentence.tsx";
 import { StateCountList } from "../../parts/state-counts.tsx";
 import { Time } from "../../parts/time.tsx";
 import { Register } from "./register.tsx";
+import { ReplayCheck } from "./replay-check.tsx";
 
 interface Loaded {
   readonly deployments: readonly Deployment[];
@@ -135,12 +136,23 @@ function Card({ deployment, known, onChange }: CardProps) {
           </span>
         ))}
       </p>
+      {replacesOthers(deployment, known) && (
+        <ReplayCheck name="Could older runs move here?" code={{ deployment: id }} />
+      )}
     </section>
   );
 }
 
 function isNewest(name: string, id: string, { services }: Loaded): boolean {
   return services.some((service) => service.name === name && service.deployment_id === id);
+}
+
+/** Whether it takes new calls of a service that another deployment has, too. */
+function replacesOthers({ id, services }: Deployment, known: Loaded): boolean {
+  const newest = services.map(({ name }) => name).filter((name) => isNewest(name, id, known));
+  return known.deployments.some(
+    (other) => other.id !== id && other.services.some(({ name }) => newest.includes(name)),
+  );
 }
 
 /** What keeps a deployment in use. */

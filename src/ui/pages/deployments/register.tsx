@@ -1,6 +1,7 @@
 import { useSignal } from "@preact/signals";
 import { registerDeployment, type Service } from "../../api/services.ts";
 import { counted, visible } from "../../model/format.ts";
+import { ReplayCheck } from "./replay-check.tsx";
 
 type Stage =
   | { readonly kind: "idle" }
@@ -53,6 +54,7 @@ export function Register({ onDone }: { readonly onDone: () => void }) {
               .join(", ")}
             . Nothing is changed yet.
           </p>
+          <ReplayCheck name="Which runs would break?" code={{ uri: value.uri }} />
           <button type="button" class="main" onClick={() => void ask(value.uri, false)}>
             Register
           </button>

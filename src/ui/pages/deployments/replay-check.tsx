@@ -1,0 +1,85 @@
+import { useSignal } from "@preact/signals";
+import { factsOfKind } from "../../../journal/step-kinds.ts";
+import type { ReplayedStep, ReplayProblem, ReplayReport } from "../../../replay/replay-report.ts";
+import { type ReplayedCode, replayCalls } from "../../api/services.ts";
+import { to } from "../../frame/place.ts";
+import { counted, shortId, visible } from "../../model/format.ts";
+import { Deed } from "../../parts/deed.tsx";
+
+/** Asks which runs would break with some code, and shows at which step. */
+export function ReplayCheck({
+  name,
+  code,
+}: {
+  readonly name: string;
+  readonly code: ReplayedCode;
+}) {
+  const report = useSignal<ReplayReport | undefined>(undefined);
+  const run = async (): Promise<void> => {
+    report.value = undefined;
+    report.value = await replayCalls(code);
+  };
+  return (
+    <div class="replay">
+      <Deed name={name} run={run} />
+      <div role="status">{report.value !== undefined && <Report report={report.value} />}</div>
+    </div>
+  );
+}
+
+function Report({ report }: { readonly report: ReplayReport }) {
+  const { calls, failures, skipped, handlers } = report;
+  return (
+    <>
+      <p>
+        <strong>{verdictOf(report)}</strong>
+        {skipped > 0 && ` ${counted(skipped, "run")} could not be checked: too long, or too many.`}
+        {calls > 0 && failures === 0 && " No step has run for this check."}
+      </p>
+      {handlers.flatMap(({ handler, problems }) =>
+        problems.map((problem) => (
+          <Breakage key={`${handler} ${problem.problem}`} handler={handler} found={problem} />
+        )),
+      )}
+    </>
+  );
+}
+
+function verdictOf({ calls, failures }: ReplayReport): string {
+  if (calls === 0) return "There is no unfinished run to check.";
+  const runs = counted(calls, "unfinished run");
+  return failures === 0
+    ? `${runs} would continue with this code.`
+    : `${failures} of ${runs} would break with this code.`;
+}
+
+function Breakage({ handler, found }: { readonly handler: string; readonly found: ReplayProblem }) {
+  const { count, example, step, recorded, attempted, problem } = found;
+  const sides = recorded && attempted && [wordsOf(recorded), wordsOf(attempted)];
+  // Steps of the same kind and name differ in their values, which only the text has.
+  const differs = sides !== undefined && sides[0] !== sides[1];
+  return (
+    <div class="notice bad">
+      <p>
+        <span class="users">{visible(handler)}</span>: {counted(count, "run")}, such as{" "}
+        <a class="mono" href={to(["invocations", example])}>
+          {shortId(example)}
+        </a>
+        {differs && (
+          <>
+            . Step {step} was <code class="users">{sides[0]}</code>, and is now{" "}
+            <code class="users">{sides[1]}</code>.
+          </>
+        )}
+      </p>
+      <details open={!differs}>
+        <summary class="soft">Details</summary>
+        <pre class="stack users">{problem.split("\n").map(visible).join("\n")}</pre>
+      </details>
+    </div>
+  );
+}
+
+function wordsOf({ kind, name }: ReplayedStep): string {
+  return `${factsOfKind(kind).word ?? kind} ${visible(name)}`.trim();
+}
