@@ -5,6 +5,7 @@ import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LocalHandlers } from "../endpoint/local-handlers.ts";
 import { findRegistered, listServices, register, type Service } from "../endpoint/registration.ts";
+import { checkWaitingCalls } from "./check-waiting.ts";
 
 export interface RegisteredServiceOptions {
   /** Such as http://localhost:9080. */
@@ -94,6 +95,10 @@ export class RegisteredService {
       const { usesHttp1, handlers } = (await this.#choose()) ?? {};
       if (handlers?.areThere !== true || handlers.served === undefined) return;
       const served = JSON.stringify([usesHttp1, ...handlers.served]);
+      if (served !== this.#registered || this.#isMissed) {
+        const lines = await checkWaitingCalls({ ...this.#options, usesHttp1: usesHttp1 === true });
+        for (const line of lines) warn(line);
+      }
       if (served !== this.#registered) {
         await this.#register(served, { usesHttp1: usesHttp1 === true, sdk: handlers.sdk });
       } else if (this.#isMissed) {

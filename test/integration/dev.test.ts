@@ -89,6 +89,26 @@ test("a service is started, shown at work, and registered again when it is edite
   await expect(fetch(`http://127.0.0.1:${ports[3]}/health`)).rejects.toThrow();
 });
 
+test("a change that would break waiting calls is named before they wake up", async () => {
+  const order = (step: string) => `price: async () => 5, order: async (context) => {
+    await context.run("${step}", () => 1);
+    console.log("sleeps");
+    await context.sleep({ days: 1 });
+  }`;
+  writeService(order("charge"));
+  const development = develop("--", process.execPath, "app.mjs");
+  await development.whenSaid("Registered");
+  await call("order/send");
+  await development.whenSaid("sleeps");
+
+  writeService(order("pay"));
+
+  await development.whenSaid("This code would break 1 of 1 unfinished calls");
+  await development.whenSaid('step 1 was run "charge", and is now run "pay"');
+  expect(await call("price")).toBe(5);
+  expect(await development.end("SIGTERM")).toBe(0);
+});
+
 test("a service that somebody else starts is found, and missed until then", async () => {
   const development = develop();
   await development.whenSaid("No service found at");
