@@ -31,8 +31,6 @@ const PROBLEMS_SHOWN = 5;
 /** Checks that are running, by the clock of their node: a process may have several nodes. */
 const running = new WeakMap<object, number>();
 
-class AnswerTooLong extends Error {}
-
 /** @throws AdminError if the client may not, or it cannot be known what the new code would do */
 export async function checkReplay(
   { introspection, post, clock }: AdminServices,
@@ -49,9 +47,7 @@ export async function checkReplay(
   if (introspection === undefined) {
     throw new AdminError("QUERY_UNAVAILABLE", "The replay check needs a node that answers SQL");
   }
-  const { ReplayTarget, ReplayUnanswered, readJournal, replayCalls } = await import(
-    "../replay/index.ts"
-  );
+  const { ReplayTarget, ReplayUnanswered, replayCalls } = await import("../replay/index.ts");
   const others = running.get(clock) ?? 0;
   if (others >= REPLAY_CHECKS_MAX) {
     const text = `This node runs ${others} replay checks already; ask again when one has ended`;
@@ -59,21 +55,16 @@ export async function checkReplay(
   }
   running.set(clock, others + 1);
   const { uri, httpVersion, additionalHeaders, discovered, ...choice } = check;
-  const ask = askThrough(introspection, signal);
   const endMs = clock.monotonicMs() + REPLAY_CHECK_MS_MAX;
   try {
     return await replayCalls({
       ...choice,
       count: choice.count ?? REPLAYED_CALLS,
-      ask,
+      ask: askThrough(introspection, signal),
       target: new ReplayTarget(discovered, ({ headers, ...request }) =>
         post({ ...request, uri, httpVersion, headers: [...headers, ...additionalHeaders] }),
       ),
-      journalOf: (id) =>
-        readJournal(ask, id).catch((error: unknown) => {
-          if (error instanceof AnswerTooLong) return undefined;
-          throw error;
-        }),
+      journalBytesMax: REPLAYED_JOURNAL_BYTES_MAX,
       isOver: () => signal.aborted || clock.monotonicMs() > endMs,
     });
   } catch (cause) {
@@ -110,11 +101,7 @@ export async function requireReplay(
 function askThrough(runner: QueryRunner, signal: AbortSignal): AskRows {
   return async <T>(query: string): Promise<readonly T[]> => {
     const answer = new ByteGatherer();
-    for await (const chunk of (await runner.query(query, "json", signal)).chunks) {
-      answer.add(chunk);
-      // Entries come as hexadecimal digits.
-      if (answer.byteCount > 2 * REPLAYED_JOURNAL_BYTES_MAX) throw new AnswerTooLong();
-    }
+    for await (const chunk of (await runner.query(query, "json", signal)).chunks) answer.add(chunk);
     return decodeJson<{ readonly rows: readonly T[] }>(answer.take()).rows;
   };
 }

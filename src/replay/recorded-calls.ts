@@ -19,6 +19,8 @@ export interface CallChoice {
   readonly count: number;
   /** None of those that run there, or ran there. */
   readonly exceptDeployment?: string | undefined;
+  /** None that has completed. */
+  readonly isUnfinished?: boolean;
 }
 
 interface OriginRow {
@@ -63,13 +65,14 @@ const JOURNAL_BYTES_MAX = 64 * 1024 * 1024;
 /** Names the calls to replay: those that are under way first, and of each handler the latest. */
 export async function findCalls(
   ask: AskRows,
-  { services, count, exceptDeployment }: CallChoice,
+  { services, count, exceptDeployment, isUnfinished }: CallChoice,
 ): Promise<readonly Omit<RecordedCall, "entries">[]> {
   const names = listOf(services);
   const elsewhere =
     exceptDeployment === undefined
       ? ""
       : `AND pinned_deployment_id IS DISTINCT FROM ${listOf([exceptDeployment])}`;
+  const unfinished = isUnfinished === true ? "AND status <> 'completed'" : "";
   const columns =
     "id, target_service_name, target_handler_name, target_service_key, target_service_ty, " +
     "pinned_service_protocol_version, created_at, scope, idempotency_key, limit_key, " +
@@ -78,7 +81,7 @@ export async function findCalls(
     `SELECT ${columns}, has_ended FROM (SELECT ${columns}, row_number() OVER (PARTITION BY ` +
       "target_service_name, target_handler_name, status = 'completed' ORDER BY created_at DESC) " +
       "AS place, status = 'completed' AS has_ended FROM sys_invocation " +
-      `WHERE journal_size > 1 AND target_service_name IN (${names}) ${elsewhere}) ` +
+      `WHERE journal_size > 1 AND target_service_name IN (${names}) ${elsewhere} ${unfinished}) ` +
       `ORDER BY has_ended, place LIMIT ${count}`,
   );
   const origins = await findOrigins(ask, rows);

@@ -14,8 +14,8 @@ import type { ReplayTarget } from "./replay-target.ts";
 /** What to replay against which code. */
 export interface ReplayRequest extends Omit<CallChoice, "services"> {
   readonly ask: AskRows;
-  /** In place of `ask`, for journals; undefined for one that is too long. */
-  readonly journalOf?: (id: InvocationId) => Promise<RecordedCall["entries"] | undefined>;
+  /** Longer journals are skipped. */
+  readonly journalBytesMax?: number;
   readonly target: ReplayTarget;
   /** All of the target if left out. */
   readonly services?: readonly string[] | undefined;
@@ -46,7 +46,7 @@ const NOTE_EVERY = 100;
  */
 export async function replayCalls(request: ReplayRequest): Promise<ReplayReport> {
   const { ask, target, onProgress, isOver = () => false } = request;
-  const { journalOf = (id) => readJournal(ask, id) } = request;
+  const journalOf = (id: InvocationId) => readJournal(ask, id, request.journalBytesMax);
   const services = request.services ?? target.manifest.services.map(({ name }) => name);
   const calls = services.length === 0 ? [] : [...(await findCalls(ask, { ...request, services }))];
   const reports = new Map<string, Collected>();

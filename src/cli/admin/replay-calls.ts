@@ -34,8 +34,20 @@ export async function replayFromHere(
   }
 }
 
-export function describeReplay(run: Pick<Run, "table">, { handlers }: ReplayReport): string {
-  if (handlers.length === 0) return "There are no calls of these services to replay";
+/** Sums a report up. A check that had to skip all calls has shown nothing, and does not pass. */
+export function hasPassed({ note }: Pick<Run, "note">, report: ReplayReport): boolean {
+  const { calls, failures, skipped } = report;
+  note(`${calls - failures} of ${calls} calls take the same steps`);
+  if (skipped > 0)
+    note(`${skipped} more were skipped: their journals are too long, or time ran out`);
+  return failures === 0 && (calls > 0 || skipped === 0);
+}
+
+export function describeReplay(run: Pick<Run, "table">, report: ReplayReport): string {
+  const { handlers, skipped } = report;
+  if (handlers.length === 0) {
+    return skipped > 0 ? "No call was replayed" : "There are no calls of these services to replay";
+  }
   const table = run.table(
     ["HANDLER", "CALLS", "WOULD FAIL"],
     handlers.map(({ handler, calls, problems }) => [

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { adminCommand, runs } from "../command.ts";
 import { usageError } from "../operator/operator-error.ts";
-import { describeReplay, replayFromHere } from "./replay-calls.ts";
+import { describeReplay, hasPassed, replayFromHere } from "./replay-calls.ts";
 
 interface ReplayOptions {
   readonly deployment: string;
@@ -35,8 +35,6 @@ export function replayCommand(): Command {
     const usesHttp1 = http1 === true;
     const report = await replayFromHere(run, { deployment, services, usesHttp1, count });
     run.report(report, () => describeReplay(run, report));
-    const { calls, failures } = report;
-    run.note(`${calls - failures} of ${calls} calls take the same steps`);
-    return failures === 0 ? 0 : 1;
+    return hasPassed(run, report) ? 0 : 1;
   });
 }

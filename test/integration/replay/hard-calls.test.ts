@@ -1,12 +1,7 @@
 // Calls that are hard to replay: in the middle of a step, cancelled, restarted, or very long.
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import {
-  ReplayTarget,
-  ReplayUnanswered,
-  readJournal,
-  replayCalls,
-} from "../../../src/replay/index.ts";
+import { ReplayTarget, ReplayUnanswered, replayCalls } from "../../../src/replay/index.ts";
 import { TestServer } from "../../../src/testing/index.ts";
 import { problemsOf, replayWith, rowsOf, serve, step } from "./recording.ts";
 
@@ -195,8 +190,9 @@ test("a journal that is too long is counted as skipped", async () => {
   const replayUpTo = (bytes: number) =>
     serve([jobs(work)], async (uri) => {
       const target = await ReplayTarget.open(uri, false);
-      const journalOf = (id: string) => readJournal(ask, id, bytes);
-      return await replayCalls({ ask, target, count: 1, journalOf }).finally(target.close);
+      return await replayCalls({ ask, target, count: 1, journalBytesMax: bytes }).finally(
+        target.close,
+      );
     });
 
   expect(await replayUpTo(2_000)).toMatchObject({ calls: 0, skipped: 1 });

@@ -9,7 +9,7 @@ import {
   readServices,
   type ServiceReply,
 } from "../registry.ts";
-import { describeReplay } from "../replay-calls.ts";
+import { describeReplay, hasPassed } from "../replay-calls.ts";
 import { readSchedules } from "../schedules/read-schedules.ts";
 
 interface RegisterOptions {
@@ -108,11 +108,9 @@ async function understandsCalls(
     body: { uri, use_http_11, additional_headers },
     timeoutMs: Math.max(run.client.timeoutMs, REPLAY_MS_MAX),
   });
-  const { calls, failures, skipped } = report;
-  if (skipped > 0) run.note(`${skipped} calls were too long or too many: "stet replay" takes all`);
-  if (failures === 0 && (calls > 0 || skipped === 0)) return true;
+  if (hasPassed(run, report)) return true;
   run.show(describeReplay(run, report));
-  run.note(`Not registered: ${calls - failures} of ${calls + skipped} calls take the same steps`);
+  run.note("Not registered");
   return false;
 }
 
