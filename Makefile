@@ -15,7 +15,7 @@ SOURCES = $(shell find src cluster proto -type f \( -name '*.ts' -o -name '*.js'
 
 .DEFAULT_GOAL := help
 .PHONY: .build/revision help setup dev cluster build check format test replay-record test-raft packages newcomer manifests h2spec grpc ui web-ui integration conformance \
-  ordinary sql-compat soak sdk examples crash crash-ingestion bench failover-bench linearizability upgrade proto generate verify clean
+  ordinary sql-compat soak sdk kafka examples crash crash-ingestion bench failover-bench linearizability upgrade proto generate verify clean
 
 help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' Makefile
@@ -136,6 +136,9 @@ sdk: setup ## deployments in Python, Go, Java and Rust; needs those toolchains
 
 examples: setup ## the examples of docs/examples in all languages do what they show
 	@$(NODE) test/examples/run.ts $(ARGS)
+
+kafka: setup test/conformance/node_modules/.stet-setup ## tests with a real Kafka broker; needs Java with Maven
+	@$(VITEST) --project kafka
 
 crash: setup ## SIGKILL under load, again and again; nothing lost, nothing twice
 	@$(NODE) test/crash/run.ts $(ARGS)

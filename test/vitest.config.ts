@@ -59,6 +59,17 @@ export default defineConfig({
         },
       },
       { extends: true, test: { name: "tidy", include: ["test/tidy/**/*.test.ts"] } },
+      // Need Java, and start a broker each.
+      {
+        extends: true,
+        test: {
+          ...integration,
+          name: "kafka",
+          include: ["test/kafka/*.test.ts"],
+          testTimeout: 180_000,
+          hookTimeout: 300_000,
+        },
+      },
       ...(isInTwoParts ? integrationInTwoParts : [integration]).map((test) => ({
         extends: true as const,
         test,

@@ -40,6 +40,8 @@ const PLACED = {
   outExtension: { ".js": ".mjs" },
   sourcemap: true,
   external: [...OUTSIDE, ...OF_USERS],
+  // Kafka's compression, with its WebAssembly in the script instead of a file.
+  alias: { "@platformatic/wasm-utils": "@platformatic/wasm-utils/bundled" },
   metafile: true,
 };
 

@@ -12,6 +12,7 @@ import type { ContractDesk } from "#contracts";
 import type { Question } from "#filter-words";
 import type { Authenticator } from "#gate/identity";
 import type { TokenRegistry } from "#gate/token-registry";
+import type { KafkaClusters } from "#kafka";
 import type { InvocationId } from "#model";
 import type {
   AuditStore,
@@ -106,6 +107,7 @@ export interface AdminServices {
   readonly authenticators: readonly Authenticator[];
   readonly certificates: CertificateDesk;
   readonly contracts: ContractDesk;
+  readonly kafkaClusters: KafkaClusters;
   readonly partitions: PartitionClient;
   readonly sendCall: SendCall;
   readonly inspection: PartitionInspection;

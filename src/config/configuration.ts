@@ -34,6 +34,7 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
       dialsInFromLoopback: values.ingress["dial-in-from-loopback"],
       takesIngestion: !values.ingress["ingestion-api"].disable,
       contractsFolder: values.ingress["contracts-dir"],
+      kafkaClusters: values.ingress["kafka-clusters"] ?? [],
       http2StreamsMax: values.ingress["http2-max-concurrent-streams"],
       // Undefined: a moment if there are other nodes, else none.
       shutdownDelayMs: values.ingress["shutdown-delay"],

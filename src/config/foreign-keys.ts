@@ -86,7 +86,6 @@ const REMOVED = words(`
 `);
 
 const NOT_YET = words(`
-  ingress.kafka-clusters
   worker.invoker.request-compression-threshold worker.invoker.aws-profile
   worker.invoker.aws-assume-role-external-id worker.invoker.invocation-throttling
   worker.invoker.action-throttling admin.query-engine.rate-limiting

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { kafkaClusters } from "./kafka-clusters-leaf.ts";
 import { byteSize, choice, duration, integer, text, toggle } from "./leaf.ts";
 import { listenerShape, requestsLimit, requireTls } from "./listener-section.ts";
 
@@ -63,6 +64,12 @@ export const ingressSection = z
           ),
       })
       .prefault({}),
+    "kafka-clusters": kafkaClusters()
+      .optional()
+      .describe(
+        "Kafka clusters for subscriptions and events; give all nodes the same. Those of " +
+          "`stet kafka-clusters create` need no restart.",
+      ),
     "contracts-dir": text()
       .optional()
       .describe(

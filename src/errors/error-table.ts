@@ -4,6 +4,7 @@ import { CLUSTER_ERRORS, COMMAND_ERRORS } from "./cluster-errors.ts";
 import { CONTRACT_ERRORS } from "./contract-errors.ts";
 import { DEPLOYMENT_ERRORS } from "./deployment-errors.ts";
 import { type ErrorDefinition, GRPC_STATUSES } from "./error-definition.ts";
+import { KAFKA_ERRORS } from "./kafka-errors.ts";
 import { NODE_ERRORS, SNAPSHOT_ERRORS } from "./node-errors.ts";
 import { OPERATION_ERRORS } from "./operation-errors.ts";
 import { REQUEST_ERRORS } from "./request-errors.ts";
@@ -23,6 +24,7 @@ export const ERRORS = {
   ...SCHEDULE_ERRORS,
   ...OPERATION_ERRORS,
   ...CONTRACT_ERRORS,
+  ...KAFKA_ERRORS,
   ...ACCESS_ERRORS,
   ...SEALING_ERRORS,
   ...NODE_ERRORS,

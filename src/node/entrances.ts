@@ -18,6 +18,7 @@ import { type Access, openGate } from "./access.ts";
 import type { NodeAudit } from "./audit.ts";
 import type { NodeContracts } from "./contracts.ts";
 import { openDialInDesk } from "./dial-in-desk.ts";
+import type { NodeKafka } from "./kafka.ts";
 import { encrypts } from "./keys.ts";
 import { ingressObserver, measuredMetadata } from "./metrics/metrics.ts";
 import type { NodeOptions } from "./options.ts";
@@ -58,6 +59,7 @@ export interface Inside {
   readonly keys: ClusterKeys | undefined;
   readonly rules: RuleRegistry;
   readonly contracts: NodeContracts;
+  readonly kafka: NodeKafka;
   readonly audit: NodeAudit;
   readonly access: Access;
   /** Which invocations of the cluster wait in vain. */
@@ -179,7 +181,7 @@ export interface AdminTools {
 /** Makes what answers operators. */
 export async function openAdmin(
   options: NodeOptions,
-  { host, registry, rules, contracts, access, audit, cluster }: Inside,
+  { host, registry, rules, contracts, kafka, access, audit, cluster }: Inside,
   { introspection, discover, post, certificates, ingressUrl }: AdminTools,
 ): Promise<Admin> {
   const { world, logger, configuration, version } = options;
@@ -200,6 +202,7 @@ export async function openAdmin(
     registry,
     rules,
     contracts: contracts.desk,
+    kafkaClusters: kafka.clusters,
     audit: audit.log,
     auditStore: audit.store,
     tokens: access.tokens,

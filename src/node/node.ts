@@ -15,6 +15,7 @@ import { openContracts } from "./contracts.ts";
 import { Deployments } from "./deployments.ts";
 import { type Inside, openAdmin, openIngress, openIntrospection, openRules } from "./entrances.ts";
 import { joinCluster } from "./join-cluster.ts";
+import { openKafka } from "./kafka.ts";
 import { registerMetrics } from "./neighbours.ts";
 import { reportOpenPorts } from "./open-ports.ts";
 import type { NodeOptions } from "./options.ts";
@@ -143,10 +144,12 @@ class StetNode {
     registerRestoreReport(cluster, lostWaits);
     const rules = await openRules(this.#options, { cluster, host });
     this.#closers.push(() => rules.close());
-    const [contracts, access] = await Promise.all([
+    const [contracts, access, kafka] = await Promise.all([
       openContracts(this.#options, { cluster, registry }),
       openAccess(this.#options, cluster),
+      openKafka(this.#options, { cluster, keys }),
     ]);
+    this.#closers.push(() => kafka.close());
     this.#closers.push(() => contracts.close());
     this.#closers.push(() => access.tokens.close());
     this.#closers.push(() => access.signOn?.close());
@@ -157,7 +160,7 @@ class StetNode {
     this.#audit = audit;
     this.#closers.push(() => audit.log.close());
     this.#metricsGate = openGate(this.#options, { access, audit }, "admin");
-    const lists = { registry, rules, contracts, access, audit, lostWaits };
+    const lists = { registry, rules, contracts, kafka, access, audit, lostWaits };
     const inside: Inside = { cluster, host, keys, ...lists };
     const ingress = openIngress(this.#options, inside, this.#deployments.dialIns);
     this.#closers.push(() => this.#closeIngress(ingress, cluster));

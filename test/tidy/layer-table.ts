@@ -125,6 +125,7 @@ const EVERYTHING = [
   "src/admin",
   "src/introspection",
   "src/snapshots",
+  "src/kafka",
   outbound,
   "src/cli",
   "src/listener",
@@ -199,6 +200,7 @@ export const LAYERS: readonly Layer[] = [
     imports: [base, errors, access, gate, outbound, "src/schema"],
   },
   { folder: "src/contracts", imports: [base, errors, "src/schema"] },
+  { folder: "src/kafka", imports: [base, errors, outbound, "src/schema"] },
   { folder: authority, imports: [base, errors, "src/config", "src/schema"] },
   { folder: "src/state-machine", imports: [base, model] },
   { folder: "src/records", imports: [base, model, "src/state-machine", formats] },
@@ -240,6 +242,7 @@ export const LAYERS: readonly Layer[] = [
     folder: "src/admin",
     imports: [
       authority,
+      "src/kafka",
       ...EDGE,
       filterWords,
       clusterStatus,

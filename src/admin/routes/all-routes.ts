@@ -15,6 +15,7 @@ import {
 } from "./deployments.ts";
 import { invocationLists } from "./invocation-lists.ts";
 import { kafka } from "./kafka.ts";
+import { kafkaClusterRoutes } from "./kafka-clusters.ts";
 import { modifyState } from "./modify-state.ts";
 import { operationRoutes } from "./operations.ts";
 import { query } from "./query.ts";
@@ -64,6 +65,7 @@ export const ALL_ROUTES: readonly Route[] = [
   ...operationRoutes,
   ...invocationLists,
   ...consoleRoutes,
+  ...kafkaClusterRoutes,
   ...kafka,
   ...contractRoutes,
   ...accessRoutes,

@@ -5,18 +5,7 @@ import { type Route, route } from "../route.ts";
 
 const NOT_YET = "This server cannot read from Kafka yet";
 const subject = "deployments";
-const clusters = { path: "/kafka-clusters", subject, tag: "kafka_cluster" } as const;
 const subscriptions = { path: "/subscriptions", subject, tag: "subscription" } as const;
-
-const listClusters = route({
-  ...clusters,
-  method: "GET",
-  operationId: "list_kafka_clusters",
-  access: "read",
-  summary: "List Kafka clusters; there are none yet",
-  replies: { 200: "An empty list" },
-  handle: () => ({ status: 200, json: { clusters: [] } }),
-});
 
 const listSubscriptions = route({
   ...subscriptions,
@@ -29,7 +18,7 @@ const listSubscriptions = route({
   handle: () => ({ status: 200, json: { subscriptions: [] } }),
 });
 
-function refused(about: typeof clusters | typeof subscriptions, consequence: string): Route {
+function refused(about: typeof subscriptions, consequence: string): Route {
   return route({
     ...about,
     method: "POST",
@@ -44,11 +33,8 @@ function refused(about: typeof clusters | typeof subscriptions, consequence: str
   });
 }
 
-function missing(
-  method: "GET" | "PATCH" | "DELETE",
-  about: typeof clusters | typeof subscriptions,
-): Route {
-  const [name, kind] = about === clusters ? ["name", "Kafka cluster"] : [about.tag, about.tag];
+function missing(method: "GET" | "PATCH" | "DELETE", about: typeof subscriptions): Route {
+  const [name, kind] = [about.tag, about.tag];
   return route({
     ...about,
     method,
@@ -66,16 +52,11 @@ function missing(
 }
 
 export const kafka: readonly Route[] = [
-  listClusters,
-  refused(clusters, "so that it takes no Kafka cluster"),
   listSubscriptions,
   refused(
     subscriptions,
     "so that it takes no subscription; a consumer may call the ingress instead",
   ),
-  missing("GET", clusters),
   missing("GET", subscriptions),
-  missing("PATCH", clusters),
-  missing("DELETE", clusters),
   missing("DELETE", subscriptions),
 ];

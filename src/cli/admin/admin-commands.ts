@@ -4,6 +4,7 @@ import { auditCommands } from "./audit/audit-commands.ts";
 import { deploymentsCommands } from "./deployments/deployments-commands.ts";
 import { invocationsCommands } from "./invocations/invocations-commands.ts";
 import { kafkaCommands } from "./kafka.ts";
+import { kafkaClusterCommands } from "./kafka-clusters.ts";
 import { loginCommand, logoutCommand } from "./login.ts";
 import { replayCommand } from "./replay-command.ts";
 import { rulesCommands } from "./rules.ts";
@@ -27,6 +28,7 @@ export function createAdminCommands(): Command[] {
     searchCommand(),
     rulesCommands(),
     vqueuesCommands(),
+    kafkaClusterCommands(),
     ...kafkaCommands(),
     accessCommands(),
     loginCommand(),

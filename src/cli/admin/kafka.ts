@@ -13,9 +13,8 @@ const REFUSED: readonly (readonly [name: string, alias?: string])[] = [
 
 /** `stet kafka-clusters` and `stet subscriptions` */
 export function kafkaCommands(): Command[] {
-  const clusters = kafkaGroup("kafka-clusters", "clusters");
   const subscriptions = kafkaGroup("subscriptions", "subscriptions");
-  return [clusters.alias("kc"), subscriptions.alias("sub")];
+  return [subscriptions.alias("sub")];
 }
 
 function kafkaGroup(name: string, field: string): Command {

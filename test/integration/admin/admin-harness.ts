@@ -15,6 +15,7 @@ import type { Random } from "#base/random";
 import { ContractDesk, ContractRegistry } from "#contracts";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { TokenRegistry } from "#gate/token-registry";
+import { KafkaClusters } from "#kafka";
 import { HttpServer } from "#listener/http-server";
 import { Listener } from "#listener/listener";
 import type { InvocationId } from "#model";
@@ -214,6 +215,7 @@ export async function startAdmin(
   const admin = createAdmin({
     registry,
     contracts,
+    kafkaClusters: await KafkaClusters.open({ documents, configured: [], clock, logger }),
     tokens: await TokenRegistry.open({ documents, clock, logger }),
     certificates: new CertificateDesk({
       folder: new AccessFolder(join(tmpdir(), "stet-admin-without-certificates")),

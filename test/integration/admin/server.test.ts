@@ -124,7 +124,7 @@ describe("the server", () => {
       await admin.call("GET", "/kafka-clusters"),
     ];
     expect(lists.map(({ json }) => json)).toEqual([{ subscriptions: [] }, { clusters: [] }]);
-    for (const path of ["/subscriptions", "/kafka-clusters"]) {
+    for (const path of ["/subscriptions"]) {
       const refused = await admin.call("POST", path, {});
       expect([refused.status, refused.json.message]).toEqual([
         501,

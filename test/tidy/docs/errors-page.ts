@@ -5,6 +5,7 @@ import { CALL_ERRORS } from "../../../src/errors/call-errors.ts";
 import { CLUSTER_ERRORS, COMMAND_ERRORS } from "../../../src/errors/cluster-errors.ts";
 import { CONTRACT_ERRORS } from "../../../src/errors/contract-errors.ts";
 import { DEPLOYMENT_ERRORS } from "../../../src/errors/deployment-errors.ts";
+import { KAFKA_ERRORS } from "../../../src/errors/kafka-errors.ts";
 import { NODE_ERRORS, SNAPSHOT_ERRORS } from "../../../src/errors/node-errors.ts";
 import { OPERATION_ERRORS } from "../../../src/errors/operation-errors.ts";
 import { REQUEST_ERRORS } from "../../../src/errors/request-errors.ts";
@@ -22,6 +23,7 @@ const ANSWERS: readonly Group[] = [
   ["Schedules", SCHEDULE_ERRORS],
   ["Operations on many", OPERATION_ERRORS],
   ["Contracts", CONTRACT_ERRORS],
+  ["Kafka", KAFKA_ERRORS],
   ["Tokens", ACCESS_ERRORS],
   ["Encryption", SEALING_ERRORS],
   ["Partitions and nodes", NODE_ERRORS],

@@ -263,7 +263,7 @@ test("the address is found as the original's command finds it", () => {
 test("Kafka is refused in one sentence, whatever is asked of it", async () => {
   const { run, asked } = await serve({});
 
-  const { exitCode, noted } = await run("kc create c -f file --edit bootstrap.servers=a:1");
+  const { exitCode, noted } = await run("sub create kafka://a/b service://A/b");
 
   expect(exitCode).toBe(1);
   expect(noted).toContain("does not read from Kafka yet");

@@ -1,0 +1,86 @@
+/** Properties of Kafka clients, as people keep them in files. */
+import { parse } from "smol-toml";
+import { decodeText, TextEncodingError } from "#base/decode-text";
+import { usageError } from "../operator/operator-error.ts";
+import { readInput } from "../read-input.ts";
+
+export type Properties = Record<string, string>;
+
+const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };
+
+/** Reads `key=value` lines, or TOML with a table `[properties]`. @throws OperatorError */
+export async function readProperties(path: string): Promise<Properties> {
+  const source = path === "-" ? "the standard input" : path;
+  try {
+    const text = decodeText(await readInput(path));
+    const isToml = path.endsWith(".toml") || /^\s*\[properties[\].]/m.test(text);
+    return isToml ? parseToml(text, source) : parseProperties(text, source);
+  } catch (error) {
+    throw error instanceof TextEncodingError ? usageError(`${source}: ${error.message}`) : error;
+  }
+}
+
+/**
+ * Lines of `key=value` or `key: value`. As in Java, a backslash continues a line, and escapes
+ * `\n`, `\r`, `\t`, `\\`, `\=`, `\:` and quotes. Quotes around a whole value are dropped.
+ * Errors never quote a line, since it may hold a password.
+ *
+ * @throws OperatorError
+ */
+export function parseProperties(text: string, source: string): Properties {
+  const lines = text.split(/\r\n?|\n/).map((line) => line.trim());
+  const properties = new Map<string, string>();
+  for (let index = 0; index < lines.length; index++) {
+    const place = `Line ${index + 1} of ${source}`;
+    let line = lines[index] ?? "";
+    if (/^([#!]|$)/.test(line)) continue;
+    while (/(?<!\\)(\\\\)*\\$/.test(line)) line = line.slice(0, -1) + (lines[++index] ?? "");
+    const [, name, written] = /^([\w.-]+)\s*[=:]\s*(.*)$/s.exec(line) ?? [];
+    if (name === undefined || written === undefined) {
+      throw usageError(`${place} is not key=value; begin a comment with #`);
+    }
+    const bare = /^(["'])([^"']*)\1$/.exec(written)?.[2] ?? written;
+    const value = bare.replace(/\\([nrt\\=:"'])/g, (_all, sign: string) => ESCAPES[sign] ?? sign);
+    if ((properties.get(name) ?? value) !== value) {
+      throw usageError(`${place} gives ${name} a second value; remove one of them`);
+    }
+    properties.set(name, value);
+  }
+  return Object.fromEntries(properties);
+}
+
+/** The text that `parseProperties` reads. */
+export function printProperties(properties: Properties): string {
+  const lines = Object.entries(properties).map(([name, value]) => {
+    const escaped = value.replace(/[\\\n\r\t]/g, (sign) => JSON.stringify(sign).slice(1, -1));
+    return `${name}=${escaped.replace(/^["']/, "\\$&")}\n`;
+  });
+  return lines.sort().join("");
+}
+
+/** Words of the command line. @throws OperatorError */
+export function parsePairs(words: readonly string[]): Properties {
+  const pairs = words.map((word, index) => {
+    const at = word.indexOf("=");
+    if (at < 1) throw usageError(`Property ${index + 1} is not key=value`);
+    return [word.slice(0, at).trim(), word.slice(at + 1)];
+  });
+  return Object.fromEntries(pairs);
+}
+
+function parseToml(text: string, source: string): Properties {
+  let table: unknown;
+  try {
+    table = parse(text)["properties"];
+  } catch (error) {
+    throw usageError(`Line ${(error as { line: number }).line} of ${source} is not valid TOML`);
+  }
+  if (typeof table !== "object") throw usageError(`${source} has no table [properties]`);
+  return Object.fromEntries(flatten(table, []));
+}
+
+/** TOML reads `sasl.username = …` without quotes as a table in a table. */
+function flatten(value: unknown, path: readonly string[]): [string, string][] {
+  if (typeof value !== "object" || Array.isArray(value)) return [[path.join("."), String(value)]];
+  return Object.entries(value ?? {}).flatMap(([name, inner]) => flatten(inner, [...path, name]));
+}

@@ -1,0 +1,64 @@
+import { leaf, text, texts } from "./leaf.ts";
+import { ValueError } from "./value-error.ts";
+
+const ACCEPTED = "a list of tables, each with its own name, brokers, and properties of librdkafka";
+const SHOWN = /^(name|brokers|security\.protocol|sasl\.mechanisms?|\w+\.id|.*\.(location|ms))$/;
+
+interface ConfiguredCluster {
+  readonly name: string;
+  readonly properties: Readonly<Record<string, string>>;
+}
+
+/** `[[ingress.kafka-clusters]]`. It prints only properties that are known to be no secret. */
+export function kafkaClusters(): ReturnType<typeof leaf<readonly ConfiguredCluster[]>> {
+  return leaf<readonly ConfiguredCluster[]>(
+    ACCEPTED,
+    (value) => {
+      if (!Array.isArray(value)) throw new ValueError(ACCEPTED, "no list");
+      const clusters = value.map(readCluster);
+      const names = clusters.map(({ name }) => name);
+      if (new Set(names).size < names.length) throw new ValueError(ACCEPTED, names.join(", "));
+      return clusters;
+    },
+    (clusters) => clusters.map(printCluster),
+  );
+}
+
+// Errors quote no table, since it may hold a password.
+function readCluster(table: unknown): ConfiguredCluster {
+  const { name, brokers, ...others } = (table ?? {}) as Record<string, unknown>;
+  if (typeof name !== "string" || name === "") throw new ValueError(ACCEPTED, "one without name");
+  const properties = Object.fromEntries(flatten(others, ""));
+  if (brokers !== undefined) properties["metadata.broker.list"] = texts().parse(brokers).join(",");
+  if (!properties["metadata.broker.list"] && !properties["bootstrap.servers"]) {
+    throw new ValueError(ACCEPTED, `${name} without brokers`);
+  }
+  return { name, properties };
+}
+
+/** TOML reads `sasl.username = …` without quotes as a table in a table. */
+function flatten(table: object, prefix: string): [string, string][] {
+  return Object.entries(table).flatMap(([name, value]): [string, string][] => {
+    if (typeof value === "object" && value !== null && !Array.isArray(value)) {
+      return flatten(value, `${prefix}${name}.`);
+    }
+    return [
+      [
+        prefix + name,
+        value === ""
+          ? ""
+          : [value]
+              .flat()
+              .map((each) => text().parse(each))
+              .join(","),
+      ],
+    ];
+  });
+}
+
+function printCluster({ name, properties }: ConfiguredCluster): object {
+  const { "metadata.broker.list": list, ...others } = properties;
+  const all = Object.entries({ name, ...(list && { brokers: list.split(",") }), ...others });
+  const isShown = (key: string) => SHOWN.test(key) || key === "bootstrap.servers";
+  return Object.fromEntries(all.map(([key, value]) => [key, isShown(key) ? value : "(hidden)"]));
+}

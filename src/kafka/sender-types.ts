@@ -1,0 +1,21 @@
+/** How the rest of a node writes to Kafka. */
+
+export interface KafkaMessage {
+  /** Messages with the same key go to the same partition as those of the Java client. */
+  readonly key?: Uint8Array | string | undefined;
+  /** Null is a tombstone. */
+  readonly value: Uint8Array | string | null;
+  readonly headers?: Readonly<Record<string, Uint8Array | string>> | undefined;
+}
+
+export interface KafkaSender {
+  /**
+   * Resolves when all in-sync replicas have all messages. Messages with the same key keep their
+   * order. After a failure some may be written, so a retry can repeat them.
+   *
+   * @throws ServerError `KAFKA_CLUSTER_NOT_FOUND`, `KAFKA_UNAVAILABLE`, `KAFKA_MESSAGE_REFUSED`
+   */
+  send(cluster: string, topic: string, messages: readonly KafkaMessage[]): Promise<void>;
+  /** Whether a cluster of that name is registered or configured. */
+  knows(cluster: string): Promise<boolean>;
+}

@@ -1,0 +1,51 @@
+/** Kafka on a node: the clusters that it knows, and a client once something writes to one. */
+import type { Cluster } from "#cluster";
+import { KafkaClusters, type KafkaSender } from "#kafka";
+import type { ClusterKeys } from "#sealing";
+import type { Sender } from "#kafka/client/sender";
+import { measuredMetadata } from "./metrics/metrics.ts";
+import type { NodeOptions } from "./options.ts";
+import { outboundOptions } from "./outbound-options.ts";
+
+export interface NodeKafka {
+  readonly clusters: KafkaClusters;
+  readonly sender: KafkaSender;
+  close(): Promise<void>;
+}
+
+export async function openKafka(
+  { configuration, environment = {}, world, logger, metrics }: NodeOptions,
+  { cluster, keys }: { readonly cluster: Cluster; readonly keys: ClusterKeys | undefined },
+): Promise<NodeKafka> {
+  const clusters = await KafkaClusters.open({
+    documents: measuredMetadata(cluster.metadata, metrics),
+    configured: configuration.ingress.kafkaClusters,
+    secrets: keys && {
+      seal: (text) => (keys.sealing.isActive ? keys.sealing.for(undefined).text(text) : text),
+      open: (text) => keys.sealing.opener.text(text),
+    },
+    clock: world.clock,
+    logger: logger.child({ component: "kafka" }),
+  });
+  const knows = async (name: string): Promise<boolean> => {
+    if (clusters.find(name) === undefined) await clusters.refresh();
+    return clusters.find(name) !== undefined;
+  };
+  let loaded: Promise<Sender> | undefined;
+  const send: KafkaSender["send"] = async (name, topic, messages) => {
+    await knows(name);
+    const target = clusters.require(name);
+    loaded ??= import("#kafka/client/sender").then(
+      ({ Sender }) => new Sender(outboundOptions(configuration, environment)),
+    );
+    await (await loaded).send(target, topic, messages);
+  };
+  return {
+    clusters,
+    sender: { knows, send },
+    async close() {
+      clusters.close();
+      await (await loaded)?.close();
+    },
+  };
+}

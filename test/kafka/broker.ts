@@ -1,0 +1,177 @@
+/** A real Kafka broker on loopback. Needs Java 17 and Maven, which fetches it once. */
+import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { createHash, randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { existsSync } from "node:fs";
+import { mkdtemp, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { homedir, tmpdir } from "node:os";
+import { join } from "node:path";
+import process from "node:process";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { Admin } from "@platformatic/kafka";
+import { findFreePorts } from "#fixtures/free-ports";
+import { Brokers } from "../../src/kafka/client/brokers.ts";
+import { fetchRecords, type KafkaRecord } from "../../src/kafka/client/fetch-records.ts";
+import { EARLIEST, LATEST, listOffsets } from "../../src/kafka/client/offsets.ts";
+import { Producer } from "../../src/kafka/client/producer.ts";
+import { bootstrapOf } from "../../src/kafka/properties.ts";
+import type { KafkaMessage } from "../../src/kafka/sender-types.ts";
+import { type BrokerAddresses, brokerSettings, LISTENERS, USER } from "./broker-settings.ts";
+
+const run = promisify(execFile);
+const POM = fileURLToPath(new URL("pom.xml", import.meta.url));
+/** Starts fast and needs little memory. */
+const JAVA = ["-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
+const OUTPUT_KEPT = 8_000;
+
+export type ReadRecord = KafkaRecord & { readonly partition: number };
+
+export async function startBroker(): Promise<TestBroker> {
+  const [jars, ports, folder] = await Promise.all([
+    fetchJars(),
+    findFreePorts(LISTENERS.length),
+    mkdtemp(join(tmpdir(), "stet-kafka-")),
+  ]);
+  const entries = LISTENERS.map((name, index) => [name, `127.0.0.1:${ports[index]}`]);
+  const broker = new TestBroker(jars, folder, Object.fromEntries(entries));
+  try {
+    await broker.format();
+    await broker.start();
+  } catch (error) {
+    await broker.stop();
+    throw error;
+  }
+  return broker;
+}
+
+/** The folder with the broker's jars, in the cache of the user. */
+async function fetchJars(): Promise<string> {
+  const hash = createHash("sha256").update(await readFile(POM));
+  const cache = process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache");
+  const folder = join(cache, "stet", `kafka-${hash.digest("hex").slice(0, 12)}`);
+  if (existsSync(folder)) return folder;
+  const partial = `${folder}.${process.pid}`;
+  const goal = ["dependency:copy-dependencies", `-DoutputDirectory=${partial}`];
+  await run("mvn", ["--batch-mode", "--quiet", "--file", POM, ...goal]);
+  // Another run may have been faster.
+  await rename(partial, folder).catch(() => rm(partial, { recursive: true }));
+  return folder;
+}
+
+export class TestBroker {
+  readonly addresses: BrokerAddresses;
+  /** Without TLS and SASL. */
+  readonly address: string;
+  readonly #java: readonly string[];
+  readonly #folder: string;
+  readonly #settings: string;
+  #process: ChildProcess | undefined;
+
+  constructor(jars: string, folder: string, addresses: BrokerAddresses) {
+    this.addresses = addresses;
+    this.address = addresses.plain;
+    this.#java = [...JAVA, "-cp", join(jars, "*")];
+    this.#folder = folder;
+    this.#settings = join(folder, "server.properties");
+  }
+
+  async format(): Promise<void> {
+    await writeFile(this.#settings, brokerSettings(this.addresses, join(this.#folder, "data")));
+    const users = ["256", "512"].map(
+      (bits) => `--add-scram=SCRAM-SHA-${bits}=[name=${USER.name},password=${USER.password}]`,
+    );
+    const id = `--cluster-id=${randomBytes(16).toString("base64url")}`;
+    const tool = ["kafka.tools.StorageTool", "format", "--config", this.#settings];
+    await run("java", [...this.#java, ...tool, id, ...users]);
+  }
+
+  /** Resolves when it serves; also after `kill`, with the data that it had. */
+  async start(): Promise<void> {
+    const child = spawn("java", [...this.#java, "kafka.Kafka", this.#settings], {
+      stdio: ["ignore", "ignore", "pipe"],
+    });
+    this.#process = child;
+    const killChild = () => child.kill("SIGKILL");
+    process.once("exit", killChild);
+    let output = "";
+    await new Promise<void>((resolve, reject) => {
+      child.stderr.setEncoding("utf8").on("data", (text: string) => {
+        if ((output.slice(-100) + text).includes("Kafka Server started")) resolve();
+        output = (output + text).slice(-OUTPUT_KEPT);
+      });
+      child.once("error", reject).once("exit", () => {
+        process.off("exit", killChild);
+        reject(new Error(`The broker has ended:\n${output}`));
+      });
+    });
+  }
+
+  async kill(): Promise<void> {
+    const child = this.#process;
+    if (child?.kill("SIGKILL") === true) await once(child, "exit");
+  }
+
+  /** Ends it and deletes its data. */
+  async stop(): Promise<void> {
+    await this.kill();
+    await rm(this.#folder, { recursive: true, force: true });
+  }
+
+  async administer<Result>(use: (admin: Admin) => Promise<Result>): Promise<Result> {
+    const admin = new Admin({ clientId: "tests", bootstrapBrokers: [this.address] });
+    try {
+      return await use(admin);
+    } finally {
+      await admin.close();
+    }
+  }
+
+  async createTopic(
+    topic: string,
+    options: { partitions?: number; settings?: Readonly<Record<string, string>> } = {},
+  ): Promise<void> {
+    const { partitions = 1, settings = {} } = options;
+    const configs = Object.entries(settings).map(([name, value]) => ({ name, value }));
+    await this.administer((admin) =>
+      admin.createTopics({ topics: [topic], partitions, replicas: 1, configs }),
+    );
+  }
+
+  /** The caller closes it. */
+  connect(): Brokers {
+    const bootstrap = bootstrapOf({ "bootstrap.servers": this.address });
+    return new Brokers({ clientId: "tests", bootstrap });
+  }
+
+  async write(topic: string, messages: readonly KafkaMessage[]): Promise<void> {
+    const brokers = this.connect();
+    await new Producer(brokers).send(topic, messages).finally(() => brokers.close());
+  }
+
+  /** All committed records of a topic, partition after partition. */
+  async read(name: string): Promise<ReadRecord[]> {
+    const brokers = this.connect();
+    try {
+      const topic = await brokers.describe(name);
+      const partitions = topic.leaders.map((_leader, partition) => partition);
+      const starts = await listOffsets(brokers, topic, { partitions, at: EARLIEST });
+      const ends = await listOffsets(brokers, topic, { partitions, at: LATEST });
+      const found: ReadRecord[] = [];
+      for (const partition of partitions) {
+        for (let offset = starts.get(partition) ?? 0; offset < (ends.get(partition) ?? 0); ) {
+          const [fetched] = await fetchRecords(brokers, topic, {
+            positions: [{ partition, offset }],
+            waitMs: 0,
+          });
+          if (fetched?.error !== undefined) throw new Error(fetched.error);
+          for (const record of fetched?.records ?? []) found.push({ ...record, partition });
+          offset = fetched?.nextOffset ?? offset;
+        }
+      }
+      return found;
+    } finally {
+      await brokers.close();
+    }
+  }
+}
