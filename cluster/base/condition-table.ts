@@ -202,6 +202,20 @@ export const CONDITION_KINDS = {
     holdsMs: 300_000,
     alertAfter: "15m",
   },
+  SUBSCRIPTION_STUCK: {
+    component: "ingress",
+    severity: "warning",
+    meaning: "A subscription makes no progress",
+    action: '"stet subscriptions describe" tells why; its records wait in the source meanwhile',
+    alertAfter: "1m",
+  },
+  SUBSCRIPTION_RECORDS_REFUSED: {
+    component: "ingress",
+    severity: "warning",
+    meaning: "An outbox has rows that cannot become calls",
+    action: "Their column error tells why: correct them and set it to NULL, or delete them",
+    alertAfter: "1m",
+  },
   SCHEDULE_STOPPED: {
     component: "partition",
     severity: "warning",

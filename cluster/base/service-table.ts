@@ -100,6 +100,7 @@ const FOR_MEMBERS = {
   "partition.quarantine": change("cluster", "Stop a replica that differs from the others"),
   "partition.changes": read("invocations", "Tell which invocations change"),
   "partition.busy-handlers": read("invocations", "Tell which handlers are at work for this node"),
+  "subscriptions.report": read("deployments", "Tell how far this node is with its subscriptions"),
   "snapshots.export": change("snapshots", "Save a partition that this node leads"),
   "snapshots.folder": read("snapshots", "Tell where this node saves snapshots"),
   "node.metrics": read("server", "Print the metrics of this node, for the first of its machine"),

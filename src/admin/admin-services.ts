@@ -23,6 +23,7 @@ import type {
 } from "#partition";
 import type { RuleRegistry, SchemaRegistry, ServiceRevision } from "#schema";
 import type { SignOn } from "#sign-on/sign-on";
+import type { SubscriptionDesk } from "#subscriptions/subscription-desk";
 import type { StreamPlaces } from "./console/event-stream.ts";
 import type { LiveAnswers } from "./console/live-answers.ts";
 import type { Discover, Post } from "./discovery.ts";
@@ -108,6 +109,7 @@ export interface AdminServices {
   readonly certificates: CertificateDesk;
   readonly contracts: ContractDesk;
   readonly kafkaClusters: KafkaClusters;
+  readonly subscriptions: SubscriptionDesk;
   readonly partitions: PartitionClient;
   readonly sendCall: SendCall;
   readonly inspection: PartitionInspection;

@@ -56,6 +56,8 @@ export function operationOutcome(
       return refusedOutcome(request, reply.reason);
     case "result":
     case "submitted":
+    case "ingested":
+    case "fenced":
     case "schedule-refused":
     case "state-changed":
       throw new Error(`A partition answered ${request.kind} with "${reply.kind}"`);

@@ -50,6 +50,8 @@ export interface CallDetails {
    * none: the outcome is kept, and a retry inside the cluster cannot run it twice.
    */
   readonly mayMissOutcome: boolean;
+  /** Chooses the partition where nothing else does, instead of chance. */
+  readonly bucket?: number;
 }
 
 /** What follows for the new invocation. */
@@ -111,7 +113,7 @@ function identify(
   const home = isSpread ? partitions?.homeBuckets(target.service) : undefined;
   const ulid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
   if (!details.mayMissOutcome || target.serviceType === "workflow") {
-    const id = mintInvocationId(target, chooseBucket(random, home), ulid);
+    const id = mintInvocationId(target, details.bucket ?? chooseBucket(random, home), ulid);
     return { id, idempotencyKey: undefined, isFresh: true };
   }
   const generatedKey = home === undefined ? formatUlid(ulid) : keyAtHome(formatUlid(ulid), home);

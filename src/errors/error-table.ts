@@ -10,6 +10,7 @@ import { OPERATION_ERRORS } from "./operation-errors.ts";
 import { REQUEST_ERRORS } from "./request-errors.ts";
 import { SCHEDULE_ERRORS } from "./schedule-errors.ts";
 import { SEALING_ERRORS } from "./sealing-errors.ts";
+import { SUBSCRIPTION_ERRORS } from "./subscription-errors.ts";
 
 /**
  * Every error that users and operators can meet, declared once: HTTP, gRPC, logs, commands and
@@ -22,6 +23,7 @@ export const ERRORS = {
   ...CALL_ERRORS,
   ...DEPLOYMENT_ERRORS,
   ...SCHEDULE_ERRORS,
+  ...SUBSCRIPTION_ERRORS,
   ...OPERATION_ERRORS,
   ...CONTRACT_ERRORS,
   ...KAFKA_ERRORS,

@@ -31,6 +31,8 @@ export interface CallAddress {
   readonly key: string | undefined;
   readonly scope: string | undefined;
   readonly idempotencyKey: string | undefined;
+  /** An operator has chosen the service, as the sink of a subscription. */
+  readonly mayBePrivate?: boolean;
 }
 
 /** A call that this caller may make, as far as its address tells. */
@@ -74,7 +76,7 @@ export function admitCall(
   keyPlace = "",
 ): AdmittedCall {
   const { entry, key, scope, idempotencyKey } = address;
-  requireCallable(entry);
+  requireCallable(entry, address.mayBePrivate);
   requireFittingKey(entry, key, keyPlace);
   if (idempotencyKey !== undefined && entry.plainTarget.handlerType === "workflow") {
     throw invalidArgument(
@@ -148,8 +150,11 @@ function refuse(error: unknown): never {
   return refuseRoutingFailure(error, "invoke");
 }
 
-function requireCallable({ resolved, deprecatedDeployment }: HandlerEntry): void {
-  if (!resolved.options.public) {
+function requireCallable(
+  { resolved, deprecatedDeployment }: HandlerEntry,
+  mayBePrivate = false,
+): void {
+  if (!resolved.options.public && !mayBePrivate) {
     throw new IngressError("SERVICE_NOT_PUBLIC", "the invoked service is not public");
   }
   if (deprecatedDeployment === undefined) return;

@@ -11,6 +11,7 @@ export type { BoundAddress, ListenAddress } from "#listener/listener";
 export { createCaller } from "./caller.ts";
 export type { DialInDesk } from "./http/environment.ts";
 export { Ingress, type IngressLimits, type IngressOptions } from "./ingress.ts";
+export { handlerNotFound, IngressError, serviceNotFound } from "./ingress-error.ts";
 export type { FinishedRequest, IngressMetrics, RequestOutcome } from "./ingress-metrics.ts";
 export type {
   OpenApiHandler,
@@ -19,3 +20,4 @@ export type {
   OpenApiService,
 } from "./openapi.ts";
 export { openApiOf } from "./openapi.ts";
+export { bytesOfRecord, requestOfRecord, type SourceEntrance } from "./source-call.ts";

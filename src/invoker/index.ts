@@ -35,6 +35,7 @@ export { FRAMING_BYTES, INVOKER_LIMITS } from "./limits.ts";
 export type { IdentityHeaders, RequestIdentityOptions } from "./request-identity.ts";
 export { RequestIdentity } from "./request-identity.ts";
 export { Suspects } from "./suspects.ts";
+export { guardedLookup } from "./transport/address-guard.ts";
 export type { ConnectionMetrics } from "./transport/connection-metrics.ts";
 export { createTransport } from "./transport/create-transport.ts";
 export { deploymentPath, parseDeploymentUri } from "./transport/deployment-address.ts";

@@ -120,7 +120,12 @@ export {
 } from "./queue-id.ts";
 export type { Uint64Halves } from "./random-seed.ts";
 export { randomSeedOf } from "./random-seed.ts";
-export { deploymentIdFromUlid, parseDeploymentId, parseResourceId } from "./resource-id.ts";
+export {
+  deploymentIdFromUlid,
+  formatResourceId,
+  parseDeploymentId,
+  parseResourceId,
+} from "./resource-id.ts";
 export type { RuleLimits, SetLimits } from "./rule-limits.ts";
 export type {
   Firing,

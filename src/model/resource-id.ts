@@ -44,7 +44,7 @@ export function checkIdPrefix(text: string, type: string): ParsedId<number> {
 export type UlidResource = "dp" | "sub" | "snap";
 
 /** Formats 16 bytes (a ULID) as `<type>_1` and 22 digits. */
-function formatResourceId(type: UlidResource, ulid: Uint8Array): string {
+export function formatResourceId(type: UlidResource, ulid: Uint8Array): string {
   return `${type}_1${encodeBase62(ulid, 0, 16)}`;
 }
 

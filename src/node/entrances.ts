@@ -24,6 +24,7 @@ import { ingressObserver, measuredMetadata } from "./metrics/metrics.ts";
 import type { NodeOptions } from "./options.ts";
 import { portTls } from "./protection.ts";
 import { flowFeatures, partitionRules, publishedFeatures } from "./settings.ts";
+import type { NodeSubscriptions } from "./subscriptions.ts";
 
 /** Bundled, workers are files beside this one; from source, they are in their folders. */
 const IS_BUNDLE = !import.meta.url.endsWith(".ts");
@@ -60,6 +61,7 @@ export interface Inside {
   readonly rules: RuleRegistry;
   readonly contracts: NodeContracts;
   readonly kafka: NodeKafka;
+  readonly subscriptions: NodeSubscriptions;
   readonly audit: NodeAudit;
   readonly access: Access;
   /** Which invocations of the cluster wait in vain. */
@@ -181,7 +183,7 @@ export interface AdminTools {
 /** Makes what answers operators. */
 export async function openAdmin(
   options: NodeOptions,
-  { host, registry, rules, contracts, kafka, access, audit, cluster }: Inside,
+  { host, registry, rules, contracts, kafka, subscriptions, access, audit, cluster }: Inside,
   { introspection, discover, post, certificates, ingressUrl }: AdminTools,
 ): Promise<Admin> {
   const { world, logger, configuration, version } = options;
@@ -203,6 +205,7 @@ export async function openAdmin(
     rules,
     contracts: contracts.desk,
     kafkaClusters: kafka.clusters,
+    subscriptions: subscriptions.desk,
     audit: audit.log,
     auditStore: audit.store,
     tokens: access.tokens,

@@ -19,12 +19,14 @@ import { openKafka } from "./kafka.ts";
 import { registerMetrics } from "./neighbours.ts";
 import { reportOpenPorts } from "./open-ports.ts";
 import type { NodeOptions } from "./options.ts";
+import { outboxKinds } from "./outbox.ts";
 import { NodePartitions } from "./partitions.ts";
 import { registerRelease } from "./pause.ts";
 import { recordJoin } from "./record-join.ts";
 import { registerRestoreReport } from "./restore-report.ts";
 import type { NodeSnapshots } from "./snapshots.ts";
 import { NodeStatus } from "./status.ts";
+import { type NodeSubscriptions, openSubscriptions } from "./subscriptions.ts";
 import type { NodePorts } from "./world.ts";
 
 export type { NodeOptions } from "./options.ts";
@@ -77,6 +79,7 @@ class StetNode {
   #cluster: Cluster | undefined;
   #metricsGate: Gate | undefined;
   #audit: NodeAudit | undefined;
+  #subscriptions: NodeSubscriptions | undefined;
   /** URL of the ingress for clients; the configured one until the port is open. */
   #ingressUrl: string;
   #isServing = false;
@@ -153,6 +156,11 @@ class StetNode {
     this.#closers.push(() => contracts.close());
     this.#closers.push(() => access.tokens.close());
     this.#closers.push(() => access.signOn?.close());
+    const kinds = { ...outboxKinds(this.#options) };
+    const isPaused = () => this.#partitions.isPaused;
+    const parts = { cluster, host, registry, keys, kinds, isPaused };
+    const subscriptions = await openSubscriptions(this.#options, parts);
+    this.#subscriptions = subscriptions;
     host.start();
     await this.#startSnapshots(cluster, host);
 
@@ -161,7 +169,7 @@ class StetNode {
     this.#closers.push(() => audit.log.close());
     this.#metricsGate = openGate(this.#options, { access, audit }, "admin");
     const lists = { registry, rules, contracts, kafka, access, audit, lostWaits };
-    const inside: Inside = { cluster, host, keys, ...lists };
+    const inside: Inside = { cluster, host, keys, subscriptions, ...lists };
     const ingress = openIngress(this.#options, inside, this.#deployments.dialIns);
     this.#closers.push(() => this.#closeIngress(ingress, cluster));
     // Calls come first; operators need not wait until leaders are found.
@@ -171,6 +179,7 @@ class StetNode {
     await isIngressOpen;
     reportOpenPorts(this.#options, access);
     this.#isServing = true;
+    subscriptions.runner.start();
     const nodeUrl = await this.#ports.serveNode();
     return {
       addresses: { ingress: this.#ingressUrl, admin: adminUrl, node: nodeUrl },
@@ -187,6 +196,8 @@ class StetNode {
   }
 
   async #closeAll(): Promise<void> {
+    // Other nodes take over its streams while it can still hand over what it has read.
+    await this.#subscriptions?.close();
     if (this.#cluster !== undefined) {
       await this.#deployments.invoker.windDown();
       await this.#cluster.drainLeadership(this.#options.configuration.raft.drainTimeoutMs);

@@ -41,6 +41,7 @@ export const TABLES = {
   auditEntry: 21,
   auditSegment: 22,
   auditSource: 23,
+  producer: 24,
 } as const;
 
 /**

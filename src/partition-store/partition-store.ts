@@ -59,6 +59,7 @@ const emptyValue = () => EMPTY;
 export class PartitionStore implements PartitionState {
   readonly partitionId: number;
   readonly endedRequests: EndedRequests;
+  readonly producers: PartitionState["producers"];
   readonly audit: AuditRows;
   /** Types of the journal entries of the record that is being applied; the caller empties it. */
   readonly appendedTypes: number[] = [];
@@ -133,6 +134,7 @@ export class PartitionStore implements PartitionState {
     this.#outbox = new OutboxTable(partitionId, undo);
     this.#resident = new ResidentTables(partitionId, undo);
     this.endedRequests = this.#resident.endedRequests;
+    this.producers = this.#resident.producers;
     this.audit = this.#resident.audit;
     const cached = [this.#invocations, this.#journals, this.#instances];
     this.#cached = [...cached, this.#sinkPages, this.#schedules];

@@ -1,7 +1,9 @@
 import { decode, encodeShared } from "#base/wire-codec";
 import type { KeyValueEngine, WriteBatch } from "#engine";
+import { producerRowCodec } from "#records/producer-codec";
 import { endsCodec, rememberedReplyCodec } from "#records/reply-codec";
 import { limitWaiterCodec } from "#records/row-codec";
+import type { ProducerRow } from "#state-machine";
 import { AuditRows } from "./audit-rows.ts";
 import { EndedRequests } from "./ended-requests.ts";
 import {
@@ -27,6 +29,8 @@ import type { UndoLog } from "./undo-log.ts";
 export class ResidentTables {
   /** Sequence up to which messages were applied, by producer. */
   readonly deduplication: ResidentTable<number, number>;
+  /** Offsets that subscriptions have reached, by their id. */
+  readonly producers: ResidentTable<string, ProducerRow>;
   /** Concurrency slots in use, by path. */
   readonly slots: ResidentTable<string, number>;
   readonly waiters: LimitWaiterTable;
@@ -38,6 +42,7 @@ export class ResidentTables {
   constructor(partitionId: number, undo: UndoLog) {
     this.#partitionId = partitionId;
     this.deduplication = new ResidentTable(undo);
+    this.producers = new ResidentTable(undo);
     this.slots = new ResidentTable(undo);
     this.waiters = new LimitWaiterTable(undo);
     this.requests = new RequestTable(undo, rowAssertion(partitionId, "request"));
@@ -56,6 +61,10 @@ export class ResidentTables {
     this.deduplication.collect(batch, {
       key: (producer) => sequenceKey(deduplication, producer),
       encode: uint64Key,
+    });
+    this.producers.collect(batch, {
+      key: (id) => concat(this.#prefix(TABLES.producer), textKey(id)),
+      encode: (row) => encodeShared(producerRowCodec, row),
     });
     this.slots.collect(batch, {
       key: (path) => concat(slots, textKey(path)),
@@ -84,6 +93,10 @@ export class ResidentTables {
     };
     for await (const row of rows(TABLES.deduplication)) {
       this.deduplication.loadRow(timeOfKey(row.key), readUint64(row.value, 0));
+    }
+    for await (const row of rows(TABLES.producer)) {
+      const id = readTextKey(row.key.subarray(TABLE_PREFIX_BYTES));
+      this.producers.loadRow(id, decode(producerRowCodec, row.value));
     }
     for await (const row of rows(TABLES.slots)) {
       const path = readTextKey(row.key.subarray(TABLE_PREFIX_BYTES));

@@ -12,8 +12,10 @@ import type {
 } from "#model";
 import type {
   AuditBatch,
+  IngestBatch,
   OperationRefusal,
   PartitionReply,
+  ProducerList,
   ScheduleRefusal,
   WorkflowInstance,
 } from "#state-machine";
@@ -32,6 +34,9 @@ export type PartitionRequest =
       /** The id was minted just now from fresh randomness: nothing can exist under it. */
       readonly fresh: boolean;
     }
+  /** Answered with `ingested`, or with `fenced`. */
+  | (IngestBatch & { readonly kind: "ingest" })
+  | (ProducerList & { readonly kind: "list-producers" })
   | { readonly kind: "attach-invocation"; readonly invocationId: InvocationId }
   | { readonly kind: "get-invocation-output"; readonly invocationId: InvocationId }
   | {

@@ -25,6 +25,7 @@ import {
   type Effect,
   type LogRecord,
   receiverOf,
+  standingOf,
 } from "#state-machine";
 import type { Caller } from "./caller.ts";
 import type { PartitionReply, PartitionRequest } from "./client.ts";
@@ -342,11 +343,15 @@ export class PartitionProcessor implements StateMachine {
   /** Keyed instances whose lock a request certainly looks at. */
   #missingInstances(records: readonly Decoded[]): string[] {
     const missing: string[] = [];
+    const visit = (target: InvocationTarget): void => {
+      if (!isExclusive(target)) return;
+      const instance = instanceOf(target);
+      if (!this.#store.isInstanceLoaded(instance)) missing.push(instance);
+    };
     for (const { record } of records) {
       const { command } = record;
-      if (command.kind !== "invoke" || !isExclusive(command.request.target)) continue;
-      const instance = instanceOf(command.request.target);
-      if (!this.#store.isInstanceLoaded(instance)) missing.push(instance);
+      if (command.kind === "invoke") visit(command.request.target);
+      if (command.kind === "ingest") for (const { request } of command.calls) visit(request.target);
     }
     return missing;
   }
@@ -364,6 +369,10 @@ export class PartitionProcessor implements StateMachine {
         if (event.kind !== "command") continue;
         const { command: entry } = event;
         if ("call" in entry && isMinted(entry.call)) store.markFresh(entry.call.calleeId);
+      }
+    } else if (command.kind === "ingest") {
+      for (const { request } of standingOf(store.producers, command)?.unseen ?? []) {
+        if (isMinted(request)) store.markFresh(request.id);
       }
     } else if (command.kind === "deliver") {
       const seen = store.deduplicationSequence(command.producer);
@@ -498,6 +507,10 @@ function forEachInvocation(command: Command, visit: (id: InvocationId) => void):
     case "purge-expired":
       for (const { invocationId } of command.expiries) visit(invocationId);
       return;
+    case "ingest":
+      for (const { request } of command.calls) visit(request.id);
+      return;
+    case "list-producers":
     case "truncate-outbox":
     case "append-audit":
     case "patch-state":

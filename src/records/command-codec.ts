@@ -44,6 +44,7 @@ import {
   signalIdCodec,
 } from "./model-codec.ts";
 import { payloadBytesOf } from "./payload-bytes.ts";
+import { ingestBatchFields, producerListFields } from "./producer-codec.ts";
 import {
   outboxMessageCodec,
   requestIdCodec,
@@ -215,6 +216,8 @@ const commandCodec: Codec<Command> = union<Command>({
     result: field(5, invocationResultCodec),
   }),
   "append-audit": variant(23, { ...auditBatchFields, requestId: optional(15, requestIdCodec) }),
+  ingest: variant(24, { ...ingestBatchFields, requestId: optional(15, requestIdCodec) }),
+  "list-producers": variant(25, { ...producerListFields, requestId: optional(15, requestIdCodec) }),
 });
 
 const recordCodec: Codec<LogRecord> = message<LogRecord>({

@@ -33,6 +33,8 @@ const FIRST_FORMATS = {
   "sealed-contents": 4,
   /** Each deployment has a document of its own. */
   "deployment-documents": 4,
+  /** Subscriptions turn records of other systems into calls. */
+  subscriptions: 4,
   /** A partition has the audit log of the cluster. */
   "audit-log": 4,
 } as const satisfies Record<string, number>;

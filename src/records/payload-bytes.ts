@@ -12,6 +12,11 @@ export function payloadBytesOf(command: Command): number {
     }
     case "invoke":
       return command.request.payload.length;
+    case "ingest": {
+      let bytes = 0;
+      for (const { request } of command.calls) bytes += request.payload.length;
+      return bytes;
+    }
     case "deliver": {
       let bytes = 0;
       for (const { message } of command.items) bytes += messageBytesOf(message);

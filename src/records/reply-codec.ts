@@ -73,6 +73,8 @@ export const partitionReplyCodec: Codec<PartitionReply> = union<PartitionReply>(
   refused: variant(10, { reason: field(1, refusalCodec) }),
   "schedule-refused": variant(11, { reason: field(1, scheduleRefusalCodec) }),
   "state-changed": variant(12, {}),
+  ingested: variant(24, { takenCount: field(1, uint), highestOffset: optional(2, uint) }),
+  fenced: variant(25, {}),
 });
 
 export const rememberedReplyCodec: Codec<RememberedReply> = message<RememberedReply>({

@@ -83,6 +83,12 @@ export class SchemaRegistry {
     return this.#options.routingHeaders;
   }
 
+  /** As `view`, with what other nodes have just registered, unless the metadata has no leader. */
+  async latest(): Promise<SchemaSnapshot> {
+    await this.#document.refresh().catch(() => undefined);
+    return this.view();
+  }
+
   close(): void {
     this.#document.close();
     this.#listeners.clear();

@@ -10,8 +10,10 @@ import { applyCompletePromise } from "./commands/complete-promise.ts";
 import { applyDeliver, applyMessage } from "./commands/deliver.ts";
 import { applyFireSchedules } from "./commands/fire-schedules.ts";
 import { applyFireTimers } from "./commands/fire-timers.ts";
+import { applyIngest } from "./commands/ingest.ts";
 import { applyInvoke } from "./commands/invoke.ts";
 import { applyKillInvocation } from "./commands/kill-invocation.ts";
+import { applyListProducers } from "./commands/list-producers.ts";
 import { applyPatchState } from "./commands/patch-state.ts";
 import { applyPauseInvocation } from "./commands/pause-invocation.ts";
 import { applyPurgeExpired } from "./commands/purge-expired.ts";
@@ -112,6 +114,28 @@ function applyCommand(turn: Turn, command: Exclude<Command, CommandOf<"check-dig
       return;
     case "update-rules":
       applyUpdateRules(turn, command);
+      return;
+    default:
+      applyOwnTablesCommand(turn, command);
+  }
+}
+
+type OwnTablesKind =
+  | "ingest"
+  | "list-producers"
+  | "fire-schedules"
+  | "put-schedule"
+  | "change-schedule"
+  | "append-audit";
+
+/** Commands of the features that have tables of their own beside those of invocations. */
+function applyOwnTablesCommand(turn: Turn, command: CommandOf<OwnTablesKind>): void {
+  switch (command.kind) {
+    case "ingest":
+      applyIngest(turn, command);
+      return;
+    case "list-producers":
+      applyListProducers(turn, command);
       return;
     case "fire-schedules":
       applyFireSchedules(turn, command);

@@ -17,6 +17,7 @@ import type {
 } from "#model";
 import type { AppendAudit } from "./audit.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
+import type { IngestBatch, ProducerList } from "./producers.ts";
 import type { ScheduleTurn } from "./schedules.ts";
 
 /** Names a request that waits at the leader of `epoch`. */
@@ -114,6 +115,8 @@ export type Command =
       readonly token: number;
       readonly events: readonly AttemptEvent[];
     }
+  | (IngestBatch & { readonly kind: "ingest"; readonly requestId: RequestId | undefined })
+  | (ProducerList & { readonly kind: "list-producers"; readonly requestId: RequestId | undefined })
   | { readonly kind: "fire-timers"; readonly timers: readonly Timer[] }
   | {
       readonly kind: "deliver";

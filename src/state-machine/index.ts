@@ -56,5 +56,14 @@ export type {
   StoredEvent,
 } from "./partition-state.ts";
 export { findPause, pauseOf, QUEUE_MARK } from "./paused-queues.ts";
+export {
+  type IngestBatch,
+  type NumberedCall,
+  type Producer,
+  type ProducerList,
+  type ProducerRow,
+  type StreamMark,
+  standingOf,
+} from "./producers.ts";
 export { REPEATED_WITHIN_MS } from "./repeated-request.ts";
 export type { ScheduleTurn } from "./schedules.ts";

@@ -19,6 +19,16 @@ export type PartitionReply =
       readonly executionTimeMs: number | undefined;
       readonly status: "accepted" | "previously-accepted";
     }
+  | {
+      /** To `ingest`. */
+      readonly kind: "ingested";
+      /** Calls of the batch that were new. */
+      readonly takenCount: number;
+      /** Of the stream in this partition; undefined if it has taken none. */
+      readonly highestOffset: number | undefined;
+    }
+  /** To `ingest`: the subscription was deleted or sought since. */
+  | { readonly kind: "fenced" }
   /** To `attach-invocation`, `get-invocation-output` and the operations below. */
   | { readonly kind: "not-found" }
   /** To `get-invocation-output`. */

@@ -12,6 +12,7 @@ import type { AnyTimer, PartitionRule, StateMutation } from "./command.ts";
 import type { JournalEvent } from "./effect.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { PartitionReply } from "./partition-reply.ts";
+import type { ProducerTable } from "./producers.ts";
 
 /** Completion id (positive), negated signal index, or signal name. */
 export type NotificationKey = number | string;
@@ -176,6 +177,8 @@ export interface PartitionState {
   /** Last sequence applied from a producer; 0 if none. */
   deduplicationSequence(producer: number): number;
   setDeduplicationSequence(producer: number, sequence: number): void;
+
+  readonly producers: ProducerTable;
 
   /** Answer of an earlier record to the same request; undefined if there is none in memory. */
   rememberedReply(deduplicationId: string): PartitionReply | undefined;

@@ -5,6 +5,7 @@ import { nodeFamilies } from "./families/node.ts";
 import { partitionFamilies } from "./families/partition.ts";
 import { snapshotFamilies } from "./families/snapshots.ts";
 import { storageFamilies } from "./families/storage.ts";
+import { subscriptionFamilies } from "./families/subscriptions.ts";
 import { addProcessMetrics } from "./process-metrics.ts";
 import { Registry } from "./registry.ts";
 import { systemClock } from "./system-clock.ts";
@@ -38,6 +39,7 @@ export function createMetrics(options: MetricsOptions) {
     node: nodeFamilies(registry),
     partition: partitionFamilies(registry),
     ingress: ingressFamilies(registry),
+    subscriptions: subscriptionFamilies(registry),
     invoker: invokerFamilies(registry),
     connections: connectionFamilies(registry),
     log: logFamilies(registry),

@@ -15,6 +15,8 @@ type Every<Kind extends string> = Readonly<Record<Kind, true>>;
 
 const COMMANDS: Every<Command["kind"]> = {
   invoke: true,
+  ingest: true,
+  "list-producers": true,
   "attempt-event": true,
   "fire-timers": true,
   deliver: true,

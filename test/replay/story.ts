@@ -33,6 +33,7 @@ import { actionsArbitrary, Scenario } from "#fixtures/partition-scenario";
 import type { AttemptEvent, Failure, InvocationId, NotificationResult } from "#model";
 import { COMMAND_TYPES, NOTIFICATION_TYPES, SCHEDULE_RESULT } from "#model";
 import { type OutboxMessage, receiverOf } from "#state-machine";
+import { audit, subscriptions } from "./side-chapters.ts";
 
 /** Partition that messages come from. */
 const OTHER_PARTITION = 8;
@@ -79,6 +80,7 @@ export async function liveStory(partition: TestPartition): Promise<void> {
     pages,
     schedules,
     audit,
+    subscriptions,
     atRandom,
     whatStaysOpen,
   ];
@@ -538,16 +540,6 @@ async function attachMany(partition: TestPartition, invocationId: InvocationId):
     const asker = requestId(i, partition.epoch);
     await partition.apply({ kind: "attach-invocation", invocationId, requestId: asker });
   }
-}
-
-async function audit(partition: TestPartition): Promise<void> {
-  const source = { nodeId: 1, run: "first", batch: 1 };
-  const begun = [{ id: 1, text: '"operation":"cancel_invocation"' }];
-  const read = { begunId: undefined, text: '"operation":"query","result":"done"' };
-  const batch = { begun, entries: [read], keepFromMs: 0, bytesMax: 1_000_000 };
-  const append = { kind: "append-audit", ...batch, requestId: undefined } as const;
-  await partition.apply({ ...append, source });
-  await partition.apply({ ...append, source: { ...source, run: "second" } });
 }
 
 /** What nobody thought of. */

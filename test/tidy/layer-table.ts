@@ -43,6 +43,12 @@ const listTypes = "src/admin/console/list-types.ts";
 const viewTypes = "src/admin/console/api-types.ts";
 const operationTypes = "src/admin/console/operation-types.ts";
 
+const subscriptions = "src/subscriptions";
+/** What kinds of sources know of subscriptions, and the ingress of their records. */
+const sourceTypes = "src/subscriptions/source.ts";
+const subscriptionTypes = "src/subscriptions/status-types.ts";
+const outboxTable = "src/outbox/table-definition.ts";
+
 const CLUSTER_PARTS = [
   base,
   "cluster/raft",
@@ -126,6 +132,9 @@ const EVERYTHING = [
   "src/introspection",
   "src/snapshots",
   "src/kafka",
+  subscriptions,
+  sourceTypes,
+  "src/outbox",
   outbound,
   "src/cli",
   "src/listener",
@@ -237,12 +246,25 @@ export const LAYERS: readonly Layer[] = [
   { folder: "src/calls", imports: [base, model, "src/schema"] },
   { folder: audit, imports: [base, errors, gate, "src/state-machine"] },
   // Those who follow an invocation are told what is in its journal.
-  { folder: "src/ingress", imports: [...EDGE, "src/calls", journal] },
+  { folder: "src/ingress", imports: [...EDGE, "src/calls", journal, sourceTypes] },
+  {
+    folder: subscriptions,
+    imports: [
+      ...[base, errors, model, formats, sourceTypes, subscriptionTypes],
+      ...["src/schema", "src/calls", "src/state-machine", "src/partition", "src/ingress"],
+    ],
+  },
+  { folder: sourceTypes, imports: [base, errors, model] },
+  { folder: subscriptionTypes, imports: [] },
+  { folder: "src/outbox", imports: [base, model, subscriptions, sourceTypes, outboxTable] },
+  { folder: outboxTable, imports: [] },
   {
     folder: "src/admin",
     imports: [
       authority,
       "src/kafka",
+      subscriptions,
+      sourceTypes,
       ...EDGE,
       filterWords,
       clusterStatus,
@@ -263,6 +285,7 @@ export const LAYERS: readonly Layer[] = [
     folder: "src/ui",
     imports: [
       auditRow,
+      subscriptionTypes,
       filterWords,
       base,
       stepKinds,
@@ -294,6 +317,8 @@ export const LAYERS: readonly Layer[] = [
       authority,
       access,
       auditRow,
+      subscriptionTypes,
+      outboxTable,
       chain,
       base,
       errors,

@@ -14,7 +14,6 @@ import {
   listDeployments,
 } from "./deployments.ts";
 import { invocationLists } from "./invocation-lists.ts";
-import { kafka } from "./kafka.ts";
 import { kafkaClusterRoutes } from "./kafka-clusters.ts";
 import { modifyState } from "./modify-state.ts";
 import { operationRoutes } from "./operations.ts";
@@ -34,6 +33,7 @@ import {
   modifyService,
 } from "./services.ts";
 import { signInRoutes } from "./sign-in.ts";
+import { subscriptionRoutes } from "./subscriptions.ts";
 import { putDeployment, updateDeployment } from "./update-deployment.ts";
 
 export const ALL_ROUTES: readonly Route[] = [
@@ -62,11 +62,11 @@ export const ALL_ROUTES: readonly Route[] = [
   ...batchOperations,
   ...ruleRoutes,
   ...scheduleRoutes,
+  ...subscriptionRoutes,
   ...operationRoutes,
   ...invocationLists,
   ...consoleRoutes,
   ...kafkaClusterRoutes,
-  ...kafka,
   ...contractRoutes,
   ...accessRoutes,
   ...certificateRoutes,

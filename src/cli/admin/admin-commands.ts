@@ -3,7 +3,6 @@ import { accessCommands } from "./access.ts";
 import { auditCommands } from "./audit/audit-commands.ts";
 import { deploymentsCommands } from "./deployments/deployments-commands.ts";
 import { invocationsCommands } from "./invocations/invocations-commands.ts";
-import { kafkaCommands } from "./kafka.ts";
 import { kafkaClusterCommands } from "./kafka-clusters.ts";
 import { loginCommand, logoutCommand } from "./login.ts";
 import { replayCommand } from "./replay-command.ts";
@@ -13,6 +12,7 @@ import { searchCommand } from "./search.ts";
 import { servicesCommands } from "./services/services-commands.ts";
 import { sqlCommand } from "./sql-command.ts";
 import { stateCommands } from "./state/state-commands.ts";
+import { subscriptionsCommands } from "./subscriptions.ts";
 import { vqueuesCommands } from "./vqueues.ts";
 import { openapiCommand, whoamiCommand } from "./whoami.ts";
 
@@ -29,7 +29,7 @@ export function createAdminCommands(): Command[] {
     rulesCommands(),
     vqueuesCommands(),
     kafkaClusterCommands(),
-    ...kafkaCommands(),
+    subscriptionsCommands(),
     accessCommands(),
     loginCommand(),
     logoutCommand(),

@@ -1,4 +1,4 @@
-import { instanceOf, stateVersion } from "#model";
+import { type InvocationRequest, instanceOf, stateVersion } from "#model";
 import type { PartitionStore } from "#partition-store";
 import type { Sealing } from "#sealing";
 import type { LoggedRequest } from "../rpc/build-command.ts";
@@ -16,12 +16,10 @@ export function sealRequest(
   store: Pick<PartitionStore, "readStored">,
 ): LoggedRequest | Promise<LoggedRequest> {
   switch (request.kind) {
-    case "append-invocation": {
-      const { request: content } = request;
-      const { scope } = content.target;
-      sealing.requireKey(scope);
-      return { ...request, request: sealing.for(scope).request(content) };
-    }
+    case "append-invocation":
+      return sealCall(request, sealing);
+    case "ingest":
+      return { ...request, calls: request.calls.map((call) => sealCall(call, sealing)) };
     case "append-signal": {
       if (request.result.kind === "void") return request;
       const { invocationId } = request;
@@ -48,6 +46,15 @@ export function sealRequest(
     default:
       return request;
   }
+}
+
+function sealCall<Call extends { readonly request: InvocationRequest }>(
+  call: Call,
+  sealing: Sealing,
+): Call {
+  const { scope } = call.request.target;
+  sealing.requireKey(scope);
+  return { ...call, request: sealing.for(scope).request(call.request) };
 }
 
 /**

@@ -27,6 +27,7 @@ import {
   notificationResultCodec,
   signalIdCodec,
 } from "#records/model-codec";
+import { ingestBatchFields, producerListFields } from "#records/producer-codec";
 import { workflowInstanceCodec } from "#records/row-codec";
 import { scheduleDefinitionCodec } from "#records/schedule-codec";
 import type { CommandOf } from "#state-machine";
@@ -141,6 +142,8 @@ const requestCodec: Codec<PartitionRequest> = union<PartitionRequest>({
   "peek-promise": variant(15, promiseRequest),
   "complete-promise": variant(16, { ...promiseRequest, result: field(4, invocationResultCodec) }),
   "append-audit": variant(17, auditBatchFields),
+  ingest: variant(24, ingestBatchFields),
+  "list-producers": variant(25, producerListFields),
 });
 
 export const forwardedRequestCodec: Codec<ForwardedRequest> = message<ForwardedRequest>({

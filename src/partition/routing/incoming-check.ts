@@ -22,6 +22,11 @@ export function checkRequest(request: PartitionRequest): void {
     case "append-invocation":
       checkId(request.request.id);
       return;
+    case "ingest":
+      for (const call of request.calls) checkId(call.request.id);
+      return;
+    case "list-producers":
+      return;
     case "change-schedule":
       checkId(request.scheduleId);
       return;

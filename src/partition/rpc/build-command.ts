@@ -81,6 +81,8 @@ export function buildCommand(
       const afterStep = knowsSteps && context.isInStep(invocationId) ? true : undefined;
       return (origin) => ({ kind, invocationId, afterStep, ...origin });
     }
+    case "ingest":
+    case "list-producers":
     case "append-audit":
       return ({ requestId }) => ({ ...request, requestId });
     case "append-signal": {

@@ -28,6 +28,8 @@ import {
   type StoredDocument,
 } from "#schema";
 import type { SignOn } from "#sign-on/sign-on";
+import { SubscriptionDesk } from "#subscriptions/subscription-desk";
+import { SubscriptionRegistry } from "#subscriptions/subscription-registry";
 
 type PostRequest = Parameters<Post>[0];
 
@@ -225,6 +227,16 @@ export async function startAdmin(
       hosts: () => [],
       caFiles: [],
       hasForeignCertificate: true,
+    }),
+    subscriptions: new SubscriptionDesk({
+      registry: await SubscriptionRegistry.open(documents, logger),
+      ...{ clock, random, scheduler: { after: () => ({ cancel: () => undefined }) } },
+      schema: () => registry.latest(),
+      format: () => 3,
+      kindOf: () => Promise.reject(new Error("Nothing is read here")),
+      seal: (given) => given,
+      open: (stored) => stored,
+      reports: async () => [],
     }),
     auditStore: { segments: async () => [], lines: async function* () {} },
     rules,

@@ -118,20 +118,18 @@ describe("the server", () => {
     expect(answer).toMatch(/^HTTP\/1\.1 200 OK/);
   });
 
-  test("knows no Kafka yet, and says so", async () => {
+  test("takes no subscription before the upgrade is finished", async () => {
     const lists = [
       await admin.call("GET", "/subscriptions?sink=x"),
       await admin.call("GET", "/kafka-clusters"),
     ];
     expect(lists.map(({ json }) => json)).toEqual([{ subscriptions: [] }, { clusters: [] }]);
-    for (const path of ["/subscriptions"]) {
-      const refused = await admin.call("POST", path, {});
-      expect([refused.status, refused.json.message]).toEqual([
-        501,
-        expect.stringContaining("This server cannot read from Kafka yet"),
-      ]);
-      expect((await admin.call("DELETE", `${path}/x`)).status).toBe(404);
-    }
+    const body = { source: "kafka://main/orders", sink: "service://Orders/take" };
+    const refused = await admin.call("POST", "/subscriptions", body);
+    expect([refused.status, refused.json.message]).toEqual([
+      503,
+      expect.stringContaining("stet cluster finish-upgrade"),
+    ]);
   });
 
   test("tells its version and that of the API", async () => {

@@ -27,7 +27,8 @@ const GROUPS: readonly (readonly [title: string, ...tags: string[]])[] = [
   ["SQL", "introspection"],
   ["The server", "health", "version", "cluster_health", "openapi"],
   ["The cluster", "cluster"],
-  ["Kafka", "kafka_cluster", "subscription"],
+  ["Kafka", "kafka_cluster"],
+  ["Subscriptions", "subscription"],
 ];
 
 /** Others are for the console of Restate, and have better ones beside them. */

@@ -11,6 +11,7 @@ import { OPERATION_ERRORS } from "../../../src/errors/operation-errors.ts";
 import { REQUEST_ERRORS } from "../../../src/errors/request-errors.ts";
 import { SCHEDULE_ERRORS } from "../../../src/errors/schedule-errors.ts";
 import { SEALING_ERRORS } from "../../../src/errors/sealing-errors.ts";
+import { SUBSCRIPTION_ERRORS } from "../../../src/errors/subscription-errors.ts";
 import { sentence, table, wrap } from "./markdown.ts";
 
 type Group = readonly [title: string, errors: Readonly<Record<string, ErrorDefinition>>];
@@ -21,6 +22,7 @@ const ANSWERS: readonly Group[] = [
   ["Calls and invocations", CALL_ERRORS],
   ["Deployments, services and rules", DEPLOYMENT_ERRORS],
   ["Schedules", SCHEDULE_ERRORS],
+  ["Subscriptions", SUBSCRIPTION_ERRORS],
   ["Operations on many", OPERATION_ERRORS],
   ["Contracts", CONTRACT_ERRORS],
   ["Kafka", KAFKA_ERRORS],

@@ -10,6 +10,7 @@ import { nodeFamilies } from "../../../src/telemetry/families/node.ts";
 import { partitionFamilies } from "../../../src/telemetry/families/partition.ts";
 import { snapshotFamilies } from "../../../src/telemetry/families/snapshots.ts";
 import { storageFamilies } from "../../../src/telemetry/families/storage.ts";
+import { subscriptionFamilies } from "../../../src/telemetry/families/subscriptions.ts";
 import { addProcessMetrics } from "../../../src/telemetry/process-metrics.ts";
 import { Registry } from "../../../src/telemetry/registry.ts";
 import { wrap } from "./markdown.ts";
@@ -37,6 +38,7 @@ when enough replicas have it on disk, and then *applied*.`;
 /** Who declares what, in the order of the page. */
 const GROUPS: readonly (readonly [title: string, declare: (registry: Registry) => unknown])[] = [
   ["Calls", ingressFamilies],
+  ["Subscriptions", subscriptionFamilies],
   ["Handlers", invokerFamilies],
   ["Connections to deployments", connectionFamilies],
   ["Partitions", partitionFamilies],

@@ -302,7 +302,21 @@ const scheduleTurn: fc.Arbitrary<ScheduleTurn> = fc.record({
   backfill: optional(backfill),
 });
 
+const producer = { subscriptionId: text, epoch: uint };
+
 const commands: Cases<Command> = {
+  ingest: {
+    ...producer,
+    stream: text,
+    generation: uint,
+    calls: list(fc.record({ offset: uint, request })),
+    requestId: optional(requestId),
+  },
+  "list-producers": {
+    epoch: uint,
+    producers: list(fc.record(producer)),
+    requestId: optional(requestId),
+  },
   invoke: {
     request,
     requestId: optional(requestId),

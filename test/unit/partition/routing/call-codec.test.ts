@@ -23,6 +23,16 @@ const PROMISE = {
   promise: "approved",
 };
 const REQUESTS: Readonly<Record<PartitionRequest["kind"], PartitionRequest>> = {
+  ingest: {
+    kind: "ingest",
+    ...{ subscriptionId: "sub_1", epoch: 2, stream: "3", generation: 4 },
+    calls: [{ offset: 2 ** 52, request: request(invocationId) }],
+  },
+  "list-producers": {
+    kind: "list-producers",
+    epoch: 2,
+    producers: [{ subscriptionId: "sub_1", epoch: 1 }],
+  },
   "append-invocation": {
     kind: "append-invocation",
     request: request(invocationId, { idempotencyKey: "key", executionTimeMs: 7, limitKey: "a/b" }),
@@ -87,6 +97,8 @@ const REQUESTS: Readonly<Record<PartitionRequest["kind"], PartitionRequest>> = {
 };
 const failure = { code: 500, message: "no", metadata: [["k", "v"]] as const, stacktrace: "at x" };
 const REPLIES: Readonly<Record<PartitionReply["kind"], PartitionReply>> = {
+  ingested: { kind: "ingested", takenCount: 1, highestOffset: 0 },
+  fenced: { kind: "fenced" },
   result: {
     kind: "result",
     invocationId,

@@ -1,0 +1,259 @@
+import type { Command } from "commander";
+import type { SubscriptionBody, SubscriptionStatus } from "#subscriptions/status-types";
+import { DEFAULT_TABLE, defineTable, TABLE_NAME_RULE } from "../../outbox/table-definition.ts";
+import {
+  adminCommand,
+  changingCommand,
+  commandGroup,
+  type Run,
+  runs,
+  watchedCommand,
+  withRequestTimeout,
+} from "../command.ts";
+import { usageError } from "../operator/operator-error.ts";
+import { editText } from "./editor.ts";
+import {
+  type Properties,
+  parsePairs,
+  parseProperties,
+  printProperties,
+  readProperties,
+} from "./properties-file.ts";
+
+const ID = ["<id>", "of the subscription"] as const;
+
+const CREATE_HELP = `
+Examples:
+  stet subscriptions create kafka://main/orders service://Orders/receive auto.offset.reset=earliest
+  stet subscriptions create postgres://stet@db.internal/shop -f secrets.properties
+
+The rows of an outbox name their own handlers, so it needs no sink; service://Orders/* limits it to
+one service. "stet subscriptions outbox-sql" prints the SQL that creates the table.`;
+
+export function subscriptionsCommands(): Command {
+  return commandGroup(
+    "subscriptions",
+    "Kafka topics and outbox tables whose records become calls",
+    [
+      listCommand(),
+      createCommand(),
+      describeCommand(),
+      changeCommand(),
+      switchCommand("pause", "stop reading; records wait in the source", "is paused"),
+      switchCommand("resume", "let a paused subscription go on", "goes on"),
+      seekCommand(),
+      deleteCommand(),
+      outboxSqlCommand(),
+    ],
+  ).alias("sub");
+}
+
+function pathOf({ parameters: [id = ""] }: Run): string {
+  return `/subscriptions/${encodeURIComponent(id)}`;
+}
+
+interface OptionFlags {
+  readonly fromFile?: string;
+  readonly edit?: true;
+}
+
+function withOptions(command: Command): Command {
+  return command
+    .argument("[options...]", "as NAME=VALUE")
+    .option(
+      "-f, --from-file <file>",
+      "read options from a file, or with - from the standard input",
+    );
+}
+
+/** The command line wins over the file. */
+async function optionsOf(run: Run<OptionFlags>, pairs: readonly string[]): Promise<Properties> {
+  const { fromFile, edit } = run.options;
+  const filed = fromFile === undefined ? {} : await readProperties(fromFile);
+  const options = { ...filed, ...parsePairs(pairs) };
+  if (edit !== true) return options;
+  const use = async (edited: string) => parseProperties(edited, "the edited text");
+  const text = `# Options of the subscription, as NAME=VALUE\n${printProperties(options)}`;
+  return editText({ text, extension: "properties", use }, run.environment.variables);
+}
+
+function listCommand(): Command {
+  const command = watchedCommand("list", "list the subscriptions with their state and lag")
+    .alias("ls")
+    .option("--source <uri>", "only those that read from there")
+    .option("--sink <uri>", "only those that call this handler");
+  return runs<{ readonly source?: string; readonly sink?: string }>(command, async (run) => {
+    const { options } = run;
+    const all = await run.client.call<{ subscriptions: SubscriptionStatus[] }>(
+      "/stet/subscriptions",
+    );
+    const subscriptions = all.subscriptions.filter(
+      ({ source, sink }) =>
+        source === (options.source ?? source) && sink === (options.sink ?? sink),
+    );
+    run.report({ subscriptions }, () => {
+      if (subscriptions.length === 0) return "There are none";
+      return run.table(
+        ["ID", "SOURCE", "SINK", "STATE", "LAG", "REFUSED"],
+        subscriptions.map(({ id, source, sink, state, lag, refused }) => [
+          id,
+          source,
+          sink,
+          state,
+          lag ?? "?",
+          refused,
+        ]),
+      );
+    });
+  });
+}
+
+function createCommand(): Command {
+  const command = changingCommand("create", "turn the records of a source into calls")
+    .argument("<source>", "kafka://CLUSTER/TOPIC, or postgres://USER@HOST/DATABASE?table=TABLE")
+    .argument("[sink]", "service://SERVICE/HANDLER")
+    .option("--id <id>", "id to give it, such as that of a deleted one")
+    .option("--edit", "write the options in an editor")
+    .addHelpText("after", CREATE_HELP);
+  return runs<OptionFlags & { readonly id?: string }>(withOptions(command), async (run) => {
+    const [source = "", ...rest] = run.parameters;
+    const sink = rest[0]?.includes("=") === false ? rest.shift() : undefined;
+    const options = await optionsOf(run, rest);
+    if (run.options.dryRun === true) {
+      // Source and options may hold secrets, and only the server tells them apart.
+      const names = Object.keys(options);
+      run.report(
+        { sink, options: names, dry_run: true },
+        `Would subscribe ${sink ?? "all handlers"}`,
+      );
+      return 0;
+    }
+    const body = { id: run.options.id, source, sink, options };
+    const created = await run.client.call<SubscriptionBody>("/subscriptions", {
+      method: "POST",
+      body,
+    });
+    run.report(created, `${created.id} reads ${created.source}, and calls ${created.sink}`);
+  });
+}
+
+function describeCommand(): Command {
+  const command = watchedCommand("describe", "show options, lag and trouble of a subscription")
+    .alias("get")
+    .argument(...ID);
+  return runs(command, async (run) => {
+    const status = await run.client.call<SubscriptionStatus>(`/stet${pathOf(run)}`);
+    run.report(status, () => describe(run, status));
+  });
+}
+
+function describe(run: Run, status: SubscriptionStatus): string {
+  const { id, source, sink, state, pause_reason: reason, lag, refused, streams } = status;
+  const facts = [
+    `${id} is ${state}${reason === null ? "" : `: ${reason}`}`,
+    `Source:  ${source}`,
+    `Sink:    ${sink}`,
+    `Lag:     ${lag ?? "unknown"}`,
+    ...(refused === 0 ? [] : [`Refused: ${refused}; the column error of each row tells why`]),
+    ...status.troubles.map(({ stream, node, message, since }) => {
+      const place = stream === "" ? `node ${node}` : `stream ${stream} on node ${node}`;
+      return `Trouble: ${message} (${place}, ${run.times.at(since)})`;
+    }),
+  ];
+  const options = Object.entries(status.options).map(([name, value]) => [
+    name,
+    value.split("\n")[0],
+  ]);
+  const rows = streams.map((each) => [
+    each.stream,
+    each.node ?? "",
+    each.offset ?? "",
+    each.lag ?? "?",
+  ]);
+  return [
+    facts.join("\n"),
+    ...(options.length === 0 ? [] : [run.table(["OPTION", "VALUE"], options)]),
+    ...(rows.length === 0 ? [] : [run.table(["STREAM", "NODE", "NEXT OFFSET", "LAG"], rows)]),
+  ].join("\n\n");
+}
+
+function changeCommand(): Command {
+  const command = changingCommand("change", "change options, such as a password")
+    .argument(...ID)
+    .option("--unset <names...>", "options to remove");
+  return runs<OptionFlags & { readonly unset?: readonly string[] }>(
+    withOptions(command),
+    async (run) => {
+      const [id, ...pairs] = run.parameters;
+      const removed = Object.fromEntries(run.options.unset?.map((name) => [name, null]) ?? []);
+      const options = { ...removed, ...(await optionsOf(run, pairs)) };
+      const names = Object.keys(options);
+      if (names.length === 0) throw usageError("Name an option to change, as NAME=VALUE");
+      const text = () => `Change ${names.join(", ")} of ${id}`;
+      if (!(await run.agreeTo({ id, options: names }, text, "Change them?"))) return 0;
+      const request = { method: "PATCH", body: { options } } as const;
+      run.report(await run.client.call(`/stet${pathOf(run)}`, request), `${id} is changed`);
+    },
+  );
+}
+
+function switchCommand(verb: "pause" | "resume", description: string, outcome: string): Command {
+  return runs(changingCommand(verb, description).argument(...ID), async (run) => {
+    const { id } = await run.client.call<SubscriptionBody>(pathOf(run));
+    if (run.options.dryRun === true) {
+      run.report({ id, dry_run: true }, `Would ${verb} ${id}`);
+      return 0;
+    }
+    const answer = await run.client.call(`/stet${pathOf(run)}/${verb}`, { method: "POST" });
+    run.report(answer, `${id} ${outcome}`);
+  });
+}
+
+function seekCommand(): Command {
+  const command = changingCommand("seek", "repeat or skip records of a Kafka topic")
+    .argument(...ID)
+    .argument("<position>", "earliest, latest, an offset, or a time such as 2026-03-01T09:00:00Z")
+    .option("--stream <partition>", "move only this partition of the topic");
+  return runs<{ readonly stream?: string }>(withRequestTimeout(command, "60s"), async (run) => {
+    const [, position = ""] = run.parameters;
+    const { id, source } = await run.client.call<SubscriptionBody>(pathOf(run));
+    const { stream } = run.options;
+    const body = { to: /^\d+$/.test(position) ? Number(position) : position, stream };
+    const text = () =>
+      `${id} will read ${stream === undefined ? "" : `partition ${stream} of `}${source} from ` +
+      `${position}. Records from there on become calls again; unread ones before it are skipped.`;
+    if (!(await run.agreeTo({ id, ...body }, text, "Seek?"))) return 0;
+    const answer = await run.client.call<{ offsets: Record<string, number> }>(
+      `/stet${pathOf(run)}/seek`,
+      { method: "POST", body },
+    );
+    run.report(answer, () => run.table(["STREAM", "NEXT OFFSET"], Object.entries(answer.offsets)));
+  });
+}
+
+function deleteCommand(): Command {
+  const command = changingCommand("delete", "delete a subscription; the calls that it made go on")
+    .alias("rm")
+    .argument(...ID);
+  return runs(command, async (run) => {
+    const subscription = await run.client.call<SubscriptionBody>(pathOf(run));
+    const { id, source, sink } = subscription;
+    const text = () => `${id} reads ${source}, and calls ${sink}`;
+    if (!(await run.agreeTo({ subscription }, text, "Delete this subscription?"))) return 0;
+    await run.client.call(pathOf(run), { method: "DELETE" });
+    run.report({ id }, `${id} is deleted`);
+  });
+}
+
+function outboxSqlCommand(): Command {
+  const command = adminCommand("outbox-sql", "print the SQL that creates an outbox table").option(
+    "--table <name>",
+    "name of the table",
+    DEFAULT_TABLE,
+  );
+  return runs<{ readonly table: string }>(command, async (run) => {
+    const sql = defineTable(run.options.table);
+    if (sql === undefined) throw usageError(`--table: ${TABLE_NAME_RULE}`);
+    run.report({ sql }, sql);
+  });
+}

@@ -1,0 +1,33 @@
+/** Connects subscriptions to the metrics of the node. */
+import type { Reading, ReadingOptions } from "#subscriptions/reading";
+import type { StreamStatus, Subscription } from "#subscriptions/source";
+import type { Metrics } from "#telemetry";
+
+/** Labels of a stream; undefined if the family is not about its source. */
+type Labels = (subscription: Subscription, stream: string) => string[] | undefined;
+
+const byStream: Labels = ({ id }, stream) => [id, stream];
+
+const byTopic: Labels = ({ id, source }, stream) =>
+  source.startsWith("kafka:") ? [id, source.slice(source.lastIndexOf("/") + 1), stream] : undefined;
+
+export function countRecords({ subscriptions }: Metrics): ReadingOptions["count"] {
+  return (subscription, stream, outcome, count) => {
+    subscriptions.records.with(subscription.id, stream, outcome).add(count);
+    const labels = outcome === "called" ? byTopic(subscription, stream) : undefined;
+    if (labels !== undefined) subscriptions.kafkaRecords.with(...labels).add(count);
+  };
+}
+
+export function observeReadings({ subscriptions }: Metrics, readings: () => readonly Reading[]) {
+  const read = (labelsOf: Labels, field: keyof StreamStatus & ("lag" | "refused")) => () =>
+    readings().flatMap((reading) =>
+      reading.report().streams.flatMap(({ stream, [field]: value }) => {
+        const labels = labelsOf(reading.subscription, stream);
+        return labels === undefined || value === undefined ? [] : [[labels, value] as const];
+      }),
+    );
+  subscriptions.lag.from(read(byStream, "lag"));
+  subscriptions.refused.from(read(byStream, "refused"));
+  subscriptions.kafkaLag.from(read(byTopic, "lag"));
+}

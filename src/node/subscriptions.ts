@@ -1,0 +1,145 @@
+/** Subscriptions on a node: the kinds of sources, and how they reach partitions and other nodes. */
+import { assertPresent } from "#base/assert";
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import type { Cluster } from "#cluster";
+import type { PartitionHost } from "#partition";
+import type { SchemaRegistry } from "#schema";
+import type { ClusterKeys } from "#sealing";
+import type { NodeReport } from "#subscriptions/describe";
+import type { Partitions } from "#subscriptions/feeder";
+import type { ReadingReport } from "#subscriptions/reading";
+import { Runner } from "#subscriptions/runner";
+import { mapSecrets } from "#subscriptions/secret-options";
+import { invalidSubscription } from "#subscriptions/sink";
+import type { SourceKind } from "#subscriptions/source";
+import { type DeskOptions, SubscriptionDesk } from "#subscriptions/subscription-desk";
+import { SubscriptionRegistry } from "#subscriptions/subscription-registry";
+import { measuredMetadata } from "./metrics/metrics.ts";
+import { countRecords, observeReadings } from "./metrics/subscription-metrics.ts";
+import type { NodeOptions } from "./options.ts";
+import { flowFeatures } from "./settings.ts";
+
+const REPORT_SERVICE = "subscriptions.report";
+const REPORT_TIMEOUT_MS = 2_000;
+
+/** Loads the kind of source of each URI scheme. */
+export type SourceKinds = Readonly<Record<string, () => Promise<SourceKind>>>;
+
+export interface NodeSubscriptions {
+  readonly desk: SubscriptionDesk;
+  readonly runner: Pick<Runner, "start">;
+  close(): Promise<void>;
+}
+
+interface Parts {
+  readonly cluster: Cluster;
+  readonly host: PartitionHost;
+  readonly registry: SchemaRegistry;
+  readonly keys: ClusterKeys | undefined;
+  readonly kinds: SourceKinds;
+  isPaused(): boolean;
+}
+
+/** Follows the subscriptions of the cluster; reads none before its runner is started. */
+export async function openSubscriptions(
+  node: NodeOptions,
+  parts: Parts,
+): Promise<NodeSubscriptions> {
+  const { configuration, world, metrics, conditions } = node;
+  const { cluster, keys, registry: schema } = parts;
+  const { clock, scheduler, random } = world;
+  const logger = node.logger.child({ component: "subscriptions" });
+  const documents = measuredMetadata(cluster.metadata, metrics);
+  const registry = await SubscriptionRegistry.open(documents, logger);
+  const shared = {
+    registry,
+    clock,
+    scheduler,
+    kindOf: kindFinder(parts.kinds),
+    ...secretsOf(keys),
+  };
+  const desk = new SubscriptionDesk({
+    ...shared,
+    random,
+    schema: () => schema.latest(),
+    format: () => cluster.format,
+    reports: () => askNodes(cluster),
+  });
+  const runner = new Runner({
+    ...shared,
+    logger,
+    conditions,
+    partitions: partitionsOf(parts),
+    reader: {
+      clock,
+      random,
+      features: flowFeatures(configuration),
+      recordBytesMax: configuration.ingress.requestBytesMax,
+      schema: () => schema.view(),
+      problemOfScope: keys && ((scope) => keys.sealing.problemOf(scope)),
+    },
+    refreshSchema: () => schema.latest(),
+    isClusterPaused: parts.isPaused,
+    pause: (id, reason) => desk.pause(id, reason),
+    count: countRecords(metrics),
+  });
+  observeReadings(metrics, () => runner.readings());
+  cluster.calls.register(REPORT_SERVICE, async () => encodeJson(runner.reports()));
+  const close = async (): Promise<void> => {
+    await runner.close();
+    registry.close();
+  };
+  return { desk, runner, close };
+}
+
+function kindFinder(kinds: SourceKinds): DeskOptions["kindOf"] {
+  const loaded = new Map<string, Promise<SourceKind>>();
+  return async (source) => {
+    const scheme = source.slice(0, Math.max(0, source.indexOf("://")));
+    const load = Object.hasOwn(kinds, scheme) ? kinds[scheme] : undefined;
+    if (load === undefined) {
+      // The source is not repeated: it may have a password in it.
+      const known = Object.keys(kinds).map((each) => `${each}://`);
+      throw invalidSubscription(`the source must begin with one of ${known.join(", ")}`);
+    }
+    const kind = loaded.get(scheme) ?? load();
+    loaded.set(scheme, kind);
+    return await kind;
+  };
+}
+
+function secretsOf(keys: ClusterKeys | undefined): Pick<DeskOptions, "seal" | "open"> {
+  return {
+    seal(options) {
+      const sealer = keys?.sealing.isActive === true ? keys.sealing.for(undefined) : undefined;
+      return mapSecrets(options, (value) => sealer?.text(value) ?? value);
+    },
+    open(subscription) {
+      const open = (value: string): string => keys?.sealing.opener.text(value) ?? value;
+      return { ...subscription, options: mapSecrets(subscription.options, open) };
+    },
+  };
+}
+
+function partitionsOf({ cluster, host }: Parts): Partitions {
+  return {
+    ids: () => host.allPartitionIds,
+    ledIds: () => [...host.leaderStatistics().keys()],
+    partitionOf: (id) => host.partitionOf(id),
+    request(partitionId, request) {
+      const { keys } = assertPresent(cluster.table.find(partitionId), "the partition exists");
+      return host.requestByPartitionKey(keys.start, request);
+    },
+  };
+}
+
+/** A node that does not answer is left out; its streams show up once others have taken them. */
+async function askNodes({ membership, calls }: Cluster): Promise<readonly NodeReport[]> {
+  const asked = membership.nodes().map(async ({ nodeId, isAlive }) => {
+    if (!isAlive) return [];
+    const target = { nodeId, service: REPORT_SERVICE } as const;
+    const answer = await calls.call(target, new Uint8Array(), { timeoutMs: REPORT_TIMEOUT_MS });
+    return decodeJson<ReadingReport[]>(answer).map((report) => ({ ...report, node: nodeId }));
+  });
+  return (await Promise.allSettled(asked)).flatMap((each) => ("value" in each ? each.value : []));
+}

@@ -1,0 +1,88 @@
+/** Reads the source and the options of an outbox subscription. */
+import { invalidSubscription } from "#subscriptions/sink";
+import type { NewSubscription, Options } from "#subscriptions/source";
+import { DEFAULT_TABLE, quoteTable, TABLE_NAME_RULE } from "./table-definition.ts";
+
+const FORM = "postgres://<user>@<host>:<port>/<database>?table=<table>";
+const DEFAULT_PORT = 5432;
+const SSL_MODES = ["disable", "require", "verify-ca", "verify-full"] as const;
+const PEM_OPTIONS = ["sslrootcert", "sslcert", "sslkey"];
+const OPTIONS = ["table", "password", "sslmode", ...PEM_OPTIONS, "poll.interval.ms"];
+const POLL_MS = { usual: 100, min: 10, max: 60_000 };
+const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|::1)$/;
+
+export interface OutboxSettings {
+  /** Without secrets and options. */
+  readonly source: string;
+  readonly options: Options;
+  readonly host: string;
+  readonly port: number;
+  readonly user: string;
+  readonly database: string;
+  /** As the user wrote it, and as SQL. */
+  readonly tableName: string;
+  readonly table: string;
+  readonly sslMode: (typeof SSL_MODES)[number];
+  readonly pollMs: number;
+}
+
+/**
+ * Options may also stand in the URL, as in any connection string; they are moved out of it.
+ *
+ * @throws ServerError `SUBSCRIPTION_INVALID`, which repeats no value that may be a secret
+ */
+export function readSettings(wanted: Pick<NewSubscription, "source" | "options">): OutboxSettings {
+  const { url, user, password, database } = parseSource(wanted.source);
+  const given = {
+    ...(password && { password }),
+    ...Object.fromEntries(url.searchParams),
+    ...wanted.options,
+  };
+  requireKnown(given);
+  const host = url.hostname.replace(/^\[|\]$/g, "");
+  const port = url.port === "" ? DEFAULT_PORT : Number(url.port);
+  const usualMode = LOOPBACK.test(host) ? "disable" : "verify-full";
+  const { table: tableName = DEFAULT_TABLE, sslmode = usualMode, ...rest }: Options = given;
+  const table = quoteTable(tableName);
+  if (table === undefined) throw invalidSubscription(TABLE_NAME_RULE);
+  const sslMode = SSL_MODES.find((mode) => mode === sslmode);
+  if (sslMode === undefined) {
+    throw invalidSubscription(`sslmode must be one of ${SSL_MODES.join(", ")}`);
+  }
+  const pollMs = Number(rest["poll.interval.ms"] ?? POLL_MS.usual);
+  if (!(pollMs >= POLL_MS.min && pollMs <= POLL_MS.max)) {
+    throw invalidSubscription(`poll.interval.ms must be from ${POLL_MS.min} to ${POLL_MS.max}`);
+  }
+  const server = `postgres://${url.username}@${url.hostname}:${port}`;
+  const source = `${server}${url.pathname}?table=${tableName}`;
+  const options = { ...rest, sslmode };
+  return { source, options, host, port, user, database, tableName, table, sslMode, pollMs };
+}
+
+function parseSource(source: string) {
+  try {
+    const url = new URL(source);
+    const parts = [url.username, url.password, url.pathname.slice(1)];
+    const [user = "", password = "", database = ""] = parts.map(decodeURIComponent);
+    // An unescaped "/" or "#" in a password moves the rest of it to other parts.
+    const isWhole = url.hash === "" && !/[/@]/.test(url.pathname.slice(1));
+    const isNamed = [url.hostname, user, database].every((part) => /^[^\0]+$/.test(part));
+    if (isWhole && isNamed) return { url, user, password, database };
+  } catch {
+    // The error would repeat the URL, with its password.
+  }
+  throw invalidSubscription(
+    `the source must have the form ${FORM}, with special characters percent-encoded`,
+  );
+}
+
+function requireKnown(options: Options): void {
+  for (const [name, value] of Object.entries(options)) {
+    if (!OPTIONS.includes(name)) {
+      throw invalidSubscription(`an outbox has no option '${name}', only ${OPTIONS.join(", ")}`);
+    }
+    if (PEM_OPTIONS.includes(name) && !value.includes("-----BEGIN ")) {
+      throw invalidSubscription(`${name} must be the PEM text itself, not the name of a file`);
+    }
+  }
+}

@@ -1,0 +1,33 @@
+/** Stored form of what subscriptions write. Field numbers are never reused; see the README. */
+import { type Codec, field, message, repeated, string, uint } from "#base/wire-codec";
+import type { NumberedCall, Producer, ProducerRow, StreamMark } from "#state-machine";
+import { invocationRequestCodec } from "./model-codec.ts";
+
+const producerFields = { subscriptionId: field(1, string), epoch: field(2, uint) };
+
+export const ingestBatchFields = {
+  ...producerFields,
+  stream: field(3, string),
+  generation: field(4, uint),
+  calls: repeated(
+    5,
+    message<NumberedCall>({ offset: field(1, uint), request: field(2, invocationRequestCodec) }),
+  ),
+};
+
+export const producerListFields = {
+  epoch: field(1, uint),
+  producers: repeated(2, message<Producer>(producerFields)),
+};
+
+export const producerRowCodec: Codec<ProducerRow> = message<ProducerRow>({
+  epoch: field(1, uint),
+  streams: repeated(
+    2,
+    message<StreamMark>({
+      stream: field(1, string),
+      generation: field(2, uint),
+      offset: field(3, uint),
+    }),
+  ),
+});

@@ -1,0 +1,168 @@
+import type { Scheduler } from "#base/clock";
+import { bytesOfRecord } from "#ingress";
+import type { InvocationId } from "#model";
+import type { PartitionReply, PartitionRequest } from "#partition";
+import type { NumberedCall } from "#state-machine";
+import { pause } from "./pause.ts";
+import { type ReaderOptions, RecordReader } from "./record-reader.ts";
+import { nameOfStream, type Poison, type StreamRecord } from "./source.ts";
+import type { StoredSubscription } from "./subscription-registry.ts";
+
+/** One record of the log does a bounded amount of work; a larger call goes alone. */
+const BATCH_CALLS_MAX = 256;
+const BATCH_BYTES_MAX = 256 * 1024;
+const RETRY_FIRST_MS = 20;
+const RETRY_LONGEST_MS = 1_000;
+/** Tries that fail under load or during an election without being worth a report. */
+const QUIET_TRIES = 5;
+/** Another node may have registered it a moment ago. */
+const UNREGISTERED = new Set(["SERVICE_NOT_FOUND", "HANDLER_NOT_FOUND"]);
+
+/** How subscriptions reach the partitions. */
+export interface Partitions {
+  ids(): readonly number[];
+  /** Those that this node leads. */
+  ledIds(): readonly number[];
+  partitionOf(id: InvocationId): number;
+  request(partitionId: number, request: PartitionRequest): Promise<PartitionReply>;
+}
+
+export interface FeederOptions {
+  readonly reader: ReaderOptions;
+  readonly partitions: Partitions;
+  readonly scheduler: Scheduler;
+  readonly signal: AbortSignal;
+  refreshSchema(): Promise<unknown>;
+  /** Records of a stream have become calls. */
+  onTaken(stream: string, count: number): void;
+  /** Why a stream waits; undefined when it goes on. */
+  onTrouble(stream: string, problem: string | undefined): void;
+}
+
+/** The batches for one partition, in order. */
+interface Lane {
+  readonly batches: NumberedCall[][];
+  /** Of the last batch. */
+  bytes: number;
+}
+
+/**
+ * Brings the records of a subscription into the logs of their partitions.
+ *
+ * A partition drops what is not above its highest offset. So a batch is sent only when all earlier
+ * calls of its stream for that partition are durable; then any number of senders is harmless.
+ */
+export class Feeder {
+  readonly #subscription: StoredSubscription;
+  readonly #options: FeederOptions;
+  readonly #reader: RecordReader;
+
+  constructor(subscription: StoredSubscription, options: FeederOptions) {
+    this.#subscription = subscription;
+    this.#options = options;
+    this.#reader = new RecordReader(subscription, options.reader);
+  }
+
+  /** See `Intake`. */
+  deliver(stream: string, records: readonly StreamRecord[]): Promise<Poison | undefined> {
+    const durable = new Set<number>();
+    return this.#persist(stream, async () => {
+      let { lanes, poison } = this.#sort(records, durable);
+      if (poison !== undefined && UNREGISTERED.has(poison.code)) {
+        await this.#options.refreshSchema();
+        ({ lanes, poison } = this.#sort(records, durable));
+      }
+      const sent = [...lanes].map(async ([partitionId, { batches }]) => {
+        for (const calls of batches) {
+          const { takenCount } = await this.#send(partitionId, stream, calls);
+          for (const { offset } of calls) durable.add(offset);
+          this.#options.onTaken(nameOfStream(stream), takenCount);
+        }
+      });
+      // All lanes come to rest before the next try.
+      await Promise.allSettled(sent);
+      await Promise.all(sent);
+      return poison;
+    });
+  }
+
+  /** See `Intake`. */
+  highestOffset(stream: string): Promise<number | undefined> {
+    return this.#persist(stream, async () => {
+      const asked = this.#options.partitions.ids().map((id) => this.#send(id, stream, []));
+      const offsets = (await Promise.all(asked)).flatMap((reply) => reply.highestOffset ?? []);
+      return offsets.length === 0 ? undefined : Math.max(...offsets);
+    });
+  }
+
+  /** Sorts the records up to the first poison by their partitions. */
+  #sort(records: readonly StreamRecord[], durable: ReadonlySet<number>) {
+    const lanes = new Map<number, Lane>();
+    for (const record of records) {
+      if (durable.has(record.offset)) continue;
+      const request = this.#reader.read(record);
+      if ("code" in request) return { lanes, poison: request };
+      const partitionId = this.#options.partitions.partitionOf(request.id);
+      const lane = lanes.get(partitionId) ?? { batches: [], bytes: 0 };
+      lanes.set(partitionId, lane);
+      addCall(lane, { offset: record.offset, request }, bytesOfRecord(record));
+    }
+    return { lanes, poison: undefined };
+  }
+
+  async #send(partitionId: number, stream: string, calls: readonly NumberedCall[]) {
+    const { id: subscriptionId, epoch, soughtStreams } = this.#subscription;
+    const { partitions, signal } = this.#options;
+    signal.throwIfAborted();
+    const generation = soughtStreams[nameOfStream(stream)] ?? 0;
+    const batch = { kind: "ingest", subscriptionId, epoch, stream, generation, calls } as const;
+    const reply = await partitions.request(partitionId, batch);
+    if (reply.kind === "ingested") return reply;
+    throw new Error(
+      `Partition ${partitionId} knows that the subscription was sought or deleted. ` +
+        "If this lasts, as it can after a restore, seek or recreate the subscription",
+    );
+  }
+
+  /** Tries until it succeeds, or the subscription stops. */
+  async #persist<Result>(stream: string, attempt: () => Promise<Result>): Promise<Result> {
+    const { scheduler, signal, onTrouble } = this.#options;
+    const name = nameOfStream(stream);
+    for (let tries = 1; ; tries++) {
+      try {
+        const result = await unlessAborted(attempt(), signal);
+        onTrouble(name, undefined);
+        return result;
+      } catch (error) {
+        signal.throwIfAborted();
+        const { code, message } = error as Error & { readonly code?: string };
+        if (tries > QUIET_TRIES || code === "PARTITION_UNAVAILABLE") onTrouble(name, message);
+        await pause(scheduler, Math.min(RETRY_FIRST_MS * 2 ** tries, RETRY_LONGEST_MS), signal);
+      }
+    }
+  }
+}
+
+function addCall(lane: Lane, call: NumberedCall, bytes: number): void {
+  const last = lane.batches.at(-1);
+  if (
+    last !== undefined &&
+    last.length < BATCH_CALLS_MAX &&
+    lane.bytes + bytes <= BATCH_BYTES_MAX
+  ) {
+    last.push(call);
+    lane.bytes += bytes;
+  } else {
+    lane.batches.push([call]);
+    lane.bytes = bytes;
+  }
+}
+
+/** A request may look for a leader for half a minute, which must not hold up a stop. */
+function unlessAborted<Result>(work: Promise<Result>, signal: AbortSignal): Promise<Result> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason);
+    signal.addEventListener("abort", abort);
+    work.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
+  });
+}

@@ -1,0 +1,105 @@
+import { setMaxListeners } from "node:events";
+import type { Clock, Scheduler } from "#base/clock";
+import type { Logger } from "#base/logger";
+import { Feeder, type Partitions } from "./feeder.ts";
+import type { ReaderOptions } from "./record-reader.ts";
+import type { RunningSource, SourceKind, StreamStatus, Subscription } from "./source.ts";
+import type { StoredSubscription } from "./subscription-registry.ts";
+
+export interface Trouble {
+  readonly stream: string;
+  readonly message: string;
+  readonly sinceMs: number;
+}
+
+/** What a node knows of a subscription that it reads. */
+export interface ReadingReport {
+  readonly id: string;
+  readonly streams: readonly StreamStatus[];
+  readonly troubles: readonly Trouble[];
+}
+
+export interface ReadingOptions {
+  readonly reader: ReaderOptions;
+  readonly partitions: Partitions;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly logger: Logger;
+  refreshSchema(): Promise<unknown>;
+  /** Pauses a subscription on all nodes. */
+  pause(id: string, reason: string): Promise<unknown>;
+  /** Counts records that became calls, or were set aside. */
+  count(
+    subscription: Subscription,
+    stream: string,
+    outcome: "called" | "skipped",
+    count: number,
+  ): void;
+}
+
+/** One subscription while this node reads its source. */
+export class Reading {
+  readonly subscription: StoredSubscription;
+  readonly #clock: Clock;
+  readonly #stopping = new AbortController();
+  readonly #source: RunningSource | undefined;
+  /** By stream: what the source reports, and what keeps its records from the partitions. */
+  readonly #troubles = { source: new Map<string, Trouble>(), feed: new Map<string, Trouble>() };
+
+  /** @param subscription with its secrets opened */
+  constructor(subscription: StoredSubscription, kind: SourceKind, options: ReadingOptions) {
+    this.subscription = subscription;
+    this.#clock = options.clock;
+    const { signal } = this.#stopping;
+    // Each stream listens while it delivers.
+    setMaxListeners(0, signal);
+    const logger = options.logger.child({ subscription: subscription.id });
+    const feeder = new Feeder(subscription, {
+      ...options,
+      signal,
+      onTaken: (stream, count) => options.count(subscription, stream, "called", count),
+      onTrouble: (stream, problem) => this.#note(this.#troubles.feed, stream, problem),
+    });
+    const trouble = (stream: string, problem: string | undefined): void =>
+      this.#note(this.#troubles.source, stream, problem);
+    try {
+      this.#source = kind.start(subscription, {
+        deliver: (stream, records) => feeder.deliver(stream, records),
+        highestOffset: (stream) => feeder.highestOffset(stream),
+        trouble,
+        skipped: (stream) => options.count(subscription, stream, "skipped", 1),
+        async pause(reason) {
+          try {
+            await options.pause(subscription.id, reason);
+          } catch (error) {
+            logger.warn("A subscription cannot be paused", { reason, error });
+          }
+        },
+        signal,
+        logger,
+      });
+    } catch (error) {
+      trouble("", (error as Error).message);
+    }
+  }
+
+  report(): ReadingReport {
+    const { source, feed } = this.#troubles;
+    const streams = this.#source?.streams() ?? [];
+    return { id: this.subscription.id, streams, troubles: [...source.values(), ...feed.values()] };
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#source?.stop();
+  }
+
+  #note(troubles: Map<string, Trouble>, stream: string, message: string | undefined): void {
+    if (message === undefined) {
+      troubles.delete(stream);
+      return;
+    }
+    const sinceMs = troubles.get(stream)?.sinceMs ?? this.#clock.nowMs();
+    troubles.set(stream, { stream, message, sinceMs });
+  }
+}

@@ -1,0 +1,141 @@
+/** What a kind of source, such as Kafka, does for subscriptions, and what it gets from the node. */
+import type { Logger } from "#base/logger";
+import type { ErrorCode } from "#errors";
+import type { ServiceType } from "#model";
+
+export type Options = Readonly<Record<string, string>>;
+
+/** A subscription as the registry keeps it. */
+export interface Subscription {
+  /** `sub_…` */
+  readonly id: string;
+  /** A URI whose scheme names the kind, such as `kafka://cluster/topic`. Holds no secret. */
+  readonly source: string;
+  /** `service://Service/handler`; with `*` for either name if records name their own target. */
+  readonly sink: string;
+  /** Of the sink when the subscription was made or last sought; undefined if the sink has a `*`. */
+  readonly sinkType: ServiceType | undefined;
+  /** With their secrets. */
+  readonly options: Options;
+  /** Starts at 1 and rises with each seek. Partitions refuse records of an earlier generation. */
+  readonly generation: number;
+  /** Where the last seek starts each stream; empty before the first. */
+  readonly startOffsets: Readonly<Record<string, number>>;
+  readonly isPaused: boolean;
+  /** Why it was paused, if its source paused it. */
+  readonly pauseReason: string | undefined;
+  readonly createdAtMs: number;
+}
+
+/** A subscription that is asked for. */
+export type NewSubscription = Pick<Subscription, "id" | "source" | "sink" | "options">;
+
+/** Where a seek goes. */
+export interface SeekTarget {
+  readonly to: "earliest" | "latest" | { readonly offset: number } | { readonly timeMs: number };
+  /** The only stream to move; undefined for all. */
+  readonly stream: string | undefined;
+}
+
+/** Reads the sources of one URI scheme. Refusals are thrown as `ServerError`. */
+export interface SourceKind {
+  /** On all nodes if the source shares out its streams, as a consumer group does; else on one. */
+  readonly runsOn: "every-node" | "one-node";
+  /** Whether records name their own target, so that the sink may have a `*`. */
+  readonly namesTargets: boolean;
+  /** Checks a new subscription, and returns what is stored of it, with its options filled in. */
+  check(wanted: NewSubscription): Promise<Pick<Subscription, "source" | "options">>;
+  /**
+   * Starts to read, and keeps trying until it is stopped. After a seek, the source is stopped and
+   * started with the new generation; after a pause, it is stopped.
+   */
+  start(subscription: Subscription, intake: Intake): RunningSource;
+  /**
+   * The `startOffsets` of the next generation, for all streams: those that the seek does not move
+   * start where they are. The subscription is paused meanwhile. Left out if it cannot seek.
+   */
+  seek?(subscription: Subscription, target: SeekTarget): Promise<Record<string, number>>;
+  /** The lag while no node reads, as during a pause. */
+  measure?(subscription: Subscription): Promise<readonly StreamStatus[]>;
+}
+
+export interface RunningSource {
+  /** The streams that this node reads at present; answers from memory. */
+  streams(): readonly StreamStatus[];
+  /** Resolves when its connections are closed; never rejects. */
+  stop(): Promise<void>;
+}
+
+export interface StreamStatus {
+  /** For Kafka, the number of the topic's partition. */
+  readonly stream: string;
+  /** Of the next record to hand over; undefined if unknown. */
+  readonly offset: number | undefined;
+  /** Records that wait; undefined if unknown. */
+  readonly lag: number | undefined;
+  /** Records that were refused and are kept in the source. */
+  readonly refused?: number;
+}
+
+/**
+ * What people call a stream. If its offsets can start again, as in a topic that is created anew,
+ * a source delivers it as `name@identity`.
+ */
+export function nameOfStream(stream: string): string {
+  return stream.replace(/@.*/s, "");
+}
+
+/** A record of a stream. The same offset must always mean the same record. */
+export interface StreamRecord {
+  /** A safe integer from 0 that rises from record to record; gaps are fine. */
+  readonly offset: number;
+  /** Ignored if the sink is a plain service. Objects and workflows need one, in UTF-8. */
+  readonly key: Uint8Array | string | undefined;
+  readonly payload: Uint8Array;
+  /** What the handler gets to see. A `traceparent` among them becomes the parent of the call. */
+  readonly headers: readonly (readonly [name: string, value: string])[];
+  /** Serves as idempotency key where the record has none and its handler takes one. */
+  readonly uniqueId?: string | undefined;
+  /** Only for kinds that name targets. */
+  readonly target?: { readonly service: string; readonly handler: string } | undefined;
+  /** The parent of the call, if it is not among the headers. */
+  readonly traceParent?: string | undefined;
+  readonly idempotencyKey?: string | undefined;
+  readonly scope?: string | undefined;
+  readonly limitKey?: string | undefined;
+  /** When the handler is to run; undefined: at once. */
+  readonly startMs?: number | undefined;
+}
+
+/** A record that cannot become a call. */
+export interface Poison {
+  readonly offset: number;
+  readonly code: ErrorCode;
+  readonly message: string;
+}
+
+/** What the node offers to a running source. */
+export interface Intake {
+  /**
+   * Turns records into calls, each at most once however often and by whomever it is handed over.
+   * Resolves with undefined when all are durable. Resolves with a `Poison` when all before that
+   * record are durable: deal with it (dead letter, pause, or wait and hand it over again) before
+   * you hand over those behind it, since they make the partitions drop it.
+   *
+   * One call at a time per stream, without leaving out records; thousands at once are fastest.
+   * Retries while partitions are overloaded or without a leader, and while the sink is missing.
+   * Rejects only once `signal` is aborted; the records may then be durable or not.
+   */
+  deliver(stream: string, records: readonly StreamRecord[]): Promise<Poison | undefined>;
+  /** The highest offset of the stream that any partition has taken; waits as `deliver` does. */
+  highestOffset(stream: string): Promise<number | undefined>;
+  /** Says what keeps a stream, or with "" the whole source, from going on; undefined when over. */
+  trouble(stream: string, problem: string | undefined): void;
+  /** Counts a poison record that the source has set aside. */
+  skipped(stream: string): void;
+  /** Pauses the subscription on all nodes, until an operator resumes it; never rejects. */
+  pause(reason: string): Promise<void>;
+  /** Aborted just before `stop` is called. */
+  readonly signal: AbortSignal;
+  readonly logger: Logger;
+}

@@ -1,0 +1,42 @@
+/** What the admin API says about subscriptions; commands and pages read these types as well. */
+
+/** As the original has it; secrets are `***`. */
+export interface SubscriptionBody {
+  readonly id: string;
+  readonly source: string;
+  readonly sink: string;
+  readonly options: Readonly<Record<string, string>>;
+}
+
+/** `starting`: no node reads yet. `stuck`: something keeps at least one stream from going on. */
+export type SubscriptionState = "starting" | "running" | "stuck" | "paused";
+
+export interface StreamBody {
+  readonly stream: string;
+  /** The node that reads it. */
+  readonly node: number | null;
+  /** Of the next record. */
+  readonly offset: number | null;
+  readonly lag: number | null;
+}
+
+export interface TroubleBody {
+  /** Empty if it concerns the whole source. */
+  readonly stream: string;
+  readonly node: number;
+  readonly message: string;
+  readonly since: string;
+}
+
+export interface SubscriptionStatus extends SubscriptionBody {
+  readonly state: SubscriptionState;
+  /** Why the subscription has paused itself. */
+  readonly pause_reason: string | null;
+  /** Records that wait in all streams; null while that is unknown. */
+  readonly lag: number | null;
+  /** Records that cannot become calls and are kept in the source, as the rows of an outbox. */
+  readonly refused: number;
+  readonly streams: readonly StreamBody[];
+  readonly troubles: readonly TroubleBody[];
+  readonly created_at: string;
+}

@@ -1,0 +1,249 @@
+import type { Clock, Scheduler } from "#base/clock";
+import type { Random } from "#base/random";
+import { ServerError } from "#errors";
+import { formatResourceId, ULID_RANDOM_BYTES, ulidFromParts } from "#model";
+import { allows } from "#records/formats";
+import type { SchemaView } from "#schema";
+import { type NodeReport, statusOf } from "./describe.ts";
+import { pause } from "./pause.ts";
+import { HIDDEN } from "./secret-options.ts";
+import { ANY, typeOfSink } from "./sink.ts";
+import type { Options, SeekTarget, SourceKind, StreamStatus, Subscription } from "./source.ts";
+import type { SubscriptionStatus } from "./status-types.ts";
+import type {
+  StoredSubscription,
+  SubscriptionDocument,
+  SubscriptionRegistry,
+} from "./subscription-registry.ts";
+
+const SUBSCRIPTIONS_MAX = 1_000;
+/** How long a seek waits for the nodes to stop reading; partitions refuse those that go on. */
+const STOP_WAIT_MS = 5_000;
+const STOP_LOOK_MS = 100;
+/** How long a status waits for a source that no node reads, and how long its answer is kept. */
+const MEASURE_WAIT_MS = 3_000;
+const MEASURE_KEPT_MS = 5_000;
+
+export interface DeskOptions {
+  readonly registry: SubscriptionRegistry;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly random: Random;
+  /** With what other nodes have just registered. */
+  schema(): Promise<SchemaView>;
+  format(): number;
+  /** @throws ServerError `SUBSCRIPTION_INVALID` for an unknown scheme */
+  kindOf(source: string): Promise<SourceKind>;
+  seal(options: Options): Options;
+  open(subscription: StoredSubscription): StoredSubscription;
+  /** What all nodes that answer are reading. */
+  reports(): Promise<readonly NodeReport[]>;
+}
+
+export interface SubscriptionRequest {
+  readonly id: string | undefined;
+  readonly source: string;
+  /** Any public handler if undefined. */
+  readonly sink: string | undefined;
+  readonly options: Options;
+}
+
+/** What operators do with subscriptions. Refusals are thrown as `ServerError`. */
+export class SubscriptionDesk {
+  readonly #options: DeskOptions;
+  readonly #measures = new Map<string, Promise<readonly StreamStatus[]>>();
+
+  constructor(options: DeskOptions) {
+    this.#options = options;
+  }
+
+  async list(): Promise<readonly Subscription[]> {
+    return (await this.#options.registry.latest()).subscriptions;
+  }
+
+  async get(id: string): Promise<StoredSubscription> {
+    return find(await this.#options.registry.latest(), id);
+  }
+
+  async create(request: SubscriptionRequest): Promise<Subscription> {
+    const { registry, clock, random, format, kindOf, schema, seal } = this.#options;
+    if (!allows(format(), "subscriptions")) {
+      const text =
+        'Subscriptions need all nodes on this release: run "stet cluster finish-upgrade"';
+      throw new ServerError("UPGRADE_UNFINISHED", text);
+    }
+    const createdAtMs = clock.nowMs();
+    const ulid = ulidFromParts(createdAtMs, random.nextBytes(ULID_RANDOM_BYTES));
+    const { id = formatResourceId("sub", ulid), sink = `service://${ANY}/${ANY}` } = request;
+    const kind = await kindOf(request.source);
+    const sinkType = typeOfSink(sink, await schema(), kind.namesTargets);
+    const { source, options } = await kind.check({ ...request, id, sink });
+    const created = await registry.change((document) => {
+      requireRoom(document, { id, source }, kind);
+      const epoch = this.#nextEpoch(document);
+      const subscription: StoredSubscription = {
+        ...{ id, source, sink, sinkType, options: seal(options), createdAtMs, epoch },
+        ...{ generation: 1, startOffsets: {}, soughtStreams: {} },
+        ...{ isPaused: false, pauseReason: undefined },
+      };
+      return { epoch, subscriptions: [...document.subscriptions, subscription] };
+    });
+    return find(created, id);
+  }
+
+  async remove(id: string): Promise<void> {
+    await this.#options.registry.change((document) => {
+      const subscriptions = document.subscriptions.filter((each) => each.id !== id);
+      if (subscriptions.length < document.subscriptions.length) {
+        return { epoch: this.#nextEpoch(document), subscriptions };
+      }
+      const text = `not found in the schema registry: subscription with id '${id}'`;
+      throw new ServerError("SUBSCRIPTION_NOT_FOUND", text);
+    });
+  }
+
+  /** Sets options, and removes those that are null; the offsets stay. */
+  async changeOptions(id: string, changes: Readonly<Record<string, string | null>>) {
+    const { kindOf, open, seal } = this.#options;
+    const present = open(await this.get(id));
+    const wanted = new Map(Object.entries(present.options));
+    for (const [name, value] of Object.entries(changes)) {
+      if (value === null) wanted.delete(name);
+      else if (value !== HIDDEN) wanted.set(name, value);
+    }
+    const kind = await kindOf(present.source);
+    const { source, options } = await kind.check({
+      ...present,
+      options: Object.fromEntries(wanted),
+    });
+    if (source !== present.source) {
+      const text = `These options would change the source of ${id}: create another subscription`;
+      throw new ServerError("SUBSCRIPTION_CONFLICT", text);
+    }
+    return this.#update(id, () => ({ options: seal(options) }));
+  }
+
+  /** @param reason given by a source that cannot go on */
+  pause(id: string, reason?: string): Promise<StoredSubscription> {
+    return this.#update(id, () => ({ isPaused: true, pauseReason: reason }));
+  }
+
+  resume(id: string): Promise<StoredSubscription> {
+    return this.#update(id, () => ({ isPaused: false, pauseReason: undefined }));
+  }
+
+  /** Lets streams go on elsewhere; records from there on become calls, whether or not they have. */
+  async seek(id: string, target: SeekTarget): Promise<Subscription> {
+    const { kindOf, open, schema } = this.#options;
+    const before = await this.get(id);
+    const kind = await kindOf(before.source);
+    if (kind.seek === undefined) {
+      throw new ServerError("NOT_SUPPORTED", `${before.source} keeps no records to seek in`);
+    }
+    const { stream } = target;
+    const sinkType = typeOfSink(before.sink, await schema(), kind.namesTargets);
+    try {
+      const paused = before.isPaused ? before : await this.pause(id);
+      await this.#whenStopped(id);
+      const startOffsets = await kind.seek(open(paused), target);
+      await this.#update(id, ({ generation: last, soughtStreams }, epoch) => {
+        const moved = { generation: last + 1, startOffsets };
+        if (stream === undefined) return { ...moved, epoch, sinkType, soughtStreams: {} };
+        // The other streams keep their offsets in the partitions, so that none of them repeats.
+        return { ...moved, soughtStreams: { ...soughtStreams, [stream]: moved.generation } };
+      });
+      this.#measures.delete(id);
+    } finally {
+      if (!before.isPaused) await this.resume(id);
+    }
+    return this.get(id);
+  }
+
+  /** Asks all nodes how far they are. */
+  async statuses(subscriptions: readonly Subscription[]): Promise<SubscriptionStatus[]> {
+    const reports = subscriptions.length === 0 ? [] : await this.#options.reports();
+    return Promise.all(
+      subscriptions.map(async (subscription) => {
+        const { id, isPaused } = subscription;
+        if (isPaused) return statusOf(subscription, [], await this.#measure(id));
+        return statusOf(
+          subscription,
+          reports.filter((report) => report.id === id),
+          [],
+        );
+      }),
+    );
+  }
+
+  /** The lag of a paused subscription; unknown if its source does not answer soon. */
+  #measure(id: string): Promise<readonly StreamStatus[]> {
+    const { scheduler, kindOf, open } = this.#options;
+    const ask = async (): Promise<readonly StreamStatus[]> => {
+      const subscription = open(await this.get(id));
+      return (await (await kindOf(subscription.source)).measure?.(subscription)) ?? [];
+    };
+    let measured = this.#measures.get(id);
+    if (measured === undefined) {
+      measured = ask().catch(() => []);
+      this.#measures.set(id, measured);
+      void measured.then(() => scheduler.after(MEASURE_KEPT_MS, () => this.#measures.delete(id)));
+    }
+    return Promise.race([measured, pause(scheduler, MEASURE_WAIT_MS).then(() => [])]);
+  }
+
+  async #whenStopped(id: string): Promise<void> {
+    const { reports, scheduler, clock } = this.#options;
+    const endMs = clock.monotonicMs() + STOP_WAIT_MS;
+    while ((await reports()).some((report) => report.id === id) && clock.monotonicMs() < endMs) {
+      await pause(scheduler, STOP_LOOK_MS);
+    }
+  }
+
+  async #update(
+    id: string,
+    change: (present: StoredSubscription, nextEpoch: number) => Partial<StoredSubscription>,
+  ): Promise<StoredSubscription> {
+    const updated = await this.#options.registry.change((document) => {
+      const present = find(document, id);
+      const changed = { ...present, ...change(present, this.#nextEpoch(document)) };
+      return {
+        epoch: Math.max(document.epoch, changed.epoch),
+        subscriptions: document.subscriptions.map((each) => (each === present ? changed : each)),
+      };
+    });
+    return find(updated, id);
+  }
+
+  /** By the clock, since a restore may bring back a document that is older than the partitions. */
+  #nextEpoch({ epoch }: SubscriptionDocument): number {
+    return Math.max(epoch + 1, Math.floor(this.#options.clock.nowMs()));
+  }
+}
+
+function find({ subscriptions }: SubscriptionDocument, id: string): StoredSubscription {
+  const found = subscriptions.find((each) => each.id === id);
+  if (found !== undefined) return found;
+  const text = `The requested subscription '${id}' does not exist`;
+  throw new ServerError("SUBSCRIPTION_NOT_FOUND", text);
+}
+
+function requireRoom(
+  { subscriptions }: SubscriptionDocument,
+  { id, source }: Pick<Subscription, "id" | "source">,
+  { runsOn }: SourceKind,
+): void {
+  if (subscriptions.some((each) => each.id === id)) {
+    throw new ServerError("SUBSCRIPTION_CONFLICT", `subscription ${id} already exists`);
+  }
+  const rival = runsOn === "one-node" && subscriptions.find((each) => each.source === source);
+  if (rival) {
+    throw new ServerError(
+      "SUBSCRIPTION_CONFLICT",
+      `subscription ${rival.id} already reads ${source}`,
+    );
+  }
+  if (subscriptions.length >= SUBSCRIPTIONS_MAX) {
+    const text = `A cluster has at most ${SUBSCRIPTIONS_MAX} subscriptions: delete one first`;
+    throw new ServerError("REGISTRY_FULL", text);
+  }
+}

@@ -1,0 +1,82 @@
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import type { Logger } from "#base/logger";
+import { type DocumentStore, VersionedDocument } from "#schema";
+import type { Subscription } from "./source.ts";
+
+/** Secret options are sealed if the cluster encrypts contents. */
+export interface StoredSubscription extends Subscription {
+  /** That of the document when it was created, or when all of its streams were last sought. */
+  readonly epoch: number;
+  /** The generations in which single streams were sought since. */
+  readonly soughtStreams: Readonly<Record<string, number>>;
+}
+
+export interface SubscriptionDocument {
+  /** Rises whenever partitions have to forget offsets, or to expect new ones. */
+  readonly epoch: number;
+  readonly subscriptions: readonly StoredSubscription[];
+}
+
+const EMPTY: SubscriptionDocument = { epoch: 0, subscriptions: [] };
+const DOCUMENT_BYTES_MAX = 1024 * 1024;
+
+/** The subscriptions of the cluster: one document, changed by compare-and-set. */
+export class SubscriptionRegistry {
+  readonly #document: VersionedDocument<SubscriptionDocument>;
+  #content = EMPTY;
+  #onChange = (): void => undefined;
+
+  private constructor(store: DocumentStore, logger: Logger) {
+    this.#document = new VersionedDocument<SubscriptionDocument>({
+      store,
+      logger,
+      format: {
+        name: "schema/subscriptions",
+        empty: EMPTY,
+        bytesMax: DOCUMENT_BYTES_MAX,
+        encode: encodeJson,
+        decode: (contents) => decodeJson<SubscriptionDocument>(contents),
+      },
+      onChange: (content) => {
+        this.#content = content;
+        this.#onChange();
+      },
+    });
+  }
+
+  /** Reads the subscriptions, and follows every change from then on. */
+  static async open(store: DocumentStore, logger: Logger): Promise<SubscriptionRegistry> {
+    const registry = new SubscriptionRegistry(store, logger);
+    await registry.#document.open();
+    return registry;
+  }
+
+  /** As this node knows them. */
+  view(): SubscriptionDocument {
+    return this.#content;
+  }
+
+  /** With what other nodes have just written, unless the metadata has no leader. */
+  async latest(): Promise<SubscriptionDocument> {
+    await this.#document.refresh().catch(() => undefined);
+    return this.#content;
+  }
+
+  onChange(callback: () => void): void {
+    this.#onChange = callback;
+  }
+
+  /** @throws ServerError `REGISTRY_BUSY`, `REGISTRY_FULL`, or whatever the change throws */
+  change(
+    change: (document: SubscriptionDocument) => SubscriptionDocument,
+  ): Promise<SubscriptionDocument> {
+    return this.#document.change((present) => {
+      const content = change(present);
+      return { content, result: content };
+    });
+  }
+
+  close(): void {
+    this.#document.close();
+  }
+}

@@ -1,0 +1,351 @@
+// An outbox as its users meet it: a real PostgreSQL, a node, and the official SDK.
+import { execFile } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { readFileSync } from "node:fs";
+import process from "node:process";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
+import { NodeProcess } from "#fixtures/node-process";
+import { PASSWORD, Postgres } from "#fixtures/postgres";
+import { defineTable } from "../../../src/outbox/table-definition.ts";
+import { askAdmin, startShop, tallyOf } from "../../outbox/shop.ts";
+import { filesWith, queryNode } from "../encryption/encrypted.ts";
+
+const STET = fileURLToPath(new URL("../../../src/cli/launcher.js", import.meta.url));
+const PATIENT = { timeout: 40_000, interval: 50 };
+const ROW_BYTES_MAX = 2_000_000;
+
+function certificate(name: string): string {
+  return readFileSync(new URL(`../../fixtures/certificates/${name}`, import.meta.url), "utf8");
+}
+
+let postgres: Postgres;
+let shop: Awaited<ReturnType<typeof startShop>>;
+let node: NodeProcess;
+let tableCount = 0;
+let table: string;
+
+beforeAll(async () => {
+  shop = await startShop();
+  postgres = await Postgres.start({ cert: certificate("node.crt"), key: certificate("node.key") });
+  const keyFile = postgres.write("master.key", randomBytes(32).toString("base64"));
+  const settings = {
+    ENCRYPTION__MASTER_KEY_FILE: keyFile,
+    INGRESS__REQUEST_SIZE_LIMIT: `${ROW_BYTES_MAX}`,
+  };
+  // The password of the node's environment must not stand in for that of a subscription.
+  node = await NodeProcess.start({
+    settings,
+    wrap: (command) => ["env", `PGPASSWORD=${PASSWORD}`, ...command],
+  });
+  expect((await admin("POST", "/deployments", { uri: shop.uri })).status).toBe(201);
+}, 300_000);
+
+afterAll(async () => {
+  await node?.dispose();
+  await postgres?.dispose();
+  shop?.close();
+});
+
+beforeEach(async () => {
+  table = `outbox_${++tableCount}`;
+  await postgres.query(defineTable(table) ?? "");
+  shop.seen.clear();
+});
+
+afterEach(async () => {
+  const { subscriptions } = (await admin("GET", "/subscriptions")).json;
+  for (const { id } of subscriptions) await admin("DELETE", `/subscriptions/${id}`);
+});
+
+function admin(method: string, path: string, body?: unknown) {
+  return askAdmin(node, method, path, body);
+}
+
+async function subscribe(change: object = {}): Promise<string> {
+  const created = await admin("POST", "/subscriptions", { source: postgres.url(table), ...change });
+  expect(created.status, created.text).toBe(201);
+  return created.json.id;
+}
+
+async function statusOf(id: string) {
+  return (await admin("GET", `/stet/subscriptions/${id}`)).json;
+}
+
+function insertion(row: Readonly<Record<string, unknown>>): [string, unknown[]] {
+  const places = Object.keys(row).map((_, index) => `$${index + 1}`);
+  return [`INSERT INTO ${table} (${Object.keys(row)}) VALUES (${places})`, Object.values(row)];
+}
+
+async function insert(...rows: readonly Readonly<Record<string, unknown>>[]): Promise<void> {
+  for (const row of rows) await postgres.query(...insertion(row));
+}
+
+function mail(text: string, change: object = {}) {
+  return { target: "Mailer/send", payload: JSON.stringify(text), ...change };
+}
+
+function count(key: string, from: number, to: number): Promise<unknown> {
+  const sql = `INSERT INTO ${table} (target, key, payload)
+    SELECT 'Counter/add', $1, to_json(n) FROM generate_series($2::int, $3) AS n`;
+  return postgres.query(sql, [key, from, to]);
+}
+
+async function whenEmpty(): Promise<void> {
+  const waiting = () => postgres.query(`SELECT id FROM ${table} WHERE error IS NULL LIMIT 1`);
+  await expect.poll(waiting, PATIENT).toEqual([]);
+}
+
+function payloads(): string[] {
+  return [...shop.seen.values()].map(({ payload }) => String(payload)).sort();
+}
+
+function callsOf(id: string, columns = "id") {
+  const sql = `SELECT ${columns} FROM sys_invocation WHERE invoked_by_subscription_id = '${id}'`;
+  return queryNode(node, sql);
+}
+
+async function stet(...words: readonly string[]): Promise<string> {
+  const command = [STET, "subscriptions", ...words, "--admin", node.admin];
+  return (await promisify(execFile)(process.execPath, command)).stdout;
+}
+
+test("a committed row becomes a call with its headers and trace, and stays sealed", async () => {
+  const id = await subscribe();
+  const traceparent = `00-${"a".repeat(32)}-${"b".repeat(16)}-01`;
+
+  await insert(mail("Grüße, confidentially", { headers: { "X-Team": "sales", traceparent } }));
+
+  await expect.poll(payloads, PATIENT).toEqual(['"Grüße, confidentially"']);
+  expect([...shop.seen.values()][0]?.headers).toMatchObject({ "x-team": "sales" });
+  expect(await callsOf(id, "invoked_by, trace_id")).toEqual([
+    { invoked_by: "subscription", trace_id: "a".repeat(32) },
+  ]);
+  await whenEmpty();
+  expect(filesWith(node.folder, "confidentially")).toEqual([]);
+  expect(filesWith(node.folder, PASSWORD)).toEqual([]);
+});
+
+test("a row counts when its transaction commits, however late, and never if it is rolled back", async () => {
+  await subscribe();
+  const [slow, undone] = [await postgres.connect(), await postgres.connect()];
+  for (const [client, text] of [
+    [slow, "slow"],
+    [undone, "undone"],
+  ] as const) {
+    await client.query("BEGIN");
+    await client.query(...insertion(mail(text)));
+  }
+  await insert(mail("quick"));
+  await expect.poll(payloads, PATIENT).toEqual(['"quick"']);
+
+  await undone.query("ROLLBACK");
+  await slow.query("COMMIT");
+
+  for (const client of [slow, undone]) client.release();
+  await whenEmpty();
+  await expect.poll(payloads, PATIENT).toEqual(['"quick"', '"slow"']);
+});
+
+test("delays, idempotency keys and workflows mean what they mean for any call", async () => {
+  const id = await subscribe();
+  const [once, order] = [{ idempotency_key: "once" }, { target: "Order/run", key: "7" }];
+
+  await insert(
+    mail("first", once),
+    mail("second", once),
+    order,
+    order,
+    mail("later", { delay: "1 day" }),
+  );
+
+  await whenEmpty();
+  const statuses = async () => (await callsOf(id, "status")).map(({ status }) => status).sort();
+  await expect.poll(statuses, PATIENT).toEqual(["completed", "completed", "scheduled"]);
+  expect(payloads()).toEqual(["", '"first"']);
+});
+
+test("bad rows stay with their reason, hold up nothing, and count once they are corrected", async () => {
+  const bad = [
+    [mail("a", { target: "Mailer/sned" }), "HANDLER_NOT_FOUND"],
+    [mail("b", { target: "Nobody/send" }), "SERVICE_NOT_FOUND"],
+    [mail("c", { target: "Mailer" }), "must have the form Service/handler"],
+    [mail("d", { target: "Vault/open" }), "SERVICE_NOT_PUBLIC"],
+    [mail("e", { target: "Counter/add" }), "has one instance per key"],
+    [mail("f", { key: "k" }), "is a service without keys"],
+    [mail("g", { headers: '{"n":1}' }), "headers must be"],
+    [mail("h", { delay: "100000000 years" }), "must give a time"],
+    [mail("i", { limit_key: "a" }), "scope"],
+    [mail("j".repeat(ROW_BYTES_MAX)), "PAYLOAD_TOO_LARGE"],
+  ] as const;
+  await insert(mail("before"), ...bad.map(([row]) => row), mail("after"));
+
+  const id = await subscribe();
+
+  await expect.poll(payloads, PATIENT).toEqual(['"after"', '"before"']);
+  await whenEmpty();
+  expect(await postgres.query(`SELECT error FROM ${table} ORDER BY id`)).toEqual(
+    bad.map(([, reason]) => ({ error: expect.stringContaining(reason) })),
+  );
+  await expect
+    .poll(() => statusOf(id), PATIENT)
+    .toMatchObject({ state: "running", lag: 0, refused: bad.length });
+  const metrics = async () => (await fetch(`${node.node}/metrics`)).text();
+  await expect.poll(metrics, PATIENT).toMatch(/stet_condition\{.*RECORDS_REFUSED.*\} 1/);
+  expect(await metrics()).toMatch(new RegExp(`records_total\\{.*${id}.*"called".*\\} 2`));
+  await postgres.query(`UPDATE ${table} SET target = 'Mailer/send', error = NULL WHERE id = 2`);
+  await expect.poll(payloads, PATIENT).toEqual(['"a"', '"after"', '"before"']);
+});
+
+test("a sink limits what rows may call, and may be private; payloads may be bytes", async () => {
+  await postgres.query(`ALTER TABLE ${table} ALTER payload TYPE bytea USING NULL`);
+  const payload = randomBytes(ROW_BYTES_MAX - 100);
+  await insert({ target: "Mailer/send" }, ...Array(10).fill({ target: "Vault/open", payload }));
+
+  await subscribe({ sink: "service://Vault/*" });
+
+  await expect.poll(() => shop.seen.size, PATIENT).toBe(10);
+  expect([...shop.seen.values()].filter((call) => !call.payload.equals(payload))).toEqual([]);
+  await whenEmpty();
+  expect(await postgres.query(`SELECT error FROM ${table}`)).toEqual([
+    { error: expect.stringContaining("may only call Vault/*") },
+  ]);
+});
+
+test("rows that could not be deleted are not called again, even when their calls are purged", async () => {
+  await postgres.query(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS
+    $$ BEGIN RAISE 'not now'; END $$;
+    CREATE TRIGGER keep BEFORE DELETE ON ${table} EXECUTE FUNCTION refuse()`);
+  await count("kept", 1, 3);
+  const id = await subscribe();
+  await expect
+    .poll(() => statusOf(id), PATIENT)
+    .toMatchObject({ state: "stuck", troubles: [{ message: "PostgreSQL: not now" }] });
+  expect(await tallyOf(node, "kept")).toEqual({ count: 3, disorder: 0 });
+  for (const call of await callsOf(id)) await admin("PATCH", `/invocations/${call["id"]}/purge`);
+  await expect.poll(() => callsOf(id), PATIENT).toEqual([]);
+
+  await node.end("SIGKILL");
+  node.spawn();
+  await node.whenReady();
+  await postgres.query(`DROP TRIGGER keep ON ${table}`);
+
+  await whenEmpty();
+  expect(await tallyOf(node, "kept")).toEqual({ count: 3, disorder: 0 });
+});
+
+test("after a restore of the database, old rows are not called again and new ones are", async () => {
+  // Offsets far ahead of the clock, as after a failover to a server whose clock is behind.
+  await count("restored", 1, 5);
+  const restore = await postgres.backUp();
+  await postgres.query(`SELECT setval('${table}_offsets', 8e15::bigint)`);
+  await subscribe();
+  await count("restored", 6, 10);
+  await whenEmpty();
+  await node.end();
+
+  await restore();
+  await count("restored", 11, 15);
+  node.spawn();
+  await node.whenReady();
+
+  await whenEmpty();
+  expect(await tallyOf(node, "restored")).toEqual({ count: 15, disorder: 0 });
+});
+
+test("the commands create, pause, describe, change, resume and delete an outbox", async () => {
+  table = "shop.outbox";
+  await postgres.query(`CREATE SCHEMA shop; ${await stet("outbox-sql", "--table", table)}`);
+  const source = `postgres://app@127.0.0.1:${postgres.port}/postgres?table=${table}`;
+  const file = postgres.write("secrets.properties", `password=${PASSWORD}\n`);
+  const { id } = JSON.parse(await stet("create", source, "-f", file, "--json"));
+  await stet("pause", id);
+  await count("paused", 1, 4);
+
+  expect(await stet("list")).toMatch(new RegExp(`${id} +\\S+shop.outbox +\\S+ +paused +4 +0`));
+  await stet("change", id, "poll.interval.ms=20", "--yes");
+  expect(await stet("describe", id)).toMatch(/password +\*\*\*.*poll.interval.ms +20/s);
+  await expect(stet("seek", id, "earliest", "--yes")).rejects.toThrow(
+    "keeps no records to seek in",
+  );
+  await stet("resume", id);
+  await whenEmpty();
+  expect(await tallyOf(node, "paused")).toEqual({ count: 4, disorder: 0 });
+  await stet("delete", id, "--yes");
+  await expect(stet("describe", id)).rejects.toThrow(`subscription '${id}' does not exist`);
+});
+
+test("the routes answer as those of Restate, and show no password", async () => {
+  const id = "sub_11XHoawrCiWtv8kzhEyGtsR";
+  const source = `postgres://app@127.0.0.1:${postgres.port}/postgres?table=${table}`;
+  const body = {
+    id,
+    source,
+    sink: "service://*/*",
+    options: { password: "***", sslmode: "disable" },
+  };
+  const wanted = { id, source: postgres.url(table) };
+
+  const created = await admin("POST", "/subscriptions", wanted);
+
+  expect(created).toMatchObject({ status: 201, location: `subscriptions/${id}`, json: body });
+  const found = await admin("GET", `/subscriptions?source=${encodeURIComponent(source)}`);
+  expect(found.json).toEqual({ subscriptions: [body] });
+  expect((await admin("GET", "/subscriptions?sink=other")).json).toEqual({ subscriptions: [] });
+  expect(await admin("POST", "/subscriptions", wanted)).toMatchObject({
+    status: 409,
+    json: { restate_code: "META0009", message: expect.stringContaining(`${id} already exists`) },
+  });
+  expect((await admin("POST", "/subscriptions", { ...wanted, id: null })).text).toContain(
+    "already reads",
+  );
+  expect((await admin("POST", "/subscriptions", { ...wanted, id: "sub" })).status).toBe(422);
+  expect((await admin("DELETE", `/subscriptions/${id}`)).status).toBe(202);
+  expect((await admin("DELETE", `/subscriptions/${id}`)).status).toBe(404);
+});
+
+test("a subscription that cannot work is refused with the reason, and without its password", async () => {
+  await postgres.query(`CREATE USER reader PASSWORD 'w#rd'; GRANT SELECT ON ${table} TO reader;
+    ${defineTable("old")} ALTER TABLE old DROP headers`);
+  const source = postgres.url(table);
+  const bare = source.replace(/:[^:]*@/, "@");
+  const refusals = [
+    [{ source: source.replace("postgres:", "mysql:") }, "must begin with one of"],
+    [{ source: bare.replace("app", `app:${PASSWORD}`) }, "percent-encoded"],
+    [{ source: bare }, "password"],
+    [{ source, options: { password: "w#rd" } }, "password authentication failed"],
+    [
+      { source: bare.replace("app", "reader"), options: { password: "w#rd" } },
+      "needs SELECT, UPDATE",
+    ],
+    [{ source: postgres.url("missing") }, "outbox-sql --table missing"],
+    [{ source: postgres.url("old") }, 'column "headers" does not exist'],
+    [{ source: postgres.url("a;drop") }, "the name of a table"],
+    [{ source, options: { sslmode: "verify-full" } }, "certificate"],
+    [{ source, options: { sslrootcert: "/etc/ca.pem" } }, "PEM text"],
+    [{ source, options: { pasword: "w#rd" } }, "no option 'pasword'"],
+    [{ source, sink: "service://Nobody/*" }, "cannot find the service"],
+  ] as const;
+
+  for (const [body, reason] of refusals) {
+    const { status, json, text } = await admin("POST", "/subscriptions", body);
+    expect([status, json.restate_code, json.message]).toEqual([
+      400,
+      "META0009",
+      expect.stringContaining(reason),
+    ]);
+    expect(text).not.toMatch(/w(#|%23)rd/);
+  }
+});
+
+test("TLS is used with a server whose certificate is from the given authority", async () => {
+  await subscribe({ options: { sslmode: "verify-full", sslrootcert: certificate("ca.crt") } });
+
+  await insert(mail("safely"));
+
+  await expect.poll(payloads, PATIENT).toEqual(['"safely"']);
+  const sql = `SELECT DISTINCT ssl FROM pg_stat_ssl JOIN pg_stat_activity USING (pid)
+    WHERE application_name = 'stet'`;
+  await expect.poll(() => postgres.query(sql), PATIENT).toEqual([{ ssl: true }]);
+});

@@ -1,0 +1,18 @@
+/** Chapters of the story for the features that have tables of their own. */
+import type { TestPartition } from "#fixtures/partition";
+import { ingest, listProducers } from "#fixtures/partition-producers";
+
+export async function audit(partition: TestPartition): Promise<void> {
+  const source = { nodeId: 1, run: "first", batch: 1 };
+  const begun = [{ id: 1, text: '"operation":"cancel_invocation"' }];
+  const read = { begunId: undefined, text: '"operation":"query","result":"done"' };
+  const batch = { begun, entries: [read], keepFromMs: 0, bytesMax: 1_000_000 };
+  const append = { kind: "append-audit", ...batch, requestId: undefined } as const;
+  await partition.apply({ ...append, source });
+  await partition.apply({ ...append, source: { ...source, run: "second" } });
+}
+
+export async function subscriptions(partition: TestPartition): Promise<void> {
+  const records = [ingest([1, 2]), ingest([2, 3]), listProducers(2, { sub_1: 2 }), ingest([4])];
+  for (const record of [...records, ingest([1], { epoch: 2 })]) await partition.apply(record);
+}
