@@ -323,6 +323,16 @@ export const CONDITION_KINDS = {
       'release"',
     alertAfter: "1h",
   },
+  CHANGE_FEED_STALLED: {
+    component: "admin",
+    severity: "warning",
+    meaning: "The change feed cannot be published to Kafka or exported",
+    action:
+      'Fix the cause before the retention removes the waiting changes; "stet change-feed status" ' +
+      "shows how many wait, and whether some are lost",
+    lastsMs: 10_000,
+    alertAfter: "5m",
+  },
   AUDIT_LATE: {
     component: "admin",
     severity: "warning",

@@ -37,6 +37,8 @@ export type Subject =
   | "metrics"
   /** Who has done what; only for admins. */
   | "audit"
+  /** The change feed: state and results of all services. */
+  | "changes"
   /** All of these, by SQL. */
   | "everything";
 

@@ -10,6 +10,7 @@ const TABLE = {
   output: readPayloads("invocations", "Get the result of an invocation that has ended"),
   status: read("invocations", "Tell how far an invocation is"),
   follow: readPayloads("invocations", "Follow the steps of an invocation"),
+  follow_changes: readPayloads("changes", "Follow the change feed"),
   lookup: read("invocations", "Tell the id that an invocation has, or would have"),
   cancel: change("invocations", "Cancel an invocation"),
   complete_awakeable: change("invocations", "Complete an awakeable with a value or a failure"),

@@ -47,6 +47,8 @@ export function mayUse(roles: readonly Role[], operation: Operation): boolean {
     if (port !== onlyPort) return false;
     if (changes === "everything") return true;
     if (subject === "audit") return false;
+    // A caller sees results of calls that it can name, and no state.
+    if (subject === "changes" && facts.port !== undefined) return false;
     if (access === "read" || withholdsPayloads === true) return true;
     // Who may change something sees all of it.
     if (changes.includes(subject)) return true;

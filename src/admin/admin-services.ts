@@ -7,6 +7,7 @@ import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import type { ServiceName } from "#base/service-table";
 import type { NamedCall } from "#calls/named-call";
+import type { ChangeFeed } from "#change-feed/change-feed";
 import type { NodeCallOptions } from "#cluster";
 import type { ContractDesk } from "#contracts";
 import type { Question } from "#filter-words";
@@ -114,6 +115,8 @@ export interface AdminServices {
   readonly sendCall: SendCall;
   readonly inspection: PartitionInspection;
   readonly changes: Pick<ClusterChanges, "subscribe">;
+  /** Loads the change feed. */
+  readonly changeFeed: () => Promise<ChangeFeed>;
   readonly streams: StreamPlaces;
   readonly live: Pick<LiveAnswers, "answer" | "next">;
   readonly schedules: PartitionScanner["schedules"];

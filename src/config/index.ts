@@ -6,6 +6,7 @@
  * It reads nothing by itself: the caller hands over the environment and a function that reads the
  * file, once, and passes the result down in pieces.
  */
+export { formatByteSize, parseByteSize } from "./byte-size.ts";
 export type { FeatureConfiguration, StetConfiguration } from "./configuration.ts";
 export { ConfigurationError } from "./configuration-error.ts";
 export { dumpConfiguration } from "./dump.ts";

@@ -1,5 +1,6 @@
 import { ACCESS_ERRORS } from "./access-errors.ts";
 import { CALL_ERRORS } from "./call-errors.ts";
+import { CHANGE_FEED_ERRORS } from "./change-feed-errors.ts";
 import { CLUSTER_ERRORS, COMMAND_ERRORS } from "./cluster-errors.ts";
 import { CONTRACT_ERRORS } from "./contract-errors.ts";
 import { DEPLOYMENT_ERRORS } from "./deployment-errors.ts";
@@ -24,6 +25,7 @@ export const ERRORS = {
   ...DEPLOYMENT_ERRORS,
   ...SCHEDULE_ERRORS,
   ...SUBSCRIPTION_ERRORS,
+  ...CHANGE_FEED_ERRORS,
   ...OPERATION_ERRORS,
   ...CONTRACT_ERRORS,
   ...KAFKA_ERRORS,

@@ -15,7 +15,7 @@ import type { SchemaView } from "#schema";
 import { answerRequest } from "./answer-request.ts";
 import { allowCrossOrigin } from "./cross-origin.ts";
 import { HEALTH_SERVICE } from "./grpc/health.ts";
-import type { ContractSource, DialInDesk } from "./http/environment.ts";
+import type { ContractSource, DialInDesk, RouteEnvironment } from "./http/environment.ts";
 import { ingressErrorResponse } from "./http/responses.ts";
 import { shuttingDown } from "./http/routing-failure.ts";
 import { Http1Server } from "./http1/http1-server.ts";
@@ -58,6 +58,7 @@ export interface IngressOptions {
   readonly conditions?: Conditions | undefined;
   /** Handlers may dial in here. */
   readonly dialIns?: DialInDesk | undefined;
+  readonly changeFeed?: RouteEnvironment["changeFeed"];
   /** Messages that users have given their services. */
   readonly contracts?: ContractSource;
   /** Both on unless switched off. */
@@ -249,6 +250,7 @@ function requestHandlerOf(
       bodies,
       stopping,
       dialIns: options.dialIns,
+      changeFeed: options.changeFeed,
       contracts: options.contracts,
       gate: options.gate,
       audit: options.audit,

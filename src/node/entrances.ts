@@ -16,6 +16,7 @@ import type { ClusterKeys } from "#sealing";
 import { RESTATE_VERSION } from "../version.ts";
 import { type Access, openGate } from "./access.ts";
 import type { NodeAudit } from "./audit.ts";
+import type { NodeChangeFeed } from "./change-feed.ts";
 import type { NodeContracts } from "./contracts.ts";
 import { openDialInDesk } from "./dial-in-desk.ts";
 import type { NodeKafka } from "./kafka.ts";
@@ -62,6 +63,7 @@ export interface Inside {
   readonly contracts: NodeContracts;
   readonly kafka: NodeKafka;
   readonly subscriptions: NodeSubscriptions;
+  readonly changeFeed: NodeChangeFeed;
   readonly audit: NodeAudit;
   readonly access: Access;
   /** Which invocations of the cluster wait in vain. */
@@ -86,7 +88,7 @@ export async function openRules(
 /** Makes what answers clients. */
 export function openIngress(
   options: NodeOptions,
-  { host, registry, keys, cluster, contracts, access, audit }: Inside,
+  { host, registry, keys, cluster, contracts, access, audit, changeFeed }: Inside,
   dialIns: DialIns,
 ): Ingress {
   const { world, logger, configuration, metrics, conditions } = options;
@@ -112,6 +114,7 @@ export function openIngress(
     http2: ingress.http2Server,
     dialIns: openDialInDesk({ configuration, cluster, scheduler: world.scheduler }, dialIns),
     contracts: contracts.registry,
+    changeFeed: changeFeed.open,
     problemOfScope: keys && ((scope) => keys.sealing.problemOf(scope)),
     gate: ingress.requiresToken ? openGate(options, { access, audit }, "ingress") : undefined,
     audit: configuration.audit.includesCalls ? audit.log : undefined,
@@ -183,7 +186,18 @@ export interface AdminTools {
 /** Makes what answers operators. */
 export async function openAdmin(
   options: NodeOptions,
-  { host, registry, rules, contracts, kafka, subscriptions, access, audit, cluster }: Inside,
+  {
+    host,
+    registry,
+    rules,
+    contracts,
+    kafka,
+    subscriptions,
+    access,
+    audit,
+    cluster,
+    changeFeed,
+  }: Inside,
   { introspection, discover, post, certificates, ingressUrl }: AdminTools,
 ): Promise<Admin> {
   const { world, logger, configuration, version } = options;
@@ -219,6 +233,7 @@ export async function openAdmin(
     }),
     inspection: host,
     changes: host.clusterChanges,
+    changeFeed: changeFeed.open,
     schedules: createScanner(host).schedules,
     introspection,
     discover,

@@ -10,6 +10,7 @@ import { openLostWaits } from "#partition/lost-waits/lost-waits";
 import { openAccess, openGate } from "./access.ts";
 import { type NodeAudit, openAudit } from "./audit.ts";
 import { createCertificateDesk, openCertificates } from "./certificates.ts";
+import { watchChangeFeed } from "./change-feed.ts";
 import { watchNode } from "./conditions.ts";
 import { openContracts } from "./contracts.ts";
 import { Deployments } from "./deployments.ts";
@@ -168,8 +169,10 @@ class StetNode {
     this.#audit = audit;
     this.#closers.push(() => audit.log.close());
     this.#metricsGate = openGate(this.#options, { access, audit }, "admin");
+    const changeFeed = watchChangeFeed(this.#options, { cluster, host, keys, kafka, isPaused });
+    this.#closers.push(() => changeFeed.close());
     const lists = { registry, rules, contracts, kafka, access, audit, lostWaits };
-    const inside: Inside = { cluster, host, keys, subscriptions, ...lists };
+    const inside: Inside = { cluster, host, keys, subscriptions, changeFeed, ...lists };
     const ingress = openIngress(this.#options, inside, this.#deployments.dialIns);
     this.#closers.push(() => this.#closeIngress(ingress, cluster));
     // Calls come first; operators need not wait until leaders are found.

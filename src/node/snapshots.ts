@@ -68,29 +68,8 @@ export class NodeSnapshots {
     this.#options = options;
     this.#metrics = options.metrics.snapshots;
     const { destination } = options.configuration.snapshots;
-    this.#store = destination === undefined ? undefined : this.#open(destination, false);
-  }
-
-  #open(destination: string, isReadOnly: boolean): ObjectStore {
-    const options = this.#options;
-    const { openObjectStore: openOther } = options.world;
-    if (openOther !== undefined) return openOther(destination);
-    const { snapshots } = options.configuration;
-    return openObjectStore(
-      {
-        destination,
-        retryPolicy: snapshots.objectStoreRetry,
-        region: snapshots.awsRegion,
-        accessKeyId: snapshots.awsAccessKeyId,
-        secretAccessKey: snapshots.awsSecretAccessKey,
-        sessionToken: snapshots.awsSessionToken,
-        profile: snapshots.awsProfile,
-        endpointUrl: snapshots.awsEndpointUrl,
-        isHttpAllowed: snapshots.awsAllowHttp,
-        isReadOnly,
-      },
-      { ...options, readFile: readText },
-    );
+    this.#store =
+      destination === undefined ? undefined : openStore(this.#options, destination, false);
   }
 
   /** What a cluster that is created here starts with; `undefined` for nothing. */
@@ -102,7 +81,7 @@ export class NodeSnapshots {
   async #readSeed(): Promise<ClusterSeed> {
     const { configuration, clock, scheduler, logger } = this.#options;
     const { restore, restoreFrom } = configuration.snapshots;
-    if (restoreFrom !== undefined) this.#source = this.#open(restoreFrom, true);
+    if (restoreFrom !== undefined) this.#source = openStore(this.#options, restoreFrom, true);
     const store = this.#source ?? this.#store;
     if (store === undefined) throw noSource();
     const isAskedFor = restore === "paused" || restore === "forced-paused";
@@ -271,6 +250,32 @@ function exportedPartitions(cluster: Cluster, host: PartitionHost): ExportedPart
       snapshot: () => processor.snapshot(),
     };
   });
+}
+
+/** Opens a destination with the credentials that the node has for snapshots. */
+export function openStore(
+  options: Omit<NodeSnapshotsOptions, "isPaused">,
+  destination: string,
+  isReadOnly: boolean,
+): ObjectStore {
+  const { openObjectStore: openOther } = options.world;
+  if (openOther !== undefined) return openOther(destination);
+  const { snapshots } = options.configuration;
+  return openObjectStore(
+    {
+      destination,
+      retryPolicy: snapshots.objectStoreRetry,
+      region: snapshots.awsRegion,
+      accessKeyId: snapshots.awsAccessKeyId,
+      secretAccessKey: snapshots.awsSecretAccessKey,
+      sessionToken: snapshots.awsSessionToken,
+      profile: snapshots.awsProfile,
+      endpointUrl: snapshots.awsEndpointUrl,
+      isHttpAllowed: snapshots.awsAllowHttp,
+      isReadOnly,
+    },
+    { ...options, readFile: readText },
+  );
 }
 
 function readText(path: string): string | undefined {

@@ -7,6 +7,7 @@
 
 export { type CacheRooms, cacheRooms } from "./cache-rooms.ts";
 export { ChangeNotes, type NotedState } from "./change-notes.ts";
+export type { ChangeRows } from "./change-rows.ts";
 export { CacheRoom } from "./generational-cache.ts";
 export { instancePartitionKey, partitionRange, splitInstance } from "./keys.ts";
 export { preparePartition, wipePartition } from "./marker.ts";

@@ -42,6 +42,8 @@ export const TABLES = {
   auditSegment: 22,
   auditSource: 23,
   producer: 24,
+  change: 26,
+  changeHead: 27,
 } as const;
 
 /**

@@ -23,7 +23,6 @@ import type {
   RememberedReply,
   StoredEvent,
 } from "#state-machine";
-import type { AuditRows } from "./audit-rows.ts";
 import type { EndedRequests } from "./ended-requests.ts";
 import { EventTable } from "./event-table.ts";
 import { type Facts, FactsRows, INITIAL_FACTS } from "./facts.ts";
@@ -60,7 +59,8 @@ export class PartitionStore implements PartitionState {
   readonly partitionId: number;
   readonly endedRequests: EndedRequests;
   readonly producers: PartitionState["producers"];
-  readonly audit: AuditRows;
+  readonly audit: ResidentTables["audit"];
+  readonly changes: ResidentTables["changes"];
   /** Types of the journal entries of the record that is being applied; the caller empties it. */
   readonly appendedTypes: number[] = [];
   /** Takes the invocations that records change, if anybody wants to know. */
@@ -136,8 +136,9 @@ export class PartitionStore implements PartitionState {
     this.endedRequests = this.#resident.endedRequests;
     this.producers = this.#resident.producers;
     this.audit = this.#resident.audit;
+    this.changes = this.#resident.changes;
     const cached = [this.#invocations, this.#journals, this.#instances];
-    this.#cached = [...cached, this.#sinkPages, this.#schedules];
+    this.#cached = [...cached, this.#sinkPages, this.#schedules, this.changes];
     const writeOnly = [this.#events, this.#invoked, this.#outbox, this.audit.entries];
     this.#written = [...this.#cached, ...writeOnly, ...Object.values(this.#timers)];
     this.#setBacks = new SetBacks(engine, partitionId);

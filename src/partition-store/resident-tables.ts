@@ -5,6 +5,7 @@ import { endsCodec, rememberedReplyCodec } from "#records/reply-codec";
 import { limitWaiterCodec } from "#records/row-codec";
 import type { ProducerRow } from "#state-machine";
 import { AuditRows } from "./audit-rows.ts";
+import { ChangeRows } from "./change-rows.ts";
 import { EndedRequests } from "./ended-requests.ts";
 import {
   concat,
@@ -37,6 +38,8 @@ export class ResidentTables {
   readonly requests: RequestTable;
   readonly endedRequests: EndedRequests;
   readonly audit: AuditRows;
+  /** Only its head is in memory; the store collects it with the cached tables. */
+  readonly changes: ChangeRows;
   readonly #partitionId: number;
 
   constructor(partitionId: number, undo: UndoLog) {
@@ -48,6 +51,7 @@ export class ResidentTables {
     this.requests = new RequestTable(undo, rowAssertion(partitionId, "request"));
     this.endedRequests = new EndedRequests(undo);
     this.audit = new AuditRows(partitionId, undo);
+    this.changes = new ChangeRows(partitionId, undo);
   }
 
   #prefix(table: number): Uint8Array {
@@ -113,5 +117,6 @@ export class ResidentTables {
       this.endedRequests.loadRow(timeOfKey(row.key), decode(endsCodec, row.value));
     }
     await this.audit.load(engine);
+    await this.changes.load(engine);
   }
 }

@@ -12,6 +12,7 @@ import type {
 } from "#model";
 import type {
   AuditBatch,
+  ChangeLogRequest,
   IngestBatch,
   OperationRefusal,
   PartitionReply,
@@ -94,6 +95,7 @@ export type PartitionRequest =
       readonly scheduleId: InvocationId;
       readonly change: ScheduleRequest;
     }
+  | ChangeLogRequest
   | (AuditBatch & { readonly kind: "append-audit" });
 
 export type ScheduleRequest =

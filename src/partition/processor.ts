@@ -516,6 +516,8 @@ function forEachInvocation(command: Command, visit: (id: InvocationId) => void):
     case "patch-state":
     case "update-rules":
     case "fire-schedules":
+    case "configure-changes":
+    case "move-change-sink":
     case "put-schedule":
     case "change-schedule":
     case "check-digest":

@@ -27,6 +27,7 @@ import type {
   Timer,
 } from "#state-machine";
 import { auditBatchFields } from "./audit-codec.ts";
+import { configureChangesFields, moveChangeSinkFields } from "./change-codec.ts";
 import { allows, NEWEST_FORMAT } from "./formats.ts";
 import { journalCommandCodec } from "./journal-command.ts";
 import { LEAN_BYTES_MIN, type LeanEvent, leanCommand, wholeEvent } from "./lean-command.ts";
@@ -214,6 +215,14 @@ const commandCodec: Codec<Command> = union<Command>({
     instance: field(3, workflowInstanceCodec),
     promise: field(4, string),
     result: field(5, invocationResultCodec),
+  }),
+  "configure-changes": variant(28, {
+    ...configureChangesFields,
+    requestId: optional(15, requestIdCodec),
+  }),
+  "move-change-sink": variant(29, {
+    ...moveChangeSinkFields,
+    requestId: optional(15, requestIdCodec),
   }),
   "append-audit": variant(23, { ...auditBatchFields, requestId: optional(15, requestIdCodec) }),
   ingest: variant(24, { ...ingestBatchFields, requestId: optional(15, requestIdCodec) }),

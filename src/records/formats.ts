@@ -37,6 +37,8 @@ const FIRST_FORMATS = {
   subscriptions: 4,
   /** A partition has the audit log of the cluster. */
   "audit-log": 4,
+  /** Partitions keep their changes for the change feed. */
+  "change-feed": 4,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

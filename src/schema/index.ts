@@ -29,5 +29,5 @@ export type {
   RetryPolicy,
   SchemaView,
 } from "./types.ts";
-export type { DocumentStore, StoredDocument } from "./versioned-document.ts";
+export type { DocumentFormat, DocumentStore, StoredDocument } from "./versioned-document.ts";
 export { VersionedDocument } from "./versioned-document.ts";

@@ -7,6 +7,7 @@ import { applyAttemptEvent } from "./commands/attempt-event.ts";
 import { applyCancelInvocation } from "./commands/cancel-invocation.ts";
 import { applyChangeSchedule, applyPutSchedule } from "./commands/change-schedule.ts";
 import { applyCompletePromise } from "./commands/complete-promise.ts";
+import { applyChangeLogCommand } from "./commands/configure-changes.ts";
 import { applyDeliver, applyMessage } from "./commands/deliver.ts";
 import { applyFireSchedules } from "./commands/fire-schedules.ts";
 import { applyFireTimers } from "./commands/fire-timers.ts";
@@ -111,6 +112,10 @@ function applyCommand(turn: Turn, command: Exclude<Command, CommandOf<"check-dig
       return;
     case "complete-promise":
       applyCompletePromise(turn, command);
+      return;
+    case "configure-changes":
+    case "move-change-sink":
+      applyChangeLogCommand(turn, command);
       return;
     case "update-rules":
       applyUpdateRules(turn, command);

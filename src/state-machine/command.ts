@@ -16,6 +16,7 @@ import type {
   SignalId,
 } from "#model";
 import type { AppendAudit } from "./audit.ts";
+import type { ChangeLogCommand } from "./change-log.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { IngestBatch, ProducerList } from "./producers.ts";
 import type { ScheduleTurn } from "./schedules.ts";
@@ -181,6 +182,7 @@ export type Command =
       readonly callee?: ResolvedCallee | undefined;
     })
   | (ScheduleOperation<"change-schedule"> & { readonly change: ScheduleChange })
+  | ChangeLogCommand
   | AppendAudit
   /** Changes nothing; every replica computes a digest of its tables as they are here. */
   | { readonly kind: "check-digest" };

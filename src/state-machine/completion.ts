@@ -4,6 +4,7 @@ import {
   type InboxedStatus,
   type InvocationId,
   type InvocationResult,
+  type InvocationTarget,
   type InvokedStatus,
   instanceOf,
   isExclusive,
@@ -16,6 +17,7 @@ import {
 } from "#model";
 import { hasRun, leaveLimitQueue, releaseLimits, releaseLock } from "./admission.ts";
 import { compareCodePoints } from "./entries/state.ts";
+import { noteChange, noteCompletion } from "./note-change.ts";
 import { noteEnd, REPEATED_WITHIN_MS } from "./repeated-request.ts";
 import { answerAll, forgetLater } from "./sinks.ts";
 import type { Turn } from "./turn.ts";
@@ -41,6 +43,7 @@ export interface Ending {
 export function complete(turn: Turn, ending: Ending): void {
   const { id, status, result } = ending;
   const { metadata, sinks } = status;
+  noteCompletion(turn, id, metadata, result);
   answerAll(turn, sinks, { invocationId: id, target: metadata.target, result });
 
   if (metadata.retention.completionMs > 0) retain(turn, ending);
@@ -82,8 +85,7 @@ function forget(turn: Turn, { id, status, journal, result }: Ending): void {
   deleteJournal(turn, id, journal);
   turn.state.deleteInvocation(id);
   noteEnd(turn, id, { submission: status.metadata.submission, result });
-  if (isWorkflowRun(status.metadata.target))
-    clearInstance(turn, id, instanceOf(status.metadata.target));
+  if (isWorkflowRun(status.metadata.target)) clearInstance(turn, id, status.metadata.target);
 }
 
 /** Ends an invocation that never ran; nothing of it is kept. */
@@ -95,6 +97,7 @@ export function completeUnstarted(
 ): void {
   const { metadata, sinks } = status;
   assert(status.kind === "scheduled" || !hasRun(status), "it never ran");
+  noteCompletion(turn, id, metadata, result);
   if (status.kind === "scheduled") {
     const timeMs = metadata.executionTimeMs as number;
     turn.state.removeTimer({ kind: "start", timeMs, invocationId: id });
@@ -135,7 +138,7 @@ export function purge(turn: Turn, id: InvocationId, status: CompletedStatus): vo
   turn.state.removeTimer({ kind: "completion", timeMs: completionTimeMs, invocationId: id });
   const journalTimeMs = completedAtMs + journalMs;
   turn.state.removeTimer({ kind: "journal", timeMs: journalTimeMs, invocationId: id });
-  if (isWorkflowRun(metadata.target)) clearInstance(turn, id, instanceOf(metadata.target));
+  if (isWorkflowRun(metadata.target)) clearInstance(turn, id, metadata.target);
 }
 
 /** Removes the journal of a completed invocation; its result stays. */
@@ -165,8 +168,15 @@ function deleteJournal(
 }
 
 /** Clears the data of a workflow. Callers that still wait for its promises get no answer. */
-function clearInstance(turn: Turn, id: InvocationId, instance: string): void {
+function clearInstance(turn: Turn, id: InvocationId, target: InvocationTarget): void {
+  const instance = instanceOf(target);
   turn.state.clearState(instance);
+  noteChange(turn, target.service, {
+    kind: "clear-all",
+    instance,
+    cause: "purge",
+    invocationId: id,
+  });
   // Tables have no order: messages get the same numbers on each replica only in one of their own.
   const promises = [...turn.state.promises(instance)];
   promises.sort(([left], [right]) => compareCodePoints(left, right));

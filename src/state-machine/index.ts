@@ -15,6 +15,18 @@ export type {
   BegunChange,
   OpenChange,
 } from "./audit.ts";
+export {
+  type Change,
+  type ChangeLogHead,
+  type ChangeLogRequest,
+  type ChangeLogSettings,
+  type ChangePosition,
+  type ChangeRow,
+  type ChangeSegment,
+  type ChangeSink,
+  type ChangeTable,
+  endOfChanges,
+} from "./change-log.ts";
 export type {
   AnyTimer,
   Command,

@@ -8,6 +8,7 @@ import type {
   ScheduleStatus,
 } from "#model";
 import type { AuditTable } from "./audit.ts";
+import type { ChangeTable } from "./change-log.ts";
 import type { AnyTimer, PartitionRule, StateMutation } from "./command.ts";
 import type { JournalEvent } from "./effect.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
@@ -188,6 +189,7 @@ export interface PartitionState {
   readonly endedRequests: EndedRequestTable;
 
   readonly audit: AuditTable;
+  readonly changes: ChangeTable;
 
   /** Next number of a partition-wide counter, from 1; orders inboxes and limit queues. */
   nextSequence(): number;

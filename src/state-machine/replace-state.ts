@@ -1,6 +1,7 @@
 import { instanceOf, stateVersion } from "#model";
 import type { StateMutation } from "./command.ts";
 import { reply } from "./messages.ts";
+import { noteChange } from "./note-change.ts";
 import type { Turn } from "./turn.ts";
 
 /** Instance that a mutation addresses. */
@@ -25,6 +26,11 @@ function replaceExpected(turn: Turn, mutation: StateMutation): boolean {
     if (stateVersion(turn.state.stateValues(instance)) !== expectedVersion) return false;
   }
   turn.state.clearState(instance);
-  for (const [key, value] of mutation.state) turn.state.setStateValue(instance, key, value);
+  const origin = { instance, cause: "operator", invocationId: undefined } as const;
+  noteChange(turn, mutation.service, { kind: "clear-all", ...origin });
+  for (const [name, value] of mutation.state) {
+    turn.state.setStateValue(instance, name, value);
+    noteChange(turn, mutation.service, { kind: "set", ...origin, name, value });
+  }
   return true;
 }

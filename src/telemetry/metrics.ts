@@ -1,3 +1,4 @@
+import { changeFeedFamilies } from "./families/change-feed.ts";
 import { ingressFamilies } from "./families/ingress.ts";
 import { connectionFamilies, invokerFamilies } from "./families/invoker.ts";
 import { logFamilies, metadataFamilies, raftFamilies } from "./families/log.ts";
@@ -45,6 +46,7 @@ export function createMetrics(options: MetricsOptions) {
     log: logFamilies(registry),
     raft: raftFamilies(registry),
     metadata: metadataFamilies(registry),
+    changeFeed: changeFeedFamilies(registry),
     snapshots: snapshotFamilies(registry),
     storage: storageFamilies(registry),
     families: registry.families,

@@ -39,6 +39,8 @@ const COMMANDS: Every<Command["kind"]> = {
   "change-schedule": true,
   "complete-promise": true,
   "append-audit": true,
+  "configure-changes": true,
+  "move-change-sink": true,
 };
 const EVENTS: Every<AttemptEvent["kind"]> = {
   pin: true,

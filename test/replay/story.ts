@@ -33,6 +33,7 @@ import { actionsArbitrary, Scenario } from "#fixtures/partition-scenario";
 import type { AttemptEvent, Failure, InvocationId, NotificationResult } from "#model";
 import { COMMAND_TYPES, NOTIFICATION_TYPES, SCHEDULE_RESULT } from "#model";
 import { type OutboxMessage, receiverOf } from "#state-machine";
+import { changeFeed } from "./change-feed-story.ts";
 import { audit, subscriptions } from "./side-chapters.ts";
 
 /** Partition that messages come from. */
@@ -81,6 +82,7 @@ export async function liveStory(partition: TestPartition): Promise<void> {
     schedules,
     audit,
     subscriptions,
+    changeFeed,
     atRandom,
     whatStaysOpen,
   ];

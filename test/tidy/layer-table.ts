@@ -20,6 +20,8 @@ const gate = "src/gate";
 const signOn = "src/sign-on";
 /** Who has done what. */
 const audit = "src/audit";
+const changeFeed = "src/change-feed";
+const feedTypes = "src/change-feed/api-types.ts";
 const auditRow = "src/audit/audit-row.ts";
 const chain = "src/audit/verify-chain.ts";
 /** Certificates that the cluster issues to its own nodes. */
@@ -96,6 +98,8 @@ const BELOW_PARTITION = [
 ];
 
 const EDGE = [
+  changeFeed,
+  feedTypes,
   auditRow,
   base,
   access,
@@ -115,6 +119,7 @@ const EDGE = [
 
 /** Everything that is built into a node. */
 const EVERYTHING = [
+  changeFeed,
   "src/tls",
   authority,
   access,
@@ -245,6 +250,11 @@ export const LAYERS: readonly Layer[] = [
   { folder: "src/partition", imports: [...BELOW_PARTITION, "cluster", "cluster/engine"] },
   { folder: "src/calls", imports: [base, model, "src/schema"] },
   { folder: audit, imports: [base, errors, gate, "src/state-machine"] },
+  { folder: feedTypes, imports: [] },
+  {
+    folder: changeFeed,
+    imports: [...BELOW_PARTITION, access, feedTypes, "src/kafka", "src/partition", "src/snapshots"],
+  },
   // Those who follow an invocation are told what is in its journal.
   { folder: "src/ingress", imports: [...EDGE, "src/calls", journal, sourceTypes] },
   {
@@ -320,6 +330,7 @@ export const LAYERS: readonly Layer[] = [
       subscriptionTypes,
       outboxTable,
       chain,
+      feedTypes,
       base,
       errors,
       model,

@@ -3,6 +3,7 @@ import { accessRoutes } from "./access.ts";
 import { auditRoutes } from "./audit.ts";
 import { batchOperations } from "./batch-operations.ts";
 import { certificateRoutes } from "./certificates.ts";
+import { changeFeedRoutes } from "./change-feed.ts";
 import { changeInvocation } from "./change-invocation.ts";
 import { clusterRoutes } from "./cluster.ts";
 import { consoleRoutes } from "./console-routes.ts";
@@ -67,6 +68,7 @@ export const ALL_ROUTES: readonly Route[] = [
   ...invocationLists,
   ...consoleRoutes,
   ...kafkaClusterRoutes,
+  ...changeFeedRoutes,
   ...contractRoutes,
   ...accessRoutes,
   ...certificateRoutes,

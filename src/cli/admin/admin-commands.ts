@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { accessCommands } from "./access.ts";
 import { auditCommands } from "./audit/audit-commands.ts";
+import { changeFeedCommands } from "./change-feed.ts";
 import { deploymentsCommands } from "./deployments/deployments-commands.ts";
 import { invocationsCommands } from "./invocations/invocations-commands.ts";
 import { kafkaClusterCommands } from "./kafka-clusters.ts";
@@ -30,6 +31,7 @@ export function createAdminCommands(): Command[] {
     vqueuesCommands(),
     kafkaClusterCommands(),
     subscriptionsCommands(),
+    changeFeedCommands(),
     accessCommands(),
     loginCommand(),
     logoutCommand(),

@@ -6,6 +6,7 @@ import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
 import { DIAL_IN_SERVICE, deskOf, factsOf, pieceFactsOf } from "./dial-in.ts";
 import { follow } from "./follow.ts";
+import { followChanges } from "./follow-changes.ts";
 import type { GrpcFormat } from "./grpc-format.ts";
 import { okTrailers } from "./grpc-status.ts";
 import { checkHealth, HEALTH_SERVICE, watchHealth } from "./health.ts";
@@ -59,6 +60,10 @@ const METHODS: Readonly<Record<string, BuiltInMethod>> = {
   [`/${INGRESS_SERVICE}/Follow`]: {
     operation: INGRESS_OPERATIONS.follow,
     stream: ({ environment }, read, signal) => follow(read(), environment, signal),
+  },
+  [`/${INGRESS_SERVICE}/FollowChanges`]: {
+    operation: INGRESS_OPERATIONS.follow_changes,
+    stream: ({ environment }, read, signal) => followChanges(read(), environment, signal),
   },
   [RESTATE_INGEST_PATH]: {
     operation: records,

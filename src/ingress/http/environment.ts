@@ -4,6 +4,7 @@ import type { Clock } from "#base/clock";
 import type { Random } from "#base/random";
 import type { FlowFeatures } from "#calls/flow-control";
 import type { HandlerCache } from "#calls/handler-cache";
+import type { ChangeFeed } from "#change-feed/change-feed";
 import type { ContractRegistry } from "#contracts";
 import type { ServerError } from "#errors";
 import type { Gate } from "#gate/gate";
@@ -54,6 +55,8 @@ export interface RouteEnvironment {
   /** Integrations of Restate may push records. */
   readonly takesIngestion: boolean;
   readonly dialIns: DialInDesk | undefined;
+  /** Loads the change feed. */
+  readonly changeFeed?: (() => Promise<ChangeFeed>) | undefined;
   /** Messages that users have given their services. */
   readonly contracts: ContractSource | undefined;
   /** Largest body, and what a packed one may become. */

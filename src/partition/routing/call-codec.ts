@@ -18,6 +18,7 @@ import {
 } from "#base/wire-codec";
 import { hasCode, ServerError } from "#errors";
 import { auditBatchFields } from "#records/audit-codec";
+import { configureChangesFields, moveChangeSinkFields } from "#records/change-codec";
 import { deliverCodec } from "#records/command-codec";
 import {
   deploymentIdCodec,
@@ -141,6 +142,8 @@ const requestCodec: Codec<PartitionRequest> = union<PartitionRequest>({
   }),
   "peek-promise": variant(15, promiseRequest),
   "complete-promise": variant(16, { ...promiseRequest, result: field(4, invocationResultCodec) }),
+  "configure-changes": variant(28, configureChangesFields),
+  "move-change-sink": variant(29, moveChangeSinkFields),
   "append-audit": variant(17, auditBatchFields),
   ingest: variant(24, ingestBatchFields),
   "list-producers": variant(25, producerListFields),

@@ -32,6 +32,8 @@ export function checkRequest(request: PartitionRequest): void {
       return;
     case "append-audit":
     case "patch-state":
+    case "configure-changes":
+    case "move-change-sink":
     case "put-schedule":
       return;
     default:

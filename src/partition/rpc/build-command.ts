@@ -83,6 +83,8 @@ export function buildCommand(
     }
     case "ingest":
     case "list-producers":
+    case "configure-changes":
+    case "move-change-sink":
     case "append-audit":
       return ({ requestId }) => ({ ...request, requestId });
     case "append-signal": {

@@ -1,4 +1,5 @@
 import { instanceOf, NOTIFICATION_TYPES } from "#model";
+import { noteChange } from "../note-change.ts";
 import type { Turn } from "../turn.ts";
 import type { Issuer, JournalCommandOf } from "./issuer.ts";
 
@@ -32,24 +33,38 @@ export function applyGetLazyStateKeys(
 /** Writes one value; visible to shared handlers from here on. */
 export function applySetState(
   turn: Turn,
-  { status }: Issuer,
+  issuer: Issuer,
   { key, value }: JournalCommandOf<"set-state">,
 ): void {
-  turn.state.setStateValue(instanceOf(status.metadata.target), key, value);
+  turn.state.setStateValue(instanceOf(issuer.status.metadata.target), key, value);
+  note(turn, issuer, key, value);
 }
 
 /** Removes one value. */
 export function applyClearState(
   turn: Turn,
-  { status }: Issuer,
+  issuer: Issuer,
   { key }: JournalCommandOf<"clear-state">,
 ): void {
-  turn.state.setStateValue(instanceOf(status.metadata.target), key, undefined);
+  turn.state.setStateValue(instanceOf(issuer.status.metadata.target), key, undefined);
+  note(turn, issuer, key);
 }
 
 /** Removes all values of the key. */
-export function applyClearAllState(turn: Turn, { status }: Issuer): void {
-  turn.state.clearState(instanceOf(status.metadata.target));
+export function applyClearAllState(turn: Turn, issuer: Issuer): void {
+  turn.state.clearState(instanceOf(issuer.status.metadata.target));
+  note(turn, issuer);
+}
+
+/** Tells the change feed; without a value the name is cleared, without a name all of them are. */
+function note(turn: Turn, { id, status }: Issuer, name?: string, value?: Uint8Array): void {
+  if (turn.state.changes.head === undefined) return;
+  const { target } = status.metadata;
+  const origin = { instance: instanceOf(target), cause: "handler", invocationId: id } as const;
+  if (name === undefined) noteChange(turn, target.service, { kind: "clear-all", ...origin });
+  else if (value === undefined)
+    noteChange(turn, target.service, { kind: "clear", ...origin, name });
+  else noteChange(turn, target.service, { kind: "set", ...origin, name, value });
 }
 
 /** Order of the UTF-8 forms, which is the order of code points and not of UTF-16 units. */

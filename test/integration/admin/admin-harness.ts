@@ -13,6 +13,7 @@ import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import { ContractDesk, ContractRegistry } from "#contracts";
+import { ServerError } from "#errors";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { TokenRegistry } from "#gate/token-registry";
 import { KafkaClusters } from "#kafka";
@@ -238,6 +239,7 @@ export async function startAdmin(
       open: (stored) => stored,
       reports: async () => [],
     }),
+    changeFeed: () => Promise.reject(new ServerError("CHANGE_FEED_OFF", "The feed is off")),
     auditStore: { segments: async () => [], lines: async function* () {} },
     rules,
     partitions,

@@ -2,6 +2,7 @@ import { CONDITION_KINDS, type ConditionKind } from "#base/condition-table";
 import { ATTEMPT_CODES, type ErrorDefinition, RESTATE_CODES } from "#errors";
 import { ACCESS_ERRORS } from "../../../src/errors/access-errors.ts";
 import { CALL_ERRORS } from "../../../src/errors/call-errors.ts";
+import { CHANGE_FEED_ERRORS } from "../../../src/errors/change-feed-errors.ts";
 import { CLUSTER_ERRORS, COMMAND_ERRORS } from "../../../src/errors/cluster-errors.ts";
 import { CONTRACT_ERRORS } from "../../../src/errors/contract-errors.ts";
 import { DEPLOYMENT_ERRORS } from "../../../src/errors/deployment-errors.ts";
@@ -23,6 +24,7 @@ const ANSWERS: readonly Group[] = [
   ["Deployments, services and rules", DEPLOYMENT_ERRORS],
   ["Schedules", SCHEDULE_ERRORS],
   ["Subscriptions", SUBSCRIPTION_ERRORS],
+  ["Change feed", CHANGE_FEED_ERRORS],
   ["Operations on many", OPERATION_ERRORS],
   ["Contracts", CONTRACT_ERRORS],
   ["Kafka", KAFKA_ERRORS],

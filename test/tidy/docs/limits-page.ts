@@ -132,6 +132,11 @@ const ADMIN: readonly Limit[] = [
   ],
   ["size of the audit log", "audit.max-size", "its oldest entries are removed"],
   ["age of entries in the audit log", "audit.retention", "they are removed"],
+  [
+    "readers of the change feed at a node",
+    ["src/change-feed/change-feed.ts", "READERS_MAX"],
+    "TOO_MANY_REQUESTS",
+  ],
 ];
 
 const DEFAULTS = fileSchema.encode(inherit(fileSchema.parse({}), { hostName: "the host name" }));

@@ -1,4 +1,5 @@
 import type { FamilyDescription } from "#telemetry";
+import { changeFeedFamilies } from "../../../src/telemetry/families/change-feed.ts";
 import { ingressFamilies } from "../../../src/telemetry/families/ingress.ts";
 import { connectionFamilies, invokerFamilies } from "../../../src/telemetry/families/invoker.ts";
 import {
@@ -47,6 +48,7 @@ const GROUPS: readonly (readonly [title: string, declare: (registry: Registry) =
   ["Replication", raftFamilies],
   ["The log", logFamilies],
   ["Documents of the cluster", metadataFamilies],
+  ["Change feed", changeFeedFamilies],
   ["Snapshots", snapshotFamilies],
   ["The storage engine", storageFamilies],
 ];

@@ -303,6 +303,11 @@ const scheduleTurn: fc.Arbitrary<ScheduleTurn> = fc.record({
 });
 
 const producer = { subscriptionId: text, epoch: uint };
+const changeSink = fc.record({
+  name: text,
+  position: fc.record({ number: uint, mark: uint }),
+  plannedUpTo: optional(uint),
+});
 
 const commands: Cases<Command> = {
   ingest: {
@@ -369,6 +374,24 @@ const commands: Cases<Command> = {
     instance: fc.record({ service: text, key: text, scope: optional(text) }),
     promise: text,
     result,
+  },
+  "configure-changes": {
+    revision: uint,
+    settings: optional(
+      fc.record({
+        feedId: uint,
+        only: optional(fc.record({ services: fc.array(text) })),
+        retentionMs: uint,
+        bytesMax: uint,
+      }),
+    ),
+    requestId: optional(requestId),
+  },
+  "move-change-sink": {
+    feedId: uint,
+    from: changeSink,
+    to: changeSink,
+    requestId: optional(requestId),
   },
   "append-audit": {
     source: fc.record({ nodeId: uint, run: text, batch: uint }),

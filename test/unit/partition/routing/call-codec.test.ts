@@ -39,6 +39,17 @@ const REQUESTS: Readonly<Record<PartitionRequest["kind"], PartitionRequest>> = {
     mode: "send",
     fresh: true,
   },
+  "configure-changes": {
+    kind: "configure-changes",
+    revision: 7,
+    settings: { feedId: 3, only: { services: ["Cart"] }, retentionMs: 5, bytesMax: 6 },
+  },
+  "move-change-sink": {
+    kind: "move-change-sink",
+    feedId: 3,
+    from: { name: "s3://b", position: { number: 1, mark: 2 }, plannedUpTo: 9 },
+    to: { name: "s3://b", position: { number: 9, mark: 4 }, plannedUpTo: undefined },
+  },
   "append-audit": {
     kind: "append-audit",
     source: { nodeId: 2, run: "run", batch: 3 },

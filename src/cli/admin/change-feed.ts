@@ -1,0 +1,245 @@
+/** `stet change-feed`: turn it on and off, see its status, follow it, export it. */
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { type Command, Option } from "commander";
+import type {
+  DestinationStatus,
+  ExportedFile,
+  ExportProgress,
+  FeedStatus,
+  PageEnd,
+} from "#change-feed/api-types";
+import { formatByteSize, parseByteSize } from "#config";
+import {
+  adminCommand,
+  commandGroup,
+  type Run,
+  runs,
+  withConfirmation,
+  withRequestTimeout,
+} from "../command.ts";
+import { OperatorError, reasonOf, usageError } from "../operator/operator-error.ts";
+
+const PATH = "/stet/change-feed";
+const RETRY_MS = 1_000;
+/** Exit codes of a node that cannot be reached, or cannot answer now. */
+const TEMPORARY: ReadonlySet<number> = new Set([5, 8]);
+
+export function changeFeedCommands(): Command {
+  return commandGroup("change-feed", "state changes and completed invocations, for other systems", [
+    enableCommand(),
+    statusCommand(),
+    followCommand(),
+    exportCommand(),
+    skipLostCommand(),
+    disableCommand(),
+  ]);
+}
+
+interface EnableOptions {
+  readonly service?: readonly string[];
+  readonly allServices?: true;
+  readonly retention?: string;
+  readonly maxSize?: string;
+  readonly openIngress?: boolean;
+  readonly kafka?: string | false;
+  readonly exportTo?: string;
+  readonly exportAt?: string;
+  readonly export?: boolean;
+}
+
+function enableCommand(): Command {
+  const command = adminCommand("enable", "turn the feed on, or change it; other settings stay")
+    .option("--service <names...>", "record only these services")
+    .addOption(
+      new Option("--all-services", "record all services, as at first").conflicts("service"),
+    )
+    .option("--retention <duration>", "how long changes are kept (3d at first)")
+    .option("--max-size <size>", "how much is kept, over all partitions (4GiB at first)")
+    .option("--kafka <cluster/topic>", "publish every change to this topic, at least once")
+    .option("--no-kafka", "stop publishing")
+    .option("--export-to <url>", "write Parquet files to s3://bucket/prefix or file:///path")
+    .option("--export-at <time>", "time of the daily export in UTC (00:00 at first)")
+    .addOption(new Option("--no-export", "stop exporting").conflicts(["exportTo", "exportAt"]))
+    .option("--open-ingress", "let everyone who reaches the ingress read the feed over gRPC")
+    .option("--no-open-ingress", "serve it there only with tokens, as at first");
+  return runs<EnableOptions>(withRequestTimeout(command, "60s"), async (run) => {
+    const { service, allServices, retention, maxSize, openIngress, kafka } = run.options;
+    const body = {
+      services: allServices ? null : service,
+      retention,
+      max_bytes: maxSize === undefined ? undefined : sizeOf(maxSize),
+      open_ingress: openIngress,
+      kafka: kafka === false ? null : topicOf(kafka),
+      export: await exportOf(run),
+    };
+    report(run, await run.client.call<FeedStatus>(PATH, { method: "PATCH", body }));
+    return 0;
+  });
+}
+
+function sizeOf(text: string): number {
+  try {
+    return parseByteSize(text);
+  } catch {
+    throw usageError(`"${text}" is no size: expected one such as 500MiB or 4GiB`);
+  }
+}
+
+function topicOf(text: string | undefined): object | undefined {
+  if (text === undefined) return undefined;
+  const [, cluster, topic] = /^(?:kafka:\/\/)?([^/]+)\/([^/]+)$/.exec(text) ?? [];
+  if (topic === undefined) throw usageError(`"${text}" is no topic: expected CLUSTER/TOPIC`);
+  return { cluster, topic };
+}
+
+async function exportOf({
+  options,
+  client,
+}: Run<EnableOptions>): Promise<object | null | undefined> {
+  const { exportTo, exportAt } = options;
+  if (options.export === false) return null;
+  if (exportTo === undefined && exportAt === undefined) return undefined;
+  const status = await client.call<FeedStatus>(PATH);
+  const present = status.enabled ? status.export : null;
+  const destination = exportTo ?? present?.destination;
+  if (destination === undefined) throw usageError("--export-at needs --export-to");
+  return { destination, at: exportAt ?? present?.at };
+}
+
+function statusCommand(): Command {
+  const command = adminCommand("status", "show the settings, and how far Kafka and the export are");
+  return runs(command, async (run) => {
+    report(run, await run.client.call<FeedStatus>(PATH));
+    return 0;
+  });
+}
+
+function report(run: Run, status: FeedStatus): void {
+  run.report(status, () => {
+    if (!status.enabled) return 'The change feed is off. Turn it on with "stet change-feed enable"';
+    const { kafka, export: files, oldest_time: oldest } = status;
+    const since = oldest === null ? "" : `, since ${oldest}`;
+    return run.table(
+      ["CHANGE FEED", "on"],
+      [
+        ["services", status.services?.join(", ") ?? "all"],
+        ["retention", `${status.retention}, at most ${formatByteSize(status.max_bytes)}`],
+        ["kept", `${status.changes} changes, ${status.bytes} bytes${since}`],
+        ["gRPC", status.open_ingress ? "open to everyone on the ingress" : "with tokens only"],
+        ["Kafka", kafka ? `${kafka.cluster}/${kafka.topic}: ${progressOf(kafka)}` : "off"],
+        ["export", files ? `${files.destination} at ${files.at} UTC: ${progressOf(files)}` : "off"],
+      ],
+    );
+  });
+}
+
+function progressOf({ waiting, lost }: DestinationStatus): string {
+  const stopped = `, stopped since ${lost} were lost (see "stet change-feed skip-lost")`;
+  return `${waiting} waiting${lost > 0 ? stopped : ""}`;
+}
+
+interface FollowOptions {
+  readonly from: string;
+  readonly service?: readonly string[];
+  readonly cursorFile?: string;
+  readonly once?: true;
+}
+
+function followCommand(): Command {
+  const command = adminCommand("follow", "print changes as they happen, a line of JSON each")
+    .option("--from <cursor>", "a cursor, oldest or now", "now")
+    .option("--service <names...>", "only these services")
+    .option("--cursor-file <path>", "keep the cursor here, and continue from it if it exists")
+    .option("--once", "end after the newest change");
+  return runs<FollowOptions>(command, async (run) => {
+    const { from, service, cursorFile, once } = run.options;
+    let cursor = (cursorFile && readCursor(cursorFile)) || from;
+    const query = { services: service?.join(","), wait: once ? undefined : "5s" };
+    for (let state: "new" | "reading" | "retrying" = "new"; ; ) {
+      let page: Buffer;
+      try {
+        // The first answer comes at once, so that "now" is fixed before anything can fail.
+        const asked = { ...query, cursor, ...(state === "new" && { wait: undefined }) };
+        page = await run.client.fetch(`${PATH}/changes`, { query: asked });
+      } catch (error) {
+        const isTemporary = error instanceof OperatorError && TEMPORARY.has(error.exitCode);
+        if (state === "new" || once || !isTemporary) throw error;
+        if (state === "reading") run.note(`${error.message}. Trying again`);
+        state = "retrying";
+        await run.environment.pause(RETRY_MS);
+        continue;
+      }
+      state = "reading";
+      const lines = page.toString().trimEnd().split("\n");
+      const end = JSON.parse(lines.pop() ?? "") as PageEnd;
+      if (lines.length > 0) run.terminal.print(lines.join("\n"));
+      if (cursorFile !== undefined && end.cursor !== cursor)
+        await saveCursor(cursorFile, end.cursor);
+      cursor = end.cursor;
+      if (once && end.is_current) return 0;
+    }
+  });
+}
+
+function readCursor(path: string): string | undefined {
+  try {
+    return readFileSync(path, "utf8").trim();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw usageError(`Cannot read ${path}: ${reasonOf(error)}`);
+  }
+}
+
+/** Waits until the changes before the cursor have left the process. */
+async function saveCursor(path: string, cursor: string): Promise<void> {
+  const failure = await new Promise((resolve) => process.stdout.write("", resolve));
+  if (failure) throw failure;
+  try {
+    writeFileSync(`${path}.new`, `${cursor}\n`);
+    renameSync(`${path}.new`, path);
+  } catch (error) {
+    throw usageError(`Cannot write ${path}: ${reasonOf(error)}`);
+  }
+}
+
+function exportCommand(): Command {
+  const command = adminCommand("export", "write the changes that are in no Parquet file yet, now");
+  return runs(withRequestTimeout(command, "5m"), async (run) => {
+    const files: ExportedFile[] = [];
+    let until: string | undefined;
+    do {
+      const progress = await run.client.call<ExportProgress>(`${PATH}/export`, {
+        method: "POST",
+        query: { until },
+      });
+      for (const { path, changes } of progress.files) run.note(`${path}: ${changes} changes`);
+      files.push(...progress.files);
+      until = progress.until ?? undefined;
+    } while (until !== undefined);
+    const changes = files.reduce((sum, file) => sum + file.changes, 0);
+    run.report({ files }, `Exported ${changes} changes to ${files.length} files`);
+    return 0;
+  });
+}
+
+function skipLostCommand(): Command {
+  const command = adminCommand("skip-lost", "let Kafka and the export go on after lost changes");
+  return runs(withConfirmation(command), async (run) => {
+    await run.confirm("The destinations will never get the changes that they lost. Go on?");
+    const answer = await run.client.call<{ skipped: number }>(`${PATH}/skip-lost`, {
+      method: "POST",
+    });
+    run.report(answer, `Skipped ${answer.skipped} changes`);
+    return 0;
+  });
+}
+
+function disableCommand(): Command {
+  const command = adminCommand("disable", "turn the feed off, and remove its changes and settings");
+  return runs(withConfirmation(command), async (run) => {
+    await run.confirm("This removes all kept changes, and no cursor stays valid. Go on?");
+    await run.client.call(PATH, { method: "DELETE" });
+    report(run, { enabled: false });
+    return 0;
+  });
+}

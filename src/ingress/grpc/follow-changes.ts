@@ -1,0 +1,76 @@
+/** The change feed over gRPC. */
+import type { FeedEvent } from "#change-feed/feed-event";
+import { ServerError } from "#errors";
+import { EMPTY_BODY } from "#listener/server-exchange";
+import type { RouteEnvironment } from "../http/environment.ts";
+import { shuttingDown } from "../http/routing-failure.ts";
+import { IngressError } from "../ingress-error.ts";
+import { ingressMessage } from "./ingress-message.ts";
+import { failureMessageOf } from "./outcome.ts";
+
+/** A quiet stream sends its cursor this often. */
+const QUIET_MS = 10_000;
+/** Most clients refuse messages above 4 MiB. */
+const VALUE_BYTES_DEFAULT = 4 * 1024 * 1024 - 64 * 1024;
+const TYPES = { set: 1, clear: 2, "clear-all": 3, completed: 4 } as const;
+
+const requestMessage = ingressMessage<{
+  cursor: string;
+  services: string[];
+  maxValueBytes: number;
+}>("FollowChangesRequest");
+const responseMessage = ingressMessage<{ cursor: string; change: object }>("FollowChangesResponse");
+
+/** @throws IngressError */
+export async function* followChanges(
+  messages: AsyncIterator<Uint8Array>,
+  { changeFeed, gate, limits, stopping }: RouteEnvironment,
+  client: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  const { value } = await messages.next();
+  const { cursor, services, maxValueBytes } = requestMessage.decode(value ?? EMPTY_BODY);
+  const ended = new AbortController();
+  const signal = AbortSignal.any([client, stopping, ended.signal]);
+  try {
+    const feed = await changeFeed?.();
+    if (feed === undefined) throw new IngressError("CHANGE_FEED_OFF", "the change feed is off");
+    await feed.settings();
+    // An ingress is often public, and the feed shows the state of every object.
+    const isAllowed = (): boolean =>
+      gate !== undefined || feed.document.settings?.isIngressOpen !== false;
+    if (!isAllowed()) throw needsTokens();
+    const reader = await feed.follow({ cursor: cursor || "now", services, limits, signal });
+    let isQuiet = true;
+    while (!reader.isOver) {
+      if (isQuiet) yield responseMessage.encode({ cursor: reader.cursor });
+      isQuiet = true;
+      const events = await reader.next(QUIET_MS);
+      if (!isAllowed()) throw needsTokens();
+      for (const event of events) {
+        isQuiet = false;
+        const change = changeOf(event, maxValueBytes || VALUE_BYTES_DEFAULT);
+        yield responseMessage.encode({ cursor: reader.cursor, change });
+      }
+    }
+  } catch (error) {
+    throw error instanceof ServerError ? new IngressError(error.code, error.message) : error;
+  } finally {
+    ended.abort();
+  }
+  // The client goes on at another node.
+  if (!client.aborted) throw shuttingDown();
+}
+
+function changeOf(event: FeedEvent, valueBytesMax: number): object {
+  const { type, value, failure } = event;
+  const omitted = value &&
+    value.length > valueBytesMax && { value: undefined, omittedBytes: value.length };
+  return { ...event, type: TYPES[type], failure: failure && failureMessageOf(failure), ...omitted };
+}
+
+function needsTokens(): IngressError {
+  const text =
+    "this ingress asks for no tokens, so it does not serve the change feed. Set " +
+    'ingress.require-token, or allow everyone with "stet change-feed enable --open-ingress"';
+  return new IngressError("ROLE_INSUFFICIENT", text);
+}

@@ -1,0 +1,47 @@
+import {
+  type ChangeLogCommand,
+  type ConfigureChanges,
+  endOfChanges,
+  type MoveChangeSink,
+} from "../change-log.ts";
+import { reply } from "../messages.ts";
+import { trimChanges } from "../note-change.ts";
+import type { Turn } from "../turn.ts";
+
+/** Destinations whose position is remembered, in case the feed goes back to one of them. */
+const SINKS_MAX = 8;
+
+/** Answers `state-changed` if another record was first. */
+export function applyChangeLogCommand(turn: Turn, command: ChangeLogCommand): void {
+  const isDone =
+    command.kind === "configure-changes" ? configure(turn, command) : moveSink(turn, command);
+  reply(turn, command.requestId, { kind: isDone ? "done" : "state-changed" });
+}
+
+function configure(turn: Turn, { revision, settings }: ConfigureChanges): boolean {
+  const { changes } = turn.state;
+  const { head } = changes;
+  if (head !== undefined && revision < head.revision) return false;
+  if (head !== undefined && head.settings?.feedId === settings?.feedId) {
+    changes.putHead(trimChanges(turn, { ...head, revision, settings }));
+    return true;
+  }
+  // Numbers go on, so that a row of the earlier feed is never taken for one of this feed.
+  const number = head === undefined ? 0 : endOfChanges(head).number;
+  if (number > 0) changes.removeUpTo(number);
+  const start = { number, mark: (settings?.feedId ?? 0) >>> 0 };
+  changes.putHead({ revision, settings, start, segments: [], sinks: [] });
+  return true;
+}
+
+function moveSink(turn: Turn, { feedId, from, to }: MoveChangeSink): boolean {
+  const { changes } = turn.state;
+  const { head } = changes;
+  if (head?.settings?.feedId !== feedId) return false;
+  const known = head.sinks.find(({ name }) => name === to.name) ?? from;
+  if (known.position.number !== from.position.number) return false;
+  if (known.plannedUpTo !== from.plannedUpTo) return false;
+  const others = head.sinks.filter(({ name }) => name !== to.name);
+  changes.putHead({ ...head, sinks: [to, ...others].slice(0, SINKS_MAX) });
+  return true;
+}
