@@ -106,6 +106,7 @@ export async function serve(request: ServerRequest, companion?: Companion): Prom
       metrics,
       conditions,
       world: systemWorld,
+      mayAskInstance: true,
       version: VERSION,
       certificates,
       // Nodes of an earlier release go on as they were.

@@ -44,6 +44,8 @@ export default defineConfig({
     reporters: ["default", new SummaryReporter()],
     passWithNoTests: true,
     pool: "forks",
+    // No server that a test starts asks the metadata service of this machine for credentials.
+    env: { AWS_EC2_METADATA_DISABLED: "true" },
     execArgv: [NO_NEW_WRAPPERS],
     projects: [
       {

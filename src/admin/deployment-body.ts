@@ -27,11 +27,7 @@ export function deploymentBody(
   ]);
   const headers = Object.fromEntries(shown);
   return {
-    type: "http",
-    id: deployment.id,
-    uri: deployment.uri,
-    protocol_type: PROTOCOL_TYPES[deployment.protocolMode],
-    http_version: HTTP_VERSIONS[deployment.httpVersion],
+    ...addressFields(deployment),
     additional_headers: Object.keys(headers).length === 0 ? undefined : headers,
     metadata: Object.keys(deployment.metadata).length === 0 ? undefined : deployment.metadata,
     created_at: formatNanoTimestamp(deployment.createdAtMs),
@@ -39,6 +35,21 @@ export function deploymentBody(
     max_protocol_version: deployment.maxProtocolVersion,
     sdk_version: deployment.sdkVersion,
     services,
+  };
+}
+
+function addressFields({ id, uri, lambda, protocolMode, httpVersion }: StoredDeployment) {
+  if (lambda !== undefined) {
+    const compression = lambda.compression === undefined ? undefined : "Zstd";
+    return { type: "lambda", id, arn: uri, assume_role_arn: lambda.assumeRoleArn, compression };
+  }
+  const protocol = PROTOCOL_TYPES[protocolMode];
+  return {
+    type: "http",
+    id,
+    uri,
+    protocol_type: protocol,
+    http_version: HTTP_VERSIONS[httpVersion],
   };
 }
 

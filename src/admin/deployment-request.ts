@@ -1,8 +1,9 @@
 import { z } from "zod";
-import { formatDeploymentAddress, readDeploymentAddress } from "#schema";
+import { type DeploymentConnection, readDeploymentAddress, readFunctionArn } from "#schema";
 import { AdminError, invalidField } from "./admin-error.ts";
 
 const HEADER_NAME = /^[!#$%&'*+\-.^_`|~0-9a-zA-Z]+$/;
+const ROLE_ARN = /^arn:aws[a-z-]*:iam::\d{12}:role\/[\x21-\x7e]{1,2000}$/;
 const HEADER_VALUE = /^[\t\x20-\x7e\x80-\u{10ffff}]*$/u;
 
 /** Headers that go with every request to a deployment; names come out in lower case. */
@@ -29,37 +30,65 @@ export const requireReplaySchema = z
   .default(false)
   .describe("Change nothing unless recorded calls take the same steps with this code");
 
-/**
- * Reads the address of a deployment, and prints it in the form that is stored.
- *
- * @throws AdminError that says what is wrong with it
- */
-export function deploymentUriOf(text: string): string {
-  const read = readDeploymentAddress(text);
-  if (read.ok) return formatDeploymentAddress(read.address);
-  throw invalidField("uri", read.problem);
+/** The fields of a request that say where a deployment is, and how it is reached. */
+export interface ConnectionFields {
+  readonly uri?: string | null | undefined;
+  readonly use_http_11?: boolean | null | undefined;
+  readonly arn?: string | null | undefined;
+  readonly assume_role_arn?: string | null | undefined;
+  readonly additional_headers?: DeploymentConnection["additionalHeaders"] | undefined;
 }
 
 /**
- * Refuses a Lambda address: malformed ones as the original does, others as not supported.
+ * Reads them into the form that is stored. If there are both, `uri` counts and not `arn`.
  *
- * @throws AdminError always
+ * @param present the deployment that is updated; it keeps what the request does not name
+ * @throws AdminError that says what is wrong with them
  */
-export function refuseLambda(arn: string): never {
-  const parts = arn.split(":");
-  if (parts[0] !== "arn" || parts.length < 7) {
-    throw invalidField("arn", "A qualified ARN must have 8 components delimited by `:`");
+export function connectionOf(
+  fields: ConnectionFields,
+  present?: DeploymentConnection,
+): DeploymentConnection {
+  const { uri, arn, assume_role_arn: role, use_http_11: useHttp11 } = fields;
+  const additionalHeaders = fields.additional_headers ?? present?.additionalHeaders ?? [];
+  const address =
+    typeof uri === "string"
+      ? storedAddress("uri", uri)
+      : typeof arn === "string"
+        ? storedAddress("arn", arn)
+        : (present?.uri ?? "");
+  if (address.startsWith("arn:")) {
+    if (typeof useHttp11 === "boolean" && typeof arn !== "string")
+      throw otherType("lambda", "http");
+    // As in the original, a role belongs to its ARN: a new one does not inherit it.
+    const kept = typeof arn === "string" ? undefined : present?.lambda?.assumeRoleArn;
+    const assumeRoleArn = typeof role === "string" ? roleOf(role) : kept;
+    return { uri: address, httpVersion: "http1", additionalHeaders, lambda: { assumeRoleArn } };
   }
-  if (parts.length === 7) {
-    throw invalidField(
-      "arn",
-      "A qualified ARN needs a version or alias suffix. If you want to use the unpublished " +
-        "version, provide $LATEST and make sure your shell doesn't treat it as a variable",
-    );
-  }
-  throw new AdminError(
-    "NOT_SUPPORTED",
-    "AWS Lambda deployments are not supported by this server yet. Expose the service over HTTP " +
-      "and register its URI instead",
+  if (typeof role === "string" && present !== undefined) throw otherType("http", "lambda");
+  const wasHttp1 = present?.httpVersion === "http1" && present.lambda === undefined;
+  return { uri: address, httpVersion: (useHttp11 ?? wasHttp1) ? "http1" : "h2", additionalHeaders };
+}
+
+function storedAddress(field: "uri" | "arn", text: string): string {
+  const read = field === "uri" ? readDeploymentAddress(text) : readFunctionArn(text);
+  if (read.ok) return read.address.uri;
+  throw invalidField(field, read.problem);
+}
+
+/** An empty text stands for no role, as a form sends it. */
+function roleOf(text: string): string | undefined {
+  const arn = text.trim();
+  if (arn === "") return undefined;
+  if (ROLE_ARN.test(arn)) return arn;
+  const example = "arn:aws:iam::123456789012:role/invoker";
+  throw invalidField("assume_role_arn", `It is not the ARN of a role, which looks like ${example}`);
+}
+
+function otherType(present: string, wanted: string): AdminError {
+  return new AdminError(
+    "INVALID_ARGUMENT",
+    `cannot update the deployment, as the deployment type is ${present} while the update ` +
+      `options are for type ${wanted}`,
   );
 }

@@ -26,6 +26,7 @@ const FINAL_FAILURES = new Set([
   ...HTTP_2_FAILURES,
   "BODY_TOO_LARGE",
   "INVALID_REQUEST",
+  "LAMBDA_REFUSED",
   // By then, the deployment has had enough time for a cold start.
   "TIMEOUT",
 ]);
@@ -82,9 +83,15 @@ export function transportFailure(
   const reason = isHttp1Peer
     ? "server possibly supports only HTTP1.1, consider discovery with --use-http1.1."
     : (tlsProblem ?? `${describe(cause)}${hintFor(cause, uri)}`);
-  const message = `error when calling '${uri}': ${reason}`;
+  const message = whenCalling(uri, reason);
   const kind = tlsProblem === undefined ? kindOf(transportCode, cause) : "final";
   return { kind, error: discoveryError(code, message, cause) };
+}
+
+/** Names the deployment in front of a reason, unless its transport has done that. */
+export function whenCalling(uri: string, reason: string): string {
+  const start = `error when calling '${uri}': `;
+  return reason.startsWith(start) ? reason : start + reason;
 }
 
 function kindOf(transportCode: string, error: unknown): FailureKind {

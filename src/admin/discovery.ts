@@ -1,5 +1,5 @@
 import type { Clock } from "#base/clock";
-import type { DiscoveredDeployment } from "#schema";
+import type { DiscoveredDeployment, LambdaSettings } from "#schema";
 import { DISCOVERY_ACCEPT, parseManifest } from "#service-protocol";
 import { AdminError } from "./admin-error.ts";
 import {
@@ -15,6 +15,8 @@ export interface DiscoverRequest {
   /** Absolute address of the deployment; `/discover` goes behind its path. */
   readonly uri: string;
   readonly httpVersion: "http1" | "h2";
+  /** Present if the address is the ARN of a Lambda function. */
+  readonly lambda?: LambdaSettings | undefined;
   /** `accept`, then the headers registered with the deployment; names in lower case. */
   readonly headers: readonly (readonly [name: string, value: string])[];
 }
@@ -94,12 +96,12 @@ export async function discoverDeployment(
   },
   client: DiscoveryClient,
 ): Promise<DiscoveredDeployment> {
-  const { uri, httpVersion, additionalHeaders } = target;
+  const { uri, httpVersion, lambda, additionalHeaders } = target;
   const headers = [["accept", DISCOVERY_ACCEPT] as const, ...additionalHeaders];
   const startedAtMs = clock.monotonicMs();
   let delayMs = FIRST_DELAY_MS;
   for (;;) {
-    const outcome = await ask(discover, { uri, httpVersion, headers });
+    const outcome = await ask(discover, { uri, httpVersion, lambda, headers });
     if (!("error" in outcome)) return outcome;
     const elapsedMs = clock.monotonicMs() - startedAtMs;
     const restMs = patienceOf(outcome.kind, client) - elapsedMs;
@@ -140,7 +142,15 @@ async function ask(
     const code = parsed.code === undefined ? "MANIFEST_UNREADABLE" : MANIFEST_CODES[parsed.code];
     return { kind: "final", error: discoveryError(code, parsed.message) };
   }
-  const { protocolMode, minProtocolVersion, maxProtocolVersion, services } = parsed.manifest;
+  const { protocolMode, minProtocolVersion, maxProtocolVersion, services, lambdaCompression } =
+    parsed.manifest;
+  if (request.lambda !== undefined && protocolMode === "bidi-stream") {
+    const message =
+      "the function asks for bidirectional streams, which AWS Lambda does not have. Use the " +
+      "handler that the SDK makes for Lambda";
+    return { kind: "final", error: discoveryError("DEPLOYMENT_NEEDS_STREAMS", message) };
+  }
   const sdkVersion = headers.get("x-restate-server");
-  return { protocolMode, minProtocolVersion, maxProtocolVersion, services, sdkVersion };
+  const versions = { minProtocolVersion, maxProtocolVersion, sdkVersion };
+  return { protocolMode, ...versions, services, lambdaCompression };
 }

@@ -2,18 +2,14 @@
 import { seesPayloads } from "#access/roles";
 import { ByteGatherer } from "#base/byte-gatherer";
 import { decodeJson } from "#base/json-bytes";
-import type { DiscoveredDeployment } from "#schema";
+import { type DeploymentConnection, type DiscoveredDeployment, lambdaSettingsOf } from "#schema";
 import type { AskRows, CallChoice, ReplayReport } from "../replay/index.ts";
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices, QueryRunner } from "./admin-services.ts";
-import type { DiscoverRequest } from "./discovery.ts";
 import type { RouteRequest } from "./route.ts";
 
 /** New code, and which calls to replay against it. */
-export interface ReplayCheck extends Partial<CallChoice> {
-  readonly uri: string;
-  readonly httpVersion: DiscoverRequest["httpVersion"];
-  readonly additionalHeaders: DiscoverRequest["headers"];
+export interface ReplayCheck extends DeploymentConnection, Partial<CallChoice> {
   readonly discovered: DiscoveredDeployment;
 }
 
@@ -54,7 +50,8 @@ export async function checkReplay(
     throw new AdminError("TOO_MANY_REQUESTS", text, { headers: { "retry-after": "5" } });
   }
   running.set(clock, others + 1);
-  const { uri, httpVersion, additionalHeaders, discovered, ...choice } = check;
+  const { uri, httpVersion, lambda, additionalHeaders, discovered, ...choice } = check;
+  const place = { uri, httpVersion, lambda: lambdaSettingsOf({ lambda }, discovered) };
   const endMs = clock.monotonicMs() + REPLAY_CHECK_MS_MAX;
   try {
     return await replayCalls({
@@ -62,7 +59,7 @@ export async function checkReplay(
       count: choice.count ?? REPLAYED_CALLS,
       ask: askThrough(introspection, signal),
       target: new ReplayTarget(discovered, ({ headers, ...request }) =>
-        post({ ...request, uri, httpVersion, headers: [...headers, ...additionalHeaders] }),
+        post({ ...request, ...place, headers: [...headers, ...additionalHeaders] }),
       ),
       journalBytesMax: REPLAYED_JOURNAL_BYTES_MAX,
       isOver: () => signal.aborted || clock.monotonicMs() > endMs,

@@ -228,6 +228,9 @@ function toInvoker(values: FileValues) {
     noProxy: invoker["no-proxy"],
     allowedAddresses: invoker["allowed-addresses"],
     forbiddenAddresses: invoker["forbidden-addresses"],
+    awsProfile: invoker["aws-profile"],
+    awsExternalId: invoker["aws-assume-role-external-id"],
+    compressionThresholdBytes: invoker["request-compression-threshold"],
   };
 }
 

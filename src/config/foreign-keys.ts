@@ -86,8 +86,7 @@ const REMOVED = words(`
 `);
 
 const NOT_YET = words(`
-  worker.invoker.request-compression-threshold worker.invoker.aws-profile
-  worker.invoker.aws-assume-role-external-id worker.invoker.invocation-throttling
+  worker.invoker.invocation-throttling
   worker.invoker.action-throttling admin.query-engine.rate-limiting
   ingress.detailed-request-metrics
   experimental-enable-preflight-signal-recording

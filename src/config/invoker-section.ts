@@ -128,6 +128,24 @@ export const invokerSection = z
           "what a name means for every connection. With --production, the default is the " +
           "addresses at which clouds tell their machines secrets.",
       ),
+    "aws-profile": text()
+      .optional()
+      .describe(
+        "Profile in the files of the AWS tools with which the node calls Lambda functions. When " +
+          "unset, the node finds credentials as those tools do.",
+      ),
+    "aws-assume-role-external-id": text()
+      .optional()
+      .describe(
+        "External id that the node sends when it assumes the role of a Lambda deployment, if the " +
+          "trust policy of the role asks for one.",
+      ),
+    "request-compression-threshold": byteSize()
+      .default(4_194_304)
+      .describe(
+        "Size from which the node compresses requests to Lambda functions whose SDK supports " +
+          "it. It also compresses smaller ones that Lambda would refuse otherwise.",
+      ),
     "additional-request-headers": textMap()
       .optional()
       .describe("Headers of every request to a deployment."),

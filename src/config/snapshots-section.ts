@@ -84,8 +84,8 @@ export const snapshotsSection = z
     "aws-access-key-id": text()
       .optional()
       .describe(
-        "Key for the bucket. When this and the profile are unset, the node uses the variables " +
-          "of the AWS tools (AWS_ACCESS_KEY_ID …), then their default profile.",
+        "Key for the bucket. When unset, the node finds credentials as the AWS tools do: in " +
+          "their variables or a profile, or from the role of its pod, container or instance.",
       ),
     "aws-secret-access-key": text().optional().describe("Secret of that key."),
     "aws-session-token": text().optional().describe("Token that belongs to a temporary key."),

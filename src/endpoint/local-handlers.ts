@@ -1,7 +1,7 @@
 /** The handlers beside this process: whether they answer, and what they serve. */
 
 import type { Transport } from "#invoker";
-import { createTransport, deploymentPath, fetchOnce, parseDeploymentUri } from "#invoker";
+import { createTransport, deploymentPath, fetchOnce } from "#invoker";
 import { DISCOVERY_ACCEPT, DISCOVERY_PATH, parseManifest } from "#service-protocol";
 import type { LinkOptions } from "./link-options.ts";
 import { noticeEnd } from "./listener-end.ts";
@@ -86,7 +86,7 @@ export class LocalHandlers {
     try {
       const { status, headers, body } = await fetchOnce(this.transport, {
         method: "GET",
-        path: deploymentPath(parseDeploymentUri(this.#options.endpoint), DISCOVERY_PATH),
+        path: deploymentPath(this.#options.endpoint, DISCOVERY_PATH),
         headers: [["accept", DISCOVERY_ACCEPT]],
         timeoutMs: ANSWER_MS_MAX,
         bodyBytesMax: MANIFEST_BYTES_MAX,

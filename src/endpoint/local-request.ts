@@ -3,7 +3,6 @@ import {
   fromHeaders,
   type Part,
   type PartHead,
-  parseDeploymentUri,
   type Transport,
   toHeaders,
 } from "#invoker";
@@ -66,7 +65,7 @@ export class LocalRequest {
     return this.#handlers.transport.open(
       {
         method: method === "GET" ? "GET" : "POST",
-        path: deploymentPath(parseDeploymentUri(this.#endpoint), path),
+        path: deploymentPath(this.#endpoint, path),
         headers: fromHeaders(head),
       },
       {

@@ -1,5 +1,5 @@
 /** Tells a cluster what handlers serve. */
-import { createTransport, deploymentPath, fetchOnce, parseDeploymentUri } from "#invoker";
+import { createTransport, deploymentPath, fetchOnce, targetOf } from "#invoker";
 import type { ProxyRules } from "#outbound";
 import type { ServedHandlers } from "./local-handlers.ts";
 
@@ -50,7 +50,7 @@ export async function register(
   };
   let response: Response;
   try {
-    const isProxied = proxies?.proxyFor(parseDeploymentUri(admin)) !== undefined;
+    const isProxied = proxies?.proxyFor(targetOf(admin)) !== undefined;
     response = isProxied
       ? await postThroughProxy(admin, { headers, request }, proxies)
       : await fetch(`${admin}/deployments`, {
@@ -112,7 +112,7 @@ async function postThroughProxy(
   try {
     const { status, headers, body } = await fetchOnce(transport, {
       method: "POST",
-      path: deploymentPath(parseDeploymentUri(admin), "/deployments"),
+      path: deploymentPath(admin, "/deployments"),
       headers: Object.entries(given),
       body: Buffer.from(request),
       timeoutMs: ANSWER_MS_MAX,

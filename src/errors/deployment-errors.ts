@@ -84,6 +84,13 @@ export const DEPLOYMENT_ERRORS = defineErrors({
     meaning: "The deployment does not speak HTTP/2",
     advice: "Register it with use_http_11, or let it listen with HTTP/2",
   },
+  DEPLOYMENT_NEEDS_STREAMS: {
+    status: 500,
+    grpc: "FAILED_PRECONDITION",
+    restateCode: "META0015",
+    meaning: "A Lambda function asks for bidirectional streams, which Lambda does not have",
+    advice: "Use the handler that the SDK makes for Lambda",
+  },
   DEPLOYMENT_UPDATE_INCOMPATIBLE: {
     status: 400,
     grpc: "FAILED_PRECONDITION",

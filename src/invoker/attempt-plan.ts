@@ -117,17 +117,21 @@ function versionOf(
   );
 }
 
-/** True if state goes with Start. */
-export function sendsEagerState(
+/** Journal and state of a call of Lambda: with base64, this is within its 6 MiB. */
+const LAMBDA_EAGER_BYTES_MAX = 4 * 1024 * 1024;
+
+/** How much state goes with Start; 0 for none. The handler reads the rest on demand. */
+export function eagerStateRoom(
   input: AttemptInput,
   plan: AttemptPlan,
-  limits: InvokerLimits,
-): boolean {
-  return (
-    input.target.serviceType !== "service" &&
-    plan.options.preloadedStateKeys?.length !== 0 &&
-    limits.eagerStateBytesMax > 0
-  );
+  { eagerStateBytesMax }: InvokerLimits,
+): number {
+  const isWanted =
+    input.target.serviceType !== "service" && plan.options.preloadedStateKeys?.length !== 0;
+  if (!isWanted) return 0;
+  if (plan.deployment.lambda === undefined) return eagerStateBytesMax;
+  const room = input.entries.reduce((left, { body }) => left - body.length, LAMBDA_EAGER_BYTES_MAX);
+  return Math.max(0, Math.min(room, eagerStateBytesMax));
 }
 
 /** State of handlers that get none with Start: they must not take it for complete. */

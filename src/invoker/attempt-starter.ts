@@ -4,11 +4,11 @@ import { causeOf } from "./attempt/failure-cause.ts";
 import { findUnfinishedSteps } from "./attempt/own-steps.ts";
 import {
   type AttemptPlan,
+  eagerStateRoom,
   encodeReplay,
   factsOf,
   NO_EAGER_STATE,
   planAttempt,
-  sendsEagerState,
 } from "./attempt-plan.ts";
 import { type AttemptOwner, AttemptStream, type StreamEnvironment } from "./attempt-stream.ts";
 import type { DeploymentCalls } from "./deployment-call.ts";
@@ -72,12 +72,13 @@ export class AttemptStarter {
     const { limits } = this.#parts.environment;
     stay.retryPolicy = plan.options.retryPolicy;
     stay.lastDeploymentId = plan.deployment.id;
-    if (!sendsEagerState(input, plan, limits)) {
+    const bytesMax = eagerStateRoom(input, plan, limits);
+    if (bytesMax === 0) {
       this.#openStream(stay, { input, plan, state: NO_EAGER_STATE });
       return;
     }
     const state = stay.host.readState(input.target, {
-      bytesMax: limits.eagerStateBytesMax,
+      bytesMax,
       keys: plan.options.preloadedStateKeys,
     });
     if (!(state instanceof Promise)) this.#openStream(stay, { input, plan, state });

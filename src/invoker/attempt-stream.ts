@@ -162,7 +162,7 @@ export class AttemptStream
 
   /** A step of the handler may be running. */
   get isInStep(): boolean {
-    return isInStep(this.#attempt);
+    return isInStep(this.#attempt) || this.#request?.hidesSteps === true;
   }
 
   /** How long nothing was heard or sent. */
@@ -220,7 +220,7 @@ export class AttemptStream
   /** Leaves the handler to itself: nothing is reported any more, and it gets a moment to end. */
   abandon(): void {
     if (this.#isClosed) return;
-    if (!this.#attempt.hasHead) {
+    if (!this.#attempt.hasHead && this.#request?.hidesSteps !== true) {
       // It may not have been sent yet, and never will be.
       this.close();
       return;
@@ -234,7 +234,7 @@ export class AttemptStream
   close(): void {
     if (this.#isClosed) return;
     this.#attempt.phase = "over";
-    this.isDeparting = isInStep(this.#attempt);
+    this.isDeparting = this.isInStep;
     this.#request?.reset();
     this.#finishStream();
   }
@@ -290,7 +290,7 @@ export class AttemptStream
   }
 
   onError(error: TransportError): void {
-    this.isDeparting = isInStep(this.#attempt) && mayOutlive(error);
+    this.isDeparting = this.isInStep && mayOutlive(error);
     this.#advanceAndSettle({ kind: "stream-failed", message: error.message });
     this.#finishStream();
   }

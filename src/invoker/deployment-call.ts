@@ -2,18 +2,13 @@ import type { DeploymentId, InvocationId, InvocationTarget } from "#model";
 import type { ResolvedDeployment } from "#schema";
 import { invocationContentType } from "#service-protocol";
 import type { RequestIdentity } from "./request-identity.ts";
-import {
-  type DeploymentTarget,
-  deploymentPath,
-  parseDeploymentUri,
-} from "./transport/deployment-address.ts";
+import { deploymentPath } from "./transport/deployment-target.ts";
 import type { OpenRequest } from "./transport/transport.ts";
 
 type HeaderField = readonly [name: string, value: string];
 
 interface CachedDeployment {
   readonly deployment: ResolvedDeployment;
-  readonly address: DeploymentTarget;
   /** By protocol version; the transport caches their encoding by identity. */
   readonly headers: Map<number, readonly HeaderField[]>;
   /** By service, then by handler. */
@@ -72,7 +67,6 @@ export class DeploymentCalls {
     if (this.#cache.size >= CACHED_DEPLOYMENTS_MAX) this.#cache.clear();
     const fresh: CachedDeployment = {
       deployment,
-      address: parseDeploymentUri(deployment.uri),
       headers: new Map(),
       paths: new Map(),
     };
@@ -103,7 +97,7 @@ function pathOf(cached: CachedDeployment, service: string, handler: string): str
   }
   const known = paths.get(handler);
   if (known !== undefined) return known;
-  const path = deploymentPath(cached.address, suffixOf(service, handler));
+  const path = deploymentPath(cached.deployment.uri, suffixOf(service, handler));
   paths.set(handler, path);
   return path;
 }

@@ -38,8 +38,9 @@ export { Suspects } from "./suspects.ts";
 export { guardedLookup } from "./transport/address-guard.ts";
 export type { ConnectionMetrics } from "./transport/connection-metrics.ts";
 export { createTransport } from "./transport/create-transport.ts";
-export { deploymentPath, parseDeploymentUri } from "./transport/deployment-address.ts";
+export { deploymentPath, targetOf } from "./transport/deployment-target.ts";
 export { fetchOnce } from "./transport/fetch-once.ts";
+export { LambdaTransport } from "./transport/lambda/lambda-transport.ts";
 export {
   type OpenRequest,
   type RequestStream,

@@ -83,5 +83,10 @@ export class DeploymentTransports<T extends Closable = Closable> {
 }
 
 function isSameAddress(a: ResolvedDeployment, b: ResolvedDeployment): boolean {
-  return a.uri === b.uri && a.httpVersion === b.httpVersion;
+  return (
+    a.uri === b.uri &&
+    a.httpVersion === b.httpVersion &&
+    a.lambda?.assumeRoleArn === b.lambda?.assumeRoleArn &&
+    a.lambda?.compression === b.lambda?.compression
+  );
 }

@@ -9,10 +9,11 @@ import {
   RequestIdentity,
   type Transport,
 } from "#invoker";
-import type { SchemaView } from "#schema";
+import { parseDeploymentAddress, type SchemaView } from "#schema";
 import { watchAttempts } from "./deployment-conditions.ts";
 import { DeploymentTransports } from "./deployment-transports.ts";
-import { discoverThrough, postThrough } from "./discover.ts";
+import { discoverThrough, type Place, postThrough } from "./discover.ts";
+import { LambdaFunctions } from "./lambda.ts";
 import { invokerObserver } from "./metrics/metrics.ts";
 import type { NodeOptions } from "./options.ts";
 import { outboundOptions } from "./outbound-options.ts";
@@ -40,13 +41,19 @@ export class Deployments {
       ...transportSettings(configuration.invoker),
       metrics: options.metrics.connections,
     };
-    const connect: typeof world.connect = (address, overrides) => {
-      const url = new URL(address.uri);
-      if (url.protocol === "dial-in:") return this.dialIns.transportTo(url.hostname);
-      return world.connect(address, overrides);
+    const functions = new LambdaFunctions(options);
+    const connect = ({ uri, httpVersion, lambda = {} }: Place, overrides: typeof outbound) => {
+      const address = parseDeploymentAddress(uri);
+      if (address?.scheme === "dial-in") return this.dialIns.transportTo(address.host);
+      if (address?.scheme !== "lambda") {
+        return world.connect({ uri, protocol: httpVersion }, overrides);
+      }
+      return functions.transportTo(address, lambda, (endpoint) =>
+        world.connect({ uri: endpoint, protocol: "http1" }, overrides),
+      );
     };
     this.#transports = new DeploymentTransports<Transport>(
-      ({ uri, httpVersion }) => connect({ uri, protocol: httpVersion }, settings),
+      (deployment) => connect(deployment, settings),
       world.scheduler,
     );
     const { clusterName } = configuration.node;

@@ -2,13 +2,7 @@ import { promisify } from "node:util";
 import { brotliDecompress, gunzip, inflate, zstdDecompress } from "node:zlib";
 import type { Discover, DiscoverResponse, Post } from "#admin";
 import type { Scheduler } from "#base/clock";
-import {
-  deploymentPath,
-  fetchOnce,
-  parseDeploymentUri,
-  type RequestIdentity,
-  type Transport,
-} from "#invoker";
+import { deploymentPath, fetchOnce, type RequestIdentity, type Transport } from "#invoker";
 import { DISCOVERY_PATH } from "#service-protocol";
 
 /** Answers of a discovery request are cut off here. */
@@ -37,7 +31,10 @@ export function postThrough(connect: Connect, options: DiscoveryOptions): Post {
   return (request) => ask(connect, options, { ...request, method: "POST" });
 }
 
-type Connect = (address: { readonly uri: string; readonly protocol: "http1" | "h2" }) => Transport;
+/** Where a deployment is, and how it is reached. */
+export type Place = Omit<Parameters<Discover>[0], "headers">;
+
+type Connect = (place: Place) => Transport;
 type Question = Omit<Parameters<Post>[0], "body"> & {
   readonly method: "GET" | "POST";
   readonly body?: Uint8Array;
@@ -46,13 +43,13 @@ type Question = Omit<Parameters<Post>[0], "body"> & {
 async function ask(
   connect: Connect,
   { identity, clusterName, scheduler }: DiscoveryOptions,
-  { uri, httpVersion, headers, method, path, body }: Question,
+  { headers, method, path, body, ...place }: Question,
 ): Promise<DiscoverResponse> {
-  const transport = connect({ uri, protocol: httpVersion });
+  const transport = connect(place);
   try {
     const response = await fetchOnce(transport, {
       method,
-      path: deploymentPath(parseDeploymentUri(uri), path),
+      path: deploymentPath(place.uri, path),
       headers: [
         ...headers,
         ["x-restate-cluster-name", clusterName],

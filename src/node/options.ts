@@ -25,8 +25,10 @@ export interface NodeOptions {
   readonly lostNodes?: readonly number[];
   /** Ends a start that waits for a cluster. */
   readonly signal?: AbortSignal;
-  /** Where credentials of an object store may be, as the tools of its maker have them. */
+  /** Where credentials for AWS may be, as its tools have them. */
   readonly environment?: Readonly<Record<string, string | undefined>>;
+  /** The instance metadata service of EC2 may be asked for them; never in a test. */
+  readonly mayAskInstance?: boolean;
   readonly tuning?: NodeTuning;
 }
 

@@ -1,5 +1,5 @@
 /** Connects the export of snapshots, and the restore from them, to a node. */
-import { readFileSync } from "node:fs";
+import { readTextFile } from "#aws";
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
@@ -37,6 +37,7 @@ import type { NodeWorld } from "./world.ts";
 export interface NodeSnapshotsOptions {
   readonly configuration: StetConfiguration;
   readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly mayAskInstance?: boolean;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly random: Random;
@@ -274,14 +275,6 @@ export function openStore(
       isHttpAllowed: snapshots.awsAllowHttp,
       isReadOnly,
     },
-    { ...options, readFile: readText },
+    { ...options, readFile: readTextFile },
   );
-}
-
-function readText(path: string): string | undefined {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return undefined;
-  }
 }

@@ -39,6 +39,8 @@ const FIRST_FORMATS = {
   "audit-log": 4,
   /** Partitions keep their changes for the change feed. */
   "change-feed": 4,
+  /** The address of a deployment may be the ARN of a Lambda function. */
+  "lambda-deployments": 4,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

@@ -1,11 +1,5 @@
 import type { Transport } from "#invoker";
-import {
-  createTransport,
-  deploymentPath,
-  encodeReplay,
-  fetchOnce,
-  parseDeploymentUri,
-} from "#invoker";
+import { createTransport, deploymentPath, encodeReplay, fetchOnce } from "#invoker";
 import type { Manifest, Uint64Halves } from "#model";
 import {
   CONTROL_TYPES,
@@ -58,7 +52,7 @@ export class ReplayTarget {
     const transport = createTransport({ uri, protocol: usesHttp1 ? "http1" : "h2" });
     const { status, headers, body } = await fetchOnce(transport, {
       method: "GET",
-      path: deploymentPath(parseDeploymentUri(uri), DISCOVERY_PATH),
+      path: deploymentPath(uri, DISCOVERY_PATH),
       headers: [["accept", DISCOVERY_ACCEPT]],
       timeoutMs: DISCOVERY_MS_MAX,
       bodyBytesMax: ANSWER_BYTES_MAX,
@@ -149,12 +143,11 @@ function stopOf(answer: Uint8Array): Stop {
 }
 
 function exchangeOver(transport: Transport, uri: string): Exchange {
-  const address = parseDeploymentUri(uri);
   return ({ path, ...request }) =>
     fetchOnce(transport, {
       ...request,
       method: "POST",
-      path: deploymentPath(address, path),
+      path: deploymentPath(uri, path),
       timeoutMs: REPLAY_MS_MAX,
       bodyBytesMax: ANSWER_BYTES_MAX,
     });

@@ -30,6 +30,23 @@ export function readDeploymentAddress(text: string): ReadAddress {
   return { ok: true, address };
 }
 
+/** Reads the ARN of a Lambda function from a request; the first two texts are the original's. */
+export function readFunctionArn(text: string): ReadAddress {
+  const arn = text.trim();
+  const address = parseDeploymentAddress(arn);
+  if (address?.scheme === "lambda") return { ok: true, address };
+  const parts = arn.split(":");
+  if (parts[0] !== "arn" || parts.length < 7 || parts.length > 8) {
+    return { ok: false, problem: "A qualified ARN must have 8 components delimited by `:`" };
+  }
+  const problem = parts[7]
+    ? `'${shorten(arn)}' is not the ARN of a Lambda function, which looks like ` +
+      "arn:aws:lambda:eu-west-1:123456789012:function:shop:1"
+    : "A qualified ARN needs a version or alias suffix. If you want to use the unpublished " +
+      "version, provide $LATEST and make sure your shell doesn't treat it as a variable";
+  return { ok: false, problem };
+}
+
 function findProblem(uri: string): string | undefined {
   if (uri === "") return "It is empty. Give an absolute address, such as http://localhost:9080";
   if (uri.length > LENGTH_MAX) return `It is longer than ${LENGTH_MAX} characters`;

@@ -11,6 +11,7 @@ import type {
 
 /** What discovery learnt about a deployment, already parsed and negotiated. */
 export interface DiscoveredDeployment extends Omit<Manifest, "lambdaCompression"> {
+  readonly lambdaCompression?: Manifest["lambdaCompression"];
   /** Value of `x-restate-server`, such as `restate-sdk-typescript/1.17.2`. */
   readonly sdkVersion: string | undefined;
 }
@@ -18,7 +19,7 @@ export interface DiscoveredDeployment extends Omit<Manifest, "lambdaCompression"
 /** How a deployment is reached and announced. */
 export type DeploymentConnection = Pick<
   StoredDeployment,
-  "uri" | "httpVersion" | "additionalHeaders"
+  "uri" | "httpVersion" | "additionalHeaders" | "lambda"
 >;
 
 export interface DeploymentRegistration extends DeploymentConnection {
@@ -258,12 +259,21 @@ function assertSameType(service: StoredService, previous: StoredService | undefi
   );
 }
 
+/** How a function is called once it is discovered; undefined for other deployments. */
+export function lambdaSettingsOf(
+  { lambda }: Pick<DeploymentConnection, "lambda">,
+  { lambdaCompression }: DiscoveredDeployment,
+): DeploymentConnection["lambda"] {
+  return lambda && { ...lambda, compression: lambdaCompression };
+}
+
 function storedConnection(
   connection: DeploymentConnection,
   discovered: DiscoveredDeployment,
 ): Omit<StoredDeployment, "id" | "metadata" | "createdAtMs" | "services"> {
   return {
     uri: connection.uri,
+    lambda: lambdaSettingsOf(connection, discovered),
     httpVersion: connection.httpVersion,
     additionalHeaders: connection.additionalHeaders,
     protocolMode: discovered.protocolMode,

@@ -5,13 +5,17 @@
  * answers lookups from memory. It does not contact deployments: discovery happens in admin.
  */
 
-export { readDeploymentAddress } from "./address-problem.ts";
+export { readDeploymentAddress, readFunctionArn } from "./address-problem.ts";
 export type { SchemaDefaults, SchemaMaxima } from "./defaults.ts";
 export { limited } from "./defaults.ts";
-export type { DeploymentAddress } from "./deployment-address.ts";
-export { formatDeploymentAddress, parseDeploymentAddress } from "./deployment-address.ts";
-export type { DeploymentRegistration, DiscoveredDeployment } from "./deployment-changes.ts";
-export { findDeployment } from "./deployment-changes.ts";
+export type { LambdaAddress, UrlAddress } from "./deployment-address.ts";
+export { parseDeploymentAddress } from "./deployment-address.ts";
+export type {
+  DeploymentConnection,
+  DeploymentRegistration,
+  DiscoveredDeployment,
+} from "./deployment-changes.ts";
+export { findDeployment, lambdaSettingsOf } from "./deployment-changes.ts";
 export { limitSnapshot } from "./limit-snapshot.ts";
 export { resolveServiceOptions, statePreloadOf } from "./resolve.ts";
 export type { Rule, RuleBook, RulePrecondition, RuleWrite } from "./rule-book.ts";
@@ -24,6 +28,7 @@ export { SchemaSnapshot } from "./schema-snapshot.ts";
 export type {
   HandlerOptions,
   InputRule,
+  LambdaSettings,
   ResolvedDeployment,
   ResolvedHandler,
   RetryPolicy,

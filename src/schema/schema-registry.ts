@@ -1,10 +1,13 @@
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
+import { ServerError } from "#errors";
 import { type DeploymentId, deploymentIdFromUlid, ULID_RANDOM_BYTES, ulidFromParts } from "#model";
+import { allows } from "#records/formats";
 import type { SchemaDefaults } from "./defaults.ts";
 import {
   type ChangedSchema,
+  type DeploymentConnection,
   type DeploymentRegistration,
   type DeploymentUpdate,
   deleteDeployment,
@@ -103,6 +106,7 @@ export class SchemaRegistry {
     registration: DeploymentRegistration,
     isDryRun: boolean,
   ): Promise<RegistrationOutcome> {
+    this.#assertReadable(registration);
     const { clock, random, routingHeaders } = this.#options;
     const nowMs = clock.nowMs();
     const ulid = ulidFromParts(nowMs, random.nextBytes(ULID_RANDOM_BYTES));
@@ -129,6 +133,7 @@ export class SchemaRegistry {
     isDryRun: boolean,
   ): Promise<Omit<RegistrationOutcome, "outcome">> {
     return this.#document.change((document, version) => {
+      this.#assertReadable(update);
       const changed = updateDeployment(document, update);
       const snapshot = this.#snapshotOf(changed.document, version);
       const content = isDryRun ? document : changed.document;
@@ -178,6 +183,15 @@ export class SchemaRegistry {
       content: modifyService(document, service, modification),
       result: undefined,
     }));
+  }
+
+  /** Nodes of the release before would take the ARN of a function for a URI. */
+  #assertReadable({ lambda }: DeploymentConnection): void {
+    const { format } = this.#options;
+    if (lambda === undefined || format === undefined) return;
+    if (allows(format(), "lambda-deployments")) return;
+    const text = 'Lambda functions can be registered after "stet cluster finish-upgrade"';
+    throw new ServerError("UPGRADE_UNFINISHED", text);
   }
 
   #snapshotOf(document: SchemaDocument, version: number): SchemaSnapshot {

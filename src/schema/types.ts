@@ -45,11 +45,21 @@ export interface ResolvedHandler {
   readonly output: OutputRule;
 }
 
+/** How a Lambda function is called. */
+export interface LambdaSettings {
+  /** The role that nodes assume for the call; without it, they call as themselves. */
+  readonly assumeRoleArn?: string | undefined;
+  /** What its SDK can read, as discovery has said. */
+  readonly compression?: "zstd" | undefined;
+}
+
 /** Where and how a deployment is reached. */
 export interface ResolvedDeployment {
   readonly id: DeploymentId;
-  /** Absolute URI, possibly with a path prefix and a query. */
+  /** Absolute URI, possibly with a path prefix and a query; or the ARN of a Lambda function. */
   readonly uri: string;
+  /** Present if it is a Lambda function. */
+  readonly lambda?: LambdaSettings | undefined;
   readonly httpVersion: "http1" | "h2";
   readonly protocolMode: "bidi-stream" | "request-response";
   readonly minProtocolVersion: number;

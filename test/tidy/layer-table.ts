@@ -75,6 +75,9 @@ const http2 = "src/http2";
 /** Proxies and trust anchors of clients that talk to others than nodes. */
 const outbound = "src/outbound";
 
+/** Credentials and signatures for AWS. */
+const aws = "src/aws";
+
 const BELOW_PARTITION = [
   base,
   access,
@@ -141,6 +144,7 @@ const EVERYTHING = [
   sourceTypes,
   "src/outbox",
   outbound,
+  aws,
   "src/cli",
   "src/listener",
   "src/version.ts",
@@ -197,6 +201,7 @@ export const LAYERS: readonly Layer[] = [
   { folder: filterWords, imports: [base] },
   { folder: clusterStatus, imports: [base, "cluster"] },
   { folder: outbound, imports: [base, errors] },
+  { folder: aws, imports: [base, outbound] },
   { folder: "src/config", imports: [base, errors, access, model, outbound] },
   { folder: "src/listener", imports: [base, errors, "src/config"] },
   { folder: "src/telemetry", imports: [base, errors] },
@@ -230,6 +235,7 @@ export const LAYERS: readonly Layer[] = [
       messages,
       model,
       outbound,
+      aws,
       "src/service-protocol",
       journal,
       "src/schema",
@@ -316,7 +322,7 @@ export const LAYERS: readonly Layer[] = [
   },
   {
     folder: "src/snapshots",
-    imports: [base, errors, outbound, "cluster/partitioning", "cluster"],
+    imports: [base, errors, outbound, aws, "cluster/partitioning", "cluster"],
   },
   // What entries say, and whether they are whole, which commands read as well.
   { folder: auditRow, imports: [] },

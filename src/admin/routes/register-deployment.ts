@@ -5,8 +5,7 @@ import type { AdminServices } from "../admin-services.ts";
 import { servicesOf } from "../deployment-body.ts";
 import {
   additionalHeadersSchema,
-  deploymentUriOf,
-  refuseLambda,
+  connectionOf,
   requireReplaySchema,
 } from "../deployment-request.ts";
 import { discoverDeployment } from "../discovery.ts";
@@ -18,8 +17,11 @@ type Outcome = Awaited<ReturnType<AdminServices["registry"]["registerDeployment"
 const bodySchema = z
   .object({
     uri: z.string().optional().describe("Absolute address of the deployment"),
-    arn: z.string().optional().describe("AWS Lambda function; not supported yet"),
-    assume_role_arn: z.string().nullish(),
+    arn: z
+      .string()
+      .optional()
+      .describe("In place of `uri`: a version or alias of a Lambda function"),
+    assume_role_arn: z.string().nullish().describe("Role that nodes assume to call the function"),
     additional_headers: additionalHeadersSchema,
     metadata: z.record(z.string(), z.string()).default({}),
     use_http_11: z.boolean().default(false).describe("Use HTTP/1.1, in request/response mode"),
@@ -50,7 +52,6 @@ export const registerDeployment = route({
 
   async handle(request, services) {
     const { body, apiVersion } = request;
-    if (body.uri === undefined) return refuseLambda(body.arn ?? "");
     if (body.auth !== undefined && body.auth !== null) {
       throw new AdminError(
         "NOT_SUPPORTED",
@@ -58,11 +59,7 @@ export const registerDeployment = route({
       );
     }
     const { registry } = services;
-    const connection = {
-      uri: deploymentUriOf(body.uri),
-      httpVersion: body.use_http_11 ? ("http1" as const) : ("h2" as const),
-      additionalHeaders: body.additional_headers ?? [],
-    };
+    const connection = connectionOf(body);
     // Up to version 2 a registration replaced what was there unless told otherwise.
     const isForced = body.force ?? apiVersion === 2;
     const snapshot = registry.view();

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { deploymentNotFound, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { additionalHeadersSchema, deploymentUriOf } from "../deployment-request.ts";
+import { additionalHeadersSchema, connectionOf } from "../deployment-request.ts";
 import { discoverDeployment } from "../discovery.ts";
 import { deploymentIdOf } from "../path-parameters.ts";
 import { checkReplay, REPLAYED_CALLS, type ReplayCheck } from "../replay-check.ts";
@@ -12,6 +12,8 @@ const SAMPLE_MAX = 10_000;
 const bodySchema = z.strictObject({
   uri: z.string().optional().describe("Address of the new code; it need not be registered"),
   use_http_11: z.boolean().default(false),
+  arn: z.string().optional().describe("In place of `uri`: a Lambda function with the new code"),
+  assume_role_arn: z.string().nullish(),
   additional_headers: additionalHeadersSchema,
   deployment: z
     .string()
@@ -56,19 +58,13 @@ function targetOf(
   body: z.output<typeof bodySchema>,
   { registry }: AdminServices,
 ): Omit<ReplayCheck, "discovered"> {
-  if ((body.uri === undefined) === (body.deployment === undefined)) {
+  if ([body.uri, body.arn, body.deployment].filter((each) => each !== undefined).length !== 1) {
     throw invalidField("uri", "give either the address of new code, or `deployment` with an id");
   }
-  if (body.uri !== undefined) {
-    return {
-      uri: deploymentUriOf(body.uri),
-      httpVersion: body.use_http_11 ? "http1" : "h2",
-      additionalHeaders: body.additional_headers ?? [],
-    };
-  }
+  if (body.deployment === undefined) return connectionOf(body);
   const id = deploymentIdOf(body.deployment);
   const stored = registry.view().storedDeployment(id);
   if (stored === undefined) throw deploymentNotFound(id);
-  const { uri, httpVersion, additionalHeaders } = stored;
-  return { uri, httpVersion, additionalHeaders, exceptDeployment: id };
+  const { uri, httpVersion, lambda, additionalHeaders } = stored;
+  return { uri, httpVersion, lambda, additionalHeaders, exceptDeployment: id };
 }

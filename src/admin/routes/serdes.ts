@@ -3,7 +3,7 @@ import { parseDeploymentId } from "#model";
 import type { SchemaSnapshot, StoredDeployment } from "#schema";
 import { AdminError, deploymentNotFound } from "../admin-error.ts";
 import type { DiscoverResponse } from "../discovery.ts";
-import { describeAnswer } from "../discovery-failure.ts";
+import { describeAnswer, whenCalling } from "../discovery-failure.ts";
 import { findService } from "../find-service.ts";
 import { type Route, route } from "../route.ts";
 
@@ -57,7 +57,7 @@ export const serdes: readonly Route[] = Object.entries(DIRECTIONS).map(
       async handle({ params, query, body }, { registry, post }) {
         const { service = "", serde = "" } = params;
         const deployment = deploymentOf(registry.view(), service, query.deployment);
-        const { uri, httpVersion, additionalHeaders } = deployment;
+        const { uri, httpVersion, lambda, additionalHeaders } = deployment;
         const path = ["", "serdes", service, direction, ...serde.split("/")]
           .map(encodeURIComponent)
           .join("/");
@@ -66,12 +66,13 @@ export const serdes: readonly Route[] = Object.entries(DIRECTIONS).map(
           answer = await post({
             uri,
             httpVersion,
+            lambda,
             headers: [...headers, PROTOCOL, ...additionalHeaders],
             path,
             body,
           });
         } catch (cause) {
-          throw failed(`error when calling '${uri}': ${reasonOf(cause)}`, cause);
+          throw failed(whenCalling(uri, reasonOf(cause)), cause);
         }
         const isSuccess = answer.status >= 200 && answer.status <= 299;
         if (isSuccess) return { status: 200, bytes: answer.body };

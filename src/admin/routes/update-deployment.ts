@@ -4,8 +4,7 @@ import type { AdminServices } from "../admin-services.ts";
 import { deploymentDetails } from "../deployment-body.ts";
 import {
   additionalHeadersSchema,
-  deploymentUriOf,
-  refuseLambda,
+  connectionOf,
   requireReplaySchema,
 } from "../deployment-request.ts";
 import { discoverDeployment } from "../discovery.ts";
@@ -16,8 +15,8 @@ import { type RouteReply, type RouteRequest, route } from "../route.ts";
 const bodySchema = z.object({
   uri: z.string().nullish().describe("New address"),
   use_http_11: z.boolean().nullish(),
-  arn: z.string().nullish(),
-  assume_role_arn: z.string().nullish(),
+  arn: z.string().nullish().describe("New Lambda function"),
+  assume_role_arn: z.string().nullish().describe("New role; a new `arn` needs it again"),
   additional_headers: additionalHeadersSchema.describe("Replaces all headers"),
   overwrite: z.boolean().default(false).describe("Replace the services too, in place"),
   dry_run: z.boolean().default(false),
@@ -71,34 +70,16 @@ async function update(
   const snapshot = registry.view();
   const present = snapshot.storedDeployment(id);
   if (present === undefined) throw deploymentNotFound(id);
-  if (typeof body.arn === "string") return refuseLambda(body.arn);
-  if (typeof body.assume_role_arn === "string") {
-    throw new AdminError(
-      "INVALID_ARGUMENT",
-      "cannot update the deployment, as the deployment type is http while the update options " +
-        "are for type lambda",
-    );
-  }
-  const { uri, use_http_11: useHttp11, additional_headers: headers } = body;
-  const isChange =
-    typeof uri === "string" || typeof useHttp11 === "boolean" || headers !== undefined;
+  const fields = [body.uri, body.use_http_11, body.arn, body.assume_role_arn];
+  const isChange = [...fields, body.additional_headers].some((each) => (each ?? null) !== null);
   // Without anything new to look at, there is nothing to overwrite with either.
   if (!isChange) {
     return { status: 200, json: deploymentDetails(present, snapshot) };
   }
-  const connection = {
-    uri: typeof uri === "string" ? deploymentUriOf(uri) : present.uri,
-    httpVersion: httpVersionOf(useHttp11) ?? present.httpVersion,
-    additionalHeaders: headers ?? present.additionalHeaders,
-  };
+  const connection = connectionOf(body, present);
   const discovered = await discoverDeployment(services, connection, request);
   if (body.require_replay) await requireReplay(services, { ...connection, discovered }, request);
   const change = { ...connection, id, discovered, isOverwriting: body.overwrite };
   const updated = await registry.updateDeployment(change, body.dry_run);
   return { status: 200, json: deploymentDetails(updated.deployment, updated.snapshot) };
-}
-
-function httpVersionOf(useHttp11: boolean | null | undefined): "http1" | "h2" | undefined {
-  if (useHttp11 === null || useHttp11 === undefined) return undefined;
-  return useHttp11 ? "http1" : "h2";
 }

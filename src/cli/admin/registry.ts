@@ -6,6 +6,8 @@ export interface DeploymentReply {
   readonly id: string;
   readonly uri?: string;
   readonly arn?: string;
+  readonly assume_role_arn?: string;
+  readonly compression?: string;
   readonly protocol_type?: string;
   readonly http_version?: string;
   readonly created_at: string;

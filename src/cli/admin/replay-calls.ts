@@ -11,6 +11,18 @@ interface Wanted {
   readonly count: number;
 }
 
+/** The node ends its check before. */
+const REPLAY_MS_MAX = 120_000;
+
+/** Has a node repeat recorded calls, which reaches the new code as it would for real ones. */
+export function replayOnNode(
+  { client }: Pick<Run, "client">,
+  body: Readonly<Record<string, unknown>>,
+): Promise<ReplayReport> {
+  const timeoutMs = Math.max(client.timeoutMs, REPLAY_MS_MAX);
+  return client.call<ReplayReport>("/stet/replay", { method: "POST", body, timeoutMs });
+}
+
 /** Repeats recorded calls with new code; the command reads them over the admin API. */
 export async function replayFromHere(
   { client, note }: Pick<Run, "client" | "note">,

@@ -1,13 +1,14 @@
 import type { Command } from "commander";
 import { adminCommand, runs } from "../command.ts";
 import { usageError } from "../operator/operator-error.ts";
-import { describeReplay, hasPassed, replayFromHere } from "./replay-calls.ts";
+import { describeReplay, hasPassed, replayFromHere, replayOnNode } from "./replay-calls.ts";
 
 interface ReplayOptions {
   readonly deployment: string;
   readonly service?: readonly string[];
   readonly sample: string;
   readonly "useHttp1.1"?: true;
+  readonly assumeRoleArn?: string;
 }
 
 const SAMPLE_MAX = 100_000;
@@ -17,10 +18,14 @@ export function replayCommand(): Command {
     "replay",
     "check whether new code understands the calls that the old code has begun",
   )
-    .requiredOption("--deployment <url>", "where the new code runs; it need not be registered")
+    .requiredOption(
+      "--deployment <url>",
+      "URL or Lambda ARN of the new code; it need not be registered",
+    )
     .option("--service <names...>", "only these; all of the deployment if left out")
     .option("--sample <number>", "calls to replay: running ones first, then the latest", "1000")
     .option("--use-http1.1", "for deployments without HTTP/2")
+    .option("--assume-role-arn <arn>", "role that the node assumes to call a Lambda function")
     .addHelpText(
       "after",
       "\nThe handlers get what was recorded and repeat their steps, without running any function" +
@@ -33,7 +38,11 @@ export function replayCommand(): Command {
     }
     const { deployment, service: services, "useHttp1.1": http1 } = run.options;
     const usesHttp1 = http1 === true;
-    const report = await replayFromHere(run, { deployment, services, usesHttp1, count });
+    const lambda = { arn: deployment, assume_role_arn: run.options.assumeRoleArn };
+    // The nodes have the credentials for Lambda.
+    const report = deployment.startsWith("arn:")
+      ? await replayOnNode(run, { ...lambda, services, sample: count })
+      : await replayFromHere(run, { deployment, services, usesHttp1, count });
     run.report(report, () => describeReplay(run, report));
     return hasPassed(run, report) ? 0 : 1;
   });

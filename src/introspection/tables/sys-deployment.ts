@@ -6,8 +6,8 @@ export const sysDeployment = table<StoredDeployment>({
   description: "Registered deployments",
   columns: columnsOf([
     ["text id", "Id of the deployment", "id"],
-    ["text ty", "http", () => "http"],
-    ["text endpoint", "Address", "uri"],
+    ["text ty", "http or lambda", (row) => (row.lambda === undefined ? "http" : "lambda")],
+    ["text endpoint", "Address: a URL, or the ARN of a function", "uri"],
     ["timestamp created_at", "When it was registered", "createdAtMs"],
     [
       "uint32 min_service_protocol_version",

@@ -5,7 +5,7 @@ import { isIP, type LookupFunction } from "node:net";
 
 import type { AddressRules } from "#outbound";
 import { DeferredStream } from "./deferred-stream.ts";
-import type { DeploymentTarget } from "./deployment-address.ts";
+import type { DeploymentTarget } from "./deployment-target.ts";
 import { type Transport, TransportError } from "./transport.ts";
 import type { TransportOptions } from "./transport-options.ts";
 

@@ -7,7 +7,7 @@
  */
 
 import { DeferredStream } from "./deferred-stream.ts";
-import type { DeploymentTarget } from "./deployment-address.ts";
+import type { DeploymentTarget } from "./deployment-target.ts";
 import { openTls } from "./own-http2/socket.ts";
 import { timers } from "./timer.ts";
 import {

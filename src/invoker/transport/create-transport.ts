@@ -1,8 +1,8 @@
-/** Chooses the transport for a deployment; the only place that knows all of them. */
+/** Chooses the transport for a deployment that has a host; the only place that knows them all. */
 
 import { refusalOf, refusingTransport } from "./address-guard.ts";
 import { AlpnTransport } from "./alpn-transport.ts";
-import { type DeploymentTarget, parseDeploymentUri } from "./deployment-address.ts";
+import { type DeploymentTarget, targetOf } from "./deployment-target.ts";
 import { GrpcTransport } from "./grpc/grpc-transport.ts";
 import { Http1Transport } from "./http1-transport.ts";
 import { NodeHttp2Transport } from "./node-http2-transport.ts";
@@ -25,7 +25,7 @@ export function createTransport(
   overrides: Partial<TransportOptions> = {},
 ): Transport {
   const options: TransportOptions = { ...TRANSPORT_DEFAULTS, ...overrides };
-  const target = parseDeploymentUri(address.uri);
+  const target = targetOf(address.uri);
   const refusal = refusalOf(target, options);
   if (refusal !== undefined) return refusingTransport(refusal);
   const hasTls = target.secure || options.proxies.proxyFor(target)?.protocol === "https:";
@@ -38,7 +38,7 @@ function createForProtocol(
   target: DeploymentTarget,
   options: TransportOptions,
 ): Transport {
-  if (target.isGrpc) {
+  if (target.scheme === "grpc" || target.scheme === "grpcs") {
     const patient = { ...options, pingPauseMs: GRPC_PING_PAUSE_MS };
     return new GrpcTransport(createHttp2Transport(target, patient));
   }

@@ -1,4 +1,4 @@
-/** One small request with its whole response, as a promise: discovery, not invocations. */
+/** One request with its whole response, as a promise: discovery, and calls of Lambda. */
 
 import { ByteGatherer } from "#base/byte-gatherer";
 import type { Scheduler } from "#base/clock";
@@ -26,6 +26,8 @@ export interface FetchRequest extends OpenRequest {
   readonly bodyBytesMax: number;
   /** Whose time it is; that of the system if missing. */
   readonly scheduler?: Scheduler;
+  /** Abandons the request: TRANSPORT_CLOSED. */
+  readonly signal?: AbortSignal;
 }
 
 /**
@@ -74,5 +76,9 @@ export function fetchOnce(transport: Transport, request: FetchRequest): Promise<
   });
   if (request.body !== undefined) stream.write(request.body);
   stream.end();
-  return promise;
+  const { signal } = request;
+  if (signal === undefined) return promise;
+  const abandon = () => abort(new TransportError("TRANSPORT_CLOSED", "Request was abandoned"));
+  signal.addEventListener("abort", abandon);
+  return promise.finally(() => signal.removeEventListener("abort", abandon));
 }

@@ -20,7 +20,7 @@ import type { ScheduledCall } from "#base/clock";
 import { proxyAgentOptions } from "#outbound";
 import { guardedLookup } from "./address-guard.ts";
 import type { ConnectionMetrics } from "./connection-metrics.ts";
-import type { DeploymentTarget } from "./deployment-address.ts";
+import type { DeploymentTarget } from "./deployment-target.ts";
 import { tlsOptions } from "./own-http2/socket.ts";
 import { orNever, timers } from "./timer.ts";
 import {

@@ -16,7 +16,7 @@ import type { ScheduledCall } from "#base/clock";
 import { TIMER_DELAY_MS_MAX } from "#base/long-timer";
 import { http2ErrorName } from "#http2/protocol";
 import { guardedLookup } from "./address-guard.ts";
-import type { DeploymentTarget } from "./deployment-address.ts";
+import type { DeploymentTarget } from "./deployment-target.ts";
 import { openPlain, openTls, tlsOptions } from "./own-http2/socket.ts";
 import { backgroundTimers, orNever, timers } from "./timer.ts";
 import {

@@ -7,7 +7,7 @@ import { connect as connectTcp, type Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { connect as connectTls } from "node:tls";
 
-import type { DeploymentTarget } from "./deployment-address.ts";
+import type { DeploymentTarget } from "./deployment-target.ts";
 import { TransportError } from "./transport.ts";
 
 const ANSWER_BYTES_MAX = 16 * 1024;

@@ -27,6 +27,8 @@ export type TransportErrorCode =
   | "GOAWAY"
   | "INVALID_REQUEST"
   | "KEEP_ALIVE_TIMEOUT"
+  | "LAMBDA_FAILED"
+  | "LAMBDA_REFUSED"
   | "PROTOCOL_ERROR"
   | "PROXY_REFUSED"
   | "QUEUE_FULL"
@@ -106,6 +108,11 @@ export interface RequestStream {
   reset(): void;
   /** Body bytes accepted and not yet handed to the connection. */
   readonly bufferedBytes: number;
+  /**
+   * True while the deployment has the request and will not answer before its handler is done, so
+   * that a step may be running although nothing was heard of it.
+   */
+  readonly hidesSteps?: boolean;
   /** Stops `onData` and `onEnd`; the peer is held back by the flow-control window. */
   pauseReading(): void;
   /** Restarts delivery, from a later tick and never inside this call. */

@@ -1,10 +1,16 @@
-import type { Clock, Scheduler } from "#base/clock";
-import type { Logger } from "#base/logger";
+import {
+  type AwsHost,
+  type CredentialProvider,
+  CredentialsError,
+  endpointOf,
+  findCredentials,
+  findRegion,
+} from "#aws";
+import type { Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
 import { ServerError } from "#errors";
 import { ProxyRules, proxySettingsOf, trustSystemCertificates } from "#outbound";
 import { DirectoryStore } from "./directory-store.ts";
-import { type CredentialSources, findCredentials } from "./find-credentials.ts";
 import type { ObjectStore } from "./object-store.ts";
 import type { RequestRetryPolicy } from "./retry.ts";
 import { S3Store } from "./s3-store.ts";
@@ -27,22 +33,12 @@ export interface ObjectStoreSettings {
 }
 
 /** What opening a store takes from the process. */
-export interface ObjectStoreHost extends Pick<CredentialSources, "environment" | "readFile"> {
-  readonly clock: Clock;
+export interface ObjectStoreHost extends AwsHost {
   readonly scheduler: Scheduler;
   readonly random: Random;
-  readonly logger: Logger;
 }
 
 const DEFAULT_REGION = "us-east-1";
-const PARTITION_DOMAINS = [
-  ["cn-", "amazonaws.com.cn"],
-  ["eusc-", "amazonaws.eu"],
-  ["us-iso-", "c2s.ic.gov"],
-  ["us-isob-", "sc2s.sgov.gov"],
-  ["us-isof-", "csp.hci.ic.gov"],
-  ["eu-isoe-", "cloud.adc-e.uk"],
-] as const;
 const HTTP_PORT = 80;
 const HTTPS_PORT = 443;
 
@@ -66,17 +62,9 @@ function folderOf(url: URL): string {
 
 function openBucket(url: URL, settings: ObjectStoreSettings, host: ObjectStoreHost): ObjectStore {
   const { environment } = host;
-  const found = findCredentials({ ...settings, environment, readFile: host.readFile });
-  // Variables that are empty count as unset, as they do for the AWS tools.
-  const region =
-    settings.region ||
-    environment["AWS_REGION"] ||
-    environment["AWS_DEFAULT_REGION"] ||
-    found.region ||
-    DEFAULT_REGION;
-  const address =
-    settings.endpointUrl || environment["AWS_ENDPOINT_URL_S3"] || environment["AWS_ENDPOINT_URL"];
-  const endpoint = URL.parse(address || `https://s3.${region}.${domainOf(region)}`);
+  const region = settings.region || findRegion(settings.profile, host) || DEFAULT_REGION;
+  const credentials = credentialsOf({ ...settings, region }, host);
+  const endpoint = URL.parse(settings.endpointUrl || endpointOf("s3", region, environment));
   if (endpoint === null || !/^https?:$/.test(endpoint.protocol) || endpoint.pathname !== "/") {
     throw unusable("worker.snapshots.aws-endpoint-url", "a URL without a path");
   }
@@ -96,7 +84,7 @@ function openBucket(url: URL, settings: ObjectStoreSettings, host: ObjectStoreHo
     prefix: decodeURIComponent(url.pathname).replace(/^\/+|\/+$/g, ""),
     isReadOnly: settings.isReadOnly,
     region,
-    credentials: found.credentials,
+    credentials,
     retryPolicy: settings.retryPolicy,
     clock,
     scheduler,
@@ -105,10 +93,20 @@ function openBucket(url: URL, settings: ObjectStoreSettings, host: ObjectStoreHo
   });
 }
 
-/** Regions outside the commercial partition have domains of their own. */
-export function domainOf(region: string): string {
-  const found = PARTITION_DOMAINS.find(([prefix]) => region.startsWith(prefix));
-  return found?.[1] ?? "amazonaws.com";
+function credentialsOf(
+  settings: ObjectStoreSettings & { readonly region: string },
+  host: AwsHost,
+): CredentialProvider {
+  try {
+    return findCredentials(settings, host);
+  } catch (cause) {
+    if (!(cause instanceof CredentialsError)) throw cause;
+    const message =
+      `${cause.message}. The object store also takes worker.snapshots.aws-access-key-id and ` +
+      "worker.snapshots.aws-secret-access-key";
+    const details = { location: settings.destination, key: "" };
+    throw new ServerError("OBJECT_STORE_REFUSED", message, { details });
+  }
 }
 
 function unusable(field: string, expected: string): ServerError {

@@ -1,6 +1,15 @@
 import { createHash } from "node:crypto";
 import { type IncomingMessage, Agent as PlainAgent, request as plainRequest } from "node:http";
 import { Agent as SecureAgent, request as secureRequest } from "node:https";
+import {
+  type CredentialProvider,
+  type Credentials,
+  CredentialsError,
+  encodePath,
+  encodeQuery,
+  signRequest,
+  textOfElement,
+} from "#aws";
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
@@ -8,8 +17,6 @@ import { ServerError } from "#errors";
 import { proxyAgentOptions } from "#outbound";
 import { tooLarge } from "./object-store.ts";
 import { type RequestRetryPolicy, retryPauseMs } from "./retry.ts";
-import { type Credentials, encodePath, encodeQuery, signRequest } from "./sign-request.ts";
-import { textOfElement } from "./xml-text.ts";
 
 /** Where a bucket is and who asks. */
 export interface S3ClientOptions {
@@ -19,7 +26,7 @@ export interface S3ClientOptions {
   readonly proxy: URL | undefined;
   readonly bucket: string;
   readonly region: string;
-  readonly credentials: Credentials;
+  readonly credentials: CredentialProvider;
   readonly retryPolicy: RequestRetryPolicy;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -127,15 +134,22 @@ export class S3Client {
 
   async #attempt(request: S3Request & { readonly bodySha256: string }): Promise<S3Reply | Failure> {
     if (this.#isClosed) return new Failure("the node is stopping", false);
+    const provider = this.#options.credentials;
+    let credentials: Credentials;
     let reply: S3Reply;
     try {
-      reply = await this.#exchange(request);
+      credentials = await provider.get();
+      if (this.#isClosed) return new Failure("the node is stopping", false);
+      reply = await this.#exchange(request, credentials);
     } catch (error) {
+      if (error instanceof CredentialsError) return new Failure(error.message, error.isTemporary);
       if (error instanceof TooLargeError) throw tooLarge(request.key, request.replyBytesMax);
       return new Failure((error as Error).message, true);
     }
     if (request.expects.includes(reply.status)) return reply;
     if (request.takesDenial === true && isUnclearDenial(reply)) return reply;
+    const code = textOfElement(Buffer.from(reply.body).toString("utf8"), "Code");
+    if (code === "ExpiredToken") provider.forget(credentials);
     return this.#followClock(reply) ?? failureOf(request, reply);
   }
 
@@ -154,8 +168,11 @@ export class S3Client {
     return new Failure(`its clock is ${seconds} s ahead of this node's`, true);
   }
 
-  #exchange(request: S3Request & { readonly bodySha256: string }): Promise<S3Reply> {
-    const { endpoint, bucket, region, credentials, clock } = this.#options;
+  #exchange(
+    request: S3Request & { readonly bodySha256: string },
+    credentials: Credentials,
+  ): Promise<S3Reply> {
+    const { endpoint, bucket, region, clock } = this.#options;
     const { method, query = {}, body = NO_BYTES, bodySha256 } = request;
     const path = encodePath(`/${bucket}${request.key === "" ? "" : `/${request.key}`}`);
     const unsigned = {
@@ -171,6 +188,7 @@ export class S3Client {
     };
     const headers = signRequest(unsigned, {
       credentials,
+      service: "s3",
       region,
       nowMs: clock.nowMs() + this.#aheadMs,
     });

@@ -1,3 +1,4 @@
+import { insideElements, textOfElement } from "#aws";
 import { ServerError } from "#errors";
 import { DenialCheck } from "./denial-check.ts";
 import {
@@ -8,7 +9,6 @@ import {
   type StoredObject,
 } from "./object-store.ts";
 import { S3Client, type S3ClientOptions, type S3Request } from "./s3-client.ts";
-import { insideElements, textOfElement } from "./xml-text.ts";
 
 export interface S3StoreOptions extends S3ClientOptions {
   /** Begins all keys; empty, or `a/b` without slashes around. */

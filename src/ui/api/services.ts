@@ -26,7 +26,10 @@ export interface Service extends Readonly<Record<string, unknown>> {
 
 export interface Deployment {
   readonly id: string;
-  readonly uri: string;
+  /** A Lambda function has `arn` instead. */
+  readonly uri?: string;
+  readonly arn?: string;
+  readonly assume_role_arn?: string;
   readonly created_at: string;
   readonly min_protocol_version: number;
   readonly max_protocol_version: number;
@@ -59,16 +62,21 @@ export async function listDeployments(signal: AbortSignal): Promise<readonly Dep
   return deployments.toSorted((left, right) => (left.created_at < right.created_at ? 1 : -1));
 }
 
+/** Where a deployment is, or which Lambda function it is. */
+export type Address =
+  | { readonly uri: string }
+  | { readonly arn: string; readonly assume_role_arn: string };
+
 /** @param isDryRun only asks the deployment what it has */
 export function registerDeployment(
-  uri: string,
+  address: Address,
   isDryRun: boolean,
 ): Promise<{ readonly id: string; readonly services: readonly Service[] }> {
-  return request(["deployments"], { method: "POST", json: { uri, dry_run: isDryRun } });
+  return request(["deployments"], { method: "POST", json: { ...address, dry_run: isDryRun } });
 }
 
 /** New code at an address, or a registered deployment by its id. */
-export type ReplayedCode = { readonly uri: string } | { readonly deployment: string };
+export type ReplayedCode = Address | { readonly deployment: string };
 
 /** Replays unfinished runs against some code, without effects. */
 export function replayCalls(code: ReplayedCode): Promise<ReplayReport> {

@@ -2,7 +2,7 @@
 
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 
-import { CheckList, ONE_ATTEMPT } from "../support/check.ts";
+import { CheckList, ONE_ATTEMPT, WHILE_RUNNING } from "../support/check.ts";
 import { closeCode, manifest, service } from "../support/mock.ts";
 import { policy } from "../support/policy.ts";
 import { typeOf } from "../support/protocol.ts";
@@ -215,27 +215,35 @@ list.add("SP-12", "inactivity half-closes the request, the handler may go on", a
   equal(answer.text, "after the half-close");
 });
 
-list.addWith("SP-12a", "the abort timeout fails the attempt", { slow: true }, async (context) => {
-  const name = context.unique("Abort");
-  const options = { inactivityTimeout: 200, abortTimeout: 300, ...policy(9) };
-  const deployment = await context.deploy(manifest([service(name, ["h"], options)]), {
-    [`${name}/h`]: async (attempt) => {
-      attempt.respond();
-      if (attempt.number > 1) attempt.finish("second");
-      else await attempt.closed;
-    },
-  });
+list.addWith(
+  "SP-12a",
+  "the abort timeout fails the attempt",
+  { slow: true, only: WHILE_RUNNING },
+  async (context) => {
+    const name = context.unique("Abort");
+    const options = { inactivityTimeout: 200, abortTimeout: 300, ...policy(9) };
+    const deployment = await context.deploy(manifest([service(name, ["h"], options)]), {
+      [`${name}/h`]: async (attempt) => {
+        attempt.respond();
+        if (attempt.number > 1) attempt.finish("second");
+        else await attempt.closed;
+      },
+    });
 
-  const { id, text } = (await context.server.call(`${name}/h`)).expect(200);
+    const { id, text } = (await context.server.call(`${name}/h`)).expect(200);
 
-  equal(text, "second");
-  const [event] = await context.server.events(id);
-  equal(event?.json["restate_doc_error_code"], "RT0001");
-  match(String(event?.json["error_message"]), /was closed after the 'abort timeout' \(.*\) fired/);
-  const [attempt] = deployment.attempts;
-  ok(attempt !== undefined);
-  equal(await closeCode(attempt), 8);
-});
+    equal(text, "second");
+    const [event] = await context.server.events(id);
+    equal(event?.json["restate_doc_error_code"], "RT0001");
+    match(
+      String(event?.json["error_message"]),
+      /was closed after the 'abort timeout' \(.*\) fired/,
+    );
+    const [attempt] = deployment.attempts;
+    ok(attempt !== undefined);
+    equal(await closeCode(attempt), 8);
+  },
+);
 
 list.addWith(
   "SP-12b",

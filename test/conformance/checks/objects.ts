@@ -1,7 +1,7 @@
 /** Virtual objects and state. */
 
 import { deepEqual, equal, match, ok } from "node:assert/strict";
-import { CheckList, ONE_ATTEMPT } from "../support/check.ts";
+import { CheckList, ONE_ATTEMPT, WHILE_RUNNING } from "../support/check.ts";
 import type { CheckContext } from "../support/context.ts";
 import { manifest, object } from "../support/mock.ts";
 import { visibleBackOff } from "../support/policy.ts";
@@ -64,18 +64,29 @@ list.add("VO-3", "different keys do not wait for each other", async (context) =>
   gates.open(key);
 });
 
-list.add("VO-4", "shared handlers run while the lock is held", async (context) => {
-  const key = context.unique();
-  const id = await context.server.sendCall(`Store/${key}/setAndHold`, { subject: key, value: "1" });
-  await recorder.seen(key, "start");
-  await until("the state is stored", async () => "v" in (await context.server.state("Store", key)));
+list.addWith(
+  "VO-4",
+  "shared handlers run while the lock is held",
+  { only: WHILE_RUNNING },
+  async (context) => {
+    const key = context.unique();
+    const id = await context.server.sendCall(`Store/${key}/setAndHold`, {
+      subject: key,
+      value: "1",
+    });
+    await recorder.seen(key, "start");
+    await until(
+      "the state is stored",
+      async () => "v" in (await context.server.state("Store", key)),
+    );
 
-  const seen = (await context.server.call(`Store/${key}/get`, "v")).expect(200);
+    const seen = (await context.server.call(`Store/${key}/get`, "v")).expect(200);
 
-  equal(seen.json(), "1");
-  equal((await context.server.row(id))?.["status"], "running");
-  gates.open(key);
-});
+    equal(seen.json(), "1");
+    equal((await context.server.row(id))?.["status"], "running");
+    gates.open(key);
+  },
+);
 
 list.add("VO-5", "the lock is held through suspension", async (context) => {
   const name = context.unique("Susp");

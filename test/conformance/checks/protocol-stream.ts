@@ -2,7 +2,7 @@
 
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 
-import { CheckList } from "../support/check.ts";
+import { CheckList, WHILE_RUNNING } from "../support/check.ts";
 import type { CheckContext } from "../support/context.ts";
 import { invocationBytes } from "../support/ids.ts";
 import type { Script } from "../support/mock.ts";
@@ -367,29 +367,34 @@ list.add("SP-6b", "known_entries counts commands and notifications", async (cont
   deepEqual(deployment.attempts[1]?.frames.length, 4);
 });
 
-list.add("SP-7", "the first stored command pins the deployment", async (context) => {
-  const { name, deployment } = await single(context, async (attempt) => {
-    recorder.record(name, "start");
-    await until("told to go on", () => recorder.list(name).includes("go"));
-    attempt.send("Sleep", { wake_up_time: 1, result_completion_id: 1 });
-    await until("told to end", () => recorder.list(name).includes("end"));
-    attempt.finish("1");
-  });
-  const id = await context.server.sendCall(`${name}/h`);
-  await recorder.seen(name, "start");
-  const before = await context.server.waitStatus(id, "running");
+list.addWith(
+  "SP-7",
+  "the first stored command pins the deployment",
+  { only: WHILE_RUNNING },
+  async (context) => {
+    const { name, deployment } = await single(context, async (attempt) => {
+      recorder.record(name, "start");
+      await until("told to go on", () => recorder.list(name).includes("go"));
+      attempt.send("Sleep", { wake_up_time: 1, result_completion_id: 1 });
+      await until("told to end", () => recorder.list(name).includes("end"));
+      attempt.finish("1");
+    });
+    const id = await context.server.sendCall(`${name}/h`);
+    await recorder.seen(name, "start");
+    const before = await context.server.waitStatus(id, "running");
 
-  recorder.record(name, "go");
-  const after = await context.server.waitRow(
-    id,
-    "is pinned",
-    (row) => "pinned_deployment_id" in row,
-  );
-  recorder.record(name, "end");
+    recorder.record(name, "go");
+    const after = await context.server.waitRow(
+      id,
+      "is pinned",
+      (row) => "pinned_deployment_id" in row,
+    );
+    recorder.record(name, "end");
 
-  equal("pinned_deployment_id" in before, false);
-  equal(after["pinned_deployment_id"], deployment.id);
-});
+    equal("pinned_deployment_id" in before, false);
+    equal(after["pinned_deployment_id"], deployment.id);
+  },
+);
 
 list.add("SP-7a", "a command is acknowledged only when it asks for it", async (context) => {
   const { name } = await single(context, async (attempt) => {
@@ -447,27 +452,32 @@ list.add("SP-7c", "entries before a failing command are kept", async (context) =
   equal(deployment.attempts.length, 2);
 });
 
-list.add("SP-7d", "AwaitingOn is shown and changes nothing", async (context) => {
-  const { name } = await single(context, async (attempt) => {
-    attempt.send("Sleep", { wake_up_time: 1e13, result_completion_id: 1 });
-    attempt.send("AwaitingOn", { awaiting_on: { waiting_completions: [1], combinator_type: 1 } });
-    await until("told to end", () => recorder.list(name).length > 0);
-    attempt.finish("1");
-  });
-  const id = await context.server.sendCall(`${name}/h`);
+list.addWith(
+  "SP-7d",
+  "AwaitingOn is shown and changes nothing",
+  { only: WHILE_RUNNING },
+  async (context) => {
+    const { name } = await single(context, async (attempt) => {
+      attempt.send("Sleep", { wake_up_time: 1e13, result_completion_id: 1 });
+      attempt.send("AwaitingOn", { awaiting_on: { waiting_completions: [1], combinator_type: 1 } });
+      await until("told to end", () => recorder.list(name).length > 0);
+      attempt.finish("1");
+    });
+    const id = await context.server.sendCall(`${name}/h`);
 
-  const row = await context.server.waitRow(
-    id,
-    "shows its future",
-    (each) => "last_awaiting_on_future_json" in each,
-  );
-  recorder.record(name, "end");
+    const row = await context.server.waitRow(
+      id,
+      "shows its future",
+      (each) => "last_awaiting_on_future_json" in each,
+    );
+    recorder.record(name, "end");
 
-  match(String(row["last_awaiting_on_future_json"]), /\{"Single":\{"CompletionId":1\}\}/);
-  equal(row["status"], "running");
-  await context.server.waitStatus(id, "completed");
-  deepEqual(await context.server.journal(id), ["Input", "Sleep", "Output"]);
-});
+    match(String(row["last_awaiting_on_future_json"]), /\{"Single":\{"CompletionId":1\}\}/);
+    equal(row["status"], "running");
+    await context.server.waitStatus(id, "completed");
+    deepEqual(await context.server.journal(id), ["Input", "Sleep", "Output"]);
+  },
+);
 
 list.add("SP-7e", "bytes after the terminal message are ignored", async (context) => {
   const { name, deployment } = await single(context, (attempt) => {

@@ -1,11 +1,11 @@
 /** Registering, updating and deleting deployments. */
 
 import { deepEqual, equal, match, notEqual } from "node:assert/strict";
-
 import { CheckList, OVER_HTTP_2 } from "../support/check.ts";
 import type { CheckContext } from "../support/context.ts";
 import type { Json, JsonObject } from "../support/http.ts";
 import { manifest, object, service } from "../support/mock.ts";
+import { addressFields } from "../support/server.ts";
 import { until } from "../support/wait.ts";
 
 const list = new CheckList("admin API", { calls: "http" });
@@ -141,13 +141,13 @@ list.add("AP-4i", "an update moves a deployment and keeps its services", async (
 
   (await update({})).expect(200);
   equal(moved.discoveries.length, 0);
-  const answer = (await update({ uri: moved.uri })).expect(200).object();
+  const answer = (await update(addressFields(moved.uri))).expect(200).object();
 
-  deepEqual([answer["id"], answer["uri"]], [deployment.id, moved.uri]);
+  deepEqual([answer["id"], answer["uri"] ?? answer["arn"]], [deployment.id, moved.uri]);
   equal((await context.server.call(`${name}/h`)).expect(200).text, "moved");
   const kept = (await context.server.admin.get(`/services/${name}`)).object();
   deepEqual([kept["revision"], (kept["handlers"] as Json[]).length], [1, 1]);
-  (await update({ uri: moved.uri, overwrite: true })).expect(200);
+  (await update({ ...addressFields(moved.uri), overwrite: true })).expect(200);
   const replaced = (await context.server.admin.get(`/services/${name}`)).object();
   deepEqual([replaced["revision"], (replaced["handlers"] as Json[]).length], [1, 2]);
 });
@@ -157,7 +157,7 @@ list.add("AP-4j", "an update to another protocol range is META0016", async (cont
   const other = context.mock(manifest([service(name, ["h"])], 6));
 
   const answer = await context.server.admin.patch(`/deployments/${deployment.id}`, {
-    json: { uri: other.uri },
+    json: addressFields(other.uri),
   });
 
   deepEqual([answer.status, answer.object()["restate_code"]], [400, "META0016"]);
@@ -186,17 +186,12 @@ list.add("AP-4l", "removing handlers is not breaking", async (context) => {
   });
 });
 
-list.addWith(
-  "AP-4m",
-  "a malformed Lambda address is refused with a clear message",
-  { differs: "Stet does not invoke Lambda functions yet and says so" },
-  async (context) => {
-    const register = (arn: string) => context.server.admin.post("/deployments", { json: { arn } });
+list.add("AP-4m", "a malformed Lambda address is refused with a clear message", async (context) => {
+  const register = (arn: string) => context.server.admin.post("/deployments", { json: { arn } });
 
-    const short = (await register("arn:aws:lambda")).expect(400);
-    const unqualified = await register("arn:aws:lambda:us-east-1:123456789012:function:f");
+  const short = (await register("arn:aws:lambda")).expect(400);
+  const unqualified = await register("arn:aws:lambda:us-east-1:123456789012:function:f");
 
-    match(short.message, /^The request field 'arn' is invalid\. Reason: /);
-    equal(unqualified.status, 400);
-  },
-);
+  match(short.message, /^The request field 'arn' is invalid\. Reason: /);
+  equal(unqualified.status, 400);
+});

@@ -1,7 +1,7 @@
 /** Awakeables, signals, cancellation and kill. */
 
 import { deepEqual, equal, match, ok } from "node:assert/strict";
-import { CheckList } from "../support/check.ts";
+import { CheckList, WHILE_RUNNING } from "../support/check.ts";
 import type { CheckContext } from "../support/context.ts";
 import { awakeableId } from "../support/ids.ts";
 import { closeCode, manifest, object, service, textValue } from "../support/mock.ts";
@@ -345,29 +345,34 @@ async function refused(context: CheckContext, verb: string): Promise<void> {
   match(malformed.message, /^The request field 'invocation_id' is invalid\. Reason: ./);
 }
 
-list.add("KI-1", "kill answers callers with 409 and resets the stream", async (context) => {
-  const name = context.unique("Kill");
-  const deployment = await context.deploy(manifest([service(name, ["h"])]), {
-    [`${name}/h`]: async (attempt) => {
-      attempt.respond();
-      recorder.record(name, "start");
-      await attempt.closed;
-    },
-  });
-  const calling = context.server.call(`${name}/h`);
-  await recorder.seen(name, "start");
-  const id = deployment.attempts[0]?.invocationId ?? "";
+list.addWith(
+  "KI-1",
+  "kill answers callers with 409 and resets the stream",
+  { only: WHILE_RUNNING },
+  async (context) => {
+    const name = context.unique("Kill");
+    const deployment = await context.deploy(manifest([service(name, ["h"])]), {
+      [`${name}/h`]: async (attempt) => {
+        attempt.respond();
+        recorder.record(name, "start");
+        await attempt.closed;
+      },
+    });
+    const calling = context.server.call(`${name}/h`);
+    await recorder.seen(name, "start");
+    const id = deployment.attempts[0]?.invocationId ?? "";
 
-  (await context.server.operate(id, "kill")).expect(200);
+    (await context.server.operate(id, "kill")).expect(200);
 
-  const answer = (await calling).expect(409);
-  deepEqual(answer.object(), { code: 409, message: "killed", source: "invocation" });
-  const [attempt] = deployment.attempts;
-  ok(attempt !== undefined);
-  equal(await closeCode(attempt), 8);
-  const row = await context.server.waitStatus(id, "completed");
-  equal(row["completion_failure"], "[409] killed");
-});
+    const answer = (await calling).expect(409);
+    deepEqual(answer.object(), { code: 409, message: "killed", source: "invocation" });
+    const [attempt] = deployment.attempts;
+    ok(attempt !== undefined);
+    equal(await closeCode(attempt), 8);
+    const row = await context.server.waitStatus(id, "completed");
+    equal(row["completion_failure"], "[409] killed");
+  },
+);
 
 list.add("KI-1a", "a caller sees the kill of its child as a failure", async (context) => {
   const call = { service: "Suspending", handler: "sleep", input: { ms: 600_000 } };
@@ -414,37 +419,42 @@ list.add("KI-2", "kill takes called, sent and scheduled children along", async (
   await context.server.waitGone(delayed);
 });
 
-list.add("KI-2a", "kill takes hundreds of scheduled children along", async (context) => {
-  const name = context.unique("Family");
-  const count = 700;
-  await context.deploy(manifest([service(name, ["h", "child"])]), {
-    [`${name}/h`]: async (attempt) => {
-      for (let number = 1; number <= count; number++) {
-        attempt.send("OneWayCall", {
-          service_name: name,
-          handler_name: "child",
-          invoke_time: Date.now() + 600_000,
-          invocation_id_notification_idx: number,
-        });
-      }
-      await attempt.closed;
-    },
-  });
-  const id = await context.server.sendCall(`${name}/h`);
-  const scheduled = async (expected: number) => {
-    const query = `SELECT count(*) AS n FROM sys_invocation WHERE target_service_name = '${name}'
+list.addWith(
+  "KI-2a",
+  "kill takes hundreds of scheduled children along",
+  { only: WHILE_RUNNING },
+  async (context) => {
+    const name = context.unique("Family");
+    const count = 700;
+    await context.deploy(manifest([service(name, ["h", "child"])]), {
+      [`${name}/h`]: async (attempt) => {
+        for (let number = 1; number <= count; number++) {
+          attempt.send("OneWayCall", {
+            service_name: name,
+            handler_name: "child",
+            invoke_time: Date.now() + 600_000,
+            invocation_id_notification_idx: number,
+          });
+        }
+        await attempt.closed;
+      },
+    });
+    const id = await context.server.sendCall(`${name}/h`);
+    const scheduled = async (expected: number) => {
+      const query = `SELECT count(*) AS n FROM sys_invocation WHERE target_service_name = '${name}'
       AND status = 'scheduled'`;
-    const [row] = await context.server.sql(query);
-    return Number(row?.["n"]) === expected ? true : undefined;
-  };
-  await until("all children are scheduled", () => scheduled(count));
+      const [row] = await context.server.sql(query);
+      return Number(row?.["n"]) === expected ? true : undefined;
+    };
+    await until("all children are scheduled", () => scheduled(count));
 
-  (await context.server.operate(id, "kill")).expect(200);
+    (await context.server.operate(id, "kill")).expect(200);
 
-  const row = await context.server.waitStatus(id, "completed");
-  equal(row["completion_failure"], "[409] killed");
-  await until("all children are gone", () => scheduled(0));
-});
+    const row = await context.server.waitStatus(id, "completed");
+    equal(row["completion_failure"], "[409] killed");
+    await until("all children are gone", () => scheduled(0));
+  },
+);
 
 list.add("KI-3", "children that have completed are left alone", async (context) => {
   const subject = context.unique();
@@ -465,49 +475,65 @@ list.add("KI-3", "children that have completed are left alone", async (context) 
   gates.open(`${subject}-child`);
 });
 
-list.add("KI-4", "kill keeps written state and runs no compensation", async (context) => {
-  const key = context.unique();
-  const id = await context.server.sendCall(`Store/${key}/setAndHold`, { subject: key, value: "1" });
-  await recorder.seen(key, "start");
-  await until("the state is stored", async () => "v" in (await context.server.state("Store", key)));
-  const subject = context.unique();
-  const compensating = await context.server.sendCall("Suspending/compensate", { subject });
-  await context.server.waitStatus(compensating, "suspended");
+list.addWith(
+  "KI-4",
+  "kill keeps written state and runs no compensation",
+  { only: WHILE_RUNNING },
+  async (context) => {
+    const key = context.unique();
+    const id = await context.server.sendCall(`Store/${key}/setAndHold`, {
+      subject: key,
+      value: "1",
+    });
+    await recorder.seen(key, "start");
+    await until(
+      "the state is stored",
+      async () => "v" in (await context.server.state("Store", key)),
+    );
+    const subject = context.unique();
+    const compensating = await context.server.sendCall("Suspending/compensate", { subject });
+    await context.server.waitStatus(compensating, "suspended");
 
-  (await context.server.operate(id, "kill")).expect(200);
-  (await context.server.operate(compensating, "kill")).expect(200);
+    (await context.server.operate(id, "kill")).expect(200);
+    (await context.server.operate(compensating, "kill")).expect(200);
 
-  equal((await context.server.call(`Store/${key}/get`, "v")).expect(200).json(), "1");
-  await context.server.waitStatus(compensating, "completed");
-  deepEqual(recorder.list(subject), []);
-});
+    equal((await context.server.call(`Store/${key}/get`, "v")).expect(200).json(), "1");
+    await context.server.waitStatus(compensating, "completed");
+    deepEqual(recorder.list(subject), []);
+  },
+);
 
-list.add("KI-5", "what a killed attempt still sends is dropped", async (context) => {
-  const name = context.unique("Late");
-  await context.deploy(manifest([object(name, ["h", "get"])]), {
-    [`${name}/h`]: async (attempt) => {
-      attempt.send("SetState", { key: "a", value: textValue("before") });
-      recorder.record(name, attempt.invocationId);
-      await gates.wait(name);
-      attempt.send("SetState", { key: "a", value: textValue("after") });
-      attempt.finish("late");
-    },
-    [`${name}/get`]: (attempt) => attempt.finish("1"),
-  });
-  const calling = context.server.call(`${name}/k/h`);
-  const id = await until("the attempt runs", () => recorder.list(name)[0]);
-  await until(
-    "the state is stored",
-    async () => (await context.server.state(name, "k"))["a"] === "before",
-  );
+list.addWith(
+  "KI-5",
+  "what a killed attempt still sends is dropped",
+  { only: WHILE_RUNNING },
+  async (context) => {
+    const name = context.unique("Late");
+    await context.deploy(manifest([object(name, ["h", "get"])]), {
+      [`${name}/h`]: async (attempt) => {
+        attempt.send("SetState", { key: "a", value: textValue("before") });
+        recorder.record(name, attempt.invocationId);
+        await gates.wait(name);
+        attempt.send("SetState", { key: "a", value: textValue("after") });
+        attempt.finish("late");
+      },
+      [`${name}/get`]: (attempt) => attempt.finish("1"),
+    });
+    const calling = context.server.call(`${name}/k/h`);
+    const id = await until("the attempt runs", () => recorder.list(name)[0]);
+    await until(
+      "the state is stored",
+      async () => (await context.server.state(name, "k"))["a"] === "before",
+    );
 
-  (await context.server.operate(id, "kill")).expect(200);
-  gates.open(name);
+    (await context.server.operate(id, "kill")).expect(200);
+    gates.open(name);
 
-  (await calling).expect(409);
-  (await context.server.call(`${name}/k/get`)).expect(200);
-  deepEqual(await context.server.state(name, "k"), { a: "before" });
-});
+    (await calling).expect(409);
+    (await context.server.call(`${name}/k/get`)).expect(200);
+    deepEqual(await context.server.state(name, "k"), { a: "before" });
+  },
+);
 
 list.add("KI-7", "an automatic failure leaves children running", async (context) => {
   const name = context.unique("Auto");

@@ -45,6 +45,9 @@ export const OVER_HTTP_2: WayLimits = { serves: "http2" };
 /** For handlers that go on in one attempt; over HTTP/1.1 each result needs another one. */
 export const ONE_ATTEMPT: WayLimits = { serves: ["http2", "grpc", "dial-in"] };
 
+/** For attempts that are seen or reset while they run; Lambda answers only at their end. */
+export const WHILE_RUNNING: WayLimits = { serves: ["http2", "http1", "grpc", "dial-in"] };
+
 /** Options of a check besides its identity. */
 export type CheckOptions = Pick<Check, "differs" | "only" | "missing" | "slow">;
 

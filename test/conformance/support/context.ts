@@ -112,10 +112,10 @@ export class Fixture {
 }
 
 function accessOf({ calls }: Way, { mock, sdk }: Deployments): ServerAccess {
-  const { registration } = sdk;
+  const { registration, settings } = sdk;
   switch (calls) {
     case "http":
-      return { registration };
+      return { registration, settings };
     case "grpc-by-name":
       return { registration, callerOf: (origin) => new NamingCaller(origin) };
     case "grpc-methods": {

@@ -55,7 +55,7 @@ export class Attempt {
   #ended = false;
   #taken = 0;
 
-  /** False over HTTP/1.1: the request has ended before the handler answers. */
+  /** False over HTTP/1.1 and Lambda: the request has ended before the handler answers. */
   readonly #isTwoWay: boolean;
 
   constructor(
@@ -226,7 +226,8 @@ export class MockServer {
   ): MockDeployment {
     const prefix = `/m${this.#next++}`;
     const deployment: MockDeployment = {
-      uri: `${this.uri}${prefix}`,
+      // Each is an alias of one function.
+      uri: this.#way.serves === "lambda" ? prefix.replace("/", this.uri) : `${this.uri}${prefix}`,
       manifest,
       discovery: {},
       discoveries: [],
@@ -277,7 +278,7 @@ export class MockServer {
   }
 
   get #isTwoWay(): boolean {
-    return this.#way.serves !== "http1";
+    return this.#way.serves !== "http1" && this.#way.serves !== "lambda";
   }
 
   async #invoke(

@@ -13,7 +13,14 @@ export interface ServerAccess {
   readonly callerOf?: (ingress: string) => Caller;
   /** What every registration says besides. */
   readonly registration?: JsonObject;
+  /** What a server has to be started with to reach the deployments. */
+  readonly settings?: Readonly<Record<string, string>> | undefined;
   readonly process?: ServerProcess;
+}
+
+/** An address as a request names it. */
+export function addressFields(uri: string): JsonObject {
+  return uri.startsWith("arn:") ? { arn: uri } : { uri };
 }
 
 /** A running server. */
@@ -40,7 +47,8 @@ export class Server {
 
   /** Starts a server process of its own. */
   static async start(options: ServerOptions, access: ServerAccess = {}): Promise<Server> {
-    const own = await ServerProcess.start(options);
+    const settings = { ...access.settings, ...options.settings };
+    const own = await ServerProcess.start({ ...options, settings });
     const origins = { ingress: own.ingressOrigin, admin: own.adminOrigin };
     return new Server(options.kind, origins, { ...access, process: own });
   }
@@ -157,7 +165,9 @@ export class Server {
 
   /** Registers a deployment and returns the answer of the admin API. */
   register(uri: string, options: JsonObject = {}): Promise<Answer> {
-    return this.admin.post("/deployments", { json: { uri, ...this.#registration, ...options } });
+    return this.admin.post("/deployments", {
+      json: { ...addressFields(uri), ...this.#registration, ...options },
+    });
   }
 
   /** Calls a handler with JSON, in the way of the column. */

@@ -6,7 +6,7 @@ import type { TargetKind } from "./target.ts";
 export type CallWay = "http" | "grpc-by-name" | "grpc-methods";
 
 /** How the server reaches deployments. */
-export type ServeWay = "http2" | "http1" | "grpc" | "dial-in";
+export type ServeWay = "http2" | "http1" | "grpc" | "dial-in" | "lambda";
 
 /** One column. */
 export interface Way {
@@ -39,6 +39,7 @@ export const WAYS: readonly Way[] = [
   { ...USUAL, name: "http1", serves: "http1", description: "deployments over HTTP/1.1" },
   { ...USUAL, name: "grpc", serves: "grpc", description: "deployments over gRPC" },
   { ...USUAL, name: "dial-in", serves: "dial-in", description: "deployments that dial in" },
+  { ...USUAL, name: "lambda", serves: "lambda", description: "deployments on a mock of Lambda" },
 ];
 
 /** A check speaks of something that its way does not have; it is not run there. */

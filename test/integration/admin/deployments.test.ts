@@ -203,9 +203,14 @@ describe("registration", () => {
       "The request field 'arn' is invalid. Reason: A qualified ARN needs a version or alias",
     ],
     [
-      { arn: "arn:aws:lambda:us-east-1:123456789012:function:foo:1" },
-      501,
-      "AWS Lambda deployments are not supported by this server yet",
+      { arn: "arn:aws:lambda:host.example/:123456789012:function:foo:1" },
+      400,
+      "is not the ARN of a Lambda function, which looks like arn:aws:lambda:eu-west-1:",
+    ],
+    [
+      { arn: "arn:aws:lambda:us-east-1:123456789012:function:foo:1", assume_role_arn: "invoker" },
+      400,
+      "The request field 'assume_role_arn' is invalid. Reason: It is not the ARN of a role",
     ],
   ])("refuses %j with a JSON error", async (body, status, message) => {
     const reply = await admin.call("POST", "/deployments", body);

@@ -4,7 +4,7 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { FRAME } from "#http2/protocol";
-import { parseDeploymentUri } from "../../../src/invoker/transport/deployment-address.ts";
+import { targetOf } from "../../../src/invoker/transport/deployment-target.ts";
 import { OwnHttp2Transport } from "../../../src/invoker/transport/own-http2/pool.ts";
 import { TRANSPORT_DEFAULTS } from "../../../src/invoker/transport/transport-options.ts";
 import { Recorder } from "./peers.ts";
@@ -89,7 +89,7 @@ test("random frames never crash, and every stream ends exactly once", {
     fc.asyncProperty(anyChunks, fc.boolean(), async (chunks, isPaused) => {
       attack = chunks;
       const uri = `http://127.0.0.1:${peer.port}`;
-      const transport = new OwnHttp2Transport(parseDeploymentUri(uri), {
+      const transport = new OwnHttp2Transport(targetOf(uri), {
         ...TRANSPORT_DEFAULTS,
         // All requests on the connection that waits for them.
         connectionsMax: 1,

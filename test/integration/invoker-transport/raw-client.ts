@@ -1,7 +1,7 @@
 /** One client of ours against one raw server: the setting of the frame-level tests. */
 
 import { FRAME } from "#http2/protocol";
-import { parseDeploymentUri } from "../../../src/invoker/transport/deployment-address.ts";
+import { targetOf } from "../../../src/invoker/transport/deployment-target.ts";
 import { OwnHttp2Transport } from "../../../src/invoker/transport/own-http2/pool.ts";
 import type { RequestStream, Transport } from "../../../src/invoker/transport/transport.ts";
 import {
@@ -38,7 +38,7 @@ export async function start(
   // Not `createTransport`: frames are looked at one by one, so nothing may be sent again.
   // One connection, since the servers here answer no pings unless a test does.
   const options = { ...TRANSPORT_DEFAULTS, connectionsMax: 1, ...overrides };
-  const started = new OwnHttp2Transport(parseDeploymentUri(uri), options);
+  const started = new OwnHttp2Transport(targetOf(uri), options);
   peer = startedPeer;
   transport = started;
   return {

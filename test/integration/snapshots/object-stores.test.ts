@@ -48,7 +48,7 @@ function open(overrides: Partial<ObjectStoreSettings> = {}, environment = {}): O
     scheduler: systemScheduler,
     random: systemRandom,
     logger: silentLogger,
-    environment,
+    environment: { AWS_EC2_METADATA_DISABLED: "true", ...environment },
     readFile: () => undefined,
   });
 }
@@ -259,6 +259,26 @@ describe("S3", () => {
 
     expect(server.keys()).toEqual(["deep/prefix/k"]);
     store.close();
+  });
+
+  test("takes the keys of its container, and says if it gets none", async () => {
+    let status = 403;
+    const keys = JSON.stringify({ AccessKeyId: S3_KEY, SecretAccessKey: S3_SECRET });
+    const agent = createServer((_, response) => response.writeHead(status).end(keys));
+    await once(agent.listen(0, "127.0.0.1"), "listening");
+    const url = `http://127.0.0.1:${(agent.address() as AddressInfo).port}/`;
+    const stores = [1, 2].map(() =>
+      open({ accessKeyId: undefined }, { AWS_CONTAINER_CREDENTIALS_FULL_URI: url }),
+    );
+
+    const refusal = await stores[0]?.put("refused", bytes("1")).catch((error: unknown) => error);
+    status = 200;
+    await stores[1]?.put("k", bytes("1"));
+
+    const message = expect.stringContaining("endpoint of the container answered with 403");
+    expect(refusal).toMatchObject({ code: "OBJECT_STORE_REFUSED", message });
+    expect(server.keys()).toEqual(["deep/prefix/k"]);
+    for (const each of [...stores, agent]) each.close();
   });
 
   test("is found by the variables for S3 alone, and at an address of IPv6", async () => {

@@ -96,6 +96,7 @@ export class SnapshotLab {
   async start(name: string, variables: Variables): Promise<TestNode> {
     const environment: Record<string, string> = {
       STET_NODE_NAME: name,
+      AWS_EC2_METADATA_DISABLED: "true",
       STET_BASE_DIR: join(this.folder, "data"),
       STET_DEFAULT_NUM_PARTITIONS: "4",
       STET_BIND_IP: "127.0.0.1",

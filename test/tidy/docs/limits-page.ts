@@ -54,6 +54,16 @@ const HANDLERS: readonly Limit[] = [
     "worker.invoker.concurrent-invocations-limit",
     "they wait",
   ],
+  [
+    "a request to a [Lambda function](lambda.md#payload-limits), compressed and in base64",
+    ["src/invoker/transport/lambda/lambda-event.ts", "LAMBDA_PAYLOAD_BYTES_MAX"],
+    "the attempt fails",
+  ],
+  [
+    "a request to it before compression, or a result after decompression",
+    ["src/invoker/transport/lambda/lambda-event.ts", "LAMBDA_BODY_BYTES_MAX"],
+    "the attempt fails",
+  ],
   ["memory of all running invocations", "worker.invoker.memory-limit", "they wait"],
   [
     "time that a handler may run without a message",

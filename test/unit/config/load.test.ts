@@ -307,13 +307,13 @@ describe("unknown keys", () => {
 describe("keys of the original", () => {
   test("that mean nothing here are accepted, and reported once with the reason", () => {
     const { notices } = load({
-      file: 'gossip-num-peers = 3\n[worker.invoker]\naws-profile = "p"',
+      file: 'gossip-num-peers = 3\n[worker.invoker]\naction-throttling = "p"',
       environment: { RESTATE_GOSSIP_NUM_PEERS: "2", DO_NOT_TRACK: "1" },
     });
 
     expect(notices.map(({ level, key }) => `${level} ${key}`)).toEqual([
       "info gossip-num-peers",
-      "warn worker.invoker.aws-profile",
+      "warn worker.invoker.action-throttling",
       "info disable-telemetry",
     ]);
   });

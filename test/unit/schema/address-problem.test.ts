@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { formatDeploymentAddress, readDeploymentAddress } from "#schema";
+import { readDeploymentAddress } from "#schema";
 
 function read(text: string): string {
   const result = readDeploymentAddress(text);
-  return result.ok ? formatDeploymentAddress(result.address) : `refused: ${result.problem}`;
+  return result.ok ? result.address.uri : `refused: ${result.problem}`;
 }
 
 test.each([

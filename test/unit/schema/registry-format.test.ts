@@ -149,3 +149,18 @@ test("a registration whose answer was lost keeps its deployment when another one
   await register(await open(), 2, 3);
   expect((await open()).view().serviceNames()).toEqual(serviceNames(0, 3));
 });
+
+test("a Lambda function is stored only once the upgrade is finished", async () => {
+  const uri = "arn:aws:lambda:eu-west-1:123456789012:function:shop:1";
+  const function1 = { ...registration(1), uri, lambda: { assumeRoleArn: "role" } };
+  const old = await open(3);
+  const { id } = (await old.registerDeployment(registration(1), false)).deployment;
+  const update = { ...function1, id, isOverwriting: false };
+
+  const refusal = { code: "UPGRADE_UNFINISHED" };
+  await expect(old.registerDeployment(function1, false)).rejects.toMatchObject(refusal);
+  await expect(old.updateDeployment(update, false)).rejects.toMatchObject(refusal);
+  await (await open(4)).updateDeployment(update, false);
+
+  expect((await open(4)).view().deployment(id)).toMatchObject({ uri, lambda: function1.lambda });
+});

@@ -1,5 +1,4 @@
 import { type Command, Option } from "commander";
-import type { ReplayReport } from "../../../replay/index.ts";
 import { changingCommand, type Run, runs } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import {
@@ -9,7 +8,7 @@ import {
   readServices,
   type ServiceReply,
 } from "../registry.ts";
-import { describeReplay, hasPassed } from "../replay-calls.ts";
+import { describeReplay, hasPassed, replayOnNode } from "../replay-calls.ts";
 import { readSchedules } from "../schedules/read-schedules.ts";
 
 interface RegisterOptions {
@@ -36,8 +35,6 @@ interface ServiceChange {
   readonly kept: readonly string[];
 }
 
-/** The node ends its check before. */
-const REPLAY_MS_MAX = 120_000;
 /** Names of schedules that people read. */
 const NAMES_MAX = 10;
 
@@ -46,11 +43,15 @@ const repeated = (text: string, before: readonly string[] = []) => [...before, t
 export function registerDeploymentCommand(): Command {
   const command = changingCommand("register", "register a program that serves handlers")
     .aliases(["discover", "add"])
-    .argument("<address>", "such as http://localhost:9080 or 9080, as the nodes reach it")
+    .argument(
+      "<address>",
+      "such as http://localhost:9080 or 9080, as the nodes reach it; or a Lambda ARN",
+    )
     .option("--breaking", "also if a service would change its type")
     .option("--force", "also if the address is registered already; implies --breaking")
     .option("--require-replay", "only if running calls take the same steps there: `stet replay`")
     .option("--use-http1.1", "for programs that do not speak HTTP/2")
+    .option("--assume-role-arn <arn>", "role that the nodes assume to call a Lambda function")
     .option(
       "--extra-header <name=value>",
       "header for all requests to the deployment; repeatable",
@@ -62,7 +63,6 @@ export function registerDeploymentCommand(): Command {
       repeated,
     );
   for (const flag of [
-    "--assume-role-arn <arn>",
     "--gcp-id-token",
     "--gcp-impersonate-service-account <email>",
     "--gcp-audience <audience>",
@@ -101,13 +101,10 @@ async function register(run: Run<RegisterOptions>): Promise<0 | 1> {
 /** Whether recorded calls could go on there, as the node reaches it; shows those that could not. */
 async function understandsCalls(
   run: Run<RegisterOptions>,
-  { uri, use_http_11, additional_headers }: Record<string, unknown>,
+  { uri, use_http_11, arn, assume_role_arn, additional_headers }: Record<string, unknown>,
 ): Promise<boolean> {
-  const report = await run.client.call<ReplayReport>("/stet/replay", {
-    method: "POST",
-    body: { uri, use_http_11, additional_headers },
-    timeoutMs: Math.max(run.client.timeoutMs, REPLAY_MS_MAX),
-  });
+  const code = { uri, use_http_11, arn, assume_role_arn, additional_headers };
+  const report = await replayOnNode(run, code);
   if (hasPassed(run, report)) return true;
   run.show(describeReplay(run, report));
   run.note("Not registered");
@@ -143,15 +140,19 @@ function bodyOf({ options, parameters }: Run<RegisterOptions>): Record<string, u
   const isLambda = address.startsWith("arn:");
   const { gcpIdToken, gcpImpersonateServiceAccount, gcpAudience } = options;
   const usesGoogle = gcpIdToken ?? gcpImpersonateServiceAccount ?? gcpAudience;
-  if (isLambda || usesGoogle !== undefined) {
-    const what = isLambda ? "AWS Lambda" : "tokens of Google";
-    throw usageError(`Stet does not call deployments with ${what}: give them an HTTP address`);
+  if (usesGoogle !== undefined) {
+    throw usageError("Stet does not call deployments with tokens of Google");
   }
+  if (!isLambda && options.assumeRoleArn !== undefined) {
+    throw usageError("--assume-role-arn is for Lambda functions: give the ARN of one as address");
+  }
+  const place = isLambda
+    ? { arn: address, assume_role_arn: options.assumeRoleArn }
+    : { uri: urlOf(address), use_http_11: options["useHttp1.1"] === true };
   const metadata = readPairs("--metadata", options.metadata);
   return {
-    uri: urlOf(address),
+    ...place,
     additional_headers: readPairs("--extra-header", options.extraHeader) ?? null,
-    use_http_11: options["useHttp1.1"] === true,
     breaking: options.breaking === true,
     force: options.force === true,
     ...(metadata === undefined ? {} : { metadata }),

@@ -8,7 +8,7 @@
 
 import type { ScheduledCall } from "#base/clock";
 import { InvalidHeadError } from "#http2/field-writer";
-import type { DeploymentTarget } from "../deployment-address.ts";
+import type { DeploymentTarget } from "../deployment-target.ts";
 import { timers } from "../timer.ts";
 import {
   type OpenRequest,

@@ -12,7 +12,7 @@ import {
 
 import type { ByteSocket } from "#http2/socket-writer";
 import { guardedLookup } from "../address-guard.ts";
-import type { DeploymentTarget } from "../deployment-address.ts";
+import type { DeploymentTarget } from "../deployment-target.ts";
 import { connectToProxy, isForwarding, ProxyTunnel } from "../proxy-tunnel.ts";
 import { TransportError } from "../transport.ts";
 import type { TransportOptions } from "../transport-options.ts";

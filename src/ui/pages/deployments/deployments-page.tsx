@@ -94,18 +94,20 @@ interface CardProps {
 }
 
 function Card({ deployment, known, onChange }: CardProps) {
-  const { id, uri, services, sdk_version, created_at } = deployment;
+  const { id, uri, arn, assume_role_arn: role, services, sdk_version, created_at } = deployment;
   const { isFree, reason, counts } = holdOf(deployment, known);
   return (
     <section class="item">
       <header>
-        <h2 class="users">{visible(uri)}</h2>
+        <h2 class="users">{visible(uri ?? arn ?? "")}</h2>
         <a class="mono soft" href={to(["deployments", id])} title={id}>
           {shortId(id)}
         </a>
         <span class="soft">
           since <Time at={created_at} />
           {typeof sdk_version === "string" && `, ${sdk_version}`}
+          {arn !== undefined && ", AWS Lambda"}
+          {role !== undefined && ` with the role ${role}`}
         </span>
         <Deed
           name="Remove"

@@ -1,22 +1,23 @@
-import { useSignal } from "@preact/signals";
-import { registerDeployment, type Service } from "../../api/services.ts";
+import { type Signal, useSignal } from "@preact/signals";
+import { type Address, registerDeployment, type Service } from "../../api/services.ts";
 import { counted, visible } from "../../model/format.ts";
 import { ReplayCheck } from "./replay-check.tsx";
 
 type Stage =
   | { readonly kind: "idle" }
   | { readonly kind: "asks" }
-  | { readonly kind: "found"; readonly uri: string; readonly services: readonly Service[] }
+  | { readonly kind: "found"; readonly address: Address; readonly services: readonly Service[] }
   | { readonly kind: "problem"; readonly problem: string };
 
 /** Registers a deployment: first it is shown what that would bring. */
 export function Register({ onDone }: { readonly onDone: () => void }) {
   const stage = useSignal<Stage>({ kind: "idle" });
-  const ask = async (uri: string, isDryRun: boolean): Promise<void> => {
+  const isLambda = useSignal(false);
+  const ask = async (address: Address, isDryRun: boolean): Promise<void> => {
     stage.value = { kind: "asks" };
     try {
-      const { services } = await registerDeployment(uri, isDryRun);
-      stage.value = isDryRun ? { kind: "found", uri, services } : { kind: "idle" };
+      const { services } = await registerDeployment(address, isDryRun);
+      stage.value = isDryRun ? { kind: "found", address, services } : { kind: "idle" };
       if (!isDryRun) onDone();
     } catch (error) {
       stage.value = { kind: "problem", problem: (error as Error).message };
@@ -28,16 +29,12 @@ export function Register({ onDone }: { readonly onDone: () => void }) {
       class="register"
       onSubmit={(event) => {
         event.preventDefault();
-        void ask(String(new FormData(event.currentTarget).get("uri")), true);
+        const form = new FormData(event.currentTarget);
+        const [uri, role] = [String(form.get("uri")), String(form.get("role") ?? "")];
+        void ask(isLambda.value ? { arn: uri, assume_role_arn: role } : { uri }, true);
       }}
     >
-      <div class="buttons">
-        <label for="uri">New deployment</label>
-        <input id="uri" name="uri" type="url" required placeholder="http://localhost:9081" />
-        <button type="submit" disabled={value.kind === "asks"}>
-          Look at it
-        </button>
-      </div>
+      <Fields isLambda={isLambda} isBusy={value.kind === "asks"} />
       {value.kind === "problem" && (
         <p class="notice bad users" role="alert">
           {visible(value.problem)}
@@ -54,12 +51,48 @@ export function Register({ onDone }: { readonly onDone: () => void }) {
               .join(", ")}
             . Nothing is changed yet.
           </p>
-          <ReplayCheck name="Which runs would break?" code={{ uri: value.uri }} />
-          <button type="button" class="main" onClick={() => void ask(value.uri, false)}>
+          <ReplayCheck name="Which runs would break?" code={value.address} />
+          <button type="button" class="main" onClick={() => void ask(value.address, false)}>
             Register
           </button>
         </div>
       )}
     </form>
+  );
+}
+
+/** The address, and for the ARN of a Lambda function also a role. */
+function Fields({
+  isLambda,
+  isBusy,
+}: {
+  readonly isLambda: Signal<boolean>;
+  readonly isBusy: boolean;
+}) {
+  return (
+    <div class="buttons">
+      <label for="uri">New deployment</label>
+      <input
+        id="uri"
+        name="uri"
+        type="url"
+        required
+        placeholder="http://localhost:9081 or arn:aws:lambda:…"
+        onInput={({ currentTarget }) => {
+          isLambda.value = currentTarget.value.startsWith("arn:");
+        }}
+      />
+      {isLambda.value && (
+        <input
+          name="role"
+          type="url"
+          aria-label="Role to assume"
+          placeholder="Role to assume, if any"
+        />
+      )}
+      <button type="submit" disabled={isBusy}>
+        Look at it
+      </button>
+    </div>
   );
 }

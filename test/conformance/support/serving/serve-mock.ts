@@ -7,15 +7,18 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
 import { connect, constants } from "node:http2";
 import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 
 import { dialIn } from "../../../../src/endpoint/dial-in.ts";
 import { serveGrpc } from "../../../../src/endpoint/index.ts";
 import { LocalHandlers } from "../../../../src/endpoint/local-handlers.ts";
 import { ProxyRules } from "../../../../src/outbound/index.ts";
+import type { LambdaFunction } from "../../../fixtures/aws-mock.ts";
 import { within } from "../wait.ts";
 import type { ServeWay } from "../way.ts";
 import { listen } from "./listen.ts";
+import { serveFunction } from "./serve-function.ts";
 import { DIAL_IN_SECRET, type Served, servedAt } from "./served.ts";
 
 /** Belong to one connection, or are written anew. */
@@ -32,6 +35,8 @@ export async function serveMock(way: ServeWay, origin: string): Promise<Served> 
       return await serveOverGrpc(connect(origin));
     case "dial-in":
       return connectMock(origin);
+    case "lambda":
+      return await serveFunction("mock", "", asFunction(connect(origin)));
   }
 }
 
@@ -78,6 +83,20 @@ async function serveOverGrpc(mock: ClientHttp2Session): Promise<Served> {
   const served = await serveGrpc(handler, { port: 0, host: "127.0.0.1" });
   mock.unref();
   return servedAt(`grpc://127.0.0.1:${served.port}`, () => void served.close());
+}
+
+/** The alias of the function is the path of the deployment. */
+function asFunction(mock: ClientHttp2Session): LambdaFunction {
+  mock.unref();
+  return async ({ httpMethod, path, headers, body }, { invokedFunctionArn }) => {
+    const whole = `/${invokedFunctionArn.split(":").at(-1)}${path}`;
+    const stream = mock.request(requestHeaders(httpMethod, whole, Object.entries(headers)));
+    stream.on("error", () => {});
+    if (httpMethod !== "GET") stream.end(Buffer.from(body, "base64"));
+    const [statusCode, answered] = await headOf(stream);
+    const bytes = await buffer(stream);
+    return { statusCode, headers: answered, body: bytes.toString("base64"), isBase64Encoded: true };
+  };
 }
 
 function requestHeaders(

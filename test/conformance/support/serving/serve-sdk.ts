@@ -5,17 +5,20 @@ import { createServer } from "node:http2";
 
 import { createEndpointHandler } from "@restatedev/restate-sdk";
 import { createEndpointHandler as createFetchHandler } from "@restatedev/restate-sdk/fetch";
+import { createEndpointHandler as createLambdaHandler } from "@restatedev/restate-sdk/lambda";
 
 import { serveGrpc } from "../../../../src/endpoint/index.ts";
 import { sdkServices } from "../sdk-services.ts";
 import type { ServeWay } from "../way.ts";
 import { connectBeside } from "./connect-beside.ts";
 import { listen } from "./listen.ts";
+import { serveFunction } from "./serve-function.ts";
 import { type Served, servedAt } from "./served.ts";
 
 /** Serves all SDK services. */
 export async function serveSdk(way: ServeWay): Promise<Served> {
   const options = { services: sdkServices, logger: () => {} };
+  if (way === "lambda") return await serveFunction("sdk", "1", createLambdaHandler(options));
   if (way === "grpc") {
     const handler = createFetchHandler({ ...options, bidirectional: true });
     const served = await serveGrpc(handler, { port: 0, host: "127.0.0.1" });

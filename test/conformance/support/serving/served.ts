@@ -17,6 +17,8 @@ export interface Served {
   readonly uri: string;
   /** What its registration has to say besides. */
   readonly registration: JsonObject;
+  /** What a server has to be started with. */
+  readonly settings?: Readonly<Record<string, string>>;
   /** Makes a server reach it that has just started; needed by handlers that dial in. */
   follow(server: ServerOrigins): Promise<void>;
   close(): void;

@@ -1,6 +1,6 @@
 // Requests and signatures that the description of the protocol gives as examples.
 import { expect, test } from "vitest";
-import { signRequest } from "../../../src/snapshots/object-store/sign-request.ts";
+import { signRequest } from "../../../src/aws/sign-request.ts";
 
 const EMPTY = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
@@ -10,6 +10,7 @@ const facts = {
     secretAccessKey: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY",
     sessionToken: undefined,
   },
+  service: "s3" as const,
   region: "us-east-1",
   nowMs: Date.parse("2013-05-24T00:00:00Z"),
 };
@@ -79,4 +80,15 @@ test("the token of temporary keys is sent and signed", () => {
 
   expect(headers["x-amz-security-token"]).toBe("token");
   expect(headers["authorization"]).toContain("x-amz-date;x-amz-security-token,");
+});
+
+test("a path of Lambda is encoded twice, as by the official signer", () => {
+  const path = "/2015-03-31/functions/shop%3A%24LATEST/invocations";
+  const request = { method: "POST", path, query: {}, headers: { host: "lambda.example" } };
+
+  const headers = signRequest({ ...request, bodySha256: EMPTY }, { ...facts, service: "lambda" });
+
+  expect(headers["authorization"]?.split("Signature=")[1]).toBe(
+    "49550b530d8e4865a92a20e50d14af585ef367cf9f6836e6f899448e2d2a16c8",
+  );
 });

@@ -1,5 +1,5 @@
 /**
- * Signatures of requests to S3, as "AWS Signature Version 4" describes them, in headers.
+ * Signatures of requests to AWS, as "AWS Signature Version 4" describes them, in headers.
  *
  * @see https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_sigv-create-signed-request.html
  */
@@ -25,25 +25,25 @@ export interface UnsignedRequest {
 /** What signing takes besides the request. */
 export interface SigningFacts {
   readonly credentials: Credentials;
+  readonly service: "lambda" | "s3" | "sts";
   readonly region: string;
-  /** Milliseconds since the epoch; stores refuse what is 15 minutes off. */
+  /** Milliseconds since the epoch; services refuse what is 15 minutes off. */
   readonly nowMs: number;
 }
 
 const ALGORITHM = "AWS4-HMAC-SHA256";
-const SERVICE = "s3";
 
 /** All headers to send: those of the request, and what proves who sends it. */
 export function signRequest(
   request: UnsignedRequest,
-  { credentials, region, nowMs }: SigningFacts,
+  { credentials, service, region, nowMs }: SigningFacts,
 ): Record<string, string> {
   const time = new Date(nowMs).toISOString().replace(/[-:]|\.\d{3}/g, "");
   const date = time.slice(0, 8);
   const { sessionToken } = credentials;
   const headers: Record<string, string> = {
     ...request.headers,
-    "x-amz-content-sha256": request.bodySha256,
+    ...(service === "s3" ? { "x-amz-content-sha256": request.bodySha256 } : {}),
     "x-amz-date": time,
     ...(sessionToken === undefined ? {} : { "x-amz-security-token": sessionToken }),
   };
@@ -51,16 +51,17 @@ export function signRequest(
   const signedHeaders = names.join(";");
   const canonical = [
     request.method,
-    request.path,
+    // All services but S3 sign the path encoded a second time.
+    service === "s3" ? request.path : encodePath(request.path),
     encodeQuery(request.query),
     ...names.map((name) => `${name}:${(headers[name] ?? "").trim().replace(/\s+/g, " ")}`),
     "",
     signedHeaders,
     request.bodySha256,
   ].join("\n");
-  const scope = `${date}/${region}/${SERVICE}/aws4_request`;
+  const scope = `${date}/${region}/${service}/aws4_request`;
   const text = [ALGORITHM, time, scope, sha256(canonical)].join("\n");
-  const key = signingKey(credentials.secretAccessKey, date, region);
+  const key = signingKey(credentials.secretAccessKey, scope);
   const signature = createHmac("sha256", key).update(text).digest("hex");
   headers["authorization"] =
     `${ALGORITHM} Credential=${credentials.accessKeyId}/${scope}, ` +
@@ -88,11 +89,10 @@ function encodeText(text: string): string {
   );
 }
 
-function signingKey(secret: string, date: string, region: string): Buffer {
-  const derive = (key: string | Buffer, text: string) =>
-    createHmac("sha256", key).update(text).digest();
-  const ofDate = derive(`AWS4${secret}`, date);
-  return derive(derive(derive(ofDate, region), SERVICE), "aws4_request");
+/** Derived from the secret by each part of the scope in turn. */
+function signingKey(secret: string, scope: string): Buffer {
+  const derive = (key: Buffer, part: string) => createHmac("sha256", key).update(part).digest();
+  return scope.split("/").reduce(derive, Buffer.from(`AWS4${secret}`));
 }
 
 function sha256(text: string): string {

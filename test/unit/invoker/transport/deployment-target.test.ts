@@ -1,9 +1,6 @@
 import { describe, expect, test } from "vitest";
 
-import {
-  deploymentPath,
-  parseDeploymentUri,
-} from "../../../../src/invoker/transport/deployment-address.ts";
+import { deploymentPath, targetOf } from "../../../../src/invoker/transport/deployment-target.ts";
 
 describe("a deployment URI", () => {
   test.each([
@@ -14,12 +11,19 @@ describe("a deployment URI", () => {
     ["https://h:443", true, "h", 443, "h", "/discover"],
     ["http://[::1]:9080/p", false, "::1", 9080, "[::1]:9080", "/p/discover"],
   ] as const)("%s is split", (uri, secure, host, port, authority, path) => {
-    const target = parseDeploymentUri(uri);
+    const target = targetOf(uri);
     expect(target).toMatchObject({ secure, host, port, authority });
-    expect(deploymentPath(target, "/discover")).toBe(path);
+    expect(deploymentPath(uri, "/discover")).toBe(path);
   });
 
-  test.each(["", "localhost:9080", "ftp://h", "/path", "http://"])("%j is refused", (uri) => {
-    expect(() => parseDeploymentUri(uri)).toThrow(/not an absolute URI of http/);
+  test.each([
+    "",
+    "localhost:9080",
+    "ftp://h",
+    "/path",
+    "http://",
+    "arn:aws:lambda:eu-west-1:123456789012:function:f:1",
+  ])("%j is refused", (uri) => {
+    expect(() => targetOf(uri)).toThrow(/not an absolute URI of http/);
   });
 });

@@ -1,6 +1,6 @@
 /**
- * Reads the few elements that S3 answers with. No parser of XML: names are known, elements that are
- * read hold text only, and nothing of it is kept or executed.
+ * Reads the few elements that S3 and STS answer with. No parser of XML: names are known, elements
+ * that are read hold text only, and nothing of it is kept or executed.
  */
 
 const ENTITIES: Readonly<Record<string, string>> = {

@@ -1,0 +1,32 @@
+import { exec } from "node:child_process";
+import type { AwsWorld } from "./aws-host.ts";
+import { CredentialsError, type IssuedCredentials, readIssuedJson } from "./credentials.ts";
+
+const TIMEOUT_MS = 60_000;
+const OUTPUT_BYTES_MAX = 256 * 1024;
+
+/**
+ * Runs the `credential_process` of a profile. Errors quote neither the command nor its output,
+ * since either may contain secrets.
+ *
+ * @throws CredentialsError
+ */
+export async function runCredentialProcess(
+  command: string,
+  profile: string,
+  { environment }: AwsWorld,
+): Promise<IssuedCredentials> {
+  const origin = `The credential_process of the profile "${profile}"`;
+  const limits = { timeout: TIMEOUT_MS, maxBuffer: OUTPUT_BYTES_MAX };
+  const output = await new Promise<string>((resolve, reject) => {
+    const child = exec(command, { env: environment, ...limits }, (error, stdout) => {
+      if (error === null) return resolve(stdout);
+      const reason = error.killed
+        ? `did not finish in ${TIMEOUT_MS / 1_000} s`
+        : `failed with exit code ${error.code ?? error.signal}`;
+      reject(new CredentialsError(`${origin} ${reason}. Run it as the node's user to see why`));
+    });
+    child.stdin?.end();
+  });
+  return readIssuedJson(output, origin);
+}

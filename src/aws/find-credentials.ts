@@ -1,0 +1,88 @@
+import type { AwsHost } from "./aws-host.ts";
+import {
+  CredentialCache,
+  type CredentialProvider,
+  type CredentialSource,
+  CredentialsError,
+  keyPair,
+} from "./credentials.ts";
+import { containerRole, instanceRole } from "./machine-roles.ts";
+import { profileSource, type Search, variableKeys } from "./profile-source.ts";
+import { readProfiles } from "./profiles.ts";
+import { assumeRoleWithToken } from "./sts.ts";
+
+/** What the configuration says about credentials. */
+export interface CredentialSettings {
+  readonly accessKeyId?: string | undefined;
+  readonly secretAccessKey?: string | undefined;
+  readonly sessionToken?: string | undefined;
+  /** Name of a profile in the files of the AWS tools. */
+  readonly profile: string | undefined;
+  /** Whose endpoint of STS is asked for roles. */
+  readonly region: string;
+}
+
+const NONE =
+  "There are no credentials for AWS. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, name a " +
+  "profile with aws-profile, or give this container or instance a role";
+
+/**
+ * Finds where credentials come from: the configuration, the variables of the AWS tools (unless
+ * the configuration names a profile), the profile, a web identity, the container, the instance.
+ * The first that is set up counts, even if it fails later: a node must not change its identity
+ * because a service is down. Nothing is sent before the first `get`.
+ *
+ * @throws CredentialsError if there is none, or a profile cannot be used
+ */
+export function findCredentials(settings: CredentialSettings, host: AwsHost): CredentialProvider {
+  chooseSource(settings, host);
+  // Each renewal reads the files again.
+  return new CredentialCache(() => chooseSource(settings, host)(), host);
+}
+
+/** The region that the variables or the profile name. */
+export function findRegion(profile: string | undefined, host: AwsHost): string | undefined {
+  const { environment } = host;
+  const name = profile || environment["AWS_PROFILE"] || "default";
+  return (
+    environment["AWS_REGION"] ||
+    environment["AWS_DEFAULT_REGION"] ||
+    readProfiles(host).byName.get(name)?.get("region")
+  );
+}
+
+function chooseSource(settings: CredentialSettings, host: AwsHost): CredentialSource {
+  const configured = keyPair(settings.accessKeyId, settings.secretAccessKey, settings.sessionToken);
+  if (configured !== undefined) return () => Promise.resolve(configured);
+  const inherited = settings.profile ? undefined : variableKeys(host);
+  if (inherited !== undefined) return inherited;
+  const search = { host, profiles: readProfiles(host), region: settings.region };
+  const name = settings.profile || host.environment["AWS_PROFILE"] || "default";
+  const hasProfile = name !== "default" || search.profiles.byName.has(name);
+  return (
+    (hasProfile ? profileSource(name, search) : undefined) ??
+    webIdentity(search) ??
+    containerRole(host) ??
+    lastResort(host)
+  );
+}
+
+function webIdentity({ host, region }: Search): CredentialSource | undefined {
+  const { environment } = host;
+  const tokenFile = environment["AWS_WEB_IDENTITY_TOKEN_FILE"];
+  if (!tokenFile) return undefined;
+  const roleArn = environment["AWS_ROLE_ARN"];
+  if (!roleArn) throw new CredentialsError("AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN");
+  const role = { roleArn, region, sessionName: environment["AWS_ROLE_SESSION_NAME"] };
+  return () => assumeRoleWithToken(role, tokenFile, host);
+}
+
+/** Nothing tells whether this machine is an instance: most that get here just lack their keys. */
+function lastResort(host: AwsHost): CredentialSource {
+  const source = instanceRole(host);
+  if (source === undefined) throw new CredentialsError(NONE);
+  return () =>
+    source().catch(({ message, isTemporary }: CredentialsError) => {
+      throw new CredentialsError(`${NONE}. ${message}`, isTemporary);
+    });
+}

@@ -1,0 +1,12 @@
+/**
+ * What every client of AWS needs: credentials, found as the AWS tools find them and renewed before
+ * they expire; the addresses of services; signatures of requests.
+ */
+export type { AwsHost, AwsWorld } from "./aws-host.ts";
+export { readTextFile } from "./aws-host.ts";
+export { CredentialCache, type CredentialProvider, CredentialsError } from "./credentials.ts";
+export { endpointOf } from "./endpoints.ts";
+export { findCredentials, findRegion } from "./find-credentials.ts";
+export { type Credentials, encodePath, encodeQuery, signRequest } from "./sign-request.ts";
+export { assumeRole } from "./sts.ts";
+export { insideElements, textOfElement } from "./xml-text.ts";

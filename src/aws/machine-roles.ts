@@ -1,0 +1,72 @@
+/** The role of the container (ECS, EKS Pod Identity) or of the instance (EC2) that a node is in. */
+import { askService, isTemporary, type ServiceRequest, serviceUrl } from "./ask-service.ts";
+import type { AwsHost, AwsWorld } from "./aws-host.ts";
+import { type CredentialSource, CredentialsError, readIssuedJson } from "./credentials.ts";
+
+const ECS_ADDRESS = "http://169.254.170.2";
+/** Hosts that may get a container's token without TLS: this machine, and the agents of AWS. */
+const AGENT_HOSTS = /^(?:localhost|127(?:\.\d+){3}|169\.254\.170\.23?|\[(?:::1|fd00:ec2::23)\])$/;
+const INSTANCE_ADDRESSES = { ipv4: "http://169.254.169.254", ipv6: "http://[fd00:ec2::254]" };
+const ROLES_PATH = "/latest/meta-data/iam/security-credentials/";
+const CONTAINER = "The credentials endpoint of the container";
+const INSTANCE = "The instance metadata service";
+
+/** Where the variables say that the credentials of a container are. */
+export function containerUrl({ environment }: AwsWorld): URL | undefined {
+  const path = environment["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"];
+  const address = path ? ECS_ADDRESS + path : environment["AWS_CONTAINER_CREDENTIALS_FULL_URI"];
+  if (!address) return undefined;
+  const name = `AWS_CONTAINER_CREDENTIALS_${path ? "RELATIVE" : "FULL"}_URI`;
+  const url = serviceUrl(address, name);
+  if (url.protocol === "https:" || AGENT_HOSTS.test(url.hostname)) return url;
+  throw new CredentialsError(`${name} needs https:// for another machine, such as ${url.host}`);
+}
+
+/** The role of the container; `undefined` outside of one. */
+export function containerRole(host: AwsHost): CredentialSource | undefined {
+  const url = containerUrl(host);
+  if (url === undefined) return undefined;
+  return async () => {
+    const { environment } = host;
+    const file = environment["AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"];
+    const token = file ? host.readFile(file) : environment["AWS_CONTAINER_AUTHORIZATION_TOKEN"];
+    if (file && !token) throw new CredentialsError(`Cannot read the container's token ${file}`);
+    const headers = token ? { authorization: token.trim() } : {};
+    const text = await read({ origin: CONTAINER, method: "GET", url, headers }, host);
+    return readIssuedJson(text, CONTAINER);
+  };
+}
+
+/** Where the instance metadata service is; `undefined` if it must not be asked. */
+export function instanceUrl({ environment, mayAskInstance }: AwsWorld): URL | undefined {
+  if (environment["AWS_EC2_METADATA_DISABLED"]?.toLowerCase() === "true") return undefined;
+  const name = "AWS_EC2_METADATA_SERVICE_ENDPOINT";
+  const given = environment[name];
+  if (given) return serviceUrl(given, name);
+  if (mayAskInstance !== true) return undefined;
+  const isIpv6 = environment[`${name}_MODE`]?.toLowerCase() === "ipv6";
+  return new URL(INSTANCE_ADDRESSES[isIpv6 ? "ipv6" : "ipv4"]);
+}
+
+/** The role of the instance, by IMDSv2: every request shows a token that is asked for first. */
+export function instanceRole(host: AwsHost): CredentialSource | undefined {
+  const base = instanceUrl(host);
+  if (base === undefined) return undefined;
+  const ask = (method: "GET" | "PUT", path: string, headers: ServiceRequest["headers"]) =>
+    read({ origin: INSTANCE, method, url: new URL(path, base), headers }, host);
+  return async () => {
+    const lifetime = { "x-aws-ec2-metadata-token-ttl-seconds": "60" };
+    const token = await ask("PUT", "/latest/api/token", lifetime);
+    const headers = { "x-aws-ec2-metadata-token": token.trim() };
+    const [role = ""] = (await ask("GET", ROLES_PATH, headers)).trim().split("\n", 1);
+    return readIssuedJson(await ask("GET", ROLES_PATH + role, headers), INSTANCE);
+  };
+}
+
+async function read(request: Omit<ServiceRequest, "isLocal">, host: AwsHost): Promise<string> {
+  const { status, text } = await askService({ ...request, isLocal: true }, host);
+  if (status === 200) return text;
+  const hasNoRole = status === 404 && request.url.pathname === ROLES_PATH;
+  const reason = hasNoRole ? "says that this instance has no role" : `answered with ${status}`;
+  throw new CredentialsError(`${request.origin} ${reason}`, isTemporary(status));
+}

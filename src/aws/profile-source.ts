@@ -1,0 +1,111 @@
+/** What the settings of a profile say about its credentials. */
+import type { AwsHost } from "./aws-host.ts";
+import { runCredentialProcess } from "./credential-process.ts";
+import { type CredentialSource, CredentialsError, keyPair } from "./credentials.ts";
+import { containerRole, instanceRole } from "./machine-roles.ts";
+import type { Profile, Profiles } from "./profiles.ts";
+import { assumeRole, assumeRoleWithToken } from "./sts.ts";
+
+/** What one search for credentials has read. */
+export interface Search {
+  readonly host: AwsHost;
+  readonly profiles: Profiles;
+  /** Whose endpoint of STS is asked. */
+  readonly region: string;
+}
+
+/** The keys in the variables of the AWS tools. */
+export function variableKeys({ environment }: AwsHost): CredentialSource | undefined {
+  const keys = keyPair(
+    environment["AWS_ACCESS_KEY_ID"]?.trim(),
+    environment["AWS_SECRET_ACCESS_KEY"]?.trim(),
+    environment["AWS_SESSION_TOKEN"]?.trim(),
+  );
+  return keys && (() => Promise.resolve(keys));
+}
+
+const NAMED_SOURCES = new Map([
+  ["Environment", variableKeys],
+  ["EcsContainer", containerRole],
+  ["Ec2InstanceMetadata", instanceRole],
+]);
+
+/**
+ * The source of a profile; `undefined` if the profile says nothing about credentials.
+ *
+ * @param users the profiles that lead here by `source_profile`
+ * @throws CredentialsError if it does not exist, or its settings cannot work
+ */
+export function profileSource(
+  name: string,
+  search: Search,
+  users: readonly string[] = [],
+): CredentialSource | undefined {
+  const { host, profiles } = search;
+  const profile = profiles.byName.get(name);
+  if (profile === undefined) throw unusable(name, `is not in ${profiles.places}`);
+  const keys = keysOf(name, profile);
+  // A profile with keys ends a chain, and so it may be its own source.
+  if (keys !== undefined && users.length > 0) return keys;
+  if (users.includes(name)) {
+    throw unusable(name, `is its own source_profile: ${[...users, name].join(" → ")}`);
+  }
+  if (profile.has("role_arn")) return roleSource(profile, search, [...users, name]);
+  if (keys !== undefined) return keys;
+  const command = profile.get("credential_process");
+  if (command !== undefined) return () => runCredentialProcess(command, name, host);
+  if (!profile.has("sso_session") && !profile.has("sso_start_url")) return undefined;
+  throw unusable(
+    name,
+    "uses single sign-on, which only the AWS command line can do. Use another profile with " +
+      `credential_process = aws configure export-credentials --profile ${name}`,
+  );
+}
+
+function keysOf(name: string, profile: Profile): CredentialSource | undefined {
+  const id = profile.get("aws_access_key_id");
+  const secret = profile.get("aws_secret_access_key");
+  const keys = keyPair(id, secret, profile.get("aws_session_token"));
+  if (keys !== undefined) return () => Promise.resolve(keys);
+  if (id === undefined && secret === undefined) return undefined;
+  throw unusable(
+    name,
+    `has no ${id === undefined ? "aws_access_key_id" : "aws_secret_access_key"}`,
+  );
+}
+
+/** @param chain ends with the name of this profile */
+function roleSource(profile: Profile, search: Search, chain: readonly string[]): CredentialSource {
+  const { host, region } = search;
+  const name = chain.at(-1) ?? "";
+  const role = {
+    roleArn: profile.get("role_arn") ?? "",
+    region,
+    sessionName: profile.get("role_session_name"),
+    externalId: profile.get("external_id"),
+    durationSeconds: profile.get("duration_seconds"),
+  };
+  if (profile.has("mfa_serial")) throw unusable(name, "has mfa_serial, but a node has no codes");
+  const tokenFile = profile.get("web_identity_token_file");
+  if (tokenFile !== undefined) return () => assumeRoleWithToken(role, tokenFile, host);
+  const other = profile.get("source_profile");
+  const named = profile.get("credential_source");
+  if ((other === undefined) === (named === undefined)) {
+    const choices = "source_profile, credential_source and web_identity_token_file";
+    throw unusable(name, `has a role_arn, which needs exactly one of ${choices}`);
+  }
+  const find = NAMED_SOURCES.get(named ?? "");
+  if (named !== undefined && find === undefined) {
+    const known = [...NAMED_SOURCES.keys()].join(", ");
+    throw unusable(name, `has the credential_source "${named}"; known are ${known}`);
+  }
+  const source = other === undefined ? find?.(host) : profileSource(other, search, chain);
+  if (source === undefined) {
+    throw unusable(name, `takes credentials from "${other ?? named}", which has none`);
+  }
+  return async () => assumeRole(role, await source(), host);
+}
+
+function unusable(name: string, problem: string): CredentialsError {
+  return new CredentialsError(`The AWS profile "${name}" ${problem}`);
+}

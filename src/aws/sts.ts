@@ -1,0 +1,90 @@
+/** Temporary credentials of a role, from the AWS Security Token Service. */
+import { hash } from "node:crypto";
+import { askService, isTemporary, serviceUrl } from "./ask-service.ts";
+import type { AwsHost } from "./aws-host.ts";
+import { CredentialsError, type IssuedCredentials, readIssued } from "./credentials.ts";
+import { endpointOf } from "./endpoints.ts";
+import { type Credentials, encodeQuery, signRequest } from "./sign-request.ts";
+import { textOfElement } from "./xml-text.ts";
+
+/** A role, and how to ask for it. */
+export interface RoleRequest {
+  readonly roleArn: string;
+  /** Whose endpoint of STS is asked. */
+  readonly region: string;
+  readonly sessionName?: string | undefined;
+  readonly externalId?: string | undefined;
+  readonly durationSeconds?: string | undefined;
+}
+
+/**
+ * Assumes a role with other credentials.
+ *
+ * @throws CredentialsError
+ */
+export function assumeRole(
+  role: RoleRequest,
+  credentials: Credentials,
+  host: AwsHost,
+): Promise<IssuedCredentials> {
+  const external = role.externalId ? { ExternalId: role.externalId } : {};
+  return askSts(role, { fields: { Action: "AssumeRole", ...external }, credentials }, host);
+}
+
+/**
+ * Assumes a role with the token of an identity provider. Kubernetes replaces the file regularly.
+ *
+ * @throws CredentialsError
+ */
+export async function assumeRoleWithToken(
+  role: RoleRequest,
+  tokenFile: string,
+  host: AwsHost,
+): Promise<IssuedCredentials> {
+  const token = host.readFile(tokenFile)?.trim();
+  if (!token) throw new CredentialsError(`Cannot read a web identity token from ${tokenFile}`);
+  const fields = { Action: "AssumeRoleWithWebIdentity", WebIdentityToken: token };
+  return await askSts(role, { fields }, host);
+}
+
+interface Question {
+  readonly fields: Readonly<Record<string, string>>;
+  /** Without them, the request is not signed. */
+  readonly credentials?: Credentials;
+}
+
+async function askSts(
+  { roleArn, region, sessionName, durationSeconds }: RoleRequest,
+  { fields, credentials }: Question,
+  host: AwsHost,
+): Promise<IssuedCredentials> {
+  const nowMs = host.clock.nowMs();
+  const url = serviceUrl(endpointOf("sts", region, host.environment), "The endpoint of STS");
+  const body = encodeQuery({
+    ...fields,
+    Version: "2011-06-15",
+    RoleArn: roleArn,
+    // The name that the original gives, which trust policies may ask for.
+    RoleSessionName: sessionName || `restate-${Math.floor(nowMs / 1_000)}`,
+    ...(durationSeconds ? { DurationSeconds: durationSeconds } : {}),
+  });
+  const plain = { host: url.host, "content-type": "application/x-www-form-urlencoded" };
+  const unsigned = { method: "POST", path: url.pathname, query: {}, headers: plain };
+  const headers =
+    credentials === undefined
+      ? plain
+      : signRequest(
+          { ...unsigned, bodySha256: hash("sha256", body) },
+          { credentials, service: "sts", region, nowMs },
+        );
+  const request = { origin: "STS", method: "POST", url, headers, body, isLocal: false } as const;
+  const { status, text } = await askService(request, host);
+  if (status === 200) return readIssued((name) => textOfElement(text, name)?.trim(), "STS");
+  const code = textOfElement(text, "Code") ?? `status ${status}`;
+  // After a wrong signature, STS quotes the request with its session token.
+  const [message = ""] = (textOfElement(text, "Message") ?? "").split("\n", 1);
+  throw new CredentialsError(
+    `STS refused the role ${roleArn}: ${code} ${message}`.trim(),
+    isTemporary(status) || code === "Throttling" || code === "IDPCommunicationError",
+  );
+}

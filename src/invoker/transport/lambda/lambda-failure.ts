@@ -1,0 +1,74 @@
+/** Explains the answers of Lambda that contain no result; the texts begin as the original's. */
+import type { FetchedResponse } from "../fetch-once.ts";
+import { TransportError } from "../transport.ts";
+import { LAMBDA_PAYLOAD_BYTES_MAX } from "./lambda-event.ts";
+
+const PRINTED_BYTES_MAX = 2_000;
+
+const SERVICE_ADVICE: ReadonlyMap<string, string> = new Map([
+  [
+    "TooManyRequestsException",
+    "The node has slowed down, but Lambda still throttles the function: raise its concurrency",
+  ],
+  ["ResourceNotFoundException", "Check the ARN, and that its version or alias still exists"],
+  [
+    "AccessDeniedException",
+    "The node's identity, or the assumed role, needs lambda:InvokeFunction for this ARN",
+  ],
+  ["UnrecognizedClientException", "Check the AWS credentials of the node"],
+  ["InvalidSignatureException", "Check the secret key and the clock of the node"],
+]);
+
+const FUNCTION_ADVICE: readonly (readonly [RegExp, string])[] = [
+  [
+    /ResponseSizeTooLarge/,
+    `AWS Lambda returns at most ${LAMBDA_PAYLOAD_BYTES_MAX} bytes in base64: keep large results ` +
+      "in a store such as S3 and return their keys",
+  ],
+  [
+    /Sandbox\.Timedout|Task timed out/,
+    "Raise the timeout of the function above the time of its longest step",
+  ],
+  [/Runtime\.OutOfMemory/, "Give the function more memory"],
+];
+
+/** The name of the error with which Lambda has refused a call. */
+export function errorNameOf({ status, headers }: FetchedResponse): string {
+  return headers.get("x-amzn-errortype")?.split(":", 1)[0] ?? `status ${status}`;
+}
+
+/** Why an answer has no result; `undefined` if it has one. */
+export function failureOf(answer: FetchedResponse): TransportError | undefined {
+  const { status, headers, body } = answer;
+  if (status === 200 && !headers.has("x-amz-function-error")) return undefined;
+  const text = new TextDecoder().decode(body.subarray(0, PRINTED_BYTES_MAX));
+  if (status === 200) {
+    const advice = FUNCTION_ADVICE.find(([pattern]) => pattern.test(text))?.[1];
+    const reason = `function returned an error during execution: ${text}`;
+    return new TransportError("LAMBDA_FAILED", withAdvice(reason, advice));
+  }
+  const name = errorNameOf(answer);
+  // Only its first line: after a wrong signature, AWS quotes the request with its session token.
+  const [message = ""] = (messageOf(body) ?? text).split(/\n|\\n/, 1);
+  const reason = `lambda service returned error: service error: ${name}: ${message}`;
+  // 409: the function is still being created or updated.
+  const isLasting = status < 500 && status !== 409;
+  return new TransportError(
+    isLasting ? "LAMBDA_REFUSED" : "LAMBDA_FAILED",
+    withAdvice(reason, SERVICE_ADVICE.get(name)),
+  );
+}
+
+function messageOf(body: Uint8Array): string | undefined {
+  try {
+    const fields = JSON.parse(new TextDecoder().decode(body)) as Record<string, unknown>;
+    const message = fields["message"] ?? fields["Message"];
+    return typeof message === "string" ? message.slice(0, PRINTED_BYTES_MAX) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function withAdvice(reason: string, advice: string | undefined): string {
+  return advice === undefined ? reason : `${reason.replace(/\.$/, "")}. ${advice}`;
+}

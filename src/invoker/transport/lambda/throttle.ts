@@ -1,0 +1,104 @@
+import type { ScheduledCall, Scheduler } from "#base/clock";
+
+const FIRST_PAUSE_MS = 50;
+const PAUSE_MS_MAX = 2_000;
+/** How much more is tried after each pause. */
+const GROWTH = 1.25;
+
+/** A call that waits for its turn. */
+type Waiter = PromiseWithResolvers<void>;
+
+/**
+ * Keeps the calls of a function within what Lambda accepts, which only its refusals tell.
+ *
+ * After a refusal, no more calls run than were running then, and the others queue. After each
+ * pause, a few more are tried; pauses double while Lambda finishes no call. Once the queue is
+ * empty, there is no limit again.
+ */
+export class Throttle {
+  readonly #scheduler: Scheduler;
+  readonly #jitter: () => number;
+  /** Calls that were refused before go first. */
+  readonly #refused = new Set<Waiter>();
+  readonly #fresh = new Set<Waiter>();
+  #running = 0;
+  #limit = Infinity;
+  #pauseMs = FIRST_PAUSE_MS;
+  #pause: ScheduledCall | undefined;
+  #wasRefused = false;
+
+  /** @param jitter gives numbers from 0 to 1, so that nodes do not try in step */
+  constructor(scheduler: Scheduler, jitter: () => number) {
+    this.#scheduler = scheduler;
+    this.#jitter = jitter;
+  }
+
+  get waiting(): number {
+    return this.#refused.size + this.#fresh.size;
+  }
+
+  /** Resolves when the call may start; the caller must `leave` afterwards. */
+  enter(signal: AbortSignal, wasRefused: boolean): Promise<void> {
+    if (signal.aborted) return Promise.reject(signal.reason);
+    const waiter = Promise.withResolvers<void>();
+    const queue = wasRefused ? this.#refused : this.#fresh;
+    queue.add(waiter);
+    this.#admit();
+    if (!queue.has(waiter)) return waiter.promise;
+    const withdraw = () => {
+      if (queue.delete(waiter)) waiter.reject(signal.reason);
+    };
+    signal.addEventListener("abort", withdraw);
+    return waiter.promise.finally(() => signal.removeEventListener("abort", withdraw));
+  }
+
+  leave(isRefused: boolean): void {
+    this.#running--;
+    if (isRefused) {
+      this.#limit = Math.min(this.#limit, this.#running);
+      this.#wasRefused = true;
+      if (this.#pause === undefined) this.#wait();
+    } else {
+      this.#pauseMs = FIRST_PAUSE_MS;
+      this.#admit();
+    }
+  }
+
+  /** A call has given up. If Lambda runs none at all, the queue fails for the same reason. */
+  giveUp(error: Error): void {
+    if (this.#running > 0) return;
+    for (const queue of [this.#refused, this.#fresh]) {
+      for (const waiter of queue) waiter.reject(error);
+      queue.clear();
+    }
+  }
+
+  close(): void {
+    this.#pause?.cancel();
+  }
+
+  #admit(): void {
+    for (const queue of [this.#refused, this.#fresh]) {
+      for (const waiter of queue) {
+        if (this.#running >= this.#limit) return;
+        queue.delete(waiter);
+        this.#running++;
+        waiter.resolve();
+      }
+    }
+  }
+
+  #wait(): void {
+    const pauseMs = this.#pauseMs * (0.5 + this.#jitter() / 2);
+    this.#pause = this.#scheduler.after(pauseMs, () => this.#tryMore());
+  }
+
+  #tryMore(): void {
+    this.#pause = undefined;
+    this.#pauseMs = this.#wasRefused ? Math.min(2 * this.#pauseMs, PAUSE_MS_MAX) : FIRST_PAUSE_MS;
+    this.#wasRefused = false;
+    this.#limit = this.waiting === 0 ? Infinity : Math.floor(this.#limit * GROWTH) + 1;
+    this.#admit();
+    if (this.#limit !== Infinity) this.#wait();
+  }
+}

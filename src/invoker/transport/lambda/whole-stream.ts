@@ -1,0 +1,98 @@
+/** A stream whose request is sent when it is complete, and whose response comes in one piece. */
+import type { FetchedResponse } from "../fetch-once.ts";
+import type { RequestStream, StreamHandlers, TransportError } from "../transport.ts";
+
+/** The response is handed over in parts, so that its reader can pause between them. */
+const CHUNK_BYTES = 256 * 1024;
+
+export interface WholeStreamParts {
+  readonly handlers: StreamHandlers;
+  /** Rejects with a `TransportError`. */
+  exchange(body: Buffer): Promise<FetchedResponse>;
+  onOver(): void;
+}
+
+export class WholeStream implements RequestStream {
+  readonly bufferedBytes = 0;
+  /** Set by the transport. */
+  hidesSteps = false;
+  readonly #parts: WholeStreamParts;
+  readonly #abandon = new AbortController();
+  /** Undefined once the request has ended. */
+  #written: Uint8Array[] | undefined = [];
+  /** What is left of the response. */
+  #unread: Uint8Array | undefined;
+  #isPaused = false;
+  #isOver = false;
+
+  constructor(parts: WholeStreamParts) {
+    this.#parts = parts;
+  }
+
+  /** Aborted when the response is no longer wanted. */
+  get signal(): AbortSignal {
+    return this.#abandon.signal;
+  }
+
+  write(data: Uint8Array | readonly Uint8Array[]): boolean {
+    for (const chunk of data instanceof Uint8Array ? [data] : data) this.#written?.push(chunk);
+    return true;
+  }
+
+  end(): void {
+    if (this.#written === undefined) return;
+    const body = Buffer.concat(this.#written);
+    this.#written = undefined;
+    this.#parts.exchange(body).then(
+      (response) => this.#respond(response),
+      (error: TransportError) => this.fail(error),
+    );
+  }
+
+  reset(): void {
+    if (this.#finish()) this.#abandon.abort();
+  }
+
+  fail(error: TransportError): void {
+    if (this.#isOver) return;
+    this.reset();
+    this.#parts.handlers.onError(error);
+  }
+
+  pauseReading(): void {
+    this.#isPaused = true;
+  }
+
+  resumeReading(): void {
+    this.#isPaused = false;
+    process.nextTick(() => this.#deliver());
+  }
+
+  #respond({ status, headers, body }: FetchedResponse): void {
+    if (this.#isOver) return;
+    this.#unread = body;
+    this.hidesSteps = false;
+    this.#parts.handlers.onHead(status, headers);
+    this.#deliver();
+  }
+
+  #deliver(): void {
+    const { handlers } = this.#parts;
+    while (this.#unread !== undefined && !this.#isPaused) {
+      const chunk = this.#unread.subarray(0, CHUNK_BYTES);
+      this.#unread = this.#unread.subarray(chunk.length);
+      if (chunk.length > 0) handlers.onData(chunk);
+      else if (this.#finish()) handlers.onEnd();
+    }
+  }
+
+  /** False if it was over before. */
+  #finish(): boolean {
+    if (this.#isOver) return false;
+    this.#isOver = true;
+    this.#written = undefined;
+    this.#unread = undefined;
+    this.#parts.onOver();
+    return true;
+  }
+}
