@@ -128,6 +128,20 @@ groups:
         annotations:
           summary: "{{ $labels.node_name }}: Invocations fail again and again, and are still retried"
           description: "Correct the handler, or pause, cancel or kill the invocations by id"
+      - alert: StetSubscriptionStuck
+        expr: max by (cluster_name, node_name) (stet_condition{code="SUBSCRIPTION_STUCK"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: A subscription makes no progress"
+          description: '"stet subscriptions describe" tells why; its records wait in the source meanwhile'
+      - alert: StetSubscriptionRecordsRefused
+        expr: max by (cluster_name, node_name) (stet_condition{code="SUBSCRIPTION_RECORDS_REFUSED"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: An outbox has rows that cannot become calls"
+          description: "Their column error tells why: correct them and set it to NULL, or delete them"
       - alert: StetScheduleStopped
         expr: max by (cluster_name, node_name) (stet_condition{code="SCHEDULE_STOPPED"}) > 0
         for: 1m
@@ -219,6 +233,13 @@ groups:
         annotations:
           summary: "{{ $labels.node_name }}: The cluster is paused since it was restored: it runs nothing, and refuses calls"
           description: 'Check which invocations would continue, then let the cluster work with "stet cluster release"'
+      - alert: StetChangeFeedStalled
+        expr: max by (cluster_name, node_name) (stet_condition{code="CHANGE_FEED_STALLED"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: The change feed cannot be published to Kafka or exported"
+          description: 'Fix the cause before the retention removes the waiting changes; "stet change-feed status" shows how many wait, and whether some are lost'
       - alert: StetAuditLate
         expr: max by (cluster_name, node_name) (stet_condition{code="AUDIT_LATE"}) > 0
         for: 1m

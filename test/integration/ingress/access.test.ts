@@ -155,9 +155,9 @@ describe("every operation", () => {
   });
 });
 
-test("callers may do everything but serve handlers", () => {
+test("callers may do everything but follow the change feed and serve handlers", () => {
   const refused = Object.values(INGRESS_OPERATIONS).filter((each) => !mayUse(["caller"], each));
-  expect(refused.map(({ name }) => name)).toEqual(["serve"]);
+  expect(refused.map(({ name }) => name)).toEqual(["follow_changes", "serve"]);
 });
 
 test("pages of other sites are told what they need, and their cookies prove nothing", async () => {
