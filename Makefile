@@ -14,6 +14,7 @@ PURE = $(patsubst %/tsconfig.json,%,$(wildcard $(addsuffix /tsconfig.json, \
 SOURCES = $(shell find src cluster proto -type f \( -name '*.ts' -o -name '*.js' \) 2>/dev/null)
 
 .DEFAULT_GOAL := help
+.PHONY: tracing
 .PHONY: .build/revision help setup dev cluster build check format test replay-record test-raft packages newcomer manifests h2spec grpc ui web-ui integration conformance \
   ordinary sql-compat soak sdk kafka examples crash crash-ingestion bench failover-bench linearizability upgrade proto generate verify clean
 
@@ -133,6 +134,9 @@ soak: setup ## three nodes under everything ordinary at once, for half an hour
 
 sdk: setup ## deployments in Python, Go, Java and Rust; needs those toolchains
 	@$(NODE) test/sdk/run.ts $(ARGS)
+
+tracing: setup test/conformance/node_modules/.stet-setup ## a trace over three SDKs in the OpenTelemetry Collector, beside the original
+	@$(NODE) test/tracing/run.ts $(ARGS)
 
 examples: setup ## the examples of docs/examples in all languages do what they show
 	@$(NODE) test/examples/run.ts $(ARGS)

@@ -343,6 +343,15 @@ export const CONDITION_KINDS = {
     lastsMs: 5_000,
     alertAfter: "1m",
   },
+  TRACES_NOT_EXPORTED: {
+    component: "process",
+    severity: "warning",
+    meaning: "Spans do not reach the OpenTelemetry collector",
+    action:
+      "Check the collector, and tracing-endpoint in the configuration; the node keeps spans " +
+      "until its queue is full, and calls are not affected",
+    alertAfter: "10m",
+  },
   SNAPSHOT_FAILED: {
     component: "snapshots",
     severity: "warning",

@@ -247,6 +247,13 @@ groups:
         annotations:
           summary: "{{ $labels.node_name }}: The audit log takes no entries now: the node keeps them, and adds them later"
           description: 'Look for a partition without a leader with "stet partitions list"; if this node stops before, the entries are only in its own log'
+      - alert: StetTracesNotExported
+        expr: max by (cluster_name, node_name) (stet_condition{code="TRACES_NOT_EXPORTED"}) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: Spans do not reach the OpenTelemetry collector"
+          description: "Check the collector, and tracing-endpoint in the configuration; the node keeps spans until its queue is full, and calls are not affected"
       - alert: StetSnapshotFailed
         expr: max by (cluster_name, node_name) (stet_condition{code="SNAPSHOT_FAILED"}) > 0
         for: 10m

@@ -63,13 +63,8 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
     snapshots: toSnapshots(values),
     invoker: toInvoker(values),
     raft: toRaft(values),
-    telemetry: {
-      logFilter: values["log-filter"],
-      logFormat: values["log-format"],
-      ansiCodes: !values["log-disable-ansi-codes"],
-      metricsEnabled: !values["disable-prometheus"],
-      metricsRequireToken: values["metrics-require-token"],
-    },
+    telemetry: toTelemetry(values),
+    tracing: toTracing(values),
     tls: {
       mode: values.tls.mode ?? "off",
       certFile: values.tls["cert-file"] ?? "",
@@ -93,6 +88,25 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
     },
     messageBytesMax: messageBytesMax(values),
   });
+}
+
+function toTelemetry(values: FileValues) {
+  return {
+    logFilter: values["log-filter"],
+    logFormat: values["log-format"],
+    ansiCodes: !values["log-disable-ansi-codes"],
+    metricsEnabled: !values["disable-prometheus"],
+    metricsRequireToken: values["metrics-require-token"],
+  };
+}
+
+function toTracing(values: FileValues) {
+  return {
+    endpoint: values["tracing-services-endpoint"] ?? values["tracing-endpoint"],
+    headers: values["tracing-headers"],
+    sampleRatio: values["tracing-sample-ratio"],
+    linkTemplate: values["tracing-link-template"],
+  };
 }
 
 function toIdentityProviders({ "identity-providers": providers }: FileValues) {

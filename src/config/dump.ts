@@ -12,7 +12,8 @@ const SECRETS: ReadonlySet<string> = new Set([
 ]);
 
 /** Headers whose values prove who sends them. */
-const SECRET_HEADERS = /authorization|cookie|credential|key|password|secret|signature|token/;
+const SECRET_HEADERS =
+  /authorization|cookie|credential|honeycomb|key|password|secret|signature|token/;
 
 /** Prints effective values as a TOML file that loads to the same configuration, but for secrets. */
 export function dumpConfiguration(values: FileValues): string {

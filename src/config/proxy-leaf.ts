@@ -42,7 +42,7 @@ export function isForeignProxy({ key, value, mayBeForeign }: Setting): boolean {
 }
 
 /** What is printed of the configuration may be seen by many. */
-function withoutCredentials(address: string): string {
+export function withoutCredentials(address: string): string {
   return address.replace(/[^/@]+@/, "(hidden)@");
 }
 

@@ -1,4 +1,6 @@
-import { choice, text, textMap, toggle } from "./leaf.ts";
+import { choice, decimal, leaf, text, textMap, toggle } from "./leaf.ts";
+import { withoutCredentials } from "./proxy-leaf.ts";
+import { ValueError } from "./value-error.ts";
 
 /** Logs, metrics and traces; root section. */
 export const telemetryShape = {
@@ -25,13 +27,47 @@ export const telemetryShape = {
       "Give metrics only to clients with a token: see `stet access create`, role metrics. " +
         "Prometheus sends it with `authorization: {credentials: stet_…}`.",
     ),
-  "tracing-endpoint": text().optional().describe("Address of an OpenTelemetry collector."),
-  "tracing-services-endpoint": text()
+  "tracing-endpoint": collectorAddress()
     .optional()
-    .describe("Address of a collector for the spans of invocations alone."),
-  "tracing-runtime-endpoint": text()
+    .describe(
+      "Address of the OpenTelemetry collector that gets the traces. http://host:4317 is OTLP " +
+        "over gRPC, otlp+http://host:4318 is protobuf over HTTP, otlp+json+http://host:4318 is " +
+        "JSON; write https for TLS. When unset, OTEL_EXPORTER_OTLP_ENDPOINT applies.",
+    ),
+  "tracing-services-endpoint": collectorAddress()
+    .optional()
+    .describe("The same as tracing-endpoint, and wins over it."),
+  "tracing-runtime-endpoint": collectorAddress()
     .optional()
     .describe("Address of a collector for the spans of the server itself."),
   "tracing-filter": text().default("info").describe("Which spans are recorded."),
   "tracing-headers": textMap().default({}).describe("Headers of requests to the collector."),
+  "tracing-sample-ratio": decimal({ min: 0, max: 1 })
+    .optional()
+    .describe(
+      "Share of the calls without a traceparent that are traced: 0.01 is one in a hundred. A " +
+        "caller that sends a traceparent decides by its flag. When unset, OTEL_TRACES_SAMPLER " +
+        "applies, or else all calls are traced.",
+    ),
+  "tracing-link-template": linkTemplate()
+    .optional()
+    .describe(
+      "Address of a trace in your tracing tool, to which the console links from an invocation. " +
+        "Stet fills in {trace_id} and {invocation_id}.",
+    ),
 };
+
+function collectorAddress() {
+  return leaf("a text", (value) => text().parse(value), withoutCredentials);
+}
+
+function linkTemplate() {
+  const accepted =
+    "an address with a placeholder, such as https://jaeger.example.com/trace/{trace_id}";
+  return leaf(accepted, (value) => {
+    const isLink =
+      typeof value === "string" && /^https?:\/\/.*\{(trace|invocation)_id\}/.test(value);
+    if (!isLink) throw new ValueError(accepted, value);
+    return value;
+  });
+}

@@ -7,7 +7,7 @@ import type { InvocationId } from "#model";
 import type { SchemaView } from "#schema";
 import { admitCall, type Entrance, prepareCall } from "./enter-call.ts";
 import { inputTypeOf } from "./grpc/payload-form.ts";
-import { recordHeaders } from "./http/header-fields.ts";
+import { findTraceParent, recordHeaders } from "./http/header-fields.ts";
 import { handlerNotFound, IngressError, serviceNotFound } from "./ingress-error.ts";
 
 /** A call that is durable. */
@@ -59,7 +59,7 @@ async function send(
       contentType,
       headers: () => recordHeaders([...typed, ...call.headers.flat()], pathOf(call)),
       startMs: () => call.startMs,
-      traceParent: undefined,
+      traceParent: findTraceParent(call.headers.flat()),
       caller: undefined,
     },
     entrance,

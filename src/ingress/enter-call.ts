@@ -2,6 +2,7 @@
 import { describeRefusal, isWithin, type Limits } from "#access/limits";
 import type { Clock } from "#base/clock";
 import type { Random } from "#base/random";
+import type { CallTracer } from "#calls/call-tracer";
 import type { FlowFeatures } from "#calls/flow-control";
 import type { HandlerEntry } from "#calls/handler-cache";
 import { resolveCall, resolveTarget } from "#calls/resolve-call";
@@ -22,6 +23,8 @@ export interface Entrance {
   readonly limits?: Limits | undefined;
   /** Told of calls outside of these limits. */
   readonly onOutside?: (() => void) | undefined;
+  /** Undefined unless the node exports traces. */
+  readonly tracer?: CallTracer | undefined;
   /** Why a scope takes no calls any more; undefined if it does. */
   readonly problemOfScope?: ((scope: string | undefined) => ServerError | undefined) | undefined;
 }
@@ -52,6 +55,8 @@ export interface CallContent {
   /** When the handler is to run; undefined: at once. Throws IngressError if that is unclear. */
   startMs(): number | undefined;
   readonly traceParent: string | undefined;
+  /** IP address of the client, for traces. */
+  readonly clientAddress?: string | undefined;
   /** Waits for the result, and may leave before. */
   readonly caller: Caller | undefined;
 }
@@ -106,7 +111,7 @@ export function prepareCall(
   content: CallContent,
   entrance: Entrance,
 ): () => Promise<CallReply> {
-  const { mode, payload, contentType, traceParent, caller } = content;
+  const { mode, payload, contentType, clientAddress, caller } = content;
   // Clients read the first complaint, and the original has this order.
   validateInput(entry.resolved.inputRules, { contentType, bodyIsEmpty: payload.length === 0 });
   const startMs = content.startMs();
@@ -119,6 +124,11 @@ export function prepareCall(
   const { id, isFresh, idempotencyKey, limitKey, retention } = resolution;
   const headers = content.headers();
   if (startMs !== undefined && mode === "call") throw delayOnCall();
+  const given = content.traceParent;
+  const { tracer } = entrance;
+  const traceParent = tracer
+    ? tracer.enter({ id, target, traceParent: given, clientAddress })
+    : given;
   const request = {
     id,
     target,

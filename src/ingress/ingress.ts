@@ -3,6 +3,7 @@ import type { Clock } from "#base/clock";
 import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
+import type { CallTracer } from "#calls/call-tracer";
 import { ALL_FLOW_FEATURES, type FlowFeatures } from "#calls/flow-control";
 import { HandlerCache } from "#calls/handler-cache";
 import type { ServerError } from "#errors";
@@ -67,6 +68,8 @@ export interface IngressOptions {
   readonly takesIngestion?: boolean;
   /** Asks for tokens; everyone may call without it. */
   readonly gate?: Gate | undefined;
+  /** Undefined unless the node exports traces. */
+  readonly tracer?: CallTracer | undefined;
   /** Why a scope takes no calls any more; undefined if it does. */
   readonly problemOfScope?: ((scope: string | undefined) => ServerError | undefined) | undefined;
   /** Records every request that the gate lets in. */
@@ -255,6 +258,7 @@ function requestHandlerOf(
       gate: options.gate,
       audit: options.audit,
       limits: undefined,
+      tracer: options.tracer,
       problemOfScope: options.problemOfScope,
     },
     concurrentRequestsMax: limits.concurrentRequestsMax,

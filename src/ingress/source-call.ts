@@ -59,8 +59,12 @@ export function requestOfRecord(
     bucket: offset % SERVICE_BUCKET_COUNT,
   };
   const resolved = accept(resolveCall(entry, { target, details }, entrance));
-  const parent =
-    record.traceParent ?? headers.find(([name]) => name.toLowerCase() === "traceparent")?.[1];
+  const own = record.traceParent === undefined ? [] : ["traceparent", record.traceParent];
+  const given = findTraceParent([
+    ...own,
+    ...headers.flatMap(([name, value]) => [name.toLowerCase(), value]),
+  ]);
+  const { tracer } = entrance;
   return {
     id: resolved.id,
     target,
@@ -71,7 +75,7 @@ export function requestOfRecord(
     executionTimeMs: record.startMs,
     retention: resolved.retention,
     invokedBy: { kind: "subscription", subscriptionId },
-    traceParent: parent === undefined ? undefined : findTraceParent(["traceparent", parent]),
+    traceParent: tracer ? tracer.enter({ id: resolved.id, target, traceParent: given }) : given,
   };
 }
 

@@ -140,7 +140,11 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
     "Protocol version that it keeps",
     (row) => row.pinnedProtocolVersion,
   ],
-  trace_id: ["text", "Trace that the client sent", (row) => row.traceParent?.split("-")[1]],
+  trace_id: [
+    "text",
+    "OpenTelemetry trace that it belongs to",
+    (row) => row.traceParent?.split("-")[1],
+  ],
   journal_size: [
     "uint32",
     "Entries in the journal",

@@ -63,6 +63,15 @@ export class AttemptStarter {
   #continueWithInput(stay: Stay, input: AttemptInput): void {
     const versionMax = this.#options.protocolVersionMax ?? PROTOCOL_VERSION_MAX;
     const planned = planAttempt(input, this.#options.schema(), versionMax);
+    stay.trace = this.#options.tracer?.beginAttempt({
+      invocationId: stay.invocationId,
+      input,
+      plan: planned.ok ? planned.plan : undefined,
+      number: stay.attemptCount,
+      readyAtMs: stay.readyAtMs,
+      startedAtMs: stay.startedAtMs,
+    });
+    stay.traceParent = stay.trace?.context ?? input.traceParent;
     if (!planned.ok) {
       if (planned.retryPolicy !== undefined) stay.retryPolicy = planned.retryPolicy;
       this.#parts.onFailed(stay, planned.cause);
@@ -109,7 +118,7 @@ export class AttemptStarter {
       version,
       invocationId: stay.invocationId,
       target: input.target,
-      traceParent: input.traceParent,
+      traceParent: stay.traceParent,
     });
     const replay = encodeReplay(stay.invocationId, input, {
       version,

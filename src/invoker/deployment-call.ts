@@ -1,4 +1,9 @@
-import type { DeploymentId, InvocationId, InvocationTarget } from "#model";
+import {
+  type DeploymentId,
+  type InvocationId,
+  type InvocationTarget,
+  traceHeadersOf,
+} from "#model";
 import type { ResolvedDeployment } from "#schema";
 import { invocationContentType } from "#service-protocol";
 import type { RequestIdentity } from "./request-identity.ts";
@@ -26,7 +31,6 @@ export interface CallFacts {
 
 /** Deployments whose paths and headers are kept; beyond, all are dropped and built again. */
 const CACHED_DEPLOYMENTS_MAX = 1000;
-const TRACE_PARENT = /^00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$/;
 
 /** Builds the requests that start attempts. */
 export class DeploymentCalls {
@@ -49,9 +53,7 @@ export class DeploymentCalls {
       headers.push(...this.#identity.headersFor(suffixOf(service, handler), key));
     }
     const { traceParent } = facts;
-    if (traceParent !== undefined && TRACE_PARENT.test(traceParent)) {
-      headers.push(["traceparent", traceParent]);
-    }
+    if (traceParent !== undefined) headers.push(...traceHeadersOf(traceParent));
     return {
       method: "POST",
       path: pathOf(cached, service, handler),

@@ -1,12 +1,13 @@
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import type { LogFields, Logger } from "#base/logger";
-import type { AttemptFailure, DeploymentId, InvocationId } from "#model";
+import { type AttemptFailure, type DeploymentId, type InvocationId, traceIdIn } from "#model";
 
 export interface FailedAttempt {
   readonly invocationId: InvocationId;
   readonly deploymentId: DeploymentId | undefined;
   /** Number of the attempt in this stay, from 1. */
   readonly attempt: number;
+  readonly traceParent?: string | undefined;
   readonly cause: AttemptFailure;
   /** What follows: a retry after this time, or nothing, since the policy is exhausted. */
   readonly next: { readonly retryInMs: number } | "pause" | "kill";
@@ -137,6 +138,7 @@ export class FailureLog {
         deploymentId,
         errorCode: code,
         lastInvocationId: last.invocationId,
+        ...(last.traceParent !== undefined && { traceId: traceIdIn(last.traceParent) }),
         lastAttempt: last.attempt,
         failure: last.cause.failure.message,
       });
@@ -150,9 +152,11 @@ function headline({ next }: FailedAttempt): string {
   return "Attempt failed, it is retried";
 }
 
-function fieldsOf({ invocationId, deploymentId, attempt, cause, next }: FailedAttempt): LogFields {
+function fieldsOf(failure: FailedAttempt): LogFields {
+  const { invocationId, deploymentId, attempt, cause, next, traceParent } = failure;
   return {
     invocationId,
+    ...(traceParent !== undefined && { traceId: traceIdIn(traceParent) }),
     attempt,
     ...(typeof next === "string" ? {} : { retryInMs: next.retryInMs }),
     deploymentId,

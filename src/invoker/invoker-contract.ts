@@ -5,6 +5,7 @@ import type {
   Future,
   InvocationId,
   InvocationTarget,
+  InvokedBy,
   JournalEntry,
   Uint64Halves,
 } from "#model";
@@ -29,6 +30,7 @@ export interface AttemptInput {
   /** The whole journal; entry 0 is Input. */
   readonly entries: readonly JournalEntry[];
   readonly traceParent: string | undefined;
+  readonly invokedBy?: InvokedBy;
   readonly createdAtMs: number;
   /** Seed of the journal that it goes on with; undefined: its own. */
   readonly randomSeed?: Uint64Halves | undefined;

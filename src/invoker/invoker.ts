@@ -10,6 +10,7 @@ import type { AttemptOutcome } from "./attempt/attempt.ts";
 import { causeOf } from "./attempt/failure-cause.ts";
 import { AttemptStarter } from "./attempt-starter.ts";
 import type { AttemptStream, StreamEnvironment } from "./attempt-stream.ts";
+import type { AttemptTracer } from "./attempt-tracer.ts";
 import { CallResolver } from "./call-resolver.ts";
 import { Deadlines } from "./deadlines.ts";
 import { Departures } from "./departures.ts";
@@ -57,6 +58,7 @@ export interface InvokerOptions {
   /** The owner calls `reportApplied` for every report: reading is held back for slow partitions. */
   readonly countsAppliedReports?: boolean;
   readonly observer?: InvokerObserver;
+  readonly tracer?: AttemptTracer | undefined;
   /** Remembers whose message was read when the process ended; nothing does if undefined. */
   readonly suspects?: Suspects | undefined;
 }
@@ -216,6 +218,7 @@ class AttemptRunner implements NodeInvoker, StayDriver {
       return;
     }
     stay.phase = "ready";
+    if (this.#options.tracer !== undefined) stay.readyAtMs = this.#options.clock.monotonicMs();
     this.#quota.acquire(stay);
     this.#relief.onAcquired();
   }
@@ -400,6 +403,7 @@ class AttemptRunner implements NodeInvoker, StayDriver {
     outcome: AttemptOutcome | undefined,
   ): void {
     if (stay.stream !== stream || stay.phase !== "running") return;
+    stay.trace?.note(events);
     if (outcome === undefined) {
       this.#noteRecovery(stay, stream);
       stay.host.report(stay.invocationId, stay.token, events, stay.target.scope);
@@ -456,6 +460,7 @@ class AttemptRunner implements NodeInvoker, StayDriver {
       invocationId: stay.invocationId,
       deploymentId: stay.lastDeploymentId,
       attempt: stay.attemptCount,
+      traceParent: stay.traceParent,
       cause,
       next:
         decision.kind === "retry"
@@ -487,6 +492,7 @@ class AttemptRunner implements NodeInvoker, StayDriver {
   #endStay(stay: Stay): void {
     const { holdsSlot, phase } = stay;
     stay.phase = "over";
+    stay.endTrace("abandoned");
     this.#forget(stay);
     this.#deadlines.cancel(stay);
     const { stream } = stay;
@@ -526,6 +532,8 @@ class AttemptRunner implements NodeInvoker, StayDriver {
   }
 
   #observeEnd(stay: Stay, result: AttemptResult, isTransient: boolean): void {
+    const cause = result === "failed" ? stay.lastFailure : undefined;
+    stay.endTrace(result, cause);
     const { onAttemptFinished } = this.#observer;
     if (onAttemptFinished === undefined) return;
     const durationMs = this.#options.clock.monotonicMs() - stay.startedAtMs;
@@ -537,7 +545,7 @@ class AttemptRunner implements NodeInvoker, StayDriver {
       invocationId,
       deploymentId,
       attempt,
-      cause: result === "failed" ? stay.lastFailure : undefined,
+      cause,
     });
   }
 }

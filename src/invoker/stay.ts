@@ -1,6 +1,7 @@
 import type { AttemptFailure, DeploymentId, Future, InvocationId, InvocationTarget } from "#model";
 import type { RetryPolicy } from "#schema";
 import type { AttemptStream } from "./attempt-stream.ts";
+import type { AttemptTrace } from "./attempt-tracer.ts";
 import { type Deadline, NOT_SCHEDULED } from "./deadlines.ts";
 import type { AttemptToken, Handover, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
 import type { Line } from "./line.ts";
@@ -50,6 +51,12 @@ export class Stay implements Deadline, Waiting {
   isHeldBack = false;
 
   stream: AttemptStream | undefined;
+  /** Of the current attempt, if the node exports traces. */
+  trace: AttemptTrace | undefined;
+  /** The trace context of the last attempt, for the deployment and the log. */
+  traceParent: string | undefined;
+  /** When it began to wait for a slot; only set if the node exports traces. */
+  readyAtMs = 0;
   lastStartAtMs: number | undefined;
   startedAtMs = 0;
   nextRetryAtMs: number | undefined;
@@ -93,6 +100,11 @@ export class Stay implements Deadline, Waiting {
   /** Called by `Deadlines` when the retry is due. */
   fire(): void {
     this.#driver.retry(this);
+  }
+
+  endTrace(...outcome: Parameters<AttemptTrace["end"]>): void {
+    this.trace?.end(...outcome);
+    this.trace = undefined;
   }
 
   get holdsSlot(): boolean {

@@ -34,7 +34,7 @@ export interface InvocationRequest {
   readonly executionTimeMs: number | undefined;
   readonly retention: Retention;
   readonly invokedBy: InvokedBy;
-  /** W3C `traceparent` of the caller's span. */
+  /** Trace context of the caller's span: see `trace-context.ts`. */
   readonly traceParent: string | undefined;
 }
 
@@ -47,6 +47,8 @@ export interface ResolvedCall {
   readonly idempotencyKey: string | undefined;
   readonly limitKey: string | undefined;
   readonly retention: Retention;
+  /** Trace context of the attempt that calls; undefined: the callee gets that of its caller. */
+  readonly traceParent?: string | undefined;
 }
 
 /** Id of a signal: an index (1 is cancel) or a name. */

@@ -28,6 +28,7 @@ export {
   RESULT_LOST,
   WORKFLOW_ALREADY_INVOKED,
 } from "./failure.ts";
+export { formatFailureCode } from "./failure-code.ts";
 export {
   clampFailureCode,
   failureSize,
@@ -179,5 +180,15 @@ export { mapSettings, SERVICE_SETTINGS } from "./service-settings.ts";
 export { sha256 } from "./sha256.ts";
 export { shortenText } from "./shorten-text.ts";
 export { compareBytes, stateVersion } from "./state-version.ts";
+export type { SpanReference } from "./trace-context.ts";
+export {
+  formatTraceContext,
+  isSampledIn,
+  parseTraceContext,
+  traceContextOf,
+  traceHeadersOf,
+  traceIdIn,
+  traceParentIn,
+} from "./trace-context.ts";
 export { formatUlid, ULID_RANDOM_BYTES, ulidFromParts } from "./ulid.ts";
 export { xxh3 } from "./xxh3.ts";

@@ -67,6 +67,7 @@ export class Deployments {
         invokerObserver(options.metrics),
         (id) => schema().deployment(id) !== undefined,
       ),
+      tracer: options.tracer,
       schema,
       partitions,
       transports: (deployment) => this.#transports.of(deployment),

@@ -26,6 +26,7 @@ import type { NodeOptions } from "./options.ts";
 import { portTls } from "./protection.ts";
 import { flowFeatures, partitionRules, publishedFeatures } from "./settings.ts";
 import type { NodeSubscriptions } from "./subscriptions.ts";
+import { traceFinder } from "./tracing.ts";
 
 /** Bundled, workers are files beside this one; from source, they are in their folders. */
 const IS_BUNDLE = !import.meta.url.endsWith(".ts");
@@ -115,6 +116,7 @@ export function openIngress(
     dialIns: openDialInDesk({ configuration, cluster, scheduler: world.scheduler }, dialIns),
     contracts: contracts.registry,
     changeFeed: changeFeed.open,
+    tracer: options.tracer,
     problemOfScope: keys && ((scope) => keys.sealing.problemOf(scope)),
     gate: ingress.requiresToken ? openGate(options, { access, audit }, "ingress") : undefined,
     audit: configuration.audit.includesCalls ? audit.log : undefined,
@@ -202,7 +204,7 @@ export async function openAdmin(
 ): Promise<Admin> {
   const { world, logger, configuration, version } = options;
   const [{ createAdmin, createInspectors }] = await loadEntrances();
-  const inspectors = createInspectors(world.clock, () => registry.view());
+  const inspectors = createInspectors(world.clock, () => registry.view(), traceFinder(options));
   for (const [name, inspector] of inspectors) host.addInspector(name, inspector);
   const { node, features, admin } = configuration;
   const versionInfo = {
@@ -225,6 +227,7 @@ export async function openAdmin(
     tokens: access.tokens,
     partitions: host,
     sendCall: createCaller({
+      tracer: options.tracer,
       features: flowFeatures(configuration),
       schema: () => registry.view(),
       partitions: host,

@@ -28,6 +28,7 @@ import { registerRestoreReport } from "./restore-report.ts";
 import type { NodeSnapshots } from "./snapshots.ts";
 import { NodeStatus } from "./status.ts";
 import { type NodeSubscriptions, openSubscriptions } from "./subscriptions.ts";
+import { openTracing } from "./tracing.ts";
 import type { NodePorts } from "./world.ts";
 
 export type { NodeOptions } from "./options.ts";
@@ -57,7 +58,7 @@ const ADMIN_WAIT_MS = 500;
 
 /** Creates the parts of a node in the given world, connects them, and starts the node. */
 export async function startNode(options: NodeOptions): Promise<RunningNode> {
-  const node = new StetNode(options);
+  const node = new StetNode({ ...options, tracer: await openTracing(options) });
   try {
     return await node.start();
   } catch (error) {
@@ -130,6 +131,7 @@ class StetNode {
 
   /** Lowest first. */
   async start(): Promise<RunningNode> {
+    this.#closers.push(() => this.#options.tracer?.close());
     this.#closers.push(() => this.#deployments.close());
     this.#snapshots = await this.#openSnapshots();
     // Open the node port first: other nodes need it to form a cluster, and probes see the start.

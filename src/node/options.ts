@@ -5,6 +5,7 @@ import type { StetConfiguration } from "#config";
 import type { PartitionHostOptions } from "#partition";
 import type { Metrics } from "#telemetry";
 import type { Certificates } from "../tls/certificates.ts";
+import type { Tracer } from "../tracing/tracer.ts";
 import type { NodeWorld } from "./world.ts";
 
 /** What a node needs from outside. */
@@ -30,6 +31,8 @@ export interface NodeOptions {
   /** The instance metadata service of EC2 may be asked for them; never in a test. */
   readonly mayAskInstance?: boolean;
   readonly tuning?: NodeTuning;
+  /** Set by `startNode` if the node exports traces. */
+  readonly tracer?: Tracer | undefined;
 }
 
 /** Sizes and times that no setting has, for tests that want much to happen in a short time. */

@@ -161,6 +161,7 @@ export class NodePartitions {
       logger: logger.child({ component: "partition" }),
       cleanupIntervalMs: configuration.worker.cleanupIntervalMs,
       metrics: partitionMetrics(metrics),
+      tracer: this.#node.tracer,
       peers: {
         nodeId: started.membership.self.nodeId,
         calls: started.calls,

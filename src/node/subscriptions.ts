@@ -73,6 +73,7 @@ export async function openSubscriptions(
     reader: {
       clock,
       random,
+      tracer: node.tracer,
       features: flowFeatures(configuration),
       recordBytesMax: configuration.ingress.requestBytesMax,
       schema: () => schema.view(),

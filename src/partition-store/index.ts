@@ -26,4 +26,5 @@ export type { InstanceRow, StoredInvocation } from "./scans.ts";
 export { type ContentReader, PartitionTables } from "./scans.ts";
 export { type FlushGroup, StoreFlusher } from "./store-flusher.ts";
 export type { CollectedWrite, InvocationFollower, PartitionStoreOptions } from "./store-options.ts";
+export type { TableWatcher } from "./table-watcher.ts";
 export { compareTimers, timerName } from "./timer-keys.ts";

@@ -1,6 +1,7 @@
 import type { WriteBatch } from "#engine";
 import type {
   InvocationId,
+  InvocationResult,
   InvocationStatus,
   JournalEntry,
   ResponseSink,
@@ -27,9 +28,10 @@ import type { EndedRequests } from "./ended-requests.ts";
 import { EventTable } from "./event-table.ts";
 import { type Facts, FactsRows, INITIAL_FACTS } from "./facts.ts";
 import { invocationFormat, isResting, scheduleFormat, sinkPageFormat } from "./formats.ts";
+import { IndexTables } from "./index-tables.ts";
 import { InstanceTables } from "./instance-tables.ts";
 import { JournalTable } from "./journal-table.ts";
-import { invocationKey, tablePrefixes } from "./keys.ts";
+import { tablePrefixes } from "./keys.ts";
 import { type Missing, MissSignal } from "./miss.ts";
 import { OutboxTable } from "./outbox-table.ts";
 import { ResidentTables } from "./resident-tables.ts";
@@ -40,13 +42,9 @@ import { PartitionTables } from "./scans.ts";
 import { ScheduleSets } from "./schedule-sets.ts";
 import { SetBacks } from "./set-backs.ts";
 import type { PartitionStoreOptions } from "./store-options.ts";
-import { timerRow } from "./timer-keys.ts";
+import type { TableWatcher } from "./table-watcher.ts";
 import { UndoLog } from "./undo-log.ts";
-import { WriteOnlyTable } from "./write-only-table.ts";
 import type { CachedTable, WrittenTable } from "./written-table.ts";
-
-const EMPTY = new Uint8Array(0);
-const emptyValue = () => EMPTY;
 
 /**
  * All tables of one partition.
@@ -65,6 +63,8 @@ export class PartitionStore implements PartitionState {
   readonly appendedTypes: number[] = [];
   /** Takes the invocations that records change, if anybody wants to know. */
   changedIds: Set<InvocationId> | undefined;
+  /** Hears what records write, while this replica makes spans. */
+  watcher: TableWatcher | undefined;
   readonly scheduleSets = new ScheduleSets();
   readonly retained = new RetainedCount();
   readonly #options: PartitionStoreOptions;
@@ -78,8 +78,7 @@ export class PartitionStore implements PartitionState {
   readonly #sinkPages: RowTable<StoredSinkPage>;
   readonly #schedules: RowTable<ScheduleStatus>;
   readonly #events: EventTable;
-  readonly #invoked: WriteOnlyTable;
-  readonly #timers: Readonly<Record<"timer" | "expiry", WriteOnlyTable>>;
+  readonly #indexes: IndexTables;
   readonly #outbox: OutboxTable;
   readonly #resident: ResidentTables;
   readonly #cached: readonly CachedTable[];
@@ -124,13 +123,7 @@ export class PartitionStore implements PartitionState {
     this.#sinkPages = new RowTable(sinkPageFormat(partitionId), engine, undo);
     this.#schedules = new RowTable(scheduleFormat(partitionId, this.scheduleSets), engine, undo);
     this.#events = new EventTable(partitionId, undo);
-    this.#invoked = new WriteOnlyTable(undo, rowAssertion(partitionId, "invoked"));
-    // A handler may ask for the same sleep twice; whether the first was written differs by replica.
-    const mayRepeat = true;
-    this.#timers = {
-      timer: new WriteOnlyTable(undo, rowAssertion(partitionId, "timer"), { mayRepeat }),
-      expiry: new WriteOnlyTable(undo, rowAssertion(partitionId, "expiry")),
-    };
+    this.#indexes = new IndexTables(partitionId, undo);
     this.#outbox = new OutboxTable(partitionId, undo);
     this.#resident = new ResidentTables(partitionId, undo);
     this.endedRequests = this.#resident.endedRequests;
@@ -139,8 +132,9 @@ export class PartitionStore implements PartitionState {
     this.changes = this.#resident.changes;
     const cached = [this.#invocations, this.#journals, this.#instances];
     this.#cached = [...cached, this.#sinkPages, this.#schedules, this.changes];
-    const writeOnly = [this.#events, this.#invoked, this.#outbox, this.audit.entries];
-    this.#written = [...this.#cached, ...writeOnly, ...Object.values(this.#timers)];
+    const { invoked, timer, expiry } = this.#indexes;
+    const writeOnly = [this.#events, invoked, this.#outbox, this.audit.entries];
+    this.#written = [...this.#cached, ...writeOnly, timer, expiry];
     this.#setBacks = new SetBacks(engine, partitionId);
   }
 
@@ -327,10 +321,10 @@ export class PartitionStore implements PartitionState {
   }
 
   putInvocation(id: InvocationId, status: InvocationStatus): void {
-    const before = this.#invocations.get(id)?.kind;
-    const isInvoked = status.kind === "invoked";
-    if ((before === "invoked") !== isInvoked) this.#indexInvoked(id, isInvoked);
-    this.retained.note(before, status.kind);
+    const before = this.#invocations.get(id);
+    this.#indexes.noteStatus(id, before, status);
+    this.retained.note(before?.kind, status.kind);
+    this.watcher?.onPut(id, before, status);
     this.#invocations.put(id, status);
     this.changedIds?.add(id);
     if (status.kind !== "completed") return;
@@ -338,18 +332,13 @@ export class PartitionStore implements PartitionState {
     this.#invocations.release(id);
   }
 
-  deleteInvocation(id: InvocationId): void {
-    const before = this.#invocations.get(id)?.kind;
-    if (before === "invoked") this.#indexInvoked(id, false);
-    this.retained.note(before, undefined);
+  deleteInvocation(id: InvocationId, result?: InvocationResult): void {
+    const before = this.#invocations.get(id);
+    this.#indexes.noteStatus(id, before);
+    this.retained.note(before?.kind, undefined);
+    this.watcher?.onDelete(id, before, result);
     this.#invocations.delete(id);
     this.changedIds?.add(id);
-  }
-
-  #indexInvoked(id: InvocationId, isInvoked: boolean): void {
-    const key = () => invocationKey(this.#prefixes.invoked, id);
-    if (isInvoked) this.#invoked.add(id, key, emptyValue);
-    else this.#invoked.remove(id, key);
   }
 
   createJournal(id: InvocationId): void {
@@ -358,6 +347,7 @@ export class PartitionStore implements PartitionState {
 
   appendJournal(id: InvocationId, index: number, entry: JournalEntry): void {
     this.appendedTypes.push(entry.type);
+    this.watcher?.onEntry(id, index, entry);
     this.#journals.append(id, index, entry);
   }
 
@@ -497,13 +487,11 @@ export class PartitionStore implements PartitionState {
   }
 
   addTimer(timer: AnyTimer): void {
-    const { table, name, key } = timerRow(this.#prefixes, timer);
-    this.#timers[table].add(name, key, emptyValue);
+    this.#indexes.addTimer(timer);
   }
 
   removeTimer(timer: AnyTimer): void {
-    const { table, name, key } = timerRow(this.#prefixes, timer);
-    this.#timers[table].remove(name, key);
+    this.#indexes.removeTimer(timer);
   }
 
   addOutboxMessage(outgoing: OutboxMessage): number {

@@ -51,7 +51,7 @@ import { type PartitionImages, PartitionProcessor } from "./processor.ts";
 import { RetainedCounter } from "./retained-counter.ts";
 import { type PartitionPeers, PartitionRouter } from "./routing/partition-router.ts";
 
-export interface PartitionHostOptions {
+export interface PartitionHostOptions extends Pick<LeaderServices, "tracer"> {
   readonly engine: KeyValueEngine;
   readonly clock: Clock;
   readonly scheduler: Scheduler;

@@ -36,6 +36,7 @@ import type { LeaderServices } from "./leadership/leader-services.ts";
 import type { DeliveryOutcome } from "./leadership/outbox-shuffle.ts";
 import { PartitionLeader } from "./leadership/partition-leader.ts";
 import { LARGE_BYTES } from "./leadership/room-queue.ts";
+import type { RecordTrace } from "./partition-tracer.ts";
 import { loadScheduled, namesSchedules } from "./scheduled-rows.ts";
 
 export interface ProcessorOptions {
@@ -88,6 +89,8 @@ interface BatchPosition {
 const LOADS_PER_RECORD_MAX = 100_000;
 /** States that were reached longer ago than this are not compared any more. */
 const DIGEST_AGE_MAX_MS = 120_000;
+/** Older records that a new leader catches up on have had their spans. */
+const TRACED_AGE_MAX_MS = 15_000;
 /** How long another replica has to take over from one that is out of use. */
 const HAND_OVER_MS = 1_000;
 
@@ -102,6 +105,7 @@ export class PartitionProcessor implements StateMachine {
   readonly #options: ProcessorOptions;
   /** Digests of states that replicas are compared at. */
   readonly digests = new DigestBook();
+  readonly #trace: RecordTrace | undefined;
   /** In the order in which they are committed. */
   #proposed: Proposed[] = [];
   #store: PartitionStore;
@@ -114,6 +118,7 @@ export class PartitionProcessor implements StateMachine {
   constructor(options: ProcessorOptions) {
     this.#options = options;
     this.#store = options.store;
+    this.#trace = options.services.tracer?.tracePartition();
   }
 
   get partitionId(): number {
@@ -390,6 +395,8 @@ export class PartitionProcessor implements StateMachine {
     const { flushes } = this.#options;
     const store = this.#store;
     if (this.#options.services.changes.isWatched) store.changedIds ??= new Set();
+    const trace = this.#traceOfLeader(records.at(-1)?.record);
+    store.watcher = trace;
     let startMs = this.#options.services.clock.monotonicMs();
     for (let i = from; i < records.length; i++) {
       const { index, term, record, onApplied } = records[i] as Decoded;
@@ -400,6 +407,7 @@ export class PartitionProcessor implements StateMachine {
         apply(store, record, { position, effects: this.#effects });
       } catch (error) {
         store.rollBackRecord();
+        trace?.rollBack();
         this.#effects.length = effectCount;
         const missing = store.missingOf(error);
         if (missing === undefined || loads >= LOADS_PER_RECORD_MAX) throw error;
@@ -410,6 +418,7 @@ export class PartitionProcessor implements StateMachine {
           .then(() => this.#applyFrom(records, { from: i, loads: loadCount, end }));
       }
       store.commitRecord(index);
+      trace?.commit(store, record.timeMs);
       startMs = this.#measure(record.command.kind, startMs);
       if (onApplied !== undefined) this.#applied.push(onApplied);
       if (record.command.kind !== "check-digest") continue;
@@ -421,6 +430,17 @@ export class PartitionProcessor implements StateMachine {
     store.advance(end.lastIndex);
     this.#dispatch();
     return flushes.noteApplied(this.partitionId, records.length, end.bytes);
+  }
+
+  /**
+   * Only the leader makes spans, from its election on: the one before it may not have applied its
+   * own last records. If it has, their spans arrive twice, with the same ids.
+   */
+  #traceOfLeader(newest: LogRecord | undefined): RecordTrace | undefined {
+    if (this.#trace === undefined || this.isLeader) return this.#trace;
+    const { log, services } = this.#options;
+    const isRecent = services.clock.nowMs() - (newest?.timeMs ?? 0) < TRACED_AGE_MAX_MS;
+    return isRecent && log.leaderNode === services.nodeId ? this.#trace : undefined;
   }
 
   /** Returns the time, which is also the start of the next record. */

@@ -41,6 +41,8 @@ const FIRST_FORMATS = {
   "change-feed": 4,
   /** The address of a deployment may be the ARN of a Lambda function. */
   "lambda-deployments": 4,
+  /** Calls of handlers have a trace context of their own, and contexts have a `tracestate`. */
+  "trace-contexts": 4,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

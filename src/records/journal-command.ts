@@ -30,6 +30,7 @@ const resolvedCallCodec: Codec<ResolvedCall> = message<ResolvedCall>({
   idempotencyKey: optional(5, string),
   limitKey: optional(6, string),
   retention: field(7, retentionCodec),
+  traceParent: optional(8, string),
 });
 
 const completionId = field(15, uint);

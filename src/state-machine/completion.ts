@@ -83,7 +83,7 @@ function retain(turn: Turn, ending: Ending): void {
 
 function forget(turn: Turn, { id, status, journal, result }: Ending): void {
   deleteJournal(turn, id, journal);
-  turn.state.deleteInvocation(id);
+  turn.state.deleteInvocation(id, result);
   noteEnd(turn, id, { submission: status.metadata.submission, result });
   if (isWorkflowRun(status.metadata.target)) clearInstance(turn, id, status.metadata.target);
 }
@@ -102,17 +102,22 @@ export function completeUnstarted(
     const timeMs = metadata.executionTimeMs as number;
     turn.state.removeTimer({ kind: "start", timeMs, invocationId: id });
   } else {
-    leaveQueue(turn, id, status);
+    leaveQueue(turn, id, status, result);
   }
   const resumed = status.kind === "inboxed" ? status.resumed : undefined;
   turn.state.deleteJournal(id, resumed?.journal.length ?? 1);
-  turn.state.deleteInvocation(id);
+  turn.state.deleteInvocation(id, result);
   noteEnd(turn, id, { submission: metadata.submission, result });
   answerAll(turn, sinks, { invocationId: id, target: metadata.target, result });
 }
 
 /** Takes an invocation out of the queue it waits in; a waiter of a limit also holds its lock. */
-function leaveQueue(turn: Turn, id: InvocationId, status: InboxedStatus): void {
+function leaveQueue(
+  turn: Turn,
+  id: InvocationId,
+  status: InboxedStatus,
+  result: InvocationResult,
+): void {
   const { target } = status.metadata;
   if (status.queue.kind === "inbox") {
     turn.state.removeInboxItem(instanceOf(target), status.queue.sequence);
@@ -120,7 +125,7 @@ function leaveQueue(turn: Turn, id: InvocationId, status: InboxedStatus): void {
   }
   leaveLimitQueue(turn, id, status);
   if (isExclusive(target) && turn.state.lock(instanceOf(target)) === id) {
-    turn.state.deleteInvocation(id);
+    turn.state.deleteInvocation(id, result);
     releaseLock(turn, instanceOf(target));
   }
 }

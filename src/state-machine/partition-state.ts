@@ -119,7 +119,8 @@ export interface PartitionState {
 
   invocation(id: InvocationId): InvocationStatus | undefined;
   putInvocation(id: InvocationId, status: InvocationStatus): void;
-  deleteInvocation(id: InvocationId): void;
+  /** @param result with which it ends now; the tables do not keep it */
+  deleteInvocation(id: InvocationId, result?: InvocationResult): void;
 
   /** Starts an empty journal; only for an invocation that has none. */
   createJournal(id: InvocationId): void;

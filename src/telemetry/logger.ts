@@ -31,6 +31,7 @@ const PRINTED_NAMES: Readonly<Record<string, string>> = {
   deploymentId: "restate.deployment.id",
   errorCode: "restate.error.code",
   partition: "partition_id",
+  traceId: "trace_id",
 };
 
 /**

@@ -7,6 +7,7 @@ import { partitionFamilies } from "./families/partition.ts";
 import { snapshotFamilies } from "./families/snapshots.ts";
 import { storageFamilies } from "./families/storage.ts";
 import { subscriptionFamilies } from "./families/subscriptions.ts";
+import { tracingFamilies } from "./families/tracing.ts";
 import { addProcessMetrics } from "./process-metrics.ts";
 import { Registry } from "./registry.ts";
 import { systemClock } from "./system-clock.ts";
@@ -49,6 +50,7 @@ export function createMetrics(options: MetricsOptions) {
     changeFeed: changeFeedFamilies(registry),
     snapshots: snapshotFamilies(registry),
     storage: storageFamilies(registry),
+    tracing: tracingFamilies(registry),
     families: registry.families,
     /** Prints everything in the Prometheus text format. */
     render: (): Promise<string> => registry.render(systemClock.monotonicMs()),

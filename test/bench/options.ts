@@ -49,6 +49,7 @@ Options:
   --ways               only Stet: HTTP/1.1, HTTP/2, gRPC and streams of sends; handlers over
                        HTTP/2 and gRPC, and those that dialled in
   --encryption         only Stet: CPU time per call with and without a master key
+  --tracing            only Stet: CPU time per call without traces, and with 1 % of them exported
   --help               print this text
 
 Environment:
@@ -69,7 +70,8 @@ export interface Options {
     | "sql"
     | "console"
     | "ways"
-    | "encryption";
+    | "encryption"
+    | "tracing";
   readonly workloads: readonly string[];
   readonly targets: readonly Target[];
   readonly deployments: readonly DeploymentKind[];
@@ -108,6 +110,7 @@ const DEFAULTS = {
   console: COMPARE_DEFAULTS,
   ways: COMPARE_DEFAULTS,
   encryption: COMPARE_DEFAULTS,
+  tracing: COMPARE_DEFAULTS,
 } as const;
 
 /** @throws UsageError with a sentence for the user */
@@ -116,7 +119,8 @@ export function parseOptions(parameters: readonly string[]): Options | "help" {
   if (values.help) return "help";
   const mode = pickMode(values);
   const fallback = DEFAULTS[mode];
-  const isAlone = mode === "scale" || ["nodes", "console", "ways", "encryption"].includes(mode);
+  const isAlone =
+    mode === "scale" || ["nodes", "console", "ways", "encryption", "tracing"].includes(mode);
   const targets = values.targets ?? (isAlone || values.data !== undefined ? "stet" : undefined);
   const only = values.only ?? (mode === "nodes" ? "counter" : undefined);
   return {
@@ -160,6 +164,7 @@ function parse(parameters: readonly string[]) {
         console: { type: "boolean", default: false },
         ways: { type: "boolean", default: false },
         encryption: { type: "boolean", default: false },
+        tracing: { type: "boolean", default: false },
         "scale-divisor": { type: "string", default: "1" },
         help: { type: "boolean", default: false },
       },
@@ -174,6 +179,7 @@ function pickMode(values: {
   readonly console: boolean;
   readonly ways: boolean;
   readonly encryption: boolean;
+  readonly tracing: boolean;
   readonly nodes?: string;
 }): Options["mode"] {
   if (values.profile && values.scale) throw new UsageError("Choose --profile or --scale");
@@ -183,6 +189,7 @@ function pickMode(values: {
   if (values.console) return "console";
   if (values.ways) return "ways";
   if (values.encryption) return "encryption";
+  if (values.tracing) return "tracing";
   if (values.profile) return "profile";
   return values.scale ? "scale" : "compare";
 }

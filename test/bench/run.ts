@@ -6,10 +6,10 @@ import process from "node:process";
 import { EXIT_USAGE, explainUsage } from "../fixtures/usage-error.ts";
 import { compare } from "./compare.ts";
 import { runConsole } from "./console/run-console.ts";
-import { runEncryption } from "./encryption.ts";
 import { runNodes } from "./nodes.ts";
 import type { Options } from "./options.ts";
 import { HELP, parseOptions } from "./options.ts";
+import { runEncryption, runTracing } from "./paired.ts";
 import { runProfiles } from "./profile.ts";
 import { formatGoals, formatTable, writeResults } from "./report.ts";
 import { runScale } from "./scale.ts";
@@ -38,6 +38,7 @@ const RUNS = {
   console: runConsole,
   ways: runWays,
   encryption: runEncryption,
+  tracing: runTracing,
 };
 
 async function main(): Promise<number> {

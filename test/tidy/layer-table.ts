@@ -143,6 +143,7 @@ const EVERYTHING = [
   subscriptions,
   sourceTypes,
   "src/outbox",
+  "src/tracing",
   outbound,
   aws,
   "src/cli",
@@ -323,6 +324,10 @@ export const LAYERS: readonly Layer[] = [
   {
     folder: "src/snapshots",
     imports: [base, errors, outbound, aws, "cluster/partitioning", "cluster"],
+  },
+  {
+    folder: "src/tracing",
+    imports: [base, model, journal, outbound, "src/calls", "src/invoker", "src/partition"],
   },
   // What entries say, and whether they are whole, which commands read as well.
   { folder: auditRow, imports: [] },

@@ -88,6 +88,8 @@ export interface InvocationView extends TargetView {
   /** How it came, if no handler called it: `ingress`, or the name of a subscription or schedule. */
   readonly came_by: string | null;
   readonly restarted_from: string | null;
+  /** Left out if it belongs to no trace. */
+  readonly trace?: TraceView;
   /**
    * How others of the same handler went; null if none has succeeded. Left out in events, and while
    * the index of all invocations is not built, or busy.
@@ -360,4 +362,10 @@ export interface ServiceSetting {
   /** Those that say something of their own, which counts for them. */
   readonly handlers: readonly string[];
   readonly can_change: boolean;
+}
+
+export interface TraceView {
+  readonly id: string;
+  /** In the tracing tool; null without `tracing-link-template`, or if the trace is not sampled. */
+  readonly url: string | null;
 }

@@ -52,13 +52,14 @@ const ANSWERS: Answers = {
 export function createInspectors(
   clock: Clock,
   schema: () => SchemaSnapshot,
+  traceOf?: Moment["traceOf"],
 ): ReadonlyMap<string, Inspector> {
   const answers = Object.entries(ANSWERS) as [string, Answers[keyof Answers]][];
   return new Map(
     answers.map(([name, answer]) => [
       name,
       async (partition, question) => {
-        const moment = { nowMs: Math.floor(clock.nowMs()), schema: schema() };
+        const moment = { nowMs: Math.floor(clock.nowMs()), schema: schema(), traceOf };
         return answer(partition, question as never, moment);
       },
     ]),

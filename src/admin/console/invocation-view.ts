@@ -7,13 +7,14 @@ import {
   type Failure,
   formatTime,
   type InvocationId,
+  type InvocationMetadata,
   type InvocationStatus,
   type Pin,
   resultExpiresAtMs,
 } from "#model";
 import type { InspectedPartition, PartitionState } from "#partition";
 import type { SchemaSnapshot } from "#schema";
-import type { FailureView, InvocationView, MissingCode } from "./api-types.ts";
+import type { FailureView, InvocationView, MissingCode, TraceView } from "./api-types.ts";
 import { describeInvocation } from "./describe-invocation.ts";
 import { findWaits } from "./find-waits.ts";
 import { type Attempt, type AttemptOf, linkTo, targetOf } from "./invocation-link.ts";
@@ -25,6 +26,9 @@ import { plain } from "./sentence-parts.ts";
 export interface Moment {
   readonly nowMs: number;
   readonly schema: SchemaSnapshot;
+  readonly traceOf?:
+    | ((id: InvocationId, metadata: InvocationMetadata) => TraceView | undefined)
+    | undefined;
 }
 
 /** Undefined if there is no such invocation. */
@@ -66,7 +70,7 @@ type Facts = Omit<InvocationView, "sentence">;
 function factsOf(
   state: PartitionState,
   id: InvocationId,
-  { attemptOf, nowMs, schema }: Moment & { readonly attemptOf: AttemptOf },
+  { attemptOf, nowMs, schema, traceOf }: Moment & { readonly attemptOf: AttemptOf },
 ): Facts | undefined {
   const status = state.invocation(id);
   if (status === undefined) return undefined;
@@ -77,6 +81,7 @@ function factsOf(
   const target = targetOf(metadata.target);
   const isIdle = waitingFor.some(({ kind }) => kind !== "run");
   const { serviceType: service_type } = metadata.target;
+  const trace = traceOf?.(id, metadata);
   return {
     as_of: formatTime(nowMs),
     id,
@@ -103,6 +108,7 @@ function factsOf(
         : null,
     came_by: invokedBy.kind === "subscription" ? invokedBy.subscriptionId : cameBy(invokedBy.kind),
     restarted_from: restartedFrom ?? null,
+    ...(trace && { trace }),
   };
 }
 

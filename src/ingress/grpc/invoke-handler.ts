@@ -65,6 +65,7 @@ export function prepareHandler(
     headers: () => recordHeaders(withoutTransport(headers, contentType), request.path),
     startMs: () => startMs,
     traceParent: findTraceParent(headers),
+    clientAddress: request.exchange.connection.remoteAddress,
     // Many sends may come over one exchange, and are answered soon.
     caller: mode === "call" ? request.exchange : undefined,
   };

@@ -2,6 +2,7 @@ import type { Limits } from "#access/limits";
 import type { Audit } from "#audit/no-audit";
 import type { Clock } from "#base/clock";
 import type { Random } from "#base/random";
+import type { CallTracer } from "#calls/call-tracer";
 import type { FlowFeatures } from "#calls/flow-control";
 import type { HandlerCache } from "#calls/handler-cache";
 import type { ChangeFeed } from "#change-feed/change-feed";
@@ -71,6 +72,8 @@ export interface RouteEnvironment {
   readonly limits: Limits | undefined;
   /** Told of requests outside of these limits. */
   readonly onOutside?: (() => void) | undefined;
+  /** Undefined unless the node exports traces. */
+  readonly tracer?: CallTracer | undefined;
   /** Why a scope takes no calls any more; undefined if it does. */
   readonly problemOfScope?: ((scope: string | undefined) => ServerError | undefined) | undefined;
   /** Records every request that is let in; undefined: only refusals are recorded. */

@@ -1,5 +1,5 @@
 import { withoutToken } from "#gate/known-tokens";
-import type { Header } from "#model";
+import { type Header, traceContextOf } from "#model";
 import { badHeader } from "../ingress-error.ts";
 
 const NOT_VISIBLE_ASCII = /[^\t\x20-\x7e]/;
@@ -78,10 +78,10 @@ function join([name, first]: Header, next: string): string {
   return `${first}${name === "cookie" ? "; " : ", "}${next}`;
 }
 
-const TRACE_PARENT = /^[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$/;
-
-/** The W3C `traceparent` of a request; undefined if it is absent or malformed. */
+/** The W3C trace context of a request; undefined if its `traceparent` is absent or malformed. */
 export function findTraceParent(headers: readonly string[]): string | undefined {
-  const value = findHeader(headers, "traceparent");
-  return value !== undefined && TRACE_PARENT.test(value) ? value : undefined;
+  const parent = findHeader(headers, "traceparent");
+  if (parent === undefined) return undefined;
+  const states = headers.filter((_, i) => i % 2 === 1 && headers[i - 1] === "tracestate");
+  return traceContextOf(parent, states.join(","));
 }

@@ -72,6 +72,7 @@ function submit(
       headers: () => recordHeaders(headers, ingressPathOf(request)),
       startMs: () => startOf(request, environment.clock),
       traceParent: findTraceParent(headers),
+      clientAddress: request.exchange.connection.remoteAddress,
       caller: request.exchange,
     },
     environment,

@@ -21,6 +21,7 @@ export function attemptInput(state: PartitionState, id: InvocationId): AttemptIn
     pinnedProtocolVersion: pin?.protocolVersion,
     entries: state.journal(id).entries.slice(),
     traceParent: metadata.traceParent,
+    invokedBy: metadata.invokedBy,
     createdAtMs: metadata.createdAtMs,
     randomSeed: metadata.randomSeed,
   };

@@ -9,6 +9,7 @@ import type { CommandOf, PartitionRule } from "#state-machine";
 import type { ChangeFeed } from "../changes/change-feed.ts";
 import type { DigestVerdict } from "../digest/compare-digests.ts";
 import type { PartitionMetrics } from "../partition-metrics.ts";
+import type { PartitionTracer } from "../partition-tracer.ts";
 import type { DeliveryOutcome, Handover } from "./outbox-shuffle.ts";
 import type { WaitingBudget } from "./waiting-budget.ts";
 
@@ -22,6 +23,8 @@ export interface LeaderServices {
   readonly metrics: PartitionMetrics;
   /** How contents are sealed and opened; undefined if the cluster keeps them as they are. */
   sealing?(): Sealing | undefined;
+  /** Undefined unless the node exports traces. */
+  readonly tracer?: PartitionTracer | undefined;
   /** The readers that follow changes. */
   readonly changes: ChangeFeed;
   /** Large requests that wait for room in the log. */

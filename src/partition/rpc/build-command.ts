@@ -4,9 +4,11 @@ import type { Random } from "#base/random";
 import {
   type InvocationId,
   type InvocationMetadata,
+  type InvocationRequest,
   type InvocationStatus,
   type Retention,
   type ScheduleStatus,
+  traceParentIn,
   ULID_RANDOM_BYTES,
   ulidFromParts,
   withUuid,
@@ -54,7 +56,8 @@ export function buildCommand(
 ): BuiltCommand | Promise<BuiltCommand> {
   switch (request.kind) {
     case "append-invocation": {
-      const { request: content, mode } = request;
+      const { mode } = request;
+      const content = withKnownTrace(request.request, context.format);
       const isFresh = request.fresh ? true : undefined;
       // A node that is alone asks itself, and no answer can get lost.
       const plain = context.isReplicated() ? "" : undefined;
@@ -212,4 +215,11 @@ function buildPatchState(
     mutation: { ...mutation, waiter: isAwaited ? origin.requestId : undefined },
     ...origin,
   });
+}
+
+/** Earlier builds pass a trace context on only if it is a `traceparent` alone. */
+function withKnownTrace(request: InvocationRequest, format: number): InvocationRequest {
+  const { traceParent } = request;
+  if (traceParent === undefined || allows(format, "trace-contexts")) return request;
+  return { ...request, traceParent: traceParentIn(traceParent) };
 }

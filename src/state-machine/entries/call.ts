@@ -59,6 +59,6 @@ function requestOf(
     executionTimeMs,
     retention: call.retention,
     invokedBy: { kind: "service", invocationId: id, target },
-    traceParent,
+    traceParent: call.traceParent ?? traceParent,
   };
 }

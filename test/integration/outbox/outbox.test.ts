@@ -7,6 +7,8 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { NodeProcess } from "#fixtures/node-process";
+import { OtlpCollector } from "#fixtures/otlp-collector";
+import { printTree } from "#fixtures/otlp-spans";
 import { PASSWORD, Postgres } from "#fixtures/postgres";
 import { defineTable } from "../../../src/outbox/table-definition.ts";
 import { askAdmin, startShop, tallyOf } from "../../outbox/shop.ts";
@@ -21,6 +23,7 @@ function certificate(name: string): string {
 }
 
 let postgres: Postgres;
+let collector: OtlpCollector;
 let shop: Awaited<ReturnType<typeof startShop>>;
 let node: NodeProcess;
 let tableCount = 0;
@@ -28,10 +31,13 @@ let table: string;
 
 beforeAll(async () => {
   shop = await startShop();
+  collector = await OtlpCollector.start("http");
   postgres = await Postgres.start({ cert: certificate("node.crt"), key: certificate("node.key") });
   const keyFile = postgres.write("master.key", randomBytes(32).toString("base64"));
   const settings = {
     ENCRYPTION__MASTER_KEY_FILE: keyFile,
+    TRACING_ENDPOINT: `otlp+http://127.0.0.1:${collector.port}`,
+    STET_TRACING_SAMPLE_RATIO: "0",
     INGRESS__REQUEST_SIZE_LIMIT: `${ROW_BYTES_MAX}`,
   };
   // The password of the node's environment must not stand in for that of a subscription.
@@ -46,6 +52,7 @@ afterAll(async () => {
   await node?.dispose();
   await postgres?.dispose();
   shop?.close();
+  collector?.close();
 });
 
 beforeEach(async () => {
@@ -122,6 +129,8 @@ test("a committed row becomes a call with its headers and trace, and stays seale
   expect(await callsOf(id, "invoked_by, trace_id")).toEqual([
     { invoked_by: "subscription", trace_id: "a".repeat(32) },
   ]);
+  const spans = () => printTree(collector.spans, "b".repeat(16)).join();
+  await expect.poll(spans, PATIENT).toMatch(/^ingress .*invocation-attempt .*invocation-end /);
   await whenEmpty();
   expect(filesWith(node.folder, "confidentially")).toEqual([]);
   expect(filesWith(node.folder, PASSWORD)).toEqual([]);

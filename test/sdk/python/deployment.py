@@ -135,8 +135,10 @@ async def confirm(context: WorkflowSharedContext, code: str) -> None:
 
 
 identity_key = os.environ.get("REQUEST_IDENTITY_KEY")
+only_service = os.environ.get("ONLY_SERVICE")
+services = [greeter, counter, chain, waiter, signup]
 app = restate.app(
-    services=[greeter, counter, chain, waiter, signup],
+    services=[each for each in services if only_service in (None, each.name)],
     identity_keys=[identity_key] if identity_key else None,
 )
 

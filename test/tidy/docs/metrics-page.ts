@@ -12,6 +12,7 @@ import { partitionFamilies } from "../../../src/telemetry/families/partition.ts"
 import { snapshotFamilies } from "../../../src/telemetry/families/snapshots.ts";
 import { storageFamilies } from "../../../src/telemetry/families/storage.ts";
 import { subscriptionFamilies } from "../../../src/telemetry/families/subscriptions.ts";
+import { tracingFamilies } from "../../../src/telemetry/families/tracing.ts";
 import { addProcessMetrics } from "../../../src/telemetry/process-metrics.ts";
 import { Registry } from "../../../src/telemetry/registry.ts";
 import { wrap } from "./markdown.ts";
@@ -50,6 +51,7 @@ const GROUPS: readonly (readonly [title: string, declare: (registry: Registry) =
   ["Documents of the cluster", metadataFamilies],
   ["Change feed", changeFeedFamilies],
   ["Snapshots", snapshotFamilies],
+  ["Traces", tracingFamilies],
   ["The storage engine", storageFamilies],
 ];
 

@@ -116,6 +116,7 @@ const call: fc.Arbitrary<ResolvedCall> = fc.record({
   idempotencyKey: optional(text),
   limitKey: optional(text),
   retention,
+  traceParent: optional(text),
 });
 const { future } = fc.letrec<{ future: Future }>((tie) => ({
   future: fc.record({

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import type { FailedAttempt, InvocationView } from "../../../admin/console/api-types.ts";
+import type { FailedAttempt, InvocationView, TraceView } from "../../../admin/console/api-types.ts";
 import { to } from "../../frame/place.ts";
 import { formatDuration, oneLine, shortId, visible } from "../../model/format.ts";
 import { Time } from "../../parts/time.tsx";
@@ -73,8 +73,23 @@ export function RunFacts({ run, attempts }: RunFactsProps) {
             <span class="mono users">{visible(run.idempotency_key)}</span>
           </Fact>
         )}
+        {run.trace && <TraceFact trace={run.trace} />}
       </dl>
     </aside>
+  );
+}
+
+function TraceFact({ trace: { id, url } }: { readonly trace: TraceView }) {
+  return (
+    <Fact name="trace">
+      {url === null ? (
+        <span class="mono users">{id}</span>
+      ) : (
+        <a class="mono users" href={url} target="_blank" rel="noreferrer">
+          {id}
+        </a>
+      )}
+    </Fact>
   );
 }
 

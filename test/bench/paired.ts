@@ -1,7 +1,8 @@
-/** What encryption costs the server: two of them, one with a master key, in turns. */
+/** What a feature costs the server: two of them, one with the feature, in turns. */
 import { randomBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { OtlpCollector } from "../fixtures/otlp-collector.ts";
 import { Deployment, Generator } from "./helpers.ts";
 import type { Options } from "./options.ts";
 import { align, writeResults } from "./report.ts";
@@ -19,21 +20,50 @@ interface Cost {
   answers: number;
 }
 
-/** Prints and writes CPU time per call of each workload; returns what failed. */
-export async function runEncryption(options: Options, directory: string): Promise<string[]> {
-  const { portBase, rounds, workloads } = options;
+/** How the second server differs from the first. */
+interface Feature {
+  readonly title: string;
+  readonly environment: Readonly<Record<string, string>>;
+}
+
+/** Compares with a server that has a master key; returns what failed. */
+export function runEncryption(options: Options, directory: string): Promise<string[]> {
   mkdirSync(directory, { recursive: true });
   const keyFile = join(directory, "master.key");
   writeFileSync(keyFile, randomBytes(32).toString("base64"));
+  const environment = { ENCRYPTION__MASTER_KEY_FILE: keyFile };
+  return runPair(options, directory, { title: "encryption", environment });
+}
+
+/** Compares with a server that traces one call in a hundred; returns what failed. */
+export async function runTracing(options: Options, directory: string): Promise<string[]> {
+  const collector = await OtlpCollector.start("http");
+  const environment = {
+    TRACING_ENDPOINT: `otlp+http://127.0.0.1:${collector.port}`,
+    STET_TRACING_SAMPLE_RATIO: "0.01",
+  };
+  try {
+    const errors = await runPair(options, directory, { title: "tracing", environment });
+    const traces = collector.spans.filter(({ name }) => name.startsWith("ingress")).length;
+    console.log(`The collector got ${collector.spans.length} spans of ${traces} calls`);
+    return traces === 0 ? [...errors, "no call was traced"] : errors;
+  } finally {
+    collector.close();
+  }
+}
+
+/** Prints and writes CPU time per call of each workload. */
+async function runPair(options: Options, directory: string, feature: Feature): Promise<string[]> {
+  const { portBase, rounds, workloads } = options;
   const generator = await Generator.start();
   const deployment = await Deployment.start("light", portBase + 6);
   const start = (name: string, port: number, environment = {}) =>
     Server.start({ target: "stet", directory: join(directory, name), portBase: port, environment });
   const plain = await start("plain", portBase);
-  const secret = await start("secret", portBase + 3, { ENCRYPTION__MASTER_KEY_FILE: keyFile });
-  const servers = [plain, secret] as const;
+  const other = await start("other", portBase + 3, feature.environment);
+  const servers = [plain, other] as const;
   const errors: string[] = [];
-  const rows: string[][] = [["workload", "plain", "encrypted", "ratio", "calls"]];
+  const rows: string[][] = [["workload", "plain", feature.title, "ratio", "calls"]];
   try {
     for (const server of servers) await server.register(deployment.port);
     for (const { name, requests } of WORKLOADS.filter((each) => workloads.includes(each.name))) {
@@ -42,7 +72,7 @@ export async function runEncryption(options: Options, directory: string): Promis
           ports: [server.ingressPort],
           serverPids: [server.pid],
           clients: CLIENTS,
-          requests: requests(server === plain ? "plain" : "secret"),
+          requests: requests(server === plain ? "plain" : "other"),
           warmupMs: 0,
           durationMs,
         });
@@ -62,10 +92,10 @@ export async function runEncryption(options: Options, directory: string): Promis
       const [before = 0, after = 0] = [...costs.values()].map((cost) => cost.cpuUs / cost.answers);
       const calls = [...costs.values()].reduce((sum, { answers }) => sum + answers, 0);
       const figures = [`${before.toFixed(1)} µs`, `${after.toFixed(1)} µs`];
-      rows.push([name, ...figures, (after / before).toFixed(2), String(calls)]);
+      rows.push([name, ...figures, (after / before).toFixed(3), String(calls)]);
     }
     console.log(align(rows));
-    console.log(`Written to ${writeResults("encryption", rows)}`);
+    console.log(`Written to ${writeResults(feature.title, rows)}`);
   } finally {
     deployment.stop();
     generator.stop();

@@ -1,0 +1,167 @@
+import type { ScheduledCall, Scheduler } from "#base/clock";
+import type { Counter } from "#base/metric";
+import { type Collector, FinalRefusal } from "./collector.ts";
+import type { OtlpCodec } from "./otlp.ts";
+import type { QueueSettings } from "./settings.ts";
+import type { Attributes, Span } from "./span.ts";
+
+export interface ExportCounters {
+  readonly exported: Counter;
+  readonly dropped: Readonly<Record<"queueFull" | "refused", Counter>>;
+}
+
+export interface ExportQueueOptions extends QueueSettings {
+  readonly collector: Collector;
+  readonly codec: OtlpCodec;
+  readonly scheduler: Scheduler;
+  readonly counters: ExportCounters;
+  /** After each request: why spans do not arrive, or undefined if they do. */
+  onOutcome(problem: string | undefined): void;
+}
+
+const QUEUE_BYTES_MAX = 64 * 1024 * 1024;
+/** Collectors take messages of 4 MiB by default, and a character may need three bytes. */
+const BATCH_BYTES_MAX = 1024 * 1024;
+const RETRY_MS_MIN = 250;
+const RETRY_MS_MAX = 5_000;
+/** How long a node that stops waits for the collector. */
+const FLUSH_MS = 5_000;
+
+interface Batch {
+  readonly spans: Span[];
+  bytes: number;
+}
+
+/**
+ * Sends spans in batches, one request at a time. Adding a span never waits: while the collector is
+ * away the queue fills, and then it drops new spans and counts them.
+ */
+export class ExportQueue {
+  readonly #options: ExportQueueOptions;
+  /** Oldest first; the one that is being sent is not among them. */
+  readonly #batches: Batch[] = [];
+  /** Of all spans that the collector has not taken yet. */
+  #spanCount = 0;
+  #bytes = 0;
+  #hasOverflowed = false;
+  #timer: ScheduledCall | undefined;
+  #isDueNow = false;
+  #sending: Promise<void> | undefined;
+  /** Zero unless the last request has failed. */
+  #retryMs = 0;
+  #phase: "open" | "closing" | "closed" = "open";
+
+  constructor(options: ExportQueueOptions) {
+    this.#options = options;
+  }
+
+  add(span: Span): void {
+    const { spansMax, counters } = this.#options;
+    const bytes = sizeOf(span);
+    if (this.#spanCount >= spansMax || this.#bytes + bytes > QUEUE_BYTES_MAX) {
+      this.#hasOverflowed = true;
+      counters.dropped.queueFull.add();
+      return;
+    }
+    let batch = this.#batches.at(-1);
+    if (batch === undefined || this.#isFull(batch)) {
+      batch = { spans: [], bytes: 0 };
+      this.#batches.push(batch);
+    }
+    batch.spans.push(span);
+    batch.bytes += bytes;
+    this.#bytes += bytes;
+    this.#spanCount++;
+    this.#plan();
+  }
+
+  /** Sends the rest, until a request fails or time is up. Returns how many spans are lost. */
+  async close(): Promise<number> {
+    const { scheduler, collector } = this.#options;
+    this.#phase = "closing";
+    this.#timer?.cancel();
+    const { promise: isLate, resolve: giveUp } = Promise.withResolvers<void>();
+    const timer = scheduler.after(FLUSH_MS, giveUp);
+    await Promise.race([this.#flush(), isLate]);
+    timer.cancel();
+    this.#phase = "closed";
+    collector.close();
+    return this.#spanCount;
+  }
+
+  async #flush(): Promise<void> {
+    await this.#sending;
+    do await this.#sendOldest();
+    while (this.#batches.length > 0 && this.#retryMs === 0 && this.#phase === "closing");
+  }
+
+  #isFull({ spans, bytes }: Batch): boolean {
+    return spans.length >= this.#options.batchSpansMax || bytes >= BATCH_BYTES_MAX;
+  }
+
+  /** A full batch leaves in a task of its own, so that no call waits while it is encoded. */
+  #plan(): void {
+    const [oldest] = this.#batches;
+    if (oldest === undefined || this.#sending !== undefined || this.#phase !== "open") return;
+    const isDueNow = this.#retryMs === 0 && this.#isFull(oldest);
+    if (this.#timer !== undefined && isDueNow === this.#isDueNow) return;
+    const { scheduler, delayMs } = this.#options;
+    this.#isDueNow = isDueNow;
+    this.#timer?.cancel();
+    this.#timer = scheduler.after(isDueNow ? 0 : this.#retryMs || delayMs, () => {
+      this.#timer = undefined;
+      this.#sending = this.#sendOldest().then(() => {
+        this.#sending = undefined;
+        this.#plan();
+      });
+    });
+  }
+
+  async #sendOldest(): Promise<void> {
+    const { collector, codec, counters, onOutcome } = this.#options;
+    const batch = this.#batches.shift();
+    if (batch === undefined) return;
+    const count = batch.spans.length;
+    let refused = count;
+    let problem: string | undefined;
+    try {
+      refused = Math.min(
+        count,
+        codec.countRejected(await collector.send(codec.encode(batch.spans))),
+      );
+      if (refused > 0) problem = `it has rejected ${refused} of ${count} spans`;
+      else if (this.#hasOverflowed) problem = "it takes them too slowly, and the queue was full";
+    } catch (error) {
+      const { message, code } = error as NodeJS.ErrnoException;
+      problem = message || code || "the connection has failed";
+      if (!(error instanceof FinalRefusal)) {
+        this.#batches.unshift(batch);
+        this.#retryMs = Math.min(RETRY_MS_MAX, this.#retryMs * 2 || RETRY_MS_MIN);
+        onOutcome(problem);
+        return;
+      }
+    }
+    this.#retryMs = 0;
+    this.#spanCount -= count;
+    this.#bytes -= batch.bytes;
+    if (this.#batches.length <= 1) this.#hasOverflowed = false;
+    counters.exported.add(count - refused);
+    counters.dropped.refused.add(refused);
+    onOutcome(problem);
+  }
+}
+
+/** Roughly what a span takes, in memory and in a request. */
+function sizeOf({ name, traceState, attributes, events = [] }: Span): number {
+  let bytes = 200 + name.length + traceState.length + attributesSize(attributes);
+  for (const event of events) bytes += 100 + attributesSize(event.attributes);
+  return bytes;
+}
+
+function attributesSize(attributes: Attributes): number {
+  let bytes = 0;
+  for (const value of Object.values(attributes)) {
+    bytes += 50 + (typeof value === "string" ? value.length : 0);
+  }
+  return bytes;
+}
