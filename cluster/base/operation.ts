@@ -27,6 +27,8 @@ export type Subject =
   /** Services with their settings and contracts. */
   | "services"
   | "schedules"
+  /** Destinations of outgoing events, and the rules that send some. */
+  | "events"
   /** Rules of flow control, and paused queues. */
   | "rules"
   /** Nodes, partitions, documents and settings of the cluster. */

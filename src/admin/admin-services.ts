@@ -10,6 +10,7 @@ import type { NamedCall } from "#calls/named-call";
 import type { ChangeFeed } from "#change-feed/change-feed";
 import type { NodeCallOptions } from "#cluster";
 import type { ContractDesk } from "#contracts";
+import type { EventDesk } from "#events";
 import type { Question } from "#filter-words";
 import type { Authenticator } from "#gate/identity";
 import type { TokenRegistry } from "#gate/token-registry";
@@ -99,6 +100,8 @@ export type AskService = (
 export interface AdminServices {
   readonly registry: SchemaRegistry;
   readonly rules: RuleRegistry;
+  /** Destinations and rules of outgoing events; loaded with the first use. */
+  readonly events: () => Promise<EventDesk>;
   readonly tokens: TokenRegistry;
   /** Without it, nothing is recorded. */
   readonly audit?: Audit | undefined;

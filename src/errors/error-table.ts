@@ -5,6 +5,7 @@ import { CLUSTER_ERRORS, COMMAND_ERRORS } from "./cluster-errors.ts";
 import { CONTRACT_ERRORS } from "./contract-errors.ts";
 import { DEPLOYMENT_ERRORS } from "./deployment-errors.ts";
 import { type ErrorDefinition, GRPC_STATUSES } from "./error-definition.ts";
+import { EVENT_ERRORS } from "./event-errors.ts";
 import { KAFKA_ERRORS } from "./kafka-errors.ts";
 import { NODE_ERRORS, SNAPSHOT_ERRORS } from "./node-errors.ts";
 import { OPERATION_ERRORS } from "./operation-errors.ts";
@@ -26,6 +27,7 @@ export const ERRORS = {
   ...SCHEDULE_ERRORS,
   ...SUBSCRIPTION_ERRORS,
   ...CHANGE_FEED_ERRORS,
+  ...EVENT_ERRORS,
   ...OPERATION_ERRORS,
   ...CONTRACT_ERRORS,
   ...KAFKA_ERRORS,

@@ -185,7 +185,7 @@ export function encodeReplay(
   const id = invocationIdToBytes(invocationId);
   const start = encodeStartFrame({
     id,
-    debugId: invocationId,
+    debugId: input.shownId ?? invocationId,
     knownEntries: entries.length,
     state: state.entries,
     partialState: state.partial,

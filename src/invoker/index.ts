@@ -35,6 +35,7 @@ export type { InvokerLimits } from "./limits.ts";
 export { FRAMING_BYTES, INVOKER_LIMITS } from "./limits.ts";
 export type { IdentityHeaders, RequestIdentityOptions } from "./request-identity.ts";
 export { RequestIdentity } from "./request-identity.ts";
+export { parseRetryAfter } from "./retry-after.ts";
 export { Suspects } from "./suspects.ts";
 export { guardedLookup } from "./transport/address-guard.ts";
 export type { ConnectionMetrics } from "./transport/connection-metrics.ts";

@@ -34,6 +34,8 @@ export interface AttemptInput {
   readonly createdAtMs: number;
   /** Seed of the journal that it goes on with; undefined: its own. */
   readonly randomSeed?: Uint64Halves | undefined;
+  /** The id that the handler is told, if it is not its own: that of an event that is sent again. */
+  readonly shownId?: InvocationId | undefined;
 }
 
 /** State of a keyed instance, in byte order of the keys, cut at the size limit. */

@@ -49,6 +49,8 @@ export interface InvokerOptions {
   /** Signs requests; undefined sends no identity headers. */
   readonly identity?: RequestIdentity | undefined;
   readonly limits?: Partial<InvokerLimits>;
+  /** Attempts of a service that may run at a time, if it has a limit of its own. */
+  readonly slotsMaxOf?: (service: string) => number | undefined;
   /** Newest protocol version for invocations that are not pinned yet. */
   readonly protocolVersionMax?: number;
   /** All on unless switched off. */
@@ -142,7 +144,7 @@ class AttemptRunner implements NodeInvoker, StayDriver {
     this.#limits = { ...INVOKER_LIMITS, ...options.limits };
     this.#observer = options.observer ?? {};
     const slotCount = this.#limits.concurrentAttemptsMax;
-    const quota = new Quota(slotCount);
+    const quota = new Quota(slotCount, options.slotsMaxOf);
     const deadlines = new Deadlines(options.clock, options.scheduler);
     this.#quota = quota;
     this.#deadlines = deadlines;

@@ -16,6 +16,7 @@ const FREE_SLOT_MULTIPLE = 63;
 
 /** What one service has and wants. */
 interface Share {
+  readonly service: string;
   usedCount: number;
   /** It is in the list of those that wait for their turn. */
   hasTurn: boolean;
@@ -33,6 +34,7 @@ interface Share {
  */
 export class Quota {
   readonly #slotCount: number;
+  readonly #slotsMaxOf: (service: string) => number | undefined;
   /** Grows with the names of services that ever ran here, which the registry bounds. */
   readonly #shares = new Map<string, Share>();
   /** Services that have invocations waiting, the next one first. */
@@ -41,7 +43,12 @@ export class Quota {
   #waitingCount = 0;
   #isHandingOut = false;
 
-  constructor(slotCount: number) {
+  /** @param slotsMaxOf the limit of a service that has one of its own */
+  constructor(
+    slotCount: number,
+    slotsMaxOf: (service: string) => number | undefined = () => undefined,
+  ) {
+    this.#slotsMaxOf = slotsMaxOf;
     this.#slotCount = slotCount;
   }
 
@@ -49,8 +56,13 @@ export class Quota {
     return this.#slotCount - this.#usedCount;
   }
 
+  /** Without those that wait for the limit of their service: more slots would not help them. */
   get waitingCount(): number {
-    return this.#waitingCount;
+    let count = this.#waitingCount;
+    for (const share of this.#turns) {
+      if (this.#isAtLimit(share)) for (const line of share.lines) count -= line.count;
+    }
+    return count;
   }
 
   /** Starts `waiting` when there is a slot for it: at once, or when its turn comes. */
@@ -84,16 +96,20 @@ export class Quota {
   #shareOf(service: string): Share {
     let share = this.#shares.get(service);
     if (share === undefined) {
-      share = { usedCount: 0, hasTurn: false, lines: [], byPartition: new Map() };
+      share = { service, usedCount: 0, hasTurn: false, lines: [], byPartition: new Map() };
       this.#shares.set(service, share);
     }
     return share;
   }
 
-  #mayStart({ usedCount }: Share): boolean {
+  #isAtLimit({ service, usedCount }: Share): boolean {
+    return usedCount >= (this.#slotsMaxOf(service) ?? Number.POSITIVE_INFINITY);
+  }
+
+  #mayStart(share: Share): boolean {
     const free = this.freeCount;
-    if (free <= 0) return false;
-    return this.#shares.size === 1 || usedCount < FREE_SLOT_MULTIPLE * free;
+    if (free <= 0 || this.#isAtLimit(share)) return false;
+    return this.#shares.size === 1 || share.usedCount < FREE_SLOT_MULTIPLE * free;
   }
 
   #start(share: Share, waiting: Waiting): void {

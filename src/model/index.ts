@@ -104,6 +104,15 @@ export {
   SCHEDULE_RESULT,
 } from "./message-type.ts";
 export { decodeNotification, encodeCompletion, encodeSignal } from "./notification-codec.ts";
+export type { EndNotice } from "./outgoing-event.ts";
+export {
+  END_ERROR_HEADER,
+  END_NOTICE_HEADER,
+  EVENT_HANDLER,
+  eventServiceOf,
+  eventTargetOf,
+  isEventService,
+} from "./outgoing-event.ts";
 export {
   keyedPartitionKey,
   SERVICE_BUCKET_COUNT,

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import type { Discover, Post } from "#admin";
 import type { Home } from "#calls/resolve-call";
+import type { EventDesk } from "#events";
 import {
   createInvoker,
   DialIns,
@@ -26,6 +27,10 @@ export class Deployments {
   readonly post: Post;
   /** Those whose handlers have dialled in. */
   readonly dialIns = new DialIns();
+  /** Connects to a receiver of webhooks, under the same rules as to deployments. */
+  readonly connectTo: (origin: string) => Transport;
+  /** Serves the deployments that are built in, once there are any. */
+  builtIn: Pick<EventDesk, "transportTo" | "concurrencyOf"> | undefined;
   readonly #transports: DeploymentTransports<Transport>;
 
   /**
@@ -53,9 +58,12 @@ export class Deployments {
       );
     };
     this.#transports = new DeploymentTransports<Transport>(
-      (deployment) => connect(deployment, settings),
+      (deployment) =>
+        (deployment.isBuiltIn && this.builtIn?.transportTo(deployment.uri)) ||
+        connect(deployment, settings),
       world.scheduler,
     );
+    this.connectTo = (uri) => world.connect({ uri, protocol: "http1" }, outbound);
     const { clusterName } = configuration.node;
     const asking = { identity, clusterName, scheduler: world.scheduler };
     this.discover = discoverThrough((address) => connect(address, outbound), asking);
@@ -71,6 +79,7 @@ export class Deployments {
       schema,
       partitions,
       transports: (deployment) => this.#transports.of(deployment),
+      slotsMaxOf: (service) => this.builtIn?.concurrencyOf(service),
       identity,
     });
   }

@@ -19,12 +19,13 @@ import type { NodeAudit } from "./audit.ts";
 import type { NodeChangeFeed } from "./change-feed.ts";
 import type { NodeContracts } from "./contracts.ts";
 import { openDialInDesk } from "./dial-in-desk.ts";
+import type { NodeEvents } from "./events.ts";
 import type { NodeKafka } from "./kafka.ts";
 import { encrypts } from "./keys.ts";
 import { ingressObserver, measuredMetadata } from "./metrics/metrics.ts";
 import type { NodeOptions } from "./options.ts";
 import { portTls } from "./protection.ts";
-import { flowFeatures, partitionRules, publishedFeatures } from "./settings.ts";
+import { flowFeatures, publishedFeatures } from "./settings.ts";
 import type { NodeSubscriptions } from "./subscriptions.ts";
 import { traceFinder } from "./tracing.ts";
 
@@ -61,6 +62,7 @@ export interface Inside {
   /** Of encrypted contents. */
   readonly keys: ClusterKeys | undefined;
   readonly rules: RuleRegistry;
+  readonly events: NodeEvents;
   readonly contracts: NodeContracts;
   readonly kafka: NodeKafka;
   readonly subscriptions: NodeSubscriptions;
@@ -71,19 +73,17 @@ export interface Inside {
   readonly lostWaits: LostWaits;
 }
 
-/** Reads the rules of flow control, and lets partitions follow every change. */
-export async function openRules(
+/** Reads the rules of flow control; `NodeEvents` passes them on to partitions. */
+export function openRules(
   { world, logger, metrics }: NodeOptions,
-  { cluster, host }: Pick<Inside, "cluster" | "host">,
+  cluster: Cluster,
 ): Promise<RuleRegistry> {
-  const rules = await RuleRegistry.open({
+  return RuleRegistry.open({
     documents: measuredMetadata(cluster.metadata, metrics),
     clock: world.clock,
     logger: logger.child({ component: "schema" }),
     format: () => cluster.format,
   });
-  rules.onChange((book) => host.updateRules(partitionRules(book)));
-  return rules;
 }
 
 /** Makes what answers clients. */
@@ -192,6 +192,7 @@ export async function openAdmin(
     host,
     registry,
     rules,
+    events,
     contracts,
     kafka,
     subscriptions,
@@ -219,6 +220,7 @@ export async function openAdmin(
   const created = createAdmin({
     registry,
     rules,
+    events: () => events.desk(),
     contracts: contracts.desk,
     kafkaClusters: kafka.clusters,
     subscriptions: subscriptions.desk,

@@ -15,6 +15,7 @@ import { watchNode } from "./conditions.ts";
 import { openContracts } from "./contracts.ts";
 import { Deployments } from "./deployments.ts";
 import { type Inside, openAdmin, openIngress, openIntrospection, openRules } from "./entrances.ts";
+import { NodeEvents } from "./events.ts";
 import { joinCluster } from "./join-cluster.ts";
 import { openKafka } from "./kafka.ts";
 import { registerMetrics } from "./neighbours.ts";
@@ -148,7 +149,7 @@ class StetNode {
     registerMetrics(cluster, () => this.#status.renderOwn());
     const lostWaits = openLostWaits(host, this.#options.world.clock);
     registerRestoreReport(cluster, lostWaits);
-    const rules = await openRules(this.#options, { cluster, host });
+    const rules = await openRules(this.#options, cluster);
     this.#closers.push(() => rules.close());
     const [contracts, access, kafka] = await Promise.all([
       openContracts(this.#options, { cluster, registry }),
@@ -164,6 +165,10 @@ class StetNode {
     const parts = { cluster, host, registry, keys, kinds, isPaused };
     const subscriptions = await openSubscriptions(this.#options, parts);
     this.#subscriptions = subscriptions;
+    const known = { cluster, host, registry, keys, rules, kafka };
+    const events = new NodeEvents(this.#options, known, this.#deployments);
+    this.#closers.push(() => events.close());
+    await events.open();
     host.start();
     await this.#startSnapshots(cluster, host);
 
@@ -173,8 +178,8 @@ class StetNode {
     this.#metricsGate = openGate(this.#options, { access, audit }, "admin");
     const changeFeed = watchChangeFeed(this.#options, { cluster, host, keys, kafka, isPaused });
     this.#closers.push(() => changeFeed.close());
-    const lists = { registry, rules, contracts, kafka, access, audit, lostWaits };
-    const inside: Inside = { cluster, host, keys, subscriptions, changeFeed, ...lists };
+    const lists = { contracts, access, audit, lostWaits };
+    const inside: Inside = { ...known, events, subscriptions, changeFeed, ...lists };
     const ingress = openIngress(this.#options, inside, this.#deployments.dialIns);
     this.#closers.push(() => this.#closeIngress(ingress, cluster));
     // Calls come first; operators need not wait until leaders are found.

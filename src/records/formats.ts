@@ -43,6 +43,8 @@ const FIRST_FORMATS = {
   "lambda-deployments": 4,
   /** Calls of handlers have a trace context of their own, and contexts have a `tracestate`. */
   "trace-contexts": 4,
+  /** Nodes deliver events to destinations, and partitions have rules that send them. */
+  "outgoing-events": 4,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

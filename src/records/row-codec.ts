@@ -25,6 +25,7 @@ import type {
   Uint64Halves,
 } from "#model";
 import {
+  type EventRule,
   type InboxItem,
   type InvocationSink,
   type JournalEvent,
@@ -282,11 +283,25 @@ export const outboxMessageCodec: Codec<OutboxMessage> = union<OutboxMessage>({
   "start-waiters": variant(6, { targetId: field(1, invocationIdCodec) }),
 });
 
-type StoredRule = Omit<LimitRule, "kind">;
+type StoredRule = Omit<LimitRule, "kind"> & {
+  readonly event?: Omit<EventRule, "kind"> | undefined;
+};
+
+const eventRuleCodec = message<Omit<EventRule, "kind">>({
+  name: field(1, string),
+  service: optional(2, string),
+  handler: optional(3, string),
+  onCompleted: field(4, bool),
+  onFailed: field(5, bool),
+  includesResult: field(6, bool),
+  destination: field(7, string),
+  retentionMs: field(8, uint),
+});
 
 const storedRuleCodec = message<StoredRule>({
   pattern: field(1, string),
   concurrency: field(2, uint),
+  event: optional(9, eventRuleCodec),
 });
 
 /** Every build reads a limit: a pause is stored as one of zero, for what no scope can be. */
@@ -296,6 +311,8 @@ function storedRule(rule: PartitionRule): StoredRule {
       return rule;
     case "pause":
       return { pattern: rule.path, concurrency: 0 };
+    case "event":
+      return { pattern: "", concurrency: 0, event: rule };
   }
 }
 
@@ -303,7 +320,8 @@ export const ruleCodec: Codec<PartitionRule> = {
   wireType: 2,
   write: (writer, rule) => storedRuleCodec.write(writer, storedRule(rule)),
   read: (reader) => {
-    const stored = storedRuleCodec.read(reader);
+    const { event, ...stored } = storedRuleCodec.read(reader);
+    if (event !== undefined) return { kind: "event", ...event };
     const { pattern } = stored;
     return pattern.startsWith(QUEUE_MARK)
       ? { kind: "pause", path: pattern }

@@ -57,6 +57,11 @@ export class RuleRegistry {
     return this.#book;
   }
 
+  /** Reads the latest version. @throws ClusterError `NOT_LEADER` */
+  refresh(): Promise<void> {
+    return this.#document.refresh();
+  }
+
   /** Calls back after every change, until the returned function is called. */
   onChange(listener: (book: RuleBook) => void): () => void {
     this.#listeners.add(listener);

@@ -51,6 +51,7 @@ export class SchemaRegistry {
   readonly #document: VersionedDocument<SchemaDocument>;
   readonly #listeners = new Set<(snapshot: SchemaSnapshot) => void>();
   #snapshot: SchemaSnapshot;
+  #builtIn: readonly StoredDeployment[] = [];
 
   private constructor(options: SchemaRegistryOptions) {
     this.#options = options;
@@ -73,6 +74,12 @@ export class SchemaRegistry {
   /** The registry as this node knows it: immutable, replaced with every change. */
   view(): SchemaSnapshot {
     return this.#snapshot;
+  }
+
+  /** Replaces the deployments that this node serves itself. */
+  setBuiltIn(deployments: readonly StoredDeployment[]): void {
+    this.#builtIn = deployments;
+    this.#install(this.#snapshot.document, this.#snapshot.version);
   }
 
   /** Calls back after every change, until the returned function is called. */
@@ -195,7 +202,7 @@ export class SchemaRegistry {
   }
 
   #snapshotOf(document: SchemaDocument, version: number): SchemaSnapshot {
-    return new SchemaSnapshot(document, version, this.#options.defaults);
+    return new SchemaSnapshot(document, version, this.#options.defaults, this.#builtIn);
   }
 
   #install(document: SchemaDocument, version: number): void {

@@ -64,15 +64,30 @@ export class SchemaSnapshot implements SchemaView {
   readonly defaults: SchemaDefaults;
   readonly #deployments = new Map<string, DeploymentEntry>();
   readonly #latest = new Map<string, ResolvedService>();
+  /** The latest revisions, and what is built in. */
+  readonly #callable = new Map<string, ResolvedService>();
+  readonly #builtIn: readonly StoredDeployment[];
   readonly #serviceNames: readonly string[];
   #forAcceptedCalls: SchemaView | undefined;
 
-  constructor(document: SchemaDocument, version: number, defaults: SchemaDefaults) {
+  /** @param builtIn what the node serves itself: handlers can call it, and no list shows it */
+  constructor(
+    document: SchemaDocument,
+    version: number,
+    defaults: SchemaDefaults,
+    builtIn: readonly StoredDeployment[] = [],
+  ) {
     this.version = version;
     this.document = document;
     this.defaults = defaults;
     for (const deployment of document.deployments) this.#addDeployment(deployment);
     this.#serviceNames = [...this.#latest.keys()];
+    this.#builtIn = builtIn;
+    for (const deployment of builtIn) {
+      const entry = entryOf(deployment, defaults);
+      this.#deployments.set(deployment.id, entry);
+      for (const each of entry.services) this.#callable.set(each.service.name, each);
+    }
   }
 
   #addDeployment(deployment: StoredDeployment): void {
@@ -83,12 +98,13 @@ export class SchemaSnapshot implements SchemaView {
       const latest = this.#latest.get(name);
       if (latest === undefined || latest.service.revision <= revision) {
         this.#latest.set(name, resolved);
+        this.#callable.set(name, resolved);
       }
     }
   }
 
   resolveHandler(service: string, handler: string): ResolvedHandler | undefined {
-    return this.#latest.get(service)?.handler(handler);
+    return this.#callable.get(service)?.handler(handler);
   }
 
   resolvePinnedHandler(
@@ -101,7 +117,7 @@ export class SchemaSnapshot implements SchemaView {
   }
 
   serviceType(service: string): "service" | "virtual-object" | "workflow" | undefined {
-    return this.#latest.get(service)?.service.type;
+    return this.#callable.get(service)?.service.type;
   }
 
   serviceNames(): readonly string[] {
@@ -109,7 +125,7 @@ export class SchemaSnapshot implements SchemaView {
   }
 
   handlerNames(service: string): readonly string[] {
-    return this.#latest.get(service)?.service.handlers.map(({ name }) => name) ?? [];
+    return this.#callable.get(service)?.service.handlers.map(({ name }) => name) ?? [];
   }
 
   deployment(id: DeploymentId): ResolvedDeployment | undefined {
@@ -126,12 +142,13 @@ export class SchemaSnapshot implements SchemaView {
     const { deployments, removed } = this.document;
     if (removed.length === 0) return this;
     const all = { deployments: [...removed, ...deployments], removed: [] };
-    return new SchemaSnapshot(all, this.version, this.defaults);
+    return new SchemaSnapshot(all, this.version, this.defaults, this.#builtIn);
   }
 
   /** The deployment with everything that was registered. */
   storedDeployment(id: string): StoredDeployment | undefined {
-    return this.#deployments.get(id)?.stored;
+    const stored = this.#deployments.get(id)?.stored;
+    return stored?.isBuiltIn === true ? undefined : stored;
   }
 
   latestRevision(service: string): ServiceRevision | undefined {

@@ -60,6 +60,8 @@ export interface ResolvedDeployment {
   readonly uri: string;
   /** Present if it is a Lambda function. */
   readonly lambda?: LambdaSettings | undefined;
+  /** The node serves it itself, and no connection leads to the URI. Never stored. */
+  readonly isBuiltIn?: true;
   readonly httpVersion: "http1" | "h2";
   readonly protocolMode: "bidi-stream" | "request-response";
   readonly minProtocolVersion: number;

@@ -17,6 +17,7 @@ import type {
 } from "#model";
 import type { AppendAudit } from "./audit.ts";
 import type { ChangeLogCommand } from "./change-log.ts";
+import type { EventRule } from "./event-rules.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { IngestBatch, ProducerList } from "./producers.ts";
 import type { ScheduleTurn } from "./schedules.ts";
@@ -63,7 +64,7 @@ export interface Expiry {
  * The kinds of rules that partitions follow. Each kind has a stored form that all nodes of the
  * cluster can read (`ruleCodec`).
  */
-export type PartitionRule = LimitRule | PauseRule;
+export type PartitionRule = LimitRule | PauseRule | EventRule;
 
 /** How many invocations of a scope or limit key may run at a time. */
 export interface LimitRule extends RuleLimits {

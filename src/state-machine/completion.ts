@@ -17,6 +17,7 @@ import {
 } from "#model";
 import { hasRun, leaveLimitQueue, releaseLimits, releaseLock } from "./admission.ts";
 import { compareCodePoints } from "./entries/state.ts";
+import { announceEnd } from "./event-rules.ts";
 import { noteChange, noteCompletion } from "./note-change.ts";
 import { noteEnd, REPEATED_WITHIN_MS } from "./repeated-request.ts";
 import { answerAll, forgetLater } from "./sinks.ts";
@@ -44,6 +45,7 @@ export function complete(turn: Turn, ending: Ending): void {
   const { id, status, result } = ending;
   const { metadata, sinks } = status;
   noteCompletion(turn, id, metadata, result);
+  announceEnd(turn, ending);
   answerAll(turn, sinks, { invocationId: id, target: metadata.target, result });
 
   if (metadata.retention.completionMs > 0) retain(turn, ending);
@@ -98,6 +100,7 @@ export function completeUnstarted(
   const { metadata, sinks } = status;
   assert(status.kind === "scheduled" || !hasRun(status), "it never ran");
   noteCompletion(turn, id, metadata, result);
+  announceEnd(turn, { id, status, result });
   if (status.kind === "scheduled") {
     const timeMs = metadata.executionTimeMs as number;
     turn.state.removeTimer({ kind: "start", timeMs, invocationId: id });

@@ -45,6 +45,8 @@ export type {
 } from "./command.ts";
 export type { Effect, JournalEvent } from "./effect.ts";
 export { compareCodePoints } from "./entries/state.ts";
+export type { EventRule } from "./event-rules.ts";
+export { eventRulesOf } from "./event-rules.ts";
 export { LimitQueue } from "./limit-queue.ts";
 export { limitPaths, matchingRule } from "./limits.ts";
 export { readNotificationHead, signalKey } from "./notification-head.ts";

@@ -1,4 +1,5 @@
 import { changeFeedFamilies } from "./families/change-feed.ts";
+import { eventFamilies } from "./families/events.ts";
 import { ingressFamilies } from "./families/ingress.ts";
 import { connectionFamilies, invokerFamilies } from "./families/invoker.ts";
 import { logFamilies, metadataFamilies, raftFamilies } from "./families/log.ts";
@@ -44,6 +45,7 @@ export function createMetrics(options: MetricsOptions) {
     subscriptions: subscriptionFamilies(registry),
     invoker: invokerFamilies(registry),
     connections: connectionFamilies(registry),
+    events: eventFamilies(registry),
     log: logFamilies(registry),
     raft: raftFamilies(registry),
     metadata: metadataFamilies(registry),

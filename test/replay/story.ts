@@ -34,6 +34,7 @@ import type { AttemptEvent, Failure, InvocationId, NotificationResult } from "#m
 import { COMMAND_TYPES, NOTIFICATION_TYPES, SCHEDULE_RESULT } from "#model";
 import { type OutboxMessage, receiverOf } from "#state-machine";
 import { changeFeed } from "./change-feed-story.ts";
+import { events } from "./event-story.ts";
 import { audit, subscriptions } from "./side-chapters.ts";
 
 /** Partition that messages come from. */
@@ -83,6 +84,7 @@ export async function liveStory(partition: TestPartition): Promise<void> {
     audit,
     subscriptions,
     changeFeed,
+    events,
     atRandom,
     whatStaysOpen,
   ];

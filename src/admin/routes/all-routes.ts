@@ -8,12 +8,14 @@ import { changeInvocation } from "./change-invocation.ts";
 import { clusterRoutes } from "./cluster.ts";
 import { consoleRoutes } from "./console-routes.ts";
 import { contractRoutes } from "./contracts.ts";
+import { deadLetterRoutes } from "./dead-letters.ts";
 import {
   bulkDeleteDeployments,
   deleteDeployment,
   getDeployment,
   listDeployments,
 } from "./deployments.ts";
+import { eventRoutes } from "./events.ts";
 import { invocationLists } from "./invocation-lists.ts";
 import { kafkaClusterRoutes } from "./kafka-clusters.ts";
 import { modifyState } from "./modify-state.ts";
@@ -64,6 +66,8 @@ export const ALL_ROUTES: readonly Route[] = [
   ...ruleRoutes,
   ...scheduleRoutes,
   ...subscriptionRoutes,
+  ...eventRoutes,
+  ...deadLetterRoutes,
   ...operationRoutes,
   ...invocationLists,
   ...consoleRoutes,

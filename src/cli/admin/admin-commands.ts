@@ -3,6 +3,7 @@ import { accessCommands } from "./access.ts";
 import { auditCommands } from "./audit/audit-commands.ts";
 import { changeFeedCommands } from "./change-feed.ts";
 import { deploymentsCommands } from "./deployments/deployments-commands.ts";
+import { eventsCommands } from "./events/events-commands.ts";
 import { invocationsCommands } from "./invocations/invocations-commands.ts";
 import { kafkaClusterCommands } from "./kafka-clusters.ts";
 import { loginCommand, logoutCommand } from "./login.ts";
@@ -25,6 +26,7 @@ export function createAdminCommands(): Command[] {
     invocationsCommands(),
     stateCommands(),
     schedulesCommands(),
+    eventsCommands(),
     sqlCommand(),
     searchCommand(),
     rulesCommands(),

@@ -1,6 +1,6 @@
 import { ServerError } from "#errors";
 import type { AttemptInput } from "#invoker";
-import type { InvocationId } from "#model";
+import { type InvocationId, isEventService } from "#model";
 import type { PartitionState } from "#state-machine";
 
 /** What an attempt begins with: target, pin and journal. */
@@ -24,5 +24,9 @@ export function attemptInput(state: PartitionState, id: InvocationId): AttemptIn
     invokedBy: metadata.invokedBy,
     createdAtMs: metadata.createdAtMs,
     randomSeed: metadata.randomSeed,
+    shownId:
+      metadata.restartedFrom && isEventService(metadata.target.service)
+        ? metadata.restartedFrom
+        : undefined,
   };
 }

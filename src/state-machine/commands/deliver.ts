@@ -1,7 +1,9 @@
 import { assertNever } from "#base/assert";
 import {
   CANCEL_SIGNAL,
+  type InvocationId,
   type InvocationResult,
+  isEventService,
   NOT_FOUND,
   NOTIFICATION_TYPES,
   type NotificationResult,
@@ -54,7 +56,7 @@ export function applyMessage(turn: Turn, message: OutboxMessage): void {
       return;
     }
     case "kill":
-      kill(turn, message.targetId, { requestId: undefined });
+      killCallee(turn, message.targetId);
       return;
     case "attach":
       applyAttach(turn, message);
@@ -79,6 +81,12 @@ export function applyMessage(turn: Turn, message: OutboxMessage): void {
     default:
       assertNever(message);
   }
+}
+
+/** An event reports what has happened, so it outlives its sender. */
+function killCallee(turn: Turn, id: InvocationId): void {
+  const service = turn.state.invocation(id)?.metadata.target.service;
+  if (service === undefined || !isEventService(service)) kill(turn, id, { requestId: undefined });
 }
 
 function applyAttach(turn: Turn, message: OutboxMessage & { readonly kind: "attach" }): void {

@@ -6,6 +6,7 @@ import {
   type InvocationId,
   type InvocationMetadata,
   invocationIdToBytes,
+  isEventService,
   isNotificationType,
   type JournalEntry,
   type JournalPosition,
@@ -95,7 +96,8 @@ function restartedMetadata(
     idempotencyKey: undefined,
     retention: command.retention,
     invokedBy: { kind: "restart-as-new", invocationId },
-    restartedFrom: invocationId,
+    // An event keeps the id of its first delivery, however often it is sent again.
+    restartedFrom: (isEventService(old.target.service) && old.restartedFrom) || invocationId,
     createdAtMs: turn.nowMs,
     incarnation: turn.logIndex,
     randomSeed: from > 0 ? seedOf(invocationId, old) : undefined,

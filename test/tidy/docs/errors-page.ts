@@ -6,6 +6,7 @@ import { CHANGE_FEED_ERRORS } from "../../../src/errors/change-feed-errors.ts";
 import { CLUSTER_ERRORS, COMMAND_ERRORS } from "../../../src/errors/cluster-errors.ts";
 import { CONTRACT_ERRORS } from "../../../src/errors/contract-errors.ts";
 import { DEPLOYMENT_ERRORS } from "../../../src/errors/deployment-errors.ts";
+import { EVENT_ERRORS } from "../../../src/errors/event-errors.ts";
 import { KAFKA_ERRORS } from "../../../src/errors/kafka-errors.ts";
 import { NODE_ERRORS, SNAPSHOT_ERRORS } from "../../../src/errors/node-errors.ts";
 import { OPERATION_ERRORS } from "../../../src/errors/operation-errors.ts";
@@ -28,6 +29,7 @@ const ANSWERS: readonly Group[] = [
   ["Operations on many", OPERATION_ERRORS],
   ["Contracts", CONTRACT_ERRORS],
   ["Kafka", KAFKA_ERRORS],
+  ["Outgoing events", EVENT_ERRORS],
   ["Tokens", ACCESS_ERRORS],
   ["Encryption", SEALING_ERRORS],
   ["Partitions and nodes", NODE_ERRORS],

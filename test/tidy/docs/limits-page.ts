@@ -82,6 +82,21 @@ const HANDLERS: readonly Limit[] = [
   ],
   ["how long results and journals are kept", "default-journal-retention", "they are deleted"],
 ];
+const EVENTS: readonly Limit[] = [
+  ["destinations", ["src/events/event-book.ts", "DESTINATIONS_MAX"], "EVENT_SETTINGS_FULL"],
+  ["event rules", ["src/events/event-book.ts", "RULES_MAX"], "EVENT_SETTINGS_FULL"],
+  [
+    "a result in the event of a rule",
+    ["src/state-machine/event-rules.ts", "RESULT_BYTES_MAX"],
+    "it is left out",
+  ],
+  [
+    "the answer to a webhook",
+    ["src/events/webhook.ts", "ANSWER_BYTES_MAX"],
+    "the rest is not read",
+  ],
+];
+
 const ADMIN: readonly Limit[] = [
   [
     "body of a request",
@@ -165,6 +180,7 @@ export function limitsPage(): string {
     INTRODUCTION,
     print("Calls", CALLS),
     print("Handlers", HANDLERS),
+    print("Outgoing events", EVENTS),
     print("Admin API", ADMIN),
   ].join("\n\n");
 }

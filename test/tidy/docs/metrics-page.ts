@@ -1,5 +1,6 @@
 import type { FamilyDescription } from "#telemetry";
 import { changeFeedFamilies } from "../../../src/telemetry/families/change-feed.ts";
+import { eventFamilies } from "../../../src/telemetry/families/events.ts";
 import { ingressFamilies } from "../../../src/telemetry/families/ingress.ts";
 import { connectionFamilies, invokerFamilies } from "../../../src/telemetry/families/invoker.ts";
 import {
@@ -43,6 +44,7 @@ const GROUPS: readonly (readonly [title: string, declare: (registry: Registry) =
   ["Subscriptions", subscriptionFamilies],
   ["Handlers", invokerFamilies],
   ["Connections to deployments", connectionFamilies],
+  ["Outgoing events", eventFamilies],
   ["Partitions", partitionFamilies],
   ["The node and its neighbours", nodeFamilies],
   ["The process", (registry) => addProcessMetrics(registry, "")],

@@ -31,6 +31,17 @@ describe("slots", () => {
     expect({ free: quota.freeCount, waiting: quota.waitingCount }).toEqual({ free: 0, waiting: 1 });
   });
 
+  test("beyond the limit of a service are left to others, and not counted as lacking", () => {
+    const log: string[] = [];
+    const quota = new Quota(10, (service) => (service === "slow" ? 1 : undefined));
+    ask(quota, log, ["slow:0", "slow:1", "other"]);
+    expect({ log, waiting: quota.waitingCount }).toEqual({ log: ["slow:0", "other"], waiting: 0 });
+
+    quota.release("slow");
+
+    expect(log).toEqual(["slow:0", "other", "slow:1"]);
+  });
+
   test("are not given to who has stopped waiting", () => {
     const log: string[] = [];
     const quota = new Quota(1);

@@ -245,6 +245,16 @@ const mutation: fc.Arbitrary<StateMutation> = fc.record({
 const rule = union<PartitionRule>({
   limit: { pattern: text.filter((pattern) => !pattern.startsWith("#")), concurrency: uint },
   pause: { path: text.map((number) => `#${number}`) },
+  event: {
+    name: text,
+    service: optional(text),
+    handler: optional(text),
+    onCompleted: fc.boolean(),
+    onFailed: fc.boolean(),
+    includesResult: fc.boolean(),
+    destination: text,
+    retentionMs: uint,
+  },
 });
 
 const scheduleOperation = {

@@ -1,0 +1,86 @@
+import type { Command } from "commander";
+import {
+  adminCommand,
+  commandGroup,
+  runs,
+  watchedCommand,
+  withConfirmation,
+  withRequestTimeout,
+} from "../../command.ts";
+import { notFound } from "../../operator/operator-error.ts";
+import { DESTINATION, destinationPath } from "./destinations.ts";
+
+interface Listed {
+  readonly dead_letters: readonly Readonly<
+    Record<"event_id" | "key" | "failed_at" | "error", string>
+  >[];
+  readonly has_more: boolean;
+}
+
+interface Resent {
+  readonly resent: number;
+  readonly refused: readonly { readonly id: string; readonly message: string }[];
+  readonly before: string | undefined;
+  readonly has_more: boolean;
+}
+
+export function deadLettersCommands(): Command {
+  return commandGroup("dead-letters", "events that were not delivered", [
+    listCommand(),
+    resendCommand(),
+  ]);
+}
+
+function listCommand(): Command {
+  const command = watchedCommand("list", "list the dead letters, the oldest first")
+    .alias("ls")
+    .argument("<destination>", DESTINATION)
+    .option("--limit <count>", "how many to show, up to 1000", "100");
+  return runs<{ readonly limit: string }>(command, async (run) => {
+    const query = { limit: run.options.limit };
+    const listed = await run.client.call<Listed>(`${destinationPath(run)}/dead-letters`, { query });
+    run.report(listed, () =>
+      run.table(
+        ["EVENT", "KEY", "FAILED", "ERROR"],
+        listed.dead_letters.map(({ event_id: id, key, failed_at: time, error }) => [
+          id,
+          key,
+          run.times.at(time),
+          error,
+        ]),
+      ),
+    );
+    if (listed.has_more) run.note("There are more");
+    if (listed.dead_letters.length === 0) run.note("There are none");
+  });
+}
+
+function resendCommand(): Command {
+  const command = withConfirmation(adminCommand("resend", "send dead letters again"))
+    .argument("<destination>", DESTINATION)
+    .argument("[events...]", "ids of events; all if left out");
+  return runs(withRequestTimeout(command, "5m"), async (run) => {
+    const [name, ...named] = run.parameters;
+    const ids = named.length === 0 ? undefined : named;
+    if (ids === undefined) await run.confirm(`Send all dead letters of ${name} again?`);
+    const path = `${destinationPath(run)}/dead-letters/resend`;
+    let resent = 0;
+    let page: Resent = { resent, refused: [], before: undefined, has_more: true };
+    while (page.has_more && page.refused.length === 0) {
+      if (resent > 0) run.note(`${resent} sent again so far`);
+      const body = { ids, before: page.before };
+      page = await run.client.call<Resent>(path, { method: "POST", body });
+      resent += page.resent;
+    }
+    const { refused } = page;
+    if (ids !== undefined && resent + refused.length === 0) {
+      throw notFound(
+        `${name} has no such dead letter`,
+        `\`stet events dead-letters list ${name}\` shows all`,
+      );
+    }
+    const lines = refused.map(({ id, message }) => `${id} was not sent: ${message}`);
+    run.report({ resent, refused }, [`Sent again: ${resent}`, ...lines].join("\n"));
+    return refused.length === 0 ? 0 : 1;
+  });
+}

@@ -1,0 +1,100 @@
+import { type Command, Option } from "commander";
+import {
+  adminCommand,
+  changingCommand,
+  commandGroup,
+  type Run,
+  runs,
+  watchedCommand,
+} from "../../command.ts";
+import { notFound } from "../../operator/operator-error.ts";
+import { DESTINATION } from "./destinations.ts";
+
+const PATH = "/stet/events/rules";
+const RULE = "name of the rule";
+
+interface RuleBody {
+  readonly name: string;
+  readonly destination: string;
+  readonly service: string;
+  readonly handler: string;
+  readonly on: readonly string[];
+  readonly include_result: boolean;
+}
+
+export function eventRulesCommands(): Command {
+  return commandGroup("rules", "send events when invocations complete or fail", [
+    listCommand(),
+    setCommand(),
+    deleteCommand(),
+  ]).alias("rule");
+}
+
+function listCommand(): Command {
+  return runs(watchedCommand("list", "list the rules").alias("ls"), async (run) => {
+    const rules = await readRules(run);
+    run.report({ rules }, () =>
+      run.table(
+        ["NAME", "HANDLER", "ON", "DESTINATION", "WITH RESULT"],
+        rules.map(({ name, service, handler, on, destination, include_result: hasResult }) => [
+          name,
+          `${service}/${handler}`,
+          on.join(", "),
+          destination,
+          hasResult,
+        ]),
+      ),
+    );
+    if (rules.length === 0) run.note("There are none: `stet events rules set` creates one");
+  });
+}
+
+interface SetOptions {
+  readonly to: string;
+  readonly on?: string;
+  readonly result: boolean;
+  readonly force?: true;
+}
+
+function setCommand(): Command {
+  const command = adminCommand("set", "create or replace a rule")
+    .argument("<name>", RULE)
+    .argument("<handler>", "Service/handler, Service for all its handlers, or * for all services")
+    .requiredOption("--to <destination>", DESTINATION)
+    .addOption(new Option("--on <outcome>", "only this outcome").choices(["completed", "failed"]))
+    .option("--no-result", "leave out results and the texts of errors")
+    .option("--force", "accept a handler that is not registered yet");
+  return runs<SetOptions>(command, async (run) => {
+    const { to: destination, on, result, force } = run.options;
+    const [service, handler] = (run.parameters[1] ?? "").split(/\/(.*)/);
+    const body = { destination, service, handler, on: on && [on], include_result: result, force };
+    const rule = await run.client.call<RuleBody>(pathOf(run), { method: "PUT", body });
+    run.report(rule, sentenceOf(rule));
+  });
+}
+
+function deleteCommand(): Command {
+  const command = changingCommand("delete", "delete a rule").alias("rm").argument("<name>", RULE);
+  return runs(command, async (run) => {
+    const [name] = run.parameters;
+    const rule = (await readRules(run)).find((each) => each.name === name);
+    if (rule === undefined) {
+      throw notFound(`There is no event rule ${name}`, "`stet events rules list` shows all");
+    }
+    if (!(await run.agreeTo({ rule }, () => sentenceOf(rule), "Delete this rule?"))) return;
+    await run.client.call(pathOf(run), { method: "DELETE" });
+    run.report({ name }, `${name} is deleted`);
+  });
+}
+
+async function readRules({ client }: Run): Promise<readonly RuleBody[]> {
+  return (await client.call<{ readonly rules: RuleBody[] }>(PATH)).rules;
+}
+
+function pathOf({ parameters: [name = ""] }: Run): string {
+  return `${PATH}/${encodeURIComponent(name)}`;
+}
+
+function sentenceOf({ name, service, handler, on, destination }: RuleBody): string {
+  return `${name} sends to ${destination} when ${service}/${handler} has ${on.join(" or ")}`;
+}

@@ -1,0 +1,31 @@
+/** When an event is tried again, and when it becomes a dead letter. */
+import type { Random } from "#base/random";
+import type { DeliverySettings } from "./event-book.ts";
+import type { Refusal } from "./outgoing-event.ts";
+
+/** Also for an event that is older than its retries may last when its turn comes. */
+const ATTEMPTS_MIN = 3;
+const JITTER_PERCENT_MAX = 20;
+
+/** How long an event has been tried. */
+export interface Progress {
+  /** Failed attempts before this one, since the partition got its leader. */
+  readonly retryCount: number;
+  /** Since the event was sent. */
+  readonly ageMs: number;
+}
+
+/** The delay before the next attempt; undefined if there is none. */
+export function nextDelayMs(
+  { isFinal, retryAfterMs = 0 }: Refusal,
+  { retryCount, ageMs }: Progress,
+  { retryInitialMs, retryMaxMs, retryForMs }: DeliverySettings,
+  random: Random,
+): number | undefined {
+  const leftMs = retryForMs - ageMs;
+  if (isFinal === true || (leftMs <= 0 && retryCount + 1 >= ATTEMPTS_MIN)) return undefined;
+  const backoffMs = Math.min(retryInitialMs * 2 ** retryCount, retryMaxMs);
+  const jitteredMs = backoffMs * (1 + random.nextBelow(JITTER_PERCENT_MAX + 1) / 100);
+  // A receiver cannot keep an event, and those behind it, beyond the end of its retries.
+  return Math.ceil(Math.min(Math.max(jitteredMs, retryAfterMs), Math.max(leftMs, retryInitialMs)));
+}

@@ -1,0 +1,48 @@
+/** Outgoing events as invocations: each destination is a virtual object that nodes serve. */
+import type { InvocationTarget } from "./invocation-target.ts";
+
+const SERVICE_PREFIX = "stet.events.";
+
+export const EVENT_HANDLER = "send";
+/** Header of an event that a rule has sent: an `EndNotice` as JSON. */
+export const END_NOTICE_HEADER = "stet-end";
+/** Header with the message of the failure, which may be sealed. */
+export const END_ERROR_HEADER = "stet-end-error";
+
+/** What a rule says about an invocation that has ended; the payload is its result. */
+export interface EndNotice {
+  readonly rule: string;
+  readonly invocationId: string;
+  readonly service: string;
+  readonly handler: string;
+  readonly key: string | undefined;
+  readonly scope: string | undefined;
+  readonly endedAtMs: number;
+  readonly failure:
+    | { readonly code: number; readonly reason: "error" | "cancelled" | "killed" }
+    | undefined;
+  /** The rule leaves results out, or this one is too large. */
+  readonly omitsResult: boolean;
+}
+
+/** The virtual object that delivers to a destination. */
+export function eventServiceOf(destination: string): string {
+  return `${SERVICE_PREFIX}${destination}`;
+}
+
+/** Whether the invocations of a service are deliveries of events. */
+export function isEventService(service: string): boolean {
+  return service.startsWith(SERVICE_PREFIX);
+}
+
+/** @param key events with the same key are delivered one after the other */
+export function eventTargetOf(destination: string, key: string): InvocationTarget {
+  return {
+    serviceType: "virtual-object",
+    handlerType: "exclusive",
+    service: eventServiceOf(destination),
+    handler: EVENT_HANDLER,
+    key,
+    scope: undefined,
+  };
+}

@@ -1,0 +1,145 @@
+/** Outgoing events on a node; they are set up when the cluster has a destination. */
+import { isDeepStrictEqual } from "node:util";
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import { ServerError } from "#errors";
+import type { EventDesk } from "#events";
+import { type EventRule, eventRulesOf } from "#state-machine";
+import type { Deployments } from "./deployments.ts";
+import type { Inside } from "./entrances.ts";
+import { measuredMetadata } from "./metrics/metrics.ts";
+import type { NodeOptions } from "./options.ts";
+import { partitionRules } from "./settings.ts";
+
+const DOCUMENT_NAME = "schema/events";
+const RULES_INSPECTOR = "events.rules";
+const MS_PER_SECOND = 1_000;
+const LOOK_MS = 20;
+const RULES_WAIT_MS = 10_000;
+const REFRESH_PAUSE_MS = 1_000;
+
+type Parts = Pick<Inside, "cluster" | "host" | "registry" | "keys" | "rules" | "kafka">;
+
+/** Also tells partitions their rules, which are those of events and of flow control together. */
+export class NodeEvents {
+  readonly #options: NodeOptions;
+  readonly #parts: Parts;
+  readonly #deployments: Deployments;
+  #opening: Promise<EventDesk> | undefined;
+  #rules: readonly EventRule[] = [];
+  /** False while the event rules may be outdated: partitions keep theirs, and lose no event. */
+  #isCurrent = true;
+  #isClosed = false;
+  #unwatch: () => void = () => undefined;
+
+  constructor(options: NodeOptions, parts: Parts, deployments: Deployments) {
+    this.#deployments = deployments;
+    this.#options = options;
+    this.#parts = parts;
+  }
+
+  /** Resolves when the destinations that the cluster has can be called. */
+  async open(): Promise<void> {
+    const { cluster, host, rules } = this.#parts;
+    host.addInspector(RULES_INSPECTOR, ({ read }) => read((state) => eventRulesOf(state.rules())));
+    this.#unwatch = cluster.metadata.watch(DOCUMENT_NAME, (document) => {
+      if (document === undefined) return;
+      this.desk().catch((error: unknown) => {
+        this.#options.logger.error("Destinations of events cannot be read", { error });
+      });
+    });
+    rules.onChange(() => this.#tellPartitions());
+    await this.#opening;
+  }
+
+  desk(): Promise<EventDesk> {
+    this.#opening ??= this.#openDesk();
+    return this.#opening;
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#unwatch();
+    await (await this.#opening)?.close();
+  }
+
+  async #openDesk(): Promise<EventDesk> {
+    const { world, logger, metrics } = this.#options;
+    const { cluster, registry, keys, kafka } = this.#parts;
+    const deployments = this.#deployments;
+    this.#isCurrent = false;
+    const { EventDesk } = await import("#events");
+    const desk: EventDesk = new EventDesk({
+      clock: world.clock,
+      scheduler: world.scheduler,
+      random: world.random,
+      logger: logger.child({ component: "events" }),
+      documents: measuredMetadata(cluster.metadata, metrics),
+      documentName: DOCUMENT_NAME,
+      kafka: kafka.sender,
+      format: () => cluster.format,
+      connect: (origin) => deployments.connectTo(origin),
+      seal: (text) => (keys?.sealing.isActive ? keys.sealing.for(undefined).text(text) : text),
+      unseal: (text) => keys?.sealing.opener.text(text) ?? text,
+      isRegistered: (service) => registry.view().latestRevision(service) !== undefined,
+      whenRulesApply: () => this.#whenRulesApply(),
+      onChange: (builtIn, rules) => {
+        deployments.builtIn = desk;
+        registry.setBuiltIn(builtIn);
+        this.#rules = rules;
+        this.#tellPartitions();
+      },
+      onAttempt: ({ destination, outcome, durationMs, ageMs }) => {
+        const { attempts, duration, delay } = metrics.events;
+        attempts.with(destination, outcome).add();
+        duration.with(destination).observe(durationMs / MS_PER_SECOND);
+        if (outcome === "delivered") delay.with(destination).observe(ageMs / MS_PER_SECOND);
+      },
+    });
+    if (await desk.open()) this.#becomeCurrent();
+    else void this.#refresh(desk);
+    return desk;
+  }
+
+  /** The metadata has no leader yet. */
+  async #refresh(desk: EventDesk): Promise<void> {
+    const { rules } = this.#parts;
+    while (!this.#isClosed) {
+      const read = await Promise.all([desk.read(), rules.refresh()]).catch(() => undefined);
+      if (read !== undefined) return this.#becomeCurrent();
+      await this.#pause(REFRESH_PAUSE_MS);
+    }
+  }
+
+  #becomeCurrent(): void {
+    this.#isCurrent = true;
+    this.#tellPartitions();
+  }
+
+  #tellPartitions(): void {
+    const { host, rules } = this.#parts;
+    if (this.#isCurrent) host.updateRules([...partitionRules(rules.view()), ...this.#rules]);
+  }
+
+  async #whenRulesApply(): Promise<void> {
+    const { host } = this.#parts;
+    const { clock } = this.#options.world;
+    const giveUpAtMs = clock.monotonicMs() + RULES_WAIT_MS;
+    const follows = async (partitionId: number): Promise<boolean> => {
+      const answer = await host.inspect({ partitionId, name: RULES_INSPECTOR, request: null });
+      return isDeepStrictEqual(answer && decodeJson(answer), decodeJson(encodeJson(this.#rules)));
+    };
+    for (const partitionId of host.allPartitionIds) {
+      while (!(await follows(partitionId))) {
+        if (clock.monotonicMs() > giveUpAtMs) {
+          const text = `The change is stored, but partition ${partitionId} does not follow it yet`;
+          throw new ServerError("PARTITION_UNAVAILABLE", text);
+        }
+        await this.#pause(LOOK_MS);
+      }
+    }
+  }
+
+  #pause(durationMs: number): Promise<void> {
+    return new Promise((resolve) => this.#options.world.scheduler.after(durationMs, resolve));
+  }
+}
