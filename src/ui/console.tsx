@@ -16,6 +16,7 @@ import { ObjectsPage } from "./pages/objects/objects-page.tsx";
 import { SchedulesPage } from "./pages/schedules/schedules-page.tsx";
 import { ServicesPage } from "./pages/services/services-page.tsx";
 import { SqlPage } from "./pages/sql/sql-page.tsx";
+import { SubscriptionsPage } from "./pages/subscriptions/subscriptions-page.tsx";
 import { formatTime } from "./parts/time.tsx";
 
 const PAGES: readonly Page[] = [
@@ -28,7 +29,10 @@ const PAGES: readonly Page[] = [
   { name: "cluster", title: "Cluster", view: ClusterPage },
   { name: "sql", title: "SQL", view: SqlPage },
   { name: "audit", title: "Audit", view: AuditPage },
+  { name: "subscriptions", title: "Subscriptions", view: SubscriptionsPage },
 ];
+
+const PAGE_KEYS = "1234567890";
 
 /** The frame around every page. */
 export function Console() {
@@ -40,8 +44,8 @@ export function Console() {
   useKeys([
     { key: "/", does: "find a run, a service, a page, an action", run: openFinder },
     { key: "?", does: "show these keys", run: showKeys },
-    ...PAGES.map(({ name: page, title }, index) => ({
-      key: String(index + 1),
+    ...PAGES.slice(0, PAGE_KEYS.length).map(({ name: page, title }, index) => ({
+      key: PAGE_KEYS.charAt(index),
       does: `go to ${title}`,
       run: () => go(to(page === "" ? [] : [page])),
     })),

@@ -27,6 +27,24 @@ const seeing = (isSeen: boolean) => `
 
 export const DEEDS: readonly Deed[] = [
   {
+    does: "sees why subscriptions are stuck, and pauses and resumes one",
+    async run(page, { postgres }, ui) {
+      await postgres.query("ALTER TABLE returns RENAME TO moved");
+      await page.goto(`${ui}subscriptions`);
+      await says(page, "1 subscription stuck");
+      await says(page, "there is no table returns");
+      const stuck = page.locator("section", { hasText: "table=returns" });
+      await stuck.getByRole("button", { name: "Pause" }).click();
+      await stuck.getByText("Is paused").waitFor();
+      await postgres.query(`ALTER TABLE moved RENAME TO returns;
+        INSERT INTO returns (target) VALUES ('Orders/shipp')`);
+      await stuck.getByRole("button", { name: "Resume" }).click();
+      await says(page, "1 row cannot be called");
+      await postgres.query("DELETE FROM returns");
+      await stuck.getByText("Is running").waitFor();
+    },
+  },
+  {
     does: "calls a handler",
     async run(page, _, ui) {
       await page.goto(`${ui}services/Inventory`);

@@ -104,6 +104,11 @@ export function viewsOf({ runs }: Shop): readonly View[] {
     { name: "schedules", path: "schedules", says: ["nightly report", "1 schedule stopped"] },
     { name: "schedule", path: "schedules/check%20stock", says: ["stock is unknown", "Resume"] },
     { name: "schedule-new", path: "schedules/new", says: ["Time zone"] },
+    {
+      name: "subscriptions",
+      path: "subscriptions",
+      says: ["2 subscriptions", "Is paused", "a lag of 1,200 records"],
+    },
     { name: "deployments", path: "deployments", says: ["1 deployment", "new calls of 5 services"] },
     {
       name: "cluster",

@@ -1,5 +1,7 @@
 /** A node with the shop, and runs in every state. */
 import { NodeProcess } from "../../fixtures/node-process.ts";
+import { Postgres } from "../../fixtures/postgres.ts";
+import { defineTable } from "../../../src/outbox/table-definition.ts";
 import { HOSTILE } from "./hostile.ts";
 import { couriers, serveShop } from "./services.ts";
 
@@ -7,6 +9,7 @@ import { couriers, serveShop } from "./services.ts";
 export interface Shop {
   readonly admin: string;
   readonly ingress: string;
+  readonly postgres: Postgres;
   readonly runs: Readonly<Record<RunName, string>>;
   close(): Promise<void>;
 }
@@ -56,16 +59,33 @@ export async function openShop(steps = 5_000): Promise<Shop> {
   await bringCourier(ingress, "s2");
   const waiting = await send("Orders/ship", { id: "s3" });
   await schedule(admin);
+  const postgres = await Postgres.start();
+  await subscribe(admin, postgres);
   await Promise.all([attach(long), attach(hostile), attach(last)]);
   return {
     admin,
     ingress,
+    postgres,
     runs: { paid, waiting, failing, refused, long, hostile, queued, asleep },
     close: async () => {
       await node.dispose();
+      await postgres.dispose();
       server.close();
     },
   };
+}
+
+/** One outbox that is read, and one that is paused while rows wait. */
+async function subscribe(admin: string, postgres: Postgres): Promise<void> {
+  for (const table of ["returns", "newsletters"]) {
+    await postgres.query(defineTable(table) ?? "");
+    const created = await post(`${admin}/subscriptions`, { source: postgres.url(table) });
+    const { id } = created as { readonly id: string };
+    if (table === "newsletters") await post(`${admin}/stet/subscriptions/${id}/pause`);
+  }
+  await postgres.query(
+    "INSERT INTO newsletters (target) SELECT 'Mailer/send' FROM generate_series(1, 1200)",
+  );
 }
 
 /** One schedule that waits, and one that has stopped. */
