@@ -16,7 +16,7 @@ SOURCES = $(shell find src cluster proto -type f \( -name '*.ts' -o -name '*.js'
 .DEFAULT_GOAL := help
 .PHONY: tracing
 .PHONY: .build/revision help setup dev cluster build check format test replay-record test-raft packages newcomer manifests h2spec grpc ui web-ui integration conformance \
-  ordinary sql-compat soak sdk kafka examples crash crash-ingestion bench failover-bench linearizability upgrade proto generate verify clean
+  ordinary sql-compat soak sdk kafka examples crash crash-ingestion crash-outbox bench failover-bench linearizability upgrade proto generate verify clean
 
 help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' Makefile
@@ -149,6 +149,9 @@ crash: setup ## SIGKILL under load, again and again; nothing lost, nothing twice
 
 crash-ingestion: setup ## a stream of sends while nodes are killed; each takes effect once, in order
 	@$(NODE) test/crash/ingestion/run.ts $(ARGS)
+
+crash-outbox: setup ## rows of an outbox while nodes and PostgreSQL fail; each takes effect once, in order
+	@$(NODE) test/crash/outbox/run.ts $(ARGS)
 
 bench: setup test/conformance/node_modules/.stet-setup ## the original server and Stet in alternating rounds on this machine
 	@$(NODE) test/bench/run.ts $(ARGS)

@@ -30,7 +30,8 @@ const counter = restate.object({
   },
 });
 
-export async function startShop() {
+/** @param hasKeyedMailer `Mailer` is an object instead of a service */
+export async function startShop(hasKeyedMailer = false) {
   /** By invocation: one whose end was not durable before a kill runs once more. */
   const seen = new Map<string, SeenCall>();
   const note = async (context: restate.Context, key: string | undefined) => {
@@ -41,7 +42,9 @@ export async function startShop() {
     restate.handlers.handler(raw, (context: restate.Context) => note(context, undefined));
   const services = [
     counter,
-    restate.service({ name: "Mailer", handlers: { send: take() } }),
+    hasKeyedMailer
+      ? restate.object({ name: "Mailer", handlers: { send: async () => undefined } })
+      : restate.service({ name: "Mailer", handlers: { send: take() } }),
     restate.service({
       name: "Vault",
       handlers: { open: take() },

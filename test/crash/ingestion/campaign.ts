@@ -1,9 +1,9 @@
 /** A producer pushes records through one stream while nodes of a cluster are killed. */
 import { TestCluster } from "../../failover/cluster.ts";
-import type { Taken } from "../../failover/deployment.ts";
 import { DeploymentProcess } from "../../failover/deployment-process.ts";
 import { createNetwork } from "../../failover/network.ts";
 import { Producer } from "./producer.ts";
+import { findWrongSequences } from "./sequences.ts";
 
 /** What to do in one run. */
 export interface IngestionOptions {
@@ -124,17 +124,9 @@ class Ingestion {
 
   /** Every key has taken its records once, and in their order. */
   async #check(when: string): Promise<void> {
-    const { keys, records } = this.#options;
-    const address = this.#cluster.nodes[0]?.addresses.ingress;
-    for (let key = 0; key < keys; key += 1) {
-      const response = await fetch(`http://${address}/Sequence/k${key}/report`, { method: "POST" });
-      const { count, disorder } = (await response.json()) as Taken;
-      const expected = Math.ceil((records - key) / keys);
-      if (count === expected && disorder.length === 0) continue;
-      const order =
-        disorder.length === 0 ? "" : `, out of order: ${disorder.slice(0, 5).join(", ")}`;
-      this.#violations.push(`${when}, k${key} has taken ${count} of ${expected} records${order}`);
-    }
+    const ingress = this.#cluster.nodes[0]?.addresses.ingress ?? "";
+    const wrong = await findWrongSequences(ingress, this.#options);
+    this.#violations.push(...wrong.map((text) => `${when}, ${text}`));
   }
 }
 

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { NodeProcess } from "#fixtures/node-process";
 import { OtlpCollector } from "#fixtures/otlp-collector";
 import { printTree } from "#fixtures/otlp-spans";
@@ -245,9 +245,9 @@ test("rows that could not be deleted are not called again, even when their calls
 });
 
 test("after a restore of the database, old rows are not called again and new ones are", async () => {
-  // Offsets far ahead of the clock, as after a failover to a server whose clock is behind.
   await count("restored", 1, 5);
   const restore = await postgres.backUp();
+  // Offsets far ahead of the clock, as after a failover to a server whose clock is behind.
   await postgres.query(`SELECT setval('${table}_offsets', 8e15::bigint)`);
   await subscribe();
   await count("restored", 6, 10);
@@ -357,4 +357,25 @@ test("TLS is used with a server whose certificate is from the given authority", 
   const sql = `SELECT DISTINCT ssl FROM pg_stat_ssl JOIN pg_stat_activity USING (pid)
     WHERE application_name = 'stet'`;
   await expect.poll(() => postgres.query(sql), PATIENT).toEqual([{ ssl: true }]);
+});
+
+test("rows wait while their sink is missing or has another type, and none is refused", async () => {
+  const id = await subscribe({ sink: "service://Mailer/send" });
+  const troubleIs = (text: string) =>
+    expect
+      .poll(() => statusOf(id), PATIENT)
+      .toMatchObject({ lag: 1, troubles: [{ message: expect.stringContaining(text) }] });
+  const [{ id: deployment }] = (await admin("GET", "/deployments")).json.deployments;
+  await admin("DELETE", `/deployments/${deployment}?force=true`);
+  await insert(mail("patiently"));
+  await troubleIs("has no usable deployment");
+  const keyed = await startShop(true);
+  onTestFinished(keyed.close);
+  await admin("POST", "/deployments", { uri: keyed.uri });
+  await troubleIs("The type of Mailer has changed");
+
+  await admin("POST", "/deployments", { uri: shop.uri, force: true });
+
+  await expect.poll(payloads, PATIENT).toEqual(['"patiently"']);
+  await expect.poll(() => statusOf(id), PATIENT).toMatchObject({ state: "running", refused: 0 });
 });

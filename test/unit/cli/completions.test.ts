@@ -16,7 +16,7 @@ test.each([
     ["view", "edit", "patch"],
   ],
   [["sql", "--jsonl"], ["--jsonl"]],
-  [["kc", "delete", "--ye"], []],
+  [["kc", "list", "--ye"], []],
 ])("%j may become %j", (words, found) => {
   expect(complete(program, words)).toEqual(found);
 });

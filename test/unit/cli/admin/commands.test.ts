@@ -260,14 +260,16 @@ test("the address is found as the original's command finds it", () => {
   expect(findAdmin({ environment: "staging" }, files).admin).toBe("http://s:1");
 });
 
-test("Kafka is refused in one sentence, whatever is asked of it", async () => {
-  const { run, asked } = await serve({});
+test("a subscription is created with or without a sink, and its options may hold '='", async () => {
+  const { run, asked } = await serve({ "POST /subscriptions": { id: "sub_1" } });
 
-  const { exitCode, noted } = await run("sub create kafka://a/b service://A/b");
+  await run("sub create kafka://a/b service://S/h group.id=g");
+  await run("sub create postgres://u@h/d password=a=b");
 
-  expect(exitCode).toBe(1);
-  expect(noted).toContain("does not read from Kafka yet");
-  expect(asked).toEqual([]);
+  expect(asked.map(({ body }) => body)).toEqual([
+    { source: "kafka://a/b", sink: "service://S/h", options: { "group.id": "g" } },
+    { source: "postgres://u@h/d", options: { password: "a=b" } },
+  ]);
 });
 
 const STATE = {

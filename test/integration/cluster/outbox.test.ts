@@ -1,0 +1,17 @@
+// A short run of `make crash-outbox`. Needs the built server.
+import { expect, test } from "vitest";
+import { runOutbox } from "../../crash/outbox/campaign.ts";
+
+/** A bound for hangs, not for speed. */
+const TIMEOUT_MS = 300_000;
+
+test("committed rows take effect once and in order, though nodes and the database fail", {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  const lines: string[] = [];
+  const onProgress = (line: string) => lines.push(line);
+
+  const violations = await runOutbox({ rows: 2_000, keys: 20, faults: 3, isPooled: false, onProgress });
+
+  expect(violations, lines.join("\n")).toEqual([]);
+});
