@@ -4,7 +4,9 @@ import { request } from "./client.ts";
 
 const PATH = ["stet", "subscriptions"] as const;
 
-export async function listSubscriptions(signal: AbortSignal): Promise<readonly SubscriptionStatus[]> {
+export async function listSubscriptions(
+  signal: AbortSignal,
+): Promise<readonly SubscriptionStatus[]> {
   return (await request<{ subscriptions: SubscriptionStatus[] }>(PATH, { signal })).subscriptions;
 }
 

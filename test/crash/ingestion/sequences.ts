@@ -1,8 +1,8 @@
 import type { Taken } from "../../failover/deployment.ts";
 
 /**
- * Asks the objects `Sequence/k0`, … whether they have taken their records once and in order; record
- * `n` belongs to key `n % keys`. Returns what is wrong, in words.
+ * Asks the objects `Sequence/k0`, … whether they have taken their records once and in order;
+ * record `n` belongs to key `n % keys`. Returns what is wrong, in words.
  */
 export async function findWrongSequences(
   ingress: string,

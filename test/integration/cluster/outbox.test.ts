@@ -11,7 +11,13 @@ test("committed rows take effect once and in order, though nodes and the databas
   const lines: string[] = [];
   const onProgress = (line: string) => lines.push(line);
 
-  const violations = await runOutbox({ rows: 2_000, keys: 20, faults: 3, isPooled: false, onProgress });
+  const violations = await runOutbox({
+    rows: 2_000,
+    keys: 20,
+    faults: 3,
+    isPooled: false,
+    onProgress,
+  });
 
   expect(violations, lines.join("\n")).toEqual([]);
 });

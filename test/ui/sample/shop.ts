@@ -1,7 +1,8 @@
 /** A node with the shop, and runs in every state. */
+
+import { defineTable } from "../../../src/outbox/table-definition.ts";
 import { NodeProcess } from "../../fixtures/node-process.ts";
 import { Postgres } from "../../fixtures/postgres.ts";
-import { defineTable } from "../../../src/outbox/table-definition.ts";
 import { HOSTILE } from "./hostile.ts";
 import { couriers, serveShop } from "./services.ts";
 

@@ -56,12 +56,14 @@ interface SubscriptionProps {
 
 function Subscription({ status, refresh }: SubscriptionProps) {
   const { id, source, sink, state, pause_reason: reason, lag, refused, troubles } = status;
+  const lagText = lag === null ? "an unknown lag" : `a lag of ${counted(lag, "record")}`;
   const verb = state === "paused" ? "resume" : "pause";
   return (
     <section class="subscription" aria-label={id}>
       <div class="heading">
         <h2 class="users">
-          <Mark state={isStuck(status) ? "failing" : MARKS[state]} label={state} /> {oneLine(source)}
+          <Mark state={isStuck(status) ? "failing" : MARKS[state]} label={state} />{" "}
+          {oneLine(source)}
         </h2>
         <Deed
           name={verb === "pause" ? "Pause" : "Resume"}
@@ -69,7 +71,7 @@ function Subscription({ status, refresh }: SubscriptionProps) {
         />
       </div>
       <p class="users">
-        Is {state}, with {lag === null ? "an unknown lag" : `a lag of ${counted(lag, "record")}`}.{" "}
+        Is {state}, with {lagText}.{" "}
         <span class="soft">
           {id} calls {oneLine(sink)}
         </span>
