@@ -141,8 +141,9 @@ tracing: setup test/conformance/node_modules/.stet-setup ## a trace over three S
 examples: setup ## the examples of docs/examples in all languages do what they show
 	@$(NODE) test/examples/run.ts $(ARGS)
 
-kafka: setup test/conformance/node_modules/.stet-setup ## tests with a real Kafka broker; needs Java with Maven
+kafka: setup test/conformance/node_modules/.stet-setup ## a real broker: clients, subscriptions, and a million records under faults; needs Java with Maven
 	@$(VITEST) --project kafka
+	@$(NODE) test/kafka/run.ts $(ARGS)
 
 crash: setup ## SIGKILL under load, again and again; nothing lost, nothing twice
 	@$(NODE) test/crash/run.ts $(ARGS)

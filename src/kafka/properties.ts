@@ -19,7 +19,7 @@ const CHOICES = {
   "auto.offset.reset": ["latest", "largest", "end", "earliest", "smallest", "beginning"],
   "isolation.level": ["read_committed", "read_uncommitted"],
   "compression.type": ["none", "gzip", "snappy", "lz4", "zstd"],
-  "stet.poison": ["stop", "retry", "dead-letter"],
+  "stet.poison": ["retry", "stop", "dead-letter"],
 } as const;
 
 /** The default, the lowest and the highest value. */
@@ -130,6 +130,13 @@ export function checkProperties(properties: Properties): void {
   bootstrapOf(properties);
   for (const name of Object.keys(CHOICES)) choiceOf(properties, name as keyof typeof CHOICES);
   for (const name of Object.keys(NUMBERS)) numberOf(properties, name as keyof typeof NUMBERS);
+}
+
+/** Both together; of a property that both have, under any of its names, the upper one counts. */
+export function overlay(lower: Properties, upper: Properties): Properties {
+  const hidden = Object.entries(OTHER_NAMES).filter(([, other]) => other in upper);
+  const kept = Object.entries(lower).filter(([name]) => !hidden.some(([own]) => own === name));
+  return { ...Object.fromEntries(kept), ...upper };
 }
 
 /** A sentence for each property that has no effect. */

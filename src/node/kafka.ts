@@ -1,8 +1,9 @@
-/** Kafka on a node: the clusters that it knows, and a client once something writes to one. */
+/** Kafka on a node: the clusters that it knows, and clients once something reads or writes. */
 import type { Cluster } from "#cluster";
 import { KafkaClusters, type KafkaSender } from "#kafka";
 import type { ClusterKeys } from "#sealing";
 import type { Sender } from "#kafka/client/sender";
+import type { SourceKind } from "#subscriptions/source";
 import { measuredMetadata } from "./metrics/metrics.ts";
 import type { NodeOptions } from "./options.ts";
 import { outboundOptions } from "./outbound-options.ts";
@@ -10,6 +11,8 @@ import { outboundOptions } from "./outbound-options.ts";
 export interface NodeKafka {
   readonly clusters: KafkaClusters;
   readonly sender: KafkaSender;
+  /** The kind of source for `kafka://`. */
+  readonly loadSource: () => Promise<SourceKind>;
   close(): Promise<void>;
 }
 
@@ -43,6 +46,10 @@ export async function openKafka(
   return {
     clusters,
     sender: { knows, send },
+    async loadSource() {
+      const { KafkaSource } = await import("#kafka/consumer/kafka-source");
+      return new KafkaSource(clusters, outboundOptions(configuration, environment));
+    },
     async close() {
       clusters.close();
       await (await loaded)?.close();

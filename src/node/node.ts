@@ -160,7 +160,7 @@ class StetNode {
     this.#closers.push(() => contracts.close());
     this.#closers.push(() => access.tokens.close());
     this.#closers.push(() => access.signOn?.close());
-    const kinds = { ...outboxKinds(this.#options) };
+    const kinds = { ...outboxKinds(this.#options), kafka: kafka.loadSource };
     const isPaused = () => this.#partitions.isPaused;
     const parts = { cluster, host, registry, keys, kinds, isPaused };
     const subscriptions = await openSubscriptions(this.#options, parts);

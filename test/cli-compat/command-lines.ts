@@ -11,7 +11,6 @@ export interface CommandLine {
   readonly editor?: readonly [find: string, replacement: string];
 }
 
-const KAFKA = "Stet does not read from Kafka yet, and says so";
 const BACKING_OFF = "Stet calls a long wait after a failure backing-off, the original ready";
 const WAITING = "Stet says how many wait for a key, which the original does not any more";
 const REACHED = "Stet says more about what may be wrong";
@@ -89,11 +88,14 @@ export const COMMAND_LINES: readonly CommandLine[] = [
   { words: "kafka-clusters create -y none bootstrap.servers={broker}" },
   { words: "kafka-clusters describe none" },
   { words: "kafka-clusters patch none --set client.id=b -y" },
+  { words: "subscriptions create -y kafka://none/topic service://Mailer/send" },
+  { words: "subscriptions list --source kafka://none/topic" },
   { words: "kafka-clusters delete none -y" },
+  { words: "kafka-clusters delete none --force -y" },
   { words: "subscriptions list" },
-  { words: "subscriptions create -y kafka://none/topic service://Mailer/send", differs: KAFKA },
-  { words: "subscriptions describe {unknown-subscription}", differs: KAFKA },
-  { words: "subscriptions delete {unknown-subscription} -y", differs: KAFKA },
+  { words: "subscriptions create -y kafka://none/topic service://Mailer/send" },
+  { words: "subscriptions describe {unknown-subscription}" },
+  { words: "subscriptions delete {unknown-subscription} -y" },
   { words: "deployments register {newer} -y" },
   { words: "deployments register {uri} --force -y" },
   { words: "deployments remove {deployment} -y" },

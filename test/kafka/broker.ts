@@ -7,6 +7,7 @@ import { mkdtemp, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Admin } from "@platformatic/kafka";
@@ -136,6 +137,15 @@ export class TestBroker {
     await this.administer((admin) =>
       admin.createTopics({ topics: [topic], partitions, replicas: 1, configs }),
     );
+    // The controller answers before the broker leads the partitions.
+    const brokers = this.connect();
+    const look = async () => {
+      const found = await brokers.describe(topic);
+      await listOffsets(brokers, found, { partitions: [...found.leaders.keys()], at: LATEST });
+    };
+    for (let tries = 0; tries < 600 && (await look().catch(() => "not yet")); tries++)
+      await sleep(50);
+    await brokers.close();
   }
 
   /** The caller closes it. */

@@ -14,8 +14,6 @@ const ENTRY_POINTS = new Set([
   "src/access/operations.ts",
   // Routes, pages and commands that are being written begin here.
   "src/admin/console/api-types.ts",
-  "src/kafka/client/fetch-records.ts",
-  "src/kafka/client/offsets.ts",
 ]);
 
 test("every file of cluster/ and src/ is reached from an entry point", () => {

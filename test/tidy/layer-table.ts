@@ -221,7 +221,7 @@ export const LAYERS: readonly Layer[] = [
     imports: [base, errors, access, gate, outbound, "src/schema"],
   },
   { folder: "src/contracts", imports: [base, errors, "src/schema"] },
-  { folder: "src/kafka", imports: [base, errors, outbound, "src/schema"] },
+  { folder: "src/kafka", imports: [base, errors, outbound, "src/schema", "src/subscriptions"] },
   { folder: authority, imports: [base, errors, "src/config", "src/schema"] },
   { folder: "src/state-machine", imports: [base, model] },
   { folder: "src/records", imports: [base, model, "src/state-machine", formats] },

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { findIneffective, type KafkaCluster, maskSecrets } from "#kafka";
+import { subscriptionBody } from "#subscriptions/describe";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { route } from "../route.ts";
@@ -26,11 +27,9 @@ function clusterBody({ name, properties, createdAtMs, isConfigured }: KafkaClust
 }
 
 /** The subscriptions that read from a cluster, as the API shows them. */
-async function readersOf(
-  _cluster: string,
-  _services: AdminServices,
-): Promise<readonly { readonly id: string }[]> {
-  return [];
+async function readersOf(cluster: string, { subscriptions }: AdminServices) {
+  const all = await subscriptions.list();
+  return all.filter(({ source }) => source.startsWith(`kafka://${cluster}/`)).map(subscriptionBody);
 }
 
 const listClusters = route({

@@ -1,3 +1,4 @@
+import { isIP } from "node:net";
 import * as kafka from "@platformatic/kafka";
 
 export type Address = kafka.Broker;
@@ -144,8 +145,11 @@ export class Brokers {
 
   async #connect(address: Address, name: RequestName) {
     const { clientId, connection: options, admit } = this.#settings;
-    const lane = LANES[name] ?? "other";
-    const pool = this.#pools.get(lane) ?? new kafka.ConnectionPool(clientId, options);
+    // Hosted clusters route TLS by this name, and an IP address must not be sent as one.
+    const tlsServerName = isIP(address.host) === 0;
+    const lane = `${LANES[name]} ${tlsServerName}`;
+    const pool =
+      this.#pools.get(lane) ?? new kafka.ConnectionPool(clientId, { ...options, tlsServerName });
     this.#pools.set(lane, pool);
     if (!pool.has(address)) await admit?.(address.host);
     if (this.#isClosed) throw new Error("The client is closed");

@@ -1,7 +1,6 @@
 /** From the properties of a cluster to the settings of its connections. */
 import { lookup } from "node:dns/promises";
 import { readdir, readFile, stat } from "node:fs/promises";
-import { isIP } from "node:net";
 import { join } from "node:path";
 import { type ConnectionOptions, createSecureContext } from "node:tls";
 import type { SASLOptions } from "@platformatic/kafka";
@@ -52,11 +51,7 @@ export async function openBrokers(
     connection: {
       connectTimeout: CONNECT_TIMEOUT_MS,
       requestTimeout: numberOf(properties, "socket.timeout.ms"),
-      ...(hasTls && {
-        tls: await tlsOf(properties),
-        // Hosted clusters route by this name, and an IP address must not be sent as one.
-        tlsServerName: bootstrap.every(({ host }) => isIP(host) === 0),
-      }),
+      ...(hasTls && { tls: await tlsOf(properties) }),
       ...(protocol.startsWith("sasl") && { sasl: saslOf(properties, { ...outbound, admit }) }),
     },
   });

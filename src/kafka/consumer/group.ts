@@ -1,0 +1,164 @@
+import {
+  decodeConsumerProtocolAssignment,
+  decodeConsumerProtocolSubscription,
+  encodeConsumerProtocolAssignment,
+  encodeConsumerProtocolSubscription,
+  ProtocolError,
+} from "@platformatic/kafka";
+import { type Address, type Brokers, errorName, type Topic } from "../client/brokers.ts";
+import { brokerErrorOf } from "../client/failure.ts";
+
+const GROUP_KEY = 0;
+/** One that librdkafka offers too, so that its consumers and ours can hand a group over. */
+const ASSIGNOR = "roundrobin";
+/** How long a rebalance waits for members; below the usual timeout of requests. */
+const REBALANCE_TIMEOUT_MS = 20_000;
+const REJOIN = /^(REBALANCE_IN_PROGRESS|ILLEGAL_GENERATION|UNKNOWN_MEMBER_ID)$/;
+
+export interface Commit {
+  readonly offset: number;
+  readonly metadata: string;
+}
+
+/** Outlasts connections: a member that returns under its id does not hold up the group. */
+export interface Membership {
+  memberId: string;
+}
+
+/** Whether the group has moved on, and joining again is all that it takes. */
+export function needsRejoin(error: unknown): boolean {
+  return REJOIN.test(brokerErrorOf(error) ?? "");
+}
+
+/** A consumer group: its offsets, and this node as a member. */
+export class Group {
+  readonly #brokers: Brokers;
+  readonly #id: string;
+  readonly #member: Membership;
+  #coordinator: Address | undefined;
+  #generation = -1;
+
+  constructor(brokers: Brokers, id: string, member: Membership = { memberId: "" }) {
+    this.#brokers = brokers;
+    this.#id = id;
+    this.#member = member;
+  }
+
+  /** Resolves with the partitions that this member has to read. */
+  async join(topic: Topic, sessionTimeoutMs: number): Promise<readonly number[]> {
+    const coordinator = await this.#findCoordinator();
+    // Other data make the coordinator rebalance, which new partitions need.
+    const userData = `stet ${topic.leaders.length} ${topic.id}`;
+    const metadata = encodeConsumerProtocolSubscription({
+      version: 0,
+      topics: [topic.name],
+      userData,
+    });
+    const joined = await this.#brokers.askLeniently(
+      coordinator,
+      "JoinGroup",
+      ...([this.#id, sessionTimeoutMs, REBALANCE_TIMEOUT_MS, this.#member.memberId, null] as const),
+      "consumer",
+      [{ name: ASSIGNOR, metadata }],
+    );
+    const problem = errorName(joined.errorCode);
+    if (problem === "UNKNOWN_MEMBER_ID") this.#member.memberId = "";
+    else if (joined.memberId) this.#member.memberId = joined.memberId;
+    if (problem === "MEMBER_ID_REQUIRED") return this.join(topic, sessionTimeoutMs);
+    if (problem !== undefined) throw new ProtocolError(joined.errorCode);
+    this.#generation = joined.generationId;
+    const shares = joined.leader === joined.memberId ? await this.#share(joined.members) : [];
+    const request = [...this.#identity, "consumer", ASSIGNOR, shares] as const;
+    const { assignment } = await this.#brokers.ask(coordinator, "SyncGroup", ...request);
+    if (assignment.length === 0) return [];
+    const { assignedPartitions } = decodeConsumerProtocolAssignment(assignment);
+    return assignedPartitions.find((each) => each.topic === topic.name)?.partitions ?? [];
+  }
+
+  async heartbeat(): Promise<void> {
+    await this.#brokers.ask(await this.#findCoordinator(), "Heartbeat", ...this.#identity);
+  }
+
+  async commit(topic: Topic, offsets: ReadonlyMap<number, number>, mark: string): Promise<void> {
+    const partitions = [...offsets].map(([partitionIndex, offset]) => ({
+      partitionIndex,
+      committedOffset: BigInt(offset),
+      committedLeaderEpoch: -1,
+      committedMetadata: mark,
+    }));
+    const topics = [{ name: topic.name, partitions }];
+    const request = [...this.#identity, topics] as const;
+    await this.#brokers.ask(await this.#findCoordinator(), "OffsetCommit", ...request);
+  }
+
+  /** By partition; needs no membership. */
+  async committed(topic: Topic): Promise<Map<number, Commit>> {
+    const topics = [{ name: topic.name, partitionIndexes: [...topic.leaders.keys()] }];
+    const asked = [{ groupId: this.#id, memberEpoch: -1, topics }];
+    const answer = await this.#brokers.ask(
+      await this.#findCoordinator(),
+      "OffsetFetch",
+      asked,
+      false,
+    );
+    // Versions before 8 answer for one group.
+    const [found] = (answer.groups[0] ?? (answer as unknown as (typeof answer.groups)[0])).topics;
+    const commits = new Map<number, Commit>();
+    for (const { partitionIndex, committedOffset, metadata } of found?.partitions ?? []) {
+      const offset = Number(committedOffset);
+      if (offset >= 0) commits.set(partitionIndex, { offset, metadata: metadata ?? "" });
+    }
+    return commits;
+  }
+
+  /** Lets the others take over at once. */
+  async leave(): Promise<void> {
+    const { memberId } = this.#member;
+    if (memberId === "" || this.#coordinator === undefined) return;
+    await this.#brokers.ask(this.#coordinator, "LeaveGroup", this.#id, [{ memberId }]);
+  }
+
+  get #identity() {
+    return [this.#id, this.#generation, this.#member.memberId, null] as const;
+  }
+
+  async #findCoordinator(): Promise<Address> {
+    this.#coordinator ??= await this.#brokers.askAny(async (address) => {
+      const answer = await this.#brokers.ask(address, "FindCoordinator", GROUP_KEY, [this.#id]);
+      const { host = "", port = 0 } = answer.coordinators[0] ?? {};
+      return { host, port };
+    });
+    return this.#coordinator;
+  }
+
+  /** Deals out the partitions of each topic to its readers: subscriptions may share a group. */
+  async #share(joined: readonly { readonly memberId: string; readonly metadata: Buffer }[]) {
+    const members = joined
+      .toSorted((a, b) => a.memberId.localeCompare(b.memberId))
+      .map(({ memberId, metadata }) => {
+        const { topics, userData } = decodeConsumerProtocolSubscription(metadata);
+        const count = Number(/^stet (\d+) /.exec(String(userData))?.[1] ?? 0);
+        return { memberId, topics, count, share: [] as { topic: string; partitions: number[] }[] };
+      });
+    for (const topic of new Set(members.flatMap(({ topics }) => topics))) {
+      const readers = members.filter(({ topics }) => topics.includes(topic));
+      const count = Math.max(...readers.map((each) => each.count)) || (await this.#countOf(topic));
+      const all = Array.from({ length: count }, (_none, partition) => partition);
+      for (const [index, { share }] of readers.entries()) {
+        share.push({ topic, partitions: all.filter((each) => each % readers.length === index) });
+      }
+    }
+    return members.map(({ memberId, share }) => ({
+      memberId,
+      assignment: encodeConsumerProtocolAssignment({ version: 0, assignedPartitions: share }),
+    }));
+  }
+
+  /** For a topic that only other programs read; it may be missing, or hidden from us. */
+  #countOf(topic: string): Promise<number> {
+    return this.#brokers.describe(topic).then(
+      ({ leaders }) => leaders.length,
+      () => 0,
+    );
+  }
+}

@@ -1,0 +1,180 @@
+import { ServerError } from "#errors";
+import { invalidSubscription } from "#subscriptions/sink";
+import type {
+  Intake,
+  NewSubscription,
+  RunningSource,
+  SeekTarget,
+  SourceKind,
+  StreamStatus,
+  Subscription,
+} from "#subscriptions/source";
+import type { Topic } from "../client/brokers.ts";
+import { type Outbound, openBrokers } from "../client/client-settings.ts";
+import { unavailable } from "../client/failure.ts";
+import { EARLIEST, LATEST } from "../client/offsets.ts";
+import type { KafkaCluster, KafkaClusters } from "../cluster-registry.ts";
+import {
+  checkProperties,
+  choiceOf,
+  findIneffective,
+  invalidProperty,
+  overlay,
+  type Properties,
+} from "../properties.ts";
+import { Consumer } from "./consumer.ts";
+import { Group, type Membership } from "./group.ts";
+import { findPositions, type Link, offsetsAt, streamOf } from "./positions.ts";
+
+const SOURCE = /^kafka:\/\/([\w.~-]+)\/([\w.-]{1,249})$/;
+const TOPIC = /^[\w.-]{1,249}$/;
+
+/** Subscriptions to `kafka://cluster/topic`. */
+export class KafkaSource implements SourceKind {
+  readonly runsOn = "every-node";
+  readonly namesTargets = false;
+  readonly #clusters: KafkaClusters;
+  readonly #outbound: Outbound;
+
+  constructor(clusters: KafkaClusters, outbound: Outbound) {
+    this.#clusters = clusters;
+    this.#outbound = outbound;
+  }
+
+  /** Asks no broker: the topic may be created later. */
+  async check(wanted: NewSubscription): Promise<Pick<Subscription, "source" | "options">> {
+    const { id, source } = wanted;
+    await this.#clusters.refresh();
+    const { properties } = this.#clusterOf(wanted);
+    checkProperties(properties);
+    checkPoisonPolicy(properties, partsOf(source).topic);
+    const { "group.id": group = id, "client.id": client } = properties;
+    if (group === "") throw invalidProperty("group.id", "is empty");
+    const filled = { "group.id": group, ...(client === undefined && { "client.id": "restate" }) };
+    return { source, options: { ...wanted.options, ...filled } };
+  }
+
+  start(subscription: Subscription, intake: Intake): RunningSource {
+    // Notes on the protocol are for the cluster, which has it.
+    for (const note of findIneffective({
+      "security.protocol": "sasl_ssl",
+      ...subscription.options,
+    })) {
+      intake.logger.warn("An option of the subscription has no effect", { note });
+    }
+    return new Consumer({
+      topic: partsOf(subscription.source).topic,
+      intake,
+      connect: (member) => this.#connect(subscription, member),
+      properties: () => this.#clusterOf(subscription).properties,
+    });
+  }
+
+  seek(subscription: Subscription, { to, stream }: SeekTarget): Promise<Record<string, number>> {
+    return this.#ask(subscription, async (link, topic) => {
+      const all = [...topic.leaders.keys()];
+      const moved = all.filter((partition) => stream === undefined || stream === `${partition}`);
+      if (moved.length === 0) {
+        throw badSeek(`The topic '${topic.name}' has the partitions 0 to ${all.length - 1}`);
+      }
+      const offsets = await findPositions(link, topic);
+      for (const [partition, offset] of await resolveTarget(link, topic, to, moved)) {
+        offsets.set(partition, offset);
+      }
+      return Object.fromEntries(
+        [...offsets].map(([each, offset]) => [streamOf(topic, each), offset]),
+      );
+    });
+  }
+
+  measure(subscription: Subscription): Promise<readonly StreamStatus[]> {
+    return this.#ask(subscription, async (link, topic) => {
+      const offsets = await findPositions(link, topic);
+      const ends = await offsetsAt(link, topic, LATEST);
+      return topic.leaders.map((_leader, partition) => {
+        const offset = offsets.get(partition) ?? 0;
+        return {
+          stream: `${partition}`,
+          offset,
+          lag: Math.max(0, (ends.get(partition) ?? 0) - offset),
+        };
+      });
+    });
+  }
+
+  /** With connections of its own, and without joining the group. */
+  async #ask<Result>(
+    subscription: Subscription,
+    ask: (link: Link, topic: Topic) => Promise<Result>,
+  ): Promise<Result> {
+    const { cluster, topic } = partsOf(subscription.source);
+    const link = await this.#connect(subscription);
+    try {
+      return await ask(link, await link.brokers.describe(topic));
+    } catch (error) {
+      throw error instanceof ServerError ? error : unavailable(cluster, error);
+    } finally {
+      await link.brokers.close();
+    }
+  }
+
+  async #connect(subscription: Subscription, member?: Membership): Promise<Link> {
+    const cluster = this.#clusterOf(subscription);
+    const { properties } = cluster;
+    const brokers = await openBrokers(cluster, this.#outbound);
+    const group = new Group(brokers, properties["group.id"] ?? subscription.id, member);
+    return { subscription, properties, brokers, group };
+  }
+
+  /** The cluster, with the options of the subscription over its properties. */
+  #clusterOf({ source, options }: NewSubscription): KafkaCluster {
+    const name = partsOf(source).cluster;
+    const cluster = this.#clusters.find(name);
+    if (cluster === undefined) {
+      const known = this.#clusters.list().map((each) => `"${each.name}"`);
+      const text = `Kafka cluster '${name}' not found. Available clusters: [${known.join(", ")}]`;
+      throw new ServerError("INVALID_ARGUMENT", text);
+    }
+    // They would send the cluster's secrets elsewhere, and past the node's address rules.
+    const moving = Object.keys(options).find((key) => /servers$|broker\.list$|\.url$/.test(key));
+    if (moving !== undefined) throw invalidProperty(moving, "belongs to the cluster: set it there");
+    return { ...cluster, properties: overlay(cluster.properties, options) };
+  }
+}
+
+function partsOf(source: string): { readonly cluster: string; readonly topic: string } {
+  const [, cluster, topic] = SOURCE.exec(source) ?? [];
+  if (cluster !== undefined && topic !== undefined) return { cluster, topic };
+  throw invalidSubscription(
+    "the source must be kafka://CLUSTER/TOPIC, with the name of a Kafka cluster, not its address",
+  );
+}
+
+function checkPoisonPolicy(properties: Properties, topic: string): void {
+  if (choiceOf(properties, "stet.poison") !== "dead-letter") return;
+  const target = properties["stet.dead.letter.topic"] ?? "";
+  if (TOPIC.test(target) && target !== topic) return;
+  throw invalidProperty("stet.dead.letter.topic", "has to name a topic other than the source");
+}
+
+async function resolveTarget(
+  link: Link,
+  topic: Topic,
+  to: SeekTarget["to"],
+  partitions: readonly number[],
+): Promise<Map<number, number>> {
+  const at = (time: number) => offsetsAt(link, topic, time, partitions);
+  if (typeof to === "string") return at(to === "earliest" ? EARLIEST : LATEST);
+  if ("timeMs" in to) return at(Math.max(0, Math.floor(to.timeMs)));
+  const [firsts, ends] = [await at(EARLIEST), await at(LATEST)];
+  for (const partition of partitions) {
+    const [first = 0, end = 0] = [firsts.get(partition), ends.get(partition)];
+    if (to.offset >= first && to.offset <= end) continue;
+    throw badSeek(`Partition ${partition} takes offsets from ${first} to ${end}, not ${to.offset}`);
+  }
+  return new Map(partitions.map((partition) => [partition, to.offset]));
+}
+
+function badSeek(message: string): ServerError {
+  return new ServerError("INVALID_ARGUMENT", message);
+}
