@@ -7,6 +7,12 @@ export { readTextFile } from "./aws-host.ts";
 export { CredentialCache, type CredentialProvider, CredentialsError } from "./credentials.ts";
 export { endpointOf } from "./endpoints.ts";
 export { findCredentials, findRegion } from "./find-credentials.ts";
-export { type Credentials, encodePath, encodeQuery, signRequest } from "./sign-request.ts";
+export {
+  type Credentials,
+  encodePath,
+  encodeQuery,
+  presignQuery,
+  signRequest,
+} from "./sign-request.ts";
 export { assumeRole } from "./sts.ts";
 export { insideElements, textOfElement } from "./xml-text.ts";

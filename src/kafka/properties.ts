@@ -9,6 +9,8 @@ const SECRET =
   /pass(word|phrase)|secret|jaas|user(name|\.info)|token|\bkey(store)?\b|bearer\.config/i;
 const PROPERTIES_BYTES_MAX = 256 * 1024;
 
+const MSK_HINT = ". For IAM, use OAUTHBEARER with sasl.oauthbearer.config=provider=msk-iam";
+
 const CHOICES = {
   "security.protocol": ["plaintext", "ssl", "sasl_plaintext", "sasl_ssl"],
   "sasl.mechanism": ["plain", "scram-sha-256", "scram-sha-512", "oauthbearer"],
@@ -92,7 +94,9 @@ export function choiceOf<Key extends keyof typeof CHOICES>(
   const given = textOf(properties, name);
   const choice = choices.find((each) => given === undefined || each === given.trim().toLowerCase());
   if (choice !== undefined) return choice;
-  throw invalidProperty(name, `is '${given}'; Stet supports ${choices.filter(Boolean).join(", ")}`);
+  const hint = given === "AWS_MSK_IAM" ? MSK_HINT : "";
+  const supported = choices.filter(Boolean).join(", ");
+  throw invalidProperty(name, `is '${given}'; Stet supports ${supported}${hint}`);
 }
 
 /** @throws ServerError `KAFKA_PROPERTIES_INVALID` */
@@ -102,6 +106,12 @@ export function numberOf(properties: Properties, name: keyof typeof NUMBERS): nu
   const number = Number(given ?? usual);
   if (Number.isInteger(number) && number >= min && number <= max) return number;
   throw invalidProperty(name, `is '${given}'; it takes a whole number from ${min} to ${max}`);
+}
+
+/** A `name=value` in `sasl.oauthbearer.config`; the last one counts. */
+export function oauthSettingOf(properties: Properties, name: string): string | undefined {
+  const pairs = (properties["sasl.oauthbearer.config"] ?? "").matchAll(/(\w+)\s*=\s*([^\s,]+)/g);
+  return [...pairs].findLast((pair) => pair[1] === name)?.[2];
 }
 
 /** The brokers to ask first. @throws ServerError `KAFKA_PROPERTIES_INVALID` */

@@ -1,8 +1,8 @@
 /** Kafka on a node: the clusters that it knows, and clients once something reads or writes. */
 import type { Cluster } from "#cluster";
 import { KafkaClusters, type KafkaSender } from "#kafka";
-import type { ClusterKeys } from "#sealing";
 import type { Sender } from "#kafka/client/sender";
+import type { ClusterKeys } from "#sealing";
 import type { SourceKind } from "#subscriptions/source";
 import { measuredMetadata } from "./metrics/metrics.ts";
 import type { NodeOptions } from "./options.ts";
@@ -17,7 +17,7 @@ export interface NodeKafka {
 }
 
 export async function openKafka(
-  { configuration, environment = {}, world, logger, metrics }: NodeOptions,
+  { configuration, environment = {}, mayAskInstance, world, logger, metrics }: NodeOptions,
   { cluster, keys }: { readonly cluster: Cluster; readonly keys: ClusterKeys | undefined },
 ): Promise<NodeKafka> {
   const clusters = await KafkaClusters.open({
@@ -34,12 +34,17 @@ export async function openKafka(
     if (clusters.find(name) === undefined) await clusters.refresh();
     return clusters.find(name) !== undefined;
   };
+  const outbound = async () => {
+    const { readTextFile: readFile } = await import("#aws");
+    const aws = { environment, mayAskInstance, logger, clock: world.clock, readFile };
+    return { ...outboundOptions(configuration, environment), aws };
+  };
   let loaded: Promise<Sender> | undefined;
   const send: KafkaSender["send"] = async (name, topic, messages) => {
     await knows(name);
     const target = clusters.require(name);
     loaded ??= import("#kafka/client/sender").then(
-      ({ Sender }) => new Sender(outboundOptions(configuration, environment)),
+      async ({ Sender }) => new Sender(await outbound()),
     );
     await (await loaded).send(target, topic, messages);
   };
@@ -48,7 +53,7 @@ export async function openKafka(
     sender: { knows, send },
     async loadSource() {
       const { KafkaSource } = await import("#kafka/consumer/kafka-source");
-      return new KafkaSource(clusters, outboundOptions(configuration, environment));
+      return new KafkaSource(clusters, await outbound());
     },
     async close() {
       clusters.close();

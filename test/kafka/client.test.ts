@@ -5,6 +5,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { Producer, stringSerializers } from "@platformatic/kafka";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import type { AwsHost } from "#aws";
 import type { KafkaMessage, Properties } from "#kafka";
 import { AddressRules, ProxyRules, proxySettingsOf } from "#outbound";
 import { Sender } from "../../src/kafka/client/sender.ts";
@@ -32,6 +33,7 @@ async function send(sending: Sending): Promise<void> {
     addresses: new AddressRules({ forbidden }),
     proxies: new ProxyRules(proxySettingsOf({})),
     trustSystem: () => undefined,
+    aws: {} as AwsHost,
   });
   const properties = { "bootstrap.servers": broker.addresses[port], ...sending.properties };
   const cluster = { name: "c", createdAtMs: 0, properties };
@@ -160,7 +162,7 @@ test("keys choose the partition as in Java, and null differs from empty", async 
   ]);
 });
 
-test("many messages are split to fit a topic's limit, and a single larger one is refused", async () => {
+test("batches are split to fit a topic's limit, and a larger message is refused", async () => {
   await broker.createTopic("small", { settings: { "max.message.bytes": "2000" } });
   const values = [..."abcdefg"].map((letter) => letter.repeat(900));
 

@@ -4,6 +4,7 @@ import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { type ConnectionOptions, createSecureContext } from "node:tls";
 import type { SASLOptions } from "@platformatic/kafka";
+import type { AwsHost } from "#aws";
 import type { AddressRules, ProxyRules } from "#outbound";
 import type { KafkaCluster } from "../cluster-registry.ts";
 import {
@@ -25,6 +26,7 @@ export interface Outbound {
   readonly addresses: AddressRules;
   readonly proxies: ProxyRules;
   readonly trustSystem: () => void;
+  readonly aws: AwsHost;
 }
 
 /**

@@ -2,8 +2,16 @@
 import { once } from "node:events";
 import * as http from "node:http";
 import * as https from "node:https";
+import type { AwsHost } from "#aws";
 import { type ProxyRules, proxyAgentOptions } from "#outbound";
-import { choiceOf, invalidProperty, type Properties, textOf } from "../properties.ts";
+import {
+  choiceOf,
+  invalidProperty,
+  oauthSettingOf,
+  type Properties,
+  textOf,
+} from "../properties.ts";
+import { mskTokenSource } from "./msk-token.ts";
 
 const TIMEOUT_MS = 8_000;
 const ANSWER_LENGTH_MAX = 256 * 1024;
@@ -12,6 +20,7 @@ const UNSIGNED_LIFETIME_S = 3_600;
 interface TokenOutbound {
   readonly proxies: ProxyRules;
   readonly trustSystem: () => void;
+  readonly aws: AwsHost;
   readonly admit: (host: string) => Promise<void>;
 }
 
@@ -24,6 +33,9 @@ export function tokenSource(
   properties: Properties,
   outbound: TokenOutbound,
 ): () => Promise<string> {
+  if (oauthSettingOf(properties, "provider") === "msk-iam") {
+    return mskTokenSource(properties, outbound.aws);
+  }
   if (choiceOf(properties, "enable.sasl.oauthbearer.unsecure.jwt") === "true") {
     return async () => unsignedToken(properties);
   }
@@ -93,7 +105,7 @@ function parseAnswer(text: string): { access_token?: unknown; expires_in?: unkno
 
 /** For brokers in development, which check no signature. */
 function unsignedToken(properties: Properties): string {
-  const sub = /\bprincipal=(\S+)/.exec(textOf(properties, "sasl.oauthbearer.config") ?? "")?.[1];
+  const sub = oauthSettingOf(properties, "principal");
   const iat = Math.floor(Date.now() / 1_000);
   const parts = [{ alg: "none" }, { sub, iat, exp: iat + UNSIGNED_LIFETIME_S }];
   const encoded = parts.map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"));
