@@ -223,15 +223,7 @@ export const LAYERS: readonly Layer[] = [
   { folder: "src/contracts", imports: [base, errors, "src/schema"] },
   {
     folder: "src/kafka",
-    imports: [
-      base,
-      errors,
-      outbound,
-      aws,
-      "src/schema",
-      "src/subscriptions",
-      "src/subscriptions/source.ts",
-    ],
+    imports: [base, errors, outbound, aws, "src/schema", "src/subscriptions", sourceTypes],
   },
   { folder: authority, imports: [base, errors, "src/config", "src/schema"] },
   { folder: "src/state-machine", imports: [base, model] },
