@@ -167,13 +167,21 @@ async function writeDurably(path: string, bytes: Uint8Array): Promise<void> {
   await syncFolder(dirname(path));
 }
 
-/** Makes a folder and those above it; they are durable on return. */
-async function makeFolder(path: string): Promise<void> {
-  const topmost = await mkdir(path, { recursive: true });
-  if (topmost === undefined) return;
-  for (let made = path; made.length >= topmost.length; made = dirname(made)) {
-    await syncFolder(dirname(made));
+/**
+ * Makes a folder and those above it; they are durable on return. Node's recursive `mkdir` tries
+ * forever where a parent exists but takes no entries, as in `/proc` or a removed folder.
+ */
+async function makeFolder(path: string, makesParent = true): Promise<void> {
+  try {
+    await mkdir(path);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "EEXIST") return;
+    if (code !== "ENOENT" || !makesParent) throw error;
+    await makeFolder(dirname(path));
+    return await makeFolder(path, false);
   }
+  await syncFolder(dirname(path));
 }
 
 async function syncFolder(path: string): Promise<void> {

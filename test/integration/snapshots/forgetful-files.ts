@@ -40,14 +40,9 @@ export class ForgetfulFiles {
       };
       return file;
     },
-    mkdir: async (path: string, options: { readonly recursive: true }) => {
-      const topmost = await this.#files.mkdir(path, options);
-      if (topmost === undefined) return undefined;
-      for (let made = path; made.length >= topmost.length; made = dirname(made)) {
-        const folder = made;
-        this.#named(folder, () => rmSync(folder, { recursive: true, force: true }));
-      }
-      return topmost;
+    mkdir: async (path: string): Promise<void> => {
+      await this.#files.mkdir(path);
+      this.#named(path, () => rmSync(path, { recursive: true, force: true }));
     },
     rename: async (from: string, to: string): Promise<void> => {
       const before = existsSync(to) ? readFileSync(to) : undefined;

@@ -1,12 +1,22 @@
 // What both object stores promise, on a real directory and against a server that checks signatures;
 // then what only one of them has: drafts and locks, retries and refusals.
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import process from "node:process";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { systemClock, systemRandom, systemScheduler } from "#cluster";
 import { FakeS3, S3_BUCKET, S3_KEY, S3_REGION, S3_SECRET } from "#fixtures/s3-server";
 import {
@@ -163,6 +173,20 @@ describe.each([
 });
 
 describe("a directory", () => {
+  test.runIf(process.platform === "linux")(
+    "refuses a folder that cannot be made in its parent",
+    async () => {
+      const removed = join(folder, "removed");
+      mkdirSync(removed);
+      const descriptor = openSync(removed, "r");
+      onTestFinished(() => closeSync(descriptor));
+      rmSync(removed, { recursive: true });
+      const store = open({ destination: `file:///proc/self/fd/${descriptor}/a/b` });
+
+      await expect(store.put("key", bytes("text"))).rejects.toThrow("ENOENT");
+    },
+  );
+
   test("shows neither drafts nor locks, and leaves none behind", async () => {
     const store = open({ destination: `file://${folder}` });
     mkdirSync(join(folder, "1"));
