@@ -29,6 +29,8 @@ export type Subject =
   | "schedules"
   /** Destinations of outgoing events, and the rules that send some. */
   | "events"
+  /** Kafka clusters: they decide where events, changes and credentials of the node go. */
+  | "kafka"
   /** Rules of flow control, and paused queues. */
   | "rules"
   /** Nodes, partitions, documents and settings of the cluster. */

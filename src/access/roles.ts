@@ -20,7 +20,7 @@ export const ROLES = {
     changes: ["invocations", "rules"],
   },
   deployer: {
-    text: "see everything but payloads; register deployments, and change services and schedules",
+    text: "see everything but payloads; change deployments, services, schedules and subscriptions",
     seesPayloads: false,
     changes: ["deployments", "services", "schedules"],
   },

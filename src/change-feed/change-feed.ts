@@ -61,7 +61,7 @@ export class ChangeFeed {
 
   private constructor(options: ChangeFeedOptions) {
     this.#options = options;
-    this.partitions = new FeedPartitions(options, () => this.#latest());
+    this.partitions = new FeedPartitions(options, () => this.latest());
     this.#stored = new VersionedDocument({
       store: options.documents,
       logger: options.logger,
@@ -95,13 +95,13 @@ export class ChangeFeed {
 
   /** Turns the feed off, and removes its changes. */
   async disable(): Promise<void> {
-    if ((await this.#latest()).revision === 0) return;
+    if ((await this.latest()).revision === 0) return;
     await this.#change(() => undefined);
     await Promise.all(this.partitions.ids.map((id) => this.converge(id)));
   }
 
   async status(): Promise<FeedStatus> {
-    const { settings } = await this.#latest();
+    const { settings } = await this.latest();
     if (settings === undefined) return { enabled: false };
     return statusOf(settings, await this.partitions.heads(settings.feedId));
   }
@@ -134,7 +134,7 @@ export class ChangeFeed {
    * @throws ServerError `CHANGE_FEED_OFF`
    */
   async settings(): Promise<FeedSettings> {
-    const { settings } = await this.#latest().catch((error: unknown) => {
+    const { settings } = await this.latest().catch((error: unknown) => {
       if (this.document.settings === undefined) throw error;
       return this.document;
     });
@@ -215,8 +215,14 @@ export class ChangeFeed {
     const { revision } = this.document;
     if (await this.partitions.configure(partitionId, this.document)) return;
     // A restore can bring back a document that is older than what the partition has.
-    if ((await this.#latest()).revision === revision) await this.#change((settings) => settings);
+    if ((await this.latest()).revision === revision) await this.#change((settings) => settings);
     await this.partitions.configure(partitionId, this.document);
+  }
+
+  /** With what other nodes have just changed. */
+  async latest(): Promise<SettingsDocument> {
+    await this.#stored.refresh();
+    return this.document;
   }
 
   close(): void {
@@ -238,11 +244,6 @@ export class ChangeFeed {
       if (row !== undefined) after = { number: row.number, mark: row.mark };
     }
     return after;
-  }
-
-  async #latest(): Promise<SettingsDocument> {
-    await this.#stored.refresh();
-    return this.document;
   }
 
   #change(change: (settings: FeedSettings | undefined) => FeedSettings | undefined): Promise<void> {

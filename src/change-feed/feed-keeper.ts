@@ -5,12 +5,12 @@ import type { Logger } from "#base/logger";
 import { hasCode } from "#errors";
 import type { KafkaSender } from "#kafka";
 import type { ChangeLogHead } from "#state-machine";
+import { pause } from "../pause.ts";
 import { type ExportTask, isUrgent, lastDueMs } from "./export-files.ts";
 import { type FeedPartitions, newSinks } from "./feed-partitions.ts";
 import { destinationStatus, type FeedMetrics, storedBytes } from "./feed-status.ts";
 import { publishPage } from "./publish-to-kafka.ts";
 import { type FeedSettings, type SettingsDocument, sinkNames } from "./settings.ts";
-import { sleep } from "./sleep.ts";
 
 const TICK_MS = 1_000;
 /** After a failure. An export reads a whole file again, so it waits longer. */
@@ -61,7 +61,7 @@ export class FeedKeeper {
       const led = partitions.led();
       if (!this.#options.isPaused()) for (const [id, head] of led) this.#care(id, head);
       this.#report(led.flatMap(([, head]) => head ?? []));
-      await sleep(this.#options.scheduler, TICK_MS, closing);
+      await pause(this.#options.scheduler, TICK_MS, closing);
     }
   }
 
@@ -132,7 +132,7 @@ export class FeedKeeper {
         partition,
         detail: `${job}: ${(error as Error).message}${advice}`,
       });
-      await sleep(this.#options.scheduler, RETRY_MS[job], this.#feed.closing);
+      await pause(this.#options.scheduler, RETRY_MS[job], this.#feed.closing);
     }
     this.#running.delete(name);
   }

@@ -4,10 +4,10 @@ import type { Scheduler } from "#base/clock";
 import type { Counter } from "#base/metric";
 import { findErrorDefinition } from "#errors";
 import { type ChangePosition, type ChangeRow, endOfChanges } from "#state-machine";
+import { pause } from "../pause.ts";
 import { parseCursor, printCursor } from "./cursor.ts";
 import type { FeedEvent } from "./feed-event.ts";
 import { type FeedPartitions, otherFeed, WAIT_MS } from "./feed-partitions.ts";
-import { sleep } from "./sleep.ts";
 
 const RETRY_MS = 500;
 
@@ -104,7 +104,7 @@ export class FeedReader {
     const { partitions, feedId, scheduler } = this.#parts;
     if (this.#ready.length === 0 && !this.isOver) {
       this.#wake = new AbortController();
-      await sleep(scheduler, waitMs, this.#wake.signal);
+      await pause(scheduler, waitMs, this.#wake.signal);
     }
     const index = this.#ready.shift();
     if (index === undefined) return [];
@@ -145,7 +145,7 @@ export class FeedReader {
         if (page.readableUpTo > after.number) break;
       } catch (error) {
         if (!isTemporary(error)) break;
-        await sleep(scheduler, RETRY_MS, this.#request.signal);
+        await pause(scheduler, RETRY_MS, this.#request.signal);
       }
     }
     this.#ready.push(index);

@@ -1,16 +1,10 @@
 import type { Clock } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
+import { mapSecrets } from "#base/secret-options";
 import { ServerError } from "#errors";
 import { type DocumentStore, VersionedDocument } from "#schema";
-import {
-  checkProperties,
-  isSecret,
-  mapValues,
-  type Properties,
-  textOf,
-  unmaskSecrets,
-} from "./properties.ts";
+import { checkProperties, type Properties, textOf, unmaskSecrets } from "./properties.ts";
 
 const DOCUMENT_NAME = "schema/kafka-clusters";
 const DOCUMENT_BYTES_MAX = 1024 * 1024;
@@ -168,7 +162,7 @@ export class KafkaClusters {
   #withSecrets(properties: Properties, how: "seal" | "open"): Properties {
     const { secrets } = this.#options;
     if (secrets === undefined) return properties;
-    return mapValues(properties, (value, name) => (isSecret(name) ? secrets[how](value) : value));
+    return mapSecrets(properties, (value) => secrets[how](value));
   }
 }
 

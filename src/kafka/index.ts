@@ -1,4 +1,4 @@
 /** Kafka clusters by name. `client/` and `consumer/` are loaded with their first use. */
 export { type KafkaCluster, KafkaClusters } from "./cluster-registry.ts";
-export { findIneffective, maskSecrets, type Properties } from "./properties.ts";
+export { findIneffective, type Properties } from "./properties.ts";
 export type { KafkaMessage, KafkaSender } from "./sender-types.ts";

@@ -1,12 +1,9 @@
 /** The properties of Kafka clients, by the names of librdkafka: which count, and what they take. */
+import { HIDDEN, mapSecrets } from "#base/secret-options";
 import { ServerError } from "#errors";
 
 export type Properties = Readonly<Record<string, string>>;
 
-/** Stands for a secret in answers. */
-export const MASK = "***";
-const SECRET =
-  /pass(word|phrase)|secret|jaas|user(name|\.info)|token|\bkey(store)?\b|bearer\.config/i;
 const PROPERTIES_BYTES_MAX = 256 * 1024;
 
 const MSK_HINT = ". For IAM, use OAUTHBEARER with sasl.oauthbearer.config=provider=msk-iam";
@@ -163,34 +160,18 @@ export function findIneffective(properties: Properties): string[] {
   });
 }
 
-export function isSecret(name: string): boolean {
-  return SECRET.test(name);
-}
-
-export function maskSecrets(properties: Properties): Properties {
-  return mapValues(properties, (value, name) => (isSecret(name) ? MASK : value));
-}
-
 /**
  * Puts the stored secrets back where an edit has only their mask.
  *
  * @throws ServerError `KAFKA_PROPERTIES_INVALID` for a mask that stands for nothing
  */
 export function unmaskSecrets(edited: Properties, stored: Properties): Properties {
-  return mapValues(edited, (value, name) => {
-    if (value !== MASK || !isSecret(name)) return value;
+  return mapSecrets(edited, (value, name) => {
+    if (value !== HIDDEN) return value;
     const secret = stored[name];
     if (secret !== undefined) return secret;
-    throw invalidProperty(name, `is ${MASK}, which only hides a secret; give the secret itself`);
+    throw invalidProperty(name, `is ${HIDDEN}, which only hides a secret; give the secret itself`);
   });
-}
-
-export function mapValues(
-  properties: Properties,
-  change: (value: string, name: string) => string,
-): Properties {
-  const entries = Object.entries(properties).map(([name, value]) => [name, change(value, name)]);
-  return Object.fromEntries(entries);
 }
 
 export function invalidProperty(name: string, problem: string): ServerError {

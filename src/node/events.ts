@@ -4,6 +4,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import { ServerError } from "#errors";
 import type { EventDesk } from "#events";
 import { type EventRule, eventRulesOf } from "#state-machine";
+import { pause } from "../pause.ts";
 import type { Deployments } from "./deployments.ts";
 import type { Inside } from "./entrances.ts";
 import { measuredMetadata } from "./metrics/metrics.ts";
@@ -78,7 +79,7 @@ export class NodeEvents {
       kafka: kafka.sender,
       format: () => cluster.format,
       connect: (origin) => deployments.connectTo(origin),
-      seal: (text) => (keys?.sealing.isActive ? keys.sealing.for(undefined).text(text) : text),
+      seal: (text) => keys?.sealing.secret(text) ?? text,
       unseal: (text) => keys?.sealing.opener.text(text) ?? text,
       isRegistered: (service) => registry.view().latestRevision(service) !== undefined,
       whenRulesApply: () => this.#whenRulesApply(),
@@ -106,7 +107,7 @@ export class NodeEvents {
     while (!this.#isClosed) {
       const read = await Promise.all([desk.read(), rules.refresh()]).catch(() => undefined);
       if (read !== undefined) return this.#becomeCurrent();
-      await this.#pause(REFRESH_PAUSE_MS);
+      await pause(this.#options.world.scheduler, REFRESH_PAUSE_MS);
     }
   }
 
@@ -134,12 +135,8 @@ export class NodeEvents {
           const text = `The change is stored, but partition ${partitionId} does not follow it yet`;
           throw new ServerError("PARTITION_UNAVAILABLE", text);
         }
-        await this.#pause(LOOK_MS);
+        await pause(this.#options.world.scheduler, LOOK_MS);
       }
     }
-  }
-
-  #pause(durationMs: number): Promise<void> {
-    return new Promise((resolve) => this.#options.world.scheduler.after(durationMs, resolve));
   }
 }

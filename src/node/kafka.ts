@@ -24,7 +24,7 @@ export async function openKafka(
     documents: measuredMetadata(cluster.metadata, metrics),
     configured: configuration.ingress.kafkaClusters,
     secrets: keys && {
-      seal: (text) => (keys.sealing.isActive ? keys.sealing.for(undefined).text(text) : text),
+      seal: (text) => keys.sealing.secret(text),
       open: (text) => keys.sealing.opener.text(text),
     },
     clock: world.clock,

@@ -1,6 +1,7 @@
 /** Subscriptions on a node: the kinds of sources, and how they reach partitions and other nodes. */
 import { assertPresent } from "#base/assert";
 import { decodeJson, encodeJson } from "#base/json-bytes";
+import { mapSecrets } from "#base/secret-options";
 import type { Cluster } from "#cluster";
 import type { PartitionHost } from "#partition";
 import type { SchemaRegistry } from "#schema";
@@ -9,7 +10,6 @@ import type { NodeReport } from "#subscriptions/describe";
 import type { Partitions } from "#subscriptions/feeder";
 import type { ReadingReport } from "#subscriptions/reading";
 import { Runner } from "#subscriptions/runner";
-import { mapSecrets } from "#subscriptions/secret-options";
 import { invalidSubscription } from "#subscriptions/sink";
 import type { SourceKind } from "#subscriptions/source";
 import { type DeskOptions, SubscriptionDesk } from "#subscriptions/subscription-desk";
@@ -111,10 +111,7 @@ function kindFinder(kinds: SourceKinds): DeskOptions["kindOf"] {
 
 function secretsOf(keys: ClusterKeys | undefined): Pick<DeskOptions, "seal" | "open"> {
   return {
-    seal(options) {
-      const sealer = keys?.sealing.isActive === true ? keys.sealing.for(undefined) : undefined;
-      return mapSecrets(options, (value) => sealer?.text(value) ?? value);
-    },
+    seal: (options) => mapSecrets(options, (value) => keys?.sealing.secret(value) ?? value),
     open(subscription) {
       const open = (value: string): string => keys?.sealing.opener.text(value) ?? value;
       return { ...subscription, options: mapSecrets(subscription.options, open) };

@@ -1,5 +1,4 @@
 import type { Clock, Scheduler } from "#base/clock";
-import { pause } from "#subscriptions/pause";
 import type {
   Intake,
   Poison,
@@ -7,6 +6,7 @@ import type {
   StreamRecord,
   StreamStatus,
 } from "#subscriptions/source";
+import { pause } from "../pause.ts";
 import { Database, type Network, reasonOf } from "./database.ts";
 import { type OutboxRow, recordOfRow } from "./outbox-row.ts";
 import type { OutboxSettings } from "./outbox-settings.ts";
@@ -85,24 +85,27 @@ export class OutboxReader implements RunningSource {
   }
 
   async #handOver(table: OutboxTable, rows: readonly OutboxRow[]): Promise<void> {
-    let records: StreamRecord[] = [];
-    for (const row of rows) {
-      const record = recordOfRow(row, this.#options.rowBytesMax);
-      if ("code" in record) await this.#refuse(table, record);
-      else records.push(record);
-    }
+    const read = rows.map((row) => recordOfRow(row, this.#options.rowBytesMax));
+    let records = read.filter((each): each is StreamRecord => !("code" in each));
+    const malformed = read.filter((each) => "code" in each);
+    await this.#refuse(table, malformed);
     while (records.length > 0) {
-      const poison = await this.#intake.deliver(STREAM, records);
-      if (poison === undefined) return;
-      await this.#refuse(table, poison);
-      records = records.filter(({ offset }) => offset > poison.offset);
+      const first = await this.#intake.deliver(STREAM, records);
+      if (first === undefined) return;
+      // A wrong name comes in thousands of rows, and the good ones wait behind them.
+      const later = records.filter(({ offset }) => offset > first.offset);
+      const others = await this.#intake.findPoison(later);
+      await this.#refuse(table, [first, ...others]);
+      const refused = new Set(others.map(({ offset }) => offset));
+      records = later.filter(({ offset }) => !refused.has(offset));
     }
   }
 
-  /** Before any later row is handed over, which would make the partitions drop this one. */
-  async #refuse(table: OutboxTable, { offset, code, message }: Poison): Promise<void> {
-    await table.refuse(offset, `${code}: ${message}`);
-    this.#intake.skipped(STREAM);
+  /** Before any later row is handed over, which would make the partitions drop these. */
+  async #refuse(table: OutboxTable, poison: readonly Poison[]): Promise<void> {
+    if (poison.length === 0) return;
+    await table.refuse(poison);
+    for (const _row of poison) this.#intake.skipped(STREAM);
   }
 
   /** Goes on while rows wait for the partitions, which is when the lag matters. */

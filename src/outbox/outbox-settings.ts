@@ -35,7 +35,8 @@ export function readSettings(wanted: Pick<NewSubscription, "source" | "options">
   const { url, user, password, database } = parseSource(wanted.source);
   const given = {
     ...(password && { password }),
-    ...Object.fromEntries(url.searchParams),
+    // As in psql, a plus sign is no space.
+    ...Object.fromEntries(new URLSearchParams(url.search.replaceAll("+", "%2B"))),
     ...wanted.options,
   };
   requireKnown(given);

@@ -1,3 +1,4 @@
+import type { Poison } from "#subscriptions/source";
 import type { Database } from "./database.ts";
 import type { OutboxRow } from "./outbox-row.ts";
 import type { OutboxSettings } from "./outbox-settings.ts";
@@ -125,14 +126,15 @@ export class OutboxTable {
       DELETE FROM ${this.#table} WHERE error IS NULL AND stet_offset = ANY('{${offsets.join()}}')`);
   }
 
-  /** Takes a row out of the stream. Without its error, it is claimed again like a new one. */
-  async refuse(offset: number, reason: string): Promise<void> {
+  /** Takes rows out of the stream. Without its error, a row is claimed again like a new one. */
+  async refuse(rows: readonly Poison[]): Promise<void> {
     // Any encoding of a database has these characters.
-    const plain = reason.replace(/[^ -~]/g, "?");
+    const reasons = rows.map(({ code, message }) => `${code}: ${message}`.replace(/[^ -~]/g, "?"));
     await this.#database.query(
-      `UPDATE ${this.#table} SET stet_offset = NULL, error = $2
-       WHERE error IS NULL AND stet_offset = $1`,
-      [offset, plain],
+      `UPDATE ${this.#table} AS outbox SET stet_offset = NULL, error = refused.reason
+       FROM unnest($1::bigint[], $2::text[]) AS refused (place, reason)
+       WHERE error IS NULL AND stet_offset = ANY($1) AND stet_offset = refused.place`,
+      [rows.map(({ offset }) => offset), reasons],
     );
   }
 

@@ -26,6 +26,11 @@ export class Sealing {
     return new ContentSealer(this.#sealer, scope);
   }
 
+  /** A password or the like, as it goes into a document; `opener.text` reads it. */
+  secret(text: string): string {
+    return this.isActive ? this.for(undefined).text(text) : text;
+  }
+
   /** What a handler of a scope reports, as it goes into the record. */
   events(events: readonly AttemptEvent[], scope: string | undefined): readonly AttemptEvent[] {
     if (!this.isActive) return events;

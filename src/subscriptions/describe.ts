@@ -1,6 +1,7 @@
 /** Subscriptions as the admin API shows them. */
+
+import { maskSecrets } from "#base/secret-options";
 import type { ReadingReport } from "./reading.ts";
-import { HIDDEN, mapSecrets } from "./secret-options.ts";
 import type { StreamStatus, Subscription } from "./source.ts";
 import type { SubscriptionBody, SubscriptionState, SubscriptionStatus } from "./status-types.ts";
 
@@ -9,7 +10,7 @@ export interface NodeReport extends ReadingReport {
 }
 
 export function subscriptionBody({ id, source, sink, options }: Subscription): SubscriptionBody {
-  return { id, source, sink, options: mapSecrets(options, () => HIDDEN) };
+  return { id, source, sink, options: maskSecrets(options) };
 }
 
 /**

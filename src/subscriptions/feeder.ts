@@ -3,7 +3,7 @@ import { bytesOfRecord } from "#ingress";
 import type { InvocationId } from "#model";
 import type { PartitionReply, PartitionRequest } from "#partition";
 import type { NumberedCall } from "#state-machine";
-import { pause } from "./pause.ts";
+import { pause } from "../pause.ts";
 import { type ReaderOptions, RecordReader } from "./record-reader.ts";
 import { nameOfStream, type Poison, type StreamRecord } from "./source.ts";
 import type { StoredSubscription } from "./subscription-registry.ts";
@@ -84,6 +84,17 @@ export class Feeder {
       await Promise.all(sent);
       return poison;
     });
+  }
+
+  /** See `Intake`. */
+  async findPoison(records: readonly StreamRecord[]): Promise<readonly Poison[]> {
+    await this.#options.refreshSchema();
+    // These calls are not sent, so they get no spans.
+    const reader = new RecordReader(this.#subscription, {
+      ...this.#options.reader,
+      tracer: undefined,
+    });
+    return records.map((record) => reader.read(record)).filter((read) => "code" in read);
   }
 
   /** See `Intake`. */

@@ -65,6 +65,7 @@ export class Reading {
     try {
       this.#source = kind.start(subscription, {
         deliver: (stream, records) => feeder.deliver(stream, records),
+        findPoison: (records) => feeder.findPoison(records),
         highestOffset: (stream) => feeder.highestOffset(stream),
         trouble,
         skipped: (stream) => options.count(subscription, stream, "skipped", 1),

@@ -127,6 +127,8 @@ export interface Intake {
    * Rejects only once `signal` is aborted; the records may then be durable or not.
    */
   deliver(stream: string, records: readonly StreamRecord[]): Promise<Poison | undefined>;
+  /** Those of the records that cannot become calls at present, to set many aside at once. */
+  findPoison(records: readonly StreamRecord[]): Promise<readonly Poison[]>;
   /** The highest offset of the stream that any partition has taken; waits as `deliver` does. */
   highestOffset(stream: string): Promise<number | undefined>;
   /** Says what keeps a stream, or with "" the whole source, from going on; undefined when over. */

@@ -1,12 +1,12 @@
 import type { Clock, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
+import { HIDDEN } from "#base/secret-options";
 import { ServerError } from "#errors";
 import { formatResourceId, ULID_RANDOM_BYTES, ulidFromParts } from "#model";
 import { allows } from "#records/formats";
 import type { SchemaView } from "#schema";
+import { pause } from "../pause.ts";
 import { type NodeReport, statusOf } from "./describe.ts";
-import { pause } from "./pause.ts";
-import { HIDDEN } from "./secret-options.ts";
 import { ANY, typeOfSink } from "./sink.ts";
 import type { Options, SeekTarget, SourceKind, StreamStatus, Subscription } from "./source.ts";
 import type { SubscriptionStatus } from "./status-types.ts";

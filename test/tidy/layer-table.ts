@@ -46,6 +46,8 @@ const viewTypes = "src/admin/console/api-types.ts";
 const operationTypes = "src/admin/console/operation-types.ts";
 
 const subscriptions = "src/subscriptions";
+/** A wait that a signal can end. */
+const pause = "src/pause.ts";
 /** What kinds of sources know of subscriptions, and the ingress of their records. */
 const sourceTypes = "src/subscriptions/source.ts";
 const subscriptionTypes = "src/subscriptions/status-types.ts";
@@ -150,6 +152,7 @@ const EVERYTHING = [
   "src/cli",
   "src/listener",
   "src/version.ts",
+  pause,
 ];
 
 export const LAYERS: readonly Layer[] = [
@@ -271,20 +274,23 @@ export const LAYERS: readonly Layer[] = [
   { folder: feedTypes, imports: [] },
   {
     folder: changeFeed,
-    imports: [...BELOW_PARTITION, access, feedTypes, "src/kafka", "src/partition", "src/snapshots"],
+    imports: [
+      ...[...BELOW_PARTITION, access, feedTypes, pause],
+      ...["src/kafka", "src/partition", "src/snapshots"],
+    ],
   },
   // Those who follow an invocation are told what is in its journal.
   { folder: "src/ingress", imports: [...EDGE, "src/calls", journal, sourceTypes] },
   {
     folder: subscriptions,
     imports: [
-      ...[base, errors, model, formats, sourceTypes, subscriptionTypes],
+      ...[base, errors, model, formats, pause, sourceTypes, subscriptionTypes],
       ...["src/schema", "src/calls", "src/state-machine", "src/partition", "src/ingress"],
     ],
   },
   { folder: sourceTypes, imports: [base, errors, model] },
   { folder: subscriptionTypes, imports: [] },
-  { folder: "src/outbox", imports: [base, model, subscriptions, sourceTypes, outboxTable] },
+  { folder: "src/outbox", imports: [base, model, pause, subscriptions, sourceTypes, outboxTable] },
   { folder: outboxTable, imports: [] },
   {
     folder: "src/admin",
@@ -390,6 +396,7 @@ export const LAYERS: readonly Layer[] = [
   { folder: replayReport, imports: [stepKinds] },
   // For tests of services: a node in their own process, in a world without disks.
   { folder: "src/testing", imports: [...EVERYTHING, "src/node", "src/replay"] },
+  { folder: pause, imports: [base] },
   { folder: "src/version.ts", imports: [] },
   // Wires everything; only `main.ts` and `serve.ts` import it.
   { folder: "src/node", imports: EVERYTHING },

@@ -1,11 +1,12 @@
 import { z } from "zod";
-import { findIneffective, type KafkaCluster, maskSecrets } from "#kafka";
+import { maskSecrets } from "#base/secret-options";
+import { findIneffective, type KafkaCluster } from "#kafka";
 import { subscriptionBody } from "#subscriptions/describe";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { route } from "../route.ts";
 
-const about = { subject: "deployments", tag: "kafka_cluster" } as const;
+const about = { subject: "kafka", tag: "kafka_cluster" } as const;
 const one = { ...about, path: "/kafka-clusters/{name}" } as const;
 const CONFIGURED =
   "This cluster is defined in the configuration file, and can only be changed there";
@@ -30,6 +31,17 @@ function clusterBody({ name, properties, createdAtMs, isConfigured }: KafkaClust
 async function readersOf(cluster: string, { subscriptions }: AdminServices) {
   const all = await subscriptions.list();
   return all.filter(({ source }) => source.startsWith(`kafka://${cluster}/`)).map(subscriptionBody);
+}
+
+/** Names something that sends to a cluster. */
+async function findWriter(cluster: string, services: AdminServices): Promise<string | undefined> {
+  const { destinations } = await (await services.events()).read();
+  const destination = destinations.find(
+    ({ receiver }) => receiver.type === "kafka" && receiver.cluster === cluster,
+  );
+  if (destination !== undefined) return `The event destination '${destination.name}'`;
+  const { settings } = await (await services.changeFeed()).latest();
+  return settings?.kafka?.cluster === cluster ? "The change feed" : undefined;
 }
 
 const listClusters = route({
@@ -105,7 +117,7 @@ const deleteCluster = route({
   method: "DELETE",
   operationId: "delete_kafka_cluster",
   access: "change",
-  summary: "Remove a Kafka cluster; with force also one that has subscriptions",
+  summary: "Remove a Kafka cluster; with force also one that is in use",
   query: z.object({ force: flag }),
   replies: { 202: "Removed" },
   errors: [404, 409],
@@ -118,6 +130,13 @@ const deleteCluster = route({
         "KAFKA_CLUSTER_CONFLICT",
         `Removing the kafka cluster '${name}' leads to subscription '${reader.id}' being orphan. ` +
           "Remove the subscription first, or use the 'force' flag.",
+      );
+    }
+    const writer = query.force === "true" ? undefined : await findWriter(name, services);
+    if (writer !== undefined) {
+      throw new AdminError(
+        "KAFKA_CLUSTER_CONFLICT",
+        `${writer} sends to the kafka cluster '${name}'. Change that, or use the 'force' flag.`,
       );
     }
     await services.kafkaClusters.remove(name);

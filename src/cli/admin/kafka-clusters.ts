@@ -127,7 +127,7 @@ function deleteCommand(): Command {
   const command = changingCommand("delete", "remove a cluster")
     .aliases(["rm", "remove"])
     .argument("<name>", NAME)
-    .option("--force", "also if subscriptions read from it; they stop reading");
+    .option("--force", "also if subscriptions, events or the change feed use it; they then wait");
   return runs<{ readonly force?: true }>(command, async (run) => {
     const cluster = await fetchCluster(run);
     const question = `Remove the Kafka cluster ${cluster.name}?`;

@@ -27,6 +27,11 @@ import { Group, type Membership } from "./group.ts";
 import { findPositions, type Link, offsetsAt, streamOf } from "./positions.ts";
 
 const SOURCE = /^kafka:\/\/([\w.~-]+)\/([\w.-]{1,249})$/;
+/**
+ * Only admins change clusters. With these, a subscription could send the cluster's secrets
+ * elsewhere, or use the files and AWS profiles of the node.
+ */
+const OF_CLUSTER = /servers$|broker\.list$|\.url$|\.location$|oauthbearer\.config$/;
 const TOPIC = /^[\w.-]{1,249}$/;
 
 /** Subscriptions to `kafka://cluster/topic`. */
@@ -135,9 +140,8 @@ export class KafkaSource implements SourceKind {
       const text = `Kafka cluster '${name}' not found. Available clusters: [${known.join(", ")}]`;
       throw new ServerError("INVALID_ARGUMENT", text);
     }
-    // They would send the cluster's secrets elsewhere, and past the node's address rules.
-    const moving = Object.keys(options).find((key) => /servers$|broker\.list$|\.url$/.test(key));
-    if (moving !== undefined) throw invalidProperty(moving, "belongs to the cluster: set it there");
+    const taken = Object.keys(options).find((key) => OF_CLUSTER.test(key));
+    if (taken !== undefined) throw invalidProperty(taken, "belongs to the cluster: set it there");
     return { ...cluster, properties: overlay(cluster.properties, options) };
   }
 }

@@ -93,6 +93,12 @@ test("roles differ in what they see and change", () => {
     expect.arrayContaining(["create_deployment", "put_schedule", "list_schedules"]),
   );
   expect(allowed("deployer")).not.toContain("kill_invocation");
+  expect(allowed("deployer")).toContain("create_subscription");
+  expect(
+    allowed("deployer")
+      .filter((name) => name.includes("kafka"))
+      .sort(),
+  ).toEqual(["get_kafka_cluster", "list_kafka_clusters"]);
   expect(allowed("operator")).toEqual(expect.arrayContaining(["query", "kill_invocation"]));
   expect(allowed("operator")).not.toContain("create_token");
   expect(allowed("admin")).toHaveLength(ALL_ROUTES.length);

@@ -3,9 +3,10 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { NodeProcess } from "#fixtures/node-process";
 import { StetProcess } from "#fixtures/stet-process";
+import { askAdmin, startShop } from "../../outbox/shop.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "stet-kafka-clusters-"));
 const BROKERS = { "bootstrap.servers": "127.0.0.1:1" };
@@ -101,4 +102,44 @@ test("the commands create, change, show and delete a cluster, and never show a s
   });
   expect((await call("GET", "/c"))[0]).toBe(404);
   expect(created + node.log).not.toContain("hunter2");
+});
+
+test("a subscription hides the same secrets, and names no files or profiles of the node", async () => {
+  const shop = await startShop();
+  onTestFinished(shop.close);
+  await askAdmin(node, "POST", "/deployments", { uri: shop.uri });
+  const wanted = { source: "kafka://configured/t", sink: "service://Mailer/send" };
+  const subscribe = (options: object) =>
+    askAdmin(node, "POST", "/subscriptions", { ...wanted, options });
+
+  const created = await subscribe({
+    "basic.auth.user.info": "ada:hunter2",
+    "sasl.username": "ada",
+  });
+  await askAdmin(node, "DELETE", `/subscriptions/${created.json.id}`);
+
+  expect(created.json.options).toMatchObject({
+    "basic.auth.user.info": "***",
+    "sasl.username": "***",
+  });
+  for (const name of ["ssl.key.location", "ssl.ca.location", "sasl.oauthbearer.config"]) {
+    expect((await subscribe({ [name]: configuration })).text).toContain(
+      `${name} belongs to the cluster`,
+    );
+  }
+});
+
+test.each([
+  ["The event destination 'out'", "PUT", "/stet/events/destinations/out"],
+  ["The change feed", "PATCH", "/stet/change-feed"],
+])("%s keeps its cluster from being deleted without force", async (writer, method, path) => {
+  await call("POST", "", { name: "used", properties: BROKERS });
+  await askAdmin(node, method, path, { kafka: { cluster: "used", topic: "t" } });
+
+  const refused = await call("DELETE", "/used");
+  const [forced] = await call("DELETE", "/used?force=true");
+  await askAdmin(node, "DELETE", path);
+
+  expect(refused).toEqual([409, expect.stringContaining(writer)]);
+  expect(forced).toBe(202);
 });

@@ -314,6 +314,29 @@ test("the routes answer as those of Restate, and show no password", async () => 
   expect((await admin("DELETE", `/subscriptions/${id}`)).status).toBe(404);
 });
 
+test("thousands of bad rows are set aside together, and the rows between them keep their order", async () => {
+  await postgres.query(`INSERT INTO ${table} (target, key, payload)
+    SELECT CASE WHEN n % 10 = 0 THEN 'Counter/add' ELSE 'Typo/add' || n END,
+      'between', to_json(n / 10)
+    FROM generate_series(1, 3000) AS n`);
+
+  await subscribe();
+  await whenEmpty();
+
+  expect(await tallyOf(node, "between")).toEqual({ count: 300, disorder: 0 });
+  // Each transaction that has written a row leaves its own xmin.
+  const refused = await postgres.query(`SELECT count(*)::int AS rows,
+    count(DISTINCT xmin::text)::int AS writes FROM ${table} WHERE error LIKE 'SERVICE_NOT_FOUND%'`);
+  expect(refused).toEqual([{ rows: 2_700, writes: 2 }]);
+});
+
+test("a plus sign in a parameter of the URL stays one, as in psql", async () => {
+  await postgres.query("CREATE USER plus SUPERUSER PASSWORD 'a+b c'");
+  const source = `postgres://plus@127.0.0.1:${postgres.port}/postgres?table=${table}&password=a+b%20c`;
+
+  expect((await admin("POST", "/subscriptions", { source })).status).toBe(201);
+});
+
 test("a subscription that cannot work is refused with the reason, and without its password", async () => {
   await postgres.query(`CREATE USER reader PASSWORD 'w#rd'; GRANT SELECT ON ${table} TO reader;
     ${defineTable("old")} ALTER TABLE old DROP headers`);

@@ -82,6 +82,38 @@ const HANDLERS: readonly Limit[] = [
   ],
   ["how long results and journals are kept", "default-journal-retention", "they are deleted"],
 ];
+const SUBSCRIPTIONS: readonly Limit[] = [
+  [
+    "subscriptions",
+    ["src/subscriptions/subscription-desk.ts", "SUBSCRIPTIONS_MAX"],
+    "REGISTRY_FULL",
+  ],
+  [
+    "all subscriptions with their options",
+    ["src/subscriptions/subscription-registry.ts", "DOCUMENT_BYTES_MAX"],
+    "REGISTRY_FULL",
+  ],
+  [
+    "properties of a Kafka cluster",
+    ["src/kafka/properties.ts", "PROPERTIES_BYTES_MAX"],
+    "KAFKA_PROPERTIES_INVALID",
+  ],
+  [
+    "properties of all Kafka clusters",
+    ["src/kafka/cluster-registry.ts", "DOCUMENT_BYTES_MAX"],
+    "REGISTRY_FULL",
+  ],
+  [
+    "a Kafka record, or a row of an outbox",
+    "ingress.request-size-limit",
+    "it cannot become a call",
+  ],
+  [
+    "rows of an outbox that count as its lag",
+    ["src/outbox/outbox-table.ts", "COUNTED_MAX"],
+    "the lag shows no more",
+  ],
+];
 const EVENTS: readonly Limit[] = [
   ["destinations", ["src/events/event-book.ts", "DESTINATIONS_MAX"], "EVENT_SETTINGS_FULL"],
   ["event rules", ["src/events/event-book.ts", "RULES_MAX"], "EVENT_SETTINGS_FULL"],
@@ -180,6 +212,7 @@ export function limitsPage(): string {
     INTRODUCTION,
     print("Calls", CALLS),
     print("Handlers", HANDLERS),
+    print("Subscriptions", SUBSCRIPTIONS),
     print("Outgoing events", EVENTS),
     print("Admin API", ADMIN),
   ].join("\n\n");
