@@ -10,6 +10,7 @@ import { IngressError, invalidArgument } from "./ingress-error.ts";
 
 /** Keys become part of the keys of rows; a request line allows about as much. */
 const KEY_LENGTH_MAX = 16 * 1024;
+const HEADERS_MAX = 10_000;
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 export interface SourceEntrance extends Omit<Entrance, "partitions"> {
@@ -46,6 +47,10 @@ export function requestOfRecord(
   if (bytes > entrance.recordBytesMax) {
     const text = `the record has ${bytes} bytes; the limit is ${entrance.recordBytesMax}`;
     throw new IngressError("PAYLOAD_TOO_LARGE", text);
+  }
+  if (headers.length > HEADERS_MAX) {
+    const text = `the record has ${headers.length} headers; the limit is ${HEADERS_MAX}`;
+    throw new IngressError("HEADERS_TOO_LARGE", text);
   }
   const ignoresKey = record.target === undefined && entry.plainTarget.serviceType === "service";
   const key = ignoresKey ? undefined : textOf(record.key);

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import type { Clock, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
 import { HIDDEN } from "#base/secret-options";
@@ -105,7 +106,8 @@ export class SubscriptionDesk {
   /** Sets options, and removes those that are null; the offsets stay. */
   async changeOptions(id: string, changes: Readonly<Record<string, string | null>>) {
     const { kindOf, open, seal } = this.#options;
-    const present = open(await this.get(id));
+    const stored = await this.get(id);
+    const present = open(stored);
     const wanted = new Map(Object.entries(present.options));
     for (const [name, value] of Object.entries(changes)) {
       if (value === null) wanted.delete(name);
@@ -120,7 +122,11 @@ export class SubscriptionDesk {
       const text = `These options would change the source of ${id}: create another subscription`;
       throw new ServerError("SUBSCRIPTION_CONFLICT", text);
     }
-    return this.#update(id, () => ({ options: seal(options) }));
+    return this.#update(id, (latest) => {
+      if (isDeepStrictEqual(latest.options, stored.options)) return { options: seal(options) };
+      const text = `Another request has just changed the options of ${id}: try again`;
+      throw new ServerError("SUBSCRIPTION_CONFLICT", text);
+    });
   }
 
   /** @param reason given by a source that cannot go on */

@@ -186,6 +186,7 @@ test("bad rows stay with their reason, hold up nothing, and count once they are 
     [mail("g", { headers: '{"n":1}' }), "headers must be"],
     [mail("h", { delay: "100000000 years" }), "must give a time"],
     [mail("i", { limit_key: "a" }), "scope"],
+    [mail("k", { headers: JSON.stringify({ ...Array(10_001).fill("v") }) }), "HEADERS_TOO_LARGE"],
     [mail("j".repeat(ROW_BYTES_MAX)), "PAYLOAD_TOO_LARGE"],
   ] as const;
   await insert(mail("before"), ...bad.map(([row]) => row), mail("after"));
@@ -328,6 +329,17 @@ test("thousands of bad rows are set aside together, and the rows between them ke
   const refused = await postgres.query(`SELECT count(*)::int AS rows,
     count(DISTINCT xmin::text)::int AS writes FROM ${table} WHERE error LIKE 'SERVICE_NOT_FOUND%'`);
   expect(refused).toEqual([{ rows: 2_700, writes: 2 }]);
+});
+
+test("of two changes of options at a time, none is accepted and then lost", async () => {
+  const path = `/stet/subscriptions/${await subscribe()}`;
+  const changes = [{ "poll.interval.ms": "50" }, { sslmode: "require" }];
+
+  const answers = await Promise.all(changes.map((options) => admin("PATCH", path, { options })));
+
+  const accepted = changes.filter((_, index) => answers[index]?.status !== 409);
+  expect(accepted).not.toEqual([]);
+  expect((await admin("GET", path)).json.options).toMatchObject(Object.assign({}, ...accepted));
 });
 
 test("a plus sign in a parameter of the URL stays one, as in psql", async () => {

@@ -109,6 +109,12 @@ const SUBSCRIPTIONS: readonly Limit[] = [
     "it cannot become a call",
   ],
   [
+    "its key, in bytes",
+    ["src/ingress/source-call.ts", "KEY_LENGTH_MAX"],
+    "it cannot become a call",
+  ],
+  ["its headers", ["src/ingress/source-call.ts", "HEADERS_MAX"], "it cannot become a call"],
+  [
     "rows of an outbox that count as its lag",
     ["src/outbox/outbox-table.ts", "COUNTED_MAX"],
     "the lag shows no more",
