@@ -76,9 +76,9 @@ export class EventDesk {
     });
   }
 
-  /** Follows the document from now on; false if this node may not have its latest version. */
-  open(): Promise<boolean> {
-    return this.#document.open();
+  /** Follows the document from now on. */
+  async open(): Promise<void> {
+    await this.#document.open();
   }
 
   async close(): Promise<void> {

@@ -27,8 +27,6 @@ export class NodeEvents {
   readonly #deployments: Deployments;
   #opening: Promise<EventDesk> | undefined;
   #rules: readonly EventRule[] = [];
-  /** False while the event rules may be outdated: partitions keep theirs, and lose no event. */
-  #isCurrent = true;
   #isClosed = false;
   #unwatch: () => void = () => undefined;
 
@@ -50,6 +48,8 @@ export class NodeEvents {
     });
     rules.onChange(() => this.#tellPartitions());
     await this.#opening;
+    host.rules.refresh = () => this.#refresh();
+    this.#tellPartitions();
   }
 
   desk(): Promise<EventDesk> {
@@ -67,7 +67,6 @@ export class NodeEvents {
     const { world, logger, metrics } = this.#options;
     const { cluster, registry, keys, kafka } = this.#parts;
     const deployments = this.#deployments;
-    this.#isCurrent = false;
     const { EventDesk } = await import("#events");
     const desk: EventDesk = new EventDesk({
       clock: world.clock,
@@ -96,29 +95,29 @@ export class NodeEvents {
         if (outcome === "delivered") delay.with(destination).observe(ageMs / MS_PER_SECOND);
       },
     });
-    if (await desk.open()) this.#becomeCurrent();
-    else void this.#refresh(desk);
+    await desk.open();
     return desk;
   }
 
-  /** The metadata has no leader yet. */
-  async #refresh(desk: EventDesk): Promise<void> {
-    const { rules } = this.#parts;
+  /** Reads both kinds of rules from the leader of the metadata, as soon as there is one. */
+  async #refresh(): Promise<boolean> {
+    const { cluster, rules } = this.#parts;
     while (!this.#isClosed) {
-      const read = await Promise.all([desk.read(), rules.refresh()]).catch(() => undefined);
-      if (read !== undefined) return this.#becomeCurrent();
-      await pause(this.#options.world.scheduler, REFRESH_PAUSE_MS);
+      try {
+        await rules.refresh();
+        const hasEvents = (await cluster.metadata.getLatest(DOCUMENT_NAME)) !== undefined;
+        if (hasEvents) await (await this.desk()).read();
+        return true;
+      } catch {
+        await pause(this.#options.world.scheduler, REFRESH_PAUSE_MS);
+      }
     }
-  }
-
-  #becomeCurrent(): void {
-    this.#isCurrent = true;
-    this.#tellPartitions();
+    return false;
   }
 
   #tellPartitions(): void {
     const { host, rules } = this.#parts;
-    if (this.#isCurrent) host.updateRules([...partitionRules(rules.view()), ...this.#rules]);
+    host.updateRules([...partitionRules(rules.view()), ...this.#rules]);
   }
 
   async #whenRulesApply(): Promise<void> {

@@ -42,6 +42,7 @@ import type { InvocationProgress, ProgressRequest } from "./following/progress.t
 import type { InspectionRequest, Inspector, PartitionInspection } from "./inspection/inspectors.ts";
 import { ATTEMPTS, INSPECTION, PROGRESS, SCOPES, WATCH } from "./inspection/leader-questions.ts";
 import { askBusyHandlers, registerBusyHandlers } from "./leadership/busy-handlers.ts";
+import { KnownRules } from "./leadership/known-rules.ts";
 import type { LeaderServices } from "./leadership/leader-services.ts";
 import type { LeaderStatistics } from "./leadership/leader-statistics.ts";
 import { leaderBudgets } from "./leadership/waiting-budget.ts";
@@ -137,7 +138,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   /** Reports changed invocations of the whole cluster. */
   readonly clusterChanges: ClusterChanges;
   readonly #inspectors = new Map<string, Inspector>();
-  #rules: readonly PartitionRule[] | undefined;
+  readonly rules = new KnownRules();
   #isClosed = false;
 
   constructor(options: PartitionHostOptions) {
@@ -370,8 +371,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
 
   /** Takes a new rule book: proposes it to every partition that this node leads, now or later. */
   updateRules(rules: readonly PartitionRule[]): void {
-    this.#rules = rules;
-    for (const processor of this.#processors.values()) processor.leader?.updateRules(rules);
+    this.rules.set(rules, this.#processors.values());
   }
 
   /** Ends the pause: the partitions that this node leads start the work that was held back. */
@@ -531,7 +531,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
       schema: () => this.#options.schema(),
       format: () => this.#format(),
       isPaused: () => this.#options.isPaused?.() ?? false,
-      rules: () => this.#rules,
+      rules: this.rules,
       partitionOf: (id) => this.partitionOf(id),
       replicaNodes: (partitionId) => peers.nodesOf(partitionId),
       deliver: (partitionId, command, outcome) =>

@@ -5,11 +5,12 @@ import type { InvocationId } from "#model";
 import type { PartitionTables } from "#partition-store";
 import type { SchemaView } from "#schema";
 import type { Sealing } from "#sealing";
-import type { CommandOf, PartitionRule } from "#state-machine";
+import type { CommandOf } from "#state-machine";
 import type { ChangeFeed } from "../changes/change-feed.ts";
 import type { DigestVerdict } from "../digest/compare-digests.ts";
 import type { PartitionMetrics } from "../partition-metrics.ts";
 import type { PartitionTracer } from "../partition-tracer.ts";
+import type { KnownRules } from "./known-rules.ts";
 import type { DeliveryOutcome, Handover } from "./outbox-shuffle.ts";
 import type { WaitingBudget } from "./waiting-budget.ts";
 
@@ -40,8 +41,7 @@ export interface LeaderServices {
   readonly digestIntervalMs: number;
   /** True while the cluster is paused: nothing of it acts on the outside. */
   isPaused(): boolean;
-  /** The rule book that the cluster has now; undefined while it is not known. */
-  rules(): readonly PartitionRule[] | undefined;
+  readonly rules: KnownRules;
   replicaNodes(partitionId: number): readonly number[];
   /** Hands messages to the leader of another partition, wherever it is. */
   deliver(partitionId: number, command: CommandOf<"deliver">, outcome: DeliveryOutcome): Handover;

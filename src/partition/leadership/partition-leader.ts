@@ -13,7 +13,6 @@ import {
 } from "#model";
 import type { PartitionStore, PartitionTables } from "#partition-store";
 import { payloadBytesOf } from "#records/payload-bytes";
-import { isSameBook } from "#records/row-codec";
 import type { Command, CommandOf, Effect, PartitionRule, RequestId, Timer } from "#state-machine";
 import type { Caller } from "../caller.ts";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
@@ -527,7 +526,7 @@ export class PartitionLeader implements InvokerHost {
     const written = services.flush();
     this.#outbox.start(store.outboxNumbers, written);
     this.#digestCheck.start();
-    this.#catchUpRules();
+    services.rules.catchUp(this, store.rules()).catch((error: unknown) => this.#fail(error));
     // Calls wait for the attempts that hold their keys, and not for messages to other partitions.
     const work = this.#isPaused ? undefined : this.#startWork(written);
     await written;
@@ -581,14 +580,6 @@ export class PartitionLeader implements InvokerHost {
       return;
     }
     services.invoker.invoke(this, { invocationId: id, token, target: metadata.target });
-  }
-
-  /** The rule book may have changed while there was no leader. */
-  #catchUpRules(): void {
-    const rules = this.#options.services.rules();
-    if (rules !== undefined && !isSameBook(rules, this.#options.store.rules())) {
-      this.updateRules(rules);
-    }
   }
 
   #fail(error: unknown): void {

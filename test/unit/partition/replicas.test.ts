@@ -209,4 +209,25 @@ describe("a node", () => {
     const rulesOfReplica = () => cluster.node(1).host.processor(0)?.store.rules();
     await group.until(() => isDeepStrictEqual(rulesOfReplica(), changed));
   });
+
+  test("a new leader whose rules are behind does not undo those of its partition", async () => {
+    const book = (concurrency: number) => [{ kind: "limit" as const, pattern: "a", concurrency }];
+    const { host } = cluster.node(2);
+    const refreshed = Promise.withResolvers<boolean>();
+    host.rules.refresh = () => refreshed.promise;
+    host.updateRules(book(1));
+    cluster.node(1).host.updateRules(book(3));
+    const group = cluster.group(0);
+    const stored = () => host.processor(0)?.store.rules();
+    await group.until(() => isDeepStrictEqual(stored(), book(3)));
+
+    await group.elect(2);
+    host.updateRules(book(2));
+    await group.settled();
+    expect(stored()).toEqual(book(3));
+
+    host.updateRules(book(4));
+    refreshed.resolve(true);
+    await group.until(() => isDeepStrictEqual(stored(), book(4)));
+  });
 });
