@@ -7,6 +7,7 @@ import { type HttpResponse, HttpServer } from "./http-server.ts";
 /** Most starts are over by then: who connects meanwhile is served, and notices nothing. */
 const PATIENCE_MS = 3_000;
 const RETRY_AFTER_S = "1";
+const EVENT_STREAM = "text/event-stream";
 
 /** A connection that has begun to speak. */
 interface Waiting {
@@ -14,6 +15,12 @@ interface Waiting {
   readonly first: Buffer;
   readonly connection: ConnectionFacts;
   readonly timer: NodeJS.Timeout;
+}
+
+interface Page {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string;
 }
 
 /**
@@ -30,7 +37,8 @@ export class WaitingRoom implements PortServers {
   constructor(waitsFor: () => string) {
     this.#page = new HttpServer((request, response) => {
       request.resume();
-      explain(response, waitsFor());
+      if (request.headers.accept === EVENT_STREAM) askToReconnect(response);
+      else explain(response, waitsFor());
     });
     this.http1 = { accept: (...taken) => this.#hold("http1", ...taken) };
     this.http2 = { accept: (...taken) => this.#hold("http2", ...taken) };
@@ -71,12 +79,22 @@ export class WaitingRoom implements PortServers {
 function explain(response: HttpResponse, message: string): void {
   const body = JSON.stringify({ message, code: "NODE_STARTING", restate_code: null });
   const headers = { "content-type": "application/json", "retry-after": RETRY_AFTER_S };
+  answer(response, { status: ERRORS.NODE_STARTING.status, headers, body });
+}
+
+/** An EventSource gives up after any status but 200, and comes back after a stream that ends. */
+function askToReconnect(response: HttpResponse): void {
+  const headers = { "content-type": EVENT_STREAM, "cache-control": "no-store" };
+  answer(response, { status: 200, headers, body: "retry: 1000\n\n" });
+}
+
+function answer(response: HttpResponse, { status, headers, body }: Page): void {
   if ("stream" in response) {
-    response.writeHead(ERRORS.NODE_STARTING.status, headers);
+    response.writeHead(status, headers);
     // The next request is to find who serves then.
     response.stream.session?.close();
   } else {
-    response.writeHead(ERRORS.NODE_STARTING.status, { ...headers, connection: "close" });
+    response.writeHead(status, { ...headers, connection: "close" });
   }
   response.end(body);
 }

@@ -71,6 +71,15 @@ test.each(CLIENTS)("requests over %s are answered by who comes soon", async (_na
   expect(await get()).toEqual({ status: 200, body: "ready on admin" });
 });
 
+test("an EventSource, which gives up after a 503, is told to come back", async () => {
+  const headers = { accept: "text/event-stream" };
+
+  const answer = await fetch(`http://127.0.0.1:${port}/stet/change-feed/events`, { headers });
+
+  expect([answer.status, answer.headers.get("content-type")]).toEqual([200, "text/event-stream"]);
+  expect(await answer.text()).toBe("retry: 1000\n\n");
+});
+
 test.each(CLIENTS)("requests over %s are told what a long start waits for", async (_name, get) => {
   const { status, body } = await get();
 
