@@ -1,5 +1,11 @@
 import { ServerError } from "#errors";
-import type { HandlerType, ManifestHandler, ManifestService, ServiceType } from "#model";
+import {
+  type HandlerType,
+  isEventService,
+  type ManifestHandler,
+  type ManifestService,
+  type ServiceType,
+} from "#model";
 import { findJsonSchemaProblem } from "./json-schema-check.ts";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
 
@@ -33,7 +39,7 @@ export function checkServices(
 
 function checkService(service: ManifestService, revision: number): StoredService {
   const lowerName = service.name.toLowerCase();
-  if (lowerName.startsWith("restate") || lowerName === "openapi") {
+  if (lowerName.startsWith("restate") || lowerName === "openapi" || isEventService(service.name)) {
     throw new ServerError(
       "SERVICE_NAME_RESERVED",
       `cannot insert/modify service '${service.name}' as it contains a reserved name`,

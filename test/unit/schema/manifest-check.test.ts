@@ -87,6 +87,11 @@ describe("manifest check", () => {
       "cannot insert/modify service 'ReStateFoo' as it contains a reserved name",
     ],
     [
+      "the name of a destination of events",
+      () => check("service", {}, { name: "stet.events.shop" }),
+      "cannot insert/modify service 'stet.events.shop' as it contains a reserved name",
+    ],
+    [
       "another reserved name",
       () => check("service", {}, { name: "OpenAPI" }),
       "cannot insert/modify service 'OpenAPI' as it contains a reserved name",
