@@ -2,15 +2,19 @@
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { ChangeFeed, type ChangeFeedOptions } from "#change-feed/change-feed";
 import { type ExportTask, exportFile, lastDueMs } from "#change-feed/export-files";
-import { FeedPartitions } from "#change-feed/feed-partitions";
+import { FeedPartitions, type FeedPartitionsOptions } from "#change-feed/feed-partitions";
 import { DEFAULT_CHOICES } from "#change-feed/settings";
 import { PARTITION_ID, repliesOf, TestPartition } from "#fixtures/partition";
 import { requestId } from "#fixtures/partition-commands";
+import { silentMetrics } from "#fixtures/silent-metrics";
 import type { InspectedPartition, Inspector, PartitionHost } from "#partition";
+import { NEWEST_FORMAT } from "#records/formats";
 import type { ChangeLogRequest } from "#state-machine";
-import { backgroundScheduler } from "#telemetry";
+import { backgroundScheduler, createMetrics } from "#telemetry";
+import { MemoryDocuments } from "../admin/admin-harness.ts";
 import { readParquet } from "./feed-clients.ts";
 
 const DAY_MS = 24 * 60 * 60_000;
@@ -18,6 +22,7 @@ const DOCUMENT = { version: 1, revision: 1, settings: { ...DEFAULT_CHOICES, feed
 
 let folder: string;
 let partition: TestPartition;
+let options: FeedPartitionsOptions;
 let task: ExportTask;
 /** Runs before each write to the log or to the folder. */
 let beforeWrite: () => Promise<void>;
@@ -31,7 +36,7 @@ beforeEach(async () => {
     addInspector: (_name: string, added: Inspector) => {
       inspector = added;
     },
-    processor: () => partition,
+    processor: () => ({ store: partition.store, isLeader: true }),
     inspect: ({ request }: { request: unknown }) => inspector({} as InspectedPartition, request),
     async requestByPartitionKey(_key: bigint, request: ChangeLogRequest) {
       await beforeWrite();
@@ -39,7 +44,7 @@ beforeEach(async () => {
     },
   } as unknown as PartitionHost;
   const partitionKeys = new Map([[PARTITION_ID, 0n]]);
-  const options = { host, partitionKeys, scheduler: backgroundScheduler, sealing: () => undefined };
+  options = { host, partitionKeys, scheduler: backgroundScheduler, sealing: () => undefined };
   const put = async (key: string, bytes: Uint8Array): Promise<string> => {
     await beforeWrite();
     mkdirSync(dirname(join(folder, key)), { recursive: true });
@@ -124,4 +129,58 @@ test("a destination that has never got a file notices what the retention has rem
   await change();
 
   await expect(exportAll()).rejects.toMatchObject({ code: "CURSOR_EXPIRED" });
+});
+
+/** The whole feed, on the clock of the partition; `looks` resolves after its keeper's next looks. */
+async function openFeed(cluster: { format: number; isPaused: boolean }) {
+  let count = 0;
+  const feed = await ChangeFeed.open({
+    ...options,
+    logger: silentMetrics(),
+    metrics: createMetrics({ clusterName: "c", nodeName: "n", version: "1" }).changeFeed,
+    producer: silentMetrics(),
+    scheduler: { after: (_delayMs, call) => backgroundScheduler.after(2, call) },
+    clock: { nowMs: () => partition.nowMs, monotonicMs: () => 0 },
+    random: { nextBelow: () => 0, nextBytes: (length) => new Uint8Array(length).fill(1) },
+    conditions: silentMetrics<ChangeFeedOptions["conditions"]>({ replace: () => void count++ }),
+    documents: new MemoryDocuments(),
+    format: () => cluster.format,
+    isPaused: () => cluster.isPaused,
+    openStore: async () => ({ ...task.store, close: () => undefined }) as never,
+  });
+  onTestFinished(() => feed.close());
+  const looks = (goal = count + 20) => vi.waitUntil(() => count >= goal, 30_000);
+  return { feed, looks };
+}
+
+test("the export starts by itself at its time, and not while the cluster is paused", async () => {
+  const cluster = { format: NEWEST_FORMAT, isPaused: false };
+  const { feed, looks } = await openFeed(cluster);
+  const waiting = async () => ((await feed.status()) as { export: { waiting: number } }).export.waiting;
+  const dueMs = Date.parse("1970-01-02T02:30:00Z");
+  partition.nowMs = dueMs - 60_000;
+  await feed.enable({ export: { destination: "files", at: "02:30" } });
+  await change();
+  await looks();
+  expect(partition.store.changes.head?.sinks).toMatchObject([{ plannedUpTo: undefined }]);
+  expect(await waiting()).toBe(1);
+
+  cluster.isPaused = true;
+  partition.nowMs = dueMs;
+  await change();
+  await looks();
+  await expect(feed.export(undefined)).rejects.toMatchObject({ code: "CLUSTER_PAUSED" });
+  expect(await waiting()).toBe(2);
+
+  cluster.isPaused = false;
+  await expect.poll(waiting, { timeout: 50_000 }).toBe(1);
+  expect(await numbers()).toEqual([1]);
+}, 60_000);
+
+test("the feed cannot be turned on before an upgrade is finished", async () => {
+  const { feed } = await openFeed({ format: NEWEST_FORMAT - 1, isPaused: false });
+
+  await expect(feed.enable({})).rejects.toMatchObject({ code: "UPGRADE_UNFINISHED" });
+
+  expect(await feed.status()).toEqual({ enabled: false });
 });

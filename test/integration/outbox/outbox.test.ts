@@ -10,8 +10,10 @@ import { NodeProcess } from "#fixtures/node-process";
 import { OtlpCollector } from "#fixtures/otlp-collector";
 import { printTree } from "#fixtures/otlp-spans";
 import { PASSWORD, Postgres } from "#fixtures/postgres";
+import { Receiver } from "#fixtures/webhooks";
 import { defineTable } from "../../../src/outbox/table-definition.ts";
 import { askAdmin, startShop, tallyOf } from "../../outbox/shop.ts";
+import { readAll } from "../change-feed/feed-clients.ts";
 import { filesWith, queryNode } from "../encryption/encrypted.ts";
 
 const STET = fileURLToPath(new URL("../../../src/cli/launcher.js", import.meta.url));
@@ -263,6 +265,40 @@ test("after a restore of the database, old rows are not called again and new one
   await whenEmpty();
   expect(await tallyOf(node, "restored")).toEqual({ count: 15, disorder: 0 });
 });
+
+test("across a kill and a stop, each row gives one call, one event and one change", async () => {
+  const rows = 60;
+  const receiver = new Receiver();
+  await receiver.listen();
+  onTestFinished(() => receiver.close());
+  await admin("PUT", "/stet/events/destinations/ends", { url: receiver.urlOf("ends") });
+  const rule = { service: "Counter", handler: "add", destination: "ends" };
+  expect((await admin("PUT", "/stet/events/rules/ends", rule)).status).toBeLessThan(300);
+  await admin("PATCH", "/stet/change-feed", { services: ["Counter"] });
+  await subscribe();
+  const eventIds = () => new Set(receiver.at("ends").map(({ headers }) => headers["webhook-id"]));
+
+  for (const [index, signal] of (["SIGKILL", "SIGTERM"] as const).entries()) {
+    const stream = await fetch(`${node.admin}/stet/change-feed/events`);
+    void stream.text().catch(() => undefined);
+    await count("all", index * rows + 1, (index + 1) * rows);
+    await expect.poll(() => eventIds().size, { ...PATIENT, interval: 1 }).toBeGreaterThan(index * rows);
+    await node.end(signal);
+    expect(node.exitCode).toBe(signal === "SIGTERM" ? 0 : undefined);
+    node.spawn();
+    await node.whenReady();
+  }
+
+  await expect.poll(() => eventIds().size, PATIENT).toBeGreaterThanOrEqual(2 * rows);
+  const { changes } = await readAll(node);
+  const ended = changes.filter(({ type }) => type === "completed") as { invocation_id?: string }[];
+  const announced = receiver.at("ends").map(({ body }) => JSON.parse(body).data.invocation_id);
+  expect(await tallyOf(node, "all")).toEqual({ count: 2 * rows, disorder: 0 });
+  expect(eventIds().size).toBe(2 * rows);
+  expect([...new Set(announced)]).toEqual(ended.map((each) => each.invocation_id));
+  await admin("DELETE", "/stet/events/rules/ends");
+  await admin("DELETE", "/stet/change-feed");
+}, 120_000);
 
 test("the commands create, pause, describe, change, resume and delete an outbox", async () => {
   table = "shop.outbox";

@@ -1,0 +1,70 @@
+// Records on their way into the real tables of a partition that refuses some and loses answers.
+import { expect, test } from "vitest";
+import { ServerError } from "#errors";
+import { repliesOf, TestPartition } from "#fixtures/partition";
+import { requestId } from "#fixtures/partition-commands";
+import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
+import type { PartitionReply } from "#partition";
+import type { CommandOf } from "#state-machine";
+import { Feeder } from "#subscriptions/feeder";
+import type { StoredSubscription } from "#subscriptions/subscription-registry";
+import { backgroundScheduler } from "#telemetry";
+import { deploymentOf } from "../../../src/events/built-in-deployment.ts";
+import { DEFAULT_SETTINGS } from "../../../src/events/event-book.ts";
+import { EMPTY_SCHEMA_DOCUMENT } from "../../../src/schema/schema-document.ts";
+import { SchemaSnapshot } from "../../../src/schema/schema-snapshot.ts";
+
+const RECORDS = 600;
+const receiver = { type: "kafka", cluster: "main", topic: "out" } as const;
+const sink = deploymentOf({ ...DEFAULT_SETTINGS, name: "out", receiver });
+const schema = new SchemaSnapshot(EMPTY_SCHEMA_DOCUMENT, 1, STANDARD_SCHEMA_DEFAULTS, [sink]);
+const subscription = {
+  ...{ id: "sub_1", sink: "service://stet.events.out/send", sinkType: "virtual-object" },
+  ...{ epoch: 1, soughtStreams: {} },
+} as StoredSubscription;
+
+test("each record becomes one call, in order, despite overload and lost answers", async () => {
+  const partition = await TestPartition.open();
+  const fates = ["taken", ...Array(6).fill("overloaded"), "unanswered", "taken", "unanswered"];
+  const taken: number[] = [];
+  const troubles: (string | undefined)[] = [];
+  let count = 0;
+  const request = async (_id: number, batch: object): Promise<PartitionReply> => {
+    const fate = fates.shift();
+    if (fate === "overloaded") throw new ServerError("PARTITION_OVERLOADED", "too much");
+    const command = { ...batch, requestId: requestId(1) } as CommandOf<"ingest">;
+    const [reply] = repliesOf(await partition.apply(command));
+    for (const { offset, request } of command.calls) {
+      if ((await partition.status(request.id)) !== "free") taken.push(offset);
+    }
+    if (fate === "unanswered") throw new ServerError("PARTITION_UNAVAILABLE", "no leader");
+    return reply as PartitionReply;
+  };
+  const feeder = new Feeder(subscription, {
+    reader: {
+      clock: { nowMs: () => ++count, monotonicMs: () => count },
+      random: { nextBelow: () => 0, nextBytes: (length) => new Uint8Array(length) },
+      features: { scopes: false, scopedVirtualObjects: false },
+      recordBytesMax: 1024,
+      schema: () => schema,
+    },
+    partitions: { ids: () => [0], ledIds: () => [0], partitionOf: () => 0, request },
+    scheduler: { after: (_delayMs, call) => backgroundScheduler.after(0, call) },
+    signal: new AbortController().signal,
+    refreshSchema: async () => undefined,
+    onTaken: () => undefined,
+    onTrouble: (_stream, problem) => troubles.push(problem),
+  });
+  const offsets = Array.from({ length: RECORDS }, (_, offset) => offset);
+  const records = offsets.map((offset) => ({
+    offset,
+    key: "k",
+    payload: new Uint8Array(),
+    headers: [],
+  }));
+
+  expect(await feeder.deliver("0", records)).toBeUndefined();
+
+  expect(taken).toEqual(offsets);
+  expect(troubles).toEqual(["too much", "no leader", "no leader", undefined]);
+});
