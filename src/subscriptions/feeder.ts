@@ -1,3 +1,4 @@
+import { setMaxListeners } from "node:events";
 import type { Scheduler } from "#base/clock";
 import { bytesOfRecord } from "#ingress";
 import type { InvocationId } from "#model";
@@ -13,6 +14,8 @@ const BATCH_CALLS_MAX = 256;
 const BATCH_BYTES_MAX = 256 * 1024;
 const RETRY_FIRST_MS = 20;
 const RETRY_LONGEST_MS = 1_000;
+/** How long a try may go on after a stop: only once it ends can the source commit its records. */
+const STOP_GRACE_MS = 1_000;
 /** Tries that fail under load or during an election without being worth a report. */
 const QUIET_TRIES = 5;
 /** Another node may have registered it a moment ago. */
@@ -56,11 +59,15 @@ export class Feeder {
   readonly #subscription: StoredSubscription;
   readonly #options: FeederOptions;
   readonly #reader: RecordReader;
+  readonly #cutOff = new AbortController();
 
   constructor(subscription: StoredSubscription, options: FeederOptions) {
     this.#subscription = subscription;
     this.#options = options;
     this.#reader = new RecordReader(subscription, options.reader);
+    setMaxListeners(0, this.#cutOff.signal);
+    const cutOffLater = () => options.scheduler.after(STOP_GRACE_MS, () => this.#cutOff.abort());
+    options.signal.addEventListener("abort", cutOffLater);
   }
 
   /** See `Intake`. */
@@ -123,8 +130,8 @@ export class Feeder {
 
   async #send(partitionId: number, stream: string, calls: readonly NumberedCall[]) {
     const { id: subscriptionId, epoch, soughtStreams } = this.#subscription;
-    const { partitions, signal } = this.#options;
-    signal.throwIfAborted();
+    const { partitions } = this.#options;
+    this.#cutOff.signal.throwIfAborted();
     const generation = soughtStreams[nameOfStream(stream)] ?? 0;
     const batch = { kind: "ingest", subscriptionId, epoch, stream, generation, calls } as const;
     const reply = await partitions.request(partitionId, batch);
@@ -140,8 +147,9 @@ export class Feeder {
     const { scheduler, signal, onTrouble } = this.#options;
     const name = nameOfStream(stream);
     for (let tries = 1; ; tries++) {
+      signal.throwIfAborted();
       try {
-        const result = await unlessAborted(attempt(), signal);
+        const result = await unlessAborted(attempt(), this.#cutOff.signal);
         onTrouble(name, undefined);
         return result;
       } catch (error) {

@@ -6,7 +6,7 @@ import { requestId } from "#fixtures/partition-commands";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import type { PartitionReply } from "#partition";
 import type { CommandOf } from "#state-machine";
-import { Feeder } from "#subscriptions/feeder";
+import { Feeder, type FeederOptions, type Partitions } from "#subscriptions/feeder";
 import type { StoredSubscription } from "#subscriptions/subscription-registry";
 import { backgroundScheduler } from "#telemetry";
 import { deploymentOf } from "../../../src/events/built-in-deployment.ts";
@@ -23,24 +23,12 @@ const subscription = {
   ...{ epoch: 1, soughtStreams: {} },
 } as StoredSubscription;
 
-test("each record becomes one call, in order, despite overload and lost answers", async () => {
-  const partition = await TestPartition.open();
-  const fates = ["taken", ...Array(6).fill("overloaded"), "unanswered", "taken", "unanswered"];
-  const taken: number[] = [];
-  const troubles: (string | undefined)[] = [];
+const offsets = Array.from({ length: RECORDS }, (_, offset) => offset);
+const records = offsets.map((offset) => ({ offset, key: "k", payload: new Uint8Array(), headers: [] }));
+
+function feederOf(request: Partitions["request"], more: Partial<FeederOptions>): Feeder {
   let count = 0;
-  const request = async (_id: number, batch: object): Promise<PartitionReply> => {
-    const fate = fates.shift();
-    if (fate === "overloaded") throw new ServerError("PARTITION_OVERLOADED", "too much");
-    const command = { ...batch, requestId: requestId(1) } as CommandOf<"ingest">;
-    const [reply] = repliesOf(await partition.apply(command));
-    for (const { offset, request } of command.calls) {
-      if ((await partition.status(request.id)) !== "free") taken.push(offset);
-    }
-    if (fate === "unanswered") throw new ServerError("PARTITION_UNAVAILABLE", "no leader");
-    return reply as PartitionReply;
-  };
-  const feeder = new Feeder(subscription, {
+  return new Feeder(subscription, {
     reader: {
       clock: { nowMs: () => ++count, monotonicMs: () => count },
       random: { nextBelow: () => 0, nextBytes: (length) => new Uint8Array(length) },
@@ -53,18 +41,54 @@ test("each record becomes one call, in order, despite overload and lost answers"
     signal: new AbortController().signal,
     refreshSchema: async () => undefined,
     onTaken: () => undefined,
-    onTrouble: (_stream, problem) => troubles.push(problem),
+    onTrouble: () => undefined,
+    ...more,
   });
-  const offsets = Array.from({ length: RECORDS }, (_, offset) => offset);
-  const records = offsets.map((offset) => ({
-    offset,
-    key: "k",
-    payload: new Uint8Array(),
-    headers: [],
-  }));
+}
+
+test("each record becomes one call, in order, despite overload and lost answers", async () => {
+  const partition = await TestPartition.open();
+  const fates = ["taken", ...Array(6).fill("overloaded"), "unanswered", "taken", "unanswered"];
+  const taken: number[] = [];
+  const troubles: (string | undefined)[] = [];
+  const request = async (_id: number, batch: object): Promise<PartitionReply> => {
+    const fate = fates.shift();
+    if (fate === "overloaded") throw new ServerError("PARTITION_OVERLOADED", "too much");
+    const command = { ...batch, requestId: requestId(1) } as CommandOf<"ingest">;
+    const [reply] = repliesOf(await partition.apply(command));
+    for (const { offset, request } of command.calls) {
+      if ((await partition.status(request.id)) !== "free") taken.push(offset);
+    }
+    if (fate === "unanswered") throw new ServerError("PARTITION_UNAVAILABLE", "no leader");
+    return reply as PartitionReply;
+  };
+  const feeder = feederOf(request, { onTrouble: (_stream, problem) => troubles.push(problem) });
 
   expect(await feeder.deliver("0", records)).toBeUndefined();
 
   expect(taken).toEqual(offsets);
   expect(troubles).toEqual(["too much", "no leader", "no leader", undefined]);
+});
+
+test("a stop lets a delivery end, so that the source knows what has become calls", async () => {
+  const stopping = new AbortController();
+  const request = async (): Promise<PartitionReply> => {
+    stopping.abort();
+    return { kind: "ingested", takenCount: 0, highestOffset: undefined };
+  };
+  const feeder = feederOf(request, { signal: stopping.signal });
+
+  expect(await feeder.deliver("0", records)).toBeUndefined();
+
+  await expect(feeder.deliver("0", records)).rejects.toThrow("aborted");
+});
+
+test("a partition that does not answer does not hold up a stop", async () => {
+  const stopping = new AbortController();
+  const feeder = feederOf(() => new Promise(() => undefined), { signal: stopping.signal });
+  const delivered = feeder.deliver("0", records);
+
+  stopping.abort();
+
+  await expect(delivered).rejects.toThrow("aborted");
 });
