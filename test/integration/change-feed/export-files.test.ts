@@ -131,7 +131,7 @@ test("a destination that has never got a file notices what the retention has rem
   await expect(exportAll()).rejects.toMatchObject({ code: "CURSOR_EXPIRED" });
 });
 
-/** The whole feed, on the clock of the partition; `looks` resolves after its keeper's next looks. */
+/** The whole feed, on the clock of the partition; `looks` waits for rounds of its keeper. */
 async function openFeed(cluster: { format: number; isPaused: boolean }) {
   let count = 0;
   const feed = await ChangeFeed.open({
@@ -156,7 +156,8 @@ async function openFeed(cluster: { format: number; isPaused: boolean }) {
 test("the export starts by itself at its time, and not while the cluster is paused", async () => {
   const cluster = { format: NEWEST_FORMAT, isPaused: false };
   const { feed, looks } = await openFeed(cluster);
-  const waiting = async () => ((await feed.status()) as { export: { waiting: number } }).export.waiting;
+  const waiting = async () =>
+    ((await feed.status()) as { export: { waiting: number } }).export.waiting;
   const dueMs = Date.parse("1970-01-02T02:30:00Z");
   partition.nowMs = dueMs - 60_000;
   await feed.enable({ export: { destination: "files", at: "02:30" } });

@@ -282,7 +282,9 @@ test("across a kill and a stop, each row gives one call, one event and one chang
     const stream = await fetch(`${node.admin}/stet/change-feed/events`);
     void stream.text().catch(() => undefined);
     await count("all", index * rows + 1, (index + 1) * rows);
-    await expect.poll(() => eventIds().size, { ...PATIENT, interval: 1 }).toBeGreaterThan(index * rows);
+    await expect
+      .poll(() => eventIds().size, { ...PATIENT, interval: 1 })
+      .toBeGreaterThan(index * rows);
     await node.end(signal);
     expect(node.exitCode).toBe(signal === "SIGTERM" ? 0 : undefined);
     node.spawn();

@@ -24,7 +24,12 @@ const subscription = {
 } as StoredSubscription;
 
 const offsets = Array.from({ length: RECORDS }, (_, offset) => offset);
-const records = offsets.map((offset) => ({ offset, key: "k", payload: new Uint8Array(), headers: [] }));
+const records = offsets.map((offset) => ({
+  offset,
+  key: "k",
+  payload: new Uint8Array(),
+  headers: [],
+}));
 
 function feederOf(request: Partitions["request"], more: Partial<FeederOptions>): Feeder {
   let count = 0;
