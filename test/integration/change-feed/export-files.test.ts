@@ -162,6 +162,7 @@ test("the export starts by itself at its time, and not while the cluster is paus
   partition.nowMs = dueMs - 60_000;
   await feed.enable({ export: { destination: "files", at: "02:30" } });
   await change();
+  partition.nowMs = dueMs - 1;
   await looks();
   expect(partition.store.changes.head?.sinks).toMatchObject([{ plannedUpTo: undefined }]);
   expect(await waiting()).toBe(1);

@@ -298,7 +298,7 @@ test("across a kill and a stop, each row gives one call, one event and one chang
   expect(await tallyOf(node, "all")).toEqual({ count: 2 * rows, disorder: 0 });
   expect(eventIds().size).toBe(2 * rows);
   expect([...new Set(announced)]).toEqual(ended.map((each) => each.invocation_id));
-  await admin("DELETE", "/stet/events/rules/ends");
+  expect((await admin("DELETE", "/stet/events/rules/ends")).status).toBeLessThan(300);
   await admin("DELETE", "/stet/change-feed");
 }, 120_000);
 

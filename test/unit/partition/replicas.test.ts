@@ -222,8 +222,10 @@ describe("a node", () => {
     await group.until(() => isDeepStrictEqual(stored(), book(3)));
 
     await group.elect(2);
+    await group.until(() => host.processor(0)?.isLeader === true);
     host.updateRules(book(2));
-    await group.settled();
+    // Its answer follows whatever the leader has proposed before.
+    await host.processor(0)?.submit({ kind: "list-producers", epoch: 1, producers: [] });
     expect(stored()).toEqual(book(3));
 
     host.updateRules(book(4));
