@@ -158,6 +158,9 @@ test("the export to S3 runs by itself, and reports changes that it lost", async 
   await patch({ export: { destination }, retention: "1h" });
   const { out } = await stet(node, "change-feed", "export");
   expect(out).toContain(`Exported ${changes.length} changes`);
+  expect(await (await fetch(`${node.node}/metrics`)).text()).toMatch(
+    new RegExp(`^stet_change_feed_delivered_total\\{.*"export".*\\} ${changes.length}$`, "m"),
+  );
 
   // With half of the retention used, it does not wait for the night.
   await patch({ retention: "6s" });

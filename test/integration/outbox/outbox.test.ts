@@ -136,6 +136,9 @@ test("a committed row becomes a call with its headers and trace, and stays seale
   await whenEmpty();
   expect(filesWith(node.folder, "confidentially")).toEqual([]);
   expect(filesWith(node.folder, PASSWORD)).toEqual([]);
+  expect(await (await fetch(`${node.node}/metrics`)).text()).toMatch(
+    new RegExp(`^stet_subscription_records_total\\{.*"${id}".*outcome="called".*\\} 1$`, "m"),
+  );
 });
 
 test("a row counts when its transaction commits, however late, and never if it is rolled back", async () => {

@@ -31,6 +31,9 @@ const UNMOVED: Readonly<Record<string, readonly RegExp[]>> = {
     /^restate_ingress_(?:reroutes_total|failover_wait_seconds(?:_hist)?)$/,
   ],
   "needs a collector of traces": [/^stet_tracing_/],
+  "needs a subscription": [/^stet_subscription_/, /^restate_kafka_ingress_/],
+  "needs a destination of events": [/^stet_event_/],
+  "needs the change feed": [/^stet_change_feed_/],
   "needs an object store": [/^restate_partition_(?:store_snapshots_|snapshot_age_seconds$)/],
   "says that something is wrong": [
     /^restate_partition_blocked_flare$/,
