@@ -24,7 +24,8 @@ beforeEach(async () => {
 });
 
 afterEach(async () => {
-  await development?.end("SIGKILL");
+  // After SIGKILL, its service would be left behind.
+  await development?.end("SIGTERM");
   rmSync(folder, { recursive: true });
 });
 
