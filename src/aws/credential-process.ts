@@ -17,7 +17,12 @@ export async function runCredentialProcess(
   { environment }: AwsWorld,
 ): Promise<IssuedCredentials> {
   const origin = `The credential_process of the profile "${profile}"`;
-  const limits = { timeout: TIMEOUT_MS, maxBuffer: OUTPUT_BYTES_MAX };
+  // All requests wait for its end, and a program may ignore SIGTERM.
+  const limits = {
+    timeout: TIMEOUT_MS,
+    killSignal: "SIGKILL",
+    maxBuffer: OUTPUT_BYTES_MAX,
+  } as const;
   const output = await new Promise<string>((resolve, reject) => {
     const child = exec(command, { env: environment, ...limits }, (error, stdout) => {
       if (error === null) return resolve(stdout);
