@@ -57,12 +57,11 @@ const desk = restate.object({
 /** By the key of `Desk`. */
 export const awakeables = new Map<string, string>();
 
-export async function serveTraced() {
+export async function serveTraced(
+  services: restate.EndpointOptions["services"] = [order, stock, desk],
+) {
   const requests: IncomingHttpHeaders[] = [];
-  const handle = restate.createEndpointHandler({
-    services: [order, stock, desk],
-    logger: () => {},
-  });
+  const handle = restate.createEndpointHandler({ services, logger: () => {} });
   const server = createServer((request, response) => {
     requests.push(request.headers);
     handle(request, response);
