@@ -41,6 +41,8 @@ export interface PostRequest extends DiscoverRequest {
   /** Behind the path of the deployment; starts with a slash. */
   readonly path: string;
   readonly body: Uint8Array;
+  /** Requests to one place with the same series share their connections; its abort ends them. */
+  readonly series?: AbortSignal;
 }
 
 /** Sends one POST request to a deployment; as `Discover` otherwise. */

@@ -53,21 +53,25 @@ export async function checkReplay(
   const { uri, httpVersion, lambda, additionalHeaders, discovered, ...choice } = check;
   const place = { uri, httpVersion, lambda: lambdaSettingsOf({ lambda }, discovered) };
   const endMs = clock.monotonicMs() + REPLAY_CHECK_MS_MAX;
+  const ended = new AbortController();
+  const series = AbortSignal.any([signal, ended.signal]);
   try {
     return await replayCalls({
       ...choice,
       count: choice.count ?? REPLAYED_CALLS,
-      ask: askThrough(introspection, signal),
+      ask: askThrough(introspection, series),
       target: new ReplayTarget(discovered, ({ headers, ...request }) =>
-        post({ ...request, ...place, headers: [...headers, ...additionalHeaders] }),
+        post({ ...request, ...place, series, headers: [...headers, ...additionalHeaders] }),
       ),
       journalBytesMax: REPLAYED_JOURNAL_BYTES_MAX,
       isOver: () => signal.aborted || clock.monotonicMs() > endMs,
     });
   } catch (cause) {
+    if (signal.aborted) throw aborted();
     if (!(cause instanceof ReplayUnanswered)) throw cause;
     throw new AdminError("DEPLOYMENT_UNREACHABLE", cause.message, { cause });
   } finally {
+    ended.abort();
     running.set(clock, (running.get(clock) ?? 1) - 1);
   }
 }
@@ -80,7 +84,7 @@ export async function requireReplay(
 ): Promise<void> {
   const { calls, failures, skipped, handlers } = await checkReplay(services, check, asker);
   // The check has ended early, and nothing may be changed on the strength of it.
-  if (asker.signal.aborted) throw new AdminError("REQUEST_ABORTED", "The request was aborted");
+  if (asker.signal.aborted) throw aborted();
   if (calls === 0 && skipped > 0) {
     const text = `None of ${skipped} calls could be replayed within the limits: use "stet replay"`;
     throw new AdminError("REPLAY_FAILED", text);
@@ -93,6 +97,10 @@ export async function requireReplay(
   );
   const summary = `Nothing was changed: ${failures} of ${calls} calls would fail with this code`;
   throw new AdminError("REPLAY_FAILED", [summary, ...problems.slice(0, PROBLEMS_SHOWN)].join("\n"));
+}
+
+function aborted(): AdminError {
+  return new AdminError("REQUEST_ABORTED", "The request was aborted");
 }
 
 function askThrough(runner: QueryRunner, signal: AbortSignal): AskRows {

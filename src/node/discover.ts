@@ -23,12 +23,23 @@ export interface DiscoveryOptions {
  * @param connect makes the transport, which is closed after the answer
  */
 export function discoverThrough(connect: Connect, options: DiscoveryOptions): Discover {
-  return (request) => ask(connect, options, { ...request, method: "GET", path: DISCOVERY_PATH });
+  return async (request) =>
+    await askOnce(connect(request), options, { ...request, method: "GET", path: DISCOVERY_PATH });
 }
 
 /** Sends requests that bring something, as `discoverThrough` sends those of discovery. */
 export function postThrough(connect: Connect, options: DiscoveryOptions): Post {
-  return (request) => ask(connect, options, { ...request, method: "POST" });
+  const shared = new WeakMap<AbortSignal, Transport>();
+  return async (request) => {
+    const { series } = request;
+    const question = { ...request, method: "POST" } as const;
+    if (series === undefined) return await askOnce(connect(request), options, question);
+    series.throwIfAborted();
+    const transport = shared.get(series) ?? connect(request);
+    if (!shared.has(series)) series.addEventListener("abort", () => void transport.close());
+    shared.set(series, transport);
+    return await ask(transport, options, question);
+  };
 }
 
 /** Where a deployment is, and how it is reached. */
@@ -40,30 +51,31 @@ type Question = Omit<Parameters<Post>[0], "body"> & {
   readonly body?: Uint8Array;
 };
 
+function askOnce(...parts: Parameters<typeof ask>): Promise<DiscoverResponse> {
+  const [transport] = parts;
+  return ask(...parts).finally(() => transport.close());
+}
+
 async function ask(
-  connect: Connect,
+  transport: Transport,
   { identity, clusterName, scheduler }: DiscoveryOptions,
-  { headers, method, path, body, ...place }: Question,
+  { uri, headers, method, path, body, series }: Question,
 ): Promise<DiscoverResponse> {
-  const transport = connect(place);
-  try {
-    const response = await fetchOnce(transport, {
-      method,
-      path: deploymentPath(place.uri, path),
-      headers: [
-        ...headers,
-        ["x-restate-cluster-name", clusterName],
-        ...(identity?.headersFor(path, undefined) ?? []),
-      ],
-      ...(body === undefined ? {} : { body }),
-      scheduler,
-      timeoutMs: DISCOVERY_TIMEOUT_MS,
-      bodyBytesMax: DISCOVERY_BYTES_MAX,
-    });
-    return { ...response, body: await decompress(response) };
-  } finally {
-    await transport.close();
-  }
+  const response = await fetchOnce(transport, {
+    method,
+    path: deploymentPath(uri, path),
+    headers: [
+      ...headers,
+      ["x-restate-cluster-name", clusterName],
+      ...(identity?.headersFor(path, undefined) ?? []),
+    ],
+    ...(body === undefined ? {} : { body }),
+    ...(series === undefined ? {} : { signal: series }),
+    scheduler,
+    timeoutMs: DISCOVERY_TIMEOUT_MS,
+    bodyBytesMax: DISCOVERY_BYTES_MAX,
+  });
+  return { ...response, body: await decompress(response) };
 }
 
 type Decompress = (

@@ -2,6 +2,7 @@ import {
   COMMAND_TYPES,
   entryTypeName,
   invocationIdToBytes,
+  type JournalEntry,
   NOTIFICATION_TYPES,
   parseInvocationId,
   randomSeedOf,
@@ -10,7 +11,7 @@ import {
 } from "#model";
 import type { RecordedCall } from "./recorded-call.ts";
 
-/** Rows of a SQL query to a cluster; rejects if it withholds the column `payload`. */
+/** Rows of a SQL query to a cluster; rejects if it withholds `payload`, as its `…_length` shows. */
 export type AskRows = <T>(query: string, payload?: string) => Promise<readonly T[]>;
 
 /** What to replay. */
@@ -19,6 +20,8 @@ export interface CallChoice {
   readonly count: number;
   /** None of those that run there, or ran there. */
   readonly exceptDeployment?: string | undefined;
+  /** Only those that run there, or ran there. */
+  readonly onlyDeployment?: string | undefined;
   /** None that has completed. */
   readonly isUnfinished?: boolean;
 }
@@ -44,6 +47,10 @@ interface CallRow extends OriginRow {
 interface EntryRow {
   readonly entry_type: string;
   readonly raw?: string;
+}
+
+interface SizeRow {
+  readonly id: string;
   /** Of the whole journal. */
   readonly bytes: number;
 }
@@ -61,17 +68,18 @@ const SERVICE_TYPES: Readonly<Record<string, ServiceType>> = {
 /** How far a restart of a restart is followed. */
 const RESTARTS_MAX = 16;
 const JOURNAL_BYTES_MAX = 64 * 1024 * 1024;
+/** Longer journals are read one by one. */
+const SHORT_JOURNAL_BYTES_MAX = 64 * 1024;
 
 /** Names the calls to replay: those that are under way first, and of each handler the latest. */
 export async function findCalls(
   ask: AskRows,
-  { services, count, exceptDeployment, isUnfinished }: CallChoice,
+  { services, count, exceptDeployment, onlyDeployment, isUnfinished }: CallChoice,
 ): Promise<readonly Omit<RecordedCall, "entries">[]> {
   const names = listOf(services);
-  const elsewhere =
-    exceptDeployment === undefined
-      ? ""
-      : `AND pinned_deployment_id IS DISTINCT FROM ${listOf([exceptDeployment])}`;
+  const pinned = (relation: string, id: string | undefined): string =>
+    id === undefined ? "" : `AND pinned_deployment_id ${relation} ${listOf([id])}`;
+  const places = `${pinned("IS DISTINCT FROM", exceptDeployment)} ${pinned("=", onlyDeployment)}`;
   const unfinished = isUnfinished === true ? "AND status <> 'completed'" : "";
   const columns =
     "id, target_service_name, target_handler_name, target_service_key, target_service_ty, " +
@@ -81,7 +89,7 @@ export async function findCalls(
     `SELECT ${columns}, has_ended FROM (SELECT ${columns}, row_number() OVER (PARTITION BY ` +
       "target_service_name, target_handler_name, status = 'completed' ORDER BY created_at DESC) " +
       "AS place, status = 'completed' AS has_ended FROM sys_invocation " +
-      `WHERE journal_size > 1 AND target_service_name IN (${names}) ${elsewhere} ${unfinished}) ` +
+      `WHERE journal_size > 1 AND target_service_name IN (${names}) ${places} ${unfinished}) ` +
       `ORDER BY has_ended, place LIMIT ${count}`,
   );
   const origins = await findOrigins(ask, rows);
@@ -159,7 +167,7 @@ export async function readJournal(
   bytesMax = JOURNAL_BYTES_MAX,
 ): Promise<RecordedCall["entries"]> {
   // Of a journal that is too long, only the first row comes.
-  const rows = await ask<EntryRow>(
+  const rows = await ask<EntryRow & Pick<SizeRow, "bytes">>(
     'SELECT entry_type, raw, raw_length, bytes FROM (SELECT "index", entry_type, raw, ' +
       "raw_length, sum(raw_length) OVER () AS bytes FROM sys_journal " +
       `WHERE id = '${id}') AS entries WHERE bytes <= ${bytesMax} OR "index" = 0 ORDER BY "index"`,
@@ -168,9 +176,33 @@ export async function readJournal(
   if (Number(rows[0]?.bytes) > bytesMax) {
     throw new JournalTooLong(`The journal of ${id} has more than ${bytesMax} bytes`);
   }
-  return rows.map(({ entry_type: name, raw = "" }) => {
-    const type = TYPES.get(name);
-    if (type === undefined) throw new Error(`Its journal has an entry of an unknown kind: ${name}`);
-    return { type, body: Buffer.from(raw, "hex"), appendedAtMs: 0 };
-  });
+  return rows.map(entryOf);
+}
+
+/** Reads the short journals among those of some calls at once: a query costs more than a replay. */
+export async function readShortJournals(
+  ask: AskRows,
+  ids: readonly string[],
+  bytesMax = JOURNAL_BYTES_MAX,
+): Promise<ReadonlyMap<string, RecordedCall["entries"]>> {
+  const sizes = await ask<SizeRow>(
+    `SELECT id, sum(raw_length) AS bytes FROM sys_journal WHERE id IN (${listOf(ids)}) GROUP BY id`,
+  );
+  const short = sizes
+    .filter(({ bytes }) => Number(bytes) <= Math.min(bytesMax, SHORT_JOURNAL_BYTES_MAX))
+    .map(({ id }) => id);
+  if (short.length === 0) return new Map();
+  const rows = await ask<EntryRow & Pick<SizeRow, "id">>(
+    "SELECT id, entry_type, raw, raw_length FROM sys_journal " +
+      `WHERE id IN (${listOf(short)}) ORDER BY "index"`,
+    "raw",
+  );
+  const journals = [...Map.groupBy(rows, ({ id }) => id)];
+  return new Map(journals.map(([id, entries]) => [id, entries.map(entryOf)]));
+}
+
+function entryOf({ entry_type: name, raw = "" }: EntryRow): JournalEntry {
+  const type = TYPES.get(name);
+  if (type === undefined) throw new Error(`Its journal has an entry of an unknown kind: ${name}`);
+  return { type, body: Buffer.from(raw, "hex"), appendedAtMs: 0 };
 }

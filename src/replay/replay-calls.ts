@@ -7,6 +7,7 @@ import {
   findCalls,
   JournalTooLong,
   readJournal,
+  readShortJournals,
 } from "./recorded-calls.ts";
 import type { HandlerReport, ReplayProblem, ReplayReport } from "./replay-report.ts";
 import type { ReplayTarget } from "./replay-target.ts";
@@ -37,6 +38,7 @@ interface Collected {
 
 /** Journals read and replayed at a time. */
 const LANES = 4;
+const BATCH_CALLS_MAX = 50;
 const NOTE_EVERY = 100;
 
 /**
@@ -45,16 +47,22 @@ const NOTE_EVERY = 100;
  * @throws ReplayUnanswered, and what `ask` throws
  */
 export async function replayCalls(request: ReplayRequest): Promise<ReplayReport> {
-  const { ask, target, onProgress, isOver = () => false } = request;
-  const journalOf = (id: InvocationId) => readJournal(ask, id, request.journalBytesMax);
+  const { ask, target, journalBytesMax, onProgress, isOver = () => false } = request;
+  const journalOf = (id: InvocationId) =>
+    readJournal(ask, id, journalBytesMax).catch(skipIfTooLong);
   const services = request.services ?? target.manifest.services.map(({ name }) => name);
   const calls = services.length === 0 ? [] : [...(await findCalls(ask, { ...request, services }))];
   const reports = new Map<string, Collected>();
   let done = 0;
   let skipped = 0;
-  const replayNext = async (): Promise<void> => {
-    for (let call = calls.shift(); call !== undefined; call = calls.shift()) {
-      const entries = isOver() ? undefined : await journalOf(call.id).catch(skipIfTooLong);
+  let hasFailed = false;
+  const batchSize = Math.min(BATCH_CALLS_MAX, Math.ceil(calls.length / LANES));
+  const replayBatch = async (batch: typeof calls): Promise<void> => {
+    const ids = batch.map(({ id }) => id);
+    const short = isOver() ? undefined : await readShortJournals(ask, ids, journalBytesMax);
+    for (const call of batch) {
+      if (hasFailed) return;
+      const entries = isOver() ? undefined : (short?.get(call.id) ?? (await journalOf(call.id)));
       if (entries === undefined) skipped++;
       // It may be gone by now.
       else if (entries.length > 1)
@@ -62,11 +70,14 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
       if (++done % NOTE_EVERY === 0) onProgress?.(done);
     }
   };
+  const replayNext = async (): Promise<void> => {
+    while (calls.length > 0 && !hasFailed) await replayBatch(calls.splice(0, batchSize));
+  };
   try {
     await Promise.all(Array.from({ length: LANES }, replayNext));
-  } finally {
-    // After a failure, nobody wants to know about the others.
-    calls.length = 0;
+  } catch (error) {
+    hasFailed = true;
+    throw error;
   }
   const handlers = [...reports].map(
     ([handler, { calls: count, problems: found }]): HandlerReport => ({

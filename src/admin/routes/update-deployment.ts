@@ -78,7 +78,11 @@ async function update(
   }
   const connection = connectionOf(body, present);
   const discovered = await discoverDeployment(services, connection, request);
-  if (body.require_replay) await requireReplay(services, { ...connection, discovered }, request);
+  if (body.require_replay) {
+    // Calls of other deployments stay where they are.
+    const calls = { onlyDeployment: id, services: present.services.map(({ name }) => name) };
+    await requireReplay(services, { ...connection, discovered, ...calls }, request);
+  }
   const change = { ...connection, id, discovered, isOverwriting: body.overwrite };
   const updated = await registry.updateDeployment(change, body.dry_run);
   return { status: 200, json: deploymentDetails(updated.deployment, updated.snapshot) };

@@ -4,7 +4,10 @@ import { createServer, type Http2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import type { AskRows } from "../../../src/replay/index.ts";
 import { TestServer } from "../../../src/testing/index.ts";
+import { until } from "../../conformance/support/wait.ts";
+import { replayWith, rowsOf } from "./recording.ts";
 
 interface Answer {
   readonly id: string;
@@ -16,6 +19,9 @@ const KEY = "x-gateway-key";
 let server: TestServer;
 let firstDeployment: string | undefined;
 const endpoints: Http2Server[] = [];
+/** The ends of requests that get no answer. */
+const hanging: Promise<unknown>[] = [];
+let connectionCount = 0;
 
 function orders(first: string, last = "ship") {
   return restate.service({
@@ -31,14 +37,15 @@ function orders(first: string, last = "ship") {
 }
 
 /** Serves code behind a gateway that wants a header. */
-async function serve(service: ReturnType<typeof orders>, failsCalls = false) {
+async function serve(service: restate.ServiceDefinition<string, unknown>, calls?: "fail" | "hang") {
   const handler = restate.createEndpointHandler({ services: [service], logger: () => undefined });
   const endpoint = createServer((request, response) => {
     if (request.headers[KEY] !== "k") response.writeHead(403).end();
-    else if (failsCalls && request.method === "POST") response.writeHead(502).end();
-    else handler(request, response);
+    else if (calls === undefined || request.method !== "POST") handler(request, response);
+    else if (calls === "fail") response.writeHead(502).end();
+    else hanging.push(once(response, "close"));
   });
-  endpoints.push(endpoint);
+  endpoints.push(endpoint.on("connection", () => connectionCount++));
   await once(endpoint.listen(0, "127.0.0.1"), "listening");
   const uri = `http://127.0.0.1:${(endpoint.address() as AddressInfo).port}`;
   return { uri, additional_headers: { [KEY]: "k" } };
@@ -98,14 +105,54 @@ test("a registration that requires replay stores only code that understands the 
   expect((await register("charge")).status).toBe(201);
 });
 
-test("a deployment moves only to an address whose code understands the calls", async () => {
-  const { json } = await ask("POST /deployments", await serve(orders("charge")));
-  const move = async (first: string) => {
-    const body = { ...(await serve(orders(first))), require_replay: true };
-    return (await ask(`PATCH /deployments/${json.id}`, body)).status;
-  };
+async function move(deployment: string | undefined, first: string): Promise<number> {
+  const body = { ...(await serve(orders(first))), require_replay: true };
+  return (await ask(`PATCH /deployments/${deployment}`, body)).status;
+}
 
-  expect([await move("pay"), await move("charge")]).toEqual([409, 200]);
+test("a deployment moves only to an address whose code understands its calls", async () => {
+  expect(await move(firstDeployment, "pay")).toBe(409);
+  expect(await move(firstDeployment, "charge")).toBe(200);
+});
+
+test("calls that stay with older code do not keep a deployment from moving", async () => {
+  const { json } = await ask("POST /deployments", await serve(orders("pay")));
+
+  expect(await move(json.id, "pay")).toBe(200);
+});
+
+test("code that replaces a deployment in place must not lack a service with calls", async () => {
+  const other = restate.service({ name: "Other", handlers: { nothing: async () => {} } });
+  const body = { ...(await serve(other)), overwrite: true, require_replay: true, dry_run: true };
+
+  const { json } = await ask(`PATCH /deployments/${firstDeployment}`, body);
+
+  expect(json).toMatchObject({ message: expect.stringContaining("no handler Orders/order") });
+});
+
+test("the calls of a check share one connection", async () => {
+  const code = await serve(orders("charge"));
+  connectionCount = 0;
+
+  expect((await ask("POST /stet/replay", code)).json).toMatchObject({ calls: 3 });
+
+  // The other is that of the discovery.
+  expect(connectionCount).toBe(2);
+});
+
+test("a check of code that hangs ends when its client leaves, and makes room for the next", async () => {
+  const body = JSON.stringify({ ...(await serve(orders("charge"), "hang")), sample: 1 });
+  const client = new AbortController();
+  const { signal } = client;
+  const request = { method: "POST", headers: { "content-type": "application/json" }, body, signal };
+  const check = () => fetch(`${server.adminAPIBaseUrl()}/stet/replay`, request).catch(String);
+  const checks = [check(), check()];
+  await until("both checks wait", () => hanging.length === checks.length);
+
+  client.abort();
+  await Promise.all([...checks, ...hanging]);
+
+  expect((await ask("POST /stet/replay", await serve(orders("charge")))).status).toBe(200);
 });
 
 test("a registered deployment is tried with the calls of the others", async () => {
@@ -118,7 +165,7 @@ test("a registered deployment is tried with the calls of the others", async () =
 });
 
 test("code that gives no answer is not taken for code that understands the calls", async () => {
-  const body = { ...(await serve(orders("charge"), true)), require_replay: true };
+  const body = { ...(await serve(orders("charge"), "fail")), require_replay: true };
 
   expect((await ask("POST /deployments", body)).code).toBe("DEPLOYMENT_UNREACHABLE");
 });
@@ -127,6 +174,27 @@ test("a service that the code lacks is refused, so that a typing mistake passes 
   const body = { ...(await serve(orders("pay"))), services: ["Order"] };
 
   expect((await ask("POST /stet/replay", body)).code).toBe("INVALID_ARGUMENT");
+});
+
+test("short journals are read together, and a long one is replayed all the same", async () => {
+  const notes = (name: string) => {
+    const take = (context: restate.Context, length: number) =>
+      context.run(name, () => "x".repeat(length));
+    return restate.service({ name: "Notes", handlers: { take } });
+  };
+  await using own = await TestServer.start({ services: [notes("a")], logger: () => undefined });
+  const lengths = [100_000, ...Array.from({ length: 39 }, (_, length) => length)];
+  await Promise.all(lengths.map((length) => own.client(notes("a")).take(length)));
+  let queries = 0;
+  const ask: AskRows = (query) => {
+    queries++;
+    return rowsOf(own)(query);
+  };
+
+  const report = await replayWith(own, [notes("b")], ask);
+
+  expect(report).toMatchObject({ calls: 40, failures: 40, skipped: 0 });
+  expect(queries).toBeLessThan(lengths.length / 2);
 });
 
 // Last: from the first token on, the admin API asks for one.

@@ -49,12 +49,16 @@ export async function serve<T>(services: Services, use: (uri: string) => Promise
 }
 
 /** Replays what a server has recorded of some services against their new code. */
-export function replayWith(server: TestServer, services: Services): Promise<ReplayReport> {
+export function replayWith(
+  server: TestServer,
+  services: Services,
+  ask = rowsOf(server),
+): Promise<ReplayReport> {
   return serve(services, async (uri) => {
     const target = await ReplayTarget.open(uri, false);
     ran.length = 0;
     try {
-      const report = await replayCalls({ ask: rowsOf(server), target, count: 100 });
+      const report = await replayCalls({ ask, target, count: 100 });
       if (ran.length > 0) throw new Error(`The replay has run steps: ${ran.join(", ")}`);
       return report;
     } finally {
