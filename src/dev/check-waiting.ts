@@ -1,4 +1,5 @@
 /** Tells which unfinished calls changed code would break, before they are retried with it. */
+import { findRegistered } from "../endpoint/registration.ts";
 import type { ReplayProblem, ReplayReport } from "../replay/replay-report.ts";
 
 interface Check {
@@ -18,6 +19,8 @@ const PATIENCE_MS = 10_000;
 export async function checkWaitingCalls(check: Check): Promise<readonly string[]> {
   const { admin, uri, usesHttp1, signal } = check;
   try {
+    // A new project has no calls, and should not wait for the SQL engine to load.
+    if ((await findRegistered(check)).length === 0) return [];
     const response = await fetch(`${admin}/stet/replay`, {
       method: "POST",
       headers: { "content-type": "application/json" },

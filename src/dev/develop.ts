@@ -80,7 +80,8 @@ class Workbench {
   readonly #stopping = new AbortController();
   #process: ServiceProcess | undefined;
   /** Tells whether the service answers that this command has started. */
-  #answers: () => boolean = () => false;
+  /** The handlers of the process that this command starts. */
+  #own: RegisteredService | undefined;
   /** From a change until the service answers again. */
   #isRestarting = false;
   #calls: CallLog | undefined;
@@ -198,7 +199,7 @@ class Workbench {
       if (this.#stopping.signal.aborted || (service.isRunning && watchesSources)) return;
       // The service has started with it.
       if (changedAtMs < startedAtMs) return;
-      const mayBeOwn = !this.#answers() && changedAtMs <= service.endedAtMs;
+      const mayBeOwn = !this.#own?.isThere && changedAtMs <= service.endedAtMs;
       const starts = mayBeOwn ? (early.get(file) ?? 0) + 1 : 0;
       early.set(file, starts);
       if (starts === EARLY_MAX) this.#warn(`${file} changes with each start: that starts no other`);
@@ -207,6 +208,7 @@ class Workbench {
       this.#isRestarting = true;
       await service.stop();
       if (this.#stopping.signal.aborted) return;
+      this.#own?.noteEnd();
       startedAtMs = performance.now();
       await this.#tryStart(service, line);
     };
@@ -224,7 +226,7 @@ class Workbench {
   /** Resolves with whether the service still runs then, and has not answered. */
   async #isMute(service: ServiceProcess, untilMs: number): Promise<boolean> {
     const isStarting = (): boolean =>
-      service.isRunning && !this.#answers() && !this.#stopping.signal.aborted;
+      service.isRunning && !this.#own?.isThere && !this.#stopping.signal.aborted;
     while (isStarting() && performance.now() < untilMs) await sleep(LOOK_MS);
     return isStarting();
   }
@@ -263,7 +265,7 @@ class Workbench {
           if (example !== undefined) this.#options.write(`\n  ${example}\n\n`);
         },
       });
-      if (port === this.#port) this.#answers = () => service.isThere;
+      if (port === this.#port) this.#own = service;
       void this.#missService(service, port);
     }
   }

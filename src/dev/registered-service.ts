@@ -46,6 +46,8 @@ export class RegisteredService {
   #wasThere = false;
   /** Whether people wait to hear that it is there again. */
   #isMissed = false;
+  /** It went away during a registration or a check, and may be back with other code. */
+  #hasLeft = false;
 
   constructor(options: RegisteredServiceOptions) {
     this.#options = options;
@@ -61,6 +63,11 @@ export class RegisteredService {
   /** True if a server answers, with handlers or not. */
   get isThere(): boolean {
     return this.#candidates.some(({ handlers }) => handlers.areThere);
+  }
+
+  /** Its process was ended: the next may listen before a look has found it gone. */
+  noteEnd(): void {
+    for (const { handlers } of this.#candidates) handlers.noteAway("It is started again");
   }
 
   close(): void {
@@ -80,9 +87,17 @@ export class RegisteredService {
     const { signal, uri, print, warn, onThere } = this.#options;
     if (signal.aborted) return;
     this.#isBehind = this.#isBusy;
-    if (this.#isBusy) return;
+    if (this.#isBusy) {
+      this.#hasLeft ||= !this.isThere;
+      return;
+    }
     this.#isBusy = true;
     try {
+      if (this.#hasLeft && this.isThere) {
+        this.#isMissed = this.#registered !== undefined;
+        this.#wasThere = false;
+      }
+      this.#hasLeft = false;
       if (!this.isThere && this.#wasThere) {
         this.#isMissed = this.#registered !== undefined;
         warn(`The service at ${uri} is away: calls wait for it`);
