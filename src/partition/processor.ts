@@ -37,6 +37,7 @@ import type { DeliveryOutcome } from "./leadership/outbox-shuffle.ts";
 import { PartitionLeader } from "./leadership/partition-leader.ts";
 import { LARGE_BYTES } from "./leadership/room-queue.ts";
 import type { RecordTrace } from "./partition-tracer.ts";
+import { readAhead } from "./read-ahead.ts";
 import { loadScheduled, namesSchedules } from "./scheduled-rows.ts";
 
 export interface ProcessorOptions {
@@ -87,6 +88,8 @@ interface BatchPosition {
 
 /** Applies of one record before it is given up: each brings in another row that it needs. */
 const LOADS_PER_RECORD_MAX = 100_000;
+/** Records whose rows are read together when one of them misses a row. */
+const READ_AHEAD_RECORDS = 256;
 /** States that were reached longer ago than this are not compared any more. */
 const DIGEST_AGE_MAX_MS = 120_000;
 /** Older records that a new leader catches up on have had their spans. */
@@ -413,9 +416,12 @@ export class PartitionProcessor implements StateMachine {
         if (missing === undefined || loads >= LOADS_PER_RECORD_MAX) throw error;
         this.#dispatch();
         const loadCount = i === from ? loads + 1 : 1;
-        return missing
-          .load()
-          .then(() => this.#applyFrom(records, { from: i, loads: loadCount, end }));
+        // What one record misses, the next ones tend to miss as well.
+        const ahead = loadCount === 1 ? records.slice(i, i + READ_AHEAD_RECORDS) : [];
+        const commands = ahead.map((decoded) => decoded.record.command);
+        return Promise.all([missing.load(), readAhead(commands, store)]).then(() =>
+          this.#applyFrom(records, { from: i, loads: loadCount, end }),
+        );
       }
       store.commitRecord(index);
       trace?.commit(store, record.timeMs);
