@@ -5,8 +5,8 @@ import type { Command, CommandOf, PartitionState } from "#state-machine";
 
 /**
  * Loads what these commands will probably look at. With more queued calls than the caches hold,
- * every call that ends needs the row of the next one; a read for each would cost a turn of the event
- * loop per record, and the replica would fall behind its log.
+ * every call that ends needs the row of the next one. A read for each would cost a turn of the
+ * event loop per record, and the replica would fall behind its log.
  */
 export async function readAhead(
   commands: readonly Command[],
