@@ -32,6 +32,9 @@ const SOURCE = /^kafka:\/\/([\w.~-]+)\/([\w.-]{1,249})$/;
  * elsewhere, or use the files and AWS profiles of the node.
  */
 const OF_CLUSTER = /servers$|broker\.list$|\.url$|\.location$|oauthbearer\.config$/;
+/** With these it could have a cluster that uses TLS send its password unprotected. */
+const OF_TLS =
+  /^security\.protocol$|certificate\.verification$|identification\.algorithm$|ca\.pem$/;
 const TOPIC = /^[\w.-]{1,249}$/;
 
 /** Subscriptions to `kafka://cluster/topic`. */
@@ -140,7 +143,10 @@ export class KafkaSource implements SourceKind {
       const text = `Kafka cluster '${name}' not found. Available clusters: [${known.join(", ")}]`;
       throw new ServerError("INVALID_ARGUMENT", text);
     }
-    const taken = Object.keys(options).find((key) => OF_CLUSTER.test(key));
+    const usesTls = choiceOf(cluster.properties, "security.protocol").endsWith("ssl");
+    const taken = Object.keys(options).find(
+      (key) => OF_CLUSTER.test(key) || (usesTls && OF_TLS.test(key)),
+    );
     if (taken !== undefined) throw invalidProperty(taken, "belongs to the cluster: set it there");
     return { ...cluster, properties: overlay(cluster.properties, options) };
   }

@@ -1,6 +1,8 @@
 // Kafka clusters by configuration, API and command; none of this needs a broker.
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
@@ -9,7 +11,11 @@ import { StetProcess } from "#fixtures/stet-process";
 import { askAdmin, startShop } from "../../outbox/shop.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "stet-kafka-clusters-"));
-const BROKERS = { "bootstrap.servers": "127.0.0.1:1" };
+/** In place of a broker: hangs up at once. */
+const deaf = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
+await once(deaf, "listening");
+const { port } = deaf.address() as AddressInfo;
+const BROKERS = { "bootstrap.servers": `127.0.0.1:${port}` };
 let node: NodeProcess;
 
 function save(name: string, text: string): string {
@@ -21,7 +27,7 @@ const configuration = save(
   "stet.toml",
   `[[ingress.kafka-clusters]]
    name = "configured"
-   brokers = ["PLAINTEXT://127.0.0.1:1", "127.0.0.1:2"]
+   brokers = ["PLAINTEXT://127.0.0.1:${port}", "localhost:${port}"]
    "security.protocol" = "SASL_SSL"
    sasl.password = "hunter2"`,
 );
@@ -33,6 +39,7 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   await node?.dispose();
+  deaf.close();
   rmSync(folder, { recursive: true });
 });
 
@@ -62,7 +69,7 @@ test("a configured cluster is shown without its secret, and cannot be changed", 
   const dump = await stet("server", "--config-file", configuration, "--dump-config");
 
   expect(JSON.parse(shown).properties).toEqual({
-    "metadata.broker.list": "PLAINTEXT://127.0.0.1:1,127.0.0.1:2",
+    "metadata.broker.list": `PLAINTEXT://127.0.0.1:${port},localhost:${port}`,
     "security.protocol": "SASL_SSL",
     "sasl.password": "***",
   });
@@ -104,7 +111,7 @@ test("the commands create, change, show and delete a cluster, and never show a s
   expect(created + node.log).not.toContain("hunter2");
 });
 
-test("a subscription hides the same secrets, and names no files or profiles of the node", async () => {
+test("a subscription hides the same secrets, names no files of the node, and keeps its TLS", async () => {
   const shop = await startShop();
   onTestFinished(shop.close);
   await askAdmin(node, "POST", "/deployments", { uri: shop.uri });
@@ -122,7 +129,9 @@ test("a subscription hides the same secrets, and names no files or profiles of t
     "basic.auth.user.info": "***",
     "sasl.username": "***",
   });
-  for (const name of ["ssl.key.location", "ssl.ca.location", "sasl.oauthbearer.config"]) {
+  const files = ["ssl.key.location", "ssl.ca.location", "sasl.oauthbearer.config"];
+  const tls = ["security.protocol", "enable.ssl.certificate.verification", "ssl.ca.pem"];
+  for (const name of [...files, ...tls]) {
     expect((await subscribe({ [name]: configuration })).text).toContain(
       `${name} belongs to the cluster`,
     );
