@@ -126,14 +126,19 @@ export class OutboxTable {
       DELETE FROM ${this.#table} WHERE error IS NULL AND stet_offset = ANY('{${offsets.join()}}')`);
   }
 
-  /** Takes rows out of the stream. Without its error, a row is claimed again like a new one. */
+  /**
+   * Takes rows out of the stream, durably: one that came back with its offset would count as seen.
+   * Without its error, a row is claimed again like a new one.
+   */
   async refuse(rows: readonly Poison[]): Promise<void> {
     // Any encoding of a database has these characters.
     const reasons = rows.map(({ code, message }) => `${code}: ${message}`.replace(/[^ -~]/g, "?"));
     await this.#database.query(
       `UPDATE ${this.#table} AS outbox SET stet_offset = NULL, error = refused.reason
        FROM unnest($1::bigint[], $2::text[]) AS refused (place, reason)
-       WHERE error IS NULL AND stet_offset = ANY($1) AND stet_offset = refused.place`,
+       WHERE error IS NULL AND stet_offset = ANY($1) AND stet_offset = refused.place
+         AND CASE current_setting('synchronous_commit') WHEN 'off'
+           THEN set_config('synchronous_commit', 'on', true) = 'on' ELSE true END`,
       [rows.map(({ offset }) => offset), reasons],
     );
   }
