@@ -81,3 +81,10 @@ function findBrokenRule(file: SourceFile, imported: Import): string | undefined 
   }
   return undefined;
 }
+
+test("commands load the settings of nodes only when they run: these slow down every start", () => {
+  const eager = /^(?:import (?!type)[^;]*?) from "(?:#config|zod)";$/m;
+  const commands = files.filter(({ path }) => path.startsWith("src/cli/"));
+
+  expect(commands.filter(({ text }) => eager.test(text)).map(({ path }) => path)).toEqual([]);
+});

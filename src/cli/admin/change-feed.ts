@@ -8,7 +8,6 @@ import type {
   FeedStatus,
   PageEnd,
 } from "#change-feed/api-types";
-import { formatByteSize, parseByteSize } from "#config";
 import {
   adminCommand,
   commandGroup,
@@ -67,17 +66,18 @@ function enableCommand(): Command {
     const body = {
       services: allServices ? null : service,
       retention,
-      max_bytes: maxSize === undefined ? undefined : sizeOf(maxSize),
+      max_bytes: maxSize === undefined ? undefined : await sizeOf(maxSize),
       open_ingress: openIngress,
       kafka: kafka === false ? null : topicOf(kafka),
       export: await exportOf(run),
     };
-    report(run, await run.client.call<FeedStatus>(PATH, { method: "PATCH", body }));
+    await report(run, await run.client.call<FeedStatus>(PATH, { method: "PATCH", body }));
     return 0;
   });
 }
 
-function sizeOf(text: string): number {
+async function sizeOf(text: string): Promise<number> {
+  const { parseByteSize } = await import("#config");
   try {
     return parseByteSize(text);
   } catch {
@@ -109,12 +109,13 @@ async function exportOf({
 function statusCommand(): Command {
   const command = adminCommand("status", "show the settings, and how far Kafka and the export are");
   return runs(command, async (run) => {
-    report(run, await run.client.call<FeedStatus>(PATH));
+    await report(run, await run.client.call<FeedStatus>(PATH));
     return 0;
   });
 }
 
-function report(run: Run, status: FeedStatus): void {
+async function report(run: Run, status: FeedStatus): Promise<void> {
+  const { formatByteSize } = await import("#config");
   run.report(status, () => {
     if (!status.enabled) return 'The change feed is off. Turn it on with "stet change-feed enable"';
     const { kafka, export: files, oldest_time: oldest } = status;
@@ -239,7 +240,7 @@ function disableCommand(): Command {
   return runs(withConfirmation(command), async (run) => {
     await run.confirm("This removes all kept changes, and no cursor stays valid. Go on?");
     await run.client.call(PATH, { method: "DELETE" });
-    report(run, { enabled: false });
+    await report(run, { enabled: false });
     return 0;
   });
 }

@@ -1,7 +1,7 @@
 /** Tokens for SASL OAUTHBEARER. */
 import { once } from "node:events";
-import * as http from "node:http";
-import * as https from "node:https";
+import { Agent, type IncomingMessage, request as plainRequest } from "node:http";
+import { Agent as SecureAgent, request as secureRequest } from "node:https";
 import type { AwsHost } from "#aws";
 import { type ProxyRules, proxyAgentOptions } from "#outbound";
 import {
@@ -74,17 +74,17 @@ async function requestToken(
   await outbound.admit(host);
   if (secure) outbound.trustSystem();
   const proxy = outbound.proxies.proxyFor({ secure, host, port: +url.port || (secure ? 443 : 80) });
-  const client = secure ? https : http;
-  const request = client.request(url, {
+  const send = secure ? secureRequest : plainRequest;
+  const request = send(url, {
     method: "POST",
     auth,
     headers: { "content-type": "application/x-www-form-urlencoded" },
-    agent: new client.Agent(proxyAgentOptions(proxy)),
+    agent: new (secure ? SecureAgent : Agent)(proxyAgentOptions(proxy)),
     signal: AbortSignal.timeout(TIMEOUT_MS),
   });
   // Failures during the body show in the response.
   request.on("error", () => undefined).end(form.toString());
-  const [response] = (await once(request, "response")) as [http.IncomingMessage];
+  const [response] = (await once(request, "response")) as [IncomingMessage];
   let text = "";
   for await (const chunk of response) {
     text += chunk;
