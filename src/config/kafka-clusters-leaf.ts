@@ -4,7 +4,7 @@ import { ValueError } from "./value-error.ts";
 const ACCEPTED = "a list of tables, each with its own name, brokers, and properties of librdkafka";
 const SHOWN = /^(name|brokers|security\.protocol|sasl\.mechanisms?|\w+\.id|.*\.(location|ms))$/;
 
-interface ConfiguredCluster {
+export interface ConfiguredCluster {
   readonly name: string;
   readonly properties: Readonly<Record<string, string>>;
 }
