@@ -2,6 +2,7 @@
 import { readCodeBlocks, splitCommands } from "./code-blocks.ts";
 
 const PROTECTED_CLUSTER = "test/integration/tls/first-cluster.test.ts";
+const OUTBOX = "test/integration/outbox/outbox.test.ts";
 
 /**
  * By the first words of a command: what runs it that `make integration` does not, on a machine that
@@ -21,6 +22,11 @@ const ELSEWHERE: readonly (readonly [start: RegExp, runner: string])[] = [
   [/^stet (server --node-name|access invite|config set --rep)/, PROTECTED_CLUSTER],
   [/^export \w+=(\$\(stet access init|https)/, PROTECTED_CLUSTER],
   [/stet login\b/, "test/integration/sign-on/login.test.ts"],
+  [/^stet deployments register arn:/, "test/integration/aws/lambda.test.ts"],
+  [/^stet kafka-clusters /, "test/integration/admin/kafka-clusters.test.ts"],
+  [/^stet subscriptions (seek|create kafka:)/, "test/kafka/consumer.test.ts"],
+  [/stet subscriptions (create|describe|pause|resume|outbox-sql)\b/, OUTBOX],
+  [/^(psql|GRANT) /, OUTBOX],
   [/^stet connect/, "test/integration/deployments/dial-in.test.ts"],
 ];
 

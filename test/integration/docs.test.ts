@@ -16,6 +16,7 @@ import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 import { startGreeter } from "#fixtures/sample/greeter";
 import { registerSample } from "#fixtures/sample/registration";
+import { Receiver } from "#fixtures/webhooks";
 import { serveGrpc } from "../../src/endpoint/index.ts";
 import { type CodeBlock, readCodeBlocks, splitCommands } from "../examples/code-blocks.ts";
 import { runnerOf, withAddresses } from "../examples/page-commands.ts";
@@ -41,6 +42,7 @@ async function wait(context: restate.Context): Promise<void> {
   await promise;
 }
 
+const receiver = new Receiver();
 let node: NodeProcess;
 let folder: string;
 let sample: number;
@@ -53,18 +55,25 @@ beforeAll(async () => {
   const reports = restate.object({ name: "Reports", handlers: { run: async () => 1 } });
   const approval = restate.service({ name: "Approval", handlers: { wait } });
   const sales = restate.object({ name: "Sales", handlers: { report: async () => 1 } });
-  const services = [reports, sales, approval];
+  const handlers = { checkout: async () => 1, pay: async () => 1 };
+  const services = [reports, sales, approval, restate.service({ name: "Orders", handlers })];
   const options = { bidirectional: true, logger: () => {} };
   const handler = restate.createEndpointHandler({ services, ...options });
   await serveGrpc(handler, { port: sampleOverGrpc });
+  await receiver.listen();
   node = await NodeProcess.start();
   await registerSample(node.admin, sample);
   await run(`curl localhost:9070/deployments --json '{"uri": "grpc://localhost:9081"}'`);
+  await run(`stet events destinations set ops --url ${receiver.urlOf("ops")}`);
+  // No page sends it a message.
+  const { host } = new URL(receiver.urlOf(""));
+  await run(`stet kafka-clusters create my-cluster bootstrap.servers=${host} --yes`);
   writeFileSync(join(folder, "stet.toml"), configurations()[0]?.text ?? "");
 });
 
 afterAll(async () => {
   await node?.dispose();
+  receiver.close();
   rmSync(folder, { recursive: true });
 });
 
@@ -87,6 +96,7 @@ async function run(command: string): Promise<void> {
   const line = withAddresses(command, node)
     .replaceAll("grpc://localhost:9081", `grpc://localhost:${sampleOverGrpc}`)
     .replaceAll(/localhost:908[01]/g, `localhost:${sample}`)
+    .replace("https://billing.example.com/", receiver.urlOf(""))
     // Those that would run for ever say what they would run with.
     .replace(/^stet server(?=\s|$)(?!.*--(help|dump))/, "stet server --dump-config")
     .replace(/^(stet audit list .*) --follow$/, "$1")
@@ -130,6 +140,10 @@ test.each(ofLanguage("toml"))("%s is a file that is accepted", async (_, { text 
   expect(notices).toEqual([]);
 });
 
+test.each(ofLanguage("json"))("%s is JSON", (_, { text }) => {
+  expect(JSON.parse(text)).toBeTypeOf("object");
+});
+
 test.each(ofLanguage("proto"))("%s can be read", (_, { text }) => {
   expect(protobuf.parse(text).root.nestedArray.length).toBeGreaterThan(0);
 });
@@ -151,8 +165,8 @@ test.each(ofLanguage("sql"))("%s is a query", async (_, { text }) => {
 });
 
 test("every block says what it is", () => {
-  // `make examples` compiles those of the second line.
-  const known = ["", "sh", "toml", "proto", "js", "ts", "sql", "text"];
+  // `make examples` compiles those of the second line; the test of the outbox runs `pgsql`.
+  const known = ["", "sh", "toml", "json", "proto", "js", "ts", "sql", "pgsql", "text"];
   known.push("python", "go", "java", "rust");
   expect(blocks.length).toBeGreaterThan(20);
   expect(blocks.filter(({ language }) => !known.includes(language)).map(titleOf)).toEqual([]);

@@ -11,6 +11,7 @@ import { promisify } from "node:util";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { NodeProcess } from "#fixtures/node-process";
+import { StetProcess } from "#fixtures/stet-process";
 import type { KafkaMessage, Properties } from "#kafka";
 import { askAdmin, statusOf } from "./admin-calls.ts";
 import { startBroker, type TestBroker } from "./broker.ts";
@@ -274,7 +275,12 @@ test("a poison record goes to the dead-letter topic, and waits until that exists
 
 test("a paused subscription shows its lag, and a seek repeats or skips records", async () => {
   await topicWith("seek", keyed("a"));
-  const { expectValues, expectStatus, post } = await subscribe("seek");
+  const { id, expectValues, expectStatus, post } = await subscribe("seek");
+  const seek = async (...words: readonly string[]) => {
+    const line = ["subscriptions", "seek", id, ...words, "--yes", "--admin", node.admin];
+    const command = new StetProcess(line);
+    expect(await command.whenEnded(), command.errors).toBe(0);
+  };
   await expectValues(["a"]);
   await post("pause");
   await expectStatus({ state: "paused" });
@@ -286,11 +292,11 @@ test("a paused subscription shows its lag, and a seek repeats or skips records",
   await post("resume");
   await expectValues([..."abc"]);
 
-  await post("seek", { to: "earliest" });
+  await seek("earliest");
   await expectValues([..."abcabc"]);
-  await post("seek", { to: between });
+  await seek(between);
   await expectValues([..."abcabcbc"]);
-  await post("seek", { to: 2, stream: "0" });
+  await seek("2", "--stream", "0");
   await expectValues([..."abcabcbcc"]);
   await post("pause");
   await broker.write("seek", keyed("skipped"));

@@ -2,7 +2,6 @@
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
-import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
@@ -12,6 +11,7 @@ import { printTree } from "#fixtures/otlp-spans";
 import { PASSWORD, Postgres } from "#fixtures/postgres";
 import { Receiver } from "#fixtures/webhooks";
 import { defineTable } from "../../../src/outbox/table-definition.ts";
+import { readCodeBlocks } from "../../examples/code-blocks.ts";
 import { askAdmin, startShop, tallyOf } from "../../outbox/shop.ts";
 import { readAll } from "../change-feed/feed-clients.ts";
 import { filesWith, queryNode } from "../encryption/encrypted.ts";
@@ -116,8 +116,8 @@ function callsOf(id: string, columns = "id") {
 }
 
 async function stet(...words: readonly string[]): Promise<string> {
-  const command = [STET, "subscriptions", ...words, "--admin", node.admin];
-  return (await promisify(execFile)(process.execPath, command)).stdout;
+  const command = ["subscriptions", ...words, "--admin", node.admin];
+  return (await promisify(execFile)(STET, command)).stdout;
 }
 
 test("a committed row becomes a call with its headers and trace, and stays sealed", async () => {
@@ -211,6 +211,32 @@ test("bad rows stay with their reason, hold up nothing, and count once they are 
   expect(await metrics()).toMatch(new RegExp(`records_total\\{.*${id}.*"called".*\\} 2`));
   await postgres.query(`UPDATE ${table} SET target = 'Mailer/send', error = NULL WHERE id = 2`);
   await expect.poll(payloads, PATIENT).toEqual(['"a"', '"after"', '"before"']);
+});
+
+test("a bad row is set aside durably, also where commits are not by default", async () => {
+  await postgres.query(`ALTER TABLE ${table} ADD mode text;
+    CREATE FUNCTION note_mode() RETURNS trigger LANGUAGE plpgsql AS
+      $$ BEGIN NEW.mode = current_setting('synchronous_commit'); RETURN NEW; END $$;
+    CREATE TRIGGER note BEFORE UPDATE OF error ON ${table}
+      FOR EACH ROW EXECUTE FUNCTION note_mode();
+    ALTER ROLE ALL SET synchronous_commit = off`);
+  onTestFinished(async () => void (await postgres.query("ALTER ROLE ALL RESET ALL")));
+  await subscribe();
+
+  await insert({ target: "Unknown/send" });
+
+  const modes = () => postgres.query(`SELECT mode FROM ${table} WHERE error IS NOT NULL`);
+  await expect.poll(modes, PATIENT).toEqual([{ mode: "on" }]);
+});
+
+test("the statements of the manual fit the table", async () => {
+  await postgres.query("CREATE TABLE orders (id text, total int)");
+
+  for (const { language, text } of readCodeBlocks()) {
+    if (language === "pgsql") await postgres.query(text.replaceAll("stet_outbox", table));
+  }
+
+  expect(await postgres.query(`SELECT key FROM ${table}`)).toEqual([{ key: "o-17" }]);
 });
 
 test("a sink limits what rows may call, and may be private; payloads may be bytes", async () => {
