@@ -15,7 +15,7 @@ SOURCES = $(shell find src cluster proto -type f \( -name '*.ts' -o -name '*.js'
 
 .DEFAULT_GOAL := help
 .PHONY: tracing
-.PHONY: .build/revision help setup dev cluster build check format test replay-record test-raft packages newcomer manifests h2spec grpc ui web-ui integration conformance \
+.PHONY: .build/revision help setup dev cluster build check format test replay-record test-raft packages newcomer manifests h2spec grpc ui web-ui integration connectors conformance \
   ordinary sql-compat soak sdk kafka examples crash crash-ingestion crash-outbox bench failover-bench linearizability upgrade proto generate verify clean
 
 help:
@@ -115,7 +115,10 @@ web-ui: setup test/conformance/node_modules/.stet-setup ## the original's web UI
 	@$(NODE) test/web-ui/run.ts $(ARGS)
 
 integration: setup ## real sockets, real RocksDB, real processes
-	@INTEGRATION=in-two-parts $(VITEST) --project 'integration-*'
+	@INTEGRATION=in-parts $(VITEST) --project 'integration-*'
+
+connectors: setup ## the same with other systems: Lambda, PostgreSQL, traces, webhooks, the change feed
+	@INTEGRATION=in-parts $(VITEST) --project connectors
 
 conformance: setup test/conformance/node_modules/.stet-setup ## the same suite against the original server and against Stet
 	@$(NODE) test/conformance/run.ts $(ARGS)
@@ -176,7 +179,7 @@ generate:
 	  $(PROTOC)/pbjs -t json --keep-case -o $(OUT)/$$(basename $$source .proto).json $$source || exit 1; \
 	done
 
-verify: check test integration ## everything a merge needs
+verify: check test integration connectors ## everything a merge needs
 
 clean: ## remove what was built and the state of `make dev`; keeps node_modules
 	rm -rf .build .stet .bench

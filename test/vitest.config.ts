@@ -9,11 +9,20 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 const WORKERS = Math.max(2, availableParallelism() - 1);
 
 const ALL = ["test/integration/**/*.test.ts"];
-/** Several nodes, much load or full disks: these need the machine for themselves. */
-const ALONE = [
+/** With other systems, for `make connectors`: Lambda, PostgreSQL, collectors, receivers. */
+const CONNECTORS = [
+  "test/integration/{aws,change-feed,events,outbox,tracing}/*.test.ts",
+  "test/integration/cluster/outbox.test.ts",
+];
+/** Several nodes: each of these takes about one core. */
+const CLUSTERS = [
   "test/integration/cluster/{nodes,transport}/*.test.ts",
-  "test/integration/cluster/*.test.ts",
-  "test/integration/{deploy,hardening,upgrade}/*.test.ts",
+  "test/integration/{cluster,upgrade}/*.test.ts",
+];
+/** Much load, full disks, or nodes that act on their load: these need the whole machine. */
+const ALONE = [
+  "test/integration/{deploy,hardening}/*.test.ts",
+  "test/integration/cluster/calls-at-home.test.ts",
   "test/integration/invoker-transport/own-http2-load.test.ts",
   "test/integration/ordinary.test.ts",
 ];
@@ -28,14 +37,26 @@ const timeouts = { testTimeout: 60_000, hookTimeout: 60_000 };
 /** Real processes, disks and ports: one file at a time. */
 const integration = { name: "integration", include: ALL, fileParallelism: false, ...timeouts };
 /**
- * All of them in less time, as `make integration` asks: nodes wait more than they work, so that two
- * files at once take little more than one.
+ * All of them in less time, as the Makefile asks: nodes wait more than they work, so that several
+ * files at once take little more than one. The parts run one after the other.
  */
-const integrationInTwoParts = [
-  { name: "integration-beside", include: ALL, exclude: ALONE, maxWorkers: 2, ...timeouts },
-  { ...integration, name: "integration-alone", include: ALONE },
-];
-const isInTwoParts = process.env["INTEGRATION"] === "in-two-parts";
+const integrationInParts = [
+  {
+    name: "integration-beside",
+    include: ALL,
+    exclude: [...CONNECTORS, ...CLUSTERS, ...ALONE],
+    maxWorkers: 3,
+  },
+  {
+    name: "integration-clusters",
+    include: CLUSTERS,
+    exclude: [...CONNECTORS, ...ALONE],
+    maxWorkers: 2,
+  },
+  { name: "integration-alone", include: ALONE, maxWorkers: 1 },
+  { name: "connectors", include: CONNECTORS, maxWorkers: 2 },
+].map((part, index) => ({ ...part, ...timeouts, sequence: { groupOrder: index + 1 } }));
+const isInParts = process.env["INTEGRATION"] === "in-parts";
 
 export default defineConfig({
   root,
@@ -72,7 +93,7 @@ export default defineConfig({
           hookTimeout: 300_000,
         },
       },
-      ...(isInTwoParts ? integrationInTwoParts : [integration]).map((test) => ({
+      ...(isInParts ? integrationInParts : [integration]).map((test) => ({
         extends: true as const,
         test,
       })),

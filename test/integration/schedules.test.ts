@@ -75,7 +75,7 @@ async function request(method: string, path: string, body?: unknown) {
 
 /** Runs `stet schedules`. */
 async function schedules(...words: readonly string[]) {
-  const run = promisify(execFile)(process.execPath, [STET, "schedules", ...words], {
+  const run = promisify(execFile)(STET, ["schedules", ...words], {
     env: { ...process.env, RESTATE_ADMIN_URL: node.admin },
   });
   return run.then(

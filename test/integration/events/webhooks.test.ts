@@ -6,7 +6,6 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import type { ServerResponse } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import process from "node:process";
 import { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -55,8 +54,8 @@ function call(path: string, body?: unknown) {
 
 /** Runs `stet events`, and returns what it prints. */
 async function events(...words: readonly string[]): Promise<string> {
-  const line = [STET, "events", ...words, "--admin", node.admin];
-  return (await promisify(execFile)(process.execPath, line)).stdout;
+  const line = ["events", ...words, "--admin", node.admin];
+  return (await promisify(execFile)(STET, line)).stdout;
 }
 
 /** Creates a destination at the path of its name; returns its secret. */
