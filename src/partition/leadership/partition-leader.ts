@@ -1,4 +1,3 @@
-import { assertNever } from "#base/assert";
 import type { Logger } from "#base/logger";
 import type { ProposeResult } from "#cluster";
 import type { ServerError } from "#errors";
@@ -11,7 +10,7 @@ import {
   instanceOf,
   type ScheduleTrouble,
 } from "#model";
-import type { PartitionStore, PartitionTables } from "#partition-store";
+import type { PartitionStore } from "#partition-store";
 import { payloadBytesOf } from "#records/payload-bytes";
 import type { Command, CommandOf, Effect, PartitionRule, RequestId, Timer } from "#state-machine";
 import type { Caller } from "../caller.ts";
@@ -28,12 +27,14 @@ import type { LeaderStatistics } from "./leader-statistics.ts";
 import { openEffect } from "./open-effect.ts";
 import { type DeliveryOutcome, OutboxShuffle } from "./outbox-shuffle.ts";
 import { PendingReplies } from "./pending-replies.ts";
+import { recoverAttempts } from "./recover-attempts.ts";
 import { aborted, pausedRefusal, refusalOf } from "./refusals.ts";
 import { LARGE_BYTES, RoomQueue } from "./room-queue.ts";
 import { ScheduleRunner } from "./schedule-runner.ts";
 import { ScheduleTroubles } from "./schedule-troubles.ts";
 import { sealRequest } from "./seal-request.ts";
 import { selectState } from "./select-state.ts";
+import { tellInvoker } from "./tell-invoker.ts";
 import { TimerQueue } from "./timer-queue.ts";
 
 /** The caller of a request that needs a record. */
@@ -70,10 +71,6 @@ const REFUSED_WHILE_PAUSED: ReadonlySet<PartitionRequest["kind"]> = new Set([
   "append-signal",
   "complete-promise",
 ]);
-
-/** Looks at handlers that an earlier leader has left at work; they get five seconds to end. */
-const BUSY_LOOK_MS = 50;
-const BUSY_LOOKS_MAX = 120;
 
 /**
  * What only a leader does: carries out effects, keeps the timers, sends the outbox, removes what
@@ -464,37 +461,7 @@ export class PartitionLeader implements InvokerHost {
   }
 
   #carryOut(effect: Effect): void {
-    const { invoker } = this.#options.services;
     switch (effect.kind) {
-      case "invoke":
-        invoker.invoke(this, effect);
-        return;
-      case "notify":
-        invoker.notify(effect.invocationId, effect.token, effect.entryIndex, effect.entry);
-        return;
-      case "acknowledge-command":
-        invoker.acknowledgeCommand(effect.invocationId, effect.token, effect.commandIndex);
-        return;
-      case "acknowledge-run":
-        invoker.acknowledgeRun(
-          effect.invocationId,
-          effect.token,
-          effect.entryIndex,
-          effect.completionId,
-        );
-        return;
-      case "attempt-failure-recorded":
-        invoker.attemptFailureRecorded(effect.invocationId, effect.token);
-        return;
-      case "abort":
-        invoker.abort(effect.invocationId);
-        return;
-      case "end-after-step":
-        invoker.endAfterStep(effect.invocationId, effect.token);
-        return;
-      case "retry-now":
-        invoker.retryNow(effect.invocationId);
-        return;
       case "reply":
         this.#replies.answer(effect.requestId, effect.reply);
         return;
@@ -508,7 +475,7 @@ export class PartitionLeader implements InvokerHost {
         this.#outbox.add(effect.sequence, effect.message);
         return;
       default:
-        assertNever(effect);
+        tellInvoker(this.#options.services.invoker, this, effect);
     }
   }
 
@@ -536,50 +503,11 @@ export class PartitionLeader implements InvokerHost {
 
   /** Starts what acts by itself: timers, cleaning, attempts. */
   async #startWork(written = this.#options.services.flush()): Promise<void> {
-    const { services, partitionId } = this.#options;
+    const { services, store } = this.#options;
     this.#timers.start();
     this.#cleaner.start();
     await written;
-    await this.#recoverAttempts(services.tables(partitionId));
-  }
-
-  /** An earlier leader that lives may have handlers at work; nothing is started beside them. */
-  async #recoverAttempts(tables: PartitionTables): Promise<void> {
-    const { services, partitionId } = this.#options;
-    const busy = await services.busyElsewhere(partitionId);
-    const waiting: InvocationId[] = [];
-    for await (const id of tables.invoked()) {
-      if (this.#isClosed) return;
-      if (busy.has(id)) waiting.push(id);
-      else await this.#recoverAttempt(id);
-    }
-    if (waiting.length > 0) await this.#recoverWhenIdle(waiting);
-  }
-
-  async #recoverWhenIdle(ids: readonly InvocationId[]): Promise<void> {
-    const { services, partitionId } = this.#options;
-    let waiting = ids;
-    for (let look = 1; waiting.length > 0 && !this.#isClosed; look++) {
-      await new Promise<void>((resolve) => services.scheduler.after(BUSY_LOOK_MS, resolve));
-      const isLast = look >= BUSY_LOOKS_MAX;
-      const busy = isLast ? new Set() : await services.busyElsewhere(partitionId);
-      for (const id of waiting) if (!busy.has(id)) await this.#recoverAttempt(id);
-      waiting = waiting.filter((id) => busy.has(id));
-    }
-  }
-
-  async #recoverAttempt(id: InvocationId): Promise<void> {
-    const { services, store } = this.#options;
-    const status = await store.readStored((state) => state.invocation(id));
-    if (status?.kind !== "invoked" || this.#isClosed) return;
-    const { token, metadata, isPausing } = status;
-    if (isPausing === true) {
-      // The step that it was to pause after has ended with its leader.
-      const pause = { kind: "pause", cause: undefined, isAskedFor: true } as const;
-      this.report(id, token, [pause], metadata.target.scope);
-      return;
-    }
-    services.invoker.invoke(this, { invocationId: id, token, target: metadata.target });
+    await recoverAttempts({ leader: this, services, store, isClosed: () => this.#isClosed });
   }
 
   #fail(error: unknown): void {
