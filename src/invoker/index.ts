@@ -13,7 +13,7 @@ export type { KnownNode, KnownNodes } from "./dial-in/known-nodes.ts";
 export { knownNodesMessage } from "./dial-in/known-nodes.ts";
 export type { Part, PartHead } from "./dial-in/part.ts";
 export { fromHeaders, partMessage, REQUEST_BYTES_MAX, toHeaders } from "./dial-in/part.ts";
-export type { InvokerOptions, InvokerStatistics, KnownAttempt, NodeInvoker } from "./invoker.ts";
+export type { InvokerOptions } from "./invoker.ts";
 export { createInvoker } from "./invoker.ts";
 export type {
   AttemptInput,
@@ -33,6 +33,7 @@ export type {
 } from "./invoker-observer.ts";
 export type { InvokerLimits } from "./limits.ts";
 export { FRAMING_BYTES, INVOKER_LIMITS } from "./limits.ts";
+export type { InvokerStatistics, KnownAttempt, NodeInvoker } from "./node-invoker.ts";
 export type { IdentityHeaders, RequestIdentityOptions } from "./request-identity.ts";
 export { RequestIdentity } from "./request-identity.ts";
 export { parseRetryAfter } from "./retry-after.ts";

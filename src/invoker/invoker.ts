@@ -16,17 +16,13 @@ import { Deadlines } from "./deadlines.ts";
 import { Departures } from "./departures.ts";
 import { DeploymentCalls } from "./deployment-call.ts";
 import { FailureLog } from "./failure-log.ts";
-import type {
-  AttemptToken,
-  Handover,
-  Invoker,
-  InvokerHost,
-  InvokerStatus,
-} from "./invoker-contract.ts";
+import type { AttemptToken, Handover, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
 import type { AttemptResult, InvokerObserver } from "./invoker-observer.ts";
+import { LastReports } from "./last-reports.ts";
 import { INVOKER_LIMITS, type InvokerLimits } from "./limits.ts";
 import { Line } from "./line.ts";
 import { MemoryBudget } from "./memory-budget.ts";
+import type { InvokerStatistics, KnownAttempt, NodeInvoker } from "./node-invoker.ts";
 import { Quota } from "./quota.ts";
 import { RepeatedSuspensions } from "./repeated-suspensions.ts";
 import type { RequestIdentity } from "./request-identity.ts";
@@ -65,42 +61,6 @@ export interface InvokerOptions {
   readonly suspects?: Suspects | undefined;
 }
 
-/** An invoker as its owner sees it. */
-export interface NodeInvoker extends Invoker {
-  /** The oldest report of the current attempt that was not applied yet is applied. */
-  reportApplied(invocationId: InvocationId, token: AttemptToken): void;
-  /** Bytes of reports wait for the log: less is read from deployments until `releaseReports`. */
-  holdReports(bytes: number): void;
-  releaseReports(bytes: number): void;
-  /**
-   * Invocations of a partition whose handlers do something here, or may: for the node that leads it
-   * now. At most `BUSY_HANDLERS_MAX`.
-   */
-  busyHandlers(partitionId: number): readonly InvocationId[];
-  /**
-   * Asks the handlers that are at work to suspend, and resolves when they have, or after the time
-   * that a handler gets to end. What they finish is kept, and not done again elsewhere.
-   */
-  windDown(): Promise<void>;
-  /**
-   * Invocations that run or are about to, and neither say that they wait nor wait for a retry.
-   *
-   * @param asksToSuspend asks their handlers to suspend, which they do if all they do is to wait
-   */
-  atWork(asksToSuspend: boolean): readonly KnownAttempt[];
-  attempts(): readonly KnownAttempt[];
-  /** What runs and what waits, now. */
-  statistics(): InvokerStatistics;
-  /** Ends all stays and timers. */
-  close(): void;
-}
-
-export interface KnownAttempt {
-  readonly invocationId: InvocationId;
-  readonly partitionId: number;
-  status(): InvokerStatus;
-}
-
 /** What one answer names of the handlers at work; the others are not waited for. */
 const BUSY_HANDLERS_MAX = 10_000;
 
@@ -109,17 +69,6 @@ const SUSPECT_LOOK_MS = 500;
 
 /** Pause between two looks at handlers that were asked to suspend before a stop. */
 const WIND_DOWN_LOOK_MS = 10;
-
-export interface InvokerStatistics {
-  /** Invocations that run, wait for a slot, or wait for a retry. */
-  readonly invocations: number;
-  /** Attempts that wait for a slot. */
-  readonly waiting: number;
-  readonly concurrentAttemptsMax: number;
-  /** Bytes of incomplete messages and of reports that are not applied. */
-  readonly heldBytes: number;
-  readonly memoryBytesMax: number;
-}
 
 export function createInvoker(options: InvokerOptions): NodeInvoker {
   return new AttemptRunner(options);
@@ -130,6 +79,7 @@ class AttemptRunner implements NodeInvoker, StayDriver {
   readonly #limits: InvokerLimits;
   readonly #observer: InvokerObserver;
   readonly #stays = new ChurningMap<InvocationId, Stay>();
+  readonly #lastReports = new LastReports();
   readonly #quota: Quota;
   readonly #deadlines: Deadlines;
   readonly #relief: SlotRelief;
@@ -199,6 +149,7 @@ class AttemptRunner implements NodeInvoker, StayDriver {
       if (previous.host === host && previous.token >= token) return;
       this.#endStay(previous);
     }
+    this.#lastReports.forget(invocationId);
     const stay = new Stay(this, host, handover);
     this.#stays.set(invocationId, stay);
     this.#observer.onEnqueued?.(host.partitionId);
@@ -260,7 +211,13 @@ class AttemptRunner implements NodeInvoker, StayDriver {
   }
 
   reportApplied(invocationId: InvocationId, token: AttemptToken): void {
-    this.#find(invocationId, token)?.stream?.onReportApplied();
+    const stay = this.#find(invocationId, token);
+    if (stay === undefined) {
+      this.#lastReports.onApplied(invocationId, token);
+      return;
+    }
+    stay.unappliedReports--;
+    stay.stream?.onReportApplied();
   }
 
   holdReports(bytes: number): void {
@@ -292,8 +249,8 @@ class AttemptRunner implements NodeInvoker, StayDriver {
       return;
     }
     this.#endStay(stay);
-    const pause = { kind: "pause", cause: undefined, isAskedFor: true } as const;
-    stay.host.report(invocationId, token, [pause], stay.target.scope);
+    this.#keepInSight(stay);
+    stay.report([{ kind: "pause", cause: undefined, isAskedFor: true }]);
   }
 
   abort(invocationId: InvocationId): void {
@@ -306,6 +263,7 @@ class AttemptRunner implements NodeInvoker, StayDriver {
     for (const stay of this.#stays.values()) {
       if (stay.host === host) this.#endStay(stay);
     }
+    this.#lastReports.forgetAll(host);
   }
 
   retryNow(invocationId: InvocationId): boolean {
@@ -322,11 +280,11 @@ class AttemptRunner implements NodeInvoker, StayDriver {
   }
 
   status(invocationId: InvocationId): InvokerStatus | undefined {
-    return this.#stays.get(invocationId)?.status();
+    return (this.#stays.get(invocationId) ?? this.#lastReports.stayOf(invocationId))?.status();
   }
 
   attempts(): readonly KnownAttempt[] {
-    return this.#stays.values();
+    return this.#stays.values().concat(this.#lastReports.stays());
   }
 
   close(): void {
@@ -408,7 +366,7 @@ class AttemptRunner implements NodeInvoker, StayDriver {
     stay.trace?.note(events);
     if (outcome === undefined) {
       this.#noteRecovery(stay, stream);
-      stay.host.report(stay.invocationId, stay.token, events, stay.target.scope);
+      stay.report(events);
       return;
     }
     stay.lastServer = stream.server;
@@ -484,16 +442,25 @@ class AttemptRunner implements NodeInvoker, StayDriver {
 
   /** Reports the end of an attempt. The slot is free before the host may answer. */
   #report(stay: Stay, events: readonly AttemptEvent[], phase: "recording" | "over"): void {
-    stay.phase = phase;
     stay.pendingCalls.length = 0;
-    if (phase === "over") this.#forget(stay);
-    stay.host.report(stay.invocationId, stay.token, events, stay.target.scope);
+    if (phase === "over") {
+      stay.end();
+      this.#forget(stay);
+      this.#keepInSight(stay);
+    } else {
+      stay.phase = phase;
+    }
+    stay.report(events);
     this.#releaseSlot(stay);
+  }
+
+  #keepInSight(stay: Stay): void {
+    if (this.#environment.countsAppliedReports) this.#lastReports.add(stay);
   }
 
   #endStay(stay: Stay): void {
     const { holdsSlot, phase } = stay;
-    stay.phase = "over";
+    stay.end();
     stay.endTrace("abandoned");
     this.#forget(stay);
     this.#deadlines.cancel(stay);

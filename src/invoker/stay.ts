@@ -1,4 +1,11 @@
-import type { AttemptFailure, DeploymentId, Future, InvocationId, InvocationTarget } from "#model";
+import type {
+  AttemptEvent,
+  AttemptFailure,
+  DeploymentId,
+  Future,
+  InvocationId,
+  InvocationTarget,
+} from "#model";
 import type { RetryPolicy } from "#schema";
 import type { AttemptStream } from "./attempt-stream.ts";
 import type { AttemptTrace } from "./attempt-tracer.ts";
@@ -24,7 +31,7 @@ export interface StayDriver {
  * | `running`     | has a slot and a stream                            | `recording`, `over`     |
  * | `recording`   | the failure is being stored                        | `backing-off`           |
  * | `backing-off` | waits for the time of the retry, or is held back   | `following`             |
- * | `over`        | nothing refers to it any more                      |                         |
+ * | `over`        | its last report is made, or it was aborted         |                         |
  */
 export class Stay implements Deadline, Waiting {
   readonly #driver: StayDriver;
@@ -34,6 +41,10 @@ export class Stay implements Deadline, Waiting {
   readonly target: InvocationTarget;
   phase: "following" | "ready" | "starting" | "running" | "recording" | "backing-off" | "over" =
     "following";
+  /** What it was doing when it came to its end. */
+  #lastPhase: InvokerStatus["phase"] | undefined;
+  /** Reports that its partition has not said to be applied. */
+  unappliedReports = 0;
 
   /** Attempts so far, the current one included. */
   attemptCount = 0;
@@ -102,6 +113,17 @@ export class Stay implements Deadline, Waiting {
     this.#driver.retry(this);
   }
 
+  report(events: readonly AttemptEvent[]): void {
+    this.unappliedReports++;
+    this.host.report(this.invocationId, this.token, events, this.target.scope);
+  }
+
+  /** Ends it; `status` goes on showing what it did last. */
+  end(): void {
+    this.#lastPhase = this.#printedPhase();
+    this.phase = "over";
+  }
+
   endTrace(...outcome: Parameters<AttemptTrace["end"]>): void {
     this.trace?.end(...outcome);
     this.trace = undefined;
@@ -114,7 +136,7 @@ export class Stay implements Deadline, Waiting {
   /** What introspection shows. */
   status(): InvokerStatus {
     return {
-      phase: this.#printedPhase(),
+      phase: this.#lastPhase ?? this.#printedPhase(),
       retryCount: this.attemptCount,
       lastStartAtMs: this.lastStartAtMs,
       nextRetryAtMs: this.nextRetryAtMs,
