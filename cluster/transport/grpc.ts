@@ -167,7 +167,9 @@ class DialedStream implements NodeStream {
     if (this.#isEnded) return;
     this.#isEnded = true;
     // A peer that does not read would keep the connection for as long as it takes to empty it.
-    this.#socket?.resetAndDestroy();
+    // Only a connection of TCP can be reset: a Unix socket has no port.
+    if (this.#socket?.remotePort === undefined) this.#socket?.destroy();
+    else this.#socket.resetAndDestroy();
     this.#stream.cancel();
     this.#client.close();
   }

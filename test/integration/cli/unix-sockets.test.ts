@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { NodeProcess } from "../../fixtures/node-process.ts";
+import { StetProcess } from "../../fixtures/stet-process.ts";
 
 const SOCKETS = [
   ["ingress.sock", "/restate/health"],
@@ -71,6 +72,16 @@ test("sockets alone open no port, and ports alone make no socket", async () => {
   node.spawn({ LISTEN_MODE: "tcp" });
   await node.whenListening();
   expect(SOCKETS.filter(([name]) => existsSync(join(path, name)))).toEqual([]);
+});
+
+test("a command that asks the node port over its socket ends without an error", async () => {
+  const node = await start("unix");
+  const { node: address } = await node.whenListening();
+
+  const command = new StetProcess(["nodes", "list", "--address", address]);
+
+  expect([await command.whenEnded(), command.errors]).toEqual([0, ""]);
+  expect(command.output).toMatch(/N1 .* n1 /);
 });
 
 test("a path that is too long for a socket stops only a server without ports", async () => {
