@@ -65,8 +65,12 @@ export default defineConfig({
     reporters: ["default", new SummaryReporter()],
     passWithNoTests: true,
     pool: "forks",
-    // No server that a test starts asks the metadata service of this machine for credentials.
-    env: { AWS_EC2_METADATA_DISABLED: "true" },
+    env: {
+      // No server that a test starts asks the metadata service of this machine for credentials.
+      AWS_EC2_METADATA_DISABLED: "true",
+      // Workers, and the threads and programs that tests start, strip and compile a file once.
+      NODE_COMPILE_CACHE: `${root}node_modules/.cache/compiled`,
+    },
     execArgv: [NO_NEW_WRAPPERS],
     projects: [
       {
