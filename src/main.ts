@@ -13,6 +13,9 @@ import { createProgram, runProgram } from "./cli/program.ts";
 import type { TestServerRequest } from "./cli/test-server-command.ts";
 import { BUILD } from "./version.ts";
 
+/** What this run adds to the code that is kept compiled, if it is a command that succeeds. */
+let kindOfCommand: "command" | "node-port-command" = "command";
+
 const program = createProgram({
   version: BUILD,
   runServer,
@@ -26,6 +29,7 @@ const program = createProgram({
     openCalls,
     onExit: (exitCode) => {
       process.exitCode = exitCode;
+      if (exitCode === 0) import.meta.keepCompiled?.(kindOfCommand);
     },
     pause: async (durationMs) => {
       await sleep(durationMs);
@@ -124,6 +128,7 @@ async function serveTests(request: TestServerRequest): Promise<void> {
 
 /** Loaded on demand: help and mistakes need no connection. */
 async function openCalls(options: { readonly connectTimeoutMs: number }) {
+  kindOfCommand = "node-port-command";
   const { openOperatorCalls } = await import("./cli/operator/operator-calls.ts");
   const { toolSecurity } = await import("./tls/tool-security.ts");
   return openOperatorCalls({ ...options, security: toolSecurity(process.env) });

@@ -16,6 +16,7 @@ import {
   createMetrics,
   systemClock,
 } from "#telemetry";
+import { inlineMore, withUsualInlining } from "./cli/inlining.ts";
 import type { ServerRequest } from "./cli/program.ts";
 import { countAutoThreads, readMachineSize } from "./machine/auto-threads.ts";
 import { runMachine, runsSeveralNodes } from "./machine/machine.ts";
@@ -128,7 +129,10 @@ export async function serve(request: ServerRequest, companion?: Companion): Prom
   logger.info("Node is ready", { ...node.addresses, startMs });
   companion?.onReady(node);
   link?.open(askClusterOf(node));
-  backgroundScheduler.after(COMPILED_AFTER_MS, () => import.meta.keepCompiled?.());
+  inlineMore();
+  backgroundScheduler.after(COMPILED_AFTER_MS, () => {
+    withUsualInlining(() => import.meta.keepCompiled?.("node"));
+  });
   await stop;
   return await closeWithin(node, shutdownTimeoutMs, logger);
 }

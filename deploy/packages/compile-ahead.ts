@@ -1,31 +1,50 @@
 /** What V8 compiles of the server, made before a package is installed where nobody may write. */
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 import { ROOT } from "./places.ts";
 
 const TIMEOUT_MS = 120_000;
 const POLL_MS = 100;
+const LAUNCHER = join(ROOT, "src", "cli", "launcher.js");
+const COMPILED = join(ROOT, ".build", `compiled-${process.version}-${process.arch}`);
+/** Kinds of runs, as `src/cli/load-build.js` notes them in the header of that file. */
+const KINDS = { at: 8, node: 0b001, all: 0b111 };
 
-/** Lets a node of this build run until it has kept what was compiled. Returns the path. */
+/**
+ * Runs a node and commands of this build until they have kept what was compiled, so that no later
+ * run has anything to add to the installed file. Returns its path.
+ */
 export async function compileAhead(): Promise<string> {
-  const compiled = join(ROOT, ".build", `compiled-${process.version}-${process.arch}`);
-  if (existsSync(compiled)) return compiled;
+  if (has(KINDS.all)) return COMPILED;
+  // The node below then says by this file that it is ready.
+  rmSync(COMPILED, { force: true });
   const folder = mkdtempSync(join(tmpdir(), "stet-compile-"));
-  const launcher = join(ROOT, "src", "cli", "launcher.js");
-  const words = ["server", "--base-dir", folder, "--listen-mode", "unix"];
-  const node = spawn(launcher, words, { cwd: folder, stdio: "ignore" });
+  const place = ["--listen-mode", "unix", "--bind-ip", "127.0.0.1"];
+  const words = ["server", "--base-dir", folder, "--node-name", "n", ...place];
+  const node = spawn(LAUNCHER, words, { cwd: folder, stdio: "ignore" });
   const ended = once(node, "exit");
-  const giveUpAtMs = Date.now() + TIMEOUT_MS;
-  while (!existsSync(compiled) && node.exitCode === null && Date.now() < giveUpAtMs) {
-    await sleep(POLL_MS);
+  try {
+    const giveUpAtMs = Date.now() + TIMEOUT_MS;
+    while (!has(KINDS.node) && node.exitCode === null && Date.now() < giveUpAtMs) {
+      await sleep(POLL_MS);
+    }
+    const run = (...command: string[]) => promisify(execFile)(LAUNCHER, command);
+    await run("services", "list", "--admin", `unix:${join(folder, "n", "admin.sock")}`);
+    await run("nodes", "list", "--address", `unix:${join(folder, "n", "fabric.sock")}`);
+  } finally {
+    node.kill();
+    await ended;
+    rmSync(folder, { recursive: true, force: true });
   }
-  node.kill();
-  await ended;
-  rmSync(folder, { recursive: true, force: true });
-  if (!existsSync(compiled)) throw new Error(`A node of this build has not made "${compiled}"`);
-  return compiled;
+  if (!has(KINDS.all)) throw new Error(`This build has not made "${COMPILED}"`);
+  return COMPILED;
+}
+
+function has(kinds: number): boolean {
+  return existsSync(COMPILED) && (readFileSync(COMPILED).readUInt32LE(KINDS.at) & kinds) === kinds;
 }

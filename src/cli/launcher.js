@@ -5,8 +5,7 @@
 ":" //; for each in "$root"/node_modules "$root"/..; do
 ":" //; [ -x "$each/node-linux-$cpu/bin/node" ] && bin=$each/node-linux-$cpu/bin; done
 ":" //; export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX:-2}" UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-8}"
-":" //; set -- --max-inlined-bytecode-size-cumulative=1840 "$0" "$@"
-":" //; exec "${bin:+$bin/}node" --max-semi-space-size=32 --max-inlined-bytecode-size=920 "$@"
+":" //; exec "${bin:+$bin/}node" --max-semi-space-size=32 "$0" "$@"
 
 // Runs the bundled server under the Node that this package brings along, whatever Node is installed.
 //
@@ -18,21 +17,20 @@
 // Few arenas keep 100 MB of a busy server from being reserved for no gain in speed. The young
 // generation holds what a busy server allocates in a fifth of a second: by then most of it is written
 // and gone, and is never copied. With half of it calls cost a tenth more; twice as much would add 100
-// MB of memory for little. Functions are inlined up to twice the usual size: a call passes through
-// hundreds of small ones, and costs up to a tenth less. The log's writes share the thread pool with
-// the store's reads; with the pool's default of 4 threads a long scan would make them wait.
-import { spawn } from "node:child_process";
-import { existsSync, readFileSync, realpathSync } from "node:fs";
-import { dirname, join } from "node:path";
-import process from "node:process";
-import { fileURLToPath, pathToFileURL } from "node:url";
+// MB of memory for little. The log's writes share the thread pool with the store's reads; with the
+// pool's default of 4 threads a long scan would make them wait. Most other flags of V8 would slow
+// down each start: see `inlining.ts`.
+import { createRequire } from "node:module";
+
+// To import a module of Node loads all that it can lead to.
+const require = createRequire(import.meta.url);
+const { existsSync, readFileSync, realpathSync } = require("node:fs");
+const { dirname, join } = require("node:path");
+const process = require("node:process");
+const { fileURLToPath, pathToFileURL } = require("node:url");
 
 const NODE_MAJOR_MIN = 24;
-const NODE_FLAGS = [
-  "--max-semi-space-size=32",
-  "--max-inlined-bytecode-size=920",
-  "--max-inlined-bytecode-size-cumulative=1840",
-];
+const NODE_FLAGS = ["--max-semi-space-size=32"];
 const FORWARDED_SIGNALS = ["SIGTERM", "SIGINT", "SIGHUP", "SIGUSR1"];
 
 const launcher = fileURLToPath(import.meta.url);
@@ -50,7 +48,7 @@ function findPackagedNode() {
 function restartUnder(binary) {
   const parameters = [...NODE_FLAGS, launcher, ...process.argv.slice(2)];
   if (process.execve !== undefined) process.execve(binary, [binary, ...parameters], process.env);
-  const child = spawn(binary, parameters, { stdio: "inherit" });
+  const child = require("node:child_process").spawn(binary, parameters, { stdio: "inherit" });
   for (const signal of FORWARDED_SIGNALS) {
     process.on(signal, () => {
       // A terminal sends its interrupt to both; a second one would make the server stop at once.

@@ -3,51 +3,63 @@
 //
 // What was compiled lies beside the build, for the Node that did it. It counts only for the very
 // text that it was made of; V8 itself refuses what was made under other flags. Whoever may not
-// write there compiles with each start.
-const { readFileSync, renameSync, rmSync, writeFileSync } = process.getBuiltinModule("node:fs");
+// write there compiles with each start. Nodes and commands use different parts of the code: the
+// first run of each kind adds its own.
+const fs = process.getBuiltinModule("node:fs");
 const { createRequire } = process.getBuiltinModule("node:module");
 const { Script } = process.getBuiltinModule("node:vm");
 const { crc32 } = process.getBuiltinModule("node:zlib");
 
-/** Checksums of the code and of what was compiled of it. */
-const HEADER_BYTES = 8;
+/** Checksums of the code and of what was compiled of it, and a bit for each kind of run in it. */
+const HEADER_BYTES = 16;
+const KINDS = ["node", "command", "node-port-command"];
 
 const filename = `${import.meta.dirname}/stet-code.mjs`;
 const compiledFile = `${import.meta.dirname}/compiled-${process.version}-${process.arch}`;
 
-const code = readFileSync(filename);
+const code = fs.readFileSync(filename);
 const codeSum = crc32(code);
-const script = new Script(code.latin1Slice(), {
-  filename,
-  cachedData: readCompiled(),
-});
-const isCompiled = script.cachedDataRejected === false;
+let { script, keptKinds } = compile(readCompiled());
 
 script.runInThisContext()(import.meta.url, createRequire(import.meta.url), keepCompiled);
 
+function compile(found) {
+  const script = new Script(code.latin1Slice(), { filename, cachedData: found?.compiled });
+  return { script, keptKinds: script.cachedDataRejected === false ? found.kinds : 0 };
+}
+
 function readCompiled() {
   try {
-    const file = readFileSync(compiledFile);
+    const file = fs.readFileSync(compiledFile);
     const compiled = file.subarray(HEADER_BYTES);
     const isWhole = file.readUInt32LE(0) === codeSum && file.readUInt32LE(4) === crc32(compiled);
-    return isWhole ? compiled : undefined;
+    return isWhole ? { compiled, kinds: file.readUInt32LE(8) } : undefined;
   } catch {
     return undefined;
   }
 }
 
-/** Keeps what has been compiled so far for the next start, unless this one had it already. */
-function keepCompiled() {
-  if (isCompiled) return;
-  const compiled = script.createCachedData();
-  const header = Buffer.alloc(HEADER_BYTES);
-  header.writeUInt32LE(codeSum, 0);
-  header.writeUInt32LE(crc32(compiled), 4);
+/** Keeps what has been compiled so far for the next start, unless a run of this kind has. */
+function keepCompiled(kind) {
+  const kinds = keptKinds | (1 << KINDS.indexOf(kind));
+  if (kinds === keptKinds) return;
+  keptKinds = kinds;
   const unfinished = `${compiledFile}.${process.pid}`;
   try {
-    writeFileSync(unfinished, Buffer.concat([header, compiled]));
-    renameSync(unfinished, compiledFile);
+    // Fails before the work is done where nothing may be written.
+    fs.writeFileSync(unfinished, "");
   } catch {
-    rmSync(unfinished, { force: true });
+    return;
+  }
+  try {
+    const compiled = script.createCachedData();
+    const header = Buffer.alloc(HEADER_BYTES);
+    header.writeUInt32LE(codeSum, 0);
+    header.writeUInt32LE(crc32(compiled), 4);
+    header.writeUInt32LE(kinds, 8);
+    fs.writeFileSync(unfinished, Buffer.concat([header, compiled]));
+    fs.renameSync(unfinished, compiledFile);
+  } catch {
+    fs.rmSync(unfinished, { force: true });
   }
 }

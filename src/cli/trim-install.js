@@ -2,10 +2,9 @@
 // what package managers install is for other platforms, or for those who compile against Node. No
 // script of this package does it, since package managers ask their users first, or refuse. Whatever
 // fails here, such as for lack of rights, the package works.
-import { existsSync, readdirSync, rmSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
-import process from "node:process";
-import { fileURLToPath } from "node:url";
+const { existsSync, readdirSync, rmSync } = process.getBuiltinModule("node:fs");
+const { basename, dirname, join } = process.getBuiltinModule("node:path");
+const { fileURLToPath } = process.getBuiltinModule("node:url");
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
 const platform = `${process.platform}-${process.arch}`;

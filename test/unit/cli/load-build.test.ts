@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { beforeEach, expect, onTestFinished, test } from "vitest";
+import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 
 const LOADER = join(import.meta.dirname, "..", "..", "..", "src", "cli", "load-build.js");
 const COMPILED = `compiled-${process.version}-${process.arch}`;
@@ -23,7 +23,7 @@ function build(word: string): void {
     const stamp = () => readdirSync(__folder).filter((name) => name.startsWith("compiled-"))
       .map((name) => statSync(__folder + "/" + name).ino).join();
     const before = stamp();
-    keepCompiled();
+    keepCompiled(process.env.KIND ?? "node");
     console.log("${word}", before === stamp() ? "compiled" : "anew");
   })`;
   const text = code.replaceAll("__folder", JSON.stringify(folder));
@@ -43,6 +43,18 @@ test("what was compiled is used again, until the build or the flags are others",
   expect(run()).toBe("two anew");
   expect(run()).toBe("two compiled");
   expect(run("--max-inlined-bytecode-size=920")).toBe("two anew");
+});
+
+test("the first run of each kind adds what it has compiled", () => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const kinds = ["command", "node", "command", "node-port-command", "node", "node-port-command"];
+
+  const runs = kinds.map((kind) => {
+    vi.stubEnv("KIND", kind);
+    return run().replace("one ", "");
+  });
+
+  expect(runs).toEqual(["anew", "anew", "compiled", "anew", "compiled", "compiled"]);
 });
 
 test("what is damaged or cut is compiled again", () => {

@@ -1,0 +1,39 @@
+import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import process from "node:process";
+import { expect, test } from "vitest";
+
+const FOLDER = join(import.meta.dirname, "..", "..", "..", "src", "cli");
+
+/** Prints the tag that V8 compares before it takes compiled code, with each call of `tell`. */
+function tagsOf(code: string, flags: readonly string[] = []): string[] {
+  const program = `
+    import { cachedDataVersionTag } from "node:v8";
+    import { inlineMore, withUsualInlining } from ${JSON.stringify(join(FOLDER, "inlining.ts"))};
+    const tell = () => console.log(String(cachedDataVersionTag()));
+    ${code}`;
+  const words = [...flags, "--input-type=module", "--eval", program];
+  return execFileSync(process.execPath, words, { encoding: "utf8" }).trim().split("\n");
+}
+
+test("a node inlines twice as much, and keeps compiled code that a plain start takes", () => {
+  const doubled = [
+    "--max-inlined-bytecode-size=920",
+    "--max-inlined-bytecode-size-cumulative=1840",
+  ];
+  const [more] = tagsOf("tell()", doubled);
+
+  const [usual, ...later] = tagsOf("tell(); inlineMore(); tell(); withUsualInlining(tell); tell()");
+
+  expect(more).not.toBe(usual);
+  expect(later).toEqual([more, usual, more]);
+});
+
+test("the flags of the launcher leave Node the compiled code of its own modules", () => {
+  const launcher = readFileSync(join(FOLDER, "launcher.js"), "utf8");
+  const flags = launcher.match(/--[\w-]+=\d+/g) ?? [];
+
+  expect(flags).not.toEqual([]);
+  expect(tagsOf("tell()", flags)).toEqual(tagsOf("tell()"));
+});
