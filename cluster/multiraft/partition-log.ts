@@ -1,3 +1,12 @@
+import type { CommittedEntry } from "./state-machine.ts";
+
+/** Some entries of a log, as its state machine has got them. */
+export interface CommittedPage {
+  readonly entries: readonly CommittedEntry[];
+  /** Where the next page begins behind. */
+  readonly lastIndex: number;
+}
+
 /** What became of a proposal: see `PartitionLog.propose`. */
 export type ProposeResult = "accepted" | "not-leader" | "overloaded" | "storage-full";
 
@@ -34,6 +43,11 @@ export interface PartitionLog {
    * @throws ClusterError `NOT_LEADER` when leadership is unknown or lost meanwhile
    */
   readIndex(): Promise<number>;
+  /**
+   * Reads the next entries behind `after`, at most up to `upTo`, which must be committed. Undefined
+   * if the log was cut there.
+   */
+  read(after: number, upTo: number): CommittedPage | undefined;
   /** Asks the leader to hand over to the replica on `nodeId`; no effect when it cannot. */
   transferLeadership(nodeId: number): void;
   /** States that the store has durably flushed everything up to `index`: the log below may go. */

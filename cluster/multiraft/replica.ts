@@ -19,10 +19,11 @@ import { createCore } from "./core.ts";
 import { GroupMembers } from "./group-members.ts";
 import { LeaderLoss } from "./leader-loss.ts";
 import { Leadership } from "./leadership.ts";
-import type { PartitionLog, ProposeResult } from "./partition-log.ts";
+import type { CommittedPage, PartitionLog, ProposeResult } from "./partition-log.ts";
 import { ProposalQueue } from "./proposal-queue.ts";
 import { Quiescence } from "./quiescence.ts";
 import { ElectionWatch, observeApply } from "./raft-metrics.ts";
+import { readCommitted } from "./read-committed.ts";
 import { notLeader, ReadWaiters } from "./read-waiters.ts";
 import { releaseEntries } from "./release-entries.ts";
 import type { ReplicaHost } from "./replica-host.ts";
@@ -140,7 +141,6 @@ export class Replica implements PartitionLog {
   }
 
   status(): ReplicaStatus {
-    const { applier } = this.#parts ?? {};
     return {
       ...coreStatusOf(this.log, this.#node),
       group: this.group,
@@ -149,7 +149,7 @@ export class Replica implements PartitionLog {
       applied: this.appliedIndex,
       confState: this.log.confStateAt(this.appliedIndex),
       isQuiescent: this.isQuiescent,
-      isRestoring: this.#recovering !== undefined || applier?.isRestoring === true,
+      isRestoring: this.#recovering !== undefined || this.#parts?.applier.isRestoring === true,
       isStopped: this.#isStopped,
       failure: this.#failure,
     };
@@ -214,9 +214,12 @@ export class Replica implements PartitionLog {
       return Promise.reject(notLeader(this.group));
     }
     this.#host.metrics.reads.add();
-    const promise = this.#reads.add();
     this.#host.schedule(this);
-    return promise;
+    return this.#reads.add();
+  }
+
+  read(after: number, upTo: number): CommittedPage | undefined {
+    return readCommitted(this.log, after, upTo);
   }
 
   transferLeadership(nodeId: number): void {
@@ -229,8 +232,7 @@ export class Replica implements PartitionLog {
   }
 
   compact(index: number): void {
-    const isCut = this.#compaction.flushed(Math.min(index, this.appliedIndex));
-    if (!isCut) return;
+    if (!this.#compaction.flushed(Math.min(index, this.appliedIndex))) return;
     this.#host.metrics.logTruncations.add();
     this.#host.schedule(this);
   }

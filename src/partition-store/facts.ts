@@ -29,6 +29,13 @@ const OWN_RULES: StoredFormat = { formatVersion: 4, minReaderVersion: 4 };
 const OWN_RULES_SINCE = 3;
 const FIRST_FORMAT_VERSION = 1;
 
+/** Where a cut through all partitions passes through this one; see `src/backups`. */
+export interface Cut {
+  readonly number: number;
+  /** The last log index before it. */
+  readonly index: number;
+}
+
 /** Numbers of a partition that every flush writes, in one row. */
 export interface Facts extends StoredFormat {
   readonly appliedIndex: number;
@@ -39,6 +46,8 @@ export interface Facts extends StoredFormat {
   readonly outboxTruncatedTo: number;
   /** Latest due time that a schedule has called for; undefined if none has. */
   readonly schedulesCalledUpToMs: number | undefined;
+  /** The last one; undefined in a cluster that has made no backup. */
+  readonly cut?: Cut | undefined;
 }
 
 const format = {
@@ -56,6 +65,7 @@ export const factsCodec = message<Facts>({
   rules: repeated(4, ruleCodec),
   outboxTruncatedTo: field(5, uint),
   schedulesCalledUpToMs: optional(8, uint),
+  cut: optional(9, message<Cut>({ number: field(1, uint), index: field(2, uint) })),
   ...format,
 });
 

@@ -8,11 +8,14 @@
 export { type CacheRooms, cacheRooms } from "./cache-rooms.ts";
 export { ChangeNotes, type NotedState } from "./change-notes.ts";
 export type { ChangeRows } from "./change-rows.ts";
+export type { Cut } from "./facts.ts";
 export { CacheRoom } from "./generational-cache.ts";
+export { BLOCKS, type Block, blockOf, readBlocks } from "./image-blocks.ts";
 export { instancePartitionKey, partitionRange, splitInstance } from "./keys.ts";
 export { preparePartition, wipePartition } from "./marker.ts";
 export { partitionDigest } from "./partition-digest.ts";
 export {
+  countRows,
   emptyImageAfterLoss,
   imageAfterLoss,
   PartitionImage,

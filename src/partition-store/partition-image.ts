@@ -2,25 +2,22 @@
  * The tables of a partition as a stream of bytes: what one replica sends to another, and what an
  * export keeps.
  *
- * A sequence of blocks: kind (1 byte), length and CRC-32 of the body (4 bytes each), body. The
- * first names the format and the applied index; those that follow hold rows in order of their keys,
- * as length and key (without the partition), length and value; the last one the number of rows.
+ * A sequence of blocks. The first names the format and the applied index; those that follow hold
+ * rows in order of their keys, as length and key (without the partition), length and value; the
+ * last one the number of rows.
  */
-import { crc32 } from "node:zlib";
 import { assert } from "#base/assert";
 import { ByteReader, WireFormatError } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
 import { decode, encode } from "#base/wire-codec";
 import type { KeyValueEngine, KeyValueSnapshot } from "#engine";
 import { type Facts, factsCodec, INITIAL_FACTS } from "./facts.ts";
+import { BLOCKS, blockOf, readBlocks } from "./image-blocks.ts";
 import { partitionRange, TABLES, tablePrefix } from "./keys.ts";
 import { sequenceAfterLoss } from "./set-backs.ts";
 
-const HEAD = 1;
-const ROWS = 2;
-const END = 3;
+const { head: HEAD, rows: ROWS, end: END } = BLOCKS;
 const FORMAT = "stet-partition-1";
-const BLOCK_HEAD_BYTES = 9;
 /** Bytes of rows after which a block ends; one row may be larger. */
 const BLOCK_BYTES = 128 * 1024;
 /** What the facts may grow by when their numbers do. */
@@ -32,13 +29,6 @@ const PARTITION_BYTES = 2;
 export interface ImageRow {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-}
-
-interface Block {
-  readonly kind: number;
-  readonly body: Uint8Array;
-  /** The block as it is in the image. */
-  readonly bytes: Uint8Array;
 }
 
 interface ReadBlock {
@@ -74,18 +64,33 @@ export class PartitionImage {
 
   /** The image in pieces of about 128 KiB, or of one row if that is larger. */
   async *chunks(): AsyncGenerator<Uint8Array> {
+    for await (const { bytes } of this.blocks(() => false)) yield bytes;
+  }
+
+  /**
+   * The same, divided into parts. The last block is a part of its own.
+   *
+   * @param startsPart is asked about each row in turn, with its table first in the key
+   */
+  async *blocks(
+    startsPart: (key: Uint8Array, rowBytes: number) => boolean,
+  ): AsyncGenerator<{ readonly bytes: Uint8Array; readonly endsPart: boolean }> {
     const writer = new ByteWriter(2 * BLOCK_BYTES);
-    yield headOf(this.index);
+    yield { bytes: headOf(this.index), endsPart: false };
     let rowCount = 0;
-    for await (const { key, value } of this.#snapshot.iterate(partitionRange(this.#partitionId))) {
-      writer.writeBytes(key.subarray(PARTITION_BYTES));
-      writer.writeBytes(value);
+    for await (const row of this.#snapshot.iterate(partitionRange(this.#partitionId))) {
+      const key = row.key.subarray(PARTITION_BYTES);
+      const endsPart = startsPart(key, key.length + row.value.length) && rowCount > 0;
+      if (endsPart || writer.length >= BLOCK_BYTES) {
+        yield { bytes: blockOf(ROWS, writer.finish()), endsPart };
+      }
+      writer.writeBytes(key);
+      writer.writeBytes(row.value);
       rowCount++;
-      if (writer.length >= BLOCK_BYTES) yield blockOf(ROWS, writer.finish());
     }
-    if (writer.length > 0) yield blockOf(ROWS, writer.finish());
+    if (writer.length > 0) yield { bytes: blockOf(ROWS, writer.finish()), endsPart: true };
     writer.writeVarint(rowCount);
-    yield blockOf(END, writer.finish());
+    yield { bytes: blockOf(END, writer.finish()), endsPart: true };
   }
 
   close(): Promise<void> {
@@ -115,6 +120,13 @@ export async function* verifyImage(
   index: number,
 ): AsyncGenerator<Uint8Array> {
   for await (const { bytes } of readRows(chunks, index)) yield bytes;
+}
+
+/** Reads a whole image, and counts its rows. @throws WireFormatError as `readImage` */
+export async function countRows(chunks: AsyncIterable<Uint8Array>, index: number): Promise<number> {
+  let count = 0;
+  for await (const { rows } of readRows(chunks, index)) count += rows.length;
+  return count;
 }
 
 async function* readRows(
@@ -209,42 +221,4 @@ function checkHead(reader: ByteReader, expected: number): void {
   const index = reader.readVarint();
   if (index === expected) return;
   throw new WireFormatError(`A partition image is of index ${index}, not of ${expected}`);
-}
-
-/** Puts blocks together from chunks that may be cut anywhere. */
-async function* readBlocks(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Block> {
-  let parts: Uint8Array[] = [];
-  let length = 0;
-  let needed = BLOCK_HEAD_BYTES;
-  for await (const chunk of chunks) {
-    parts.push(chunk);
-    length += chunk.length;
-    while (length >= needed) {
-      const joined = parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts);
-      const end = BLOCK_HEAD_BYTES + new DataView(joined.buffer, joined.byteOffset).getUint32(1);
-      if (length >= end) yield readBlock(joined.subarray(0, end));
-      const isWhole = length >= end;
-      parts = [isWhole ? joined.subarray(end) : joined];
-      length = isWhole ? length - end : length;
-      needed = isWhole ? BLOCK_HEAD_BYTES : end;
-    }
-  }
-  if (length > 0) throw new WireFormatError("A partition image ends within a block");
-}
-
-function readBlock(block: Uint8Array): Block {
-  const body = block.subarray(BLOCK_HEAD_BYTES);
-  const view = new DataView(block.buffer, block.byteOffset);
-  if (view.getUint32(5) !== crc32(body)) throw new WireFormatError("A partition image is damaged");
-  return { kind: view.getUint8(0), body, bytes: block };
-}
-
-function blockOf(kind: number, body: Uint8Array): Uint8Array {
-  const block = new Uint8Array(BLOCK_HEAD_BYTES + body.length);
-  const view = new DataView(block.buffer);
-  view.setUint8(0, kind);
-  view.setUint32(1, body.length);
-  view.setUint32(5, crc32(body));
-  block.set(body, BLOCK_HEAD_BYTES);
-  return block;
 }

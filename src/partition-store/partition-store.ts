@@ -26,7 +26,7 @@ import type {
 } from "#state-machine";
 import type { EndedRequests } from "./ended-requests.ts";
 import { EventTable } from "./event-table.ts";
-import { type Facts, FactsRows, INITIAL_FACTS } from "./facts.ts";
+import { type Cut, type Facts, FactsRows, INITIAL_FACTS } from "./facts.ts";
 import { invocationFormat, isResting, scheduleFormat, sinkPageFormat } from "./formats.ts";
 import { IndexTables } from "./index-tables.ts";
 import { InstanceTables } from "./instance-tables.ts";
@@ -504,6 +504,14 @@ export class PartitionStore implements PartitionState {
   truncateOutbox(upTo: number): void {
     this.#outbox.truncate(this.#facts, upTo);
     if (upTo > this.#facts.outboxTruncatedTo) this.#changeFacts({ outboxTruncatedTo: upTo });
+  }
+
+  get cut(): Cut | undefined {
+    return this.#facts.cut;
+  }
+
+  passCut(number: number, index: number): void {
+    if (number > (this.cut?.number ?? 0)) this.#changeFacts({ cut: { number, index } });
   }
 
   deduplicationSequence(producer: number): number {

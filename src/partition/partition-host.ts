@@ -19,7 +19,6 @@ import {
   PartitionStore,
   PartitionTables,
   preparePartition,
-  restorePartition,
   StoreFlusher,
   wipePartition,
 } from "#partition-store";
@@ -27,6 +26,7 @@ import { allows, NEWEST_FORMAT } from "#records/formats";
 import type { SchemaView } from "#schema";
 import type { Sealing } from "#sealing";
 import type { PartitionRule } from "#state-machine";
+import { restoreImage } from "./backup/restore-image.ts";
 import { acceptedFirst, type Caller } from "./caller.ts";
 import { ChangeDesk } from "./changes/change-desk.ts";
 import { ChangeFeed, type InvocationChanges } from "./changes/change-feed.ts";
@@ -50,7 +50,11 @@ import { LogCompaction } from "./log-compaction.ts";
 import { type PartitionMetrics, requestStatusOf } from "./partition-metrics.ts";
 import { type PartitionImages, PartitionProcessor } from "./processor.ts";
 import { RetainedCounter } from "./retained-counter.ts";
-import { type PartitionPeers, PartitionRouter } from "./routing/partition-router.ts";
+import {
+  isToldByTarget,
+  type PartitionPeers,
+  PartitionRouter,
+} from "./routing/partition-router.ts";
 
 export interface PartitionHostOptions extends Pick<LeaderServices, "tracer"> {
   readonly engine: KeyValueEngine;
@@ -513,7 +517,8 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
       },
       restore: async (store, chunks, index) => {
         await this.#flusher.remove(store);
-        await restorePartition(engine, partitionId, { chunks, index });
+        const isLocal = (id: InvocationId) => this.partitionOf(id) === partitionId;
+        await restoreImage({ engine, partitionId, isLocal }, { chunks, index });
         return this.#openStore(partitionId);
       },
     };
@@ -581,20 +586,5 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
       for (const node of verdict.nodes) void this.#router.quarantine(node, { partitionId, index });
     }
     this.#options.onDigestReport?.(report);
-  }
-}
-
-/** True if a request can be repeated without its own id; others could take effect twice. */
-function isToldByTarget(request: PartitionRequest): boolean {
-  switch (request.kind) {
-    case "append-invocation":
-      return request.fresh;
-    case "append-audit":
-    case "attach-invocation":
-    case "get-invocation-output":
-    case "peek-promise":
-      return true;
-    default:
-      return false;
   }
 }

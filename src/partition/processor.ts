@@ -1,32 +1,13 @@
 import { assert } from "#base/assert";
 import type { Logger } from "#base/logger";
-import type {
-  CommittedEntry,
-  LeadershipChange,
-  PartitionLog,
-  SnapshotSource,
-  StateMachine,
-} from "#cluster";
+import type { CommittedEntry, LeadershipChange, PartitionLog, StateMachine } from "#cluster";
 import { ServerError } from "#errors";
-import {
-  type InvocationId,
-  type InvocationTarget,
-  instanceOf,
-  isExclusive,
-  isWorkflowRun,
-} from "#model";
-import type { PartitionStore } from "#partition-store";
+import type { InvocationId } from "#model";
+import type { Cut, PartitionImage, PartitionStore } from "#partition-store";
 import { decodeRecord, encodeRecord } from "#records/command-codec";
 import { payloadBytesOf } from "#records/payload-bytes";
-import {
-  apply,
-  type Command,
-  type CommandOf,
-  type Effect,
-  type LogRecord,
-  receiverOf,
-  standingOf,
-} from "#state-machine";
+import { apply, type Command, type CommandOf, type Effect, type LogRecord } from "#state-machine";
+import type { LogTap } from "./backup/log-tap.ts";
 import type { Caller } from "./caller.ts";
 import type { PartitionReply, PartitionRequest } from "./client.ts";
 import { DigestBook } from "./digest/digest-book.ts";
@@ -36,9 +17,9 @@ import type { LeaderServices } from "./leadership/leader-services.ts";
 import type { DeliveryOutcome } from "./leadership/outbox-shuffle.ts";
 import { PartitionLeader } from "./leadership/partition-leader.ts";
 import { LARGE_BYTES } from "./leadership/room-queue.ts";
+import { loadNamedRows } from "./named-rows.ts";
 import type { RecordTrace } from "./partition-tracer.ts";
 import { readAhead } from "./read-ahead.ts";
-import { loadScheduled, namesSchedules } from "./scheduled-rows.ts";
 
 export interface ProcessorOptions {
   readonly log: PartitionLog;
@@ -53,7 +34,7 @@ export interface ProcessorOptions {
 /** Takes and restores images of whole partitions. */
 export interface PartitionImages {
   /** Takes an image of what is applied. */
-  take(): Promise<SnapshotSource>;
+  take(): Promise<PartitionImage>;
   /** Replaces all tables by an image, and opens them. */
   restore(
     store: PartitionStore,
@@ -108,6 +89,8 @@ export class PartitionProcessor implements StateMachine {
   readonly #options: ProcessorOptions;
   /** Digests of states that replicas are compared at. */
   readonly digests = new DigestBook();
+  /** Gets the records from now on, until this replica stops leading. */
+  tap: LogTap | undefined;
   readonly #trace: RecordTrace | undefined;
   /** In the order in which they are committed. */
   #proposed: Proposed[] = [];
@@ -154,24 +137,16 @@ export class PartitionProcessor implements StateMachine {
     let bytes = 0;
     for (const { data } of entries) bytes += data.length;
     const start = { from: 0, loads: 0, end: { lastIndex, bytes } };
-    const missing = this.#missingInvocations(records);
-    const instances = this.#missingInstances(records);
-    const hasSchedules = records.some(({ record }) => namesSchedules(record.command));
-    if (missing.length + instances.length === 0 && !hasSchedules) {
-      return this.#applyFrom(records, start);
-    }
-    const store = this.#store;
-    const commands = hasSchedules ? records.map(({ record }) => record.command) : [];
-    return Promise.all([
-      store.loadInvocations(missing),
-      store.loadInstances(instances),
-      hasSchedules ? loadScheduled(commands, store) : undefined,
-    ]).then(() => this.#applyFrom(records, start));
+    this.tap?.push(entries);
+    const loading = loadNamedRows(records, this.#store);
+    if (loading === undefined) return this.#applyFrom(records, start);
+    return loading.then(() => this.#applyFrom(records, start));
   }
 
   onLeadership(change: LeadershipChange): void {
     this.#leader?.close();
     this.#leader = undefined;
+    this.tap = undefined;
     this.#loseProposed();
     // A node that stops may still be elected; it leads no more.
     if (change.isLeader && !this.#isClosed) this.#lead(change.term);
@@ -236,6 +211,19 @@ export class PartitionProcessor implements StateMachine {
     return true;
   }
 
+  /**
+   * Passes a cut, unless a message has made the partition pass it before; resolves with its last.
+   * Rejects with `PARTITION_NOT_LEADER`, also while the log has no room.
+   */
+  markCut(cut: number): Promise<Cut> {
+    return new Promise((resolve, reject) => {
+      const refuse = () => reject(this.#notLeader());
+      const answer = () => resolve(this.#store.cut as Cut);
+      const command = { kind: "mark-cut", cut } as const;
+      if (!this.isLeader || this.#propose(command, answer, refuse) !== "accepted") refuse();
+    });
+  }
+
   /** Called by the log when it takes proposals again. */
   onRoom(): void {
     this.#leader?.onRoom();
@@ -282,7 +270,7 @@ export class PartitionProcessor implements StateMachine {
     return this.#store.noteSetBack(lastIndex, this.#options.services.clock.nowMs());
   }
 
-  snapshot(): Promise<SnapshotSource> {
+  snapshot(): Promise<PartitionImage> {
     return this.#options.images.take();
   }
 
@@ -334,61 +322,6 @@ export class PartitionProcessor implements StateMachine {
     if (proposals[0]?.data === data) return proposals.shift();
     const index = proposals.findIndex((proposed) => isSameData(proposed.data, data));
     return index < 0 ? undefined : proposals.splice(index, 1)[0];
-  }
-
-  #missingInvocations(records: readonly Decoded[]): InvocationId[] {
-    const store = this.#store;
-    const missing: InvocationId[] = [];
-    for (const { record } of records) {
-      this.#markMinted(record.command);
-      forEachInvocation(record.command, (id) => {
-        if (!store.isInvocationLoaded(id)) missing.push(id);
-      });
-    }
-    return missing;
-  }
-
-  /** Keyed instances whose lock a request certainly looks at. */
-  #missingInstances(records: readonly Decoded[]): string[] {
-    const missing: string[] = [];
-    const visit = (target: InvocationTarget): void => {
-      if (!isExclusive(target)) return;
-      const instance = instanceOf(target);
-      if (!this.#store.isInstanceLoaded(instance)) missing.push(instance);
-    };
-    for (const { record } of records) {
-      const { command } = record;
-      if (command.kind === "invoke") visit(command.request.target);
-      if (command.kind === "ingest") for (const { request } of command.calls) visit(request.target);
-    }
-    return missing;
-  }
-
-  /**
-   * Spares reading what cannot exist: a callee whose id was drawn at random is made by exactly one
-   * record, this one; a message that was applied before is told by its sequence.
-   */
-  #markMinted(command: Command): void {
-    const store = this.#store;
-    if (command.kind === "invoke") {
-      if (command.isFresh) store.markFresh(command.request.id);
-    } else if (command.kind === "attempt-event") {
-      for (const event of command.events) {
-        if (event.kind !== "command") continue;
-        const { command: entry } = event;
-        if ("call" in entry && isMinted(entry.call)) store.markFresh(entry.call.calleeId);
-      }
-    } else if (command.kind === "ingest") {
-      for (const { request } of standingOf(store.producers, command)?.unseen ?? []) {
-        if (isMinted(request)) store.markFresh(request.id);
-      }
-    } else if (command.kind === "deliver") {
-      const seen = store.deduplicationSequence(command.producer);
-      for (const { sequence, message } of command.items) {
-        if (message.kind !== "invoke" || sequence <= seen) continue;
-        if (isMinted(message.request)) store.markFresh(message.request.id);
-      }
-    }
   }
 
   #applyFrom(
@@ -508,47 +441,4 @@ export class PartitionProcessor implements StateMachine {
 
 function isSameData(left: Uint8Array, right: Uint8Array): boolean {
   return left === right || (left.length === right.length && Buffer.compare(left, right) === 0);
-}
-
-/** True if the id of such a request is random: nothing about the request determines it. */
-function isMinted(request: {
-  readonly target: InvocationTarget;
-  readonly idempotencyKey: string | undefined;
-}): boolean {
-  return request.idempotencyKey === undefined && !isWorkflowRun(request.target);
-}
-
-/** Invocations whose status a command certainly looks at. */
-function forEachInvocation(command: Command, visit: (id: InvocationId) => void): void {
-  switch (command.kind) {
-    case "invoke":
-      visit(command.request.id);
-      return;
-    case "fire-timers":
-      for (const timer of command.timers) if ("invocationId" in timer) visit(timer.invocationId);
-      return;
-    case "deliver":
-      for (const { message } of command.items) visit(receiverOf(message));
-      return;
-    case "purge-expired":
-      for (const { invocationId } of command.expiries) visit(invocationId);
-      return;
-    case "ingest":
-      for (const { request } of command.calls) visit(request.id);
-      return;
-    case "list-producers":
-    case "truncate-outbox":
-    case "append-audit":
-    case "patch-state":
-    case "update-rules":
-    case "fire-schedules":
-    case "configure-changes":
-    case "move-change-sink":
-    case "put-schedule":
-    case "change-schedule":
-    case "check-digest":
-      return;
-    default:
-      visit(command.invocationId);
-  }
 }

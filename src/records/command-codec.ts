@@ -116,6 +116,7 @@ const deliveredCodec: Codec<DeliveredMessage> = message<DeliveredMessage>({
 const deliver = variant<CommandOf<"deliver">>(4, {
   producer: field(1, uint),
   items: repeated(2, deliveredCodec),
+  cut: optional(3, uint),
 });
 
 /** Messages on their way to their receiver, in its log and between nodes. */
@@ -159,7 +160,8 @@ const commandCodec: Codec<Command> = union<Command>({
   }),
   "fire-timers": variant(3, { timers: repeated(1, timerCodec) }),
   deliver,
-  "truncate-outbox": variant(5, { upTo: field(1, uint) }),
+  "truncate-outbox": variant(5, { upTo: field(1, uint), cut: optional(2, uint) }),
+  "mark-cut": variant(26, { cut: field(1, uint) }),
   "attach-invocation": variant(6, {
     invocationId: field(1, invocationIdCodec),
     requestId: field(2, requestIdCodec),

@@ -45,6 +45,8 @@ const FIRST_FORMATS = {
   "trace-contexts": 4,
   /** Nodes deliver events to destinations, and partitions have rules that send them. */
   "outgoing-events": 4,
+  /** Records carry the numbers of cuts, which backups need. */
+  cuts: 4,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

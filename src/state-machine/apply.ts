@@ -72,10 +72,9 @@ function applyCommand(turn: Turn, command: Exclude<Command, CommandOf<"check-dig
       applyFireTimers(turn, command);
       return;
     case "deliver":
-      applyDeliver(turn, command);
-      return;
     case "truncate-outbox":
-      turn.state.truncateOutbox(command.upTo);
+    case "mark-cut":
+      applyAfterCut(turn, command);
       return;
     case "attach-invocation":
       applyAttachInvocation(turn, command);
@@ -123,6 +122,19 @@ function applyCommand(turn: Turn, command: Exclude<Command, CommandOf<"check-dig
     default:
       applyOwnTablesCommand(turn, command);
   }
+}
+
+/**
+ * Records that depend on other partitions. If those had passed a cut, this one passes it right
+ * before the record, so that nothing before the cut depends on anything after it.
+ */
+function applyAfterCut(
+  turn: Turn,
+  command: CommandOf<"deliver" | "truncate-outbox" | "mark-cut">,
+): void {
+  if (command.cut !== undefined) turn.state.passCut(command.cut, turn.logIndex - 1);
+  if (command.kind === "deliver") applyDeliver(turn, command);
+  if (command.kind === "truncate-outbox") turn.state.truncateOutbox(command.upTo);
 }
 
 type OwnTablesKind =

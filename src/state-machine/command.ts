@@ -126,8 +126,17 @@ export type Command =
       readonly producer: number;
       /** Outbox sequence of the first message; the others follow without gaps. */
       readonly items: readonly DeliveredMessage[];
+      /** Last cut of the producer: this record comes after it. */
+      readonly cut?: number | undefined;
     }
-  | { readonly kind: "truncate-outbox"; readonly upTo: number }
+  | {
+      readonly kind: "truncate-outbox";
+      readonly upTo: number;
+      /** Last cut of any receiver that has acknowledged: this record comes after it. */
+      readonly cut?: number | undefined;
+    }
+  /** Comes after a cut, and does nothing else. */
+  | { readonly kind: "mark-cut"; readonly cut: number }
   | {
       readonly kind: "attach-invocation";
       readonly invocationId: InvocationId;

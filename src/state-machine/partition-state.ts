@@ -175,6 +175,8 @@ export interface PartitionState {
   /** Stores a message under the next sequence and returns it. */
   addOutboxMessage(message: OutboxMessage): number;
   truncateOutbox(upTo: number): void;
+  /** Notes the last log index before a cut, unless that cut or a later one is passed already. */
+  passCut(number: number, index: number): void;
 
   /** Last sequence applied from a producer; 0 if none. */
   deduplicationSequence(producer: number): number;

@@ -21,6 +21,7 @@ const COMMANDS: Every<Command["kind"]> = {
   "fire-timers": true,
   deliver: true,
   "truncate-outbox": true,
+  "mark-cut": true,
   "attach-invocation": true,
   "append-signal": true,
   "cancel-invocation": true,

@@ -337,6 +337,7 @@ async function signals(partition: TestPartition): Promise<void> {
   await partition.apply({ ...append, ...once, requestId: requestId(12) });
   await partition.apply({ ...append, ...once, requestId: requestId(13) });
   await partition.apply({ kind: "check-digest" });
+  await partition.apply({ kind: "mark-cut", cut: 7 });
   const send = { kind: "send-signal", result: { kind: "void" } } as const;
   await partition.attempt(
     sender,

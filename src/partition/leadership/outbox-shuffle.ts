@@ -22,14 +22,14 @@ export interface OutboxShuffleOptions {
   ): Handover;
   /** Told how many messages were sent. */
   onSent(count: number): void;
-  /** Proposes to forget the messages up to a sequence. */
-  truncate(upTo: number): boolean;
+  /** Proposes to forget the messages up to a sequence, after the last cut of their receivers. */
+  truncate(upTo: number, cut: number | undefined): boolean;
 }
 
 /** What becomes of messages that were handed over; one of the two is called, once, or none. */
 export interface DeliveryOutcome {
-  /** The receiver has applied them. */
-  onApplied(): void;
+  /** The receiver has applied them; it names its last cut, if it has one. */
+  onApplied(cut?: number): void;
   /** It is unknown what became of them: they are sent again, before any later ones. */
   onLost(): void;
 }
@@ -60,6 +60,8 @@ export class OutboxShuffle {
   /** Number of the last message that was sent to any partition. */
   #last = 0;
   #truncatedTo = 0;
+  /** The highest cut that an acknowledgement has named. */
+  #cut: number | undefined;
   #truncation: ScheduledCall | undefined;
   /** Receivers of what a former leader left are not known yet. */
   #isStarting = true;
@@ -201,7 +203,10 @@ export class OutboxShuffle {
       const { round } = lane;
       this.#options.onSent(items.length);
       const handover = this.#options.deliver(lane.partitionId, items, {
-        onApplied: () => this.#acknowledge(lane, items, round),
+        onApplied: (cut) => {
+          if (cut !== undefined) this.#cut = Math.max(cut, this.#cut ?? 0);
+          this.#acknowledge(lane, items, round);
+        },
         onLost: () => this.#lose(lane, round),
       });
       if (handover === "refused") this.#lose(lane, round);
@@ -261,7 +266,7 @@ export class OutboxShuffle {
   #truncate(): void {
     const upTo = this.#arrivedTo();
     if (this.#isClosed || upTo <= this.#truncatedTo) return;
-    if (this.#options.truncate(upTo)) this.#truncatedTo = upTo;
+    if (this.#options.truncate(upTo, this.#cut)) this.#truncatedTo = upTo;
     else this.#truncateLater();
   }
 }

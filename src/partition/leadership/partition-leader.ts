@@ -124,10 +124,13 @@ export class PartitionLeader implements InvokerHost {
       partitionOf: (id) => services.partitionOf(id),
       flush: () => services.flush(),
       stored: (from) => services.tables(partitionId).outbox(from),
-      deliver: (receiver, items, outcome) =>
-        services.deliver(receiver, { kind: "deliver", producer: partitionId, items }, outcome),
+      deliver: (receiver, items, outcome) => {
+        const cut = options.store.cut?.number;
+        const command = { kind: "deliver", producer: partitionId, items, cut } as const;
+        return services.deliver(receiver, command, outcome);
+      },
       onSent: (count) => services.metrics.onShuffled(partitionId, count),
-      truncate: (upTo) => this.#propose({ kind: "truncate-outbox", upTo }),
+      truncate: (upTo, cut) => this.#propose({ kind: "truncate-outbox", upTo, cut }),
     });
     this.#cleaner = new Cleaner({
       clock,
@@ -215,7 +218,8 @@ export class PartitionLeader implements InvokerHost {
 
   /** Takes messages of another partition's outbox, in the order in which they come. */
   deliver(command: CommandOf<"deliver">, { onApplied, onLost }: DeliveryOutcome): void {
-    const propose = () => this.#options.propose(command, onApplied, onLost) === "accepted";
+    const acknowledge = () => onApplied(this.#options.store.cut?.number);
+    const propose = () => this.#options.propose(command, acknowledge, onLost) === "accepted";
     this.#proposeInTurn(`partition ${command.producer}`, command, propose, onLost);
   }
 

@@ -58,6 +58,8 @@ export interface Delivery {
 /** False: it is unknown whether they are applied. */
 export interface DeliveryAnswer {
   readonly isApplied: boolean;
+  /** Last cut of the receiver. */
+  readonly cut?: number | undefined;
 }
 
 /** Names one state of a partition. */
@@ -162,6 +164,7 @@ export const deliveryCodec: Codec<Delivery> = message<Delivery>({
 
 export const deliveryAnswerCodec: Codec<DeliveryAnswer> = message<DeliveryAnswer>({
   isApplied: field(1, bool),
+  cut: optional(2, uint),
 });
 
 export const digestRequestCodec: Codec<DigestRequest> = message<DigestRequest>({

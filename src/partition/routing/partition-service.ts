@@ -11,6 +11,7 @@ import { LEADER_QUESTIONS } from "../inspection/leader-questions.ts";
 import { type PartitionMetrics, requestStatusOf } from "../partition-metrics.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import {
+  type DeliveryAnswer,
   deliveryAnswerCodec,
   deliveryCodec,
   digestReplyCodec,
@@ -111,9 +112,9 @@ export class PartitionService {
     const { partitionId, command } = decode(deliveryCodec, payload);
     checkDelivery(command);
     return this.#asLeader(partitionId, deliveryAnswerCodec, (processor) => {
-      const { promise, resolve } = Promise.withResolvers<{ readonly isApplied: boolean }>();
+      const { promise, resolve } = Promise.withResolvers<DeliveryAnswer>();
       const isTaken = processor.deliver(command, {
-        onApplied: () => resolve({ isApplied: true }),
+        onApplied: (cut) => resolve({ isApplied: true, cut }),
         onLost: () => resolve({ isApplied: false }),
       });
       if (!isTaken) resolve({ isApplied: false });

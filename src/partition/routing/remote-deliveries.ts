@@ -53,7 +53,7 @@ export class RemoteDeliveries {
     }
     this.#tried.delete(partitionId);
     this.#directory.learn(partitionId, node);
-    if (decoded.value.isApplied) outcome.onApplied();
+    if (decoded.value.isApplied) outcome.onApplied(decoded.value.cut);
     else outcome.onLost();
   }
 

@@ -342,8 +342,12 @@ const commands: Cases<Command> = {
   },
   "attempt-event": { invocationId, token: uint, events: list(attemptEvent) },
   "fire-timers": { timers: list(timer) },
-  deliver: { producer: uint, items: list(fc.record({ sequence: uint, message })) },
-  "truncate-outbox": { upTo: uint },
+  deliver: {
+    producer: uint,
+    items: list(fc.record({ sequence: uint, message })),
+    cut: fc.option(uint, { nil: undefined }),
+  },
+  "truncate-outbox": { upTo: uint, cut: fc.option(uint, { nil: undefined }) },
   "attach-invocation": { invocationId, requestId },
   "append-signal": { ...operation, signal, result: notification },
   "cancel-invocation": operation,
@@ -363,6 +367,7 @@ const commands: Cases<Command> = {
   "patch-state": { mutation, requestId: optional(requestId), deduplicationId },
   "update-rules": { rules: list(rule) },
   "check-digest": {},
+  "mark-cut": { cut: uint },
   "fire-schedules": { turns: list(scheduleTurn) },
   "put-schedule": {
     ...scheduleOperation,

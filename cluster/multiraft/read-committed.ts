@@ -1,0 +1,44 @@
+import { type Entry, isConfChange } from "#raft";
+import type { GroupLog } from "../log-store/group-log.ts";
+import { EntryParts } from "./entry-parts.ts";
+import type { CommittedPage } from "./partition-log.ts";
+
+/** Reading blocks the event loop, so a page is short. */
+const PAGE_BYTES = 128 * 1024;
+
+/** See `PartitionLog.read`. */
+export function readCommitted(
+  log: GroupLog,
+  after: number,
+  upTo: number,
+): CommittedPage | undefined {
+  const parts = new EntryParts();
+  const entries: Entry[] = [];
+  let page = log.entries(after + 1, upTo + 1, PAGE_BYTES);
+  const before = typeof page === "string" ? undefined : partsBefore(log, page);
+  if (before === undefined) return undefined;
+  parts.take(before, () => undefined);
+  while (typeof page !== "string") {
+    for (const entry of parts.take(page, () => undefined)) entries.push(entry);
+    const lastIndex = page.at(-1)?.index ?? upTo;
+    if (parts.firstIndex === undefined || lastIndex === upTo) return { entries, lastIndex };
+    page = log.entries(lastIndex + 1, upTo + 1, PAGE_BYTES);
+  }
+  return undefined;
+}
+
+/** The first parts of a proposal that a page begins within; undefined if they may be gone. */
+function partsBefore(log: GroupLog, page: readonly Entry[]): Entry[] | undefined {
+  const [first] = page;
+  const parts: Entry[] = [];
+  if (first === undefined || first.type === "normal") return parts;
+  for (let index = first.index - 1; index > 0; index--) {
+    const found = log.entries(index, index + 1, 0);
+    const entry = typeof found === "string" ? undefined : found[0];
+    if (entry === undefined) return undefined;
+    if (entry.type === "part") parts.unshift(entry);
+    else if (!isConfChange(entry.type) && entry.data.length > 0) break;
+    if (entry.term !== first.term) break;
+  }
+  return parts;
+}

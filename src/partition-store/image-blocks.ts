@@ -1,0 +1,61 @@
+/** The blocks of an image: kind (1 byte), length and CRC-32 of the body (4 bytes each), body. */
+import { crc32 } from "node:zlib";
+import { WireFormatError } from "#base/byte-reader";
+
+/** Kinds of blocks; numbers are never reused. */
+export const BLOCKS = {
+  head: 1,
+  rows: 2,
+  end: 3,
+  /** Comes before an image of an earlier index, which records follow; has that index. */
+  base: 4,
+  /** Records of the log. */
+  records: 5,
+} as const;
+
+const BLOCK_HEAD_BYTES = 9;
+
+export interface Block {
+  readonly kind: number;
+  readonly body: Uint8Array;
+  /** The block as it is in the image. */
+  readonly bytes: Uint8Array;
+}
+
+/** Puts blocks together from chunks that may be cut anywhere. */
+export async function* readBlocks(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Block> {
+  let parts: Uint8Array[] = [];
+  let length = 0;
+  let needed = BLOCK_HEAD_BYTES;
+  for await (const chunk of chunks) {
+    parts.push(chunk);
+    length += chunk.length;
+    while (length >= needed) {
+      const joined = parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts);
+      const end = BLOCK_HEAD_BYTES + new DataView(joined.buffer, joined.byteOffset).getUint32(1);
+      if (length >= end) yield readBlock(joined.subarray(0, end));
+      const isWhole = length >= end;
+      parts = [isWhole ? joined.subarray(end) : joined];
+      length = isWhole ? length - end : length;
+      needed = isWhole ? BLOCK_HEAD_BYTES : end;
+    }
+  }
+  if (length > 0) throw new WireFormatError("A partition image ends within a block");
+}
+
+function readBlock(block: Uint8Array): Block {
+  const body = block.subarray(BLOCK_HEAD_BYTES);
+  const view = new DataView(block.buffer, block.byteOffset);
+  if (view.getUint32(5) !== crc32(body)) throw new WireFormatError("A partition image is damaged");
+  return { kind: view.getUint8(0), body, bytes: block };
+}
+
+export function blockOf(kind: number, body: Uint8Array): Uint8Array {
+  const block = new Uint8Array(BLOCK_HEAD_BYTES + body.length);
+  const view = new DataView(block.buffer);
+  view.setUint8(0, kind);
+  view.setUint32(1, body.length);
+  view.setUint32(5, crc32(body));
+  block.set(body, BLOCK_HEAD_BYTES);
+  return block;
+}
