@@ -61,6 +61,7 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
       cleanupIntervalMs: values.worker["cleanup-interval"],
     },
     snapshots: toSnapshots(values),
+    backup: toBackup(values),
     invoker: toInvoker(values),
     raft: toRaft(values),
     telemetry: toTelemetry(values),
@@ -185,6 +186,7 @@ function toInvocation(values: FileValues) {
 }
 
 function toSnapshots({ worker: { snapshots } }: FileValues) {
+  const restoreAt = snapshots["restore-at"];
   return {
     destination: snapshots.destination,
     snapshotIntervalMs: snapshots["snapshot-interval"],
@@ -194,13 +196,34 @@ function toSnapshots({ worker: { snapshots } }: FileValues) {
     objectStoreRetry: toRequestRetry(snapshots["object-store-retry-policy"]),
     restore: snapshots.restore,
     restoreFrom: snapshots["restore-from"],
-    awsProfile: snapshots["aws-profile"],
-    awsRegion: snapshots["aws-region"],
-    awsAccessKeyId: snapshots["aws-access-key-id"],
-    awsSecretAccessKey: snapshots["aws-secret-access-key"],
-    awsSessionToken: snapshots["aws-session-token"],
-    awsEndpointUrl: snapshots["aws-endpoint-url"],
-    awsAllowHttp: snapshots["aws-allow-http"],
+    restoreBackup: snapshots["restore-backup"],
+    restoreAtMs: restoreAt === undefined ? undefined : Date.parse(restoreAt),
+    ...toBucket(snapshots),
+  };
+}
+
+function toBackup({ backup, worker }: FileValues) {
+  const bucket = toBucket(backup);
+  return {
+    destination: backup.destination,
+    intervalMs: backup.interval || undefined,
+    archiveIntervalMs: backup.continuous ? backup["archive-interval"] : undefined,
+    keptCount: backup["keep-last"],
+    keptMs: backup["keep-for"],
+    // All or nothing: the key of one store must not go to the address of another.
+    ...(Object.values(bucket).some(Boolean) ? bucket : toBucket(worker.snapshots)),
+  };
+}
+
+function toBucket(section: FileValues["backup"] | FileValues["worker"]["snapshots"]) {
+  return {
+    awsProfile: section["aws-profile"],
+    awsRegion: section["aws-region"],
+    awsAccessKeyId: section["aws-access-key-id"],
+    awsSecretAccessKey: section["aws-secret-access-key"],
+    awsSessionToken: section["aws-session-token"],
+    awsEndpointUrl: section["aws-endpoint-url"],
+    awsAllowHttp: section["aws-allow-http"],
   };
 }
 

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { adminSection } from "./admin-section.ts";
 import { auditSection } from "./audit-section.ts";
+import { backupSection } from "./backup-section.ts";
 import {
   bifrostSection,
   metadataClientSection,
@@ -30,6 +31,7 @@ export const fileSchema = z
     admin: adminSection,
     audit: auditSection,
     worker: workerSection,
+    backup: backupSection,
     "metadata-client": metadataClientSection,
     bifrost: bifrostSection,
     tls: tlsSection,

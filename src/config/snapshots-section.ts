@@ -29,6 +29,26 @@ const retryPolicy = z.strictObject({
     .describe("Longest pause between two requests, with the type exponential."),
 });
 
+/** How a bucket is reached. */
+export const bucketShape = {
+  "aws-profile": text()
+    .optional()
+    .describe("Profile in the files of the AWS tools that has the credentials."),
+  "aws-region": text().optional().describe("Region of the bucket."),
+  "aws-access-key-id": text()
+    .optional()
+    .describe(
+      "Key for the bucket. When unset, the node finds credentials as the AWS tools do: in " +
+        "their variables or a profile, or from the role of its pod, container or instance.",
+    ),
+  "aws-secret-access-key": text().optional().describe("Secret of that key."),
+  "aws-session-token": text().optional().describe("Token that belongs to a temporary key."),
+  "aws-endpoint-url": text()
+    .optional()
+    .describe("Address of another store that is compatible with S3, such as http://minio:9000."),
+  "aws-allow-http": toggle().default(false).describe("Allow such an address without encryption."),
+};
+
 /** `[worker.snapshots]`: snapshots of partitions in an object store. */
 export const snapshotsSection = z
   .strictObject({
@@ -65,38 +85,48 @@ export const snapshotsSection = z
     restore: choice(["off", "paused", "new-cluster", "forced-paused", "forced"])
       .default("off")
       .describe(
-        "Data for a new cluster that this node creates. off: none. paused: the latest " +
-          'snapshots; the cluster runs nothing before "stet cluster release". new-cluster: the ' +
-          "latest snapshots; the cluster works at once, unless the previous one still does. " +
+        "Data for a new cluster that this node creates. off: none. paused: a backup, or the " +
+          'latest snapshots; the cluster runs nothing before "stet cluster release". ' +
+          "new-cluster: the same, but it works at once, unless the previous one still does. " +
           "forced, forced-paused: the same, also if snapshots come from several clusters or some " +
           "are missing.",
       ),
     "restore-from": destination()
       .optional()
       .describe(
-        "Where the snapshots to restore are, if not at the destination. Nodes only read from " +
-          "there.",
+        "Where the backups or snapshots to restore are, if not at their destination. Nodes only " +
+          "read from there.",
       ),
-    "aws-profile": text()
-      .optional()
-      .describe("Profile in the files of the AWS tools that has the credentials."),
-    "aws-region": text().optional().describe("Region of the bucket."),
-    "aws-access-key-id": text()
+    "restore-backup": text()
       .optional()
       .describe(
-        "Key for the bucket. When unset, the node finds credentials as the AWS tools do: in " +
-          "their variables or a profile, or from the role of its pod, container or instance.",
+        'Name of the backup to restore, or "latest". With neither this nor restore-at, the node ' +
+          "takes the latest backup, unless the snapshots at the same place are newer.",
       ),
-    "aws-secret-access-key": text().optional().describe("Secret of that key."),
-    "aws-session-token": text().optional().describe("Token that belongs to a temporary key."),
-    "aws-endpoint-url": text()
+    "restore-at": moment()
       .optional()
-      .describe("Address of another store that is compatible with S3, such as http://minio:9000."),
-    "aws-allow-http": toggle().default(false).describe("Allow such an address without encryption."),
+      .describe(
+        "Moment to restore from backups and the archived log, such as 2026-03-01T14:05:00+01:00.",
+      ),
+    ...bucketShape,
   })
   .prefault({});
 
-function destination() {
+function moment() {
+  const expected = "a time with its zone, such as 2026-03-01T14:05:00+01:00";
+  return leaf(expected, (value) => {
+    // TOML has times without quotes.
+    const written = value instanceof Date ? value.toISOString().replace(".000", "") : value;
+    const time = typeof written === "string" ? written.trim().replace(" ", "T") : "";
+    const withSeconds = time.replace(/(T\d\d:\d\d)(?=[Z+-])/, "$1:00");
+    if (!z.iso.datetime({ offset: true }).safeParse(withSeconds).success) {
+      throw new ValueError(expected, value);
+    }
+    return withSeconds;
+  });
+}
+
+export function destination() {
   return leaf("s3://bucket/prefix or file:///path", (value) => {
     const url = typeof value === "string" ? URL.parse(value) : null;
     const isBucket = url?.protocol === "s3:" && url.hostname !== "";

@@ -65,6 +65,34 @@ export const SNAPSHOT_ERRORS = defineErrors({
     meaning: "Another writer has changed the same object of the snapshots",
     advice: "No action is needed: the node reads it again. Give each cluster its own destination",
   },
+  BACKUP_NOT_FOUND: {
+    status: 404,
+    meaning: "No backup has that name, or reaches that moment",
+    advice: 'Choose one of those that the message names, or that "stet backup list" shows',
+  },
+  BACKUP_AMBIGUOUS: {
+    status: 409,
+    meaning: "Several clusters keep backups at that place",
+    advice: "Name the folder of one of them as the place to restore from; the message lists them",
+  },
+  BACKUP_DAMAGED: {
+    status: 500,
+    grpc: "DATA_LOSS",
+    meaning: "A part of a backup or of the archived log is missing, or its checksum is wrong",
+    advice:
+      'Restore an earlier backup or moment. If the cluster still works, run "stet backup create ' +
+      '--full", which depends on no earlier backup',
+  },
+  BACKUP_TOO_NEW: {
+    status: 409,
+    meaning: "A later version of Stet has written the backup",
+    advice: "Use that version, or a later one",
+  },
+  BACKUP_CONFLICT: {
+    status: 409,
+    meaning: "A backup is under way, or one has that name already",
+    advice: 'Wait until "stet backup list" shows it, or choose another name',
+  },
   SNAPSHOT_MISSING: {
     status: 404,
     meaning: "There is no snapshot to restore from",

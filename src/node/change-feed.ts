@@ -70,6 +70,10 @@ async function openFeed(
     sealing: () => keys?.sealing,
     format: () => cluster.format,
     openStore: async (destination) =>
-      (await import("./snapshots.ts")).openStore(host, destination, false),
+      (await import("./object-stores.ts")).openStore(host, {
+        destination,
+        isReadOnly: false,
+        section: "snapshots",
+      }),
   });
 }

@@ -9,6 +9,7 @@ import type { PartitionHost } from "#partition";
 import { openLostWaits } from "#partition/lost-waits/lost-waits";
 import { openAccess, openGate } from "./access.ts";
 import { type NodeAudit, openAudit } from "./audit.ts";
+import type { NodeBackups } from "./backups.ts";
 import { createCertificateDesk, openCertificates } from "./certificates.ts";
 import { watchChangeFeed } from "./change-feed.ts";
 import { watchNode } from "./conditions.ts";
@@ -25,6 +26,7 @@ import { outboxKinds } from "./outbox.ts";
 import { NodePartitions } from "./partitions.ts";
 import { registerRelease } from "./pause.ts";
 import { recordJoin } from "./record-join.ts";
+import type { NodeRestore } from "./restore.ts";
 import { registerRestoreReport } from "./restore-report.ts";
 import type { NodeSnapshots } from "./snapshots.ts";
 import { NodeStatus } from "./status.ts";
@@ -78,6 +80,8 @@ class StetNode {
   /** How to close what was opened, last opened first. */
   readonly #closers: (() => void | Promise<void>)[] = [];
   #snapshots: NodeSnapshots | undefined;
+  #backups: NodeBackups | undefined;
+  #restore: NodeRestore | undefined;
   readonly #status: NodeStatus;
   #cluster: Cluster | undefined;
   #metricsGate: Gate | undefined;
@@ -100,7 +104,7 @@ class StetNode {
     const { invoker } = this.#deployments;
     this.#partitions = new NodePartitions(options, {
       invoker,
-      archivedIndex: (partitionId) => this.#snapshots?.archivedIndex(partitionId),
+      archivedIndex: (partitionId) => this.#archivedIndex(partitionId),
       onFatal: (error) => this.#end(error),
     });
     this.#status = new NodeStatus(options, () => ({
@@ -134,7 +138,7 @@ class StetNode {
   async start(): Promise<RunningNode> {
     this.#closers.push(() => this.#options.tracer?.close());
     this.#closers.push(() => this.#deployments.close());
-    this.#snapshots = await this.#openSnapshots();
+    await this.#openStores();
     // Open the node port first: other nodes need it to form a cluster, and probes see the start.
     this.#closers.push(() => this.#ports.close());
     const advertisedAddress = await this.#ports.open();
@@ -170,7 +174,7 @@ class StetNode {
     this.#closers.push(() => events.close());
     await events.open();
     host.start();
-    await this.#startSnapshots(cluster, host);
+    await this.#startExports(cluster, host);
 
     const audit = openAudit(this.#options, { cluster, host, access });
     this.#audit = audit;
@@ -217,10 +221,10 @@ class StetNode {
 
   async #joinCluster(advertisedAddress: string): Promise<Cluster> {
     const { configuration, world, conditions } = this.#options;
-    const { seed } = this.#snapshots ?? {};
+    const restore = this.#restore;
     const cluster = await joinCluster(this.#options, {
       ...this.#partitions.machines,
-      ...(seed === undefined ? {} : { seed }),
+      ...(restore === undefined ? {} : { seed: () => restore.seed() }),
       advertisedAddress,
       isStarting: () => !this.#isServing,
       onTransport: (transport) => this.#ports.use(transport),
@@ -239,29 +243,44 @@ class StetNode {
     return cluster;
   }
 
-  async #openSnapshots(): Promise<NodeSnapshots | undefined> {
+  /** Loads only what is configured. */
+  async #openStores(): Promise<void> {
     const { configuration, environment = {}, world, logger } = this.#options;
-    const { destination, restore } = configuration.snapshots;
-    if (destination === undefined && restore === "off") return undefined;
-    const { NodeSnapshots } = await import("./snapshots.ts");
+    const { snapshots, backup } = configuration;
     const { clock, scheduler, random } = world;
-    return new NodeSnapshots({
+    const optionsOf = (component: string) => ({
       ...this.#options,
-      environment,
-      clock,
-      scheduler,
-      random,
+      ...{ environment, clock, scheduler, random, logger: logger.child({ component }) },
       isPaused: () => this.#partitions.isPaused,
-      logger: logger.child({ component: "snapshots" }),
+      busyShare: () => world.cluster.busyShare?.() ?? 0,
     });
+    if (snapshots.destination !== undefined) {
+      const { NodeSnapshots } = await import("./snapshots.ts");
+      this.#snapshots = new NodeSnapshots(optionsOf("snapshots"), snapshots.destination);
+    }
+    if (backup.destination !== undefined) {
+      const { NodeBackups } = await import("./backups.ts");
+      this.#backups = new NodeBackups(optionsOf("backups"), backup.destination);
+    }
+    if (snapshots.restore === "off") return;
+    const { NodeRestore } = await import("./restore.ts");
+    this.#restore = new NodeRestore(optionsOf("snapshots"));
+    this.#closers.push(() => this.#restore?.close());
   }
 
-  /** Starts to export the partitions that this node leads. */
-  async #startSnapshots(cluster: Cluster, host: PartitionHost): Promise<void> {
-    const snapshots = this.#snapshots;
-    if (snapshots === undefined) return;
-    this.#closers.push(() => snapshots.close());
-    await snapshots.start(cluster, host);
+  /** Starts snapshots and backups. */
+  async #startExports(cluster: Cluster, host: PartitionHost): Promise<void> {
+    this.#closers.push(() => this.#snapshots?.close());
+    this.#closers.push(() => this.#backups?.close());
+    await this.#snapshots?.start(cluster, host);
+    this.#backups?.start(cluster, host);
+  }
+
+  /** Logs keep what snapshots or backups still need. */
+  #archivedIndex(partitionId: number): number | undefined {
+    const indexes = [this.#snapshots, this.#backups].map((it) => it?.archivedIndex(partitionId));
+    const known = indexes.filter((index) => index !== undefined);
+    return known.length === 0 ? undefined : Math.min(...known);
   }
 
   async #serveAdmin(inside: Inside): Promise<string> {

@@ -1,14 +1,11 @@
-/** Connects the export of snapshots, and the restore from them, to a node. */
-import { readTextFile } from "#aws";
+/** Connects the export of snapshots to a node. */
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
-import type { Cluster, ClusterSeed } from "#cluster";
+import type { Cluster } from "#cluster";
 import type { StetConfiguration } from "#config";
-import { ServerError } from "#errors";
 import type { PartitionHost } from "#partition";
-import { verifyImage } from "#partition-store";
 import type { Metrics } from "#telemetry";
 import {
   type ArchiveIdentity,
@@ -17,11 +14,8 @@ import {
   type ExportedPartition,
   FolderCheck,
   Heartbeat,
-  isStillWorking,
   type ObjectStore,
   ORIGIN_DOCUMENT,
-  openObjectStore,
-  readSeed,
   reportSnapshots,
   SnapshotExporter,
   SnapshotHome,
@@ -29,8 +23,7 @@ import {
   SnapshotServices,
 } from "../snapshots/index.ts";
 import { quantilesOf } from "./metrics/quantiles.ts";
-import { pauseDocument } from "./pause.ts";
-import { seedAfterLoss } from "./seed-after-loss.ts";
+import { openStore } from "./object-stores.ts";
 import type { NodeWorld } from "./world.ts";
 
 /** What snapshots take from the node. */
@@ -52,12 +45,10 @@ export interface NodeSnapshotsOptions {
 /** Time between two looks at what there is to complain of. */
 const REPORT_MS = 1_000;
 
-/** The object stores of a node, the one it exports to and the one it restores from. */
+/** Exports the partitions that a node leads. */
 export class NodeSnapshots {
   readonly #options: NodeSnapshotsOptions;
-  /** `undefined` for a node that exports nothing. */
-  readonly #store: ObjectStore | undefined;
-  #source: ObjectStore | undefined;
+  readonly #store: ObjectStore;
   readonly #metrics: SnapshotMetrics;
   #exporter: SnapshotExporter | undefined;
   #folders: FolderCheck | undefined;
@@ -65,44 +56,10 @@ export class NodeSnapshots {
   #reporting: ScheduledCall | undefined;
 
   /** @throws ServerError `OBJECT_STORE_REFUSED`, `INVALID_ARGUMENT` */
-  constructor(options: NodeSnapshotsOptions) {
+  constructor(options: NodeSnapshotsOptions, destination: string) {
     this.#options = options;
     this.#metrics = options.metrics.snapshots;
-    const { destination } = options.configuration.snapshots;
-    this.#store =
-      destination === undefined ? undefined : openStore(this.#options, destination, false);
-  }
-
-  /** What a cluster that is created here starts with; `undefined` for nothing. */
-  get seed(): (() => Promise<ClusterSeed>) | undefined {
-    if (this.#options.configuration.snapshots.restore === "off") return undefined;
-    return () => this.#readSeed();
-  }
-
-  async #readSeed(): Promise<ClusterSeed> {
-    const { configuration, clock, scheduler, logger } = this.#options;
-    const { restore, restoreFrom } = configuration.snapshots;
-    if (restoreFrom !== undefined) this.#source = openStore(this.#options, restoreFrom, true);
-    const store = this.#source ?? this.#store;
-    if (store === undefined) throw noSource();
-    const isAskedFor = restore === "paused" || restore === "forced-paused";
-    const seed = await readSeed({
-      store,
-      isNamed: restoreFrom !== undefined,
-      clusterName: configuration.node.clusterName,
-      isForced: restore === "forced" || restore === "forced-paused",
-      addedDocuments: async (source) => {
-        if (isAskedFor) return [pauseDocument("restored", clock.nowMs())];
-        if (!(await isStillWorking(source, { clock, scheduler }))) return [];
-        logger.warn("The cluster that the snapshots are from still works: this one starts paused");
-        return [pauseDocument("original-works", clock.nowMs())];
-      },
-      verifyImage,
-      metrics: this.#metrics,
-      clock,
-      logger,
-    });
-    return seedAfterLoss(seed, Math.max(clock.nowMs(), seed.newestMs));
+    this.#store = openStore(options, { destination, isReadOnly: false, section: "snapshots" });
   }
 
   /** Index up to which the log of a partition is covered, if logs wait for that. */
@@ -113,7 +70,6 @@ export class NodeSnapshots {
   /** Starts to export what this node leads, and to answer operators. */
   async start(cluster: Cluster, host: PartitionHost): Promise<void> {
     const root = this.#store;
-    if (root === undefined) return;
     const { configuration, clock, scheduler, random, logger, isPaused } = this.#options;
     const { snapshots } = configuration;
     const identity = await this.#identityIn(cluster);
@@ -193,8 +149,7 @@ export class NodeSnapshots {
     this.#reporting?.cancel();
     this.#folders?.close();
     await this.#heartbeat?.close();
-    this.#source?.close();
-    this.#store?.close();
+    this.#store.close();
     await this.#exporter?.close();
   }
 
@@ -222,15 +177,6 @@ function otherHolders({ table, membership }: Cluster): readonly number[] {
   return [...new Set(holders)].filter((nodeId) => nodeId !== membership.self.nodeId);
 }
 
-function noSource(): ServerError {
-  const field = "worker.snapshots.restore-from";
-  return new ServerError(
-    "INVALID_ARGUMENT",
-    "worker.snapshots.restore is set, and neither restore-from nor destination says from where",
-    { details: { field, expected: "s3://bucket/prefix or file:///path" } },
-  );
-}
-
 function exportedPartitions(cluster: Cluster, host: PartitionHost): ExportedPartition[] {
   return host.partitionIds.flatMap((partitionId) => {
     const processor = host.processor(partitionId);
@@ -251,30 +197,4 @@ function exportedPartitions(cluster: Cluster, host: PartitionHost): ExportedPart
       snapshot: () => processor.snapshot(),
     };
   });
-}
-
-/** Opens a destination with the credentials that the node has for snapshots. */
-export function openStore(
-  options: Omit<NodeSnapshotsOptions, "isPaused">,
-  destination: string,
-  isReadOnly: boolean,
-): ObjectStore {
-  const { openObjectStore: openOther } = options.world;
-  if (openOther !== undefined) return openOther(destination);
-  const { snapshots } = options.configuration;
-  return openObjectStore(
-    {
-      destination,
-      retryPolicy: snapshots.objectStoreRetry,
-      region: snapshots.awsRegion,
-      accessKeyId: snapshots.awsAccessKeyId,
-      secretAccessKey: snapshots.awsSecretAccessKey,
-      sessionToken: snapshots.awsSessionToken,
-      profile: snapshots.awsProfile,
-      endpointUrl: snapshots.awsEndpointUrl,
-      isHttpAllowed: snapshots.awsAllowHttp,
-      isReadOnly,
-    },
-    { ...options, readFile: readTextFile },
-  );
 }

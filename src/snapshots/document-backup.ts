@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { Metadata } from "#cluster";
+import type { Metadata, MetadataDocument } from "#cluster";
 import { hasCode } from "#errors";
 import type { ArchiveIdentity } from "./snapshot-archive.ts";
 import {
@@ -51,7 +51,7 @@ export class DocumentBackup {
    */
   async write(home: Pick<SnapshotHome, "claim" | "forget">): Promise<void> {
     const store = await home.claim();
-    const state = [store.location, await this.#versions()].join();
+    const state = [store.location, versionsOf(await readDocuments(this.#options.metadata))].join();
     if (state === this.#written) return;
     const before = await store.get(CLUSTER_KEY, CLUSTER_BYTES_MAX);
     if (before !== undefined && !this.#isOwn(before.bytes)) {
@@ -76,31 +76,34 @@ export class DocumentBackup {
     return BigInt(owner) === this.#options.identity.clusterFingerprint;
   }
 
-  /** All documents of one moment: the registry names others, which go with the next change. */
   async #documents(): Promise<ClusterDocumentsFile["documents"]> {
-    const { metadata } = this.#options;
-    for (;;) {
-      const versions = await this.#versions();
-      const documents: ClusterDocumentsFile["documents"] = [];
-      for (const name of await metadata.list(DOCUMENT_PREFIX)) {
-        const document = await metadata.get(name);
-        if (document === undefined) continue;
-        const contents = Buffer.from(document.contents);
-        documents.push({
-          name,
-          version: document.version,
-          contents: contents.toString("base64"),
-          sha256: createHash("sha256").update(contents).digest("hex"),
-        });
-      }
-      if ((await this.#versions()) === versions) return documents;
-    }
+    const documents = await readDocuments(this.#options.metadata);
+    return documents.map(({ name, version, contents }) => ({
+      name,
+      version,
+      contents: Buffer.from(contents).toString("base64"),
+      sha256: createHash("sha256").update(contents).digest("hex"),
+    }));
   }
+}
 
-  async #versions(): Promise<string> {
-    const { metadata } = this.#options;
+/** All documents of one moment: the registry names others, which go with the next change. */
+export async function readDocuments(
+  metadata: Pick<Metadata, "list" | "get">,
+): Promise<readonly MetadataDocument[]> {
+  const read = async () => {
     const names = await metadata.list(DOCUMENT_PREFIX);
     const documents = await Promise.all(names.map((name) => metadata.get(name)));
-    return names.map((name, i) => `${name}@${documents[i]?.version}`).join();
+    return documents.filter((document) => document !== undefined);
+  };
+  for (let before = await read(); ; ) {
+    const documents = await read();
+    if (versionsOf(documents) === versionsOf(before)) return documents;
+    before = documents;
   }
+}
+
+/** A text that changes whenever one of the documents does. */
+export function versionsOf(documents: readonly MetadataDocument[]): string {
+  return documents.map(({ name, version }) => `${name}@${version}`).join();
 }

@@ -6,16 +6,19 @@
  * store per node, and closes it before the exporter, so that nothing is waited for in vain.
  */
 export { ClusterArchive } from "./cluster-archive.ts";
-export { DocumentBackup } from "./document-backup.ts";
+export { DocumentBackup, readDocuments, versionsOf } from "./document-backup.ts";
 export type { SnapshotMetrics } from "./export-metrics.ts";
 export { FolderCheck } from "./folder-check.ts";
 export { Heartbeat, isStillWorking } from "./heartbeat.ts";
+export { FolderStore } from "./object-store/folder-store.ts";
 export type { ObjectStore } from "./object-store/object-store.ts";
 export {
   type ObjectStoreHost,
   type ObjectStoreSettings,
   openObjectStore,
 } from "./object-store/open-object-store.ts";
+export { requireConditionalWrites } from "./object-store/probe-conditions.ts";
+export { findLatest } from "./read-snapshots.ts";
 export { reportSnapshots } from "./report-snapshots.ts";
 export { readSeed } from "./restore-cluster.ts";
 export { decodeReport, REPORT_DOCUMENT, type RestoreReport } from "./restore-report.ts";

@@ -142,6 +142,7 @@ const EVERYTHING = [
   "src/admin",
   "src/introspection",
   "src/snapshots",
+  "src/backups",
   "src/kafka",
   subscriptions,
   sourceTypes,
@@ -342,6 +343,13 @@ export const LAYERS: readonly Layer[] = [
   {
     folder: "src/snapshots",
     imports: [base, errors, outbound, aws, "cluster/partitioning", "cluster"],
+  },
+  {
+    folder: "src/backups",
+    imports: [
+      ...[base, errors, formats, pause, "cluster"],
+      ...["src/partition", "src/partition-store", "src/records", "src/snapshots"],
+    ],
   },
   {
     folder: "src/tracing",

@@ -36,13 +36,20 @@ export class DirectoryStore implements ObjectStore {
       await makeFolder(dirname(path));
       if (options.replaces === undefined) await writeDurably(path, bytes);
       else await this.#replace(key, bytes, options.replaces.version);
-      return versionOf(bytes);
+      return options.sha256 ?? versionOf(bytes);
     });
   }
 
   async get(key: string, bytesMax: number): Promise<StoredObject | undefined> {
     const bytes = await this.#guard("read", key, () => readFile(this.#pathOf(key), key, bytesMax));
-    return bytes === undefined ? undefined : { bytes, version: versionOf(bytes) };
+    if (bytes === undefined) return undefined;
+    return {
+      bytes,
+      // Readers of large objects never ask.
+      get version() {
+        return versionOf(bytes);
+      },
+    };
   }
 
   async list(prefix: string): Promise<readonly ObjectEntry[]> {

@@ -19,6 +19,8 @@ import { S3Store } from "./s3-store.ts";
 export interface ObjectStoreSettings {
   /** `s3://bucket/prefix` or `file:///absolute/path`. */
   readonly destination: string;
+  /** Section of the configuration that errors name; by default, that of snapshots. */
+  readonly section?: string;
   readonly retryPolicy: RequestRetryPolicy;
   readonly region: string | undefined;
   readonly accessKeyId: string | undefined;
@@ -49,15 +51,15 @@ const HTTPS_PORT = 443;
  */
 export function openObjectStore(settings: ObjectStoreSettings, host: ObjectStoreHost): ObjectStore {
   const url = URL.parse(settings.destination);
-  if (url?.protocol === "file:") return new DirectoryStore(folderOf(url));
+  if (url?.protocol === "file:") return new DirectoryStore(folderOf(url, settings));
   if (url?.protocol === "s3:" && url.hostname !== "") return openBucket(url, settings, host);
-  throw unusable("worker.snapshots.destination", "s3://bucket/prefix or file:///path");
+  throw unusable(keyOf(settings, "destination"), "s3://bucket/prefix or file:///path");
 }
 
-function folderOf(url: URL): string {
+function folderOf(url: URL, settings: ObjectStoreSettings): string {
   const path = decodeURIComponent(url.pathname).replace(/\/+$/, "");
   if (url.hostname === "" && path !== "") return path;
-  throw unusable("worker.snapshots.destination", "file:// with an absolute path");
+  throw unusable(keyOf(settings, "destination"), "file:// with an absolute path");
 }
 
 function openBucket(url: URL, settings: ObjectStoreSettings, host: ObjectStoreHost): ObjectStore {
@@ -66,10 +68,10 @@ function openBucket(url: URL, settings: ObjectStoreSettings, host: ObjectStoreHo
   const credentials = credentialsOf({ ...settings, region }, host);
   const endpoint = URL.parse(settings.endpointUrl || endpointOf("s3", region, environment));
   if (endpoint === null || !/^https?:$/.test(endpoint.protocol) || endpoint.pathname !== "/") {
-    throw unusable("worker.snapshots.aws-endpoint-url", "a URL without a path");
+    throw unusable(keyOf(settings, "aws-endpoint-url"), "a URL without a path");
   }
   if (endpoint.protocol === "http:" && !settings.isHttpAllowed) {
-    throw unusable("worker.snapshots.aws-endpoint-url", "https, unless aws-allow-http is set");
+    throw unusable(keyOf(settings, "aws-endpoint-url"), "https, unless aws-allow-http is set");
   }
   const secure = endpoint.protocol === "https:";
   const port = Number(endpoint.port) || (secure ? HTTPS_PORT : HTTP_PORT);
@@ -102,11 +104,15 @@ function credentialsOf(
   } catch (cause) {
     if (!(cause instanceof CredentialsError)) throw cause;
     const message =
-      `${cause.message}. The object store also takes worker.snapshots.aws-access-key-id and ` +
-      "worker.snapshots.aws-secret-access-key";
+      `${cause.message}. The object store also takes ${keyOf(settings, "aws-access-key-id")} ` +
+      `and ${keyOf(settings, "aws-secret-access-key")}`;
     const details = { location: settings.destination, key: "" };
     throw new ServerError("OBJECT_STORE_REFUSED", message, { details });
   }
+}
+
+function keyOf({ section = "worker.snapshots" }: ObjectStoreSettings, key: string): string {
+  return `${section}.${key}`;
 }
 
 function unusable(field: string, expected: string): ServerError {

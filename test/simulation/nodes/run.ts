@@ -4,6 +4,7 @@ import { parseArgs } from "node:util";
 
 import { explainUsage, readFlags, UsageError, wholeNumber } from "../../fixtures/usage-error.ts";
 import { RaftSimulation } from "../raft-simulation.ts";
+import { BackupSimulation } from "./backup-simulation.ts";
 import { DISASTERS, type Disaster, DisasterSimulation } from "./disaster-simulation.ts";
 import { NodeSimulation } from "./node-simulation.ts";
 import { RecoverySimulation } from "./recovery-simulation.ts";
@@ -20,13 +21,13 @@ Options:
   --seconds N    stop after this time; 0 for no limit (default: 0)
   --kind KIND    nodes: whole nodes with invocations; raft: bare groups; schedules: due times of
                  an hour and some weeks; disasters: restores and unsafe recoveries; recovery:
-                 majorities lost for good, and operators who recover the rest (default: nodes
-                 and raft)
+                 majorities lost for good, and operators who recover the rest; backups: restores
+                 of 100 random moments (default: nodes and raft)
   --whole        with --kind schedules: 1,000 schedules a minute for an hour, 20 a day for a year;
                  one seed unless --seeds says more; takes some minutes, and says how far it is
   --part N/M     with --whole: only the Nth of M parts, of both the hour and the year
-  --threads N    with --kind nodes, disasters or recovery: nodes per machine, which fail together or
-                 one by one (default: 1)
+  --threads N    with --kind nodes, disasters, recovery or backups: nodes per machine, which fail
+                 together or one by one (default: 1)
   --once         end with the first seed that fails
   --trace        print what happens, for whole nodes
   --help         print this text
@@ -36,7 +37,7 @@ Exit code: 0 when every seed passes, 1 otherwise, 2 on wrong usage.
 /** With at most so many seeds each prints what it did. */
 const REPORTED_SEEDS_MAX = 10;
 /** Simulations of whole machines. */
-const MACHINE_KINDS = new Set(["nodes", "disasters", "recovery"]);
+const MACHINE_KINDS = new Set(["nodes", "disasters", "recovery", "backups"]);
 const PROGRESS_SEEDS = 100;
 
 type Simulate = (seed: number) => Promise<{ readonly events: number }>;
@@ -138,11 +139,13 @@ function simulationsOf({
     ["raft", (seed) => new RaftSimulation(seed).run()],
     ["disasters", (seed) => new DisasterSimulation(seed, disasterOf(seed), paired).run()],
     ["recovery", (seed) => new RecoverySimulation(seed, paired).run()],
+    ["backups", (seed) => new BackupSimulation(seed, paired).run()],
     ["schedules", (seed) => new ScheduleSimulation(seed + number - 1, load, options).run()],
   ];
   const chosen = all.filter(([name]) => (kind ?? "nodes raft").split(" ").includes(name));
   if (chosen.length === 0) {
-    throw new UsageError(`--kind is nodes, raft, disasters, recovery or schedules, not "${kind}"`);
+    const kinds = "nodes, raft, disasters, recovery, backups or schedules";
+    throw new UsageError(`--kind is ${kinds}, not "${kind}"`);
   }
   return chosen;
 }

@@ -106,7 +106,11 @@ export class SimCluster {
   async start(machines: number): Promise<void> {
     await loadEntrances();
     // What is loaded later takes time that is not simulated.
-    if (this.#environment.archive !== undefined) await import("../../../src/node/snapshots.ts");
+    if (this.#environment.archive !== undefined) {
+      await import("../../../src/node/snapshots.ts");
+      await import("../../../src/node/backups.ts");
+      await import("../../../src/node/restore.ts");
+    }
     for (let i = 0; i < machines; i++) this.#addMachine();
     const areReady = (): boolean => this.servers.every(({ host }) => host !== undefined);
     await this.#world.runUntil(areReady, START_MS, "a running cluster");
@@ -130,6 +134,11 @@ export class SimCluster {
   cut(some: readonly SimServer[], others: readonly SimServer[]): void {
     const machinesOf = (servers: readonly SimServer[]) => servers.map(({ machine }) => machine);
     this.#environment.network.partition(machinesOf(some), machinesOf(others));
+  }
+
+  /** Lets each message take a time in this range. */
+  delay(rangeMs: readonly [number, number]): void {
+    this.#environment.network.faults.delayMs = rangeMs;
   }
 
   /** Starts what is down. */

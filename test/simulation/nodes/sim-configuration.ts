@@ -1,5 +1,5 @@
 import { loadConfiguration, type StetConfiguration } from "#config";
-import type { ServerSettings } from "./sim-server.ts";
+import type { ServerSettings, SimArchive } from "./sim-server.ts";
 
 /** What the configuration of a simulated node depends on. */
 export interface ConfiguredNode {
@@ -9,8 +9,8 @@ export interface ConfiguredNode {
   readonly folder: string;
   readonly seeds: readonly string[];
   readonly settings: ServerSettings;
-  /** What a new cluster starts from; undefined for a cluster without snapshots. */
-  readonly restore: "off" | "new-cluster" | undefined;
+  /** Undefined for a cluster without an object store. */
+  readonly archive: SimArchive | undefined;
   /** Creates the cluster. */
   readonly isFounder: boolean;
 }
@@ -30,7 +30,7 @@ export function configurationOf(node: ConfiguredNode): StetConfiguration {
     hostName: "simulated",
     readFile: () => "",
   }).configuration;
-  const { settings, restore } = node;
+  const { settings, archive } = node;
   return {
     ...common,
     node: {
@@ -48,9 +48,15 @@ export function configurationOf(node: ConfiguredNode): StetConfiguration {
       logSegmentBytes: settings.segmentBytes,
     },
     snapshots:
-      restore === undefined
+      archive === undefined
         ? common.snapshots
-        : { ...common.snapshots, destination: "memory", restore },
+        : {
+            ...common.snapshots,
+            destination: "memory",
+            restore: archive.restore,
+            ...archive.snapshots,
+          },
+    backup: { ...common.backup, ...archive?.backup },
     invoker: { ...common.invoker, concurrentAttemptsMax: settings.concurrentAttemptsMax },
   };
 }

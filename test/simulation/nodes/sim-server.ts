@@ -1,5 +1,6 @@
 import type { Logger } from "#base/logger";
 import type { Cluster, ClusterOptions } from "#cluster";
+import type { StetConfiguration } from "#config";
 import type { DigestReport, PartitionHost } from "#partition";
 import { ConditionRegistry, createMetrics } from "#telemetry";
 import { type RunningNode, startNode } from "../../../src/node/node.ts";
@@ -15,6 +16,7 @@ import { SimEngine, SimStorage } from "./sim-engine.ts";
 import { SimFiles } from "./sim-files.ts";
 import { SimNodeTransport, type Switchboard } from "./sim-node-transport.ts";
 import { type HttpAnswer, type HttpRequest, SimPorts } from "./sim-ports.ts";
+import { remoteStore, type StoreFaults } from "./sim-store.ts";
 
 /** What all machines of a simulation share. */
 export interface ServerEnvironment {
@@ -37,6 +39,10 @@ export interface ServerEnvironment {
 export interface SimArchive {
   readonly store: ObjectStore;
   readonly restore: "off" | "new-cluster";
+  /** Without, it answers at once. */
+  readonly faults?: StoreFaults;
+  readonly snapshots?: Partial<StetConfiguration["snapshots"]>;
+  readonly backup?: Partial<StetConfiguration["backup"]> | undefined;
 }
 
 /** Settings that vary from seed to seed. */
@@ -243,7 +249,7 @@ export class SimServer {
         folder: this.files.path,
         seeds,
         settings,
-        restore: archive?.restore,
+        archive,
         // Only once: whoever lost everything must not create another cluster.
         isFounder: this.machine === 1 && this.#runs === 1,
       }),
@@ -267,8 +273,10 @@ export class SimServer {
   #worldOf(run: ServerRun): NodeWorld {
     const { world, network, switchboard, deployment, archive } = this.environment;
     const { process } = run;
+    const { store, faults } = archive ?? {};
+    const reached = store && faults ? remoteStore(store, { world, process, faults }) : store;
     return {
-      ...(archive === undefined ? {} : { openObjectStore: () => archive.store }),
+      ...(reached === undefined ? {} : { openObjectStore: () => reached }),
       clock: process.clock,
       scheduler: process.scheduler,
       random: world.random.fork(),

@@ -1,0 +1,100 @@
+/** What operators ask about backups and are told, as JSON. Times are ISO 8601, in UTC. */
+
+/** A complete backup. */
+export interface BackupSummary {
+  readonly name: string;
+  /** It contains everything that was acknowledged before this moment. */
+  readonly time: string;
+  readonly durationMs: number;
+  /** Of all its parts. */
+  readonly bytes: number;
+  /** Of the parts that it did not find in the backup before it. */
+  readonly writtenBytes: number;
+  readonly partitionCount: number;
+  /** Version of the node that made it. */
+  readonly build: string;
+  /** Stored format of the cluster. */
+  readonly format: number;
+}
+
+/** A restore can go to any moment from `from` to `until`. */
+export interface RestoreWindow {
+  readonly from: string;
+  readonly until: string;
+}
+
+/** The backups of one cluster; the answer to `backups.list`. */
+export interface BackupList {
+  /** The folder of that cluster, which `restore-from` accepts. */
+  readonly location: string;
+  readonly clusterName: string;
+  readonly clusterFingerprint: string;
+  /** Oldest first, as the windows are. */
+  readonly backups: readonly BackupSummary[];
+  readonly windows: readonly RestoreWindow[];
+}
+
+/** `backups.create`: answered with `BackupName` once the store knows that it was asked for. */
+export interface CreateBackupRequest {
+  /** The time, if left out. */
+  readonly name?: string | undefined;
+  /** Writes unchanged parts as well. */
+  readonly isFull?: boolean | undefined;
+}
+
+/** Also the request of `backups.delete`, and its answer. */
+export interface BackupName {
+  readonly name: string;
+}
+
+export interface RunningBackup {
+  readonly name: string;
+  readonly startedAt: string;
+  readonly partitionsDone: number;
+  readonly partitionCount: number;
+  /** Of the partitions that are done. */
+  readonly bytes: number;
+}
+
+export interface BackupFailure {
+  readonly name: string;
+  readonly time: string;
+  readonly reason: string;
+}
+
+/** The continuous archive of the log. */
+export interface ArchiveStatus {
+  /** The newest moment that is in the store; missing before the first write. */
+  readonly until?: string | undefined;
+  /** Since when changes wait for the store; missing while none do. */
+  readonly waitingSince?: string | undefined;
+  /** Why the last attempt has failed, if it has. */
+  readonly failure?: string | undefined;
+}
+
+/** The answer to `backups.status`. Every node also knows it as of a few seconds ago. */
+export interface BackupStatus {
+  readonly location: string;
+  /** Time between automatic backups; missing if there are none, as in a paused cluster. */
+  readonly intervalMs?: number | undefined;
+  /** When the next automatic backup is due; in the past if it is late. */
+  readonly dueAt?: string | undefined;
+  readonly count: number;
+  readonly last?: BackupSummary | undefined;
+  readonly running?: RunningBackup | undefined;
+  /** The last backup has failed; the next one that succeeds removes this. */
+  readonly failure?: BackupFailure | undefined;
+  /** Missing unless the log is archived. */
+  readonly archive?: ArchiveStatus | undefined;
+}
+
+/** What a restored cluster has started from: `backup` in the answer to `cluster.restored`. */
+export interface RestoredBackup {
+  readonly location: string;
+  readonly name: string;
+  /** The moment that was restored; later than the backup, if the log was applied. */
+  readonly time: string;
+}
+
+/** The document that has it; only a cluster that has started from a backup has one. */
+export const RESTORED_DOCUMENT = "backups/restored";

@@ -1,0 +1,35 @@
+import type { Clock, Scheduler } from "#base/clock";
+import type { Logger } from "#base/logger";
+import type { Random } from "#base/random";
+import type { Cluster } from "#cluster";
+import type { PartitionHost } from "#partition";
+import type { ObjectStore } from "../snapshots/index.ts";
+import type { Origin } from "./backup-format.ts";
+
+export interface BackupSettings {
+  /** Undefined: only on request. */
+  readonly intervalMs: number | undefined;
+  /** Undefined: the log is not archived. */
+  readonly archiveIntervalMs: number | undefined;
+  readonly keptCount: number;
+  readonly keptMs: number | undefined;
+}
+
+/** What backups take from their node. */
+export interface BackupHost {
+  /** The folder of this cluster. */
+  readonly store: ObjectStore;
+  readonly settings: BackupSettings;
+  readonly origin: Origin;
+  readonly build: string;
+  readonly cluster: Pick<Cluster, "calls" | "metadata" | "membership" | "table" | "format">;
+  readonly partitions: PartitionHost;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** While it is, the cluster makes backups only on request. */
+  isPaused(): boolean;
+  /** How much of its time the node works, from 0 to 1. */
+  busyShare(): number;
+}

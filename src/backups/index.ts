@@ -1,0 +1,21 @@
+/**
+ * Backups of a whole cluster, each of one moment, and the archive of its log; and reading them back
+ * for a new cluster. The caller opens the object store, and closes it.
+ */
+export type {
+  ArchiveStatus,
+  BackupFailure,
+  BackupList,
+  BackupName,
+  BackupStatus,
+  BackupSummary,
+  CreateBackupRequest,
+  RestoredBackup,
+  RestoreWindow,
+  RunningBackup,
+} from "./api-types.ts";
+export { CLUSTERS_FOLDER } from "./backup-format.ts";
+export { BackupNode } from "./backup-node.ts";
+export { backupSeed } from "./backup-seed.ts";
+export { chooseRestorePoint, listBackups, type RestorePoint } from "./restore-point.ts";
+export { verifyRestorePoint } from "./verify.ts";

@@ -1,0 +1,121 @@
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import { historyOf } from "#cluster";
+import {
+  type CatalogEntry,
+  encodeFile,
+  isoTime,
+  type LogPlace,
+  type Manifest,
+  manifestKey,
+  type Part,
+  partsPrefix,
+} from "./backup-format.ts";
+import type { BackupHost } from "./backup-host.ts";
+import { findManifest } from "./catalog.ts";
+import type { Cutter } from "./cutter.ts";
+import type { KeyCopy } from "./key-copy.ts";
+import { IMAGE_SERVICE, type ImageRequest, OPEN, RECORDS } from "./partition-work.ts";
+import { bytesOf, forAll, keysOf, writePart } from "./parts.ts";
+
+export interface BackupOrder {
+  readonly id: number;
+  readonly name: string;
+  /** The backup whose parts are used again. */
+  readonly parentId: number | undefined;
+  /** The next segment of the archive, as of before the backup. */
+  readonly log: LogPlace | undefined;
+  readonly cutter: Cutter;
+  readonly keys: KeyCopy;
+  readonly signal: AbortSignal;
+  onPartition(bytes: number): void;
+}
+
+const INLINE_BYTES = 1024;
+const LISTINGS_AT_ONCE = 8;
+
+/**
+ * Writes the parts and the manifest of a backup; the caller adds it to the catalog.
+ *
+ * The leaders take images, which costs them no time. A cut follows at once, so that few records lie
+ * between the images and it. Only then are the images read.
+ */
+export async function makeBackup(host: BackupHost, order: BackupOrder): Promise<CatalogEntry> {
+  const { store, clock, cluster } = host;
+  const { id, name, log, parentId } = order;
+  const startMs = clock.monotonicMs();
+  const ids = host.partitions.allPartitionIds;
+  const parent =
+    parentId === undefined ? undefined : await findManifest(store, manifestKey(parentId));
+  const images = await Promise.all(ids.map((partitionId) => OPEN.ask(host, partitionId, id)));
+  const { cut, documents } = await order.cutter.make();
+  const partitions = await Promise.all(
+    images.map(async ({ index, term }, partitionId) => {
+      const range = { after: index, upTo: cut.indexes[partitionId] ?? 0, isFollowed: false };
+      const place = { prefix: partsPrefix(partitionId, id), inlineBytesMax: INLINE_BYTES };
+      const records = await RECORDS.ask(host, partitionId, { ...range, ...place });
+      if (records.parts === undefined || historyOf(records.term) !== historyOf(term)) {
+        throw new Error(`Partition ${partitionId} no longer has the records after its image`);
+      }
+      return { index, image: [] as Part[], records: records.parts };
+    }),
+  );
+  // One image at a time on each node.
+  await Promise.all(
+    [...Map.groupBy(ids, (partitionId) => images[partitionId]?.nodeId ?? 0)].map(
+      async ([nodeId, own]) => {
+        for (const partitionId of own) {
+          const partition = partitions[partitionId] as Manifest["partitions"][number];
+          const known = await stored(host, partitionId, parent?.partitions[partitionId]?.image);
+          const request: ImageRequest = { id, partitionId, known };
+          const target = { nodeId, service: IMAGE_SERVICE };
+          const { signal } = order;
+          const answer = await cluster.calls.call(target, encodeJson(request), { signal });
+          partition.image = decodeJson<Part[]>(answer);
+          order.onPartition(bytesOf(partition.image));
+        }
+      },
+    ),
+  );
+  await forAll(partitions.entries(), LISTINGS_AT_ONCE, async ([id, { image, records }]) => {
+    const parts = [...image, ...records];
+    if ((await stored(host, id, parts)).length === keysOf(parts).length) return;
+    throw new Error(
+      `What node ${images[id]?.nodeId} has written is not in ${store.location} as this node sees ` +
+        "it. All nodes need the same backup.destination, and a folder has to be shared",
+    );
+  });
+  const place = { store, prefix: partsPrefix("documents", id), inlineBytesMax: INLINE_BYTES };
+  const contents = { cut, partitions, documents: await writePart(place, documents.bytes) };
+  const isEncrypted = await order.keys.save(true);
+  const parts = partsOf(contents);
+  const before = new Set(parent && keysOf(partsOf(parent)));
+  const summary = {
+    name,
+    time: isoTime(cut.timeMs),
+    durationMs: Math.round(clock.monotonicMs() - startMs),
+    bytes: bytesOf(parts),
+    writtenBytes: bytesOf(parts.filter((part) => !("key" in part && before.has(part.key)))),
+    partitionCount: ids.length,
+    build: host.build,
+    format: cluster.format,
+  };
+  const manifest: Manifest = { id, summary, log, ...host.origin, isEncrypted, ...contents };
+  await store.put(manifestKey(id), encodeFile(manifest));
+  return { id, summary, log };
+}
+
+export function partsOf({ partitions, documents }: Pick<Manifest, "partitions" | "documents">) {
+  return [...partitions.flatMap(({ image, records }) => [...image, ...records]), documents];
+}
+
+/** Those of the parts of a partition that are objects in the store, with the right size. */
+async function stored(
+  { store }: BackupHost,
+  partitionId: number,
+  parts: readonly Part[] = [],
+): Promise<Part[]> {
+  if (keysOf(parts).length === 0) return [];
+  const objects = await store.list(partsPrefix(partitionId));
+  const sizes = new Map(objects.map(({ key, bytes }) => [key, bytes]));
+  return parts.filter((part) => "key" in part && sizes.get(part.key) === part.bytes);
+}

@@ -1,0 +1,70 @@
+import { createReadStream } from "node:fs";
+import { appendFile, mkdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import type { Part } from "./backup-format.ts";
+
+const MEMORY_BYTES_MAX = 32 * 1024 * 1024;
+
+/**
+ * Keeps lists of parts by partition. The archive has the records of all partitions side by side,
+ * and a restore needs them partition by partition; what does not fit into memory waits in files.
+ */
+export class PartSpool {
+  readonly #folder: string;
+  readonly #bytesMax: number;
+  /** JSON of each part. */
+  readonly #lines = new Map<number, string[]>();
+  readonly #spilled = new Set<number>();
+  #bytes = 0;
+
+  constructor(folder: string, bytesMax = MEMORY_BYTES_MAX) {
+    this.#folder = folder;
+    this.#bytesMax = bytesMax;
+  }
+
+  async add(records: readonly (readonly Part[])[]): Promise<void> {
+    for (const [partitionId, parts] of records.entries()) {
+      const lines = this.#lines.get(partitionId) ?? [];
+      this.#lines.set(partitionId, lines);
+      for (const line of parts.map((part) => JSON.stringify(part))) {
+        lines.push(line);
+        this.#bytes += line.length;
+      }
+    }
+    if (this.#bytes > this.#bytesMax) await this.#spill();
+  }
+
+  /** Each partition can be read once. */
+  async *take(partitionId: number): AsyncGenerator<Part> {
+    if (this.#spilled.has(partitionId)) {
+      const input = createReadStream(this.#pathOf(partitionId));
+      try {
+        for await (const line of createInterface({ input })) yield JSON.parse(line) as Part;
+      } finally {
+        input.destroy();
+      }
+      this.#spilled.delete(partitionId);
+      const path = this.#spilled.size === 0 ? this.#folder : this.#pathOf(partitionId);
+      await rm(path, { recursive: true });
+    }
+    for (const line of this.#lines.get(partitionId) ?? []) yield JSON.parse(line) as Part;
+    this.#lines.delete(partitionId);
+  }
+
+  async #spill(): Promise<void> {
+    // An interrupted restore may have left some.
+    if (this.#spilled.size === 0) await rm(this.#folder, { recursive: true, force: true });
+    await mkdir(this.#folder, { recursive: true });
+    for (const [partitionId, lines] of this.#lines) {
+      await appendFile(this.#pathOf(partitionId), lines.map((line) => `${line}\n`).join(""));
+      this.#spilled.add(partitionId);
+    }
+    this.#lines.clear();
+    this.#bytes = 0;
+  }
+
+  #pathOf(partitionId: number): string {
+    return join(this.#folder, `${partitionId}.jsonl`);
+  }
+}

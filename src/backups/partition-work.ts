@@ -1,0 +1,204 @@
+/** What nodes do with their replicas for backups and the archive, when the keeper asks. */
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import { hasCode, ServerError } from "#errors";
+import { readLog } from "#partition/backup/read-log";
+import { notLeader } from "#partition/inspection/leader-question";
+import type { PartitionProcessor } from "#partition/processor";
+import type { PartitionImage } from "#partition-store";
+import { pause } from "../pause.ts";
+import { type Part, partsPrefix } from "./backup-format.ts";
+import type { BackupHost } from "./backup-host.ts";
+import { partBounds } from "./part-bounds.ts";
+import { PartWriter } from "./parts.ts";
+
+/** Questions that the leader of a partition answers, each with its request and its answer. */
+export class LeaderCall<Request, Answer> {
+  readonly #name: string;
+
+  constructor(name: string) {
+    this.#name = `backups.${name}`;
+  }
+
+  /** The answer may be asked for twice. Its errors reach the caller with their codes. */
+  answer(
+    { partitions }: Pick<BackupHost, "partitions">,
+    find: (request: Request, processor: PartitionProcessor) => Promise<Answer>,
+  ): void {
+    partitions.addInspector(this.#name, async ({ partitionId }, request) => {
+      const processor = partitions.processor(partitionId);
+      if (processor?.isLeader !== true) throw notLeader(partitionId);
+      try {
+        return { value: await find(request as Request, processor) };
+      } catch (error) {
+        if (!(error instanceof ServerError) || hasCode(error, "PARTITION_NOT_LEADER")) throw error;
+        return { error: { code: error.code, message: error.message } };
+      }
+    });
+  }
+
+  async ask(
+    { partitions }: Pick<BackupHost, "partitions">,
+    partitionId: number,
+    request: Request,
+  ): Promise<Answer> {
+    const bytes = await partitions.inspect({ partitionId, name: this.#name, request });
+    const { value, error } = decodeJson<{ value: Answer; error?: ServerError }>(
+      bytes ?? new Uint8Array(0),
+    );
+    if (error !== undefined) throw new ServerError(error.code, error.message);
+    return value;
+  }
+}
+
+interface Place {
+  readonly index: number;
+  readonly term: number;
+}
+
+interface RecordsRequest {
+  readonly after: number;
+  readonly upTo: number;
+  readonly isFollowed: boolean;
+  readonly prefix: string;
+  readonly inlineBytesMax: number;
+}
+
+export interface ImageRequest {
+  readonly id: number;
+  readonly partitionId: number;
+  readonly known: readonly Part[];
+}
+
+/** Passes a cut, and tells the last one: a higher one if another node has made one meanwhile. */
+export const MARK = new LeaderCall<number, Place & { readonly number: number }>("mark");
+/** Writes records to the store; there are no parts if the log does not have them any more. */
+export const RECORDS = new LeaderCall<RecordsRequest, { term: number; parts?: Part[] }>("records");
+/** Takes an image for the backup with that id. The node keeps it for `IMAGE_SERVICE`. */
+export const OPEN = new LeaderCall<number, Place & { readonly nodeId: number }>("open");
+export const IMAGE_SERVICE = "backups.image";
+
+const RECORDS_PART_BYTES = 4 * 1024 * 1024;
+const IMAGE_INLINE_BYTES = 1024;
+/** An image that the keeper has not spoken of for so long belongs to a backup that was given up. */
+const IMAGE_LEASE_MS = 60_000;
+/** A node that is busier rests after each block of an image, so that calls come first. */
+const BUSY_SHARE = 0.5;
+const REST_MS = 15;
+
+interface OpenImage {
+  readonly id: number;
+  readonly image: PartitionImage;
+  untilMs: number;
+}
+
+export class PartitionWork {
+  readonly #host: BackupHost;
+  /** By partition. */
+  readonly #images = new Map<number, OpenImage>();
+  readonly #running = new Set<Promise<unknown>>();
+  #isClosed = false;
+
+  constructor(host: BackupHost) {
+    this.#host = host;
+    MARK.answer(host, async (number, processor) => {
+      return { ...(await processor.markCut(number)), term: processor.log.term };
+    });
+    RECORDS.answer(host, (request, processor) => this.#track(this.#records(request, processor)));
+    OPEN.answer(host, (id, processor) => this.#track(this.#open(id, processor)));
+    host.cluster.calls.register(IMAGE_SERVICE, async (payload, _node, call) => {
+      const caller = new AbortController();
+      call.onAbandoned(() => caller.abort());
+      return encodeJson(await this.#track(this.#write(decodeJson(payload), caller.signal)));
+    });
+  }
+
+  /** Index of the image of a partition that waits here: the records behind it are needed. */
+  neededIndex(partitionId: number): number | undefined {
+    return this.#images.get(partitionId)?.image.index;
+  }
+
+  /** The keeper says which backup is under way, and up to which id none is any more. */
+  hear(runningId: number | undefined, endedId: number): void {
+    const nowMs = this.#host.clock.monotonicMs();
+    for (const open of this.#images.values()) {
+      if (open.id === runningId) open.untilMs = nowMs + IMAGE_LEASE_MS;
+    }
+    this.#drop(({ id, untilMs }) => id <= endedId || untilMs < nowMs);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#drop(() => true);
+    while (this.#running.size > 0) await Promise.all(this.#running);
+  }
+
+  async #records(request: RecordsRequest, processor: PartitionProcessor) {
+    const { store, scheduler } = this.#host;
+    const { term } = processor.log;
+    // The partition has gone on with a replica that never had them.
+    if (request.upTo > processor.log.appliedIndex) return { term };
+    const writer = new PartWriter({ ...request, store });
+    let isFirst = true;
+    for (const block of readLog(processor, request)) {
+      if (block === undefined) return { term };
+      if (writer.bytes >= RECORDS_PART_BYTES) await writer.endPart();
+      writer.add(block);
+      if (!isFirst) await pause(scheduler, 0);
+      isFirst = false;
+      if (this.#isClosed || !processor.isLeader) throw notLeader(processor.partitionId);
+    }
+    return { term, parts: await writer.finish() };
+  }
+
+  async #open(id: number, processor: PartitionProcessor) {
+    const { partitionId, log } = processor;
+    if (this.#isClosed) throw notLeader(partitionId);
+    const { term } = log;
+    const image = await processor.snapshot();
+    const before = this.#images.get(partitionId);
+    if (this.#isClosed || (before !== undefined && before.id > id)) {
+      await image.close();
+      throw notLeader(partitionId);
+    }
+    this.#drop((open) => open === before);
+    const untilMs = this.#host.clock.monotonicMs() + IMAGE_LEASE_MS;
+    this.#images.set(partitionId, { id, image, untilMs });
+    return { nodeId: this.#host.cluster.membership.self.nodeId, index: image.index, term };
+  }
+
+  async #write({ id, partitionId, known }: ImageRequest, signal: AbortSignal): Promise<Part[]> {
+    const { store, scheduler, busyShare } = this.#host;
+    const open = this.#images.get(partitionId);
+    if (open?.id !== id) throw new Error(`The image of partition ${partitionId} is gone`);
+    this.#images.delete(partitionId);
+    const prefix = partsPrefix(partitionId, id);
+    const writer = new PartWriter({ store, prefix, known, inlineBytesMax: IMAGE_INLINE_BYTES });
+    try {
+      for await (const { bytes, endsPart } of open.image.blocks(partBounds())) {
+        if (signal.aborted || this.#isClosed) throw new Error("A node has stopped");
+        writer.add(bytes);
+        if (endsPart) await writer.endPart();
+        if (busyShare() > BUSY_SHARE) await pause(scheduler, REST_MS);
+      }
+    } finally {
+      await open.image.close();
+    }
+    return writer.finish();
+  }
+
+  #drop(isUseless: (open: OpenImage) => boolean): void {
+    for (const [partitionId, open] of this.#images) {
+      if (!isUseless(open)) continue;
+      this.#images.delete(partitionId);
+      void this.#track(open.image.close());
+    }
+  }
+
+  /** The engine stays open until it has ended. */
+  #track<T>(work: Promise<T>): Promise<T> {
+    const forget = () => this.#running.delete(ended);
+    const ended: Promise<unknown> = work.then(forget, forget);
+    this.#running.add(ended);
+    return work;
+  }
+}

@@ -1,0 +1,212 @@
+/** A simulated cluster that moves money and makes backups, and copies that are restored of it. */
+import type { StetConfiguration } from "#config";
+import type { InvocationId } from "#model";
+import { splitInstance } from "#partition-store";
+import type { BackupList, BackupStatus } from "../../../src/backups/index.ts";
+import { MemoryStore } from "../../unit/snapshots/memory-store.ts";
+import { SimWorld } from "../sim-world.ts";
+import { leaderOf } from "./node-checks.ts";
+import { decodeValue, SimAttempt } from "./sim-attempt.ts";
+import { BANK_HANDLERS, MOVES, type Moves, type Transfer } from "./sim-bank.ts";
+import { SimCaller } from "./sim-caller.ts";
+import { SimCluster } from "./sim-cluster.ts";
+import { SimDeployment } from "./sim-deployment.ts";
+import { manifestOf } from "./sim-handlers.ts";
+import { SimLedger } from "./sim-ledger.ts";
+import type { ServerSettings } from "./sim-server.ts";
+import type { StoreFaults } from "./sim-store.ts";
+
+export interface BankOptions {
+  readonly seed: number;
+  readonly machines: number;
+  readonly store?: MemoryStore;
+  readonly settings?: Partial<ServerSettings>;
+  readonly backup?: Partial<StetConfiguration["backup"]>;
+  /** Restores that, in a world whose time begins at `wallMs`. */
+  readonly restore?: Partial<StetConfiguration["snapshots"]> & { readonly wallMs: number };
+  readonly onLine?: ((line: string) => void) | undefined;
+}
+
+/** A transfer that a client has asked for, with the true times of what it was told. */
+export interface Order extends Transfer {
+  readonly askedMs: number;
+  readonly id: InvocationId | undefined;
+  acknowledgedMs?: number;
+  completedMs?: number;
+}
+
+const ACCOUNTS = 12;
+const START_MS = 60_000;
+const DAY_MS = 86_400_000;
+/** Each moves money in another way. */
+const WAYS = ["Bank/transfer", "Program/run", "Flow/run"] as const;
+
+export class BackedUpBank {
+  readonly world: SimWorld;
+  readonly ledger: SimLedger;
+  readonly cluster: SimCluster;
+  readonly store: MemoryStore;
+  readonly storeFaults: StoreFaults = { failOneIn: 0, delayMsMax: 5 };
+  readonly orders: Order[] = [];
+  /** Invocations of which a handler has begun an attempt. */
+  readonly attempted = new Set<InvocationId>();
+  readonly #options: BankOptions;
+
+  static async start(options: BankOptions): Promise<BackedUpBank> {
+    const bank = new BackedUpBank(options);
+    await bank.cluster.start(options.machines);
+    if (options.restore !== undefined) return bank;
+    await bank.world.settle(bank.caller().register("handlers"), START_MS);
+    await bank.world.settle(bank.cluster.offer("Bank"), START_MS);
+    return bank;
+  }
+
+  private constructor(options: BankOptions) {
+    const { seed, store = new MemoryStore(), settings, backup, restore, onLine } = options;
+    const world = new SimWorld(seed);
+    if (restore !== undefined) world.leap(restore.wallMs - world.wallMs);
+    const ledger = new SimLedger(world);
+    [this.#options, this.world, this.ledger, this.store] = [options, world, ledger, store];
+    const retention = { journalRetention: DAY_MS, idempotencyRetention: DAY_MS };
+    const manifest = manifestOf({
+      protocolMax: 7,
+      options: { ...retention, retryPolicyInitialInterval: 50, retryPolicyMaxInterval: 2_000 },
+      workflowCompletionRetentionMs: DAY_MS,
+    });
+    const handlers = new Map(BANK_HANDLERS);
+    for (const [name, handler] of BANK_HANDLERS) {
+      handlers.set(name, (attempt, input) => {
+        this.attempted.add(attempt.invocationId);
+        return handler(attempt, input);
+      });
+    }
+    const deployment = new SimDeployment(world, manifest, (itself) => (connection) => {
+      return new SimAttempt(itself, connection, { ledger, handlers });
+    });
+    const archive = {
+      store,
+      faults: this.storeFaults,
+      restore: restore === undefined ? "off" : "new-cluster",
+      snapshots: { destination: undefined, restoreFrom: "memory", ...restore },
+      backup: backup && { destination: "memory", ...backup },
+    } as const;
+    const random = world.random.fork();
+    const parts = { world, random, ledger, deployment, archive, onLine };
+    this.cluster = new SimCluster({ ...parts, settings: { nodeCopies: 2, ...settings } });
+    world.afterEvent = () => this.cluster.check();
+  }
+
+  caller(): SimCaller {
+    const { world, ledger } = this;
+    const environment = { world, ledger, servers: () => this.cluster.servers };
+    return new SimCaller(environment, world.random.fork());
+  }
+
+  /** Asks a node, as a command does. */
+  operate<Answer>(service: string, request: object = {}): Promise<Answer> {
+    return this.world.settle(this.cluster.operate(service, request), START_MS) as Promise<Answer>;
+  }
+
+  list(): Promise<BackupList> {
+    return this.operate("backups.list");
+  }
+
+  /** Makes a backup; resolves with the status after it. */
+  async backUp(request: object = {}): Promise<BackupStatus> {
+    await this.operate("backups.create", request);
+    return this.whenBackedUp();
+  }
+
+  async whenBackedUp(): Promise<BackupStatus> {
+    for (;;) {
+      await this.world.runFor(500);
+      const status = await this.operate<BackupStatus>("backups.status");
+      if (status.running === undefined) return status;
+    }
+  }
+
+  /** One client, who asks for transfers as long as `goesOn` says. */
+  async work(goesOn: () => boolean): Promise<void> {
+    const { world } = this;
+    const [caller, random] = [this.caller(), world.random.fork()];
+    while (goesOn()) {
+      const from = random.nextBelow(ACCOUNTS);
+      const to = (from + random.between(1, ACCOUNTS - 1)) % ACCOUNTS;
+      const name = `transfer-${this.orders.length}`;
+      const input = { name, from: `a${from}`, to: `a${to}`, amount: random.between(1, 1_000) };
+      const way = random.pick(WAYS);
+      const identity = way === "Flow/run" ? { key: name } : { idempotencyKey: name };
+      const call = { name: way, input, ...identity };
+      const order: Order = { ...input, askedMs: world.wallMs, id: caller.idOf(call) };
+      this.orders.push(order);
+      const mode = way === "Flow/run" || random.oneIn(2) ? "send" : "call";
+      await caller.invoke(call, mode);
+      order.acknowledgedMs = world.wallMs;
+      if (mode === "call") order.completedMs = world.wallMs;
+      await caller.pause(random.nextBelow(300));
+    }
+  }
+
+  /** Makes so many more transfers, and waits until they have ended. */
+  async transfer(count: number): Promise<void> {
+    const total = this.orders.length + count;
+    await this.world.settle(
+      this.work(() => this.orders.length < total),
+      10 * START_MS,
+    );
+    await this.finish();
+  }
+
+  /** A cluster of one other machine, which starts from what the store has now. */
+  restored(wish: Partial<StetConfiguration["snapshots"]>): Promise<BackedUpBank> {
+    const store = new MemoryStore();
+    // As if this cluster were gone.
+    for (const [key, object] of this.store.objects) {
+      if (!key.endsWith("/alive.json")) store.objects.set(key, object);
+    }
+    const restore = { ...wish, wallMs: this.world.wallMs };
+    const settings = { digestIntervalMs: 0, concurrentAttemptsMax: 1_000 };
+    return BackedUpBank.start({ seed: this.#options.seed, machines: 1, store, settings, restore });
+  }
+
+  /** Lets time pass until all invocations have ended; resolves with the moves of each account. */
+  async finish(): Promise<ReadonlyMap<string, Moves>> {
+    for (let rounds = 0, before = ""; ; rounds++) {
+      await this.world.runFor(1_000);
+      const { accounts, open } = await this.world.settle(this.#read(), START_MS);
+      // Messages may be on their way when everything has ended.
+      const now = JSON.stringify([...accounts]);
+      if (open.length === 0 && now === before) return accounts;
+      before = now;
+      if (rounds > 60) throw new Error(`These never end: ${open.join(", ")}`);
+    }
+  }
+
+  async #read() {
+    const accounts = new Map<string, Moves>();
+    const open: string[] = [];
+    for (const partitionId of this.cluster.partitionIds) {
+      const host = leaderOf(this.cluster.servers, partitionId)?.host;
+      if (host === undefined) return { accounts, open: [`partition ${partitionId}`] };
+      await host.flush();
+      const tables = host.tables(partitionId);
+      for await (const { instance, key, value } of tables.state()) {
+        if (key === MOVES) accounts.set(splitInstance(instance).key, decodeValue(value) as Moves);
+      }
+      for await (const [id, { kind }] of tables.invocations()) {
+        if (kind !== "completed") open.push(`${id} (${kind})`);
+      }
+    }
+    return { accounts, open };
+  }
+}
+
+/** Names of the transfers that have moved money. Throws unless each did so once, on both sides. */
+export function movedBy(orders: readonly Order[], accounts: ReadonlyMap<string, Moves>): string[] {
+  return orders.flatMap(({ name, from, to, amount }) => {
+    const [taken, given] = [accounts.get(from)?.[name], accounts.get(to)?.[name]];
+    if (taken === undefined && given === undefined) return [];
+    if (taken === -amount && given === amount) return [name];
+    throw new Error(`${name} of ${amount} has moved ${taken} to ${from} and ${given} to ${to}`);
+  });
+}
