@@ -2,6 +2,7 @@ import { availableParallelism } from "node:os";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
+import { LongFirst } from "./long-first.ts";
 import { SummaryReporter } from "./summary-reporter.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
@@ -14,17 +15,11 @@ const CONNECTORS = [
   "test/integration/{aws,change-feed,events,outbox,tracing}/*.test.ts",
   "test/integration/cluster/outbox.test.ts",
 ];
-/** Several nodes: each of these takes about one core. */
-const CLUSTERS = [
-  "test/integration/cluster/{nodes,transport}/*.test.ts",
-  "test/integration/{cluster,upgrade}/*.test.ts",
-];
 /** Much load, full disks, or nodes that act on their load: these need the whole machine. */
 const ALONE = [
   "test/integration/{deploy,hardening}/*.test.ts",
   "test/integration/cluster/calls-at-home.test.ts",
   "test/integration/invoker-transport/own-http2-load.test.ts",
-  "test/integration/ordinary.test.ts",
 ];
 /**
  * Node strips the types of a module with WebAssembly, in each thread that a test starts. V8 keeps
@@ -41,18 +36,7 @@ const integration = { name: "integration", include: ALL, fileParallelism: false,
  * files at once take little more than one. The parts run one after the other.
  */
 const integrationInParts = [
-  {
-    name: "integration-beside",
-    include: ALL,
-    exclude: [...CONNECTORS, ...CLUSTERS, ...ALONE],
-    maxWorkers: 3,
-  },
-  {
-    name: "integration-clusters",
-    include: CLUSTERS,
-    exclude: [...CONNECTORS, ...ALONE],
-    maxWorkers: 2,
-  },
+  { name: "integration-beside", include: ALL, exclude: [...CONNECTORS, ...ALONE], maxWorkers: 3 },
   { name: "integration-alone", include: ALONE, maxWorkers: 1 },
   { name: "connectors", include: CONNECTORS, maxWorkers: 2 },
 ].map((part, index) => ({ ...part, ...timeouts, sequence: { groupOrder: index + 1 } }));
@@ -63,6 +47,7 @@ export default defineConfig({
   test: {
     root,
     reporters: ["default", new SummaryReporter()],
+    sequence: { sequencer: LongFirst },
     passWithNoTests: true,
     pool: "forks",
     env: {
