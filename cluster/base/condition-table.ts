@@ -317,10 +317,10 @@ export const CONDITION_KINDS = {
   CLUSTER_PAUSED: {
     component: "cluster",
     severity: "critical",
-    meaning: "The cluster is paused since it was restored: it runs nothing, and refuses calls",
+    meaning: "The cluster is paused since it was restored, and runs only released services",
     action:
       'Check which invocations would continue, then let the cluster work with "stet cluster ' +
-      'release"',
+      'release", or some services with "stet cluster release SERVICE..."',
     alertAfter: "1h",
   },
   CHANGE_FEED_STALLED: {

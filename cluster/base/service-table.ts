@@ -21,6 +21,8 @@ const FOR_TOOLS = {
     "Let nodes write the newest format that all of them know",
   ),
   "cluster.release": change("cluster", "Start a cluster that was restored paused"),
+  "cluster.releaseServices": change("cluster", "Start some services of a paused cluster"),
+  "cluster.held": read("cluster", "Show which services a paused cluster runs, and which it holds"),
   "cluster.restored": read(
     "snapshots",
     "Show the snapshots that the cluster was restored from, and which calls wait for lost ones",

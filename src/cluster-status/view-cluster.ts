@@ -1,6 +1,7 @@
 import type { StatusReply } from "#cluster";
 import { type ClusterProblem, findProblems } from "./cluster-problems.ts";
 import { countPartitions, type PartitionCounts } from "./count-partitions.ts";
+import type { PauseView } from "./pause-view.ts";
 
 /** The status with its counts and problems, as scripts and pages get it. */
 export interface ClusterView extends StatusReply {
@@ -10,6 +11,18 @@ export interface ClusterView extends StatusReply {
   readonly weaknesses: readonly string[];
   /** All of them, with what to do where that is known. */
   readonly problems: readonly ClusterProblem[];
+  /** Missing unless the cluster is paused. */
+  readonly pause?: PauseView;
+}
+
+/** Asks what a paused cluster holds; a node that cannot say leaves it to the problems. */
+export async function findPause(
+  { nodes }: StatusReply,
+  ask: (service: "cluster.held") => Promise<Pick<ClusterView, "pause">>,
+): Promise<Pick<ClusterView, "pause">> {
+  const conditions = nodes.flatMap(({ report }) => report?.conditions ?? []);
+  const isPaused = conditions.some(({ code }) => code === "CLUSTER_PAUSED");
+  return isPaused ? await ask("cluster.held").catch(() => ({})) : {};
 }
 
 /** Says what a status means. */

@@ -13,3 +13,4 @@ export { dumpConfiguration } from "./dump.ts";
 export type { ListenerConfiguration } from "./listener.ts";
 export type { LoadedConfiguration } from "./load.ts";
 export { loadConfiguration } from "./load.ts";
+export { suggestKey } from "./suggestion.ts";

@@ -31,8 +31,8 @@ export const NODE_ERRORS = defineErrors({
   },
   CLUSTER_PAUSED: {
     status: 503,
-    meaning: "The cluster was restored from snapshots and waits for its release",
-    advice: 'Check the restored data, then run "stet cluster release"',
+    meaning: "The cluster was restored paused, and this service is not released yet",
+    advice: 'Check the restored data, then run "stet cluster release", or name the service there',
   },
   SHUTTING_DOWN: {
     status: 503,

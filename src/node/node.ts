@@ -149,7 +149,7 @@ class StetNode {
     this.#closers.push(
       await openCertificates(this.#options, { cluster, desk: this.#certificateDesk }),
     );
-    registerRelease(cluster);
+    registerRelease(cluster, registry);
     registerMetrics(cluster, () => this.#status.renderOwn());
     const lostWaits = openLostWaits(host, this.#options.world.clock);
     registerRestoreReport(cluster, lostWaits);
@@ -166,7 +166,8 @@ class StetNode {
     this.#closers.push(() => access.signOn?.close());
     const kinds = { ...outboxKinds(this.#options), kafka: kafka.loadSource };
     const isPaused = () => this.#partitions.isPaused;
-    const parts = { cluster, host, registry, keys, kinds, isPaused };
+    const released = () => this.#partitions.released;
+    const parts = { cluster, host, registry, keys, kinds, released };
     const subscriptions = await openSubscriptions(this.#options, parts);
     this.#subscriptions = subscriptions;
     const known = { cluster, host, registry, keys, rules, kafka };

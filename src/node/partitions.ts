@@ -46,8 +46,14 @@ export class NodePartitions {
     return this.#host;
   }
 
+  /** True until the whole cluster is released. */
   get isPaused(): boolean {
-    return this.#pause?.isPaused === true;
+    return this.released !== undefined;
+  }
+
+  /** While the cluster is paused, the only services that run; otherwise undefined. */
+  get released(): ReadonlySet<string> | undefined {
+    return this.#pause?.released;
   }
 
   /** The registry as it is now. */
@@ -140,11 +146,9 @@ export class NodePartitions {
   }
 
   #watchPause({ metadata }: StartedParts): ClusterPause {
-    return new ClusterPause(metadata, (isPaused, reason) => {
-      const isCopy = reason === "original-works";
-      const finding = isCopy ? { detail: "the original still works" } : {};
-      this.#node.conditions.replace("CLUSTER_PAUSED", isPaused ? [finding] : []);
-      if (!isPaused) this.#host?.release();
+    return new ClusterPause(metadata, (pause) => {
+      this.#node.conditions.replace("CLUSTER_PAUSED", pause.findings());
+      this.#host?.release();
     });
   }
 
@@ -176,7 +180,7 @@ export class NodePartitions {
       },
       rebuildReplica: async (partitionId) => this.#cluster?.rebuildReplica(partitionId),
       format: () => started.format,
-      isPaused: () => this.isPaused,
+      released: () => this.released,
       schema: () => this.schema(),
       ...(this.#keys === undefined ? {} : { sealing: () => this.#keys?.sealing }),
     });

@@ -1,9 +1,19 @@
+import type { ConditionFinding } from "#base/conditions";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster, Metadata } from "#cluster";
+import { listNames, type PauseView } from "#cluster-status";
+import { suggestKey } from "#config";
+import { ServerError } from "#errors";
+import { shortenText } from "#model";
+import type { SchemaRegistry, SchemaView } from "#schema";
 
 /** Document that is there as long as the cluster is paused. */
 const PAUSE_DOCUMENT = "operation/pause";
+const PAUSE_SERVICE = "cluster.held";
 const RELEASE_SERVICE = "cluster.release";
+const RELEASE_SOME_SERVICE = "cluster.releaseServices";
+/** Of a name that a refusal repeats. */
+const NAME_LENGTH_MAX = 100;
 /** Others that may change the document at the same moment. */
 const TRIES_MAX = 5;
 
@@ -15,6 +25,8 @@ interface PauseRecord {
   readonly version: 1;
   readonly reason: PauseReason;
   readonly sinceMs: number;
+  /** Services that run all the same. Builds that do not know this hold them too. */
+  readonly released?: readonly string[];
 }
 
 /** Makes the document that lets a restored cluster begin paused. */
@@ -27,29 +39,39 @@ export function pauseDocument(
 }
 
 /**
- * Whether the cluster is paused, as this node knows it.
+ * Whether the cluster is paused, and which services run all the same, as this node knows it.
  *
  * The document is written before the partition table: who has a replica has read it.
  */
 export class ClusterPause {
-  #isPaused = false;
+  #record: PauseRecord | undefined;
+  #released: ReadonlySet<string> | undefined;
   readonly #stopWatching: () => void;
 
-  /** @param onChange called when a pause begins, with the reason, and when it ends */
-  constructor(
-    metadata: Pick<Metadata, "watch">,
-    onChange: (isPaused: boolean, reason?: PauseReason) => void,
-  ) {
+  /** @param onChange called when a pause begins, with each release, and when it ends */
+  constructor(metadata: Pick<Metadata, "watch">, onChange: (pause: ClusterPause) => void) {
     this.#stopWatching = metadata.watch(PAUSE_DOCUMENT, (document) => {
-      const isPaused = document !== undefined;
-      if (isPaused === this.#isPaused) return;
-      this.#isPaused = isPaused;
-      onChange(isPaused, document && reasonOf(document.contents));
+      if (document === undefined && this.#record === undefined) return;
+      this.#record = document && recordOf(document.contents);
+      this.#released = this.#record && new Set(this.#record.released);
+      onChange(this);
     });
   }
 
-  get isPaused(): boolean {
-    return this.#isPaused;
+  /** Undefined if the cluster is not paused. */
+  get released(): ReadonlySet<string> | undefined {
+    return this.#released;
+  }
+
+  /** For the condition `CLUSTER_PAUSED`: none if the cluster is not paused. */
+  findings(): readonly ConditionFinding[] {
+    if (this.#record === undefined) return [];
+    const { reason, released = [] } = this.#record;
+    const details = [
+      ...(reason === "original-works" ? ["the original still works"] : []),
+      ...(released.length === 0 ? [] : [`released so far: ${listNames(released)}`]),
+    ];
+    return [details.length === 0 ? {} : { detail: details.join("; ") }];
   }
 
   close(): void {
@@ -58,29 +80,91 @@ export class ClusterPause {
 }
 
 /** Whatever it says, its presence pauses. */
-function reasonOf(contents: Uint8Array): PauseReason {
+function recordOf(contents: Uint8Array): PauseRecord {
   try {
-    const { reason } = decodeJson<PauseRecord>(contents);
-    return reason === "original-works" ? reason : "restored";
+    const { reason, sinceMs, released } = decodeJson<PauseRecord>(contents);
+    return {
+      version: 1,
+      reason: reason === "original-works" ? reason : "restored",
+      sinceMs,
+      released: isNames(released) ? released : [],
+    };
   } catch {
-    return "restored";
+    return { version: 1, reason: "restored", sinceMs: 0 };
   }
 }
 
-/** Answers `cluster.release` on this node: lets a paused cluster begin. */
-export function registerRelease({ calls, metadata }: Pick<Cluster, "calls" | "metadata">): void {
-  calls.register(RELEASE_SERVICE, async () => {
-    const reply = { wasPaused: await release(metadata) };
-    return encodeJson(reply);
+/** Answers operators on this node: what a pause holds, and its release in parts or as a whole. */
+export function registerRelease(
+  { calls, metadata }: Pick<Cluster, "calls" | "metadata">,
+  registry: Pick<SchemaRegistry, "view" | "latest">,
+): void {
+  calls.register(PAUSE_SERVICE, async () => {
+    const document = await metadata.get(PAUSE_DOCUMENT);
+    return encodeJson({ pause: viewOf(document && recordOf(document.contents), registry.view()) });
+  });
+  calls.register(RELEASE_SERVICE, async (payload) => {
+    if (decodeJson<{ services?: unknown } | null>(payload)?.services !== undefined) {
+      const text = `This releases the whole cluster. Send "services" to ${RELEASE_SOME_SERVICE}`;
+      throw new ServerError("INVALID_ARGUMENT", text);
+    }
+    const { wasPaused } = await changePause(metadata, () => undefined);
+    return encodeJson({ wasPaused });
+  });
+  // A service of its own: earlier builds would ignore the names, and release everything.
+  calls.register(RELEASE_SOME_SERVICE, async (payload) => {
+    const schema = await registry.latest();
+    const names = checkNames(decodeJson<{ services?: unknown } | null>(payload)?.services, schema);
+    const { wasPaused, record } = await changePause(metadata, (present) => {
+      const released = new Set([...(present.released ?? []), ...names]);
+      return { ...present, released: [...released].sort() };
+    });
+    return encodeJson({ wasPaused, pause: viewOf(record, schema) });
   });
 }
 
-async function release(metadata: Metadata): Promise<boolean> {
+/** Rewrites the document if there is one; a change to undefined removes it. */
+async function changePause(
+  metadata: Metadata,
+  change: (present: PauseRecord) => PauseRecord | undefined,
+): Promise<{ readonly wasPaused: boolean; readonly record?: PauseRecord | undefined }> {
   for (let tries = 1; ; tries++) {
     const document = await metadata.getLatest(PAUSE_DOCUMENT);
-    if (document === undefined) return false;
-    const { isWritten } = await metadata.delete(PAUSE_DOCUMENT, document.version);
-    if (isWritten) return true;
-    if (tries >= TRIES_MAX) throw new Error("The pause is being changed by others");
+    if (document === undefined) return { wasPaused: false };
+    const record = change(recordOf(document.contents));
+    const { isWritten } = await (record === undefined
+      ? metadata.delete(PAUSE_DOCUMENT, document.version)
+      : metadata.put(PAUSE_DOCUMENT, encodeJson(record), document.version));
+    if (isWritten) return { wasPaused: true, record };
+    if (tries >= TRIES_MAX) {
+      throw new ServerError("REGISTRY_BUSY", "Others are releasing services too: try again");
+    }
   }
+}
+
+/** @throws ServerError `INVALID_ARGUMENT`, `SERVICE_NOT_FOUND` */
+function checkNames(names: unknown, schema: SchemaView): readonly string[] {
+  if (!isNames(names) || names.length === 0) {
+    throw new ServerError("INVALID_ARGUMENT", '"services" must list the names of services');
+  }
+  const unknown = names.find((name) => schema.serviceType(name) === undefined);
+  if (unknown === undefined) return names;
+  const known = schema.serviceNames().toSorted();
+  const meant = suggestKey(unknown, known);
+  const advice = meant === undefined ? `Registered: ${listNames(known)}` : `Did you mean ${meant}?`;
+  const name = JSON.stringify(shortenText(unknown, NAME_LENGTH_MAX));
+  const text = `There is no service ${name}, so nothing was released. ${advice}`;
+  throw new ServerError("SERVICE_NOT_FOUND", text);
+}
+
+function isNames(value: unknown): value is readonly string[] {
+  return Array.isArray(value) && value.every((name) => typeof name === "string");
+}
+
+function viewOf(record: PauseRecord | undefined, schema: SchemaView): PauseView | undefined {
+  if (record === undefined) return undefined;
+  const { released = [] } = record;
+  const running = new Set(released);
+  const held = schema.serviceNames().filter((name) => !running.has(name));
+  return { released, held: held.sort() };
 }

@@ -10,8 +10,8 @@ import type { NodeReport } from "#subscriptions/describe";
 import type { Partitions } from "#subscriptions/feeder";
 import type { ReadingReport } from "#subscriptions/reading";
 import { Runner } from "#subscriptions/runner";
-import { invalidSubscription } from "#subscriptions/sink";
-import type { SourceKind } from "#subscriptions/source";
+import { invalidSubscription, parseSink } from "#subscriptions/sink";
+import type { SourceKind, Subscription } from "#subscriptions/source";
 import { type DeskOptions, SubscriptionDesk } from "#subscriptions/subscription-desk";
 import { SubscriptionRegistry } from "#subscriptions/subscription-registry";
 import { measuredMetadata } from "./metrics/metrics.ts";
@@ -37,7 +37,8 @@ interface Parts {
   readonly registry: SchemaRegistry;
   readonly keys: ClusterKeys | undefined;
   readonly kinds: SourceKinds;
-  isPaused(): boolean;
+  /** While the cluster is paused, the only services that run. */
+  released(): ReadonlySet<string> | undefined;
 }
 
 /** Follows the subscriptions of the cluster; reads none before its runner is started. */
@@ -57,6 +58,8 @@ export async function openSubscriptions(
     scheduler,
     kindOf: kindFinder(parts.kinds),
     ...secretsOf(keys),
+    // A sink with `*` for the service waits for the whole cluster.
+    isHeld: ({ sink }: Subscription) => parts.released()?.has(parseSink(sink).service) === false,
   };
   const desk = new SubscriptionDesk({
     ...shared,
@@ -80,7 +83,6 @@ export async function openSubscriptions(
       problemOfScope: keys && ((scope) => keys.sealing.problemOf(scope)),
     },
     refreshSchema: () => schema.latest(),
-    isClusterPaused: parts.isPaused,
     pause: (id, reason) => desk.pause(id, reason),
     count: countRecords(metrics),
   });

@@ -86,8 +86,8 @@ export interface PartitionHostOptions extends Pick<LeaderServices, "tracer"> {
   format?(): number;
   /** How contents of users are sealed and opened; undefined if they are stored as they are. */
   sealing?(): Sealing | undefined;
-  /** True while the cluster is paused; `release` follows when that ends. */
-  isPaused?(): boolean;
+  /** While the cluster is paused, the only services that run; `release` follows each change. */
+  released?(): ReadonlySet<string> | undefined;
   /** Replicas of a partition that this node leads were compared. */
   onDigestReport?(report: DigestReport): void;
   /** The node cannot continue: stop the process. */
@@ -378,7 +378,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     this.rules.set(rules, this.#processors.values());
   }
 
-  /** Ends the pause: the partitions that this node leads start the work that was held back. */
+  /** The partitions that this node leads start the work of the services that were released. */
   release(): void {
     for (const processor of this.#processors.values()) processor.leader?.release();
   }
@@ -535,7 +535,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
       ...leaderBudgets(),
       schema: () => this.#options.schema(),
       format: () => this.#format(),
-      isPaused: () => this.#options.isPaused?.() ?? false,
+      released: () => this.#options.released?.(),
       rules: this.rules,
       partitionOf: (id) => this.partitionOf(id),
       replicaNodes: (partitionId) => peers.nodesOf(partitionId),

@@ -18,8 +18,8 @@ export interface RunnerOptions extends ReadingOptions {
   kindOf(source: string): Promise<SourceKind>;
   /** The same with its secrets readable. */
   open(subscription: StoredSubscription): StoredSubscription;
-  /** A restored cluster consumes nothing before its release. */
-  isClusterPaused(): boolean;
+  /** Whether a paused cluster holds its sink. */
+  isHeld(subscription: StoredSubscription): boolean;
 }
 
 /** Starts and stops the sources that this node has to read. Does nothing before the first one. */
@@ -81,7 +81,7 @@ export class Runner {
   async #adjust(id: string, led: ReadonlySet<number>): Promise<void> {
     const options = this.#options;
     const stored = options.registry.view().subscriptions.find((each) => each.id === id);
-    const isActive = stored?.isPaused === false && !options.isClusterPaused();
+    const isActive = stored?.isPaused === false && !options.isHeld(stored);
     const kind = isActive ? await options.kindOf(stored.source) : undefined;
     const isOurs = kind?.runsOn === "every-node" || (isActive && led.has(this.#homeOf(id)));
     const from = isOurs ? JSON.stringify(stored) : undefined;

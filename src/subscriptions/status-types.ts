@@ -8,8 +8,11 @@ export interface SubscriptionBody {
   readonly options: Readonly<Record<string, string>>;
 }
 
-/** `starting`: no node reads yet. `stuck`: something keeps at least one stream from going on. */
-export type SubscriptionState = "starting" | "running" | "stuck" | "paused";
+/**
+ * `starting`: no node reads yet. `stuck`: something keeps at least one stream from going on.
+ * `held`: the cluster was restored paused, and the sink is not released yet.
+ */
+export type SubscriptionState = "starting" | "running" | "stuck" | "paused" | "held";
 
 export interface StreamBody {
   readonly stream: string;

@@ -37,6 +37,8 @@ export interface DeskOptions {
   kindOf(source: string): Promise<SourceKind>;
   seal(options: Options): Options;
   open(subscription: StoredSubscription): StoredSubscription;
+  /** Whether a paused cluster holds its sink. */
+  isHeld(subscription: Subscription): boolean;
   /** What all nodes that answer are reading. */
   reports(): Promise<readonly NodeReport[]>;
 }
@@ -171,6 +173,12 @@ export class SubscriptionDesk {
     return Promise.all(
       subscriptions.map(async (subscription) => {
         const { id, isPaused } = subscription;
+        if (this.#options.isHeld(subscription)) {
+          return {
+            ...statusOf(subscription, [], []),
+            ...(!isPaused && { state: "held" as const }),
+          };
+        }
         if (isPaused) return statusOf(subscription, [], await this.#measure(id));
         return statusOf(
           subscription,

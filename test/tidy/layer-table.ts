@@ -35,6 +35,7 @@ const clusterStatus = "src/cluster-status";
 /** What became of replayed calls, which pages read as well. */
 const replayReport = "src/replay/replay-report.ts";
 const machines = "src/cluster-status/group-machines.ts";
+const pauseView = "src/cluster-status/pause-view.ts";
 /** Certificates with which commands reach any port. */
 const toolCredentials = "src/tls/tool-credentials.ts";
 /** Encryption of contents. */
@@ -124,6 +125,7 @@ const EDGE = [
 
 /** Everything that is built into a node. */
 const EVERYTHING = [
+  clusterStatus,
   changeFeed,
   "src/tls",
   authority,
@@ -316,6 +318,7 @@ export const LAYERS: readonly Layer[] = [
   { folder: viewTypes, imports: [filterWords, listTypes, stepKinds] },
   { folder: operationTypes, imports: [listTypes] },
   { folder: machines, imports: [] },
+  { folder: pauseView, imports: [] },
   // Runs in browsers.
   {
     folder: "src/ui",
@@ -330,6 +333,7 @@ export const LAYERS: readonly Layer[] = [
       operationTypes,
       replayReport,
       machines,
+      pauseView,
     ],
   },
   // Journal entries are stored as the protocol's messages; tables show what is in them.

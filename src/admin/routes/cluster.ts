@@ -2,7 +2,7 @@ import { z } from "zod";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import { SERVICES } from "#base/service-table";
 import type { StatusReply } from "#cluster";
-import { viewCluster } from "#cluster-status";
+import { findPause, viewCluster } from "#cluster-status";
 import { type ErrorCode, findErrorDefinition } from "#errors";
 import { AdminError } from "../admin-error.ts";
 import { type Route, route } from "../route.ts";
@@ -39,8 +39,10 @@ const clusterStatus = route({
 
   async handle({ signal }, { askService }) {
     const options = { signal, timeoutMs: STATUS_TIMEOUT_MS };
-    const reply = await askService("cluster.status", new Uint8Array(), options);
-    return { status: 200, json: viewCluster(decodeJson<StatusReply>(reply)) };
+    const ask = async <Reply>(service: "cluster.status" | "cluster.held") =>
+      decodeJson<Reply>(await askService(service, new Uint8Array(), options));
+    const status = await ask<StatusReply>("cluster.status");
+    return { status: 200, json: { ...viewCluster(status), ...(await findPause(status, ask)) } };
   },
 });
 

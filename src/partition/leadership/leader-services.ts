@@ -39,8 +39,8 @@ export interface LeaderServices {
   readonly nodeId: number;
   /** How often replicas are compared; 0 does it on request only. */
   readonly digestIntervalMs: number;
-  /** True while the cluster is paused: nothing of it acts on the outside. */
-  isPaused(): boolean;
+  /** While the cluster is paused, the only services that run; otherwise undefined. */
+  released(): ReadonlySet<string> | undefined;
   readonly rules: KnownRules;
   replicaNodes(partitionId: number): readonly number[];
   /** Hands messages to the leader of another partition, wherever it is. */

@@ -12,7 +12,15 @@ import {
 } from "#model";
 import type { PartitionStore } from "#partition-store";
 import { payloadBytesOf } from "#records/payload-bytes";
-import type { Command, CommandOf, Effect, PartitionRule, RequestId, Timer } from "#state-machine";
+import type {
+  Command,
+  CommandOf,
+  Effect,
+  Expiry,
+  PartitionRule,
+  RequestId,
+  Timer,
+} from "#state-machine";
 import type { Caller } from "../caller.ts";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
 import type { DigestVerdict } from "../digest/compare-digests.ts";
@@ -22,13 +30,14 @@ import { attemptInput } from "./attempt-input.ts";
 import { Cleaner } from "./cleaner.ts";
 import { DigestCheck } from "./digest-check.ts";
 import { withNotes } from "./event-notes.ts";
+import { Hold } from "./hold.ts";
 import type { LeaderServices } from "./leader-services.ts";
 import type { LeaderStatistics } from "./leader-statistics.ts";
 import { openEffect } from "./open-effect.ts";
 import { type DeliveryOutcome, OutboxShuffle } from "./outbox-shuffle.ts";
 import { PendingReplies } from "./pending-replies.ts";
 import { recoverAttempts } from "./recover-attempts.ts";
-import { aborted, pausedRefusal, refusalOf } from "./refusals.ts";
+import { aborted, refusalOf } from "./refusals.ts";
 import { LARGE_BYTES, RoomQueue } from "./room-queue.ts";
 import { ScheduleRunner } from "./schedule-runner.ts";
 import { ScheduleTroubles } from "./schedule-troubles.ts";
@@ -62,24 +71,13 @@ export interface LeaderOptions {
 }
 
 /**
- * What a paused cluster refuses: calls and answers from outside. Operators still cancel, kill,
- * purge and change state, which is recorded, and has no effect before the release.
- */
-const REFUSED_WHILE_PAUSED: ReadonlySet<PartitionRequest["kind"]> = new Set([
-  "append-invocation",
-  "attach-invocation",
-  "append-signal",
-  "complete-promise",
-]);
-
-/**
  * What only a leader does: carries out effects, keeps the timers, sends the outbox, removes what
  * has expired, and answers requests. Made anew for each leadership from what is stored.
  */
 export class PartitionLeader implements InvokerHost {
   readonly #options: LeaderOptions;
   readonly #replies: PendingReplies;
-  readonly #timers: TimerQueue;
+  #timers: TimerQueue;
   readonly #schedules: ScheduleRunner;
   readonly #troubles = new ScheduleTroubles();
   readonly #outbox: OutboxShuffle;
@@ -87,27 +85,18 @@ export class PartitionLeader implements InvokerHost {
   readonly #digestCheck: DigestCheck;
   /** Reports, messages and large requests that the log has no room for. */
   readonly #room = new RoomQueue();
-  #isPaused: boolean;
+  /** Undefined unless the cluster is paused. */
+  #hold: Hold | undefined;
   #isClosed = false;
 
   constructor(options: LeaderOptions) {
     this.#options = options;
     const { services, partitionId, epoch } = options;
-    this.#isPaused = services.isPaused();
+    this.#hold = holdOf(options);
     const { clock, scheduler, random } = services;
     const onError = (error: unknown) => this.#fail(error);
     this.#replies = new PendingReplies(partitionId, epoch);
-    this.#timers = new TimerQueue({
-      clock,
-      scheduler,
-      onError,
-      fireDelay: services.metrics.timerFireDelay,
-      pages: async (after, limit) => {
-        await services.flush();
-        return services.tables(partitionId).timers(after, limit);
-      },
-      fire: (timers) => this.#fire(timers),
-    });
+    this.#timers = this.#newTimers();
     this.#schedules = new ScheduleRunner({
       clock,
       scheduler,
@@ -142,7 +131,7 @@ export class PartitionLeader implements InvokerHost {
         await services.flush();
         return services.tables(partitionId).expiries(range, limit);
       },
-      purge: (expiries) => this.#apply({ kind: "purge-expired", expiries }),
+      purge: (expiries) => this.#purge(expiries),
     });
     this.#digestCheck = new DigestCheck({
       scheduler,
@@ -183,14 +172,15 @@ export class PartitionLeader implements InvokerHost {
     this.#recover().catch((error: unknown) => this.#fail(error));
   }
 
-  /**
-   * Begins what a pause had held back, from what is stored: records were applied as ever, and only
-   * their effects on attempts and timers were left out.
-   */
+  /** Begins what a pause had held back of the services that are released now, from the tables. */
   release(): void {
-    if (!this.#isPaused || this.#isClosed) return;
-    this.#isPaused = false;
-    this.#startWork().catch((error: unknown) => this.#fail(error));
+    const before = this.#hold;
+    if (before === undefined || this.#isClosed) return;
+    this.#hold = holdOf(this.#options);
+    // Its window lacks the timers that were held. One that it has just fired may fire again.
+    this.#timers.close();
+    this.#timers = this.#newTimers();
+    this.#startWork(before.released).catch((error: unknown) => this.#fail(error));
   }
 
   close(): void {
@@ -241,9 +231,7 @@ export class PartitionLeader implements InvokerHost {
     for (const effect of effects) {
       metrics.onLeaderAction(effect.kind);
       if (effect.kind === "enqueue-outbox") hasOutbox = true;
-      // Messages inside the cluster arrive during a pause too, so that what waits can be seen.
-      const isInside = effect.kind === "enqueue-outbox" || effect.kind === "reply";
-      if (!isInside && this.#isPaused) continue;
+      if (this.#hold?.holds(effect)) continue;
       const opened = opener === undefined ? effect : openEffect(effect, opener);
       if (opened instanceof Error) this.#refuse(effect, opened);
       else this.#carryOut(opened);
@@ -262,10 +250,16 @@ export class PartitionLeader implements InvokerHost {
     deduplicationId: string | undefined,
     caller: Caller | undefined,
   ): Promise<PartitionReply> {
-    const { services, store, partitionId } = this.#options;
-    if (this.#isPaused && REFUSED_WHILE_PAUSED.has(request.kind)) {
-      return Promise.reject(pausedRefusal(partitionId));
-    }
+    if (this.#hold === undefined) return this.#answer(request, deduplicationId, caller);
+    return this.#hold.admit(request).then(() => this.#answer(request, deduplicationId, caller));
+  }
+
+  #answer(
+    request: PartitionRequest,
+    deduplicationId: string | undefined,
+    caller: Caller | undefined,
+  ): Promise<PartitionReply> {
+    const { services, store } = this.#options;
     if (request.kind === "get-invocation-output" || request.kind === "peek-promise") {
       const read = () => store.read((state) => findAnswer(state, request));
       return Promise.resolve(this.#options.confirm()?.then(read) ?? read());
@@ -470,7 +464,8 @@ export class PartitionLeader implements InvokerHost {
         this.#replies.answer(effect.requestId, effect.reply);
         return;
       case "set-timer":
-        this.#timers.set(effect.timer);
+        if (this.#hold === undefined) this.#timers.set(effect.timer);
+        else this.#setTimerIfReleased(effect.timer, this.#hold);
         return;
       case "schedule-stopped":
         this.#troubles.note(effect.name, effect.trouble);
@@ -499,23 +494,68 @@ export class PartitionLeader implements InvokerHost {
     this.#digestCheck.start();
     services.rules.catchUp(this, store.rules()).catch((error: unknown) => this.#fail(error));
     // Calls wait for the attempts that hold their keys, and not for messages to other partitions.
-    const work = this.#isPaused ? undefined : this.#startWork(written);
+    const work = this.#startWork(undefined, written);
     await written;
     await work;
     await this.#troubles.read(services.tables(partitionId));
   }
 
-  /** Starts what acts by itself: timers, cleaning, attempts. */
-  async #startWork(written = this.#options.services.flush()): Promise<void> {
+  /** Starts what acts by itself: timers, cleaning, and attempts but for those of `running`. */
+  async #startWork(running?: ReadonlySet<string>, written?: Promise<void>): Promise<void> {
     const { services, store } = this.#options;
+    const released = this.#hold?.released;
+    if (released?.size === 0) return;
+    const isWritten = written ?? services.flush();
     this.#timers.start();
-    this.#cleaner.start();
-    await written;
-    await recoverAttempts({ leader: this, services, store, isClosed: () => this.#isClosed });
+    if (running === undefined || running.size === 0) this.#cleaner.start();
+    await isWritten;
+    await recoverAttempts({
+      leader: this,
+      services,
+      store,
+      includes: (service) => released?.has(service) !== false && running?.has(service) !== true,
+      isClosed: () => this.#isClosed,
+    });
+  }
+
+  #newTimers(): TimerQueue {
+    const { services, partitionId } = this.#options;
+    const hold = this.#hold;
+    return new TimerQueue({
+      clock: services.clock,
+      scheduler: services.scheduler,
+      onError: (error) => this.#fail(error),
+      fireDelay: services.metrics.timerFireDelay,
+      pages: async (after, limit) => {
+        await services.flush();
+        return services.tables(partitionId).timers(after, limit);
+      },
+      select: hold && ((page) => hold.select(page)),
+      fire: (timers) => this.#fire(timers),
+    });
+  }
+
+  #setTimerIfReleased(timer: Timer, hold: Hold): void {
+    // After a further release, the new queue finds it in the store.
+    const queue = this.#timers;
+    hold.select([timer]).then(
+      ([released]) => released && queue.set(released),
+      (error: unknown) => this.#fail(error),
+    );
+  }
+
+  async #purge(expiries: readonly Expiry[]): Promise<boolean> {
+    const due = this.#hold === undefined ? expiries : await this.#hold.select(expiries);
+    return due.length === 0 || this.#apply({ kind: "purge-expired", expiries: due });
   }
 
   #fail(error: unknown): void {
     if (this.#isClosed) return;
     this.#options.services.onLeaderFailed(this.#options.partitionId, error);
   }
+}
+
+function holdOf({ services, store }: LeaderOptions): Hold | undefined {
+  const released = services.released();
+  return released && new Hold(released, store);
 }

@@ -12,6 +12,8 @@ export interface AttemptRecovery {
   readonly leader: InvokerHost;
   readonly services: LeaderServices;
   readonly store: PartitionStore;
+  /** Whether the attempts of a service are to start now. */
+  includes(service: string): boolean;
   /** The leadership has ended. */
   isClosed(): boolean;
 }
@@ -53,6 +55,7 @@ async function recoverAttempt(recovery: AttemptRecovery, id: InvocationId): Prom
   const status = await store.readStored((state) => state.invocation(id));
   if (status?.kind !== "invoked" || recovery.isClosed()) return;
   const { token, metadata, isPausing } = status;
+  if (!recovery.includes(metadata.target.service)) return;
   if (isPausing === true) {
     // The step that it was to pause after has ended with its leader.
     const pause = { kind: "pause", cause: undefined, isAskedFor: true } as const;

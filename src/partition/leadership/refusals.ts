@@ -21,12 +21,16 @@ export function refusalOf(
   );
 }
 
-/** What a request is told while a restored cluster rests. */
-export function pausedRefusal(partitionId: number): ServerError {
+/** What a request for a held service is told; `service` is undefined if it is not known. */
+export function pausedRefusal(partitionId: number, service: string | undefined): ServerError {
+  const advice =
+    service === undefined
+      ? 'and takes no calls. Release it with "stet cluster release"'
+      : `and holds the service ${service}. Release it with "stet cluster release ${service}", ` +
+        'or the whole cluster with "stet cluster release"';
   return new ServerError(
     "CLUSTER_PAUSED",
-    "[CLUSTER_PAUSED] The cluster is paused since it was restored, and takes no calls. " +
-      'Release it with "stet cluster release"',
+    `[CLUSTER_PAUSED] The cluster is paused since it was restored, ${advice}`,
     { details: { partitionId } },
   );
 }

@@ -12,6 +12,8 @@ export interface TimerQueueOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly pages: TimerPages;
+  /** Those of a page that may fire, if not all may. */
+  readonly select?: ((page: readonly Timer[]) => Promise<readonly Timer[]>) | undefined;
   /** Proposes due timers; false asks to try again a little later. */
   fire(timers: readonly Timer[]): boolean;
   onError(error: unknown): void;
@@ -89,18 +91,20 @@ export class TimerQueue {
   #loadPage(): void {
     if (this.#arrivals !== undefined || this.#isClosed) return;
     this.#arrivals = [];
-    const { pages, onError } = this.#options;
-    pages(this.#horizon, WINDOW).then((page) => this.#takePage(page), onError);
+    const { pages, select, onError } = this.#options;
+    pages(this.#horizon, WINDOW)
+      .then(async (page) => this.#takePage(page, select ? await select(page) : page))
+      .catch(onError);
   }
 
-  #takePage(page: readonly Timer[]): void {
+  #takePage(page: readonly Timer[], selected: readonly Timer[]): void {
     if (this.#isClosed) return;
     const arrivals = this.#arrivals ?? [];
     this.#arrivals = undefined;
     this.#isComplete = page.length < WINDOW;
     this.#horizon = page.at(-1) ?? this.#horizon;
     const seen = new Set<string>();
-    for (const timer of page) {
+    for (const timer of selected) {
       seen.add(timerName(timer));
       this.#heap.add(timer);
     }

@@ -1,4 +1,5 @@
 /** Nodes and partitions: what pages show of `GET /stet/cluster`. */
+import type { PauseView } from "../../cluster-status/pause-view.ts";
 import { request } from "./client.ts";
 
 export interface ClusterView {
@@ -8,6 +9,8 @@ export interface ClusterView {
   readonly outages: readonly string[];
   readonly weaknesses: readonly string[];
   readonly problems: readonly { readonly message: string; readonly action?: string }[];
+  /** Missing unless the cluster is paused. */
+  readonly pause?: PauseView;
 }
 
 export interface ClusterNode {

@@ -237,6 +237,7 @@ export async function startAdmin(
       kindOf: () => Promise.reject(new Error("Nothing is read here")),
       seal: (given) => given,
       open: (stored) => stored,
+      isHeld: () => false,
       reports: async () => [],
     }),
     changeFeed: () => Promise.reject(new ServerError("CHANGE_FEED_OFF", "The feed is off")),

@@ -38,7 +38,7 @@ export interface ServerEnvironment {
 /** An object store, as the nodes of a cluster are configured to use it. */
 export interface SimArchive {
   readonly store: ObjectStore;
-  readonly restore: "off" | "new-cluster";
+  readonly restore: "off" | "new-cluster" | "paused";
   /** Without, it answers at once. */
   readonly faults?: StoreFaults;
   readonly snapshots?: Partial<StetConfiguration["snapshots"]>;

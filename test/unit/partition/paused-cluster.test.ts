@@ -26,12 +26,12 @@ function ask(nodeId: number, id: InvocationId, asked: PartitionRequest): Promise
 
 /** Has all partitions led anew, as after a restart. */
 async function pause(): Promise<void> {
-  cluster.isPaused = true;
+  cluster.released = new Set();
   for (const group of cluster.groups) await group.elect(2);
 }
 
 function release(): void {
-  cluster.isPaused = false;
+  cluster.released = undefined;
   for (const nodeId of [1, 2]) cluster.node(nodeId).host.release();
 }
 
@@ -110,7 +110,7 @@ test("messages between partitions arrive during the pause, and run after it", as
   await cluster.group(1).elect(undefined);
   await ask(1, caller, send(caller, `call:${callee}`));
   await until(() => cluster.group(0).entries.length >= 2);
-  cluster.isPaused = true;
+  cluster.released = new Set();
   await cluster.group(0).elect(2);
   await cluster.group(1).elect(2);
   await until(() => cluster.group(1).entries.length > 0);

@@ -2,9 +2,13 @@ import type { Command } from "commander";
 import type { StatusNodeReply, StatusReply } from "#cluster";
 import {
   type ClusterProblems,
+  type ClusterView,
   countPartitions,
+  describePause,
+  findPause,
   findProblems,
   METADATA_PARTITION,
+  type PauseView,
   renderProblems,
   viewCluster,
 } from "#cluster-status";
@@ -21,9 +25,10 @@ export function statusCommand(): Command {
   ).option("--extra", "with every node of every machine, and every replica of every partition");
   return runs<{ readonly extra?: true }>(command, async (run) => {
     const status = await run.cluster.call("cluster.status");
-    const view = viewCluster(status);
+    const paused = await findPause(status, (service) => run.cluster.call(service));
+    const view = { ...viewCluster(status), ...paused };
     const { counts } = view;
-    run.report(view, () => renderStatus(status, run.options.extra === true));
+    run.report(view, () => renderStatus(view, run.options.extra === true));
     const isServing = counts.leaderless === 0 && counts.withoutQuorum === 0;
     return isServing && counts.partitions > 0 ? 0 : 1;
   });
@@ -49,7 +54,7 @@ export function healthCommand(): Command {
 }
 
 /** The whole status, for people. */
-function renderStatus(status: StatusReply, isExtra: boolean): string {
+function renderStatus(status: ClusterView, isExtra: boolean): string {
   const { clusterName, clusterFingerprint, nodes, metadata, partitions } = status;
   const alive = nodes.filter(({ isAlive }) => isAlive).length;
   const { outages, weaknesses } = findProblems(status);
@@ -66,9 +71,16 @@ function renderStatus(status: StatusReply, isExtra: boolean): string {
     renderCounts(status),
     `Metadata: ${led}`,
     ...renderUpgrade(status),
+    ...renderPause(status.pause),
     ...(isExtra ? [renderPartitions(partitions, "partition")] : []),
     ...(problems.length === 0 ? [] : [["Problems:", ...renderProblems(problems)].join("\n")]),
   ].join("\n\n");
+}
+
+function renderPause(pause: PauseView | undefined): string[] {
+  return pause === undefined
+    ? []
+    : [["Paused since the restore:", ...describePause(pause)].join("\n  ")];
 }
 
 /** Says that an upgrade can be finished, once every node runs the newer build. */

@@ -1,10 +1,13 @@
 import type { Command } from "commander";
 import { formatDuration } from "#base/duration";
+import { describePause, type PauseView } from "#cluster-status";
 import { operatorCommand, type Run, runs, withConfirmation } from "../../command.ts";
 
 interface ReleaseReply {
-  /** False when there was nothing to release. */
-  readonly wasPaused: boolean;
+  /** False when there was nothing to release; missing in a dry run. */
+  readonly wasPaused?: boolean;
+  /** What is left of the pause after the release of some services. */
+  readonly pause?: PauseView;
 }
 
 interface SnapshotReply {
@@ -32,6 +35,14 @@ const NAMED_MAX = 3;
 const PAUSE_MS = 500;
 
 const EXPLANATION = `
+With names, only these services start: they take calls, and run their invocations, timers, schedules
+and subscriptions. Their calls to other services wait until those are released. A release cannot be
+undone. Without names, the pause ends for everything, also for events, the change feed and automatic
+backups:
+
+  stet cluster release Inventory Cart
+  stet cluster release
+
 Snapshots of partitions are of different moments. A call that counts as delivered in one of them
 and has not arrived in another is lost: its caller would wait for ever. List these callers before or
 after the release, and cancel them; "stet invocations restart-as-new" then runs one of them again:
@@ -46,22 +57,36 @@ export function releaseCommand(): Command {
       "start a cluster that was restored paused: its invocations, timers and messages continue",
     ),
   )
-    .option("--dry-run", "only show what the restore has lost")
+    .argument("[services...]", "release only these services")
+    .option("--dry-run", "only show which services are held, and what the restore has lost")
     .addHelpText("after", EXPLANATION);
   return runs<{ readonly dryRun?: true }>(command, async (run) => {
-    const isDryRun = run.options.dryRun === true;
-    if (!isDryRun) {
-      await run.confirmHere(
-        "Let the restored cluster work: its invocations, timers and messages go on, and call " +
-          'handlers. "--dry-run" shows first what the restore has lost.',
-      );
-    }
-    const reply = isDryRun ? undefined : await run.cluster.call<ReleaseReply>("cluster.release");
+    const reply = run.options.dryRun === true ? await findHeld(run) : await release(run);
     const restored = await findLost(run);
     run.report({ ...reply, ...restored }, () =>
-      [...(reply === undefined ? [] : [outcomeOf(reply)]), ...linesOf(restored)].join("\n"),
+      [
+        ...(reply.wasPaused === undefined ? [] : [outcomeOf(reply)]),
+        ...(reply.pause === undefined ? [] : describePause(reply.pause)),
+        ...linesOf(restored),
+      ].join("\n"),
     );
   });
+}
+
+async function release(run: Run): Promise<ReleaseReply> {
+  const { parameters: services, cluster } = run;
+  const who = services.length === 0 ? "the restored cluster" : services.join(", ");
+  await run.confirmHere(
+    `Let ${who} work: invocations, timers and messages go on, and call handlers. ` +
+      '"--dry-run" shows first what the restore has lost.',
+  );
+  if (services.length === 0) return cluster.call<ReleaseReply>("cluster.release");
+  return cluster.call<ReleaseReply>("cluster.releaseServices", { services });
+}
+
+/** Earlier versions cannot say. */
+function findHeld({ cluster }: Run): Promise<ReleaseReply> {
+  return cluster.call<ReleaseReply>("cluster.held").catch(() => ({}));
 }
 
 /** Waits until the search is over; undefined where that cannot be had: the release counts. */
@@ -83,7 +108,8 @@ async function findLost(run: Run): Promise<RestoreReply | undefined> {
   }
 }
 
-function outcomeOf({ wasPaused }: ReleaseReply): string {
+function outcomeOf({ wasPaused, pause }: ReleaseReply): string {
+  if (pause !== undefined) return "The released services work now; the cluster stays paused.";
   return wasPaused ? "The cluster works now." : "The cluster was not paused: nothing to do.";
 }
 

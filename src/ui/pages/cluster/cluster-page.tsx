@@ -1,4 +1,5 @@
 import { groupByMachine, haveNeighbours } from "../../../cluster-status/group-machines.ts";
+import { describePause } from "../../../cluster-status/pause-view.ts";
 import {
   type ClusterNode,
   type ClusterView,
@@ -23,6 +24,7 @@ export function ClusterPage() {
       <h1 class="hidden">Cluster</h1>
       <SentenceLine {...describeCluster(value)} />
       <Problem problem={problem} />
+      <PauseNotice cluster={value} />
       {value.problems.length > 0 && (
         <ul class="problems">
           {value.problems.map(({ message, action }) => (
@@ -39,13 +41,36 @@ export function ClusterPage() {
   );
 }
 
+/** Which services a restored cluster runs, and which it holds; the start page has it as well. */
+export function PauseNotice({ cluster }: { readonly cluster: ClusterView | undefined }) {
+  if (cluster?.pause === undefined) return null;
+  return (
+    <section class="notice users" aria-label="Paused cluster">
+      <p>
+        <b>This cluster was restored and is paused.</b> Start services with{" "}
+        <code>stet cluster release SERVICE...</code>
+      </p>
+      {describePause(cluster.pause).map((line) => (
+        <p key={line} class="soft">
+          {line}
+        </p>
+      ))}
+    </section>
+  );
+}
+
 /** The state of the cluster in a sentence; the start page has it as well. */
-export function describeCluster({ nodes, outages, weaknesses }: ClusterView): Sentence {
+export function describeCluster({ nodes, outages, weaknesses, pause }: ClusterView): Sentence {
   const down = nodes.filter(({ isAlive }) => !isAlive).map(({ nodeName }) => nodeName);
   const lost = `${down.join(", ")} ${down.length === 1 ? "is" : "are"} down`;
   if (outages.length > 0) {
     const rest = down.length === 0 ? "." : `: ${lost}.`;
     return { strong: "Some calls cannot be served", rest, tone: "failed" };
+  }
+  if (pause !== undefined) {
+    const { held, released } = pause;
+    const rest = `: ${counted(held.length, "service")} held, ${released.length} released.`;
+    return { strong: "The cluster is paused", rest, tone: "failing" };
   }
   if (down.length > 0) {
     return { strong: lost, rest: ". Everything is served by the others.", tone: "failing" };

@@ -1,6 +1,6 @@
 import { useSignal } from "@preact/signals";
 import type { Cause, Summary } from "../../../admin/console/list-types.ts";
-import { getCluster } from "../../api/cluster.ts";
+import { type ClusterView, getCluster } from "../../api/cluster.ts";
 import { startOperation } from "../../api/operations.ts";
 import { getSummary } from "../../api/summary.ts";
 import { flip } from "../../frame/flip.ts";
@@ -16,7 +16,7 @@ import { Mark } from "../../parts/mark.tsx";
 import { Problem, SentenceLine } from "../../parts/sentence.tsx";
 import { ROOM } from "../../parts/target.tsx";
 import { Ago, now } from "../../parts/time.tsx";
-import { describeCluster } from "../cluster/cluster-page.tsx";
+import { describeCluster, PauseNotice } from "../cluster/cluster-page.tsx";
 import { OperationLine } from "../invocations/operation-line.tsx";
 import { HandlerTable } from "../services/handler-table.tsx";
 import { Indexing } from "./indexing.tsx";
@@ -31,6 +31,7 @@ const CAUSES = ".causes .what";
 export function NowPage() {
   const { state } = useResource("summary", getSummary, livePause);
   const { value, problem } = state.value;
+  const cluster = useResource("cluster", getCluster, () => CLUSTER_EVERY_MS).state.value.value;
   useKeys([
     { key: "j", or: "ArrowDown", does: "next cause", run: () => moveFocus(CAUSES) },
     { key: "k", or: "ArrowUp", does: "cause before", run: () => moveFocus(CAUSES, -1) },
@@ -43,9 +44,10 @@ export function NowPage() {
       <h1 class="hidden">Now</h1>
       <div class="heading">
         <SentenceLine {...sentenceOf(value)} />
-        <ClusterLine />
+        {cluster !== undefined && <ClusterLine cluster={cluster} />}
       </div>
       <Problem problem={problem} />
+      <PauseNotice cluster={cluster} />
       <Indexing indexing={indexing} />
       {operation !== null && <OperationLine key={operation} id={operation} />}
       {causes.length > 0 && <Causes causes={causes} />}
@@ -69,11 +71,8 @@ function sentenceOf({ sentence, counts, causes }: Summary): Sentence {
   return { strong: sentence.slice(0, end), rest: sentence.slice(end), tone };
 }
 
-function ClusterLine() {
-  const { state } = useResource("cluster", getCluster, () => CLUSTER_EVERY_MS);
-  const { value } = state.value;
-  if (value === undefined) return null;
-  const { strong, rest, tone } = describeCluster(value);
+function ClusterLine({ cluster }: { readonly cluster: ClusterView }) {
+  const { strong, rest, tone } = describeCluster(cluster);
   return (
     <a class={`soft cluster-line tone-${tone}`} href={to(["cluster"])}>
       {strong}

@@ -12,7 +12,13 @@ const EVERY_MS = 2_000;
 const MESSAGE_LENGTH_MAX = 400;
 /** A broker that is away troubles every stream alike. */
 const TROUBLES_SHOWN = 3;
-const MARKS = { starting: "waiting", running: "running", stuck: "failing", paused: "paused" };
+const MARKS = {
+  starting: "waiting",
+  running: "running",
+  stuck: "failing",
+  paused: "paused",
+  held: "paused",
+};
 
 /** Which topics and tables become calls, how far behind they are, and why. */
 export function SubscriptionsPage() {

@@ -30,6 +30,18 @@ test.each([
   expect(await isDone(words)).toBe(true);
 });
 
+test("names release only those services, and the answer says what is still held", async () => {
+  const pause = { released: ["Cart", "Stock"], held: ["Mail"] };
+  const answers = { "cluster.releaseServices": () => ({ wasPaused: true, pause }) };
+
+  const { calls, printed } = await runCommand("cluster release Cart Stock", { answers });
+
+  expect(calls.filter(({ service }) => service.startsWith("cluster.release"))).toMatchObject([
+    { service: "cluster.releaseServices", request: { services: ["Cart", "Stock"] } },
+  ]);
+  expect(printed).toContain("Released services: Cart, Stock\nHeld services: Mail");
+});
+
 test("every command for a cluster takes --yes", () => {
   const leaves = (command: Command): readonly Command[] =>
     command.commands.length === 0 ? [command] : command.commands.flatMap(leaves);
@@ -77,7 +89,7 @@ describe("a release tells what the restore has lost", () => {
     const { exitCode, calls } = await runCommand("cluster release --dry-run", { answers });
 
     expect(exitCode).toBe(0);
-    expect(calls.map(({ service }) => service)).toEqual(["cluster.restored"]);
+    expect(calls.map(({ service }) => service)).toEqual(["cluster.held", "cluster.restored"]);
   });
 
   test("as far as it is known: the release counts all the same", async () => {
