@@ -44,7 +44,8 @@ export async function exportFile(
 
   const events = rows.flatMap((row) => partitions.open(partitionId, row) ?? []);
   const day = new Date(first.timeMs).toISOString().slice(0, 10);
-  const name = [partitionId, `${first.number}`.padStart(12, "0"), first.mark.toString(16)];
+  // The last mark covers all changes: a restored cluster cannot replace a file by a different one.
+  const name = [partitionId, `${first.number}`.padStart(12, "0"), last.mark.toString(16)];
   const path = `date=${day}/${name.join("-")}.parquet`;
   const { parquetOf } = await import("./parquet-file.ts");
   const bytes = await parquetOf(events);

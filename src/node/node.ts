@@ -152,7 +152,6 @@ class StetNode {
     registerRelease(cluster, registry);
     registerMetrics(cluster, () => this.#status.renderOwn());
     const lostWaits = openLostWaits(host, this.#options.world.clock);
-    registerRestoreReport(cluster, lostWaits);
     const rules = await openRules(this.#options, cluster);
     this.#closers.push(() => rules.close());
     const [contracts, access, kafka] = await Promise.all([
@@ -170,6 +169,7 @@ class StetNode {
     const parts = { cluster, host, registry, keys, kinds, released };
     const subscriptions = await openSubscriptions(this.#options, parts);
     this.#subscriptions = subscriptions;
+    registerRestoreReport(cluster, lostWaits, subscriptions.desk);
     const known = { cluster, host, registry, keys, rules, kafka };
     const events = new NodeEvents(this.#options, known, this.#deployments);
     this.#closers.push(() => events.close());

@@ -2,6 +2,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { encodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
 import type { LostWaits } from "#partition/lost-waits/lost-waits";
+import { noteOnRestore } from "#subscriptions/after-restore";
+import type { SubscriptionDesk } from "#subscriptions/subscription-desk";
 import { decodeReport, REPORT_DOCUMENT, type RestoreReport } from "../snapshots/restore-report.ts";
 
 const REPORT_SERVICE = "cluster.restored";
@@ -14,6 +16,8 @@ const NAMED_MAX = 10;
 export interface RestoreReply {
   /** Missing in a cluster that was not restored, or by an earlier version. */
   readonly snapshots?: RestoreReport;
+  /** What has become of the subscriptions, a sentence each. */
+  readonly notes?: readonly string[];
   /** Invocations that wait for a result which will never come. */
   readonly lostWaits: {
     readonly count: number;
@@ -28,13 +32,16 @@ export interface RestoreReply {
 export function registerRestoreReport(
   { calls, metadata }: Pick<Cluster, "calls" | "metadata">,
   lostWaits: LostWaits,
+  subscriptions: Pick<SubscriptionDesk, "list">,
 ): void {
   calls.register(REPORT_SERVICE, async () => {
     const document = await metadata.get(REPORT_DOCUMENT);
     const snapshots = document && decodeReport(document.contents);
     const { ids, part } = await lostWaits.find(sleep(PATIENCE_MS, undefined, { ref: false }));
     const invocations = [...ids.values().take(NAMED_MAX)];
+    const notes = (await subscriptions.list()).flatMap((each) => noteOnRestore(each) ?? []);
     const reply: RestoreReply = {
+      ...(notes.length === 0 ? {} : { notes }),
       ...(snapshots === undefined ? {} : { snapshots }),
       lostWaits: { count: ids.size, invocations, part },
     };

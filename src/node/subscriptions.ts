@@ -7,7 +7,7 @@ import type { PartitionHost } from "#partition";
 import type { SchemaRegistry } from "#schema";
 import type { ClusterKeys } from "#sealing";
 import type { NodeReport } from "#subscriptions/describe";
-import type { Partitions } from "#subscriptions/feeder";
+import { type Partitions, ProducerLink } from "#subscriptions/producer-link";
 import type { ReadingReport } from "#subscriptions/reading";
 import { Runner } from "#subscriptions/runner";
 import { invalidSubscription, parseSink } from "#subscriptions/sink";
@@ -51,7 +51,9 @@ export async function openSubscriptions(
   const { clock, scheduler, random } = world;
   const logger = node.logger.child({ component: "subscriptions" });
   const documents = measuredMetadata(cluster.metadata, metrics);
-  const registry = await SubscriptionRegistry.open(documents, logger);
+  const fingerprint = cluster.membership.clusterFingerprint.toString();
+  const registry = await SubscriptionRegistry.open(documents, fingerprint, logger);
+  const partitions = partitionsOf(parts);
   const shared = {
     registry,
     clock,
@@ -66,13 +68,14 @@ export async function openSubscriptions(
     random,
     schema: () => schema.latest(),
     format: () => cluster.format,
+    progressOf: (subscription) => new ProducerLink(subscription, partitions),
     reports: () => askNodes(cluster),
   });
   const runner = new Runner({
     ...shared,
     logger,
     conditions,
-    partitions: partitionsOf(parts),
+    partitions,
     reader: {
       clock,
       random,

@@ -1,5 +1,5 @@
 /** Stored form of what subscriptions write. Field numbers are never reused; see the README. */
-import { type Codec, field, message, repeated, string, uint } from "#base/wire-codec";
+import { type Codec, field, message, optional, repeated, string, uint } from "#base/wire-codec";
 import type { NumberedCall, Producer, ProducerRow, StreamMark } from "#state-machine";
 import { invocationRequestCodec } from "./model-codec.ts";
 
@@ -13,6 +13,7 @@ export const ingestBatchFields = {
     5,
     message<NumberedCall>({ offset: field(1, uint), request: field(2, invocationRequestCodec) }),
   ),
+  floor: optional(6, uint),
 };
 
 export const producerListFields = {
@@ -20,14 +21,14 @@ export const producerListFields = {
   producers: repeated(2, message<Producer>(producerFields)),
 };
 
+const markCodec = message<StreamMark>({
+  stream: field(1, string),
+  generation: field(2, uint),
+  offset: field(3, uint),
+});
+
 export const producerRowCodec: Codec<ProducerRow> = message<ProducerRow>({
   epoch: field(1, uint),
-  streams: repeated(
-    2,
-    message<StreamMark>({
-      stream: field(1, string),
-      generation: field(2, uint),
-      offset: field(3, uint),
-    }),
-  ),
+  streams: repeated(2, markCodec),
+  floors: repeated(3, markCodec),
 });

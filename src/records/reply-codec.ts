@@ -73,7 +73,11 @@ export const partitionReplyCodec: Codec<PartitionReply> = union<PartitionReply>(
   refused: variant(10, { reason: field(1, refusalCodec) }),
   "schedule-refused": variant(11, { reason: field(1, scheduleRefusalCodec) }),
   "state-changed": variant(12, {}),
-  ingested: variant(24, { takenCount: field(1, uint), highestOffset: optional(2, uint) }),
+  ingested: variant(24, {
+    takenCount: field(1, uint),
+    highestOffset: optional(2, uint),
+    resumeOffset: optional(3, uint),
+  }),
   fenced: variant(25, {}),
 });
 

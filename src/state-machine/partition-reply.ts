@@ -26,6 +26,8 @@ export type PartitionReply =
       readonly takenCount: number;
       /** Of the stream in this partition; undefined if it has taken none. */
       readonly highestOffset: number | undefined;
+      /** The partition has all its calls before it; undefined if it knows nothing of the stream. */
+      readonly resumeOffset?: number | undefined;
     }
   /** To `ingest`: the subscription was deleted or sought since. */
   | { readonly kind: "fenced" }

@@ -21,6 +21,8 @@ export interface IngestBatch extends Producer {
   readonly generation: number;
   /** By rising offset. All earlier calls of the stream for this partition are in its log. */
   readonly calls: readonly NumberedCall[];
+  /** The partition has all its calls of the stream before this offset, even if those are none. */
+  readonly floor?: number | undefined;
 }
 
 /** All subscriptions, as the registry had them at an epoch. */
@@ -32,9 +34,11 @@ export interface ProducerList {
 export interface ProducerRow {
   readonly epoch: number;
   readonly streams: readonly StreamMark[];
+  /** The highest `floor` of each stream. It drops no call; a restored cluster reads on from it. */
+  readonly floors: readonly StreamMark[];
 }
 
-/** The highest offset that the partition has taken of a stream. */
+/** An offset in a stream; in `streams`, the highest that the partition has taken. */
 export interface StreamMark {
   readonly stream: string;
   readonly generation: number;
@@ -54,7 +58,9 @@ export const LISTED = "";
 interface Standing {
   /** Undefined before the first call. */
   readonly highestOffset: number | undefined;
-  readonly otherStreams: readonly StreamMark[];
+  readonly floor: number | undefined;
+  /** The row of this epoch. */
+  readonly row: ProducerRow;
   /** The calls of the batch that the partition has yet to take. */
   readonly unseen: readonly NumberedCall[];
 }
@@ -65,13 +71,34 @@ export function standingOf({ rows }: ProducerTable, batch: IngestBatch): Standin
   const isKnown = row?.epoch === batch.epoch;
   // A list gives each of its subscriptions a row, so one without a row must be newer than the list.
   if (!isKnown && batch.epoch <= ((row ?? rows.get(LISTED))?.epoch ?? 0)) return undefined;
-  const streams = isKnown ? row.streams : [];
-  const mark = streams.find(({ stream }) => stream === batch.stream);
+  const present = isKnown ? row : { epoch: batch.epoch, streams: [], floors: [] };
+  const mark = present.streams.find(({ stream }) => stream === batch.stream);
+  const floor = present.floors.find(({ stream }) => stream === batch.stream);
   if (mark !== undefined && mark.generation > batch.generation) return undefined;
+  if (floor !== undefined && floor.generation > batch.generation) return undefined;
   const highestOffset = mark?.generation === batch.generation ? mark.offset : undefined;
   return {
     highestOffset,
-    otherStreams: streams.filter((each) => each !== mark),
+    floor: floor?.generation === batch.generation ? floor.offset : undefined,
+    row: present,
     unseen: batch.calls.filter(({ offset }) => offset > (highestOffset ?? -1)),
   };
+}
+
+/** The marks with that of the batch's stream at an offset; unchanged without an offset. */
+export function withMark(
+  marks: readonly StreamMark[],
+  { stream, generation }: IngestBatch,
+  offset: number | undefined,
+): readonly StreamMark[] {
+  if (offset === undefined) return marks;
+  return [...marks.filter((each) => each.stream !== stream), { stream, generation, offset }];
+}
+
+/** The offset before which a partition has all its calls of a stream, if it knows one. */
+export function resumeOffsetOf(
+  highestOffset: number | undefined,
+  floor: number | undefined,
+): number | undefined {
+  return highestOffset === undefined ? floor : Math.max(highestOffset + 1, floor ?? 0);
 }

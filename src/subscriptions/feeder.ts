@@ -1,10 +1,9 @@
 import { setMaxListeners } from "node:events";
 import type { Scheduler } from "#base/clock";
 import { bytesOfRecord } from "#ingress";
-import type { InvocationId } from "#model";
-import type { PartitionReply, PartitionRequest } from "#partition";
 import type { NumberedCall } from "#state-machine";
 import { pause } from "../pause.ts";
+import { type Partitions, ProducerLink } from "./producer-link.ts";
 import { type ReaderOptions, RecordReader } from "./record-reader.ts";
 import { nameOfStream, type Poison, type StreamRecord } from "./source.ts";
 import type { StoredSubscription } from "./subscription-registry.ts";
@@ -20,15 +19,6 @@ const STOP_GRACE_MS = 1_000;
 const QUIET_TRIES = 5;
 /** Another node may have registered it a moment ago. */
 const UNREGISTERED = new Set(["SERVICE_NOT_FOUND", "HANDLER_NOT_FOUND"]);
-
-/** How subscriptions reach the partitions. */
-export interface Partitions {
-  ids(): readonly number[];
-  /** Those that this node leads. */
-  ledIds(): readonly number[];
-  partitionOf(id: InvocationId): number;
-  request(partitionId: number, request: PartitionRequest): Promise<PartitionReply>;
-}
 
 export interface FeederOptions {
   readonly reader: ReaderOptions;
@@ -59,12 +49,14 @@ export class Feeder {
   readonly #subscription: StoredSubscription;
   readonly #options: FeederOptions;
   readonly #reader: RecordReader;
+  readonly #link: ProducerLink;
   readonly #cutOff = new AbortController();
 
   constructor(subscription: StoredSubscription, options: FeederOptions) {
     this.#subscription = subscription;
     this.#options = options;
     this.#reader = new RecordReader(subscription, options.reader);
+    this.#link = new ProducerLink(subscription, options.partitions);
     setMaxListeners(0, this.#cutOff.signal);
     const cutOffLater = () => options.scheduler.after(STOP_GRACE_MS, () => this.#cutOff.abort());
     options.signal.addEventListener("abort", cutOffLater);
@@ -81,7 +73,8 @@ export class Feeder {
       }
       const sent = [...lanes].map(async ([partitionId, { batches }]) => {
         for (const calls of batches) {
-          const { takenCount } = await this.#send(partitionId, stream, calls);
+          this.#cutOff.signal.throwIfAborted();
+          const { takenCount } = await this.#link.send(partitionId, { stream, calls });
           for (const { offset } of calls) durable.add(offset);
           this.#options.onTaken(nameOfStream(stream), takenCount);
         }
@@ -106,11 +99,12 @@ export class Feeder {
 
   /** See `Intake`. */
   highestOffset(stream: string): Promise<number | undefined> {
-    return this.#persist(stream, async () => {
-      const asked = this.#options.partitions.ids().map((id) => this.#send(id, stream, []));
-      const offsets = (await Promise.all(asked)).flatMap((reply) => reply.highestOffset ?? []);
-      return offsets.length === 0 ? undefined : Math.max(...offsets);
-    });
+    return this.#persist(stream, () => this.#link.highestOffset(stream));
+  }
+
+  /** See `Intake`. */
+  resumeOffset(stream: string): Promise<number | undefined> {
+    return this.#persist(stream, () => this.#link.resumeOffset(stream));
   }
 
   /** Sorts the records up to the first poison by their partitions. */
@@ -126,20 +120,6 @@ export class Feeder {
       addCall(lane, { offset: record.offset, request }, bytesOfRecord(record));
     }
     return { lanes, poison: undefined };
-  }
-
-  async #send(partitionId: number, stream: string, calls: readonly NumberedCall[]) {
-    const { id: subscriptionId, epoch, soughtStreams } = this.#subscription;
-    const { partitions } = this.#options;
-    this.#cutOff.signal.throwIfAborted();
-    const generation = soughtStreams[nameOfStream(stream)] ?? 0;
-    const batch = { kind: "ingest", subscriptionId, epoch, stream, generation, calls } as const;
-    const reply = await partitions.request(partitionId, batch);
-    if (reply.kind === "ingested") return reply;
-    throw new Error(
-      `Partition ${partitionId} knows that the subscription was sought or deleted. ` +
-        "If this lasts, as it can after a restore, seek or recreate the subscription",
-    );
   }
 
   /** Tries until it succeeds, or the subscription stops. */

@@ -1,7 +1,9 @@
 import { setMaxListeners } from "node:events";
 import type { Clock, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
-import { Feeder, type Partitions } from "./feeder.ts";
+import { Feeder } from "./feeder.ts";
+import { Floors } from "./floors.ts";
+import { type Partitions, ProducerLink } from "./producer-link.ts";
 import type { ReaderOptions } from "./record-reader.ts";
 import type { RunningSource, SourceKind, StreamStatus, Subscription } from "./source.ts";
 import type { StoredSubscription } from "./subscription-registry.ts";
@@ -60,6 +62,8 @@ export class Reading {
       onTaken: (stream, count) => options.count(subscription, stream, "called", count),
       onTrouble: (stream, problem) => this.#note(this.#troubles.feed, stream, problem),
     });
+    const link = new ProducerLink(subscription, options.partitions);
+    const floors = new Floors({ clock: options.clock, signal, setFloor: link.setFloor.bind(link) });
     const trouble = (stream: string, problem: string | undefined): void =>
       this.#note(this.#troubles.source, stream, problem);
     try {
@@ -67,6 +71,8 @@ export class Reading {
         deliver: (stream, records) => feeder.deliver(stream, records),
         findPoison: (records) => feeder.findPoison(records),
         highestOffset: (stream) => feeder.highestOffset(stream),
+        resumeOffset: (stream) => feeder.resumeOffset(stream),
+        reached: (stream, offset) => floors.reached(stream, offset),
         trouble,
         skipped: (stream) => options.count(subscription, stream, "skipped", 1),
         async pause(reason) {

@@ -25,6 +25,8 @@ export interface Subscription {
   /** Why it was paused, if its source paused it. */
   readonly pauseReason: string | undefined;
   readonly createdAtMs: number;
+  /** The fingerprint of this cluster, if it has the subscription from a restore. */
+  readonly restoredIn?: string;
 }
 
 /** A subscription that is asked for. */
@@ -56,7 +58,7 @@ export interface SourceKind {
    */
   seek?(subscription: Subscription, target: SeekTarget): Promise<Record<string, number>>;
   /** The lag while no node reads, as during a pause. */
-  measure?(subscription: Subscription): Promise<readonly StreamStatus[]>;
+  measure?(subscription: Subscription, progress: Progress): Promise<readonly StreamStatus[]>;
 }
 
 export interface RunningSource {
@@ -114,8 +116,17 @@ export interface Poison {
   readonly message: string;
 }
 
+/** What the partitions know of the streams of a subscription. */
+export interface Progress {
+  /**
+   * An offset before which the partitions have all records of the stream, by their own tables;
+   * undefined if one of them has never heard of it. A restore sets this back with the calls.
+   */
+  resumeOffset(stream: string): Promise<number | undefined>;
+}
+
 /** What the node offers to a running source. */
-export interface Intake {
+export interface Intake extends Progress {
   /**
    * Turns records into calls, each at most once however often and by whomever it is handed over.
    * Resolves with undefined when all are durable. Resolves with a `Poison` when all before that
@@ -131,6 +142,11 @@ export interface Intake {
   findPoison(records: readonly StreamRecord[]): Promise<readonly Poison[]>;
   /** The highest offset of the stream that any partition has taken; waits as `deliver` does. */
   highestOffset(stream: string): Promise<number | undefined>;
+  /**
+   * Says that the records before an offset are durable, or not to be read. A source that keeps its
+   * records says so when it starts a stream and every few seconds, for `resumeOffset`.
+   */
+  reached(stream: string, offset: number): void;
   /** Says what keeps a stream, or with "" the whole source, from going on; undefined when over. */
   trouble(stream: string, problem: string | undefined): void;
   /** Counts a poison record that the source has set aside. */

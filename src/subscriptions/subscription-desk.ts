@@ -9,7 +9,14 @@ import type { SchemaView } from "#schema";
 import { pause } from "../pause.ts";
 import { type NodeReport, statusOf } from "./describe.ts";
 import { ANY, typeOfSink } from "./sink.ts";
-import type { Options, SeekTarget, SourceKind, StreamStatus, Subscription } from "./source.ts";
+import type {
+  Options,
+  Progress,
+  SeekTarget,
+  SourceKind,
+  StreamStatus,
+  Subscription,
+} from "./source.ts";
 import type { SubscriptionStatus } from "./status-types.ts";
 import type {
   StoredSubscription,
@@ -39,6 +46,7 @@ export interface DeskOptions {
   open(subscription: StoredSubscription): StoredSubscription;
   /** Whether a paused cluster holds its sink. */
   isHeld(subscription: Subscription): boolean;
+  progressOf(subscription: StoredSubscription): Progress;
   /** What all nodes that answer are reading. */
   reports(): Promise<readonly NodeReport[]>;
 }
@@ -191,10 +199,11 @@ export class SubscriptionDesk {
 
   /** The lag of a paused subscription; unknown if its source does not answer soon. */
   #measure(id: string): Promise<readonly StreamStatus[]> {
-    const { scheduler, kindOf, open } = this.#options;
+    const { scheduler, kindOf, open, progressOf } = this.#options;
     const ask = async (): Promise<readonly StreamStatus[]> => {
       const subscription = open(await this.get(id));
-      return (await (await kindOf(subscription.source)).measure?.(subscription)) ?? [];
+      const kind = await kindOf(subscription.source);
+      return (await kind.measure?.(subscription, progressOf(subscription))) ?? [];
     };
     let measured = this.#measures.get(id);
     if (measured === undefined) {

@@ -1,6 +1,7 @@
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import { type DocumentStore, VersionedDocument } from "#schema";
+import { inherit } from "./after-restore.ts";
 import type { Subscription } from "./source.ts";
 
 /** Secret options are sealed if the cluster encrypts contents. */
@@ -17,6 +18,11 @@ export interface SubscriptionDocument {
   readonly subscriptions: readonly StoredSubscription[];
 }
 
+/** As it is stored: with the cluster that wrote it, by which a restored one knows it for a copy. */
+interface WrittenDocument extends SubscriptionDocument {
+  readonly fingerprint?: string;
+}
+
 const EMPTY: SubscriptionDocument = { epoch: 0, subscriptions: [] };
 const DOCUMENT_BYTES_MAX = 1024 * 1024;
 
@@ -26,7 +32,7 @@ export class SubscriptionRegistry {
   #content = EMPTY;
   #onChange = (): void => undefined;
 
-  private constructor(store: DocumentStore, logger: Logger) {
+  private constructor(store: DocumentStore, fingerprint: string, logger: Logger) {
     this.#document = new VersionedDocument<SubscriptionDocument>({
       store,
       logger,
@@ -34,8 +40,8 @@ export class SubscriptionRegistry {
         name: "schema/subscriptions",
         empty: EMPTY,
         bytesMax: DOCUMENT_BYTES_MAX,
-        encode: encodeJson,
-        decode: (contents) => decodeJson<SubscriptionDocument>(contents),
+        encode: (content) => encodeJson({ ...content, fingerprint } satisfies WrittenDocument),
+        decode: (contents) => readDocument(decodeJson<WrittenDocument>(contents), fingerprint),
       },
       onChange: (content) => {
         this.#content = content;
@@ -44,9 +50,13 @@ export class SubscriptionRegistry {
     });
   }
 
-  /** Reads the subscriptions, and follows every change from then on. */
-  static async open(store: DocumentStore, logger: Logger): Promise<SubscriptionRegistry> {
-    const registry = new SubscriptionRegistry(store, logger);
+  /** Reads the subscriptions of the cluster with this fingerprint, and follows every change. */
+  static async open(
+    store: DocumentStore,
+    fingerprint: string,
+    logger: Logger,
+  ): Promise<SubscriptionRegistry> {
+    const registry = new SubscriptionRegistry(store, fingerprint, logger);
     await registry.#document.open();
     return registry;
   }
@@ -79,4 +89,11 @@ export class SubscriptionRegistry {
   close(): void {
     this.#document.close();
   }
+}
+
+/** All nodes of a restored cluster read a copy alike, so the next change can store the result. */
+function readDocument(written: WrittenDocument, own: string): SubscriptionDocument {
+  const { epoch, subscriptions, fingerprint = own } = written;
+  if (fingerprint === own) return { epoch, subscriptions };
+  return { epoch, subscriptions: subscriptions.map((each) => inherit(each, own)) };
 }

@@ -68,7 +68,9 @@ test.each([
 test("operators and callers are told what is held, and what to do", async () => {
   const drill = await restoredDrill(3);
   const idOf = async (service: Service) =>
-    [...(await drill.stored(service))].find(([, { metadata }]) => metadata.idempotencyKey === "done")?.[0];
+    [...(await drill.stored(service))].find(
+      ([, { metadata }]) => metadata.idempotencyKey === "done",
+    )?.[0];
   const attach = async (service: Service) =>
     drill.ask("ingress", `GET /restate/invocation/${await idOf(service)}/attach`);
   const refusal = (status: number, words: string) => ({

@@ -5,7 +5,7 @@ import { type Topic, UnknownTopicError } from "../client/brokers.ts";
 import { describeFailure } from "../client/failure.ts";
 import { numberOf, type Properties } from "../properties.ts";
 import { type Membership, needsRejoin } from "./group.ts";
-import { findPositions, type Link, markOf } from "./positions.ts";
+import { findPositions, type Link, markOf, streamOf } from "./positions.ts";
 import { TopicReader } from "./topic-reader.ts";
 
 const RETRY_DELAY_MS = { first: 200, max: 5_000 };
@@ -111,6 +111,7 @@ export class Consumer implements RunningSource {
       if (moved.length > 0)
         await group.commit(topic, new Map(moved), markOf(link.subscription, topic));
       committed = offsets;
+      for (const [partition, at] of offsets) intake.reached(streamOf(topic, partition), at);
     };
     // Whoever reads next must not start behind records that are only partly durable.
     await commit();

@@ -3,6 +3,7 @@ import { invalidSubscription } from "#subscriptions/sink";
 import type {
   Intake,
   NewSubscription,
+  Progress,
   RunningSource,
   SeekTarget,
   SourceKind,
@@ -73,13 +74,16 @@ export class KafkaSource implements SourceKind {
     return new Consumer({
       topic: partsOf(subscription.source).topic,
       intake,
-      connect: (member) => this.#connect(subscription, member),
+      connect: (member) => this.#connect(subscription, intake, member),
       properties: () => this.#clusterOf(subscription).properties,
     });
   }
 
   seek(subscription: Subscription, { to, stream }: SeekTarget): Promise<Record<string, number>> {
-    return this.#ask(subscription, async (link, topic) => {
+    // A seek has to work while partitions refuse the subscription. What they know of the streams
+    // that it does not move counts all the same, when a reader starts.
+    const progress = { resumeOffset: async () => undefined };
+    return this.#ask(subscription, progress, async (link, topic) => {
       const all = [...topic.leaders.keys()];
       const moved = all.filter((partition) => stream === undefined || stream === `${partition}`);
       if (moved.length === 0) {
@@ -95,8 +99,8 @@ export class KafkaSource implements SourceKind {
     });
   }
 
-  measure(subscription: Subscription): Promise<readonly StreamStatus[]> {
-    return this.#ask(subscription, async (link, topic) => {
+  measure(subscription: Subscription, progress: Progress): Promise<readonly StreamStatus[]> {
+    return this.#ask(subscription, progress, async (link, topic) => {
       const offsets = await findPositions(link, topic);
       const ends = await offsetsAt(link, topic, LATEST);
       return topic.leaders.map((_leader, partition) => {
@@ -113,10 +117,11 @@ export class KafkaSource implements SourceKind {
   /** With connections of its own, and without joining the group. */
   async #ask<Result>(
     subscription: Subscription,
+    progress: Progress,
     ask: (link: Link, topic: Topic) => Promise<Result>,
   ): Promise<Result> {
     const { cluster, topic } = partsOf(subscription.source);
-    const link = await this.#connect(subscription);
+    const link = await this.#connect(subscription, progress);
     try {
       return await ask(link, await link.brokers.describe(topic));
     } catch (error) {
@@ -126,12 +131,16 @@ export class KafkaSource implements SourceKind {
     }
   }
 
-  async #connect(subscription: Subscription, member?: Membership): Promise<Link> {
+  async #connect(
+    subscription: Subscription,
+    progress: Progress,
+    member?: Membership,
+  ): Promise<Link> {
     const cluster = this.#clusterOf(subscription);
     const { properties } = cluster;
     const brokers = await openBrokers(cluster, this.#outbound);
     const group = new Group(brokers, properties["group.id"] ?? subscription.id, member);
-    return { subscription, properties, brokers, group };
+    return { subscription, properties, brokers, group, progress };
   }
 
   /** The cluster, with the options of the subscription over its properties. */

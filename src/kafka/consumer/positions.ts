@@ -1,5 +1,5 @@
 /** Where a subscription reads on in each partition. */
-import type { Subscription } from "#subscriptions/source";
+import type { Progress, Subscription } from "#subscriptions/source";
 import type { Brokers, Topic } from "../client/brokers.ts";
 import { EARLIEST, listOffsets } from "../client/offsets.ts";
 import { choiceOf, type Properties } from "../properties.ts";
@@ -12,6 +12,8 @@ export interface Link {
   readonly properties: Properties;
   readonly brokers: Brokers;
   readonly group: Group;
+  /** Asked only for subscriptions that were restored. */
+  readonly progress: Progress;
 }
 
 /** Under which offsets are deduplicated: a topic that is created again starts at 0 again. */
@@ -20,8 +22,9 @@ export function streamOf(topic: Topic, partition: number): string {
 }
 
 /** The metadata of our commits. */
-export function markOf({ id, generation }: Subscription, topic: Topic): string {
-  return `stet ${id} ${generation} ${topic.id}`;
+export function markOf({ id, generation, restoredIn }: Subscription, topic: Topic): string {
+  const cluster = restoredIn === undefined ? "" : `${restoredIn} `;
+  return `stet ${id} ${generation} ${cluster}${topic.id}`;
 }
 
 export function readsUncommitted({ properties }: Link): boolean {
@@ -42,6 +45,8 @@ export function offsetsAt(
 /**
  * Where to read on. Too early an offset is harmless, since the log drops what it has.
  *
+ * A restored cluster trusts only its own commits: any other may be ahead of what it has.
+ *
  * @param isNew whether a partition has appeared since the consumer started
  */
 export async function findPositions(
@@ -58,13 +63,16 @@ export async function findPositions(
   const fromStart: number[] = [];
   const fromCreation: number[] = [];
   for (const partition of partitions) {
-    const commit = commits.get(partition);
-    const sought = subscription.startOffsets[streamOf(topic, partition)];
-    const { offset, metadata = "" } = commit ?? {};
+    const stream = streamOf(topic, partition);
+    const sought = subscription.startOffsets[stream];
+    const { offset, metadata = "" } = commits.get(partition) ?? {};
+    const isOwn = metadata === markOf(subscription, topic);
+    const isTrusted = isOwn || subscription.restoredIn === undefined;
+    const resumed = isTrusted ? undefined : await link.progress.resumeOffset(stream);
     const isOfEarlierTopic = metadata.startsWith("stet ") && !metadata.endsWith(topic.id);
-    if (sought !== undefined && metadata !== markOf(subscription, topic)) {
-      positions.set(partition, sought);
-    } else if (offset !== undefined && !isOfEarlierTopic) positions.set(partition, offset);
+    const committed = isTrusted && !isOfEarlierTopic ? offset : undefined;
+    const known = resumed ?? (isOwn ? undefined : sought) ?? committed;
+    if (known !== undefined) positions.set(partition, known);
     else if (startsEarliest || isOfEarlierTopic || isNew(partition)) fromStart.push(partition);
     // Not the present end: records may have arrived before the first node got here.
     else fromCreation.push(partition);

@@ -14,7 +14,8 @@ export function applyListProducers(turn: Turn, command: CommandOf<"list-producer
       if (!epochs.has(id) && epoch <= command.epoch) table.set(id, undefined);
     }
     for (const [id, epoch] of epochs) {
-      if (epoch > (table.rows.get(id)?.epoch ?? 0)) table.set(id, { epoch, streams: [] });
+      if (epoch <= (table.rows.get(id)?.epoch ?? 0)) continue;
+      table.set(id, { epoch, streams: [], floors: [] });
     }
   }
   reply(turn, command.requestId, { kind: "done" });

@@ -109,6 +109,24 @@ test.each([
   60_000,
 );
 
+test("a cluster with another history replaces no file of the original", async () => {
+  const original = partition;
+  const copy = await TestPartition.open();
+  for (const [each, laterMs] of [
+    [original, 1],
+    [copy, 2],
+  ] as const) {
+    partition = each;
+    await task.partitions.configure(PARTITION_ID, DOCUMENT);
+    await change();
+    partition.nowMs += laterMs;
+    await change();
+    await exportAll();
+  }
+
+  expect((await numbers()).sort()).toEqual([1, 1, 2, 2]);
+}, 60_000);
+
 test("the daily export takes the changes before its time, in a file for each day", async () => {
   for (const timeMs of [DAY_MS - 1, DAY_MS, 2 * DAY_MS - 60_001, 2 * DAY_MS - 60_000]) {
     partition.nowMs = timeMs;

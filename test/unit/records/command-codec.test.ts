@@ -326,6 +326,7 @@ const commands: Cases<Command> = {
     stream: text,
     generation: uint,
     calls: list(fc.record({ offset: uint, request })),
+    floor: optional(uint),
     requestId: optional(requestId),
   },
   "list-producers": {

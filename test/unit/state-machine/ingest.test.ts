@@ -28,7 +28,7 @@ test("offsets that a partition has seen are dropped, from 0 on and after a resta
 
   expect(await taken(partition, ingest([4, 5]))).toEqual([5]);
   expect(repliesOf(await partition.apply(ingest([])))).toEqual([
-    { kind: "ingested", takenCount: 0, highestOffset: 5 },
+    { kind: "ingested", takenCount: 0, highestOffset: 5, resumeOffset: 6 },
   ]);
 });
 

@@ -22,6 +22,7 @@ interface RestoreReply {
     readonly newest: SnapshotReply;
     readonly passedOver: readonly string[];
   };
+  readonly notes?: readonly string[];
   readonly lostWaits: {
     readonly count: number;
     readonly invocations: readonly string[];
@@ -136,5 +137,5 @@ function linesOf(restored: RestoreReply | undefined): readonly string[] {
         '"stet invocations cancel waits:lost".',
     );
   } else if (snapshots !== undefined) lines.push("No invocation waits for a call that was lost.");
-  return lines;
+  return [...lines, ...(restored.notes ?? [])];
 }

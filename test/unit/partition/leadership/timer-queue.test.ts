@@ -3,7 +3,10 @@ import { expect, test } from "vitest";
 import type { Scheduler } from "#base/clock";
 import { local } from "#fixtures/partition-commands";
 import type { Timer } from "#state-machine";
-import { TimerQueue } from "../../../../src/partition/leadership/timer-queue.ts";
+import {
+  TimerQueue,
+  type TimerQueueOptions,
+} from "../../../../src/partition/leadership/timer-queue.ts";
 
 const WINDOW = 4_096;
 
@@ -17,7 +20,7 @@ class Lab {
   readonly queue: TimerQueue;
   readonly #alarms = new Set<{ readonly atMs: number; readonly run: () => void }>();
 
-  constructor() {
+  constructor(select?: TimerQueueOptions["select"]) {
     const scheduler: Scheduler = {
       after: (delayMs, run) => {
         const alarm = { atMs: this.nowMs + delayMs, run };
@@ -28,6 +31,7 @@ class Lab {
     this.queue = new TimerQueue({
       clock: { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs },
       scheduler,
+      select,
       pages: async (after, limit) => {
         const rows = [...this.table.values()].sort((a, b) => a.timeMs - b.timeMs);
         return rows.filter(({ timeMs }) => timeMs > (after?.timeMs ?? -1)).slice(0, limit);
@@ -117,4 +121,15 @@ test("timers that cannot be proposed fire later", async () => {
   lab.isRefusing = false;
   await lab.run();
   expect(lab.firedTimes.toSorted((a, b) => a - b)).toEqual(upTo(300));
+});
+
+test("selected timers fire although whole pages before them are held", async () => {
+  const wanted = [2, 2 * WINDOW + 1, 3 * WINDOW + 5];
+  const lab = new Lab(async (page) => page.filter(({ timeMs }) => wanted.includes(timeMs)));
+  for (const timeMs of upTo(3 * WINDOW + 10)) lab.set(timeMs);
+
+  lab.queue.start();
+  await lab.run();
+
+  expect(lab.firedTimes).toEqual(wanted);
 });

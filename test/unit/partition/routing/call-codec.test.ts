@@ -108,7 +108,7 @@ const REQUESTS: Readonly<Record<PartitionRequest["kind"], PartitionRequest>> = {
 };
 const failure = { code: 500, message: "no", metadata: [["k", "v"]] as const, stacktrace: "at x" };
 const REPLIES: Readonly<Record<PartitionReply["kind"], PartitionReply>> = {
-  ingested: { kind: "ingested", takenCount: 1, highestOffset: 0 },
+  ingested: { kind: "ingested", takenCount: 1, highestOffset: 0, resumeOffset: 1 },
   fenced: { kind: "fenced" },
   result: {
     kind: "result",

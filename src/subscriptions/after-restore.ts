@@ -1,0 +1,39 @@
+/** What becomes of subscriptions in a restored cluster, whose original may still read them. */
+import type { Subscription } from "./source.ts";
+
+const GROUP = "group.id";
+const GROUP_SUFFIX = /-restored-\d+$/;
+
+const SHARED_SOURCE =
+  "This cluster was restored. Rows that the original has called since the restored moment are " +
+  "deleted, and their calls are lost. If the original still reads this table, each cluster would " +
+  "get only some of the new rows. Resume the subscription once the original has stopped";
+
+/**
+ * A subscription as the cluster with this fingerprint inherits it. One that reads as a consumer
+ * group gets a group of its own. Any other takes records out of its source for good, so it waits
+ * for an operator.
+ */
+export function inherit<Stored extends Subscription>(stored: Stored, fingerprint: string): Stored {
+  const { [GROUP]: group } = stored.options;
+  const inherited = { ...stored, restoredIn: fingerprint };
+  if (group === undefined) return { ...inherited, isPaused: true, pauseReason: SHARED_SOURCE };
+  const own = `${group.replace(GROUP_SUFFIX, "")}-restored-${fingerprint}`;
+  return { ...inherited, options: { ...stored.options, [GROUP]: own } };
+}
+
+/** What an operator should know of an inherited subscription; undefined if nothing. */
+export function noteOnRestore(subscription: Subscription): string | undefined {
+  const { id, source, options, restoredIn, pauseReason } = subscription;
+  if (pauseReason === SHARED_SOURCE) {
+    return (
+      `The subscription to ${source} is paused, since it would take rows from the original. ` +
+      `Once that has stopped, run "stet subscriptions resume ${id}".`
+    );
+  }
+  if (restoredIn === undefined || options[GROUP] === undefined) return undefined;
+  return (
+    `The subscription to ${source} reads on from the restored moment, in the consumer group ` +
+    `${options[GROUP]}.`
+  );
+}
