@@ -42,7 +42,7 @@ function listFiles(folder: string): string[] {
   });
 }
 
-const IMPORT = /\b(?:from|import)\s*\(?\s*["']([^"']+)["']|new URL\(["']([^"']+\.ts)["']/g;
+const IMPORT = /\b(?:from|import)\s*\(?\s*["']([^"'\n]+)["']|new URL\(["']([^"']+\.ts)["']/g;
 
 /** Every import of a file, static, dynamic, of types, or of a worker's entry file. */
 export function importsOf(file: SourceFile): Import[] {
