@@ -260,8 +260,9 @@ export class Bootstrap {
     if ((request.partitionCount ?? partitionCount) !== partitionCount) {
       throw new ClusterError(
         "INVALID_REQUEST",
-        `The snapshots are of ${partitionCount} partitions, which cannot become ` +
-          `${request.partitionCount}: leave the number out`,
+        `The restored data has ${partitionCount} partitions, which cannot become ` +
+          `${request.partitionCount} here: leave the number out. To restore a backup with ` +
+          "another number, start the node with worker.snapshots.restore-partitions",
       );
     }
     // Only this node has the images; other nodes get their copies when they join.

@@ -30,10 +30,13 @@ export interface FeedEvent {
 
 /** Undefined if the key of its scope was destroyed: nothing of such a scope is shown. */
 export function eventOf(
-  partition: number,
-  { number, mark, timeMs, change }: ChangeRow,
+  partitionId: number,
+  row: ChangeRow,
   sealing: Sealing | undefined,
 ): FeedEvent | undefined {
+  const { timeMs, change, origin } = row;
+  const { number, mark } = origin ?? row;
+  const partition = origin?.partition ?? partitionId;
   const names = change.kind === "completed" ? change.target : splitInstance(change.instance);
   const { service, scope, key } = names;
   if (sealing?.problemOf(scope) !== undefined) return undefined;

@@ -157,7 +157,9 @@ export function feedIsOff(): ServerError {
 }
 
 export function otherFeed(): ServerError {
-  const text = "The cursor is from another cluster, or from before the change feed was turned off";
+  const text =
+    "The cursor is from another cluster, from before the change feed was turned off, or from " +
+    "before a restore into another number of partitions";
   return new ServerError("CURSOR_FOREIGN", text);
 }
 

@@ -198,6 +198,7 @@ function toSnapshots({ worker: { snapshots } }: FileValues) {
     restoreFrom: snapshots["restore-from"],
     restoreBackup: snapshots["restore-backup"],
     restoreAtMs: restoreAt === undefined ? undefined : Date.parse(restoreAt),
+    restorePartitions: snapshots["restore-partitions"],
     ...toBucket(snapshots),
   };
 }

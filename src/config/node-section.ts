@@ -127,9 +127,9 @@ export const nodeShape = {
   "default-num-partitions": integer({ min: 1, max: 65_535 })
     .default(12)
     .describe(
-      "Number of partitions into which a new cluster divides the keys; fixed from then on. One " +
-        "node leads a partition at a time, so choose more if the cluster may grow beyond a dozen " +
-        "nodes.",
+      "Number of partitions into which a new cluster divides the keys. One node leads a " +
+        "partition at a time, so choose more if the cluster may grow beyond a dozen nodes. To " +
+        "change it later, restore a backup with worker.snapshots.restore-partitions.",
     ),
   "default-replication": replication
     .default({ nodeCopies: 1, zoneCopies: 1 })

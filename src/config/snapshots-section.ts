@@ -108,6 +108,12 @@ export const snapshotsSection = z
       .describe(
         "Moment to restore from backups and the archived log, such as 2026-03-01T14:05:00+01:00.",
       ),
+    "restore-partitions": integer({ min: 1, max: 65_535 })
+      .optional()
+      .describe(
+        "Number of partitions of a cluster that is restored from a backup; when unset, as many " +
+          "as the backup has. Snapshots can only be restored with their own number.",
+      ),
     ...bucketShape,
   })
   .prefault({});

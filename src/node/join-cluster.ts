@@ -49,6 +49,11 @@ export async function joinCluster(options: NodeOptions, parts: ClusterParts): Pr
   }
 }
 
+/** Where a restore keeps its temporary engines. */
+export function scratchFolderOf({ node }: NodeOptions["configuration"]): string {
+  return join(node.baseFolder, node.folderName, "resize");
+}
+
 function openCluster(options: NodeOptions, parts: ClusterParts): Promise<Cluster> {
   const { configuration, world, logger, metrics, conditions, tuning } = options;
   const { lostNodes = [], signal } = options;
@@ -69,14 +74,17 @@ function openCluster(options: NodeOptions, parts: ClusterParts): Promise<Cluster
     defaultReplication: node.defaultReplication,
     ...(signal === undefined ? {} : { signal }),
     recoverMetadata: lostNodes.length === 0 ? undefined : { lostNodes },
-    engine: (directory) =>
-      world.openEngine(directory, {
+    engine: (directory) => {
+      // The directory is locked by now. An interrupted restore may have left these files.
+      world.scratch?.remove(scratchFolderOf(configuration));
+      return world.openEngine(directory, {
         onFailure: parts.onFatal,
         onFull: (isFull) => {
           if (isFull) logger.error("The store waits for space on its disk");
           else logger.info("The store has space again");
         },
-      }),
+      });
+    },
     security: linkSecurity(options),
     clock: world.clock,
     scheduler: world.scheduler,

@@ -87,11 +87,15 @@ export class NodeRestore {
           "worker.snapshots.restore-from",
       );
     }
-    return backupSeed(point, {
+    const seed = backupSeed(point, {
       spoolFolder: join(configuration.node.baseFolder, SPOOL_FOLDER),
       addedDocuments: await this.#pause(point.store),
       logger,
     });
+    const { restorePartitions = seed.partitionCount } = configuration.snapshots;
+    if (restorePartitions === seed.partitionCount) return seed;
+    const { resized } = await import("./resize.ts");
+    return resized(seed, restorePartitions, this.#options);
   }
 
   async #fromSnapshots(store: ObjectStore): Promise<ClusterSeed> {
@@ -108,6 +112,8 @@ export class NodeRestore {
       clock,
       logger,
     });
+    const { restorePartitions = seed.partitionCount } = configuration.snapshots;
+    if (restorePartitions !== seed.partitionCount) throw notOfOneMoment(seed, restorePartitions);
     return seedAfterLoss(seed, Math.max(clock.nowMs(), seed.newestMs));
   }
 
@@ -120,6 +126,17 @@ export class NodeRestore {
     logger.warn("The cluster that the snapshots are from still works: this one starts paused");
     return [pauseDocument("original-works", clock.nowMs())];
   }
+}
+
+function notOfOneMoment({ partitionCount }: ClusterSeed, wanted: number): ServerError {
+  const field = "worker.snapshots.restore-partitions";
+  return new ServerError(
+    "INVALID_ARGUMENT",
+    `Snapshots of ${partitionCount} partitions cannot become ${wanted}, since each is of another ` +
+      "moment. Choose a backup with worker.snapshots.restore-backup; if there is none, restore " +
+      `the snapshots without ${field}, make a backup, and restore that`,
+    { details: { field, expected: `${partitionCount}` } },
+  );
 }
 
 function noSource(): ServerError {

@@ -37,7 +37,9 @@ export interface NodeSnapshotsOptions {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly conditions: Conditions;
-  readonly world: Pick<NodeWorld, "openObjectStore">;
+  readonly world: Pick<NodeWorld, "openObjectStore" | "scratch">;
+  /** Aborts when the node is to stop. */
+  readonly signal?: AbortSignal | undefined;
   /** True while the cluster is paused: then nothing is exported without being asked for. */
   isPaused(): boolean;
 }

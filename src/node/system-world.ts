@@ -1,3 +1,4 @@
+import { rmSync } from "node:fs";
 import process from "node:process";
 import { systemClock, systemRandom, systemScheduler } from "#cluster";
 import { openRocksDbEngine } from "#engine";
@@ -14,6 +15,10 @@ export const systemWorld: NodeWorld = {
   random: systemRandom,
   cluster: { busyShare: createLoadMeter() },
   openEngine: openRocksDbEngine,
+  scratch: {
+    openEngine: openRocksDbEngine,
+    remove: (folder) => rmSync(folder, { recursive: true, force: true }),
+  },
   openSuspects: (folder) => new Suspects(folder),
   connect: createTransport,
   watchProcess: createProcessReader,

@@ -29,6 +29,12 @@ export interface NodeWorld {
   /** Disks, event loop and connections to other nodes; what is missing is that of the system. */
   readonly cluster: Pick<ClusterOptions, "platform" | "createTransport" | "busyShare">;
   readonly openEngine: typeof openRocksDbEngine;
+  /** Temporary engines of a restore; left out, they are in memory. */
+  readonly scratch?: {
+    readonly openEngine: typeof openRocksDbEngine;
+    /** Does nothing if the folder is missing. */
+    remove(folder: string): void;
+  };
   /** Opens what snapshots are kept in, by its address; left out, a folder or S3. */
   readonly openObjectStore?: (destination: string) => ObjectStore;
   /** Opens the folder that tells whose message ended the process; undefined where none can. */

@@ -16,6 +16,7 @@ import type {
   Change,
   ChangeLogHead,
   ChangeLogSettings,
+  ChangeOrigin,
   ChangePosition,
   ChangeRow,
   ChangeSegment,
@@ -49,6 +50,7 @@ export const changeRowCodec: Codec<ChangeRow> = message<ChangeRow>({
   previousMark: field(3, uint),
   timeMs: field(4, uint),
   change: field(5, changeCodec),
+  origin: optional(6, message<ChangeOrigin>({ ...position, partition: field(3, uint) })),
 });
 
 const settingsCodec = message<ChangeLogSettings>({

@@ -1,6 +1,13 @@
 /** Stored form of what subscriptions write. Field numbers are never reused; see the README. */
 import { type Codec, field, message, optional, repeated, string, uint } from "#base/wire-codec";
-import type { NumberedCall, Producer, ProducerRow, StreamMark } from "#state-machine";
+import type {
+  NumberedCall,
+  Producer,
+  ProducerRow,
+  RangeBehind,
+  StreamMark,
+  TakenMark,
+} from "#state-machine";
 import { invocationRequestCodec } from "./model-codec.ts";
 
 const producerFields = { subscriptionId: field(1, string), epoch: field(2, uint) };
@@ -21,14 +28,22 @@ export const producerListFields = {
   producers: repeated(2, message<Producer>(producerFields)),
 };
 
-const markCodec = message<StreamMark>({
-  stream: field(1, string),
-  generation: field(2, uint),
-  offset: field(3, uint),
+const mark = { stream: field(1, string), generation: field(2, uint), offset: field(3, uint) };
+
+const partitionKeyCodec: Codec<bigint> = {
+  wireType: 2,
+  write: (writer, key) => string.write(writer, `${key}`),
+  read: (reader) => BigInt(string.read(reader)),
+};
+
+const rangeBehindCodec = message<RangeBehind>({
+  start: field(1, partitionKeyCodec),
+  end: field(2, partitionKeyCodec),
+  nextOffset: field(3, uint),
 });
 
 export const producerRowCodec: Codec<ProducerRow> = message<ProducerRow>({
   epoch: field(1, uint),
-  streams: repeated(2, markCodec),
-  floors: repeated(3, markCodec),
+  streams: repeated(2, message<TakenMark>({ ...mark, behind: repeated(4, rangeBehindCodec) })),
+  floors: repeated(3, message<StreamMark>(mark)),
 });

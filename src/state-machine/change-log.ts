@@ -38,6 +38,12 @@ export interface ChangeRow extends ChangePosition {
   readonly previousMark: number;
   readonly timeMs: number;
   readonly change: Change;
+  /** Where it was before a restore into other partitions. Readers still know it by that place. */
+  readonly origin?: ChangeOrigin | undefined;
+}
+
+export interface ChangeOrigin extends ChangePosition {
+  readonly partition: number;
 }
 
 /** Consecutive changes that are removed together; its position is that of its last change. */

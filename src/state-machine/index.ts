@@ -20,6 +20,7 @@ export {
   type ChangeLogHead,
   type ChangeLogRequest,
   type ChangeLogSettings,
+  type ChangeOrigin,
   type ChangePosition,
   type ChangeRow,
   type ChangeSegment,
@@ -49,6 +50,7 @@ export type { EventRule } from "./event-rules.ts";
 export { eventRulesOf } from "./event-rules.ts";
 export { LimitQueue } from "./limit-queue.ts";
 export { limitPaths, matchingRule } from "./limits.ts";
+export { nextRow, segmentsWith } from "./note-change.ts";
 export { readNotificationHead, signalKey } from "./notification-head.ts";
 export type { InvocationSink, OutboxMessage } from "./outbox-message.ts";
 export { receiverOf } from "./outbox-message.ts";
@@ -72,12 +74,16 @@ export type {
 export { findPause, pauseOf, QUEUE_MARK } from "./paused-queues.ts";
 export {
   type IngestBatch,
+  LISTED,
   type NumberedCall,
   type Producer,
   type ProducerList,
   type ProducerRow,
+  type RangeBehind,
+  resumeOffsetOf,
   type StreamMark,
   standingOf,
+  type TakenMark,
 } from "./producers.ts";
 export { REPEATED_WITHIN_MS } from "./repeated-request.ts";
 export type { ScheduleTurn } from "./schedules.ts";

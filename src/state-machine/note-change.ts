@@ -1,6 +1,14 @@
 /** Appends to the change feed, in the same record as the change itself. */
 import type { InvocationId, InvocationMetadata, InvocationResult } from "#model";
-import { type Change, type ChangeLogHead, endOfChanges } from "./change-log.ts";
+import {
+  type Change,
+  type ChangeLogHead,
+  type ChangeLogSettings,
+  type ChangePosition,
+  type ChangeRow,
+  type ChangeSegment,
+  endOfChanges,
+} from "./change-log.ts";
 import type { Turn } from "./turn.ts";
 
 /** A segment takes at most this part of the retention, by time and by bytes. */
@@ -13,31 +21,48 @@ export function noteChange(turn: Turn, service: string, change: Change): void {
   const { changes } = turn.state;
   const { head } = changes;
   if (head?.settings === undefined) return;
-  const { only, bytesMax, retentionMs } = head.settings;
+  const { only } = head.settings;
   if (only !== undefined && !only.services.includes(service)) return;
-  const { nowMs } = turn;
-  const end = endOfChanges(head);
-  const number = end.number + 1;
-  const mark = mix(mix(end.mark, nowMs), turn.logIndex);
-  changes.add({ number, mark, previousMark: end.mark, timeMs: nowMs, change });
+  const row = nextRow(endOfChanges(head), change, turn);
+  changes.add(row);
+  const segments = segmentsWith(head.segments, row, head.settings);
+  const hasNewSegment = segments.length > head.segments.length;
+  changes.putHead(hasNewSegment ? trimChanges(turn, { ...head, segments }) : { ...head, segments });
+}
 
+/** A change as the row that follows a position. */
+export function nextRow(
+  end: ChangePosition,
+  change: Change,
+  { nowMs, logIndex }: Pick<Turn, "nowMs" | "logIndex">,
+): ChangeRow {
+  const mark = mix(mix(end.mark, nowMs), logIndex);
+  return { number: end.number + 1, mark, previousMark: end.mark, timeMs: nowMs, change };
+}
+
+/** Counts a row in the newest segment, or in a new one if that is full. */
+export function segmentsWith(
+  before: readonly ChangeSegment[],
+  { number, mark, timeMs, change }: ChangeRow,
+  { bytesMax, retentionMs }: ChangeLogSettings,
+): readonly ChangeSegment[] {
   const size = sizeOf(change);
-  const newest = head.segments.at(-1);
+  const newest = before.at(-1);
   const hasRoom =
     newest !== undefined &&
     newest.bytes < bytesMax / SEGMENTS &&
-    nowMs - newest.startMs < retentionMs / SEGMENTS;
-  const open = hasRoom ? newest : { bytes: 0, largestBytes: 0, startMs: nowMs, endMs: nowMs };
-  const segments = head.segments.slice(0, hasRoom ? -1 : undefined);
+    timeMs - newest.startMs < retentionMs / SEGMENTS;
+  const open = hasRoom ? newest : { bytes: 0, largestBytes: 0, startMs: timeMs, endMs: timeMs };
+  const segments = before.slice(0, hasRoom ? -1 : undefined);
   segments.push({
     number,
     mark,
     bytes: open.bytes + size,
     largestBytes: Math.max(open.largestBytes, size),
     startMs: open.startMs,
-    endMs: Math.max(open.endMs, nowMs),
+    endMs: Math.max(open.endMs, timeMs),
   });
-  changes.putHead(hasRoom ? { ...head, segments } : trimChanges(turn, { ...head, segments }));
+  return segments;
 }
 
 export function noteCompletion(

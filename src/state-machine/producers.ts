@@ -1,5 +1,5 @@
 /** What a partition knows of subscriptions, so that each of their records takes effect once. */
-import type { InvocationRequest } from "#model";
+import { type InvocationRequest, partitionKeyOf } from "#model";
 
 /** A subscription from its creation or a seek of all streams, to the next one or its deletion. */
 export interface Producer {
@@ -33,16 +33,31 @@ export interface ProducerList {
 
 export interface ProducerRow {
   readonly epoch: number;
-  readonly streams: readonly StreamMark[];
+  readonly streams: readonly TakenMark[];
   /** The highest `floor` of each stream. It drops no call; a restored cluster reads on from it. */
   readonly floors: readonly StreamMark[];
 }
 
-/** An offset in a stream; in `streams`, the highest that the partition has taken. */
+/** An offset in a stream. */
 export interface StreamMark {
   readonly stream: string;
   readonly generation: number;
   readonly offset: number;
+}
+
+/** The highest offset that the partition has taken of a stream. */
+export interface TakenMark extends StreamMark {
+  /** Empty except after a restore that merged partitions; the first range with a key counts. */
+  readonly behind: readonly RangeBehind[];
+}
+
+/** Partition keys that came from a partition which had not reached the highest offset. */
+export interface RangeBehind {
+  /** Both inclusive. */
+  readonly start: bigint;
+  readonly end: bigint;
+  /** Calls for these keys are new from this offset on; 0 if that partition had taken none. */
+  readonly nextOffset: number;
 }
 
 /** Rows by subscription id; always in memory. */
@@ -57,7 +72,7 @@ export const LISTED = "";
 /** Where the stream of a batch stands in a partition. */
 interface Standing {
   /** Undefined before the first call. */
-  readonly highestOffset: number | undefined;
+  readonly mark: TakenMark | undefined;
   readonly floor: number | undefined;
   /** The row of this epoch. */
   readonly row: ProducerRow;
@@ -76,29 +91,53 @@ export function standingOf({ rows }: ProducerTable, batch: IngestBatch): Standin
   const floor = present.floors.find(({ stream }) => stream === batch.stream);
   if (mark !== undefined && mark.generation > batch.generation) return undefined;
   if (floor !== undefined && floor.generation > batch.generation) return undefined;
-  const highestOffset = mark?.generation === batch.generation ? mark.offset : undefined;
+  const taken = mark?.generation === batch.generation ? mark : undefined;
   return {
-    highestOffset,
+    mark: taken,
     floor: floor?.generation === batch.generation ? floor.offset : undefined,
     row: present,
-    unseen: batch.calls.filter(({ offset }) => offset > (highestOffset ?? -1)),
+    unseen: taken ? batch.calls.filter((call) => isUnseen(taken, call)) : batch.calls,
   };
 }
 
-/** The marks with that of the batch's stream at an offset; unchanged without an offset. */
-export function withMark(
-  marks: readonly StreamMark[],
+function isUnseen(mark: TakenMark, { offset, request }: NumberedCall): boolean {
+  if (offset > mark.offset) return true;
+  if (mark.behind.length === 0) return false;
+  const key = partitionKeyOf(request.id);
+  const range = mark.behind.find(({ start, end }) => start <= key && key <= end);
+  return range !== undefined && offset >= range.nextOffset;
+}
+
+/** The mark once the partition has taken a call, and so has all earlier calls of the stream. */
+export function markAfter(
   { stream, generation }: IngestBatch,
-  offset: number | undefined,
-): readonly StreamMark[] {
-  if (offset === undefined) return marks;
-  return [...marks.filter((each) => each.stream !== stream), { stream, generation, offset }];
+  before: TakenMark | undefined,
+  offset: number,
+): TakenMark {
+  if (before === undefined || offset >= before.offset) {
+    return { stream, generation, offset, behind: [] };
+  }
+  const behind = before.behind.map((range) => ({
+    ...range,
+    nextOffset: Math.max(range.nextOffset, offset + 1),
+  }));
+  return { ...before, behind };
+}
+
+/** The marks with another one for its stream; unchanged without one. */
+export function withMark<Mark extends StreamMark>(
+  marks: readonly Mark[],
+  mark: Mark | undefined,
+): readonly Mark[] {
+  return mark ? [...marks.filter(({ stream }) => stream !== mark.stream), mark] : marks;
 }
 
 /** The offset before which a partition has all its calls of a stream, if it knows one. */
 export function resumeOffsetOf(
-  highestOffset: number | undefined,
+  mark: TakenMark | undefined,
   floor: number | undefined,
 ): number | undefined {
-  return highestOffset === undefined ? floor : Math.max(highestOffset + 1, floor ?? 0);
+  if (mark === undefined) return floor;
+  const next = Math.min(mark.offset + 1, ...mark.behind.map(({ nextOffset }) => nextOffset));
+  return next === 0 ? floor : Math.max(next, floor ?? 0);
 }

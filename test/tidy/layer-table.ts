@@ -145,6 +145,7 @@ const EVERYTHING = [
   "src/introspection",
   "src/snapshots",
   "src/backups",
+  "src/resize",
   "src/kafka",
   subscriptions,
   sourceTypes,
@@ -347,6 +348,10 @@ export const LAYERS: readonly Layer[] = [
   {
     folder: "src/snapshots",
     imports: [base, errors, outbound, aws, "cluster/partitioning", "cluster"],
+  },
+  {
+    folder: "src/resize",
+    imports: [...BELOW_PARTITION, changeFeed, "src/partition", "cluster", "cluster/engine"],
   },
   {
     folder: "src/backups",

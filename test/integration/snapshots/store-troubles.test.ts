@@ -61,6 +61,23 @@ test("a node whose clock is an hour off exports all the same", async () => {
   expect(lab.server.keys().filter((key) => key.endsWith("/latest.json"))).toHaveLength(4);
 });
 
+test("snapshots are refused for another number of partitions, and restored for their own", async () => {
+  const original = await lab.start("n1", lab.directory());
+  await lab.work(original);
+  await ask(original, "snapshots.create");
+  await lab.stop(original);
+  const restore = (count: string) =>
+    lab.start("n2", {
+      ...lab.directory(),
+      WORKER__SNAPSHOTS__RESTORE: "new-cluster",
+      WORKER__SNAPSHOTS__RESTORE_PARTITIONS: count,
+    });
+
+  await expect(restore("7")).rejects.toThrow("Snapshots of 4 partitions cannot become 7");
+
+  expect(await call(await restore("4"), "Tally/a/add", 0)).toBe(1);
+});
+
 test("a restored cluster gets the copies that were asked for, paused or not", async () => {
   const original = await lab.start("n1", lab.directory());
   await lab.work(original);
@@ -76,7 +93,7 @@ test("a restored cluster gets the copies that were asked for, paused or not", as
   });
 
   await expect(provision(address, { partitionCount: 7 })).rejects.toThrow(
-    "The snapshots are of 4 partitions, which cannot become 7",
+    "The restored data has 4 partitions, which cannot become 7",
   );
   const { settings } = await provision(address, { nodeCopies: 2 });
 

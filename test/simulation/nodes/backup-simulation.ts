@@ -26,6 +26,7 @@ const ANSWERS_MS = 300_000;
  * Moves money by calls, timers, awakeables and workflows while everything fails that can, the
  * object store included. Then other clusters start from random moments of that. Each has to finish
  * what was under way and balance, contain what was acknowledged, and not run what had completed.
+ * Every fourth of them has a number of partitions of its own.
  */
 export class BackupSimulation {
   readonly #seed: number;
@@ -62,8 +63,10 @@ export class BackupSimulation {
       const { number } = target?.cut ?? manifest.cut;
       if (restored.has(number)) continue;
       restored.add(number);
+      const restorePartitions = restored.size % 4 === 0 ? 1 + ((seed + tries) % 7) : undefined;
       try {
-        const copy = await bank.restored({ restoreBackup: wish.name, restoreAtMs: wish.atMs });
+        const chosen = { restoreBackup: wish.name, restoreAtMs: wish.atMs };
+        const copy = await bank.restored({ ...chosen, restorePartitions });
         await check(bank, copy, timeMs);
         if (copy.attempted.size > 0) unfinished++;
       } catch (error) {

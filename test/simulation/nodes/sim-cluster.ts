@@ -110,6 +110,7 @@ export class SimCluster {
       await import("../../../src/node/snapshots.ts");
       await import("../../../src/node/backups.ts");
       await import("../../../src/node/restore.ts");
+      await import("../../../src/node/resize.ts");
     }
     for (let i = 0; i < machines; i++) this.#addMachine();
     const areReady = (): boolean => this.servers.every(({ host }) => host !== undefined);

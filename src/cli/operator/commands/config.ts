@@ -58,7 +58,10 @@ async function setConfig(run: Run<SetOptions>): Promise<ExitCode> {
 function checkPartitions(given: string | undefined, { partitionCount }: ConfigReply): void {
   if (given === undefined) return;
   if (parseCount(given, { min: 1, name: "number of partitions" }) === partitionCount) return;
-  throw usageError(`The cluster has ${partitionCount} partitions, which cannot be changed`);
+  throw usageError(
+    `The cluster has ${partitionCount} partitions, which cannot be changed in place. ` +
+      "Restore a backup into a new cluster with worker.snapshots.restore-partitions",
+  );
 }
 
 /** The settings, for people. */

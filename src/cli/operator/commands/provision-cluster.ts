@@ -27,7 +27,7 @@ export function provisionCommand(): Command {
   )
     // Before there is a cluster, a node has no admin API.
     .setOptionValue("nodePort", "only")
-    .option("-n, --num-partitions <count>", "partitions, fixed from then on")
+    .option("-n, --num-partitions <count>", "partitions, fixed for this cluster")
     .option("-r, --replication <copies>", 'durable copies: 2, or "{zone: 2, node: 3}"')
     .option("--dry-run", "only show what would be created");
   return runs<ProvisionOptions>(command, provision);
@@ -48,7 +48,7 @@ async function provision(run: Run<ProvisionOptions>): Promise<ExitCode> {
   }
   await run.confirm(
     `A new cluster is created on ${address}:\n${renderSettings(planned)}\n` +
-      "The number of partitions cannot be changed later.",
+      "Changing the number of partitions later takes a backup and a restore.",
   );
   const created = await cluster.call("cluster.provision", request);
   const { nodeId, clusterFingerprint } = created;

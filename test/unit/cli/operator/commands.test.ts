@@ -110,7 +110,7 @@ describe("cluster provision", () => {
     const outcome = await runCommand("cluster provision", { answers, waiting, typed: ["y"] });
 
     expect(outcome).toMatchObject({ exitCode: 0 });
-    expect(outcome.noted).toContain("cannot be changed later");
+    expect(outcome.noted).toContain("later takes a backup and a restore");
     expect(outcome.printed).toContain("Cluster 99 was created by node N1");
     expect(outcome.calls.map(({ request }) => request)).toEqual([{}]);
   });
