@@ -231,8 +231,8 @@ groups:
         for: 1h
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.node_name }}: The cluster is paused since it was restored: it runs nothing, and refuses calls"
-          description: 'Check which invocations would continue, then let the cluster work with "stet cluster release"'
+          summary: "{{ $labels.node_name }}: The cluster is paused since it was restored, and runs only released services"
+          description: 'Check which invocations would continue, then let the cluster work with "stet cluster release", or some services with "stet cluster release SERVICE..."'
       - alert: StetChangeFeedStalled
         expr: max by (cluster_name, node_name) (stet_condition{code="CHANGE_FEED_STALLED"}) > 0
         for: 5m

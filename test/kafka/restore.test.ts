@@ -5,6 +5,7 @@ import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { NodeProcess } from "#fixtures/node-process";
@@ -52,7 +53,7 @@ class Production {
   }
 
   /** Its group has read some records before, which are none of the subscription's. */
-  async start(): Promise<void> {
+  async start(section: "BACKUP" | "WORKER__SNAPSHOTS"): Promise<void> {
     const { topic } = this;
     await broker.createTopic(topic, { partitions: 3 });
     const messages = KEYS.map((key) => ({ key, value: "-1" }));
@@ -64,7 +65,8 @@ class Production {
     });
     const topics = [{ name: topic, partitionOffsets }];
     await broker.administer((admin) => admin.alterConsumerGroupOffsets({ groupId: topic, topics }));
-    this.node = await this.#startNode({ WORKER__SNAPSHOTS__DESTINATION: `file://${this.#store}` });
+    const destination = { [`${section}__DESTINATION`]: `file://${this.#store}` };
+    this.node = await this.#startNode({ ...destination, BACKUP__INTERVAL: "0" });
     const { port } = deployment.address() as AddressInfo;
     await this.ask("POST /deployments", { uri: `http://127.0.0.1:${port}` });
     const properties = { "bootstrap.servers": broker.address };
@@ -101,8 +103,15 @@ class Production {
     return this.ask("POST /stet/cluster/snapshots.create", { partitionIds });
   }
 
-  restore(): Promise<NodeProcess> {
+  async backUp(name: string): Promise<void> {
+    await this.ask("POST /stet/cluster/backups.create", { name });
+    const status = () => this.ask("POST /stet/cluster/backups.status", {});
+    await expect.poll(status, PATIENCE).toMatchObject({ last: { name } });
+  }
+
+  restore(more: Readonly<Record<string, string>> = {}): Promise<NodeProcess> {
     return this.#startNode({
+      ...more,
       WORKER__SNAPSHOTS__RESTORE: "paused",
       WORKER__SNAPSHOTS__RESTORE_FROM: `file://${this.#store}`,
     });
@@ -123,7 +132,7 @@ class Production {
 /** Partitions are saved at different moments, some before they have had any record. */
 async function productionWithSnapshots(topic: string): Promise<Production> {
   const production = new Production(topic);
-  await production.start();
+  await production.start("WORKER__SNAPSHOTS");
   await production.write(["k0"], 5);
   await production.expectAllIn(production.node);
   for (const partitionId of [0, 1, 2, 3]) {
@@ -133,6 +142,31 @@ async function productionWithSnapshots(topic: string): Promise<Production> {
   }
   return production;
 }
+
+test("each backup that was made while records arrived gets every record once", async () => {
+  const production = new Production("backups");
+  await production.start("BACKUP");
+  await production.write(["k0"], 5);
+  await production.expectAllIn(production.node);
+  await production.backUp("one-key");
+  let isWriting = true;
+  const writing = (async () => {
+    while (isWriting) await Promise.all([production.write(KEYS, 1), sleep(50)]);
+  })();
+  for (const name of ["busy", "later"]) await production.backUp(name);
+  isWriting = false;
+  await writing;
+  await production.write(KEYS, 1);
+  await production.expectAllIn(production.node);
+
+  for (const name of ["one-key", "busy", "later"]) {
+    const restored = await production.restore({ WORKER__SNAPSHOTS__RESTORE_BACKUP: name });
+    await askAdmin(restored.admin, "POST /stet/cluster/cluster.release", {});
+
+    await production.expectAllIn(restored);
+    await restored.end();
+  }
+});
 
 test("a drill gets each record once, and leaves the group of its original alone", async () => {
   const production = await productionWithSnapshots("drill");
