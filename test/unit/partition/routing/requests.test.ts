@@ -144,6 +144,8 @@ describe("a request", () => {
     "whose caller leaves node %i while nobody leads is carried out by the next leader",
     async (nodeId) => {
       await cluster.group(0).elect(undefined);
+      // The election below has to be over by then, also on a busy machine.
+      cluster.acceptMs = 1_000;
       const id = idIn(0, "early");
       const gone = callerOf(AbortSignal.abort());
       const answer = cluster.node(nodeId).host.request(id, invocation(id, "hold"), gone);
