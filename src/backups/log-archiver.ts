@@ -151,12 +151,7 @@ export class LogArchiver {
   async #findEnd(): Promise<ArchivedCut | undefined> {
     const { store } = this.#host;
     const chain = (await listChains(store)).at(-1);
-    try {
-      return chain === undefined ? undefined : await findEnd(store, chain);
-    } catch (error) {
-      if (hasCode(error, "BACKUP_DAMAGED")) return undefined;
-      throw error;
-    }
+    return chain === undefined ? undefined : findEnd(store, chain);
   }
 
   /** Has the leaders write their records; undefined if the chain cannot go on. */

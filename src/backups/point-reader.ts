@@ -5,7 +5,6 @@ import {
   type Cut,
   damaged,
   documentsSchema,
-  isoTime,
   KEYS_KEY,
   keysSchema,
   type Part,
@@ -13,7 +12,7 @@ import {
   segmentKey,
 } from "./backup-format.ts";
 import { KEY_DOCUMENT } from "./key-copy.ts";
-import { readSegment } from "./log-chain.ts";
+import { readableUntil, readSegment } from "./log-chain.ts";
 import { inOrder, readPart } from "./parts.ts";
 import type { RestorePoint } from "./restore-point.ts";
 
@@ -53,8 +52,7 @@ export async function walkArchive(
       reached = last;
     }
   } catch (error) {
-    (error as Error).message += `. The archive could be read up to ${isoTime(reached.timeMs)}`;
-    throw error;
+    throw readableUntil(error, reached.timeMs);
   }
   const listed = documentsSchema.parse(decodeJson(await readPart(store, documents)));
   const keys = isEncrypted ? [await readFile(store, KEYS_KEY, keysSchema)] : [];

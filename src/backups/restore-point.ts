@@ -1,5 +1,5 @@
 /** What a place has, and which backup and moment a restore takes from there. It only reads. */
-import { hasCode, ServerError } from "#errors";
+import { ServerError } from "#errors";
 import { NEWEST_FORMAT } from "#records/formats";
 import { FolderStore, type ObjectStore } from "../snapshots/index.ts";
 import type { BackupList, RestoreWindow } from "./api-types.ts";
@@ -16,7 +16,7 @@ import {
   tooNew,
 } from "./backup-format.ts";
 import { readCatalog } from "./catalog.ts";
-import { type ArchivedCut, findCut, findEnd, findLastSegment } from "./log-chain.ts";
+import { type ArchivedCut, findCut, findEnd, readableUntil } from "./log-chain.ts";
 
 /** The folder of one cluster. */
 interface BackupFolder {
@@ -43,6 +43,8 @@ export interface RestorePoint {
 /** Cuts are about a second apart: a moment so shortly after the last one is that one. */
 const NEAR_MS = 1_000;
 const NAMED_MAX = 5;
+/** Chains of the archive that are searched for a moment. */
+const BASES_MAX = 4;
 
 /** The backups of every cluster at a destination, or of the one whose folder that is. */
 export async function listBackups(root: ObjectStore): Promise<BackupList[]> {
@@ -52,8 +54,7 @@ export async function listBackups(root: ObjectStore): Promise<BackupList[]> {
 export async function describeFolder({ store, catalog }: BackupFolder): Promise<BackupList> {
   const windows: RestoreWindow[] = [];
   for (const [chain, [first]] of Map.groupBy(catalog.backups, ({ log }) => log?.chain)) {
-    // A list is needed most when something is damaged.
-    const end = chain === undefined ? chain : await findEnd(store, chain).catch(noneIfDamaged);
+    const end = chain === undefined ? chain : await findEnd(store, chain);
     if (first === undefined || end === undefined || end.cut.timeMs <= timeOf(first)) continue;
     windows.push({ from: first.summary.time, until: isoTime(end.cut.timeMs) });
   }
@@ -103,28 +104,44 @@ async function findPoint(
   { store, catalog }: BackupFolder,
   { name = "latest", atMs }: RestoreWish,
 ): Promise<RestorePoint | undefined> {
-  const isAny = name === "latest";
-  const untilMs = atMs ?? Number.POSITIVE_INFINITY;
+  const named = catalog.backups.filter(({ summary }) => name === "latest" || summary.name === name);
+  const isEarlier = (entry: CatalogEntry) => atMs === undefined || timeOf(entry) <= atMs;
   // People copy times without their milliseconds.
-  const isReached = (entry: CatalogEntry) => timeOf(entry) - (timeOf(entry) % 1_000) <= untilMs;
-  const named = catalog.backups.filter(({ summary }) => isAny || summary.name === name);
-  const base = named.findLast((entry) => timeOf(entry) <= untilMs) ?? named.find(isReached);
-  if (base === undefined) return undefined;
+  const isMeant = (entry: CatalogEntry) => timeOf(entry) - (timeOf(entry) % 1_000) === atMs;
+  // A backup that was made while the archive failed has no place in it; one before it may have.
+  const bases = [...Map.groupBy(named.filter(isEarlier), ({ log }) => log?.chain).values()]
+    .map((entries) => entries.at(-1) as CatalogEntry)
+    .sort((left, right) => right.id - left.id)
+    .slice(0, BASES_MAX);
+  const isFollowed = name === "latest" || atMs !== undefined;
+  let best: RestorePoint | undefined;
+  for (const base of bases) {
+    const point = await pointFrom(store, base, { atMs, isFollowed });
+    if (point !== undefined && point.timeMs > (best?.timeMs ?? 0)) best = point;
+    if (point !== undefined && base.log !== undefined) break;
+  }
+  const meant = named.find(isMeant);
+  return best ?? (meant && (await pointFrom(store, meant, { atMs, isFollowed: false })));
+}
+
+/** @param isFollowed whether the archived log is applied to the backup */
+async function pointFrom(
+  store: ObjectStore,
+  base: CatalogEntry,
+  { atMs, isFollowed }: { readonly atMs: number | undefined; readonly isFollowed: boolean },
+): Promise<RestorePoint | undefined> {
+  const untilMs = atMs ?? Number.POSITIVE_INFINITY;
   const key = manifestKey(base.id);
   const manifest = await readFile(store, key, manifestSchema);
   if (manifest.summary.format > NEWEST_FORMAT) throw tooNew(key);
-  const log = isAny || atMs !== undefined ? manifest.log : undefined;
-  const lastSegment = log && (await findLastSegment(store, log.chain));
-  const search = { lastSegment: lastSegment ?? -1, atMs: untilMs };
-  const cut = log && (await findCut(store, log, search));
-  const target = cut !== undefined && cut.cut.number > manifest.cut.number ? cut : undefined;
+  const log = isFollowed ? manifest.log : undefined;
+  const { found, next = "end" } = (log && (await findCut(store, log, untilMs))) ?? {};
+  const target = found !== undefined && found.cut.number > manifest.cut.number ? found : undefined;
   const timeMs = Math.max(manifest.cut.timeMs, target?.cut.timeMs ?? 0);
-  if (atMs === undefined || atMs < timeMs + NEAR_MS) return { store, manifest, target, timeMs };
-  // Nothing has happened since that cut if the archive goes on, or there is no earlier moment.
-  const end = log && (await findEnd(store, log.chain));
-  return end !== undefined && end.cut.timeMs >= atMs
-    ? { store, manifest, target, timeMs }
-    : undefined;
+  const point = { store, manifest, target, timeMs };
+  if (next === "later" || untilMs < timeMs + NEAR_MS) return point;
+  if (next !== "end") throw readableUntil(next, timeMs);
+  return atMs === undefined ? point : undefined;
 }
 
 function notFound(root: ObjectStore, lists: readonly BackupList[], wish: RestoreWish): ServerError {
@@ -149,9 +166,4 @@ function notFound(root: ObjectStore, lists: readonly BackupList[], wish: Restore
 
 function timeOf({ summary }: CatalogEntry): number {
   return Date.parse(summary.time);
-}
-
-function noneIfDamaged(error: unknown): undefined {
-  if (hasCode(error, "BACKUP_DAMAGED")) return undefined;
-  throw error;
 }

@@ -41,6 +41,10 @@ const CHECKS: readonly Check[] = [
     command: [SIMULATION, "--kind", "schedules", "--seeds", "4", "--once"],
   },
   {
+    name: "simulated backups",
+    command: [SIMULATION, "--kind", "backups", "--seeds", "2", "--once"],
+  },
+  {
     name: "scenarios",
     command: [
       ...VITEST,

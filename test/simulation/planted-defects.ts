@@ -311,4 +311,28 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     from: '      turn.effects.push({ kind: "set-timer", timer });',
     to: "",
   },
+  {
+    name: "a message does not carry the cut of its sender",
+    file: "src/partition/leadership/partition-leader.ts",
+    from: "producer: partitionId, items, cut }",
+    to: "producer: partitionId, items, cut: cut && undefined }",
+  },
+  {
+    name: "an acknowledgement does not carry the cut of the receiver",
+    file: "src/partition/routing/remote-deliveries.ts",
+    from: "outcome.onApplied(decoded.value.cut)",
+    to: "outcome.onApplied()",
+  },
+  {
+    name: "a cut lies behind the message that has brought it",
+    file: "src/state-machine/apply.ts",
+    from: "passCut(command.cut, turn.logIndex - 1)",
+    to: "passCut(command.cut, turn.logIndex)",
+  },
+  {
+    name: "a restore leaves out the last record before its cut",
+    file: "src/partition/backup/restore-image.ts",
+    from: "index > store.appliedIndex && index <= upTo",
+    to: "index > store.appliedIndex && index < upTo",
+  },
 ];

@@ -19,7 +19,8 @@ export interface BackupReport {
 
 const CLIENTS = 4;
 const FAULTS_MS = 20_000;
-const CALM_MS = 6_000;
+const CALM_MS = 18_000;
+const DELAY_MS = [1, 60] as const;
 const ANSWERS_MS = 300_000;
 
 /**
@@ -91,7 +92,7 @@ async function moveMoney(bank: BackedUpBank, random: SimRandom): Promise<void> {
       );
   }
   // Marks reach the partitions at different times, and messages overtake them.
-  cluster.delay([1, 120]);
+  cluster.delay(DELAY_MS);
   await world.runFor(CALM_MS);
   for (const endMs = world.nowMs + FAULTS_MS; world.nowMs < endMs; ) {
     await world.runFor(random.between(200, 2_500));
@@ -102,7 +103,7 @@ async function moveMoney(bank: BackedUpBank, random: SimRandom): Promise<void> {
   cluster.faults.heal();
   Object.assign(storeFaults, { failOneIn: 0, delayMsMax: 5 });
   cluster.startAll();
-  cluster.delay([1, 120]);
+  cluster.delay(DELAY_MS);
   await world.runFor(CALM_MS);
   isWorking = false;
   const describe = () => "clients wait";

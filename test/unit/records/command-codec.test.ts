@@ -346,9 +346,9 @@ const commands: Cases<Command> = {
   deliver: {
     producer: uint,
     items: list(fc.record({ sequence: uint, message })),
-    cut: fc.option(uint, { nil: undefined }),
+    cut: optional(uint),
   },
-  "truncate-outbox": { upTo: uint, cut: fc.option(uint, { nil: undefined }) },
+  "truncate-outbox": { upTo: uint, cut: optional(uint) },
   "attach-invocation": { invocationId, requestId },
   "append-signal": { ...operation, signal, result: notification },
   "cancel-invocation": operation,

@@ -1,0 +1,65 @@
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+
+import { KEY_DOCUMENT, KeyCopy } from "../../../src/backups/key-copy.ts";
+import { partBounds } from "../../../src/backups/part-bounds.ts";
+import { PartSpool } from "../../../src/backups/part-spool.ts";
+import { KEY_DOCUMENT_NAME } from "../../../src/sealing/key-book.ts";
+import { MemoryStore } from "../snapshots/memory-store.ts";
+
+/** The parts of an image with rows of 1 KiB, each as the numbers of its first and last row. */
+function partsOf(rows: readonly number[]): string[] {
+  const startsPart = partBounds();
+  const parts: number[][] = [[]];
+  for (const row of rows) {
+    if (startsPart(Buffer.from(`\u0002row ${row}`), 1_024)) parts.push([]);
+    parts.at(-1)?.push(row);
+  }
+  return parts.map((part) => `${part[0]}-${part.at(-1)}:${part.length}`);
+}
+
+test("a row that is removed changes its own part of an image, and no other", () => {
+  const rows = Array.from({ length: 50_000 }, (_, row) => row);
+
+  const before = partsOf(rows);
+  const after = partsOf(rows.filter((row) => row !== 7_000));
+
+  expect(before.length).toBeGreaterThan(30);
+  expect(before[0]).toBe("0-0:1");
+  expect(after.filter((part) => !before.includes(part))).toHaveLength(1);
+});
+
+test("parts that do not fit into memory come back in order, and leave no files", async () => {
+  const parent = mkdtempSync(join(tmpdir(), "spool-"));
+  onTestFinished(() => rmSync(parent, { recursive: true }));
+  const folder = join(parent, "spool");
+  const spool = new PartSpool(folder, 100);
+  const texts = Array.from({ length: 11 }, (_, number) => `${number}`);
+  for (const text of texts) await spool.add([[{ base64: text }], [], [{ base64: `${text}+` }]]);
+  const take = async (partitionId: number) => {
+    const taken: unknown[] = [];
+    for await (const part of spool.take(partitionId)) taken.push(...Object.values(part));
+    return taken;
+  };
+
+  expect(existsSync(folder)).toBe(true);
+  expect([await take(0), await take(1)]).toEqual([texts, []]);
+  expect(await take(2)).toEqual(texts.map((text) => `${text}+`));
+  expect(existsSync(folder)).toBe(false);
+});
+
+test("the store has the newest keys alone, whichever node saves last", async () => {
+  const store = new MemoryStore();
+  const copyOf = (version: number) => {
+    const document = { name: KEY_DOCUMENT, version, contents: Uint8Array.of(version) };
+    return new KeyCopy(store, { get: async () => document });
+  };
+
+  for (const version of [1, 3, 2]) await copyOf(version).save();
+
+  expect(KEY_DOCUMENT).toBe(KEY_DOCUMENT_NAME);
+  expect(store.keys()).toEqual(["keys.json"]);
+  expect(store.json("keys.json")["contents"]).toEqual({ documentVersion: 3, base64: "Aw==" });
+});
