@@ -14,7 +14,7 @@ PURE = $(patsubst %/tsconfig.json,%,$(wildcard $(addsuffix /tsconfig.json, \
 SOURCES = $(shell find src cluster proto -type f \( -name '*.ts' -o -name '*.js' \) 2>/dev/null)
 
 .DEFAULT_GOAL := help
-.PHONY: tracing
+.PHONY: tracing backup-drill
 .PHONY: .build/revision help setup dev cluster build check format test replay-record test-raft packages newcomer manifests h2spec grpc ui web-ui integration connectors conformance \
   ordinary sql-compat soak sdk kafka examples crash crash-ingestion crash-outbox bench failover-bench linearizability upgrade proto generate verify clean
 
@@ -156,6 +156,9 @@ crash-ingestion: setup ## a stream of sends while nodes are killed; each takes e
 
 crash-outbox: setup ## rows of an outbox while nodes and PostgreSQL fail; each takes effect once, in order
 	@$(NODE) test/crash/outbox/run.ts $(ARGS)
+
+backup-drill: setup ## backups to an S3 server while nodes are killed; each is restored and balances; needs Python
+	@$(NODE) test/backups/run.ts $(ARGS)
 
 bench: setup test/conformance/node_modules/.stet-setup ## the original server and Stet in alternating rounds on this machine
 	@$(NODE) test/bench/run.ts $(ARGS)

@@ -50,6 +50,7 @@ Options:
                        HTTP/2 and gRPC, and those that dialled in
   --encryption         only Stet: CPU time per call with and without a master key
   --tracing            only Stet: CPU time per call without traces, and with 1 % of them exported
+  --backups            only Stet: calls without and with the archive of the log, and during backups
   --help               print this text
 
 Environment:
@@ -71,7 +72,8 @@ export interface Options {
     | "console"
     | "ways"
     | "encryption"
-    | "tracing";
+    | "tracing"
+    | "backups";
   readonly workloads: readonly string[];
   readonly targets: readonly Target[];
   readonly deployments: readonly DeploymentKind[];
@@ -111,6 +113,7 @@ const DEFAULTS = {
   ways: COMPARE_DEFAULTS,
   encryption: COMPARE_DEFAULTS,
   tracing: COMPARE_DEFAULTS,
+  backups: COMPARE_DEFAULTS,
 } as const;
 
 /** @throws UsageError with a sentence for the user */
@@ -119,8 +122,7 @@ export function parseOptions(parameters: readonly string[]): Options | "help" {
   if (values.help) return "help";
   const mode = pickMode(values);
   const fallback = DEFAULTS[mode];
-  const isAlone =
-    mode === "scale" || ["nodes", "console", "ways", "encryption", "tracing"].includes(mode);
+  const isAlone = !["compare", "profile", "sql"].includes(mode);
   const targets = values.targets ?? (isAlone || values.data !== undefined ? "stet" : undefined);
   const only = values.only ?? (mode === "nodes" ? "counter" : undefined);
   return {
@@ -164,6 +166,7 @@ function parse(parameters: readonly string[]) {
         console: { type: "boolean", default: false },
         ways: { type: "boolean", default: false },
         encryption: { type: "boolean", default: false },
+        backups: { type: "boolean", default: false },
         tracing: { type: "boolean", default: false },
         "scale-divisor": { type: "string", default: "1" },
         help: { type: "boolean", default: false },
@@ -180,6 +183,7 @@ function pickMode(values: {
   readonly ways: boolean;
   readonly encryption: boolean;
   readonly tracing: boolean;
+  readonly backups: boolean;
   readonly nodes?: string;
 }): Options["mode"] {
   if (values.profile && values.scale) throw new UsageError("Choose --profile or --scale");
@@ -190,6 +194,7 @@ function pickMode(values: {
   if (values.ways) return "ways";
   if (values.encryption) return "encryption";
   if (values.tracing) return "tracing";
+  if (values.backups) return "backups";
   if (values.profile) return "profile";
   return values.scale ? "scale" : "compare";
 }

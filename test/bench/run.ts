@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { EXIT_USAGE, explainUsage } from "../fixtures/usage-error.ts";
+import { runBackups } from "./backups.ts";
 import { compare } from "./compare.ts";
 import { runConsole } from "./console/run-console.ts";
 import { runNodes } from "./nodes.ts";
@@ -39,6 +40,7 @@ const RUNS = {
   ways: runWays,
   encryption: runEncryption,
   tracing: runTracing,
+  backups: runBackups,
 };
 
 async function main(): Promise<number> {

@@ -1,0 +1,106 @@
+/** What backups cost a server: calls while it archives its log, and latency during a backup. */
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import process from "node:process";
+import { setTimeout as sleep } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
+import type { BackupStatus } from "../../src/backups/index.ts";
+import { Deployment, Generator } from "./helpers.ts";
+import type { JobResult } from "./load/jobs.ts";
+import type { Options } from "./options.ts";
+import { align, writeResults } from "./report.ts";
+import { Server } from "./servers.ts";
+import { WORKLOADS } from "./workloads.ts";
+
+const CLIENTS = 32;
+const WARMUP_MS = 8_000;
+/** The time between two writes to the archive, so that each turn has one. */
+const TURN_MS = 2_000;
+const TURNS_PER_ROUND = 4;
+
+type Run = (server: Server, durationMs: number) => Promise<JobResult>;
+
+/** Prints and writes the ratios of each workload; returns what failed. */
+export async function runBackups(options: Options, directory: string): Promise<string[]> {
+  const { portBase, rounds, workloads } = options;
+  const generator = await Generator.start();
+  const deployment = await Deployment.start("light", portBase + 6);
+  const store = join(directory, "store");
+  rmSync(store, { recursive: true, force: true });
+  const start = (name: string, port: number, environment = {}) =>
+    Server.start({ target: "stet", directory: join(directory, name), portBase: port, environment });
+  const plain = await start("plain", portBase);
+  const archiving = await start("archiving", portBase + 3, {
+    BACKUP__DESTINATION: pathToFileURL(store).href,
+    BACKUP__CONTINUOUS: "true",
+    BACKUP__KEEP_LAST: "1000",
+  });
+  const servers = [plain, archiving] as const;
+  const errors: string[] = [];
+  const rows = [["workload", "calls/s", "with archive", "CPU per call", "p99 in a backup", "MB"]];
+  try {
+    for (const server of servers) await server.register(deployment.port);
+    for (const { name, requests } of WORKLOADS.filter((each) => workloads.includes(each.name))) {
+      const run: Run = async (server, durationMs) => {
+        for (const each of servers) process.kill(each.pid, each === server ? "SIGCONT" : "SIGSTOP");
+        const job = { ports: [server.ingressPort], serverPids: [server.pid], clients: CLIENTS };
+        const asked = requests(server === plain ? "plain" : "archiving");
+        const result = await generator.run({ ...job, requests: asked, warmupMs: 0, durationMs });
+        if (result.errors > 0) errors.push(`${name}: ${result.firstError}`);
+        return result;
+      };
+      for (const server of servers) await run(server, WARMUP_MS);
+      const rates = await compareRates(run, servers, rounds * TURNS_PER_ROUND);
+      rows.push([name, ...rates, ...(await compareLatencies(run, archiving, rounds))]);
+    }
+    console.log(align(rows));
+    console.log(`Written to ${writeResults("backups", rows)}`);
+  } finally {
+    deployment.stop();
+    generator.stop();
+    for (const { pid } of servers) process.kill(pid, "SIGCONT");
+    await Promise.all(servers.map((server) => server.stop()));
+  }
+  return errors;
+}
+
+async function compareRates(run: Run, servers: readonly [Server, Server], turns: number) {
+  const results = new Map<Server, JobResult[]>(servers.map((server) => [server, []]));
+  for (let turn = 0; turn < turns; turn++) {
+    for (const server of turn % 2 === 0 ? servers : servers.toReversed()) {
+      results.get(server)?.push(await run(server, TURN_MS));
+    }
+  }
+  const sum = (server: Server, field: "answers" | "seconds" | "serverCpuMs") =>
+    (results.get(server) ?? []).reduce((all, result) => all + result[field], 0);
+  const rate = (server: Server) => sum(server, "answers") / sum(server, "seconds");
+  const cpu = (server: Server) => sum(server, "serverCpuMs") / sum(server, "answers");
+  const [plain, archiving] = servers;
+  const ratios = [rate(archiving) / rate(plain), cpu(archiving) / cpu(plain)];
+  return [rate(plain).toFixed(0), ...ratios.map((ratio) => ratio.toFixed(3))];
+}
+
+/** Medians over the turns that have begun during a backup, and over as many without one. */
+async function compareLatencies(run: Run, server: Server, rounds: number) {
+  const ask = async (service: string, body = "{}") => {
+    const url = `http://127.0.0.1:${server.adminPort}/stet/cluster/backups.${service}`;
+    const headers = { "content-type": "application/json" };
+    const answer = await fetch(url, { method: "POST", headers, body });
+    if (!answer.ok) throw new Error(await answer.text());
+    return answer.json();
+  };
+  const status = async () => (await ask("status")) as BackupStatus;
+  const [usual, during] = [[], []] as [number[], number[]];
+  for (let round = 0; round < rounds; round++) {
+    do usual.push((await run(server, TURN_MS)).p99Ms);
+    while (usual.length <= during.length);
+    await ask("create", '{"isFull":true}');
+    for (let turn = 0; (await status()).running !== undefined; turn++) {
+      if (turn < TURNS_PER_ROUND) during.push((await run(server, TURN_MS)).p99Ms);
+      else await sleep(200);
+    }
+  }
+  const median = (all: number[]) => all.toSorted((a, b) => a - b)[all.length >> 1] ?? 0;
+  const { last } = await status();
+  return [(median(during) / median(usual)).toFixed(2), ((last?.bytes ?? 0) / 1e6).toFixed(0)];
+}
