@@ -136,6 +136,8 @@ export interface ClusterOptions {
   readonly conditions?: Conditions;
   /** True until the program around this node serves its clients: operators are told. */
   readonly isStarting?: () => boolean;
+  /** Fields that the program around this node adds to the answer of `cluster.status`. */
+  readonly describeProgram?: () => Promise<object>;
   readonly log?: ClusterLogOptions;
   readonly timing?: Partial<ClusterTiming>;
   /** Ends a start that waits for a cluster; it then fails with `CLUSTER_CLOSED`. */

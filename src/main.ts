@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { NodeRequest } from "./cli/backup/restored-node.ts";
 import type { ConnectRequest } from "./cli/connect-command.ts";
 import type { DevRequest, LoneNode } from "./cli/dev-command.ts";
 import type { NewRequest } from "./cli/new-command.ts";
@@ -16,6 +17,17 @@ import { BUILD } from "./version.ts";
 /** What this run adds to the code that is kept compiled, if it is a command that succeeds. */
 let kindOfCommand: "command" | "node-port-command" = "command";
 
+/** What a node is asked for that a command runs for its own ends. */
+const PLAIN_START = {
+  dumpConfiguration: false,
+  production: false,
+  lostNodes: [],
+  machinePart: undefined,
+};
+
+/** Then the process is ended, as in `runServer`. */
+let hasRunNode = false;
+
 const program = createProgram({
   version: BUILD,
   runServer,
@@ -27,8 +39,11 @@ const program = createProgram({
     terminal: processTerminal(),
     variables: process.env,
     openCalls,
+    runNode,
+    mayAskInstance: true,
     onExit: (exitCode) => {
       process.exitCode = exitCode;
+      if (hasRunNode) process.exit();
       if (exitCode === 0) import.meta.keepCompiled?.(kindOfCommand);
     },
     pause: async (durationMs) => {
@@ -56,6 +71,12 @@ async function runServer(request: ServerRequest): Promise<void> {
   const { serve } = await import("./serve.ts");
   // Ends here whatever is still open: native parts may keep a process alive, or busy, for ever.
   process.exit(await serve(request));
+}
+
+async function runNode({ configFile, flags, ...companion }: NodeRequest): Promise<0 | 1> {
+  const { serve } = await import("./serve.ts");
+  hasRunNode = true;
+  return await serve({ ...PLAIN_START, configFile, flags }, companion);
 }
 
 async function connect(request: ConnectRequest): Promise<void> {
@@ -91,14 +112,7 @@ async function develop(request: DevRequest): Promise<void> {
   const { serve } = await import("./serve.ts");
   const { configFile, lone } = request;
   const flags = lone === undefined ? {} : flagsOf(lone);
-  const node = {
-    configFile,
-    dumpConfiguration: false,
-    production: false,
-    lostNodes: [],
-    machinePart: undefined,
-    flags,
-  };
+  const node = { ...PLAIN_START, configFile, flags };
   // The user has closed the terminal: stop.
   process.once("SIGHUP", () => process.kill(process.pid, "SIGTERM"));
   const exitCode = await run({

@@ -43,6 +43,10 @@ type ExitCode = 0 | 1;
 export interface Companion {
   /** Settings by key, which the file, the environment and flags override. */
   readonly defaults: Readonly<Record<string, unknown>>;
+  /** Keys of the file and the environment that do not count. */
+  readonly omits?: (key: string) => boolean;
+  /** Resolves when the node is to stop, as a signal would ask. */
+  readonly stopped?: Promise<void>;
   /** Gets the lines of the log, instead of stdout and stderr. */
   writeLog(line: string): void;
   /** Called once, when the node answers. */
@@ -56,7 +60,7 @@ export interface Companion {
  * Reads the configuration and the environment for the whole process; the parts below read neither.
  */
 export async function serve(request: ServerRequest, companion?: Companion): Promise<ExitCode> {
-  const loaded = load(request, companion?.defaults);
+  const loaded = load(request, companion);
   if (loaded === undefined) return 1;
   const { machinePart } = request;
   const { values, notices } = loaded;
@@ -76,7 +80,7 @@ export async function serve(request: ServerRequest, companion?: Companion): Prom
   stopOnDefect(logger);
   logWarnings(logger);
   const link = machinePart && new MachineLink();
-  const stopped = link?.stopped ?? stopSignal(logger);
+  const stopped = link?.stopped ?? stopSignal(logger, companion);
   if (link === undefined) {
     for (const notice of notices) logger[notice.level](notice.message);
     process.on("SIGUSR1", () => printToStderr(dumpConfiguration(values)));
@@ -242,13 +246,11 @@ function printToStderr(text: string): void {
   process.stderr.write(text);
 }
 
-function load(
-  request: ServerRequest,
-  defaults: Companion["defaults"] = {},
-): LoadedConfiguration | undefined {
+function load(request: ServerRequest, companion?: Companion): LoadedConfiguration | undefined {
   try {
     return loadConfiguration({
-      defaults,
+      defaults: companion?.defaults ?? {},
+      omits: companion?.omits,
       configFile: request.configFile,
       flags: request.flags,
       environment: process.env,
@@ -266,8 +268,9 @@ function load(
 }
 
 /** Resolves at the first signal to stop; the second one ends the process. */
-function stopSignal(logger: Logger): Promise<void> {
+function stopSignal(logger: Logger, companion?: Companion): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
+  void companion?.stopped?.then(resolve);
   let signals = 0;
   for (const signal of ["SIGTERM", "SIGINT"] as const) {
     process.on(signal, () => {

@@ -352,6 +352,24 @@ export const CONDITION_KINDS = {
       "until its queue is full, and calls are not affected",
     alertAfter: "10m",
   },
+  BACKUP_FAILED: {
+    component: "snapshots",
+    severity: "warning",
+    meaning: "The last backup has failed",
+    action:
+      "Check the reason, and the section [backup] of the configuration on every node; the next " +
+      'backup that succeeds ends this, and "stet backup create" starts one now',
+    alertAfter: "10m",
+  },
+  BACKUP_LATE: {
+    component: "snapshots",
+    severity: "warning",
+    meaning: "Backups or the archive of the log are late",
+    action:
+      'Check in "stet cluster status" that every partition has a leader, and in the log whether ' +
+      "the store answers; raise backup.interval if backups take longer than that",
+    alertAfter: "5m",
+  },
   SNAPSHOT_FAILED: {
     component: "snapshots",
     severity: "warning",

@@ -25,7 +25,7 @@ const FOR_TOOLS = {
   "cluster.held": read("cluster", "Show which services a paused cluster runs, and which it holds"),
   "cluster.restored": read(
     "snapshots",
-    "Show the snapshots that the cluster was restored from, and which calls wait for lost ones",
+    "Show what the cluster was restored from, and which calls wait for lost ones",
   ),
   "nodes.list": read("cluster", "List nodes"),
   "nodes.remove": change("cluster", "Remove a node"),

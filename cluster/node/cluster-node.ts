@@ -315,8 +315,9 @@ export class ClusterNode implements Cluster {
       await machinery.replicaKeeper.recoverAlone(partitionId, voters);
       return encodeJson({});
     });
-    const { clusterName, scheduler } = this.#foundation.options;
-    this.#operators = new OperatorServices({ cluster: this, controller, clusterName, scheduler });
+    const { clusterName, scheduler, describeProgram } = this.#foundation.options;
+    const given = { clusterName, scheduler, describeProgram };
+    this.#operators = new OperatorServices({ cluster: this, controller, ...given });
     this.#operators.register(this.transport);
   }
 

@@ -39,6 +39,7 @@ export interface OperatorOptions {
   readonly controller: PlacementController;
   readonly clusterName: string;
   readonly scheduler: Scheduler;
+  readonly describeProgram?: (() => Promise<object>) | undefined;
 }
 
 /** How often, and how long apart, it is asked whether a node has given up its vote. */
@@ -113,7 +114,7 @@ export class OperatorServices {
 
   /** Everything at a glance: nodes with their reports, the table, the metadata group. */
   async #status(): Promise<StatusReply> {
-    const { cluster, clusterName } = this.#options;
+    const { cluster, clusterName, describeProgram } = this.#options;
     const reports = await collectReports(cluster);
     const metadataLeader = leadersOf(reports).get(METADATA_PARTITION);
     return {
@@ -132,6 +133,7 @@ export class OperatorServices {
       },
       partitions: await this.#partitions.rows(reports),
       format: cluster.format,
+      ...(await describeProgram?.()),
     };
   }
 

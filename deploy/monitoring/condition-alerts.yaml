@@ -254,6 +254,20 @@ groups:
         annotations:
           summary: "{{ $labels.node_name }}: Spans do not reach the OpenTelemetry collector"
           description: "Check the collector, and tracing-endpoint in the configuration; the node keeps spans until its queue is full, and calls are not affected"
+      - alert: StetBackupFailed
+        expr: max by (cluster_name, node_name) (stet_condition{code="BACKUP_FAILED"}) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: The last backup has failed"
+          description: 'Check the reason, and the section [backup] of the configuration on every node; the next backup that succeeds ends this, and "stet backup create" starts one now'
+      - alert: StetBackupLate
+        expr: max by (cluster_name, node_name) (stet_condition{code="BACKUP_LATE"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: Backups or the archive of the log are late"
+          description: 'Check in "stet cluster status" that every partition has a leader, and in the log whether the store answers; raise backup.interval if backups take longer than that'
       - alert: StetSnapshotFailed
         expr: max by (cluster_name, node_name) (stet_condition{code="SNAPSHOT_FAILED"}) > 0
         for: 10m

@@ -98,3 +98,21 @@ export interface RestoredBackup {
 
 /** The document that has it; only a cluster that has started from a backup has one. */
 export const RESTORED_DOCUMENT = "backups/restored";
+
+/** What the answer to `cluster.status` has about backups. */
+export interface BackupFacts {
+  /** Missing unless the node that answers has a destination. */
+  readonly backups?: BackupStatus | undefined;
+  readonly restoredFrom?: RestoredBackup | undefined;
+}
+
+/** What `stet backup verify --start` finds in a restored node. */
+export interface RestoredContents {
+  /** By status. */
+  readonly invocations: Readonly<Record<string, number>>;
+  readonly stateKeys: number;
+  readonly promises: number;
+  readonly schedules: number;
+  readonly services: number;
+  readonly deployments: number;
+}

@@ -3,6 +3,7 @@ import { Command, Option } from "commander";
 import { findAdmin, findPlaces, type PlaceFlags } from "./admin/admin-address.ts";
 import { AdminClient } from "./admin/admin-client.ts";
 import { TIME_FORMATS, Times } from "./admin/times.ts";
+import type { NodeRequest } from "./backup/restored-node.ts";
 import { ClusterClient, type OperatorCalls } from "./operator/cluster-client.ts";
 import { type ExitCode, usageError } from "./operator/operator-error.ts";
 import { parseTimeoutMs } from "./operator/operator-values.ts";
@@ -16,6 +17,10 @@ export interface OperatorEnvironment {
   readonly variables: Readonly<Record<string, string | undefined>>;
   /** Loads what talks to the node port; not before a command needs it. */
   openCalls(options: { readonly connectTimeoutMs: number }): Promise<OperatorCalls>;
+  /** Runs a node in this process until it stops; resolves with its exit code. */
+  runNode(request: NodeRequest): Promise<0 | 1>;
+  /** Whether credentials may come from the metadata service of the machine; never in tests. */
+  readonly mayAskInstance?: boolean;
   /** Told once how the command ended. */
   onExit(exitCode: ExitCode): void;
   pause(durationMs: number): Promise<void>;

@@ -1,10 +1,11 @@
 import type { StatusReply } from "#cluster";
+import type { BackupFacts } from "../backups/api-types.ts";
 import { type ClusterProblem, findProblems } from "./cluster-problems.ts";
 import { countPartitions, type PartitionCounts } from "./count-partitions.ts";
 import type { PauseView } from "./pause-view.ts";
 
 /** The status with its counts and problems, as scripts and pages get it. */
-export interface ClusterView extends StatusReply {
+export interface ClusterView extends StatusReply, BackupFacts {
   readonly counts: PartitionCounts;
   /** Sentences on what stops some calls from being served. */
   readonly outages: readonly string[];

@@ -23,6 +23,8 @@ export interface ConfigurationSources extends Surroundings {
   /** Values of flags by configuration key. */
   readonly flags?: Readonly<Record<string, unknown>>;
   readonly environment: Readonly<Record<string, string | undefined>>;
+  /** Keys that count only as flags and defaults, not in the file or the environment. */
+  readonly omits?: ((key: string) => boolean) | undefined;
   /** What `worker.threads = "auto"` stands for; default 1. */
   readonly autoThreads?: number;
   /** Reads the configuration file as it was saved, or as text; called at most once. */
@@ -41,6 +43,8 @@ export interface LoadedConfiguration {
   /** The same values under the keys of the file, for `dumpConfiguration`. */
   readonly values: FileValues;
   readonly notices: readonly ConfigurationNotice[];
+  /** Keys that were set, and left out as `omits` asks. */
+  readonly omitted: readonly string[];
 }
 
 /**
@@ -52,19 +56,15 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
   const { environment } = sources;
   const path = sources.configFile ?? environment["STET_CONFIG"] ?? environment["RESTATE_CONFIG"];
   const isLeaf: KeyTest = (key) => findKey(key) !== undefined || isTableKey(key);
-  const elsewhere = [
-    ...readEnvironmentLayer(environment, isLeaf),
-    ...readFlagLayer(sources.flags ?? {}),
-  ];
+  const variables = readEnvironmentLayer(environment, isLeaf);
+  const flags = readFlagLayer(sources.flags ?? {});
+  const elsewhere = [...variables, ...flags];
   const file =
     path === undefined ? NO_FILE : readConfigurationFile(path, { ...sources, elsewhere });
-  const settings = [
-    ...readFlagLayer(sources.defaults ?? {}),
-    ...(file.text === undefined ? [] : readFileLayer(file.text, path ?? "", isLeaf)),
-    ...elsewhere,
-  ];
+  const inFile = file.text === undefined ? [] : readFileLayer(file.text, path ?? "", isLeaf);
+  const { kept, omitted } = omit([...inFile, ...variables], sources);
 
-  const sorted = sortKeys(settings);
+  const sorted = sortKeys([...readFlagLayer(sources.defaults ?? {}), ...kept, ...flags]);
   const parsed = fileSchema.safeParse(nest(sorted.used, sources.production === true));
   if (!parsed.success) {
     sorted.problems.push(...parsed.error.issues.map((issue) => describe(issue, sorted.used)));
@@ -83,7 +83,19 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
     ...noticesOfCuts(parsed.data),
     ...noticesWithoutEffect(sorted.used, values, sources),
   ];
-  return { configuration: toConfiguration(values, sources.autoThreads), values, notices };
+  return { configuration: toConfiguration(values, sources.autoThreads), values, notices, omitted };
+}
+
+/** Former spellings of a key are left out with it. */
+function omit(settings: readonly Setting[], { omits }: ConfigurationSources) {
+  const omitted = new Set<string>();
+  const kept = settings.filter((setting) => {
+    const { key } = rename(setting, new Map());
+    if (omits?.(key) !== true) return true;
+    if (findKey(key) !== undefined || isTableKey(key)) omitted.add(key);
+    return false;
+  });
+  return { kept, omitted: [...omitted] };
 }
 
 /** A value in vain is worth a word, unless it is the default. */

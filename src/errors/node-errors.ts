@@ -49,13 +49,14 @@ export const NODE_ERRORS = defineErrors({
 export const SNAPSHOT_ERRORS = defineErrors({
   OBJECT_STORE_UNAVAILABLE: {
     status: 503,
-    meaning: "The store of the snapshots does not answer",
-    advice: "Check worker.snapshots.destination, and the network to it; the node tries again",
+    meaning: "The store of the backups or snapshots does not answer",
+    advice:
+      "Check the destination in the configuration, and the network to it; the node tries again",
   },
   OBJECT_STORE_REFUSED: {
     status: 500,
     grpc: "FAILED_PRECONDITION",
-    meaning: "The store of the snapshots does not let the node read or write",
+    meaning: "The store of the backups or snapshots does not let the node read or write",
     advice: "Check bucket, credentials and rights, as the message says",
   },
   OBJECT_CHANGED: {
@@ -64,6 +65,18 @@ export const SNAPSHOT_ERRORS = defineErrors({
     retryable: true,
     meaning: "Another writer has changed the same object of the snapshots",
     advice: "No action is needed: the node reads it again. Give each cluster its own destination",
+  },
+  BACKUPS_OFF: {
+    status: 409,
+    meaning: "The node makes no backups",
+    advice:
+      "Set backup.destination on every node, and restart them. To read the backups of another " +
+      'cluster, give "stet backup" their place with --from',
+  },
+  BACKUP_NOT_COMPLETED: {
+    status: 500,
+    meaning: "The cluster has given up a backup after several attempts",
+    advice: "Remove the cause that the message names, and create another one",
   },
   BACKUP_NOT_FOUND: {
     status: 404,

@@ -2,6 +2,7 @@
 import { CONDITION_KINDS, type ConditionCode, type ConditionKind } from "#base/condition-table";
 import type { Condition } from "#base/conditions";
 import type { Cluster } from "#cluster";
+import type { BackupHealth } from "./watch-backups.ts";
 
 /** Something that is wrong, as `/health` says it. */
 export interface HealthProblem {
@@ -36,6 +37,8 @@ export interface NodeHealth {
   readonly metadata_server_status: string;
   readonly partition_table_version: number;
   readonly problems: readonly HealthProblem[];
+  /** Missing unless the cluster makes backups. */
+  readonly backup?: BackupHealth;
 }
 
 /** What of a node its health is read from. */

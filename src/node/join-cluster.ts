@@ -11,6 +11,7 @@ export type ClusterParts = Pick<
   | "advertisedAddress"
   | "seed"
   | "isStarting"
+  | "describeProgram"
   | "onTransport"
   | "createStateMachine"
   | "dropStateMachine"

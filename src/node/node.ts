@@ -7,6 +7,7 @@ import type { NodeInvoker } from "#invoker";
 import { urlOf } from "#listener/port";
 import type { PartitionHost } from "#partition";
 import { openLostWaits } from "#partition/lost-waits/lost-waits";
+import type { RestoredContents } from "../backups/api-types.ts";
 import { openAccess, openGate } from "./access.ts";
 import { type NodeAudit, openAudit } from "./audit.ts";
 import type { NodeBackups } from "./backups.ts";
@@ -14,6 +15,7 @@ import { createCertificateDesk, openCertificates } from "./certificates.ts";
 import { watchChangeFeed } from "./change-feed.ts";
 import { watchNode } from "./conditions.ts";
 import { openContracts } from "./contracts.ts";
+import { countContents } from "./count-contents.ts";
 import { Deployments } from "./deployments.ts";
 import { type Inside, openAdmin, openIngress, openIntrospection, openRules } from "./entrances.ts";
 import { NodeEvents } from "./events.ts";
@@ -32,6 +34,7 @@ import type { NodeSnapshots } from "./snapshots.ts";
 import { NodeStatus } from "./status.ts";
 import { type NodeSubscriptions, openSubscriptions } from "./subscriptions.ts";
 import { openTracing } from "./tracing.ts";
+import { refuseBackups, watchBackups } from "./watch-backups.ts";
 import type { NodePorts } from "./world.ts";
 
 export type { NodeOptions } from "./options.ts";
@@ -44,6 +47,10 @@ export interface RunningNode {
   readonly cluster: Cluster;
   readonly partitions: PartitionHost;
   readonly invoker: NodeInvoker;
+  /** True until a cluster that was restored paused is released. */
+  isPaused(): boolean;
+  /** Reads all partitions; takes as long as that does. */
+  countContents(): Promise<RestoredContents>;
   /** Stops gracefully; safe to call more than once. */
   close(): Promise<void>;
 }
@@ -111,6 +118,7 @@ class StetNode {
       invoker,
       cluster: this.#cluster,
       host: this.#partitions.host,
+      backups: this.#backups?.status,
       isServing: this.#isServing,
       isStopping: this.#closing !== undefined,
     }));
@@ -201,6 +209,8 @@ class StetNode {
       cluster,
       partitions: host,
       invoker: this.#deployments.invoker,
+      isPaused,
+      countContents: () => countContents(host, registry.view()),
       close: () => this.close(),
     };
   }
@@ -228,6 +238,7 @@ class StetNode {
       ...(restore === undefined ? {} : { seed: () => restore.seed() }),
       advertisedAddress,
       isStarting: () => !this.#isServing,
+      describeProgram: () => this.#status.describeBackups(),
       onTransport: (transport) => this.#ports.use(transport),
       onFatal: (error) => this.#end(error),
     });
@@ -274,7 +285,11 @@ class StetNode {
     this.#closers.push(() => this.#snapshots?.close());
     this.#closers.push(() => this.#backups?.close());
     await this.#snapshots?.start(cluster, host);
-    this.#backups?.start(cluster, host);
+    const backups = this.#backups;
+    if (backups === undefined)
+      return refuseBackups(cluster, this.#options.configuration.node.nodeName);
+    backups.start(cluster, host);
+    this.#closers.push(watchBackups(this.#options, () => backups.status));
   }
 
   /** Logs keep what snapshots or backups still need. */

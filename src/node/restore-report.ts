@@ -1,9 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { encodeJson } from "#base/json-bytes";
+import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
 import type { LostWaits } from "#partition/lost-waits/lost-waits";
 import { noteOnRestore } from "#subscriptions/after-restore";
 import type { SubscriptionDesk } from "#subscriptions/subscription-desk";
+import { RESTORED_DOCUMENT, type RestoredBackup } from "../backups/api-types.ts";
 import { decodeReport, REPORT_DOCUMENT, type RestoreReport } from "../snapshots/restore-report.ts";
 
 const REPORT_SERVICE = "cluster.restored";
@@ -18,6 +19,8 @@ export interface RestoreReply {
   readonly snapshots?: RestoreReport;
   /** What has become of the subscriptions, a sentence each. */
   readonly notes?: readonly string[];
+  /** Missing unless the cluster has started from a backup. */
+  readonly backup?: RestoredBackup | undefined;
   /** Invocations that wait for a result which will never come. */
   readonly lostWaits: {
     readonly count: number;
@@ -28,7 +31,7 @@ export interface RestoreReply {
   };
 }
 
-/** Answers `cluster.restored` on this node: from which snapshots, and who waits in vain since. */
+/** Answers `cluster.restored` on this node: from what, and who waits in vain since. */
 export function registerRestoreReport(
   { calls, metadata }: Pick<Cluster, "calls" | "metadata">,
   lostWaits: LostWaits,
@@ -43,8 +46,17 @@ export function registerRestoreReport(
     const reply: RestoreReply = {
       ...(notes.length === 0 ? {} : { notes }),
       ...(snapshots === undefined ? {} : { snapshots }),
+      backup: await readRestoredBackup(metadata),
       lostWaits: { count: ids.size, invocations, part },
     };
     return encodeJson(reply);
   });
+}
+
+/** Undefined unless the cluster has started from a backup. */
+export async function readRestoredBackup(
+  metadata: Pick<Cluster["metadata"], "get">,
+): Promise<RestoredBackup | undefined> {
+  const document = await metadata.get(RESTORED_DOCUMENT);
+  return document && decodeJson<RestoredBackup>(document.contents);
 }

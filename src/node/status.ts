@@ -2,18 +2,22 @@ import type { Cluster } from "#cluster";
 import type { NodeInvoker } from "#invoker";
 import type { PartitionHost } from "#partition";
 import { EXPOSITION_TYPE, joinExpositions } from "#telemetry";
+import type { BackupFacts, BackupStatus } from "../backups/api-types.ts";
 import { reportCluster } from "./conditions.ts";
 import type { NodeEndpointOptions } from "./endpoint.ts";
 import { type NodeHealth, readHealth, startingHealth } from "./health.ts";
 import { observeNode } from "./metrics/readings.ts";
 import { neighbourConditions, neighbourMetrics } from "./neighbours.ts";
 import type { NodeOptions } from "./options.ts";
+import { readRestoredBackup } from "./restore-report.ts";
+import { backupHealthOf } from "./watch-backups.ts";
 
 /** How far a node has come, and what of it can be looked at by now. */
 export interface NodeProgress {
   readonly invoker: NodeInvoker;
   readonly cluster: Cluster | undefined;
   readonly host: PartitionHost | undefined;
+  readonly backups: BackupStatus | undefined;
   readonly isServing: boolean;
   readonly isStopping: boolean;
 }
@@ -52,14 +56,24 @@ export class NodeStatus implements NodeEndpointOptions {
     return configuration.telemetry.metricsEnabled ? metrics.render() : metrics.renderEngine();
   }
 
+  /** For the status of the cluster, which has to answer whatever else is wrong. */
+  async describeBackups(): Promise<BackupFacts> {
+    const { cluster, backups } = this.#progress();
+    const restoredFrom = cluster && readRestoredBackup(cluster.metadata).catch(() => undefined);
+    return { backups, restoredFrom: await restoredFrom };
+  }
+
   async health(): Promise<NodeHealth> {
     const { configuration, conditions, world } = this.#options;
     const { clusterName, roles } = configuration.node;
-    const { cluster, isServing, isStopping } = this.#progress();
+    const { cluster, backups, isServing, isStopping } = this.#progress();
     if (cluster !== undefined) reportCluster(conditions, cluster);
     const problems = [...conditions.list(), ...(await neighbourConditions(cluster))];
     const age = { startedAtMs: this.#startedAtMs, nowMs: world.clock.monotonicMs() };
     if (cluster === undefined) return startingHealth({ clusterName, roles, problems, ...age });
-    return readHealth({ cluster, problems, roles, ...age, isStopping, isStarting: !isServing });
+    return {
+      ...readHealth({ cluster, problems, roles, ...age, isStopping, isStarting: !isServing }),
+      ...(backups && { backup: backupHealthOf(backups, world.clock.nowMs()) }),
+    };
   }
 }

@@ -1,3 +1,4 @@
+import { backupFamilies } from "./families/backups.ts";
 import { changeFeedFamilies } from "./families/change-feed.ts";
 import { eventFamilies } from "./families/events.ts";
 import { ingressFamilies } from "./families/ingress.ts";
@@ -50,6 +51,7 @@ export function createMetrics(options: MetricsOptions) {
     raft: raftFamilies(registry),
     metadata: metadataFamilies(registry),
     changeFeed: changeFeedFamilies(registry),
+    backups: backupFamilies(registry),
     snapshots: snapshotFamilies(registry),
     storage: storageFamilies(registry),
     tracing: tracingFamilies(registry),

@@ -147,6 +147,7 @@ async function ask<T>(
     openAdmin: () => {
       throw new Error("The node port is asked");
     },
+    runNode: async () => 1,
     openCalls: async (options) => openOperatorCalls(options),
   }));
   try {

@@ -22,6 +22,9 @@ const signOn = "src/sign-on";
 const audit = "src/audit";
 const changeFeed = "src/change-feed";
 const feedTypes = "src/change-feed/api-types.ts";
+const backupTypes = "src/backups/api-types.ts";
+/** Opens a destination with the credentials of a configuration, for commands as well. */
+const objectStores = "src/node/object-stores.ts";
 const auditRow = "src/audit/audit-row.ts";
 const chain = "src/audit/verify-chain.ts";
 /** Certificates that the cluster issues to its own nodes. */
@@ -146,6 +149,7 @@ const EVERYTHING = [
   "src/snapshots",
   "src/backups",
   "src/resize",
+  backupTypes,
   "src/kafka",
   subscriptions,
   sourceTypes,
@@ -208,7 +212,8 @@ export const LAYERS: readonly Layer[] = [
   },
   { folder: model, imports: [base, "cluster/partitioning"] },
   { folder: filterWords, imports: [base] },
-  { folder: clusterStatus, imports: [base, "cluster"] },
+  { folder: clusterStatus, imports: [base, "cluster", backupTypes] },
+  { folder: backupTypes, imports: [] },
   { folder: outbound, imports: [base, errors] },
   { folder: aws, imports: [base, outbound] },
   { folder: "src/config", imports: [base, errors, access, model, outbound] },
@@ -324,6 +329,7 @@ export const LAYERS: readonly Layer[] = [
   {
     folder: "src/ui",
     imports: [
+      backupTypes,
       auditRow,
       subscriptionTypes,
       filterWords,
@@ -388,6 +394,7 @@ export const LAYERS: readonly Layer[] = [
       "src/config",
       "src/machine/part.ts",
       "src/replay",
+      ...["src/backups", backupTypes, "src/snapshots", objectStores],
       toolCredentials,
       "cluster",
       "cluster/transport",
@@ -416,7 +423,8 @@ export const LAYERS: readonly Layer[] = [
   { folder: pause, imports: [base] },
   { folder: "src/version.ts", imports: [] },
   // Wires everything; only `main.ts` and `serve.ts` import it.
-  { folder: "src/node", imports: EVERYTHING },
+  { folder: "src/node", imports: [...EVERYTHING, objectStores] },
+  { folder: objectStores, imports: [aws, "src/config", "src/snapshots", "src/node"] },
   { folder: "src/tls", imports: [base, toolCredentials, "src/listener", "cluster"] },
   { folder: toolCredentials, imports: ["src/tls"] },
   { folder: "src/machine/part.ts", imports: ["src/config", "src/listener"] },

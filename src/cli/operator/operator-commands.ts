@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { backupCommands } from "../backup/backup-commands.ts";
 import { commandGroup } from "../command.ts";
 import { finishUpgradeCommand, healthCommand, statusCommand } from "./commands/cluster.ts";
 import { configCommands } from "./commands/config.ts";
@@ -35,6 +36,7 @@ export function createOperatorCommands(): Command[] {
     ]),
     logsCommands(),
     metadataCommands(),
+    backupCommands(),
     snapshotsCommands(),
     configCommands(),
     contractsCommands(),

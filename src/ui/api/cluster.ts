@@ -1,8 +1,10 @@
 /** Nodes and partitions: what pages show of `GET /stet/cluster`. */
+
+import type { BackupFacts } from "../../backups/api-types.ts";
 import type { PauseView } from "../../cluster-status/pause-view.ts";
 import { request } from "./client.ts";
 
-export interface ClusterView {
+export interface ClusterView extends BackupFacts {
   readonly answeredBy: number;
   readonly nodes: readonly ClusterNode[];
   readonly partitions: readonly Partition[];

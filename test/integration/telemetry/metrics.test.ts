@@ -34,7 +34,10 @@ const UNMOVED: Readonly<Record<string, readonly RegExp[]>> = {
   "needs a subscription": [/^stet_subscription_/, /^restate_kafka_ingress_/],
   "needs a destination of events": [/^stet_event_/],
   "needs the change feed": [/^stet_change_feed_/],
-  "needs an object store": [/^restate_partition_(?:store_snapshots_|snapshot_age_seconds$)/],
+  "needs an object store": [
+    /^restate_partition_(?:store_snapshots_|snapshot_age_seconds$)/,
+    /^stet_backup_/,
+  ],
   "says that something is wrong": [
     /^restate_partition_blocked_flare$/,
     /^stet_condition$/,

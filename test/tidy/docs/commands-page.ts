@@ -18,10 +18,10 @@ Commands use the admin API of a node, at the first of these addresses that is se
 3. \`http://localhost:9070\`
 
 Commands for nodes and their data (\`cluster\`, \`nodes\`, \`partitions\`, \`logs\`,
-\`metadata\`, \`snapshots\`, \`config\`, \`contracts\`) can use the node port instead: set it with
-\`--address\` or \`STET_ADDRESS\`, such as \`http://node-1:5122\`. They try several in order.
-Without any address they use \`http://localhost:9070\`, and \`http://127.0.0.1:5122\` if that
-does not answer.
+\`metadata\`, \`backup\`, \`snapshots\`, \`config\`, \`contracts\`) can use the node port
+instead: set it with \`--address\` or \`STET_ADDRESS\`, such as \`http://node-1:5122\`. They try
+several in order. Without any address they use \`http://localhost:9070\`, and
+\`http://127.0.0.1:5122\` if that does not answer.
 
 \`cluster provision\` always uses the node port, since the admin API starts with the cluster.
 \`partitions unsafe-recover\` tries it first, in case the admin API has not started.

@@ -202,6 +202,25 @@ const ADMIN: readonly Limit[] = [
   ],
 ];
 
+const BACKUPS: readonly Limit[] = [
+  ["backups that are kept, without `keep-for`", "backup.keep-last", "the oldest are removed"],
+  [
+    "backups that are kept, with `keep-for`",
+    ["src/backups/retention.ts", "BACKUPS_MAX"],
+    "the oldest are removed",
+  ],
+  [
+    "attempts of one backup",
+    ["src/backups/backup-keeper.ts", "ATTEMPTS_MAX"],
+    "BACKUP_NOT_COMPLETED",
+  ],
+  [
+    "moments that wait for the archive of the log",
+    ["src/backups/log-archiver.ts", "WAITING_CUTS_MAX"],
+    "every other one is dropped",
+  ],
+];
+
 const DEFAULTS = fileSchema.encode(inherit(fileSchema.parse({}), { hostName: "the host name" }));
 
 /** What there may be at most, with what happens beyond. */
@@ -220,6 +239,7 @@ export function limitsPage(): string {
     print("Handlers", HANDLERS),
     print("Subscriptions", SUBSCRIPTIONS),
     print("Outgoing events", EVENTS),
+    print("Backups", BACKUPS),
     print("Admin API", ADMIN),
   ].join("\n\n");
 }

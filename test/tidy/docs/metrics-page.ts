@@ -1,4 +1,5 @@
 import type { FamilyDescription } from "#telemetry";
+import { backupFamilies } from "../../../src/telemetry/families/backups.ts";
 import { changeFeedFamilies } from "../../../src/telemetry/families/change-feed.ts";
 import { eventFamilies } from "../../../src/telemetry/families/events.ts";
 import { ingressFamilies } from "../../../src/telemetry/families/ingress.ts";
@@ -52,6 +53,7 @@ const GROUPS: readonly (readonly [title: string, declare: (registry: Registry) =
   ["The log", logFamilies],
   ["Documents of the cluster", metadataFamilies],
   ["Change feed", changeFeedFamilies],
+  ["Backups", backupFamilies],
   ["Snapshots", snapshotFamilies],
   ["Traces", tracingFamilies],
   ["The storage engine", storageFamilies],

@@ -12,6 +12,8 @@ import {
   renderProblems,
   viewCluster,
 } from "#cluster-status";
+import { describeOrigin, describeStatus } from "../../backup/describe-backups.ts";
+import { readPresent } from "../../backup/moments.ts";
 import { operatorCommand, runs, withConfirmation } from "../../command.ts";
 import { byMachine, renderMachines } from "../machine-rows.ts";
 import { formatAge, formatNode, formatNodes } from "../operator-values.ts";
@@ -70,6 +72,7 @@ function renderStatus(status: ClusterView, isExtra: boolean): string {
     ...renderNodes(nodes, isExtra),
     renderCounts(status),
     `Metadata: ${led}`,
+    ...renderBackups(status),
     ...renderUpgrade(status),
     ...renderPause(status.pause),
     ...(isExtra ? [renderPartitions(partitions, "partition")] : []),
@@ -81,6 +84,13 @@ function renderPause(pause: PauseView | undefined): string[] {
   return pause === undefined
     ? []
     : [["Paused since the restore:", ...describePause(pause)].join("\n  ")];
+}
+
+function renderBackups({ backups, restoredFrom }: ClusterView): string[] {
+  return [
+    ...(restoredFrom ? [`Restored from ${describeOrigin(restoredFrom, readPresent())}`] : []),
+    ...(backups ? [describeStatus(backups, readPresent())] : []),
+  ];
 }
 
 /** Says that an upgrade can be finished, once every node runs the newer build. */

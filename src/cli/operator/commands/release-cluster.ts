@@ -1,6 +1,9 @@
 import type { Command } from "commander";
 import { formatDuration } from "#base/duration";
 import { describePause, type PauseView } from "#cluster-status";
+import type { RestoredBackup } from "../../../backups/api-types.ts";
+import { describeOrigin } from "../../backup/describe-backups.ts";
+import { readPresent } from "../../backup/moments.ts";
 import { operatorCommand, type Run, runs, withConfirmation } from "../../command.ts";
 
 interface ReleaseReply {
@@ -17,6 +20,7 @@ interface SnapshotReply {
 
 /** What the restore has lost; earlier versions do not know it. */
 interface RestoreReply {
+  readonly backup?: RestoredBackup;
   readonly snapshots?: {
     readonly oldest: SnapshotReply;
     readonly newest: SnapshotReply;
@@ -116,8 +120,8 @@ function outcomeOf({ wasPaused, pause }: ReleaseReply): string {
 
 function linesOf(restored: RestoreReply | undefined): readonly string[] {
   if (restored === undefined) return [];
-  const { snapshots, lostWaits } = restored;
-  const lines: string[] = [];
+  const { backup, snapshots, lostWaits } = restored;
+  const lines = backup ? [`It was restored from ${describeOrigin(backup, readPresent())}.`] : [];
   if (snapshots !== undefined) {
     const { oldest, newest, passedOver } = snapshots;
     const apartMs = Date.parse(newest.createdAt) - Date.parse(oldest.createdAt);

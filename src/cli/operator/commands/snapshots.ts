@@ -27,11 +27,11 @@ interface SnapshotsReply {
 const EXPORT_TIMEOUT = "10m";
 
 export function snapshotsCommands(): Command {
-  return commandGroup("snapshots", "snapshots of partitions in an object store", [
-    createCommand(),
-    listCommand(),
-    restoreCommand(),
-  ]);
+  return commandGroup(
+    "snapshots",
+    "snapshots of single partitions; prefer backups, which are of one moment",
+    [createCommand(), listCommand(), restoreCommand()],
+  );
 }
 
 function createCommand(): Command {
@@ -70,7 +70,7 @@ function restoreCommand(): Command {
           'Start one node with an empty data directory, "worker.snapshots.restore" = "paused", ' +
           'and "worker.snapshots.restore-from" = where the snapshots are; they are only read. ' +
           "Let it create the cluster, and the others join. It can be looked at, and runs " +
-          'nothing, until "stet cluster release"',
+          'nothing, until "stet cluster release". For a backup, use "stet backup restore"',
       },
     );
   });

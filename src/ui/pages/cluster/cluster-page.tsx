@@ -10,6 +10,7 @@ import { useResource } from "../../frame/resource.ts";
 import { counted } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
 import { Problem, SentenceLine } from "../../parts/sentence.tsx";
+import { Backups } from "./backups.tsx";
 import { HostTable } from "./host-table.tsx";
 
 const EVERY_MS = 2_000;
@@ -37,6 +38,7 @@ export function ClusterPage() {
       )}
       <Hosts {...value} />
       <Grid {...value} />
+      <Backups {...value} />
     </>
   );
 }

@@ -83,6 +83,7 @@ export function createTestProgram(options: FakeOptions) {
         return typed.shift() ?? "";
       },
     },
+    runNode: async () => 1,
     openCalls: async () => ({
       callAddress: async ({ address, service }, payload, { timeoutMs }) => {
         const request = JSON.parse(new TextDecoder().decode(payload));

@@ -62,6 +62,7 @@ describe("between admin API and node port", () => {
       openAdmin: () => {
         return new AdminClient({ ...times, url, token: "", trustsAnyone: false, variables: {} });
       },
+      runNode: async () => 1,
       openCalls: async () => ({
         callAddress: async ({ service }) => {
           asked.push(service);

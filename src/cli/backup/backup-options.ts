@@ -1,0 +1,29 @@
+/** What the commands that read backups take. */
+import type { Command } from "commander";
+import { operatorCommand } from "../command.ts";
+
+export interface SourceOptions {
+  readonly from?: string;
+  readonly configFile?: string;
+}
+
+export interface ChoiceOptions extends SourceOptions {
+  readonly at?: string;
+}
+
+/** A command that needs no cluster if it is told where the backups are. */
+export function readingCommand(name: string, description: string): Command {
+  return operatorCommand(name, description)
+    .option("--from <place>", "where the backups are: s3://bucket/prefix, or a folder")
+    .option(
+      "-c, --config-file <path>",
+      "configuration with backup.destination, credentials and keys (also STET_CONFIG)",
+    );
+}
+
+/** The same for one that chooses a backup and a moment. */
+export function choosingCommand(name: string, description: string): Command {
+  return readingCommand(name, description)
+    .argument("[name]", "of a backup; without it and --at, the newest moment that can be restored")
+    .option("--at <time>", 'such as "today 14:05", "10 minutes ago", 2026-01-31T14:05:00Z');
+}

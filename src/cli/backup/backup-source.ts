@@ -1,0 +1,128 @@
+/** Reads backups in their object store, without a cluster. Heavy: commands load it on demand. */
+import { existsSync, readFileSync } from "node:fs";
+import { hostname } from "node:os";
+import { pathToFileURL } from "node:url";
+import type { Logger } from "#base/logger";
+import { systemClock, systemRandom, systemScheduler } from "#cluster";
+import type { LoadedConfiguration } from "#config";
+import { ServerError } from "#errors";
+import type { BackupStatus, RestoredBackup } from "../../backups/api-types.ts";
+import { chooseRestorePoint, type RestorePoint } from "../../backups/index.ts";
+import { openStore } from "../../node/object-stores.ts";
+import type { ObjectStore } from "../../snapshots/index.ts";
+import type { Run } from "../command.ts";
+import { OperatorError, usageError } from "../operator/operator-error.ts";
+import type { ChoiceOptions, SourceOptions } from "./backup-options.ts";
+import { formatMoment, parseMoment, readPresent } from "./moments.ts";
+import type { NodeSettings } from "./restored-settings.ts";
+
+export { listBackups, verifyRestorePoint } from "../../backups/index.ts";
+
+/** Keys that name the certificate of the command, too. Reading a store needs none of them. */
+const OF_TLS = /^(tls\.|join-token$|admin\.certificate-roles)/;
+
+const ISO_TIMES = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g;
+
+/** The configuration of the file and the environment, as a node with these settings has it. */
+export async function readConfiguration(
+  { options, environment }: Run<SourceOptions>,
+  settings: Partial<NodeSettings> = { omits: (key) => OF_TLS.test(key) },
+): Promise<LoadedConfiguration> {
+  const { ConfigurationError, loadConfiguration } = await import("#config");
+  try {
+    return loadConfiguration({
+      ...settings,
+      configFile: options.configFile,
+      environment: environment.variables,
+      hostName: hostname(),
+      hasFile: existsSync,
+      readFile: (path) => readFileSync(path),
+    });
+  } catch (error) {
+    if (!(error instanceof ConfigurationError)) throw error;
+    throw new OperatorError("USAGE", error.problems.join("\n"), { exitCode: 2, advice: "" });
+  }
+}
+
+/** Where the backups are, by flags or configuration; undefined if the cluster has to say. */
+export async function findPlace(run: Run<SourceOptions>): Promise<string | undefined> {
+  const { from, admin, address, environment } = run.options;
+  if (from !== undefined) return urlOf(from);
+  if ((admin ?? address ?? environment) !== undefined) return undefined;
+  const { backup, snapshots } = (await readConfiguration(run)).configuration;
+  const place = backup.destination ?? snapshots.restoreFrom;
+  if (place !== undefined || run.options.configFile === undefined) return place;
+  throw usageError(
+    `"${run.options.configFile}" has no backup.destination: say with --from where the backups are`,
+  );
+}
+
+function urlOf(place: string): string {
+  if (/^(s3:\/\/[^/]|file:\/\/\/.)/.test(place)) return place;
+  if (place !== "" && !/^\w+:\//.test(place)) return pathToFileURL(place).href;
+  throw usageError(`"${place}" is no place for backups: expected s3://bucket/prefix, or a folder`);
+}
+
+/** Opens a place for reading, with the credentials of the configuration or the environment. */
+export async function withStore<T>(
+  run: Run<SourceOptions>,
+  place: string,
+  use: (root: ObjectStore) => Promise<T>,
+): Promise<T> {
+  const { configuration } = await readConfiguration(run);
+  const { variables, mayAskInstance = false } = run.environment;
+  const silent = () => undefined;
+  const warn = (message: string) => run.note(message);
+  const logger: Logger = { debug: silent, info: silent, warn, error: warn, child: () => logger };
+  const system = { clock: systemClock, scheduler: systemScheduler, random: systemRandom };
+  const root = openStore(
+    { ...system, configuration, environment: variables, mayAskInstance, logger, world: {} },
+    { destination: place, isReadOnly: true, section: "backup" },
+  );
+  try {
+    return await use(root);
+  } catch (error) {
+    throw inWordsOfCommand(error);
+  } finally {
+    root.close();
+  }
+}
+
+/** Gives an error the times of the operator's clock, and advice that is not meant for a node. */
+function inWordsOfCommand(error: unknown): unknown {
+  if (!(error instanceof ServerError)) return error;
+  const { zone } = readPresent();
+  const message = error.message.replace(ISO_TIMES, (time) => formatMoment(time, zone));
+  const isOfStore = error.code.startsWith("OBJECT_STORE_");
+  const advice = "Check the place, the network to it, and the credentials";
+  return new OperatorError(error.code, message, { cause: error, ...(isOfStore && { advice }) });
+}
+
+/** Finds the backup and the moment that the command line asks for. */
+export async function withRestorePoint<T>(
+  run: Run<ChoiceOptions>,
+  use: (origin: RestoredBackup, point: RestorePoint) => Promise<T>,
+): Promise<T> {
+  const [name] = run.parameters;
+  const { at } = run.options;
+  const atMs = at === undefined ? undefined : parseMoment(at, readPresent());
+  const place = (await findPlace(run)) ?? (await askCluster<BackupStatus>(run, "status")).location;
+  return await withStore(run, place, async (root) => {
+    const point = await chooseRestorePoint(root, { name, atMs });
+    const { store, manifest, timeMs } = point;
+    const time = new Date(timeMs).toISOString();
+    return await use({ location: store.location, name: manifest.summary.name, time }, point);
+  });
+}
+
+/** Asks the cluster, since nothing else says where the backups are. */
+export async function askCluster<T>(run: Run, service: "status" | "list"): Promise<T> {
+  try {
+    return await run.cluster.call<T>(`backups.${service}`);
+  } catch (error) {
+    const { code, message } = error as OperatorError;
+    if (code !== "UNREACHABLE") throw error;
+    const advice = "Without a cluster, say where the backups are: --from PLACE, or --config-file";
+    throw new OperatorError(code, message, { advice });
+  }
+}

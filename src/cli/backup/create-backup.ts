@@ -1,0 +1,105 @@
+import type { Command } from "commander";
+import type {
+  BackupList,
+  BackupName,
+  BackupStatus,
+  BackupSummary,
+} from "../../backups/api-types.ts";
+import { operatorCommand, type Run, runs } from "../command.ts";
+import { OperatorError } from "../operator/operator-error.ts";
+import { formatAge } from "../operator/operator-values.ts";
+import { formatSize } from "./describe-backups.ts";
+import { formatMoment, readPresent } from "./moments.ts";
+import { showProgress } from "./progress.ts";
+
+interface CreateOptions {
+  readonly name?: string;
+  readonly full?: true;
+  readonly wait: boolean;
+}
+
+const PAUSE_MS = 250;
+/** How long the cluster may say nothing about the backup, as while its leaders change. */
+const SILENCE_MS_MAX = 60_000;
+/** Of the command, and not of the moment: asking again does not help. */
+const LASTING: ReadonlySet<string> = new Set(["BACKUP_NOT_COMPLETED", "ROLE_INSUFFICIENT"]);
+
+const EXAMPLES = `
+The cluster goes on working meanwhile. Ctrl-C ends the waiting, not the backup.
+
+Examples:
+  stet backup create
+  stet backup create --name before-upgrade --full`;
+
+export function createCommand(): Command {
+  const command = operatorCommand("create", "back up all partitions, as of one moment")
+    .option("--name <name>", "name of the backup; by default its time")
+    .option("--full", "also write the parts that have not changed since the last backup")
+    .option("--no-wait", "end as soon as the backup has begun")
+    .addHelpText("after", EXAMPLES);
+  return runs<CreateOptions>(command, async (run) => {
+    const { name: wanted, full: isFull, wait } = run.options;
+    const { name } = await run.cluster.call<BackupName>("backups.create", { name: wanted, isFull });
+    if (!wait) {
+      run.report(
+        { name },
+        `Backup "${name}" has begun; "stet cluster status" shows how far it is.`,
+      );
+      return 0;
+    }
+    const backup = await awaitBackup(run, name);
+    const { time, bytes, writtenBytes, durationMs } = backup;
+    run.report(
+      backup,
+      `Backup "${name}" has everything up to ${formatMoment(time, readPresent().zone)}: ` +
+        `${formatSize(bytes)}, of which ${formatSize(writtenBytes)} were written, in ` +
+        `${formatAge(Math.round(durationMs))}.`,
+    );
+    return 0;
+  });
+}
+
+async function awaitBackup(run: Run, name: string): Promise<BackupSummary> {
+  const { environment } = run;
+  const show = showProgress(run);
+  let heardAtMs = environment.monotonicMs();
+  try {
+    for (;;) {
+      await environment.pause(PAUSE_MS);
+      try {
+        const found = await lookFor(run, name);
+        if (typeof found !== "string") return found;
+        heardAtMs = environment.monotonicMs();
+        show(found);
+      } catch (error) {
+        const isOver = environment.monotonicMs() - heardAtMs > SILENCE_MS_MAX;
+        if (isOver || LASTING.has((error as OperatorError).code)) throw error;
+      }
+    }
+  } finally {
+    show("");
+  }
+}
+
+/** The complete backup, or how far it is. */
+async function lookFor({ cluster }: Run, name: string): Promise<BackupSummary | string> {
+  const { running, last, failure } = await cluster.call<BackupStatus>("backups.status");
+  if (running?.name === name) {
+    const { partitionsDone, partitionCount, bytes } = running;
+    return `Backing up: ${partitionsDone} of ${partitionCount} partitions, ${formatSize(bytes)}`;
+  }
+  if (last?.name === name) return last;
+  if (failure?.name === name) {
+    throw new OperatorError(
+      "BACKUP_NOT_COMPLETED",
+      `Backup "${name}" has failed: ${failure.reason}`,
+    );
+  }
+  // Another one may have followed it already.
+  const { backups } = await cluster.call<BackupList>("backups.list");
+  const found = backups.find((backup) => backup.name === name);
+  if (found !== undefined) return found;
+  throw new OperatorError("BACKUP_NOT_FOUND", `Backup "${name}" neither runs nor is complete`, {
+    advice: 'See "stet cluster status", and create another one',
+  });
+}

@@ -1,0 +1,97 @@
+/** Backups, for people. */
+import type {
+  BackupList,
+  BackupStatus,
+  RestoredBackup,
+  RestoredContents,
+} from "../../backups/api-types.ts";
+import { formatAge } from "../operator/operator-values.ts";
+import { renderTable } from "../operator/table.ts";
+import { formatMoment, type Present } from "./moments.ts";
+
+const UNITS = ["B", "kB", "MB", "GB", "TB"];
+
+/** `120 B`, `4.2 kB`, `10 GB` */
+export function formatSize(bytes: number): string {
+  const power = Math.min(Math.floor(Math.log10(Math.max(1, bytes)) / 3), UNITS.length - 1);
+  return `${Number((bytes / 1_000 ** power).toFixed(1))} ${UNITS[power]}`;
+}
+
+/** The backups of one cluster, and the moments to which a restore can go. */
+export function describeList(list: BackupList, { zone }: Present): string {
+  const { clusterName, location, backups, windows } = list;
+  const title = `Cluster "${clusterName}", at ${location}`;
+  if (backups.length === 0) return `${title}\n\nNo backups yet: "stet backup create" makes one.`;
+  const table = renderTable(
+    ["NAME", "TIME", "SIZE", "WRITTEN", "TOOK", "PARTITIONS", "BUILD", "FORMAT"],
+    backups.map((backup) => [
+      backup.name,
+      formatMoment(backup.time, zone),
+      formatSize(backup.bytes),
+      formatSize(backup.writtenBytes),
+      formatAge(Math.round(backup.durationMs)),
+      backup.partitionCount,
+      backup.build,
+      backup.format,
+    ]),
+  );
+  const spans = windows
+    .filter(({ from, until }) => from !== until)
+    .map(({ from, until }) => `  from ${formatMoment(from, zone)} to ${formatMoment(until, zone)}`);
+  const moments =
+    spans.length === 0
+      ? "A restore can go to each of these backups; the log between them is not archived."
+      : ["A restore can go to each of these backups, and to any moment", ...spans].join("\n");
+  return [title, table, moments].join("\n\n");
+}
+
+/** A few lines for the status of a cluster. */
+export function describeStatus(status: BackupStatus, { nowMs }: Present): string {
+  const { location, count, last, running, failure, intervalMs, archive } = status;
+  const age = (time: string) => formatAge(Math.max(0, nowMs - Date.parse(time)));
+  const rhythm = intervalMs === undefined ? "only on request" : `every ${formatAge(intervalMs)}`;
+  return [
+    `Backups: ${count} at ${location}, ${rhythm}`,
+    last && `  Last: "${last.name}", ${age(last.time)} ago, ${formatSize(last.bytes)}`,
+    failure && `  Failed: "${failure.name}", ${age(failure.time)} ago: ${failure.reason}`,
+    running &&
+      `  Running: "${running.name}", ${running.partitionsDone} of ${running.partitionCount} ` +
+        "partitions",
+    archive &&
+      ["  Log archive", describeArchive(archive, age), archive.failure].filter(Boolean).join(": "),
+  ]
+    .filter((line) => line !== undefined)
+    .join("\n");
+}
+
+function describeArchive(
+  { until, waitingSince }: NonNullable<BackupStatus["archive"]>,
+  age: (time: string) => string | undefined,
+): string {
+  if (waitingSince !== undefined) return `${age(waitingSince)} behind`;
+  return until === undefined ? "nothing written yet" : "up to date";
+}
+
+/** What a cluster has started from, or is going to. */
+export function describeOrigin(
+  { name, location, time }: RestoredBackup,
+  { zone }: Present,
+): string {
+  return `backup "${name}" at ${location}, as of ${formatMoment(time, zone)}`;
+}
+
+export function describeContents(contents: RestoredContents): string {
+  const byStatus = Object.entries(contents.invocations).sort();
+  return renderTable(
+    ["RESTORED", "COUNT"],
+    [
+      ["invocations", byStatus.reduce((sum, [, count]) => sum + count, 0)],
+      ...byStatus.map(([status, count]) => [`  ${status}`, count]),
+      ["state keys", contents.stateKeys],
+      ["promises", contents.promises],
+      ["schedules", contents.schedules],
+      ["services", contents.services],
+      ["deployments", contents.deployments],
+    ],
+  );
+}

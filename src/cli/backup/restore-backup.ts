@@ -1,0 +1,180 @@
+import { existsSync, readdirSync, rmSync } from "node:fs";
+import { join, resolve } from "node:path";
+import process from "node:process";
+import type { Command } from "commander";
+import type { StetConfiguration } from "#config";
+import type { RestoredBackup } from "../../backups/api-types.ts";
+import { type Run, runs, withConfirmation } from "../command.ts";
+import { OperatorError } from "../operator/operator-error.ts";
+import { formatReplication, parseCount, parseReplication } from "../operator/operator-values.ts";
+import { type ChoiceOptions, choosingCommand } from "./backup-options.ts";
+import { describeOrigin } from "./describe-backups.ts";
+import { formatMoment, parseMoment, readPresent } from "./moments.ts";
+import { type ReadyNode, runRestoredNode } from "./restored-node.ts";
+import { type NodeSettings, settingsOf } from "./restored-settings.ts";
+
+interface RestoreOptions extends ChoiceOptions {
+  readonly paused?: true;
+  readonly replace?: true;
+  readonly baseDir?: string;
+  readonly listen?: string;
+  readonly partitions?: string;
+  readonly replication?: string;
+}
+
+const EXAMPLES = `
+Starts a node with a new cluster on this machine, and runs until Ctrl-C. It only reads the backups,
+and never joins another cluster. Without --replace it keeps apart from production, also with a copy
+of its configuration: it has a new folder and free ports of 127.0.0.1, and makes no backups.
+
+Examples:
+  stet backup restore --at "today 14:05" --paused --from s3://bucket/prefix
+  stet backup restore before-upgrade --paused --config-file stet.toml
+  stet backup restore --replace --paused --config-file stet.toml    # production is lost`;
+
+const RUNS_AT_ONCE =
+  "Without --paused the restored cluster works at once: it calls the deployments, and reads and " +
+  "writes the other systems, that the backup names.";
+
+export function restoreCommand(): Command {
+  const command = withConfirmation(
+    choosingCommand("restore", "start a new cluster from a backup, as of any moment"),
+  )
+    .option("--paused", 'run nothing until "stet cluster release"')
+    .option("--replace", "replace a lost cluster: use the configured folder, ports and destination")
+    .option(
+      "--base-dir <path>",
+      "empty folder for the data; by default a new one, ./stet-restore-…",
+    )
+    .option("--listen <ip:port>", "where the admin API and the console listen")
+    .option("--partitions <count>", "number of partitions; by default that of the backup")
+    .option("--replication <copies>", "once more nodes have joined: 2, or {zone: 2, node: 3}")
+    .option("--dry-run", "only show the backup, the moment and the folder")
+    .addHelpText("after", EXAMPLES);
+  return runs<RestoreOptions>(command, async (run) => {
+    const { paused: isPaused = false, replace, dryRun } = run.options;
+    const wishes = wishesOf(run.options);
+    const { readConfiguration, withRestorePoint } = await import("./backup-source.ts");
+    const origin = await withRestorePoint(run, async (chosen) => chosen);
+    const purpose = replace ? "replace" : "drill";
+    const settings = settingsOf({ purpose, origin, isPaused, wishes });
+    const { configuration, omitted } = await readConfiguration(run, settings);
+    const folder = resolve(configuration.node.baseFolder);
+    refuseData(folder, configuration.node);
+    const plan = { ...origin, folder, omitted };
+    if (dryRun) {
+      run.report({ ...plan, dry_run: true }, describePlan(run, plan));
+      return 0;
+    }
+    run.show(describePlan(run, plan));
+    if (!isPaused) await run.confirm(RUNS_AT_ONCE);
+    return await restore(run, plan, { settings, node: configuration.node });
+  });
+}
+
+interface Plan extends RestoredBackup {
+  readonly folder: string;
+  /** Keys of the configuration that the node leaves out. */
+  readonly omitted: readonly string[];
+}
+
+function wishesOf({ baseDir, replace, listen, partitions, replication }: RestoreOptions) {
+  const now = new Date().toISOString().replace(/[-:]|\.\d+/g, "");
+  const count = partitions && parseCount(partitions, { min: 1, name: "number of partitions" });
+  return {
+    "base-dir": baseDir ?? (replace ? undefined : `stet-restore-${now}`),
+    "admin.bind-address": listen,
+    "worker.snapshots.restore-partitions": count?.toString(),
+    "default-replication": replication && formatReplication(parseReplication(replication)),
+  };
+}
+
+/** A node with data would start with that, and restore nothing. */
+function refuseData(folder: string, { folderName }: StetConfiguration["node"]): void {
+  // A new disk has the first, and "stet access init" makes the second.
+  const harmless = ["lost+found", `${folderName}.access`];
+  const names = existsSync(folder) ? readdirSync(folder) : [];
+  const found = names.find((name) => !harmless.includes(name));
+  if (found === undefined) return;
+  throw new OperatorError(
+    "DATA_DIRECTORY_MISMATCH",
+    `The folder "${folder}" is not empty (it has "${found}"), and a restore overwrites nothing`,
+    { advice: "Name an empty folder with --base-dir, or move away what is in this one" },
+  );
+}
+
+function describePlan({ options }: Run<RestoreOptions>, plan: Plan): string {
+  const present = readPresent();
+  const asked = options.at && formatMoment(parseMoment(options.at, present), present.zone);
+  return [
+    `Restoring ${describeOrigin(plan, present)}`,
+    ...(asked ? [`You asked for ${asked}.`] : []),
+    `Data: ${plan.folder}`,
+    ...(plan.omitted.length === 0
+      ? []
+      : [`Settings that it leaves out: ${plan.omitted.join(", ")}`]),
+  ].join("\n");
+}
+
+async function restore(
+  run: Run<RestoreOptions>,
+  plan: Plan,
+  { settings, node }: { readonly settings: NodeSettings; readonly node: StetConfiguration["node"] },
+): Promise<0 | 1> {
+  const { folder } = plan;
+  const { replace } = run.options;
+  let isReady = false;
+  // Half a drill is of no use, and would make the next attempt fail.
+  const made = existsSync(folder) ? join(folder, node.folderName) : folder;
+  process.once("exit", () => {
+    if (!isReady && !replace) rmSync(made, { recursive: true, force: true, maxRetries: 5 });
+  });
+  const exitCode = await runRestoredNode(run, folder, {
+    ...settings,
+    defaults: replace ? {} : { "log-filter": "warn", "log-format": "compact" },
+    onReady: (ready) => {
+      isReady = true;
+      run.report({ ...plan, ...ready.addresses, isPaused: ready.isPaused() }, () =>
+        describeNext(run.options, ready),
+      );
+    },
+  });
+  if (!isReady) {
+    const cause = exitCode === 0 ? "was interrupted" : "has failed: the lines above say why";
+    const advice =
+      replace && existsSync(join(folder, node.folderName))
+        ? `Empty "${folder}" before you try again`
+        : "";
+    throw new OperatorError(exitCode === 0 ? "CANCELLED" : "REFUSED", `The restore ${cause}`, {
+      advice,
+    });
+  }
+  run.note(
+    `The node has stopped, and its data stays in ${folder}. ` +
+      (replace
+        ? '"stet server" with the same configuration and folder goes on with it.'
+        : "Delete that folder to throw the restored cluster away."),
+  );
+  return exitCode;
+}
+
+function describeNext({ replace }: RestoreOptions, node: ReadyNode): string {
+  const { addresses } = node;
+  // Also without --paused, if the original still works.
+  const paused = node.isPaused();
+  const admin = addresses.admin.replace(/\/$/, "");
+  const query = "SELECT status, count(*) FROM sys_invocation GROUP BY status";
+  const release = [
+    `  Let it work    stet cluster release --admin ${admin}`,
+    "                 From then on it calls the same deployments and systems as the original.",
+  ];
+  return [
+    `\nThe restored cluster is ready${paused ? ", and runs nothing" : ""}.\n`,
+    `  Console        ${admin}/ui/`,
+    `  SQL            stet sql --admin ${admin} "${query}"`,
+    `  Calls          ${addresses.ingress}`,
+    ...(replace ? ["  Other nodes    start them with empty folders: they join this one"] : []),
+    ...(paused ? release : []),
+    replace ? "  Stop it        Ctrl-C" : "  Throw it away  Ctrl-C, then delete its folder",
+  ].join("\n");
+}

@@ -1,0 +1,82 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import process from "node:process";
+import type { Command } from "commander";
+import type { RestoredBackup, RestoredContents } from "../../backups/api-types.ts";
+import { type Run, runs } from "../command.ts";
+import { OperatorError } from "../operator/operator-error.ts";
+import { type ChoiceOptions, choosingCommand } from "./backup-options.ts";
+import { describeContents, describeOrigin, formatSize } from "./describe-backups.ts";
+import { readPresent } from "./moments.ts";
+import { showProgress } from "./progress.ts";
+import { runRestoredNode } from "./restored-node.ts";
+import { settingsOf } from "./restored-settings.ts";
+
+const EXAMPLES = `
+Reads everything that a restore would read, and compares the checksums; it writes nothing there.
+The node of --start runs nothing, listens on free ports of 127.0.0.1, and keeps its data below
+TMPDIR until the command ends. Exit code 1 if the backup cannot be restored.
+
+Examples:
+  stet backup verify
+  stet backup verify before-upgrade --start
+  stet backup verify --at "10 minutes ago" --from s3://bucket/prefix`;
+
+export function verifyCommand(): Command {
+  const command = choosingCommand("verify", "read a backup completely, and check it")
+    .option("--start", "also restore it into a temporary node, and count what it holds")
+    .addHelpText("after", EXAMPLES);
+  return runs<ChoiceOptions & { readonly start?: true }>(command, async (run) => {
+    const { verifyRestorePoint, withRestorePoint } = await import("./backup-source.ts");
+    const show = showProgress(run);
+    const { origin, read } = await withRestorePoint(run, async (chosen, point) => {
+      run.show(`Verifying ${describeOrigin(chosen, readPresent())}`);
+      const reading = verifyRestorePoint(point, ({ bytes, totalBytes }) =>
+        show(`Reading: ${formatSize(bytes)} of ${formatSize(totalBytes)}`),
+      );
+      return { origin: chosen, read: await reading.finally(() => show("")) };
+    });
+    const { bytes, parts, rows, records } = read;
+    run.show(`Read ${formatSize(bytes)}: ${parts} parts, ${rows} rows, ${records} log records`);
+    const contents = run.options.start ? await startAndCount(run, origin) : undefined;
+    run.report({ ...origin, ...read, contents }, () =>
+      [...(contents ? [`\n${describeContents(contents)}\n`] : []), "The backup is intact."].join(
+        "\n",
+      ),
+    );
+  });
+}
+
+async function startAndCount(
+  run: Run<ChoiceOptions>,
+  origin: RestoredBackup,
+): Promise<RestoredContents> {
+  const folder = mkdtempSync(join(tmpdir(), "stet-verify-"));
+  // Also at a second Ctrl-C, which ends the process at once.
+  process.once("exit", () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
+  const wishes = { "base-dir": folder };
+  const { promise: stopped, resolve: stop } = Promise.withResolvers<void>();
+  let counting: Promise<RestoredContents> | undefined;
+  // The node stops at Ctrl-C by itself; what fails then says nothing about the backup.
+  let isInterrupted = false;
+  void run.environment.awaitInterrupt().happened.then(() => {
+    isInterrupted = true;
+  });
+  const exitCode = await runRestoredNode(run, folder, {
+    ...settingsOf({ purpose: "count", origin, isPaused: true, wishes }),
+    defaults: { "log-filter": "error", "log-format": "compact" },
+    stopped,
+    onReady: (node) => {
+      run.terminal.status("Counting");
+      counting = node.countContents();
+      void counting.catch(() => undefined).then(() => stop());
+    },
+  });
+  run.terminal.status("");
+  if (counting !== undefined && !isInterrupted) return await counting;
+  if (exitCode === 0) throw new OperatorError("CANCELLED", "Interrupted", { advice: "" });
+  throw new OperatorError("REFUSED", "The temporary node did not start from the backup", {
+    advice: "The lines above say why",
+  });
+}

@@ -1,0 +1,30 @@
+import { createScanner, type PartitionHost } from "#partition";
+import type { SchemaSnapshot } from "#schema";
+import type { RestoredContents } from "../backups/api-types.ts";
+
+/** Counts what a cluster holds. Reads the tables itself: SQL limits the rows of a query. */
+export async function countContents(
+  host: PartitionHost,
+  schema: SchemaSnapshot,
+): Promise<RestoredContents> {
+  await host.whenReady();
+  const scanner = createScanner(host);
+  const invocations: Record<string, number> = {};
+  for await (const page of scanner.invocations({})) {
+    for (const { status } of page) invocations[status] = (invocations[status] ?? 0) + 1;
+  }
+  return {
+    invocations,
+    stateKeys: await countRows(scanner.state({})),
+    promises: await countRows(scanner.promises({})),
+    schedules: await countRows(scanner.schedules({})),
+    services: schema.latestRevisions().length,
+    deployments: schema.document.deployments.length,
+  };
+}
+
+async function countRows(pages: AsyncIterable<readonly unknown[]>): Promise<number> {
+  let count = 0;
+  for await (const page of pages) count += page.length;
+  return count;
+}

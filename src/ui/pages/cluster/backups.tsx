@@ -1,0 +1,72 @@
+import type { ComponentChildren } from "preact";
+import type { ArchiveStatus, BackupFacts, BackupStatus } from "../../../backups/api-types.ts";
+import { counted, formatAge, formatBytes } from "../../model/format.ts";
+import { Ago, Time } from "../../parts/time.tsx";
+
+/** The last backup, the archive of the log, and what the cluster was restored from. */
+export function Backups({ backups, restoredFrom }: BackupFacts) {
+  return (
+    <>
+      <h2>Backups</h2>
+      {backups === undefined && (
+        <p class="soft">
+          This node makes none. They need <code>backup.destination</code> on every node.
+        </p>
+      )}
+      <dl class="facts">
+        {backups !== undefined && <Status {...backups} />}
+        {restoredFrom !== undefined && (
+          <Fact name="Restored from">
+            {restoredFrom.name} at {restoredFrom.location}, as of <Time at={restoredFrom.time} />
+          </Fact>
+        )}
+      </dl>
+    </>
+  );
+}
+
+function Fact({ name, children }: { readonly name: string; readonly children: ComponentChildren }) {
+  return (
+    <div>
+      <dt>{name}</dt>
+      <dd>{children}</dd>
+    </div>
+  );
+}
+
+function Status({ last, failure, running, archive, count, location, intervalMs }: BackupStatus) {
+  return (
+    <>
+      {failure !== undefined && (
+        <Fact name="Failed">
+          <Ago at={failure.time} />: {failure.name}
+        </Fact>
+      )}
+      {running !== undefined && (
+        <Fact name="Running">
+          {running.name}, {running.partitionsDone} of {counted(running.partitionCount, "partition")}
+        </Fact>
+      )}
+      {last !== undefined && (
+        <Fact name="Last backup">
+          <Ago at={last.time} />: {last.name}, {formatBytes(last.bytes)}
+        </Fact>
+      )}
+      <Fact name="Log archive">{archive === undefined ? "off" : <Archive {...archive} />}</Fact>
+      <Fact name="Kept">
+        {counted(count, "backup")} at {location}, made{" "}
+        {intervalMs === undefined ? "on request" : `every ${formatAge(intervalMs)}`}
+      </Fact>
+    </>
+  );
+}
+
+function Archive({ until, waitingSince }: ArchiveStatus) {
+  if (until === undefined) return <>nothing written yet</>;
+  if (waitingSince === undefined) return <>up to date</>;
+  return (
+    <>
+      has everything until <Time at={until} />
+    </>
+  );
+}

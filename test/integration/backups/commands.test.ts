@@ -1,0 +1,192 @@
+// The commands for backups, as processes, beside a production node that works all the time.
+import {
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { findFreePorts } from "#fixtures/free-ports";
+import { NodeProcess } from "#fixtures/node-process";
+import { startGreeter } from "#fixtures/sample/greeter";
+import { registerSample } from "#fixtures/sample/registration";
+import { StetProcess } from "#fixtures/stet-process";
+
+const folder = mkdtempSync(join(tmpdir(), "stet-backup-commands-"));
+const store = join(folder, "store");
+const temporary = join(folder, "tmp");
+const started: StetProcess[] = [];
+let production: NodeProcess;
+/** Between the second call and the third. */
+let moment: string;
+
+function start(...words: readonly string[]): StetProcess {
+  const environment = {
+    TMPDIR: temporary,
+    TZ: "Asia/Kolkata",
+    RESTATE_ADMIN_URL: production.admin,
+  };
+  started.push(new StetProcess(words, { folder, environment }));
+  return started.at(-1) as StetProcess;
+}
+
+async function stet(...words: readonly string[]) {
+  const command = start(...words);
+  const exitCode = await command.whenEnded();
+  return { exitCode, output: command.output };
+}
+
+async function get(url: string, request?: object) {
+  const headers = { "content-type": "application/json", accept: "application/json" };
+  const answer = await fetch(
+    url,
+    request && { method: "POST", headers, body: JSON.stringify(request) },
+  );
+  return { status: answer.status, text: await answer.text() };
+}
+
+async function count(key: string): Promise<void> {
+  const answer = await fetch(`${production.ingress}/Counter/${key}/add`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: "1",
+  });
+  expect(answer.status, await answer.text()).toBe(200);
+}
+
+/** Resolves with a moment of the archive that has everything which was answered so far. */
+async function whenArchived(): Promise<string> {
+  const now = new Date().toISOString();
+  const until = async (): Promise<string> => {
+    const { text } = await get(`${production.admin}/stet/cluster/backups.status`, {});
+    return JSON.parse(text).archive?.until ?? "";
+  };
+  // A change, so that there is another cut.
+  await fetch(`${production.ingress}/Counter/first/get`, { method: "POST" });
+  await expect.poll(async () => (await until()) > now, { timeout: 45_000 }).toBe(true);
+  return await until();
+}
+
+beforeAll(async () => {
+  mkdirSync(temporary);
+  const [port = 0] = await findFreePorts(1);
+  await startGreeter(port, () => {});
+  production = await NodeProcess.start({
+    settings: {
+      DEFAULT_NUM_PARTITIONS: "2",
+      STET_BACKUP__DESTINATION: `file://${store}`,
+      STET_BACKUP__CONTINUOUS: "true",
+      STET_BACKUP__ARCHIVE_INTERVAL: "100ms",
+    },
+  });
+  await registerSample(production.admin, port);
+  await production.whenSaid("Made a backup");
+  const { ingress, admin, node } = production;
+  writeFileSync(
+    join(folder, "production.toml"),
+    `node-name = "node-1"
+     cluster-name = "test"
+     base-dir = "${join(production.folder, "data")}"
+     bind-address = "${new URL(node).host}"
+     advertised-address = "${node}"
+     metadata-client.addresses = ["${node}"]
+     ingress.bind-address = "${new URL(ingress).host}"
+     admin.bind-address = "${new URL(admin).host}"
+     backup.destination = "file://${store}"`,
+  );
+});
+
+afterAll(async () => {
+  await Promise.all(started.map((command) => command.end("SIGKILL")));
+  await production?.dispose();
+  rmSync(folder, { recursive: true });
+});
+
+test("a backup is created, and shows in the list, the status, the health and the metrics", async () => {
+  await count("first");
+  // Small parts are no objects of their own.
+  await get(`${production.ingress}/Greeter/greet/send?delay=1h`, { name: "x".repeat(4_000) });
+
+  const created = await stet("backup", "create", "--name", "one");
+
+  expect(created).toEqual({ exitCode: 0, output: expect.stringMatching(/"one" has .* \+05:30/) });
+  await count("second");
+  moment = await whenArchived();
+  await count("third");
+  await whenArchived();
+  const [list, status] = await Promise.all([
+    stet("backup", "list", "--from", "store"),
+    stet("cluster", "status"),
+  ]);
+  expect(list.output).toMatch(/\none .*any moment\n {2}from /s);
+  expect(status.output).toContain('Last: "one"');
+  const health = JSON.parse((await get(`${production.node}/health`)).text);
+  expect(health).toMatchObject({ backup: { result: "succeeded" }, problems: [] });
+  expect((await get(`${production.node}/metrics`)).text).toMatch(/^stet_backup_retained\S* 2$/m);
+});
+
+test("verify --start counts what the backup holds, and leaves nothing behind", async () => {
+  const { exitCode, output } = await stet("backup", "verify", "one", "--start", "--json");
+
+  expect(exitCode, output).toBe(0);
+  expect(JSON.parse(output)).toMatchObject({
+    name: "one",
+    contents: { invocations: { completed: 1, scheduled: 1 }, stateKeys: 1, deployments: 1 },
+  });
+  expect(readdirSync(temporary).filter((name) => name.startsWith("stet-"))).toEqual([]);
+});
+
+test("a drill with production's configuration has the moment, runs nothing, and stays apart", async () => {
+  const drill = start("backup", "restore", "--at", moment, "--paused", "-c", "production.toml");
+  await drill.whenSaid("Throw it away");
+  const admin = /--admin (\S+)/.exec(drill.output)?.[1];
+  const ingress = /Calls +(http:\/\/[^/\s]+)/.exec(drill.output)?.[1];
+
+  const keys = await get(`${admin}/query`, { query: "SELECT service_key FROM state ORDER BY 1" });
+
+  expect(JSON.parse(keys.text).rows).toEqual([{ service_key: "first" }, { service_key: "second" }]);
+  expect((await get(`${ingress}/Counter/first/get`, {})).status).toBe(503);
+  const own = JSON.parse((await get(`${admin}/stet/cluster`)).text);
+  const original = JSON.parse((await get(`${production.admin}/stet/cluster`)).text);
+  expect(own.restoredFrom).toMatchObject({ name: "one", time: moment });
+  const restored = JSON.parse((await get(`${admin}/stet/cluster/cluster.restored`, {})).text);
+  expect(restored.backup).toEqual(own.restoredFrom);
+  expect(own.clusterFingerprint).not.toBe(original.clusterFingerprint);
+  expect(original).toMatchObject({ nodes: [{ generation: 1 }], problems: [] });
+  expect(await get(`${admin}/stet/cluster/backups.create`, {})).toMatchObject({
+    text: expect.stringContaining("backup.destination"),
+  });
+  expect(await drill.end()).toBe(0);
+  expect(readdirSync(join(store, "backups"))).toEqual([original.clusterFingerprint]);
+  expect(existsSync(/^Data: (.*)/m.exec(drill.output)?.[1] ?? "")).toBe(true);
+});
+
+test("a restore refuses production's folder, and does not run unpaused without a yes", async () => {
+  const [replacing, running] = await Promise.all([
+    stet("backup", "restore", "--replace", "--paused", "-c", "production.toml"),
+    stet("backup", "restore", "--base-dir", "unasked"),
+  ]);
+
+  expect(replacing).toEqual({ exitCode: 1, output: expect.stringContaining("is not empty") });
+  expect(running).toEqual({ exitCode: 2, output: expect.stringContaining("add --yes") });
+  expect(existsSync(join(folder, "unasked"))).toBe(false);
+});
+
+test("without a cluster, verify finds a damaged part, and a restore leaves no folder", async () => {
+  await production.end();
+  for (const part of globSync(join(store, "backups/*/parts/*/*"))) writeFileSync(part, "damaged");
+
+  const outcomes = await Promise.all([
+    stet("backup", "verify", "one", "--from", store),
+    stet("backup", "restore", "one", "--from", store, "--paused", "--base-dir", "damaged"),
+  ]);
+
+  const failure = { exitCode: 1, output: expect.stringContaining("its checksum is wrong") };
+  expect(outcomes).toEqual([failure, failure]);
+  expect(existsSync(join(folder, "damaged"))).toBe(false);
+});
