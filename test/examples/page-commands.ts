@@ -27,6 +27,10 @@ const ELSEWHERE: readonly (readonly [start: RegExp, runner: string])[] = [
   [/^stet subscriptions (seek|create kafka:)/, "test/kafka/consumer.test.ts"],
   [/stet subscriptions (create|describe|pause|resume|outbox-sql)\b/, OUTBOX],
   [/^(psql|GRANT) /, OUTBOX],
+  [
+    /^(stet backup |stet sql --admin \S+9170|rm -r stet-restore)/,
+    "test/integration/backups/commands.test.ts",
+  ],
   [/^stet connect/, "test/integration/deployments/dial-in.test.ts"],
 ];
 
