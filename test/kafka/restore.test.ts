@@ -159,8 +159,12 @@ test("each backup that was made while records arrived gets every record once", a
   await production.write(KEYS, 1);
   await production.expectAllIn(production.node);
 
-  for (const name of ["one-key", "busy", "later"]) {
-    const restored = await production.restore({ WORKER__SNAPSHOTS__RESTORE_BACKUP: name });
+  // The original has four partitions.
+  for (const [name, partitions] of Object.entries({ "one-key": "4", busy: "4", later: "3" })) {
+    const restored = await production.restore({
+      WORKER__SNAPSHOTS__RESTORE_BACKUP: name,
+      WORKER__SNAPSHOTS__RESTORE_PARTITIONS: partitions,
+    });
     await askAdmin(restored.admin, "POST /stet/cluster/cluster.release", {});
 
     await production.expectAllIn(restored);
