@@ -95,12 +95,18 @@ export class BackupNode {
     const { signal } = this.#closing;
     const { archiveIntervalMs } = settings;
     const tickMs = archiveIntervalMs === undefined ? SYNC_MS : Math.min(CUT_MS, archiveIntervalMs);
+    let isAnnounced = false;
     while (!signal.aborted) {
       const startMs = clock.monotonicMs();
       this.#work.hear(undefined, 0);
       const keeper = this.#keeper();
       const applied = keeper && (await this.#sync(keeper));
       if (applied !== undefined && keeper === this.#keeper()) keeper?.tick(applied);
+      if (keeper?.hasFolder === true && !isAnnounced) {
+        // The first regular beat comes too late for a restore right after this node's start.
+        isAnnounced = true;
+        this.#heartbeat.announce().catch(() => undefined);
+      }
       await pause(scheduler, Math.max(0, startMs + tickMs - clock.monotonicMs()), signal);
     }
   }

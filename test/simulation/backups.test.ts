@@ -55,6 +55,15 @@ describe("a backup", () => {
     expect(await countIn(bank, {})).toBe(15);
   });
 
+  test("has a sign of life beside it at once, so that a restored copy starts paused", async () => {
+    const bank = await start(ON_REQUEST);
+
+    await bank.backUp();
+
+    await bank.world.runUntil(() => keysOf(bank, "alive.json").length > 0, 3_000, "a sign of life");
+    expect(keysOf(bank, "alive.json")).toHaveLength(1);
+  });
+
   test("is begun again by the next keeper, under its name", async () => {
     const bank = await start(ON_REQUEST, { machines: 3 });
     await bank.transfer(5);
