@@ -36,6 +36,11 @@ const RUNS_AT_ONCE =
   "Without --paused the restored cluster works at once: it calls the deployments, and reads and " +
   "writes the other systems, that the backup names.";
 
+const REPLACING = [
+  '  Protect it     Backups have no tokens or certificates: "stet access init" creates new ones',
+  "  Other nodes    Start them with empty folders: they join this one",
+];
+
 export function restoreCommand(): Command {
   const command = withConfirmation(
     choosingCommand("restore", "start a new cluster from a backup, as of any moment"),
@@ -173,7 +178,7 @@ function describeNext({ replace }: RestoreOptions, node: ReadyNode): string {
     `  Console        ${admin}/ui/`,
     `  SQL            stet sql --admin ${admin} "${query}"`,
     `  Calls          ${addresses.ingress}`,
-    ...(replace ? ["  Other nodes    start them with empty folders: they join this one"] : []),
+    ...(replace ? REPLACING : []),
     ...(paused ? release : []),
     replace ? "  Stop it        Ctrl-C" : "  Throw it away  Ctrl-C, then delete its folder",
   ].join("\n");

@@ -43,6 +43,7 @@ export async function runRestoredNode(
     const age = formatAge(Math.round(environment.monotonicMs() - startedAtMs));
     show(`Restoring: ${formatSize(bytesIn(folder))} on disk after ${age}`);
   }, PROGRESS_MS);
+  let isReady = false;
   const endProgress = (): void => {
     clearInterval(timer);
     show("");
@@ -53,9 +54,11 @@ export async function runRestoredNode(
       configFile: options.configFile,
       writeLog: (line) => {
         show("");
-        terminal.note(line.trimEnd());
+        // Of a start that fails, operators need the reason, which the stack would bury.
+        terminal.note(isReady ? line.trimEnd() : line.replace(/\n.*/s, ""));
       },
       onReady: (node) => {
+        isReady = true;
         endProgress();
         request.onReady(node);
       },

@@ -52,17 +52,18 @@ async function startAndCount(
   run: Run<ChoiceOptions>,
   origin: RestoredBackup,
 ): Promise<RestoredContents> {
+  const { promise: stopped, resolve: stop } = Promise.withResolvers<void>();
+  // What fails after Ctrl-C says nothing about the backup.
+  let isInterrupted = false;
+  void run.environment.awaitInterrupt().happened.then(() => {
+    isInterrupted = true;
+    stop();
+  });
   const folder = mkdtempSync(join(tmpdir(), "stet-verify-"));
   // Also at a second Ctrl-C, which ends the process at once.
   process.once("exit", () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
   const wishes = { "base-dir": folder };
-  const { promise: stopped, resolve: stop } = Promise.withResolvers<void>();
   let counting: Promise<RestoredContents> | undefined;
-  // The node stops at Ctrl-C by itself; what fails then says nothing about the backup.
-  let isInterrupted = false;
-  void run.environment.awaitInterrupt().happened.then(() => {
-    isInterrupted = true;
-  });
   const exitCode = await runRestoredNode(run, folder, {
     ...settingsOf({ purpose: "count", origin, isPaused: true, wishes }),
     defaults: { "log-filter": "error", "log-format": "compact" },

@@ -141,6 +141,17 @@ test("verify --start counts what the backup holds, and leaves nothing behind", a
   expect(readdirSync(temporary).filter((name) => name.startsWith("stet-"))).toEqual([]);
 });
 
+test("verify --start leaves nothing behind after Ctrl-C either", async () => {
+  const command = start("backup", "verify", "--start");
+  await expect
+    .poll(() => readdirSync(temporary), { timeout: 45_000, interval: 5 })
+    .toContainEqual(expect.stringMatching(/^stet-verify-/));
+
+  await command.end();
+
+  expect(readdirSync(temporary).filter((name) => name.startsWith("stet-"))).toEqual([]);
+});
+
 test("a drill with production's configuration has the moment, runs nothing, and stays apart", async () => {
   const drill = start("backup", "restore", "--at", moment, "--paused", "-c", "production.toml");
   await drill.whenSaid("Throw it away");

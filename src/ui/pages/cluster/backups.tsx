@@ -62,11 +62,10 @@ function Status({ last, failure, running, archive, count, location, intervalMs }
 }
 
 function Archive({ until, waitingSince }: ArchiveStatus) {
-  if (until === undefined) return <>nothing written yet</>;
-  if (waitingSince === undefined) return <>up to date</>;
+  if (waitingSince === undefined) return <>{until ? "up to date" : "nothing written yet"}</>;
   return (
     <>
-      has everything until <Time at={until} />
+      lacks the changes since <Time at={waitingSince} />
     </>
   );
 }
