@@ -9,7 +9,7 @@ import type { DevRequest, LoneNode } from "./cli/dev-command.ts";
 import type { NewRequest } from "./cli/new-command.ts";
 import { printFailure } from "./cli/operator/speaker.ts";
 import { processTerminal } from "./cli/operator/terminal.ts";
-import type { ServerRequest } from "./cli/program.ts";
+import type { ProgramOptions, ServerRequest } from "./cli/program.ts";
 import { createProgram, runProgram } from "./cli/program.ts";
 import type { TestServerRequest } from "./cli/test-server-command.ts";
 import { BUILD } from "./version.ts";
@@ -28,7 +28,7 @@ const PLAIN_START = {
 /** Then the process is ended, as in `runServer`. */
 let hasRunNode = false;
 
-const program = createProgram({
+const options: ProgramOptions = {
   version: BUILD,
   runServer,
   connect,
@@ -57,8 +57,9 @@ const program = createProgram({
       return { happened, forget: () => void process.off("SIGINT", listener) };
     },
   },
-});
-void runProgram(program, process.argv.slice(2)).then(
+};
+const words = process.argv.slice(2);
+void runProgram(createProgram(options, words[0]), words).then(
   (exitCode) => {
     if (exitCode !== undefined) process.exitCode = exitCode;
   },

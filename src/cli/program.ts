@@ -38,8 +38,12 @@ export interface ProgramOptions {
   readonly operators: OperatorEnvironment;
 }
 
-/** Builds the `stet` command. Nothing heavy loads before a command runs. */
-export function createProgram(options: ProgramOptions): Command {
+/**
+ * Builds the `stet` command. Nothing heavy loads before a command runs.
+ *
+ * @param firstWord of the command line: a node starts without the commands that ask a cluster
+ */
+export function createProgram(options: ProgramOptions, firstWord?: string): Command {
   const program = new Program("stet", options.operators)
     .description("Durable execution server, compatible with Restate SDKs and clients.")
     .version(`stet ${options.version}`, "-V, --version", "print the version")
@@ -52,6 +56,7 @@ export function createProgram(options: ProgramOptions): Command {
   program.addCommand(createNewCommand(options.create));
   program.addCommand(createConnectCommand(options.connect));
   program.addCommand(createTestServerCommand(options.serveTests));
+  if (program.commands.some((command) => command.name() === firstWord)) return program;
   for (const command of createAdminCommands()) program.addCommand(command);
   for (const command of createOperatorCommands()) program.addCommand(command);
   program.addCommand(completionsCommands());

@@ -2,12 +2,15 @@ import { execFileSync } from "node:child_process";
 import { closeSync, constants, mkdtempSync, openSync, readSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { service, TerminalError } from "@restatedev/restate-sdk";
 import type { Scenario } from "../scenario.ts";
 
 /** Failures whose texts fill a pipe, and what a node keeps for it, several times over. */
 const FAILURES = 12;
 const TEXT_CHARACTERS = 250_000;
+/** A node logs five failures in ten seconds, and only counts the others. */
+const FAILURE_EVERY_MS = 750;
 
 const failing = service({
   name: "Failing",
@@ -61,7 +64,10 @@ export const scenario: Scenario = {
       const metrics = await (await fetch(`${node.node}/metrics`)).text();
       return /^stet_log_lines_dropped_total\{.*\} [1-9]/m.test(metrics);
     };
-    while (!(await hasDropped())) await stage.call(node, "Failing/fail/send");
+    while (!(await hasDropped())) {
+      await stage.call(node, "Failing/fail/send");
+      await sleep(FAILURE_EVERY_MS);
+    }
 
     const answer = await stage.call(node, "Failing/refuse");
     stage.check("calls are answered", answer.status === 500, answer);
@@ -73,7 +79,7 @@ export const scenario: Scenario = {
     let log = drain(pipe);
     while (!log.includes("Lines are missing here")) {
       log += drain(pipe);
-      await new Promise((resolve) => setTimeout(resolve, 10));
+      await sleep(10);
     }
     stage.check("warnings of the runtime are among the lines", log.includes("Careful"));
     const lines = log.split("\n").slice(0, -1);
