@@ -62,6 +62,7 @@ const words = process.argv.slice(2);
 void runProgram(createProgram(options, words[0]), words).then(
   (exitCode) => {
     if (exitCode !== undefined) process.exitCode = exitCode;
+    if (exitCode === 0) import.meta.keepCompiled?.("help");
   },
   // Node would print the line of the bundle in which it happened, which is the whole program.
   (error) => process.exit(printFailure(processTerminal(), error, false)),

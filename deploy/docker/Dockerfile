@@ -45,9 +45,9 @@ COPY --from=build /stet/.build/ui /opt/stet/.build/ui
 COPY deploy/docker/healthcheck.js /opt/stet/deploy/docker/
 RUN ln -s /opt/stet/src/cli/launcher.js /usr/local/bin/stet \
   && ln -s /opt/stet/node_modules/node-linux/bin/node /usr/local/bin/node
-# The first node keeps what it has compiled, which spares every start half of its work.
+# The first node and command keep what they have compiled, which spares each start half its work.
 RUN timeout 30 stet server --base-dir /tmp/first --listen-mode unix > /tmp/first.log; \
-  rm -r /tmp/first /tmp/first.log && ls /opt/stet/.build/compiled-*
+  rm -r /tmp/first /tmp/first.log && ls /opt/stet/.build/compiled-* && stet --version
 
 USER 1000:1000
 WORKDIR /opt/stet

@@ -31,8 +31,9 @@ export async function layOut(folder: string, architecture: Architecture): Promis
   cpSync(join(modules, binary), join(folder, "node_modules", binary));
   // Only a processor of the same kind can compile for it.
   if (architecture === process.arch) {
-    const compiled = await compileAhead();
-    cpSync(compiled, join(folder, ".build", basename(compiled)));
+    for (const compiled of await compileAhead()) {
+      cpSync(compiled, join(folder, ".build", basename(compiled)));
+    }
   }
 }
 

@@ -3,8 +3,8 @@
 //
 // What was compiled lies beside the build, for the Node that did it. It counts only for the very
 // text that it was made of; V8 itself refuses what was made under other flags. Whoever may not
-// write there compiles with each start. Nodes and commands use different parts of the code: the
-// first run of each kind adds its own.
+// write there compiles with each start. Nodes have one file, and commands a smaller one, which is
+// faster to load. The first run of each kind adds to its file what it has compiled.
 const fs = process.getBuiltinModule("node:fs");
 const { createRequire } = process.getBuiltinModule("node:module");
 const { Script } = process.getBuiltinModule("node:vm");
@@ -12,10 +12,12 @@ const { crc32 } = process.getBuiltinModule("node:zlib");
 
 /** Checksums of the code and of what was compiled of it, and a bit for each kind of run in it. */
 const HEADER_BYTES = 16;
-const KINDS = ["node", "command", "node-port-command"];
+const isNode = ["server", "dev", "test-server"].includes(process.argv[2]);
+const KINDS = isNode ? ["node"] : ["help", "command", "node-port-command"];
 
 const filename = `${import.meta.dirname}/stet-code.mjs`;
-const compiledFile = `${import.meta.dirname}/compiled-${process.version}-${process.arch}`;
+const name = isNode ? "compiled" : "compiled-commands";
+const compiledFile = `${import.meta.dirname}/${name}-${process.version}-${process.arch}`;
 
 const code = fs.readFileSync(filename);
 const codeSum = crc32(code);
@@ -42,7 +44,7 @@ function readCompiled() {
 /** Keeps what has been compiled so far for the next start, unless a run of this kind has. */
 function keepCompiled(kind) {
   const kinds = keptKinds | (1 << KINDS.indexOf(kind));
-  if (kinds === keptKinds) return;
+  if (!KINDS.includes(kind) || kinds === keptKinds) return;
   keptKinds = kinds;
   const unfinished = `${compiledFile}.${process.pid}`;
   try {

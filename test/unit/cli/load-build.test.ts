@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { beforeEach, expect, onTestFinished, test } from "vitest";
 
 const LOADER = join(import.meta.dirname, "..", "..", "..", "src", "cli", "load-build.js");
 const COMPILED = `compiled-${process.version}-${process.arch}`;
@@ -23,7 +23,7 @@ function build(word: string): void {
     const stamp = () => readdirSync(__folder).filter((name) => name.startsWith("compiled-"))
       .map((name) => statSync(__folder + "/" + name).ino).join();
     const before = stamp();
-    keepCompiled(process.env.KIND ?? "node");
+    keepCompiled(process.argv[3]);
     console.log("${word}", before === stamp() ? "compiled" : "anew");
   })`;
   const text = code.replaceAll("__folder", JSON.stringify(folder));
@@ -31,7 +31,11 @@ function build(word: string): void {
 }
 
 function run(...flags: readonly string[]): string {
-  const words = [...flags, join(folder, "stet.mjs")];
+  return runAs(flags, "server", "node");
+}
+
+function runAs(flags: readonly string[], command: string, kind: string): string {
+  const words = [...flags, join(folder, "stet.mjs"), command, kind];
   return execFileSync(process.execPath, words, { encoding: "utf8" }).trim();
 }
 
@@ -45,16 +49,14 @@ test("what was compiled is used again, until the build or the flags are others",
   expect(run("--max-inlined-bytecode-size=920")).toBe("two anew");
 });
 
-test("the first run of each kind adds what it has compiled", () => {
-  onTestFinished(() => void vi.unstubAllEnvs());
-  const kinds = ["command", "node", "command", "node-port-command", "node", "node-port-command"];
+test("the first command of each kind adds what it has compiled, to a file without nodes", () => {
+  const kinds = ["command", "node-port-command", "command", "node"];
 
-  const runs = kinds.map((kind) => {
-    vi.stubEnv("KIND", kind);
-    return run().replace("one ", "");
-  });
+  const runs = kinds.map((kind) => runAs([], "nodes", kind).replace("one ", ""));
 
-  expect(runs).toEqual(["anew", "anew", "compiled", "anew", "compiled", "compiled"]);
+  expect(runs).toEqual(["anew", "anew", "compiled", "compiled"]);
+  expect(run()).toBe("one anew");
+  expect(runAs([], "nodes", "node-port-command")).toBe("one compiled");
 });
 
 test("what is damaged or cut is compiled again", () => {
