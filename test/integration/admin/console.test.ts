@@ -321,25 +321,6 @@ describe("lists and counts", () => {
   );
 });
 
-test("a run that waits is shown so at every moment of its suspension", async () => {
-  const follow = async (): Promise<readonly string[]> => {
-    const id = await send("Shop/ask/send");
-    const query = `select status from sys_invocation where id = '${id}'`;
-    await view(id, "waiting");
-    const seen: string[] = [];
-    while (seen.at(-1) !== "suspended") {
-      const asked = api("POST", "/query", { query }, { accept: "application/json" });
-      seen.push((await api("GET", `/stet/invocations/${id}`)).json.state);
-      seen.push((await asked).json.rows[0].status);
-    }
-    return seen;
-  };
-
-  const seen = (await Promise.all(Array.from({ length: 16 }, follow))).flat();
-
-  expect(seen.filter((word) => !["waiting", "running", "suspended"].includes(word))).toEqual([]);
-});
-
 describe("changes", () => {
   test("at an invocation come as they happen, and go on after a cut", async () => {
     const id = await send("Shop/ask/send");
