@@ -21,6 +21,8 @@ export interface RocksDbOptions {
   readonly writeBufferBytes?: number;
   /** Threads for flush and compaction. Default 2. */
   readonly backgroundJobsMax?: number;
+  /** Large values get files of their own: less compaction, but slow snapshots. Default true. */
+  readonly separatesLargeValues?: boolean;
   /** Called once, when a write failed for another reason: no later write is taken. */
   onFailure?(error: Error): void;
   /** Called when writes begin to wait for space on the disk, and when they go on. */
@@ -119,7 +121,7 @@ export async function openRocksDbEngine(
     maxBackgroundJobs: options.backgroundJobsMax ?? BACKGROUND_JOBS_MAX,
     enableStatistics: true,
     statsLevel: STATISTICS_EXCEPT_DETAILED_TIMERS,
-    enableBlobFiles: true,
+    enableBlobFiles: options.separatesLargeValues ?? true,
     minBlobSize: LARGE_VALUE_BYTES,
     blobFileSize: LARGE_VALUES_FILE_BYTES,
   });

@@ -11,24 +11,24 @@ export function resized(
   partitionCount: number,
   options: NodeSnapshotsOptions,
 ): ClusterSeed {
-  const { clock, logger, signal } = options;
-  const openScratch = (name: string) => open(name, options);
-  return resizeSeed(seed, { partitionCount, openScratch, clock, logger, signal });
-}
-
-async function open(name: string, options: NodeSnapshotsOptions): Promise<Scratch> {
-  const { configuration, world, logger } = options;
+  const { configuration, world, clock, logger, signal } = options;
   const { scratch } = world;
-  const folder = join(scratchFolderOf(configuration), name);
+  const root = scratchFolderOf(configuration);
   const onFull = (isFull: boolean): void => {
-    if (isFull) logger.error("The restore waits for space on its disk", { folder });
+    if (isFull) logger.error("The restore waits for space on its disk", { folder: root });
   };
-  const engine = (await scratch?.openEngine(folder, { onFull })) ?? new MemoryEngine();
-  return {
-    engine,
-    async discard() {
+  let openCount = 0;
+  const openScratch = async (name: string): Promise<Scratch> => {
+    const folder = join(root, name);
+    // Each row is written once, and read once from a snapshot.
+    const settings = { onFull, separatesLargeValues: false };
+    const engine = (await scratch?.openEngine(folder, settings)) ?? new MemoryEngine();
+    openCount++;
+    const discard = async (): Promise<void> => {
       await engine.close();
-      scratch?.remove(folder);
-    },
+      scratch?.remove(--openCount === 0 ? root : folder);
+    };
+    return { engine, discard };
   };
+  return resizeSeed(seed, { partitionCount, openScratch, clock, logger, signal });
 }

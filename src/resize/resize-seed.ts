@@ -52,6 +52,7 @@ export function resizeSeed(seed: ClusterSeed, options: ResizeOptions): ClusterSe
       image = await PartitionImage.take(engine, partitionId);
       yield* image.chunks();
       isLast = --unread === 0;
+      options.logger.info("Wrote a new partition", { partition: partitionId, partitionCount });
     } finally {
       await image?.close();
       if (isLast) await discard();
