@@ -50,7 +50,7 @@ export async function joinCluster(options: NodeOptions, parts: ClusterParts): Pr
   }
 }
 
-/** Where a restore keeps its temporary engines. */
+/** Where a restore keeps its temporary files. */
 export function scratchFolderOf({ node }: NodeOptions["configuration"]): string {
   return join(node.baseFolder, node.folderName, "resize");
 }

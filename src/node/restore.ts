@@ -5,13 +5,14 @@ import { hasCode, ServerError } from "#errors";
 import { verifyImage } from "#partition-store";
 import { backupSeed, chooseRestorePoint, type RestorePoint } from "../backups/index.ts";
 import { findLatest, isStillWorking, type ObjectStore, readSeed } from "../snapshots/index.ts";
+import { scratchFolderOf } from "./join-cluster.ts";
 import { openStore } from "./object-stores.ts";
 import { pauseDocument } from "./pause.ts";
 import { seedAfterLoss } from "./seed-after-loss.ts";
 import type { NodeSnapshotsOptions } from "./snapshots.ts";
 
-/** In the data directory. */
-const SPOOL_FOLDER = "restore-spool";
+/** Among the temporary files of the node; other nodes may have the same base folder. */
+const SPOOL_FOLDER = "spool";
 
 export class NodeRestore {
   readonly #options: NodeSnapshotsOptions;
@@ -88,7 +89,7 @@ export class NodeRestore {
       );
     }
     const seed = backupSeed(point, {
-      spoolFolder: join(configuration.node.baseFolder, SPOOL_FOLDER),
+      spoolFolder: join(scratchFolderOf(configuration), SPOOL_FOLDER),
       addedDocuments: await this.#pause(point.store),
       logger,
     });
