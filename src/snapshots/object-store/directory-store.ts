@@ -57,10 +57,8 @@ export class DirectoryStore implements ObjectStore {
     return this.#guard("list", prefix, async () => {
       const entries: ObjectEntry[] = [];
       const top = folder === "" ? this.#root : this.#pathOf(folder.slice(0, -1));
-      await collect(top, folder, entries);
-      return entries
-        .filter(({ key }) => key.startsWith(prefix))
-        .sort((left, right) => (left.key < right.key ? -1 : 1));
+      await collect(top, { folder, prefix }, entries);
+      return entries.sort((left, right) => (left.key < right.key ? -1 : 1));
     });
   }
 
@@ -124,14 +122,21 @@ export class DirectoryStore implements ObjectStore {
   }
 }
 
-async function collect(path: string, prefix: string, entries: ObjectEntry[]): Promise<void> {
+/** Adds the objects whose keys begin with `prefix`; `folder` is the start of the keys at `path`. */
+async function collect(
+  path: string,
+  { folder, prefix }: { readonly folder: string; readonly prefix: string },
+  entries: ObjectEntry[],
+): Promise<void> {
   const names = await readdir(path, { withFileTypes: true }).catch(emptyIfMissing);
   for (const name of names) {
-    // Drafts and locks.
-    if (name.name.startsWith(".")) continue;
+    const key = folder + name.name;
+    // Drafts and locks begin with a dot.
+    if (name.name.startsWith(".") || !key.startsWith(prefix)) continue;
     const inner = join(path, name.name);
-    if (name.isDirectory()) await collect(inner, `${prefix}${name.name}/`, entries);
-    else entries.push({ key: prefix + name.name, bytes: (await stat(inner)).size });
+    if (name.isDirectory()) await collect(inner, { folder: `${key}/`, prefix }, entries);
+    // It may have been deleted meanwhile.
+    else await stat(inner).then(({ size }) => entries.push({ key, bytes: size }), emptyIfMissing);
     if (entries.length > LISTED_OBJECTS_MAX) throw new Error("there are too many objects");
   }
 }

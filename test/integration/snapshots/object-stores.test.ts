@@ -173,6 +173,18 @@ describe.each([
 });
 
 describe("a directory", () => {
+  test("lists what stays while other objects are deleted", async () => {
+    const store = open({ destination: `file://${folder}` });
+    const keys = Array.from({ length: 300 }, (_, number) => `parts/old-${number}`);
+    mkdirSync(join(folder, "parts"));
+    for (const key of ["parts/kept", ...keys]) writeFileSync(join(folder, key), "");
+
+    const listing = store.list("parts/");
+    const [listed] = await Promise.all([listing, ...keys.map((key) => store.delete(key))]);
+
+    expect(listed).toContainEqual({ key: "parts/kept", bytes: 0 });
+  });
+
   test.runIf(process.platform === "linux")(
     "refuses a folder that cannot be made in its parent",
     async () => {
