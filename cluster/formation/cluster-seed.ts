@@ -37,12 +37,13 @@ const REPLACEMENTS_MAX = 300;
  * Gets ready what the cluster that is created here starts with. Once this node has a cluster, that
  * is gone on with, whether or not it is asked for again; before, what is asked for now counts.
  *
- * @param hasStarted tells whether a cluster has started from that origin: then nothing is staged
+ * @param findOrigins tells what the clusters of other nodes have started from. Nothing is staged if
+ *        that is the seed, or if there is such a cluster and the seed cannot be found any more.
  */
 export async function stageSeed(
   options: ClusterOptions,
   directory: DataDirectory,
-  hasStarted: (origin: string) => Promise<boolean>,
+  findOrigins: () => Promise<readonly string[]>,
 ): Promise<StagedSeed | undefined> {
   const known = directory.readText(SEED_NAME);
   const staged =
@@ -55,8 +56,13 @@ export async function stageSeed(
   }
   if (staged === undefined && options.seed === undefined) return undefined;
   const staging = discardSeed(options, directory);
-  const seed = await options.seed?.();
-  if (seed === undefined || (await hasStarted(seed.origin))) return undefined;
+  const seed = await options.seed?.().catch(async (error: unknown) => {
+    // Settings outlive their restore: the place has more backups by now, or none.
+    if ((await findOrigins()).length === 0) throw error;
+    options.logger.warn("Nothing is restored: this node joins the restored cluster", { error });
+    return undefined;
+  });
+  if (seed === undefined || (await findOrigins()).includes(seed.origin)) return undefined;
   return stageImages(seed, staging, directory);
 }
 

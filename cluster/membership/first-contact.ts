@@ -104,12 +104,11 @@ async function introduce(
   }
 }
 
-/** Whether a node at one of these addresses belongs to a cluster that has started from there. */
-export async function hasStartedFrom(
-  origin: string,
+/** What the clusters of the nodes at these addresses have started from, if they were restored. */
+export async function findSeedOrigins(
   calls: AddressCalls,
   addresses: readonly string[],
-): Promise<boolean> {
+): Promise<readonly string[]> {
   const introduction: Introduction = { isFounding: false };
   const payload = encodeJson(introduction);
   const origins = addresses.map(async (address) => {
@@ -118,7 +117,7 @@ export async function hasStartedFrom(
     return decodeJson<IntroductionReply>(answer).seedOrigin;
   });
   const heard = await Promise.allSettled(origins);
-  return heard.some((reply) => reply.status === "fulfilled" && reply.value === origin);
+  return heard.flatMap((reply) => (reply.status === "fulfilled" ? (reply.value ?? []) : []));
 }
 
 async function askToJoin(

@@ -9,7 +9,7 @@ import { stageSeed } from "../formation/cluster-seed.ts";
 import { DataDirectory } from "../membership/data-directory.ts";
 import { openDirectoryFiles } from "../membership/directory-files.ts";
 import {
-  hasStartedFrom,
+  findSeedOrigins,
   INTRODUCE_SERVICE,
   JOIN_SERVICE,
   PROVISION_SERVICE,
@@ -45,8 +45,8 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     });
     cleanup.push(() => transport.close());
     // Others hear meanwhile that this node is about to create the cluster.
-    const staging = stageSeed(options, directory, (origin) =>
-      hasStartedFrom(origin, transport, otherSeeds(options)),
+    const staging = stageSeed(options, directory, () =>
+      findSeedOrigins(transport, otherSeeds(options)),
     );
     const bootstrap = new Bootstrap(options, directory, { transport, seed: staging });
     transport.register(PROVISION_SERVICE, (payload) => bootstrap.provision(payload));
