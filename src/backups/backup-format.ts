@@ -102,9 +102,14 @@ export function manifestKey(id: number): string {
   return `${MANIFESTS_FOLDER}/${id}.json`;
 }
 
-/** Start of the keys of the parts of a partition, or of those that one backup has written. */
-export function partsPrefix(partitionId: number | "documents", id?: number): string {
-  return `parts/${partitionId}/${id === undefined ? "" : `${id}-`}`;
+/** Start of the keys of the parts of a partition that one backup has written. */
+export function partsPrefix(partitionId: number | "documents", id: number): string {
+  return `parts/${partitionId}/${id}-`;
+}
+
+/** The `partsPrefix` that a key begins with. */
+export function prefixOfPart(key: string): string {
+  return key.slice(0, key.lastIndexOf("-") + 1);
 }
 
 /** Start of the keys of a segment and its parts. Keys sort as the segments do. */

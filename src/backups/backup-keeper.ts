@@ -3,7 +3,7 @@ import { allows } from "#records/formats";
 import { pause } from "../pause.ts";
 import { requireConditionalWrites } from "../snapshots/index.ts";
 import type { BackupFailure, BackupStatus, RunningBackup } from "./api-types.ts";
-import { type Catalog, isoTime } from "./backup-format.ts";
+import { type Catalog, type CatalogEntry, isoTime } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
 import { CatalogEditor } from "./catalog.ts";
 import { Cutter, requireCuts } from "./cutter.ts";
@@ -29,6 +29,7 @@ const FAILURE_PAUSE_MS = 60_000;
  */
 export class BackupKeeper {
   readonly #host: BackupHost;
+  readonly #announce: () => Promise<void>;
   readonly #editor: CatalogEditor;
   readonly #cutter: Cutter;
   readonly #keys: KeyCopy;
@@ -47,8 +48,10 @@ export class BackupKeeper {
   /** Nodes that have said that they know nothing of backups. */
   strangers: readonly number[] = [];
 
-  constructor(host: BackupHost) {
+  /** @param announce notes in the store that the cluster works, so that a restored copy waits */
+  constructor(host: BackupHost, announce: () => Promise<void>) {
     this.#host = host;
+    this.#announce = announce;
     this.#editor = new CatalogEditor(host.store, host.origin, host.scheduler);
     this.#cutter = new Cutter(host);
     this.#keys = new KeyCopy(host.store, host.cluster.metadata);
@@ -106,6 +109,7 @@ export class BackupKeeper {
     await this.#loading;
     if (this.#isLoaded) return;
     [this.#isLoaded, this.#failure] = [true, undefined];
+    if (this.hasFolder) void this.#announce();
     const { running } = this.#editor.catalog;
     if (running !== undefined) this.#begin(running).catch(() => undefined);
   }
@@ -188,13 +192,19 @@ export class BackupKeeper {
 
   async #run(order: Order, claimed: Catalog): Promise<void> {
     const { signal } = this.#closing;
+    await this.#announce();
     for (let attempt = 1; !signal.aborted; attempt++) {
       try {
         await this.#attempt(order, attempt === 1 ? claimed : await this.#claim(order));
         break;
       } catch (error) {
-        const hasLanded = this.#editor.catalog.backups.at(-1)?.summary.name === order.name;
-        if (hasLanded) break;
+        // The answer to the last write may be all that was lost.
+        await this.#editor.load().catch(() => undefined);
+        const last = this.#editor.catalog.backups.at(-1);
+        if (last?.summary.name === order.name) {
+          this.#succeed(last);
+          break;
+        }
         if (attempt < ATTEMPTS_MAX) await pause(this.#host.scheduler, ATTEMPT_PAUSE_MS, signal);
         else {
           await this.#giveUp(order, error);
@@ -220,7 +230,7 @@ export class BackupKeeper {
   }
 
   async #attempt({ name, isFull }: Order, { lastId: id, backups }: Catalog): Promise<void> {
-    const { clock, logger, settings } = this.#host;
+    const { clock, settings } = this.#host;
     const parentId = isFull ? undefined : backups.at(-1)?.id;
     const ended = new AbortController();
     const started = { ...(this.#running as RunningBackup), partitionsDone: 0, bytes: 0 };
@@ -247,12 +257,16 @@ export class BackupKeeper {
         const added = { ...catalog, backups, running: undefined, failure: undefined };
         return withoutExpired(added, settings, clock.nowMs());
       });
-      [this.#failure, this.#pausedUntilMs] = [undefined, 0];
-      logger.info("Made a backup", { ...entry.summary });
+      this.#succeed(entry);
     } finally {
       ended.abort();
       [this.#runningId, this.#endedId] = [undefined, id];
     }
+  }
+
+  #succeed({ summary }: CatalogEntry): void {
+    [this.#failure, this.#pausedUntilMs] = [undefined, 0];
+    this.#host.logger.info("Made a backup", { ...summary });
   }
 
   async #giveUp({ name }: Order, error: unknown): Promise<void> {

@@ -48,7 +48,9 @@ export class BackupNode {
     this.#heartbeat = new Heartbeat({
       ...host,
       folder: async () => host.store,
-      isWriting: () => this.#keeping?.keeper.hasFolder === true,
+      // A node that stops has handed its leadership over, unless it is the last one.
+      isWriting: () =>
+        this.#leadingTerm() !== undefined && this.#keeping?.keeper.hasFolder === true,
     });
     this.#answerAsKeeper();
     this.#answerOperators();
@@ -114,13 +116,19 @@ export class BackupNode {
   /** Undefined unless this node is the keeper now. */
   #keeper(): BackupKeeper | undefined {
     if (this.#closing.signal.aborted) return undefined;
-    const processor = this.#host.partitions.processor(KEEPER_PARTITION);
-    const term = processor?.isLeader === true ? processor.log.term : undefined;
+    const term = this.#leadingTerm();
     if (term !== this.#keeping?.term) {
       this.#keeping?.keeper.close();
-      this.#keeping = term === undefined ? term : { term, keeper: new BackupKeeper(this.#host) };
+      const announce = () => this.#heartbeat.beatNow();
+      this.#keeping =
+        term === undefined ? term : { term, keeper: new BackupKeeper(this.#host, announce) };
     }
     return this.#keeping?.keeper;
+  }
+
+  #leadingTerm(): number | undefined {
+    const processor = this.#host.partitions.processor(KEEPER_PARTITION);
+    return processor?.isLeader === true ? processor.log.term : undefined;
   }
 
   /** Tells all nodes the news; resolves with the highest applied index of each partition. */

@@ -9,6 +9,7 @@ import {
   manifestKey,
   type Part,
   partsPrefix,
+  prefixOfPart,
 } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
 import { findManifest } from "./catalog.ts";
@@ -65,8 +66,8 @@ export async function makeBackup(host: BackupHost, order: BackupOrder): Promise<
       async ([nodeId, own]) => {
         for (const partitionId of own) {
           const partition = partitions[partitionId] as Manifest["partitions"][number];
-          const known = await stored(host, partitionId, parent?.partitions[partitionId]?.image);
-          const request: ImageRequest = { id, partitionId, known };
+          const known = await stored(host, parent?.partitions[partitionId]?.image);
+          const request: ImageRequest = { id, partitionId, index: partition.index, known };
           const target = { nodeId, service: IMAGE_SERVICE };
           const { signal } = order;
           const answer = await cluster.calls.call(target, encodeJson(request), { signal });
@@ -78,7 +79,7 @@ export async function makeBackup(host: BackupHost, order: BackupOrder): Promise<
   );
   await forAll(partitions.entries(), LISTINGS_AT_ONCE, async ([id, { image, records }]) => {
     const parts = [...image, ...records];
-    if ((await stored(host, id, parts)).length === keysOf(parts).length) return;
+    if ((await stored(host, parts)).length === keysOf(parts).length) return;
     throw new Error(
       `What node ${images[id]?.nodeId} has written is not in ${store.location} as this node sees ` +
         "it. All nodes need the same backup.destination, and a folder has to be shared",
@@ -109,13 +110,11 @@ export function partsOf({ partitions, documents }: Pick<Manifest, "partitions" |
 }
 
 /** Those of the parts of a partition that are objects in the store, with the right size. */
-async function stored(
-  { store }: BackupHost,
-  partitionId: number,
-  parts: readonly Part[] = [],
-): Promise<Part[]> {
-  if (keysOf(parts).length === 0) return [];
-  const objects = await store.list(partsPrefix(partitionId));
-  const sizes = new Map(objects.map(({ key, bytes }) => [key, bytes]));
+async function stored({ store }: BackupHost, parts: readonly Part[] = []): Promise<Part[]> {
+  const sizes = new Map<string, number>();
+  // Writer by writer: all backups together may have more parts than one listing can.
+  await forAll(new Set(keysOf(parts).map(prefixOfPart)), LISTINGS_AT_ONCE, async (prefix) => {
+    for (const { key, bytes } of await store.list(prefix)) sizes.set(key, bytes);
+  });
   return parts.filter((part) => "key" in part && sizes.get(part.key) === part.bytes);
 }

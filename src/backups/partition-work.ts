@@ -66,6 +66,8 @@ interface RecordsRequest {
 export interface ImageRequest {
   readonly id: number;
   readonly partitionId: number;
+  /** That `OPEN` has told. If it was asked twice, the node may have a later image by now. */
+  readonly index: number;
   readonly known: readonly Part[];
 }
 
@@ -166,10 +168,13 @@ export class PartitionWork {
     return { nodeId: this.#host.cluster.membership.self.nodeId, index: image.index, term };
   }
 
-  async #write({ id, partitionId, known }: ImageRequest, signal: AbortSignal): Promise<Part[]> {
+  async #write(request: ImageRequest, signal: AbortSignal): Promise<Part[]> {
+    const { id, partitionId, index, known } = request;
     const { store, scheduler, busyShare } = this.#host;
     const open = this.#images.get(partitionId);
-    if (open?.id !== id) throw new Error(`The image of partition ${partitionId} is gone`);
+    if (open?.id !== id || open.image.index !== index) {
+      throw new Error(`The image of partition ${partitionId} is gone`);
+    }
     this.#images.delete(partitionId);
     const prefix = partsPrefix(partitionId, id);
     const writer = new PartWriter({ store, prefix, known, inlineBytesMax: IMAGE_INLINE_BYTES });

@@ -23,13 +23,16 @@ const DELETES_AT_ONCE = 8;
 /** The catalog without the backups that need not be kept. */
 export function withoutExpired(
   catalog: Catalog,
-  { keptCount, keptMs }: BackupSettings,
+  { keptCount, keptMs, archiveIntervalMs }: BackupSettings,
   nowMs: number,
 ): Catalog {
   const { backups } = catalog;
   const isOld = ({ summary }: CatalogEntry) => Date.parse(summary.time) <= nowMs - (keptMs ?? 0);
-  // The newest old one stays: the period begins with it.
-  const byAge = keptMs === undefined ? backups.length : backups.findLastIndex(isOld);
+  // The newest old one stays: the period begins with it. If it has no place in the archive, the
+  // moments after it are reached from the last one that has.
+  const isBase = (entry: CatalogEntry) => isOld(entry) && entry.log !== undefined;
+  const begins = archiveIntervalMs !== undefined && backups.some(isBase) ? isBase : isOld;
+  const byAge = keptMs === undefined ? backups.length : backups.findLastIndex(begins);
   const count = Math.min(backups.length - keptCount, byAge);
   return without(catalog, backups.slice(0, Math.max(0, count, backups.length - BACKUPS_MAX)));
 }

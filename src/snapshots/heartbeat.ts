@@ -45,6 +45,14 @@ export class Heartbeat {
     if (!this.#hasBeaten) await this.#beat();
   }
 
+  /** Says so now, also if this node has before: the next beat may be far off. */
+  beatNow(): Promise<void> {
+    const beat = () => (this.#isClosed ? undefined : this.#beat());
+    // Exports tell what is wrong with the store.
+    this.#beating = this.#beating.then(beat).catch(() => undefined);
+    return this.#beating;
+  }
+
   /** Ends it; where no other node goes on, it says that the cluster has stopped. */
   async close(): Promise<void> {
     this.#isClosed = true;
@@ -62,10 +70,8 @@ export class Heartbeat {
   #schedule(delayMs: number): void {
     if (this.#isClosed) return;
     this.#timer = this.#options.scheduler.after(delayMs, () => {
-      // Exports tell what is wrong with the store.
-      const beat = this.#options.isWriting() ? this.#beat() : Promise.resolve();
-      this.#beating = beat.catch(() => undefined);
-      void this.#beating.then(() => this.#schedule(BEAT_MS));
+      const beat = this.#options.isWriting() ? this.beatNow() : Promise.resolve();
+      void beat.then(() => this.#schedule(BEAT_MS));
     });
   }
 
