@@ -13,7 +13,8 @@ export const LOG_FOLDER = "log";
 
 const VERSION = 1;
 const FILE_BYTES_MAX = 256 * 1024 * 1024;
-const SEGMENTS_PER_FOLDER = 256;
+/** A folder is listed whole, and each partition may add objects to each of its segments. */
+const SEGMENTS_PER_FOLDER = 100;
 
 const count = z.number().int().nonnegative();
 
