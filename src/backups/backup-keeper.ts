@@ -22,6 +22,8 @@ const ATTEMPTS_MAX = 5;
 const ATTEMPT_PAUSE_MS = 2_000;
 /** Time after a failure before the keeper begins the next backup by itself. */
 const FAILURE_PAUSE_MS = 60_000;
+/** Attempts may each write all data: after those the pause doubles, up to this or the interval. */
+const FAILURE_PAUSE_MS_MAX = 3_600_000;
 
 /**
  * Makes and removes the backups of the cluster, and archives its log. The node that leads partition
@@ -44,6 +46,8 @@ export class BackupKeeper {
   #endedId = 0;
   #failure: BackupFailure | undefined;
   #pausedUntilMs = 0;
+  /** Backups that were given up since the last one that has succeeded. */
+  #givenUp = 0;
   #cleaning: Promise<void> = Promise.resolve();
   /** Nodes that have said that they know nothing of backups. */
   strangers: readonly number[] = [];
@@ -248,7 +252,12 @@ export class BackupKeeper {
           started.partitionsDone++;
           started.bytes += bytes;
         },
+      }).catch(async (error: unknown) => {
+        ended.abort();
+        await this.#discard(id);
+        throw error;
       });
+      this.#givenUp = 0;
       await this.#editor.edit((catalog) => {
         if (catalog.backups.some((backup) => backup.id === id)) return catalog;
         const hasParent = parentId === undefined || catalog.backups.at(-1)?.id === parentId;
@@ -270,7 +279,9 @@ export class BackupKeeper {
   }
 
   async #giveUp({ name }: Order, error: unknown): Promise<void> {
-    const failure = this.#fail(name, error);
+    const { intervalMs = FAILURE_PAUSE_MS_MAX } = this.#host.settings;
+    const pauseMs = Math.min(FAILURE_PAUSE_MS * 2 ** this.#givenUp++, FAILURE_PAUSE_MS_MAX);
+    const failure = this.#fail(name, error, Math.min(pauseMs, intervalMs));
     const note = (catalog: Catalog): Catalog => {
       this.#closing.signal.throwIfAborted();
       return catalog.running?.name === name ? { ...withoutRunning(catalog), failure } : catalog;
@@ -279,14 +290,23 @@ export class BackupKeeper {
     await this.#editor.edit(note).catch(() => undefined);
   }
 
-  #fail(name: string, error: unknown): BackupFailure {
+  #fail(name: string, error: unknown, pauseMs = 0): BackupFailure {
     const { clock, logger } = this.#host;
     const hint = this.strangers.map((nodeId) => `. Node ${nodeId} has no backup.destination`);
     const reason = (error as Error).message + hint.join("");
     if (!this.#closing.signal.aborted) logger.warn("A backup has failed", { name, reason });
-    this.#pausedUntilMs = clock.monotonicMs() + FAILURE_PAUSE_MS;
+    this.#pausedUntilMs = clock.monotonicMs() + Math.max(pauseMs, FAILURE_PAUSE_MS);
     this.#failure = { name, time: isoTime(clock.nowMs()), reason };
     return this.#failure;
+  }
+
+  /** Removes what an attempt has written, without a write to the catalog: the store may be full. */
+  async #discard(id: number): Promise<void> {
+    if (this.#closing.signal.aborted) return;
+    const { store, partitions } = this.#host;
+    const attempt = { id, partitionIds: partitions.allPartitionIds };
+    // What stays, or arrives late, is removed as that of any backup that was given up.
+    await removeBackup(store, this.#editor.catalog, attempt).catch(() => undefined);
   }
 
   /** Removes what the catalog no longer has; what is left over goes after the next backup. */

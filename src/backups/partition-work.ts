@@ -6,8 +6,9 @@ import { notLeader } from "#partition/inspection/leader-question";
 import type { PartitionProcessor } from "#partition/processor";
 import type { PartitionImage } from "#partition-store";
 import { pause } from "../pause.ts";
-import { type Part, partsPrefix } from "./backup-format.ts";
+import { CATALOG_KEY, type Part, partsPrefix } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
+import { readCatalog } from "./catalog.ts";
 import { partBounds } from "./part-bounds.ts";
 import { PartWriter } from "./parts.ts";
 
@@ -98,6 +99,8 @@ export class PartitionWork {
   /** By partition. */
   readonly #images = new Map<number, OpenImage>();
   readonly #running = new Set<Promise<unknown>>();
+  /** The last backup for which this node has looked whether it has the folder of the keeper. */
+  #sharing: { readonly id: number; readonly checked: Promise<void> } | undefined;
   #isClosed = false;
 
   constructor(host: BackupHost) {
@@ -154,7 +157,9 @@ export class PartitionWork {
 
   async #open(id: number, processor: PartitionProcessor) {
     const { partitionId, log } = processor;
-    if (this.#isClosed) throw notLeader(partitionId);
+    if (this.#sharing?.id !== id) this.#sharing = { id, checked: requireShared(this.#host, id) };
+    await this.#sharing.checked;
+    if (this.#isClosed || !processor.isLeader) throw notLeader(partitionId);
     const { term } = log;
     const image = await processor.snapshot();
     const before = this.#images.get(partitionId);
@@ -206,4 +211,16 @@ export class PartitionWork {
     this.#running.add(ended);
     return work;
   }
+}
+
+/** Nothing is written where the keeper, whose catalog names the backup, could not remove it. */
+async function requireShared({ store, cluster }: BackupHost, id: number): Promise<void> {
+  const { catalog } = await readCatalog(store);
+  if (catalog !== undefined && catalog.lastId >= id) return;
+  throw new ServerError(
+    "OBJECT_STORE_REFUSED",
+    `Node ${cluster.membership.self.nodeId} does not find this backup in ${store.location}. All ` +
+      "nodes need the same backup.destination, and a folder has to be shared",
+    { details: { location: store.location, key: CATALOG_KEY } },
+  );
 }
