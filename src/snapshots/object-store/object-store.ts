@@ -52,6 +52,11 @@ export interface ObjectStore {
 /** Objects that one listing may have; more are an error, for nothing here makes so many. */
 export const LISTED_OBJECTS_MAX = 200_000;
 
+/** A path as it stands in a `location`: readable, and a URL that leads to the same place. */
+export function asUrlPath(path: string): string {
+  return path.replace(/[%#?\\]/g, encodeURIComponent);
+}
+
 /** The error for an object that is larger than what was written. */
 export function tooLarge(key: string, bytesMax: number): ServerError {
   const message = `"${key}" cannot be used: it has more than ${bytesMax} bytes`;

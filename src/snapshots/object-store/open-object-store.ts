@@ -56,8 +56,13 @@ export function openObjectStore(settings: ObjectStoreSettings, host: ObjectStore
   throw unusable(keyOf(settings, "destination"), "s3://bucket/prefix or file:///path");
 }
 
+/** A percent sign that begins no escape stands for itself. */
+function pathOf({ pathname }: URL): string {
+  return decodeURIComponent(pathname.replace(/%(?![\da-f]{2})/gi, "%25"));
+}
+
 function folderOf(url: URL, settings: ObjectStoreSettings): string {
-  const path = decodeURIComponent(url.pathname).replace(/\/+$/, "");
+  const path = pathOf(url).replace(/\/+$/, "");
   if (url.hostname === "" && path !== "") return path;
   throw unusable(keyOf(settings, "destination"), "file:// with an absolute path");
 }
@@ -71,7 +76,7 @@ function openBucket(url: URL, settings: ObjectStoreSettings, host: ObjectStoreHo
     throw unusable(keyOf(settings, "aws-endpoint-url"), "a URL without a path");
   }
   if (endpoint.protocol === "http:" && !settings.isHttpAllowed) {
-    throw unusable(keyOf(settings, "aws-endpoint-url"), "https, unless aws-allow-http is set");
+    throw notEncrypted(endpoint, keyOf(settings, "aws-allow-http"));
   }
   const secure = endpoint.protocol === "https:";
   const port = Number(endpoint.port) || (secure ? HTTPS_PORT : HTTP_PORT);
@@ -83,7 +88,7 @@ function openBucket(url: URL, settings: ObjectStoreSettings, host: ObjectStoreHo
     endpoint,
     proxy,
     bucket: url.hostname,
-    prefix: decodeURIComponent(url.pathname).replace(/^\/+|\/+$/g, ""),
+    prefix: pathOf(url).replace(/^\/+|\/+$/g, ""),
     isReadOnly: settings.isReadOnly,
     region,
     credentials,
@@ -113,6 +118,17 @@ function credentialsOf(
 
 function keyOf({ section = "worker.snapshots" }: ObjectStoreSettings, key: string): string {
   return `${section}.${key}`;
+}
+
+/** The endpoint may be from a variable of the AWS tools, and a command may have no file. */
+function notEncrypted({ origin }: URL, field: string): ServerError {
+  const variable = `STET_${field.toUpperCase().replaceAll(".", "__").replaceAll("-", "_")}`;
+  return new ServerError(
+    "INVALID_ARGUMENT",
+    `The connection to the store at ${origin} is not encrypted. Use https, or allow it with ` +
+      `${field} = true or ${variable}=true`,
+    { details: { field, expected: "true" } },
+  );
 }
 
 function unusable(field: string, expected: string): ServerError {

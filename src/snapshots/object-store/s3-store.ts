@@ -2,6 +2,7 @@ import { insideElements, textOfElement } from "#aws";
 import { ServerError } from "#errors";
 import { DenialCheck } from "./denial-check.ts";
 import {
+  asUrlPath,
   LISTED_OBJECTS_MAX,
   type ObjectEntry,
   type ObjectStore,
@@ -41,7 +42,7 @@ export class S3Store implements ObjectStore {
     };
     this.#denials = new DenialCheck({ ...options, store: this, canRead });
     this.#prefix = options.prefix === "" ? "" : `${options.prefix}/`;
-    this.location = `s3://${options.bucket}/${options.prefix}`;
+    this.location = `s3://${options.bucket}/${asUrlPath(options.prefix)}`;
   }
 
   async put(key: string, bytes: Uint8Array, options: PutOptions = {}): Promise<string> {

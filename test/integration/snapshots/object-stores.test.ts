@@ -71,6 +71,20 @@ async function read(store: ObjectStore, key: string): Promise<string | undefined
   return object && new TextDecoder().decode(object.bytes);
 }
 
+test.each(["copy%20%232%3F", "100% für", "%2541"])(
+  "the location of a place named %s leads to the same objects",
+  async (name) => {
+    for (const destination of [`file://${folder}/${name}`, `s3://${S3_BUCKET}/${name}`]) {
+      const store = open({ destination });
+      const again = open({ destination: store.location });
+      onTestFinished(() => [store, again].forEach((each) => void each.close()));
+      await store.put("a", bytes(name));
+
+      expect(await read(again, "a")).toBe(name);
+    }
+  },
+);
+
 describe.each([
   { name: "a directory", openStore: () => open({ destination: `file://${folder}/objects` }) },
   { name: "S3", openStore: () => open() },
@@ -435,7 +449,9 @@ describe("S3", () => {
   });
 
   test("is not reached without encryption or without keys, unless that is allowed", () => {
-    expect(() => open({ isHttpAllowed: false })).toThrow(/aws-allow-http/);
+    expect(() => open({ isHttpAllowed: false })).toThrow(
+      /http:.* is not encrypted.*STET_WORKER__SNAPSHOTS__AWS_ALLOW_HTTP=true/,
+    );
     expect(() => open({ accessKeyId: undefined })).toThrow(/no credentials/);
   });
 
