@@ -48,7 +48,12 @@ export class NodeRestore {
     const { configuration } = this.#options;
     const destination = configuration.snapshots.restoreFrom ?? configuration[section].destination;
     if (destination === undefined) return undefined;
-    const store = openStore(this.#options, { destination, section, isReadOnly: true });
+    // A place that is named may have both, and the keys for it may be in either section.
+    const hasKeys = Object.entries(configuration.snapshots).some(
+      ([key, value]) => key.startsWith("aws") && value,
+    );
+    const keysIn = configuration.snapshots.restoreFrom && !hasKeys ? "backup" : section;
+    const store = openStore(this.#options, { destination, section: keysIn, isReadOnly: true });
     this.#stores.push(store);
     return store;
   }

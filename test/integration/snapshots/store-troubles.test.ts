@@ -61,6 +61,26 @@ test("a node whose clock is an hour off exports all the same", async () => {
   expect(lab.server.keys().filter((key) => key.endsWith("/latest.json"))).toHaveLength(4);
 });
 
+test("a restore of the newest moment needs the keys of the bucket only in [backup]", async () => {
+  const inBackup = Object.entries(lab.s3()).map(([key, value]) => {
+    return [key.replace("WORKER__SNAPSHOTS", "BACKUP"), value];
+  });
+  const variables: Record<string, string> = Object.fromEntries(inBackup);
+  const original = await lab.start("n1", variables);
+  while ((await ask<{ count: number }>(original, "backups.status")).count === 0) {
+    await sleep(POLL_MS);
+  }
+  await lab.stop(original);
+
+  const restored = await lab.start("n2", {
+    ...variables,
+    WORKER__SNAPSHOTS__RESTORE: "paused",
+    WORKER__SNAPSHOTS__RESTORE_FROM: variables["BACKUP__DESTINATION"] ?? "",
+  });
+
+  expect(await ask(restored, "cluster.status")).toHaveProperty("restoredFrom.name");
+});
+
 test("snapshots are refused for another number of partitions, and restored for their own", async () => {
   const original = await lab.start("n1", lab.directory());
   await lab.work(original);
