@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import type { BackupList } from "../../backups/api-types.ts";
 import { commandGroup, operatorCommand, runs, withConfirmation } from "../command.ts";
 import { notFound } from "../operator/operator-error.ts";
+import { askBackups } from "./ask-backups.ts";
 import { readingCommand, type SourceOptions } from "./backup-options.ts";
 import { createCommand } from "./create-backup.ts";
 import { describeList } from "./describe-backups.ts";
@@ -48,7 +49,7 @@ function deleteCommand(): Command {
     .addHelpText("after", "\nExample:\n  stet backup delete before-upgrade");
   return runs(command, async (run) => {
     const [name] = run.parameters;
-    const list = await run.cluster.call<BackupList>("backups.list");
+    const list = await askBackups<BackupList>(run, "list");
     if (!list.backups.some((backup) => backup.name === name)) {
       const advice = '"stet backup list" shows the names';
       throw notFound(
@@ -62,7 +63,7 @@ function deleteCommand(): Command {
       `Delete backup "${name}" at ${list.location}. ` +
       (others === 0 ? "It is the only one." : `Other backups there: ${others}.`);
     if (!(await run.agreeTo({ name }, () => text, "This cannot be undone."))) return 0;
-    run.report(await run.cluster.call("backups.delete", { name }), `Deleted backup "${name}".`);
+    run.report(await askBackups(run, "delete", { name }), `Deleted backup "${name}".`);
     return 0;
   });
 }

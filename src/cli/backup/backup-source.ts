@@ -12,6 +12,7 @@ import { openStore } from "../../node/object-stores.ts";
 import type { ObjectStore } from "../../snapshots/index.ts";
 import type { Run } from "../command.ts";
 import { OperatorError, usageError } from "../operator/operator-error.ts";
+import { askBackups } from "./ask-backups.ts";
 import type { ChoiceOptions, SourceOptions } from "./backup-options.ts";
 import { formatMoment, parseMoment, readPresent } from "./moments.ts";
 import type { NodeSettings } from "./restored-settings.ts";
@@ -118,7 +119,7 @@ export async function withRestorePoint<T>(
 /** Asks the cluster, since nothing else says where the backups are. */
 export async function askCluster<T>(run: Run, service: "status" | "list"): Promise<T> {
   try {
-    return await run.cluster.call<T>(`backups.${service}`);
+    return await askBackups<T>(run, service);
   } catch (error) {
     const { code, message } = error as OperatorError;
     if (code !== "UNREACHABLE") throw error;

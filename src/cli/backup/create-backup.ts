@@ -8,6 +8,7 @@ import type {
 import { operatorCommand, type Run, runs } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 import { formatAge } from "../operator/operator-values.ts";
+import { askBackups } from "./ask-backups.ts";
 import { formatSize } from "./describe-backups.ts";
 import { formatMoment, readPresent } from "./moments.ts";
 import { showProgress } from "./progress.ts";
@@ -39,7 +40,7 @@ export function createCommand(): Command {
     .addHelpText("after", EXAMPLES);
   return runs<CreateOptions>(command, async (run) => {
     const { name: wanted, full: isFull, wait } = run.options;
-    const { name } = await run.cluster.call<BackupName>("backups.create", { name: wanted, isFull });
+    const { name } = await askBackups<BackupName>(run, "create", { name: wanted, isFull });
     if (!wait) {
       run.report(
         { name },

@@ -115,6 +115,18 @@ test("list asks the cluster unless it is told where the backups are", async () =
   expect(printed).toMatch(/any moment\n {2}from 2026-.* to 2026-/);
 });
 
+test.each(["create", "list", "delete one --yes"])(
+  "%s names the store as a cause if the node does not answer in time",
+  async (words) => {
+    const wait = () => refuse("CALL_TIMED_OUT", "The node is busy");
+    const answers = { "backups.create": wait, "backups.list": wait };
+
+    const { noted } = await runCommand(`backup ${words}`, { answers });
+
+    expect(noted).toMatch(/waiting for the store.*stet cluster status/);
+  },
+);
+
 test("without a cluster, the error says how to do without one", async () => {
   const { noted } = await runCommand("backup verify", { silent: ["http://127.0.0.1:5122"] });
 

@@ -1,0 +1,20 @@
+import type { Run } from "../command.ts";
+import { OperatorError } from "../operator/operator-error.ts";
+
+/** Asks the cluster something that it answers only after its store has answered. */
+export async function askBackups<T>(
+  { cluster }: Pick<Run, "cluster">,
+  action: "create" | "delete" | "list" | "status",
+  request?: object,
+): Promise<T> {
+  try {
+    return await cluster.call<T>(`backups.${action}`, request);
+  } catch (error) {
+    const { code, message, exitCode } = error as OperatorError;
+    if (code !== "CALL_TIMED_OUT") throw error;
+    const advice =
+      'It may be waiting for the store of the backups: "stet cluster status" shows what has ' +
+      "failed there. The request may still take effect; --request-timeout waits longer";
+    throw new OperatorError(code, message, { exitCode, advice, cause: error });
+  }
+}
