@@ -86,7 +86,7 @@ export const segmentSchema = z.object({
   records: z.array(z.array(part)),
 });
 
-export const keysSchema = z.object({ documentVersion: count, base64: z.string() });
+export const keysSchema = z.object({ base64: z.string() });
 
 export const documentsSchema = z.array(z.object({ name: z.string(), base64: z.string() }));
 

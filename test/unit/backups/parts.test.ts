@@ -50,16 +50,16 @@ test("parts that do not fit into memory come back in order, and leave no files",
   expect(existsSync(folder)).toBe(false);
 });
 
-test("the store has the newest keys alone, whichever node saves last", async () => {
+test("the store has the keys of the cluster, whatever a node knew, and after a recovery", async () => {
   const store = new MemoryStore();
-  const copyOf = (version: number) => {
-    const document = { name: KEY_DOCUMENT, version, contents: Uint8Array.of(version) };
-    return new KeyCopy(store, { get: async () => document });
+  const read = (version: number) => async () => {
+    return { name: KEY_DOCUMENT, version, contents: Buffer.from(`v${version}`) };
+  };
+  const save = async (known: number, latest: number) => {
+    await new KeyCopy(store, { get: read(known), getLatest: read(latest) }).save();
+    return atob((store.json("keys.json")["contents"] as { base64: string }).base64);
   };
 
-  for (const version of [1, 3, 2]) await copyOf(version).save();
-
-  expect(KEY_DOCUMENT).toBe(KEY_DOCUMENT_NAME);
-  expect(store.keys()).toEqual(["keys.json"]);
-  expect(store.json("keys.json")["contents"]).toEqual({ documentVersion: 3, base64: "Aw==" });
+  expect([await save(3, 3), await save(1, 3), await save(2, 2)]).toEqual(["v3", "v3", "v2"]);
+  expect([KEY_DOCUMENT, store.keys()]).toEqual([KEY_DOCUMENT_NAME, ["keys.json"]]);
 });
