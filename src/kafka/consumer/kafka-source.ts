@@ -34,8 +34,7 @@ const SOURCE = /^kafka:\/\/([\w.~-]+)\/([\w.-]{1,249})$/;
  */
 const OF_CLUSTER = /servers$|broker\.list$|\.url$|\.location$|oauthbearer\.config$/;
 /** With these it could have a cluster that uses TLS send its password unprotected. */
-const OF_TLS =
-  /^security\.protocol$|certificate\.verification$|identification\.algorithm$|ca\.pem$/;
+const OF_TLS = /certificate\.verification$|identification\.algorithm$|ca\.pem$/;
 const TOPIC = /^[\w.-]{1,249}$/;
 
 /** Subscriptions to `kafka://cluster/topic`. */
@@ -152,13 +151,27 @@ export class KafkaSource implements SourceKind {
       const text = `Kafka cluster '${name}' not found. Available clusters: [${known.join(", ")}]`;
       throw new ServerError("INVALID_ARGUMENT", text);
     }
-    const usesTls = choiceOf(cluster.properties, "security.protocol").endsWith("ssl");
-    const taken = Object.keys(options).find(
-      (key) => OF_CLUSTER.test(key) || (usesTls && OF_TLS.test(key)),
-    );
+    const properties = overlay(cluster.properties, options);
+    const taken =
+      Object.keys(options).find(
+        (key) => OF_CLUSTER.test(key) || (usesTls(cluster.properties) && OF_TLS.test(key)),
+      ) ?? weakened(cluster.properties, properties);
     if (taken !== undefined) throw invalidProperty(taken, "belongs to the cluster: set it there");
-    return { ...cluster, properties: overlay(cluster.properties, options) };
+    return { ...cluster, properties };
   }
+}
+
+function usesTls(properties: Properties): boolean {
+  return choiceOf(properties, "security.protocol").endsWith("ssl");
+}
+
+/** The option, if any, by which a subscription would send its cluster's password unprotected. */
+function weakened(cluster: Properties, own: Properties): string | undefined {
+  if (usesTls(own)) return undefined;
+  if (usesTls(cluster)) return "security.protocol";
+  const isPlain = (properties: Properties) => choiceOf(properties, "sasl.mechanism") === "plain";
+  const isShared = own["sasl.password"] === cluster["sasl.password"];
+  return isShared && isPlain(own) && !isPlain(cluster) ? "sasl.mechanism" : undefined;
 }
 
 function partsOf(source: string): { readonly cluster: string; readonly topic: string } {

@@ -130,12 +130,28 @@ test("a subscription hides the same secrets, names no files of the node, and kee
     "sasl.username": "***",
   });
   const files = ["ssl.key.location", "ssl.ca.location", "sasl.oauthbearer.config"];
-  const tls = ["security.protocol", "enable.ssl.certificate.verification", "ssl.ca.pem"];
+  const tls = ["enable.ssl.certificate.verification", "ssl.ca.pem"];
   for (const name of [...files, ...tls]) {
     expect((await subscribe({ [name]: configuration })).text).toContain(
       `${name} belongs to the cluster`,
     );
   }
+  const sasl = { "sasl.mechanism": "SCRAM-SHA-256", "sasl.username": "a", "sasl.password": "b" };
+  const properties = { ...BROKERS, ...sasl, "security.protocol": "SASL_PLAINTEXT" };
+  await askAdmin(node, "POST", "/kafka-clusters", { name: "scram", properties });
+  const plain = { source: "kafka://scram/t", options: { "sasl.mechanisms": "PLAIN" } };
+  const answers = [
+    await subscribe({ "security.protocol": "SASL_PLAINTEXT" }),
+    await askAdmin(node, "POST", "/subscriptions", { ...wanted, ...plain }),
+    await subscribe({ "security.protocol": "sasl_ssl", "sasl.username": "ada" }),
+  ];
+  await askAdmin(node, "DELETE", `/subscriptions/${answers[2]?.json.id}`);
+  await askAdmin(node, "DELETE", "/kafka-clusters/scram");
+  expect(answers.map(({ text }) => /([\w.]+) belongs to the cluster/.exec(text)?.[1])).toEqual([
+    "security.protocol",
+    "sasl.mechanism",
+    undefined,
+  ]);
 });
 
 test.each([
