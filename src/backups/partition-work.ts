@@ -101,6 +101,8 @@ export class PartitionWork {
   readonly #running = new Set<Promise<unknown>>();
   /** The last backup for which this node has looked whether it has the folder of the keeper. */
   #sharing: { readonly id: number; readonly checked: Promise<void> } | undefined;
+  /** Sum of the applied indexes of this node. */
+  #applied = 0;
   #isClosed = false;
 
   constructor(host: BackupHost) {
@@ -188,12 +190,23 @@ export class PartitionWork {
         if (signal.aborted || this.#isClosed) throw new Error("A node has stopped");
         writer.add(bytes);
         if (endsPart) await writer.endPart();
-        if (busyShare() > BUSY_SHARE) await pause(scheduler, REST_MS);
+        if (this.#hasCalls() && busyShare() > BUSY_SHARE) await pause(scheduler, REST_MS);
       }
     } finally {
       await open.image.close();
     }
     return writer.finish();
+  }
+
+  /** Whether records were applied since the last look: else the backup is what keeps it busy. */
+  #hasCalls(): boolean {
+    const { partitions } = this.#host;
+    const before = this.#applied;
+    this.#applied = 0;
+    for (const id of partitions.partitionIds) {
+      this.#applied += partitions.processor(id)?.appliedIndex ?? 0;
+    }
+    return this.#applied !== before;
   }
 
   #drop(isUseless: (open: OpenImage) => boolean): void {
