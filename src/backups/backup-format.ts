@@ -1,6 +1,7 @@
 /** The objects in the folder of a cluster: their keys, and their JSON. */
 import { createHash } from "node:crypto";
 import { z } from "zod";
+import type { MetadataDocument } from "#cluster";
 import { hasCode, ServerError } from "#errors";
 import type { ObjectStore } from "../snapshots/index.ts";
 
@@ -58,7 +59,7 @@ export const manifestSchema = entry.extend({
   ...origin,
   cut,
   /** A restore needs `keys.json`. */
-  isEncrypted: z.boolean(),
+  hasKeys: z.boolean(),
   documents: part,
   /** For each partition an image, and the records from its index to the cut. */
   partitions: z.array(z.object({ index: count, image: z.array(part), records: z.array(part) })),
@@ -78,15 +79,13 @@ export const catalogSchema = z.object({
 
 export const segmentSchema = z.object({
   format: count,
-  isEncrypted: z.boolean(),
+  hasKeys: z.boolean(),
   /** Of each partition: its records are those from behind this index to the last cut. */
   after: z.array(count),
   /** A cut has documents if they differ from those of the cut before it. */
   cuts: z.array(cut.extend({ documents: part.optional() })).min(1),
   records: z.array(z.array(part)),
 });
-
-export const keysSchema = z.object({ base64: z.string() });
 
 export const documentsSchema = z.array(z.object({ name: z.string(), base64: z.string() }));
 
@@ -127,6 +126,10 @@ export function segmentKey(place: LogPlace): string {
 /** Number of the segment that an object in the log folder belongs to. */
 export function segmentOfKey(key: string): number {
   return Number.parseInt(key.slice(key.lastIndexOf("/") + 1), 10);
+}
+
+export function encodeDocument({ name, contents }: MetadataDocument) {
+  return { name, base64: Buffer.from(contents).toString("base64") };
 }
 
 export function sha256Of(bytes: Uint8Array | string): string {

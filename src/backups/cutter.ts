@@ -1,9 +1,8 @@
 import { encodeJson } from "#base/json-bytes";
-import type { MetadataDocument } from "#cluster";
 import { ServerError } from "#errors";
 import { allows } from "#records/formats";
 import { readDocuments, versionsOf } from "../snapshots/index.ts";
-import type { Cut } from "./backup-format.ts";
+import { type Cut, encodeDocument } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
 import { KEY_DOCUMENT } from "./key-copy.ts";
 import { MARK } from "./partition-work.ts";
@@ -85,8 +84,4 @@ export function requireCuts(format: number): void {
   if (allows(format, "cuts")) return;
   const text = 'The cluster makes backups after "stet cluster finish-upgrade"';
   throw new ServerError("UPGRADE_UNFINISHED", text);
-}
-
-function encodeDocument({ name, contents }: MetadataDocument) {
-  return { name, base64: Buffer.from(contents).toString("base64") };
 }

@@ -1,17 +1,18 @@
 /**
- * The encryption keys of the cluster. The folder has only their newest version, which all backups
- * share: a key that is destroyed is gone from every one of them.
+ * The encryption keys and the tokens of the cluster. The folder has only their newest version,
+ * which all backups share: a destroyed key or a revoked token is gone from every one of them.
  */
 import type { Metadata } from "#cluster";
-import type { ObjectStore } from "../snapshots/index.ts";
-import { encodeFile, getObject, KEYS_KEY } from "./backup-format.ts";
+import { type ObjectStore, versionsOf } from "../snapshots/index.ts";
+import { encodeDocument, encodeFile, getObject, KEYS_KEY } from "./backup-format.ts";
 
 export const KEY_DOCUMENT = "schema/keys";
+const DOCUMENTS = [KEY_DOCUMENT, "access/tokens"];
 
 export class KeyCopy {
   readonly #store: ObjectStore;
   readonly #metadata: Pick<Metadata, "get" | "getLatest">;
-  #savedVersion = 0;
+  #savedVersions = "";
 
   constructor(store: ObjectStore, metadata: Pick<Metadata, "get" | "getLatest">) {
     this.#store = store;
@@ -19,22 +20,27 @@ export class KeyCopy {
   }
 
   /**
-   * Resolves with whether the cluster has keys, once the store has them.
+   * Resolves with whether the cluster has keys or tokens, once the store has them.
    *
    * @param isChecked looks at the store even if this node has written them
    */
   async save(isChecked = false): Promise<boolean> {
-    const known = await this.#metadata.get(KEY_DOCUMENT);
-    if (known === undefined) return false;
-    if (!isChecked && known.version === this.#savedVersion) return true;
+    const known = await this.#read("get");
+    if (known.length === 0) return false;
+    if (!isChecked && versionsOf(known) === this.#savedVersions) return true;
     const before = await getObject(this.#store, KEYS_KEY);
-    // Read after the copy, it is at least as new. Versions cannot tell: a recovery sets them back.
-    const { version, contents } = (await this.#metadata.getLatest(KEY_DOCUMENT)) ?? known;
-    const file = encodeFile({ base64: Buffer.from(contents).toString("base64") });
+    // Read after the copy, they are as new or newer. Versions cannot tell: recoveries reset them.
+    const latest = await this.#read("getLatest");
+    const file = encodeFile(latest.map(encodeDocument));
     if (before === undefined || Buffer.compare(before.bytes, file) !== 0) {
       await this.#store.put(KEYS_KEY, file, { replaces: { version: before?.version } });
     }
-    this.#savedVersion = version;
+    this.#savedVersions = versionsOf(latest);
     return true;
+  }
+
+  async #read(how: "get" | "getLatest") {
+    const documents = await Promise.all(DOCUMENTS.map((name) => this.#metadata[how](name)));
+    return documents.filter((document) => document !== undefined);
   }
 }

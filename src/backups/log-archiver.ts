@@ -188,9 +188,9 @@ export class LogArchiver {
       before = documents;
     }
     const cut = written.at(-1) as Cut;
-    const isEncrypted = await this.#options.keys.save();
+    const hasKeys = await this.#options.keys.save();
     const after = (end?.cut ?? cut).indexes;
-    const segment: Segment = { format: cluster.format, isEncrypted, after, cuts: written, records };
+    const segment: Segment = { format: cluster.format, hasKeys, after, cuts: written, records };
     this.#options.signal.throwIfAborted();
     try {
       await store.put(segmentKey(place), encodeFile(segment), { replaces: { version: undefined } });

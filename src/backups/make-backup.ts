@@ -87,7 +87,7 @@ export async function makeBackup(host: BackupHost, order: BackupOrder): Promise<
   });
   const place = { store, prefix: partsPrefix("documents", id), inlineBytesMax: INLINE_BYTES };
   const contents = { cut, partitions, documents: await writePart(place, documents.bytes) };
-  const isEncrypted = await order.keys.save(true);
+  const hasKeys = await order.keys.save(true);
   const parts = partsOf(contents);
   const before = new Set(parent && keysOf(partsOf(parent)));
   const summary = {
@@ -100,7 +100,7 @@ export async function makeBackup(host: BackupHost, order: BackupOrder): Promise<
     build: host.build,
     format: cluster.format,
   };
-  const manifest: Manifest = { id, summary, log, ...host.origin, isEncrypted, ...contents };
+  const manifest: Manifest = { id, summary, log, ...host.origin, hasKeys, ...contents };
   await store.put(manifestKey(id), encodeFile(manifest));
   return { id, summary, log };
 }

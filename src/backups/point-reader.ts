@@ -5,13 +5,12 @@ import {
   type Cut,
   damaged,
   documentsSchema,
+  getObject,
   KEYS_KEY,
-  keysSchema,
   type Part,
   readFile,
   segmentKey,
 } from "./backup-format.ts";
-import { KEY_DOCUMENT } from "./key-copy.ts";
 import { readableUntil, readSegment } from "./log-chain.ts";
 import { inOrder, readPart } from "./parts.ts";
 import type { RestorePoint } from "./restore-point.ts";
@@ -28,7 +27,7 @@ export async function walkArchive(
   { store, manifest, target }: RestorePoint,
   onRecords: (records: readonly (readonly Part[])[]) => Promise<void>,
 ): Promise<ClusterSeed["documents"]> {
-  let { documents, isEncrypted, cut: reached } = manifest;
+  let { documents, hasKeys, cut: reached } = manifest;
   const first = manifest.log?.segment ?? 0;
   const places = Array.from({ length: target ? target.segment - first + 1 : 0 }, (_, offset) => {
     return { chain: target?.chain ?? 0, segment: first + offset };
@@ -48,15 +47,17 @@ export async function walkArchive(
         if (counts) documents = cut.documents ?? documents;
       }
       await onRecords(segment.records);
-      isEncrypted ||= segment.isEncrypted;
+      hasKeys ||= segment.hasKeys;
       reached = last;
     }
   } catch (error) {
     throw readableUntil(error, reached.timeMs);
   }
   const listed = documentsSchema.parse(decodeJson(await readPart(store, documents)));
-  const keys = isEncrypted ? [await readFile(store, KEYS_KEY, keysSchema)] : [];
-  return [...listed, ...keys.map(({ base64 }) => ({ name: KEY_DOCUMENT, base64 }))].map(
-    ({ name, base64 }) => ({ name, contents: Buffer.from(base64, "base64") }),
-  );
+  // A cluster that was protected later is restored protected.
+  const isProtected = hasKeys || (await getObject(store, KEYS_KEY)) !== undefined;
+  const keys = isProtected ? await readFile(store, KEYS_KEY, documentsSchema) : [];
+  return [...listed, ...keys].map(({ name, base64 }) => {
+    return { name, contents: Buffer.from(base64, "base64") };
+  });
 }

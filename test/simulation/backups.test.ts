@@ -1,6 +1,7 @@
 // Method: whole nodes under virtual time, with an object store in memory; one fault per test.
 import { describe, expect, test } from "vitest";
 
+import { TOKEN_FORMAT } from "#gate/token-book";
 import {
   type BackupStatus,
   chooseRestorePoint,
@@ -324,6 +325,20 @@ describe("retention", () => {
       code: "BACKUP_NOT_FOUND",
     });
   });
+});
+
+test("a restored cluster has the last tokens of its original, whatever the moment", async () => {
+  const bank = await start(ON_REQUEST);
+  await bank.backUp();
+  const metadataOf = ({ cluster }: BackedUpBank) => cluster.servers[0]?.cluster?.metadata;
+  const tokens = [{ name: "ada", roles: ["admin"], hash: "h", createdAtMs: 1 }] as const;
+  const written = metadataOf(bank)?.put(TOKEN_FORMAT.name, TOKEN_FORMAT.encode(tokens), 0);
+  await bank.world.settle(written ?? Promise.reject());
+  await bank.world.runFor(5_000);
+
+  const document = await metadataOf(await bank.restored({}))?.get(TOKEN_FORMAT.name);
+
+  expect(document && TOKEN_FORMAT.decode(document.contents)).toEqual(tokens);
 });
 
 test("a restored cluster keeps its backups apart, and a restore then has to name one", async () => {

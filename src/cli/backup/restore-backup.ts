@@ -37,7 +37,7 @@ const RUNS_AT_ONCE =
   "writes the other systems, that the backup names.";
 
 const REPLACING = [
-  '  Protect it     Backups have no tokens or certificates: "stet access init" creates new ones',
+  "  Protect it     The tokens of the old cluster work here; backups have no certificates",
   "  Other nodes    Start them with empty folders: they join this one",
 ];
 

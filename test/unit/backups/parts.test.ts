@@ -52,12 +52,14 @@ test("parts that do not fit into memory come back in order, and leave no files",
 
 test("the store has the keys of the cluster, whatever a node knew, and after a recovery", async () => {
   const store = new MemoryStore();
-  const read = (version: number) => async () => {
-    return { name: KEY_DOCUMENT, version, contents: Buffer.from(`v${version}`) };
+  const read = (version: number) => async (name: string) => {
+    return name === KEY_DOCUMENT
+      ? { name, version, contents: Buffer.from(`v${version}`) }
+      : undefined;
   };
   const save = async (known: number, latest: number) => {
     await new KeyCopy(store, { get: read(known), getLatest: read(latest) }).save();
-    return atob((store.json("keys.json")["contents"] as { base64: string }).base64);
+    return atob((store.json("keys.json")["contents"] as [{ base64: string }])[0].base64);
   };
 
   expect([await save(3, 3), await save(1, 3), await save(2, 2)]).toEqual(["v3", "v3", "v2"]);
