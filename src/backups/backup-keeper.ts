@@ -97,6 +97,8 @@ export class BackupKeeper {
       this.#archiver ??= new LogArchiver(this.#host, { intervalMs, signal, ...parts });
       void this.#archiver.tick(applied);
     }
+    // A destroyed key or a revoked token must not wait for the next backup.
+    if (this.hasFolder) this.#keys.save().catch(() => undefined);
     if (this.#host.clock.monotonicMs() < this.#pausedUntilMs) return;
     this.load().then(
       () => this.#beginIfDue(),
@@ -166,8 +168,6 @@ export class BackupKeeper {
     const nowMs = this.#host.clock.nowMs();
     const { backups } = this.#editor.catalog;
     if (this.#running !== undefined || this.#closing.signal.aborted) return;
-    // A key that was destroyed must not wait for the next backup.
-    if (this.hasFolder) this.#keys.save().catch(() => undefined);
     const archiver = this.#archiver;
     const chain = archiver?.next?.chain;
     // The archive is about to say where it goes on.
