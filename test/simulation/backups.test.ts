@@ -331,7 +331,8 @@ test("a restored cluster has the last tokens of its original, whatever the momen
   const bank = await start(ON_REQUEST);
   await bank.backUp();
   // Also while the keeper waits after a failure.
-  bank.store.onPut = (key) => (key.includes("/manifests/") ? Promise.reject(unavailable()) : undefined);
+  bank.store.onPut = (key) =>
+    key.includes("/manifests/") ? Promise.reject(unavailable()) : undefined;
   await bank.backUp({ name: "fails" });
   const metadataOf = ({ cluster }: BackedUpBank) => cluster.servers[0]?.cluster?.metadata;
   const tokens = [{ name: "ada", roles: ["admin"], hash: "h", createdAtMs: 1 }] as const;

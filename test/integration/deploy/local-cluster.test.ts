@@ -34,6 +34,11 @@ let nodes: Node[] = [];
 beforeAll(async () => {
   script = spawn(process.execPath, [SCRIPT, "--base-dir", folder, "--port-base", "0"], {
     stdio: ["ignore", "pipe", "inherit"],
+    env: {
+      ...process.env,
+      STET_BACKUP__DESTINATION: `file://${folder}/store`,
+      STET_BACKUP__CONTINUOUS: "true",
+    },
   });
   output = createInterface({ input: script.stdout as NonNullable<typeof script.stdout> });
   output.on("line", (line) => printed.push(line));
@@ -124,10 +129,12 @@ describe("a cluster on this machine", () => {
       "restate_ingress_reroutes_total",
       "restate_raft_snapshot_transfers_total",
     ]);
-    const texts = await Promise.all(
-      nodes.map(async ({ metrics }) => await (await fetch(metrics)).text()),
-    );
-    const reported = texts.join("\n");
+    const report = async () => {
+      const texts = nodes.map(async ({ metrics }) => await (await fetch(metrics)).text());
+      return (await Promise.all(texts)).join("\n");
+    };
+    await expect.poll(report, { timeout: 30_000 }).toMatch(/^stet_backup_age_seconds/m);
+    const reported = await report();
     const asked = deployFiles("monitoring/grafana/dashboards").flatMap((path) => [
       // Of the matchers, the only one whose values the server chooses and the file does not.
       ...readDeployFile(path).matchAll(

@@ -61,6 +61,8 @@ beforeAll(async () => {
       STET_INGRESS__DIAL_IN_SECRET: "s",
       STET_ADMIN__BIND_PORT: "0",
       STET_WORKER__SNAPSHOTS__DESTINATION: `file://${folder}/archive`,
+      STET_BACKUP__DESTINATION: `file://${folder}/archive`,
+      STET_BACKUP__INTERVAL: "0s",
     },
     hostName: "h",
     production: false,

@@ -24,13 +24,13 @@ async function storeWithLongArchive(): Promise<MemoryStore> {
   const sizes = { durationMs: 0, bytes: 0, writtenBytes: 0, partitionCount: 2 };
   const partition = { index: 1, image: [], records: [] };
   const manifest = {
-    ...{ id: 1, log, cut: cutAt(1), clusterName: "c", clusterFingerprint: "1", isEncrypted: false },
+    ...{ id: 1, log, cut: cutAt(1), clusterName: "c", clusterFingerprint: "1", hasKeys: false },
     summary: { name: "a", time: new Date(1).toISOString(), build: "1", format: 4, ...sizes },
     documents: inline(encodeJson([])),
     partitions: [partition, partition],
   };
   const parts = [inline(new Uint8Array(ARCHIVED_BYTES))];
-  const segment = { format: 4, isEncrypted: false, after: [1, 1], cuts: [cutAt(2)] };
+  const segment = { format: 4, hasKeys: false, after: [1, 1], cuts: [cutAt(2)] };
   await store.put(manifestKey(1), encodeFile(manifest));
   await store.put(segmentKey(log), encodeFile({ ...segment, records: [parts, parts] }));
   return store;
