@@ -70,13 +70,22 @@ const FIRST_COMMANDS: ReadonlySet<string> = new Set([
   "config",
 ]);
 
+/** Abbreviations of a release that later commands would make ambiguous, after their parent. */
+const KEPT: ReadonlyMap<string, string> = new Map([
+  ["stet r", "rules"],
+  ["stet k", "kafka-clusters"],
+  ["subscriptions c", "create"],
+  ["subscriptions r", "delete"],
+]);
+
 function findCommand(parent: Command, word: string, next = "-"): Command | undefined {
   const { commands } = parent;
   const namesOf = (command: Command) => [command.name(), ...command.aliases()];
-  const exact = commands.find((command) => namesOf(command).includes(word));
+  const name = KEPT.get(`${parent.name()} ${word}`) ?? word;
+  const exact = commands.find((command) => namesOf(command).includes(name));
   if (exact !== undefined) return exact;
   const similar = commands.filter(
-    (command) => takes(command, next) && namesOf(command).some((name) => name.startsWith(word)),
+    (command) => takes(command, next) && namesOf(command).some((each) => each.startsWith(word)),
   );
   const first = similar.filter((command) => FIRST_COMMANDS.has(command.name()));
   const found = parent.parent === null && first.length > 0 ? first : similar;
