@@ -86,7 +86,7 @@ const IMAGE_INLINE_BYTES = 1024;
 const IMAGE_LEASE_MS = 60_000;
 /** A node that is busier rests after each block of an image, so that calls come first. */
 const BUSY_SHARE = 0.5;
-const REST_MS = 15;
+const REST_MS = 50;
 
 interface OpenImage {
   readonly id: number;
