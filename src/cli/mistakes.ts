@@ -5,7 +5,7 @@ const OTHER_FLAGS: Readonly<Record<string, string>> = { "--address": "--admin" }
 const LIST = "Did you mean stet invocations list?";
 const START = "Did you mean stet dev, or stet server?";
 const NEW = "Did you mean stet new?";
-const CALL = "Handlers are called over HTTP: curl http://localhost:8080/Greeter/greet";
+const CALL = "Did you mean stet call?";
 const CONSOLE = "The console is at http://localhost:9070";
 /** What people type who know other programs, and what does it here. */
 const GUESSES: ReadonlyMap<string, string> = new Map([
@@ -16,7 +16,6 @@ const GUESSES: ReadonlyMap<string, string> = new Map([
   ["run", START],
   ["init", NEW],
   ["create", NEW],
-  ["call", CALL],
   ["invoke", CALL],
   ["console", CONSOLE],
   ["ui", CONSOLE],

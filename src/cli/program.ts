@@ -83,10 +83,13 @@ export async function runProgram(
 }
 
 function expand(program: Command, words: readonly string[]): string[] {
-  const owner = ownerOf(words[0] ?? "", program);
-  if (owner !== undefined) program.error(`error: name the command first: ${owner} ${words[0]} …`);
   try {
-    return expandAbbreviations(program, shieldNegated(words));
+    const expanded = expandAbbreviations(program, shieldNegated(words));
+    // Flags in front of a command are behind it by now.
+    const [first = ""] = expanded;
+    const owner = ownerOf(first, program);
+    if (owner !== undefined) program.error(`error: name the command first: ${owner} ${first} …`);
+    return expanded;
   } catch (error) {
     if (error instanceof OperatorError) return program.error(`error: ${error.message}`);
     throw error;

@@ -319,6 +319,12 @@ export interface Called {
   readonly is_new: boolean;
 }
 
+/** `GET /stet/invocations/{id}/result`: one of both, or neither while it has not ended. */
+export interface InvocationOutcome {
+  readonly value_base64?: string;
+  readonly failure?: { readonly code: number; readonly message: string };
+}
+
 /** Body of `POST /stet/invocations/{id}/complete`: one of the first two, and one of the others. */
 export interface CompleteBody {
   readonly awakeable?: string;

@@ -5,11 +5,13 @@ import { viewSettings } from "./services.ts";
 import { viewInvocation } from "./view-invocation.ts";
 import { journalRoutes } from "./view-journal.ts";
 import { objectRoutes } from "./view-objects.ts";
+import { viewResult } from "./view-result.ts";
 import { watchChanges } from "./watch-changes.ts";
 
 /** What pages and commands read and do with one invocation, object or service. */
 export const consoleRoutes: readonly Route[] = [
   viewInvocation,
+  viewResult,
   ...journalRoutes,
   ...objectRoutes,
   viewSettings,

@@ -1,6 +1,8 @@
 import type { Command } from "commander";
 import { accessCommands } from "./access.ts";
 import { auditCommands } from "./audit/audit-commands.ts";
+import { callCommand } from "./calls/call-command.ts";
+import { rejectCommand, resolveCommand } from "./calls/complete-commands.ts";
 import { changeFeedCommands } from "./change-feed.ts";
 import { deploymentsCommands } from "./deployments/deployments-commands.ts";
 import { eventsCommands } from "./events/events-commands.ts";
@@ -23,6 +25,9 @@ export function createAdminCommands(): Command[] {
   return [
     servicesCommands(),
     deploymentsCommands(),
+    callCommand(),
+    resolveCommand(),
+    rejectCommand(),
     invocationsCommands(),
     stateCommands(),
     schedulesCommands(),

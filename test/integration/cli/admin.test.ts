@@ -107,3 +107,40 @@ test("a paused queue lets nothing start, also after a crash, until it is resumed
   await stet(`vqueues resume ${queue} -y`);
   await expect.poll(() => stet("state get Account bob --plain")).toBe('{"owner":"bob","sum":3}');
 });
+
+test("a handler is called, and its input and result are shown as they were written", async () => {
+  const fail = (words: string) =>
+    runCommand(words, { variables: { RESTATE_ADMIN_URL: node.admin } });
+
+  expect(await stet('call Mailer/send "ada"')).toBe('"sent to ada"');
+  await stet("state set Account/a/b sum 40 -y");
+  const { id, result } = JSON.parse(await stet("call Account/a/b/add 2.0 --json"));
+  const [refused, unquoted] = [
+    await fail("call Mailer/refuse"),
+    await fail("call Mailer/send ada"),
+  ];
+
+  expect(result).toBe(42);
+  expect(await stet(`invocations describe ${id} --payloads`)).toContain(
+    "The input:\n2.0\n\nThe result:\n42",
+  );
+  expect([refused.exitCode, unquoted.exitCode]).toEqual([1, 2]);
+  expect(refused.noted).toContain("no such address");
+  expect(unquoted.noted).toContain("A text needs its own quotes");
+});
+
+test("the promise of a workflow is resolved or rejected by its name, or by who waits", async () => {
+  const start = async (key: string) => {
+    const id = await stet(`call Signup/${key}/run --send`);
+    const describe = () => stet(`invocations describe ${id}`);
+    await expect.poll(describe, { timeout: 20_000 }).toContain("Waiting for promise");
+    return { id, describe };
+  };
+  const [yes, no] = [await start("yes"), await start("no")];
+
+  await stet('resolve Signup/yes/confirmed "yes" -y');
+  await stet(`reject ${no.id} late -y`);
+
+  await expect.poll(yes.describe, { timeout: 20_000 }).toContain("has succeeded");
+  await expect.poll(no.describe, { timeout: 20_000 }).toMatch(/has failed.*late/);
+});

@@ -1,7 +1,8 @@
 import type { Command } from "commander";
 import { type Run, runs, watchedCommand } from "../../command.ts";
-import { notFound } from "../../operator/operator-error.ts";
+import { EXIT_NOT_FOUND, notFound, type OperatorError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
+import { payloadFields, printPayload, readOutcome, resultOf } from "../calls/payloads.ts";
 import { literal } from "../sql-text.ts";
 import { adviceOn } from "./advice.ts";
 import { conditionOfQuery } from "./invocation-filter.ts";
@@ -22,18 +23,22 @@ const VERBS: Readonly<Record<string, string>> = {
 export function describeInvocationCommand(): Command {
   const command = watchedCommand("describe", "show an invocation with its last steps")
     .alias("get")
-    .argument("<id>", SUBJECT);
-  return runs(command, async (run) => {
+    .argument("<id>", SUBJECT)
+    .option("--payloads", "show its input and its result as well");
+  return runs<{ readonly payloads?: true }>(command, async (run) => {
     const row = await findInvocation(run);
     const steps = await readJournal(run, row.id, STEPS_SHOWN);
     const { state = row.status, reason } = (await explainAll([row], run)).get(row.id) ?? {};
-    run.report({ ...row, state, reason, journal: steps }, () =>
+    const payloads = run.options.payloads ? await readPayloads(run, row.id) : [];
+    const fields = payloads.map(([name, bytes]) => payloadFields(name, bytes));
+    run.report(Object.assign({ ...row, state, reason, journal: steps }, ...fields), () =>
       [
         `${row.target} ${VERBS[state] ?? "is"} ${state}. ${reason}`,
         "",
         run.table(["FIELD", "VALUE"], fieldsOf(row, run)),
         "",
         printSteps(steps, run),
+        ...payloads.flatMap(([name, bytes]) => ["", `The ${name}:`, printPayload(bytes)]),
         ...(row.last_failure === undefined ? [] : ["", "Last failure:", row.last_failure]),
         ...adviceOn([row]),
       ].join("\n"),
@@ -62,6 +67,20 @@ async function findInvocation({ client, parameters }: Run): Promise<InvocationRo
   );
   if (row !== undefined) return row;
   throw notFound(`There is no invocation ${query}`, undefined, "INVOCATION_NOT_FOUND");
+}
+
+/** Those that it has, and that are still kept. */
+async function readPayloads({ client }: Run, id: string): Promise<[string, Buffer][]> {
+  const orNothing = (error: OperatorError) => {
+    if (error.exitCode !== EXIT_NOT_FOUND) throw error;
+    return Buffer.alloc(0);
+  };
+  const payloads = {
+    // The handler gets its input as the result of its first step.
+    input: await client.fetch(`/stet/invocations/${id}/journal/0/result`).catch(orNothing),
+    result: await readOutcome(client, id).then(resultOf, orNothing),
+  };
+  return Object.entries(payloads).filter(([, bytes]) => bytes.length > 0);
 }
 
 async function readJournal(

@@ -1,7 +1,8 @@
 import type { Command } from "commander";
-import { layOutJson, printJson, readJsonText } from "#base/json-text";
+import { layOutJson, printJson } from "#base/json-text";
 import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../../command.ts";
 import { describeFailure, notFound, usageError } from "../../operator/operator-error.ts";
+import { printPayload, typedJson } from "../calls/payloads.ts";
 import { editText } from "../editor.ts";
 import { patchJson } from "./patch-json.ts";
 import {
@@ -27,11 +28,13 @@ const WRITTEN_TOGETHER = 32;
 const PROGRESS_EVERY = 1_024;
 /** Keys that are named in the end; more are counted. */
 const NAMED_MAX = 20;
+const SET_TEXT = `stet state set Basket/7 owner '"Ada"' --yes`;
 const WHEN = "Stet changes it as soon as no call runs for the key.";
 
 export function stateCommands(): Command {
   return commandGroup("state", "state of objects and workflows: show and change it", [
     getCommand(),
+    setCommand(),
     editCommand(),
     patchCommand(),
     clearCommand(),
@@ -60,13 +63,40 @@ function getCommand(): Command {
   });
 }
 
+function setCommand(): Command {
+  const command = withForce(changingCommand("set", "change one value of the state"))
+    .argument("<object>", "Object/key")
+    .argument("<name>", "name of the value")
+    .argument("<value>", "JSON")
+    .addHelpText("after", `\nExamples:\n  stet state set Basket/7 size 12\n  ${SET_TEXT}`);
+  return runs<StateOptions>(command, async (run) => {
+    const [object = "", name = "", typed = ""] = run.parameters;
+    const { service, key } = targetOf({ parameters: [object] });
+    const value = typedJson("The value", typed);
+    const before = await readOne({ client: run.client, parameters: [object] });
+    const old = before.get(name);
+    const was = old === undefined ? "not set" : printPayload(Buffer.from(old));
+    const change = { service, key, name, value };
+    const question = `Make it ${value.text}? ${WHEN}`;
+    if (!(await run.agreeTo(change, () => `${name} of ${object} is ${was}`, question))) return;
+    const after = new Map(before).set(name, Buffer.from(layOutJson(value.text)));
+    const force = run.options.force === true;
+    await writeState(run.client, { service, key, before, after, force });
+    run.report(change, `${name} of ${object} is ${value.text} now`);
+  });
+}
+
 function editCommand(): Command {
   const command = withForce(withKey(changingCommand("edit", "change the state in an editor")));
   return runs<StateOptions>(command, async (run) => {
     const before = await readOne(run);
     const shown = layOutJson(printJson(toJson(before, run.options)), 2);
     const use = async (text: string): Promise<0> => {
-      return change(run, before, fromJson(read("What was written", text), before, run.options));
+      return change(
+        run,
+        before,
+        fromJson(typedJson("What was written", text).text, before, run.options),
+      );
     };
     return editText({ text: `${shown}\n`, extension: "json", use }, run.environment.variables);
   });
@@ -77,7 +107,7 @@ function patchCommand(): Command {
     withKey(changingCommand("patch", "change parts of the state")),
   ).requiredOption("-p, --patch <json>", "JSON Patch: a list of operations with op, path, value");
   return runs<StateOptions>(command, async (run) => {
-    const patch = read("--patch", run.options.patch ?? "");
+    const patch = typedJson("--patch", run.options.patch ?? "").text;
     if (!patch.startsWith("[")) throw usageError("--patch takes a list of operations");
     const before = await readOne(run);
     const state = patched(printJson(toJson(before, run.options)), patch);
@@ -106,7 +136,7 @@ function targetOf({ parameters }: Pick<Run, "parameters">) {
   return { service, key };
 }
 
-async function readOne(run: Run): Promise<StoredState> {
+async function readOne(run: Pick<Run, "client" | "parameters">): Promise<StoredState> {
   const { client } = run;
   const { service, key } = targetOf(run);
   return requireState(client, service)
@@ -174,13 +204,4 @@ async function writeMany(run: Run, changes: readonly StateChange[]): Promise<Rea
 
 function rowsOf(state: Readonly<Record<string, unknown>>): string[][] {
   return Object.entries(state).map(([name, value]) => [name, layOutJson(printJson(value))]);
-}
-
-/** @throws OperatorError if it is no JSON */
-function read(what: string, text: string): string {
-  try {
-    return readJsonText(text).text;
-  } catch (error) {
-    throw usageError(`${what} is no JSON: ${(error as Error).message}`);
-  }
 }

@@ -41,7 +41,7 @@ test.each([
   ["ls", "Did you mean stet invocations list?"],
   ["start", "Did you mean stet dev, or stet server?"],
   ["create shop", "Did you mean stet new?"],
-  ["call Greeter/greet", "Handlers are called over HTTP: curl http://localhost:8080/"],
+  ["invoke Greeter/greet", "Did you mean stet call?"],
   ["console", "The console is at http://localhost:9070"],
 ])("%s is told what may have been meant", async (words, hint) => {
   expect((await runCommand(words)).noted).toContain(hint);

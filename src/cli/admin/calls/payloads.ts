@@ -1,0 +1,39 @@
+/** Inputs and results, as people type and read them. */
+import { isUtf8 } from "node:buffer";
+import { type JsonText, readJsonText } from "#base/json-text";
+import type { InvocationOutcome } from "#console/api-types";
+import { usageError } from "../../operator/operator-error.ts";
+import type { AdminClient } from "../admin-client.ts";
+
+/** @throws OperatorError if it is no JSON, with the way to write a text */
+export function typedJson(what: string, text: string): JsonText {
+  try {
+    return readJsonText(text);
+  } catch (error) {
+    const advice = /^\p{L}/u.test(text) ? `. A text needs its own quotes, such as '"yes"'` : "";
+    throw usageError(`${what} is no JSON: ${(error as Error).message}${advice}`);
+  }
+}
+
+/** A payload for `--json`: under its name if it is JSON, else as `…_text` or `…_base64`. */
+export function payloadFields(name: string, bytes: Buffer): Record<string, unknown> {
+  if (bytes.length === 0) return {};
+  if (!isUtf8(bytes)) return { [`${name}_base64`]: bytes.toString("base64") };
+  try {
+    return { [name]: readJsonText(bytes.toString()) };
+  } catch {
+    return { [`${name}_text`]: bytes.toString() };
+  }
+}
+
+export function printPayload(bytes: Buffer): string {
+  return isUtf8(bytes) ? bytes.toString() : `base64:${bytes.toString("base64")}`;
+}
+
+export function readOutcome(client: AdminClient, id: string): Promise<InvocationOutcome> {
+  return client.call(`/stet/invocations/${id}/result`);
+}
+
+export function resultOf({ value_base64: encoded = "" }: InvocationOutcome): Buffer {
+  return Buffer.from(encoded, "base64");
+}
