@@ -13,7 +13,8 @@ import { Server } from "./servers.ts";
 import { WORKLOADS } from "./workloads.ts";
 
 const CLIENTS = 32;
-const WARMUP_MS = 8_000;
+/** Until V8 has optimised what a call runs through. */
+const WARMUP_MS = 25_000;
 /** The time between two writes to the archive, so that each turn has one. */
 const TURN_MS = 2_000;
 const TURNS_PER_ROUND = 4;
