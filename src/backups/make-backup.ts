@@ -37,8 +37,8 @@ const LISTINGS_AT_ONCE = 8;
 /**
  * Writes the parts and the manifest of a backup; the caller adds it to the catalog.
  *
- * The leaders take images, which costs them no time. A cut follows at once, so that few records lie
- * between the images and it. Only then are the images read.
+ * The leaders take snapshots of their engines, and go on applying records. A cut follows at once,
+ * so that few records lie between the images and it. Only then are the images read.
  */
 export async function makeBackup(host: BackupHost, order: BackupOrder): Promise<CatalogEntry> {
   const { store, clock, cluster } = host;

@@ -2,10 +2,11 @@
  * Empties the outboxes before rows move. A message does not say who sent it, so it has no new
  * partition; and in any outbox, a later message of its sender could overtake it.
  */
+import { applyRecord } from "#partition/backup/restore-image";
 import { cacheRooms, PartitionStore, PartitionTables, StoreFlusher } from "#partition-store";
 import { NEWEST_FORMAT } from "#records/formats";
 import { messageBytesOf } from "#records/payload-bytes";
-import { apply, type LogRecord, type RecordPosition, receiverOf } from "#state-machine";
+import { type RecordPosition, receiverOf } from "#state-machine";
 import { partitionIn, partitionOf, type Side } from "./transfer.ts";
 
 /** Bytes of messages between two writes, and what each counts beside its value. */
@@ -45,7 +46,11 @@ export async function deliverMessages(side: Side, delivery: Delivery): Promise<v
       signal?.throwIfAborted();
       const receiver = stores[partitionOf(side, receiverOf(item.message))] as PartitionStore;
       const command = { kind: "deliver", producer, items: [item] } as const;
-      await applyRecord(receiver, { timeMs, command }, position);
+      await applyRecord(
+        receiver,
+        { timeMs, command },
+        { position, index: receiver.appliedIndex + 1 },
+      );
       bytes += MESSAGE_BYTES + messageBytesOf(item.message);
       if (bytes < UNWRITTEN_BYTES_MAX) continue;
       await flusher.flush();
@@ -58,20 +63,4 @@ export async function deliverMessages(side: Side, delivery: Delivery): Promise<v
     for (const store of stores.filter(hasUnsent)) await sendAll(store);
   }
   await flusher.flush();
-}
-
-async function applyRecord(store: PartitionStore, record: LogRecord, position: RecordPosition) {
-  for (;;) {
-    try {
-      apply(store, record, { position, effects: [] });
-      store.appendedTypes.length = 0;
-      store.commitRecord(store.appliedIndex + 1);
-      return;
-    } catch (error) {
-      store.rollBackRecord();
-      const missing = store.missingOf(error);
-      if (missing === undefined) throw error;
-      await missing.load();
-    }
-  }
 }

@@ -15,7 +15,7 @@ import {
 } from "#partition-store";
 import { decodeRecord } from "#records/command-codec";
 import { NEWEST_FORMAT } from "#records/formats";
-import { apply, type LogRecord } from "#state-machine";
+import { apply, type LogRecord, type RecordPosition } from "#state-machine";
 import { loadNamedRows } from "../named-rows.ts";
 import { readAhead } from "../read-ahead.ts";
 import { readEntries } from "./log-blocks.ts";
@@ -92,28 +92,33 @@ async function applyAll(store: PartitionStore, entries: readonly CommittedEntry[
   await loadNamedRows(records, store);
   const commands = records.map(({ record }) => record.command);
   await readAhead(commands, store);
-  for (const each of records) {
-    for (let missing = applyOne(store, each); missing; missing = applyOne(store, each)) {
-      await missing.load();
-    }
+  for (const { index, term, record } of records) {
+    store.begin(index);
+    await applyRecord(store, record, { position: { logIndex: index, epoch: term }, index });
   }
 }
 
-/** Returns what has to be loaded first, if anything. */
-function applyOne(
+/**
+ * Applies a record outside of a replica, and loads the rows that it needs.
+ *
+ * @param index what the store has applied afterwards
+ */
+export async function applyRecord(
   store: PartitionStore,
-  { index, term, record }: CommittedEntry & { readonly record: LogRecord },
-): ReturnType<PartitionStore["missingOf"]> {
-  try {
-    store.begin(index);
-    apply(store, record, { position: { logIndex: index, epoch: term }, effects: [] });
-  } catch (error) {
-    store.rollBackRecord();
-    const missing = store.missingOf(error);
-    if (missing === undefined) throw error;
-    return missing;
+  record: LogRecord,
+  { position, index }: { readonly position: RecordPosition; readonly index: number },
+): Promise<void> {
+  for (;;) {
+    try {
+      apply(store, record, { position, effects: [] });
+      break;
+    } catch (error) {
+      store.rollBackRecord();
+      const missing = store.missingOf(error);
+      if (missing === undefined) throw error;
+      await missing.load();
+    }
   }
   store.commitRecord(index);
   store.appendedTypes.length = 0;
-  return undefined;
 }
