@@ -52,6 +52,7 @@ const CHECKS: readonly Check[] = [
       "unit",
       "test/simulation/raft-scenarios.test.ts",
       "test/simulation/log-store.test.ts",
+      "test/simulation/cuts.test.ts",
       "test/scenario",
     ],
   },

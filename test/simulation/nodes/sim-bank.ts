@@ -53,10 +53,18 @@ const approvedTransfer: Handler = async (attempt, input) => {
   return name;
 };
 
+/** The same without any answer: messages flow in one direction only. */
+const sentTransfer: Handler = async (attempt, input) => {
+  const { name, from, to, amount } = input as Transfer;
+  await attempt.send(account(from), { name, amount: -amount });
+  await attempt.send(account(to), { name, amount });
+};
+
 /** Handlers by `service/handler`. */
 export const BANK_HANDLERS: ReadonlyMap<string, Handler> = new Map<string, Handler>([
   ["Bank/transfer", transfer],
   ["Account/add", add],
+  ["Ledger/append", sentTransfer],
   ["Program/run", slowTransfer],
   ["Resolver/resolve", (attempt, id) => attempt.resolveAwakeable(id as string, true)],
   ["Flow/run", approvedTransfer],
