@@ -151,6 +151,10 @@ function askAdmin(admin: Admin, request: HttpRequest, body: Buffer): Promise<Htt
         write(chunk: Uint8Array, _encoding, done) {
           chunks.push(chunk);
           done();
+          // A stream of events has no end: the client takes its beginning, and leaves.
+          if (!headers.get("content-type")?.startsWith("text/event-stream")) return;
+          resolve({ status: outgoing.statusCode, headers, body: Buffer.concat(chunks) });
+          outgoing.destroy();
         },
       }),
       {
