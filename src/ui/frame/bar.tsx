@@ -40,6 +40,7 @@ export function Bar({ pages }: { readonly pages: readonly Page[] }) {
       </nav>
       <button
         type="button"
+        class="find"
         title="Find a run, a service, a page, an action: /"
         aria-label="Find"
         // The focus stays where it was, and returns there: Enter would press the button again.
@@ -48,7 +49,8 @@ export function Bar({ pages }: { readonly pages: readonly Page[] }) {
           finderIsOpen.value = true;
         }}
       >
-        Find <kbd>/</kbd>
+        <span>Order number, key, id, error, page …</span>
+        <kbd>/</kbd>
       </button>
       <Refused why={problem.value} />
       {name !== undefined && (
