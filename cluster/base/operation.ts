@@ -33,6 +33,8 @@ export type Subject =
   | "kafka"
   /** Rules of flow control, and paused queues. */
   | "rules"
+  /** Saved views of the console, and notes on known causes. */
+  | "board"
   /** Nodes, partitions, documents and settings of the cluster. */
   | "cluster"
   | "snapshots"

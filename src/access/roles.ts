@@ -15,9 +15,9 @@ interface RoleFacts {
 export const ROLES = {
   reader: { text: "see everything but payloads", seesPayloads: false, changes: [] },
   operator: {
-    text: "see everything; cancel, pause, resume and restart invocations, and set limits",
+    text: "see everything; cancel, pause, resume and restart invocations, set limits, save views",
     seesPayloads: true,
-    changes: ["invocations", "rules"],
+    changes: ["invocations", "rules", "board"],
   },
   deployer: {
     text: "see everything but payloads; change deployments, services, schedules and subscriptions",

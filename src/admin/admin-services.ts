@@ -26,6 +26,7 @@ import type {
 import type { RuleRegistry, SchemaRegistry, ServiceRevision } from "#schema";
 import type { SignOn } from "#sign-on/sign-on";
 import type { SubscriptionDesk } from "#subscriptions/subscription-desk";
+import type { Board } from "./board/board.ts";
 import type { StreamPlaces } from "./console/event-stream.ts";
 import type { LiveAnswers } from "./console/live-answers.ts";
 import type { Discover, Post } from "./discovery.ts";
@@ -102,6 +103,7 @@ export interface AdminServices {
   readonly rules: RuleRegistry;
   /** Destinations and rules of outgoing events; loaded with the first use. */
   readonly events: () => Promise<EventDesk>;
+  readonly board: Board;
   readonly tokens: TokenRegistry;
   /** Without it, nothing is recorded. */
   readonly audit?: Audit | undefined;

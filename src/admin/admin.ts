@@ -6,6 +6,8 @@ import type { ConnectionFacts } from "#listener/connection-facts";
 import type { HttpHandler, HttpRequest, HttpResponse } from "#listener/http-server";
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices } from "./admin-services.ts";
+import { Board } from "./board/board.ts";
+import type { SharedListOptions } from "./board/shared-list.ts";
 import { StreamPlaces } from "./console/event-stream.ts";
 import { LiveAnswers } from "./console/live-answers.ts";
 import { toAdminError } from "./error-mapping.ts";
@@ -31,19 +33,20 @@ import { WebUi } from "./web-ui/web-ui.ts";
 
 export type AdminOptions = Omit<
   AdminServices,
-  "adminOpenApi" | "live" | "noteDeploymentChange" | "operations" | "pause" | "streams"
-> & {
-  /** Waits before a deployment that is not there yet is asked again. */
-  readonly pause?: AdminServices["pause"];
-  /** Without it, removed deployments are kept for calls for ever. */
-  readonly callInventory?: CallInventory;
-  /** Requests served at a time; beyond, 429. */
-  readonly concurrentRequestsMax?: number | undefined;
-  /** Without it, the node is alone. */
-  readonly peers?: Peers;
-  /** Folder of the built console; without it, there is none. */
-  readonly webUiFolder?: string | undefined;
-};
+  "adminOpenApi" | "board" | "live" | "noteDeploymentChange" | "operations" | "pause" | "streams"
+> &
+  Pick<SharedListOptions, "documents" | "format"> & {
+    /** Waits before a deployment that is not there yet is asked again. */
+    readonly pause?: AdminServices["pause"];
+    /** Without it, removed deployments are kept for calls for ever. */
+    readonly callInventory?: CallInventory;
+    /** Requests served at a time; beyond, 429. */
+    readonly concurrentRequestsMax?: number | undefined;
+    /** Without it, the node is alone. */
+    readonly peers?: Peers;
+    /** Folder of the built console; without it, there is none. */
+    readonly webUiFolder?: string | undefined;
+  };
 
 export interface Admin {
   /** Answers a request, whichever way it came. */
@@ -70,8 +73,10 @@ export function createAdmin(options: AdminOptions): Admin {
   const live = new LiveAnswers(options.changes);
   // Lists say whose deployment is gone.
   const unfollow = registry.onChange(() => live.noteChange());
+  const board = new Board({ ...options, onChange: () => live.noteChange() });
   const services: AdminServices = {
     ...options,
+    board,
     operations,
     streams: new StreamPlaces(),
     live,
@@ -87,6 +92,7 @@ export function createAdmin(options: AdminOptions): Admin {
     held: () => ({ adminRequests: server.requestCount, adminStreams: services.streams.taken }),
     close() {
       unfollow();
+      board.close();
       operations.close();
       removed?.close();
     },

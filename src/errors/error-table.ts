@@ -1,4 +1,5 @@
 import { ACCESS_ERRORS } from "./access-errors.ts";
+import { BOARD_ERRORS } from "./board-errors.ts";
 import { CALL_ERRORS } from "./call-errors.ts";
 import { CHANGE_FEED_ERRORS } from "./change-feed-errors.ts";
 import { CLUSTER_ERRORS, COMMAND_ERRORS } from "./cluster-errors.ts";
@@ -29,6 +30,7 @@ export const ERRORS = {
   ...CHANGE_FEED_ERRORS,
   ...EVENT_ERRORS,
   ...OPERATION_ERRORS,
+  ...BOARD_ERRORS,
   ...CONTRACT_ERRORS,
   ...KAFKA_ERRORS,
   ...ACCESS_ERRORS,

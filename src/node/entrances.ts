@@ -221,6 +221,8 @@ export async function openAdmin(
     registry,
     rules,
     events: () => events.desk(),
+    documents: measuredMetadata(cluster.metadata, options.metrics),
+    format: () => cluster.format,
     contracts: contracts.desk,
     kafkaClusters: kafka.clusters,
     subscriptions: subscriptions.desk,

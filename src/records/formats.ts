@@ -47,6 +47,8 @@ const FIRST_FORMATS = {
   "outgoing-events": 4,
   /** Records carry the numbers of cuts, which backups need. */
   cuts: 4,
+  /** The metadata has saved views, and causes that are marked as known. */
+  "shared-lists": 4,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

@@ -47,6 +47,7 @@ const sealing = "src/sealing";
 const formats = "src/records/formats.ts";
 const listTypes = "src/admin/console/list-types.ts";
 const viewTypes = "src/admin/console/api-types.ts";
+const boardTypes = "src/admin/board/board-types.ts";
 const operationTypes = "src/admin/console/operation-types.ts";
 
 const subscriptions = "src/subscriptions";
@@ -304,6 +305,8 @@ export const LAYERS: readonly Layer[] = [
   {
     folder: "src/admin",
     imports: [
+      formats,
+      boardTypes,
       authority,
       "src/kafka",
       subscriptions,
@@ -323,6 +326,7 @@ export const LAYERS: readonly Layer[] = [
   { folder: listTypes, imports: [filterWords] },
   { folder: viewTypes, imports: [filterWords, listTypes, stepKinds] },
   { folder: operationTypes, imports: [listTypes] },
+  { folder: boardTypes, imports: [] },
   { folder: machines, imports: [] },
   { folder: pauseView, imports: [] },
   // Runs in browsers.
@@ -330,6 +334,7 @@ export const LAYERS: readonly Layer[] = [
     folder: "src/ui",
     imports: [
       backupTypes,
+      boardTypes,
       auditRow,
       subscriptionTypes,
       filterWords,
@@ -388,6 +393,7 @@ export const LAYERS: readonly Layer[] = [
       model,
       outbound,
       filterWords,
+      boardTypes,
       ...[listTypes, viewTypes, operationTypes],
       clusterStatus,
       "src/config",

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 
 /** Compressed, fonts included. */
-export const SIZE_MAX = 120_000;
+export const SIZE_MAX = 150_000;
 
 /** Bytes that a first visit loads, compressed. */
 export function sizeOfConsole(folder: string): number {

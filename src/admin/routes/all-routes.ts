@@ -2,6 +2,7 @@ import type { Route } from "../route.ts";
 import { accessRoutes } from "./access.ts";
 import { auditRoutes } from "./audit.ts";
 import { batchOperations } from "./batch-operations.ts";
+import { boardRoutes } from "./board.ts";
 import { certificateRoutes } from "./certificates.ts";
 import { changeFeedRoutes } from "./change-feed.ts";
 import { changeInvocation } from "./change-invocation.ts";
@@ -71,6 +72,7 @@ export const ALL_ROUTES: readonly Route[] = [
   ...operationRoutes,
   ...invocationLists,
   ...consoleRoutes,
+  ...boardRoutes,
   ...kafkaClusterRoutes,
   ...changeFeedRoutes,
   ...contractRoutes,

@@ -17,6 +17,7 @@ import { servicesCommands } from "./services/services-commands.ts";
 import { sqlCommand } from "./sql-command.ts";
 import { stateCommands } from "./state/state-commands.ts";
 import { subscriptionsCommands } from "./subscriptions.ts";
+import { viewsCommands } from "./views.ts";
 import { vqueuesCommands } from "./vqueues.ts";
 import { openapiCommand, whoamiCommand } from "./whoami.ts";
 
@@ -34,6 +35,7 @@ export function createAdminCommands(): Command[] {
     eventsCommands(),
     sqlCommand(),
     searchCommand(),
+    viewsCommands(),
     rulesCommands(),
     vqueuesCommands(),
     kafkaClusterCommands(),

@@ -7,18 +7,20 @@ export function sqlCommand(): Command {
   const command = watchedCommand("sql", "query invocations, journals, state and more with SQL")
     .argument("<query>", "such as 'SELECT id, status FROM sys_invocation LIMIT 5'")
     .option("--jsonl", "print a JSON object per line");
-  runs<{ readonly jsonl?: true }>(command, async (run) => {
-    const { options, client, environment } = run;
-    const startedAtMs = environment.monotonicMs();
-    const query = run.parameters[0] ?? "";
-    const isForScripts = options.json === true || options.jsonl === true;
-    const rowCount = isForScripts
-      ? printJson(run, (await client.query(query)).toString())
-      : await printRows(run, await client.query(query, "*/*"));
-    const tookMs = Math.round(environment.monotonicMs() - startedAtMs);
-    run.note(`${rowCount} ${rowCount === 1 ? "row" : "rows"} in ${tookMs} ms`);
-  });
+  runs<{ readonly jsonl?: true }>(command, (run) => printQuery(run, run.parameters[0] ?? ""));
   return command.addCommand(describeCommand());
+}
+
+export async function printQuery(run: Run<{ jsonl?: true }>, query: string): Promise<0> {
+  const { options, client, environment } = run;
+  const startedAtMs = environment.monotonicMs();
+  const isForScripts = options.json === true || options.jsonl === true;
+  const rowCount = isForScripts
+    ? printJson(run, (await client.query(query)).toString())
+    : await printRows(run, await client.query(query, "*/*"));
+  const tookMs = Math.round(environment.monotonicMs() - startedAtMs);
+  run.note(`${rowCount} ${rowCount === 1 ? "row" : "rows"} in ${tookMs} ms`);
+  return 0;
 }
 
 function describeCommand(): Command {

@@ -73,6 +73,7 @@ const FIRST_COMMANDS: ReadonlySet<string> = new Set([
 /** Abbreviations of a release that later commands would make ambiguous, after their parent. */
 const KEPT: ReadonlyMap<string, string> = new Map([
   ["stet r", "rules"],
+  ["stet v", "vqueues"],
   ["stet k", "kafka-clusters"],
   ["subscriptions c", "create"],
   ["subscriptions r", "delete"],

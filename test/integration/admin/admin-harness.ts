@@ -244,6 +244,8 @@ export async function startAdmin(
     changeFeed: () => Promise.reject(new ServerError("CHANGE_FEED_OFF", "The feed is off")),
     auditStore: { segments: async () => [], lines: async function* () {} },
     rules,
+    documents,
+    format: () => 4,
     events: () => Promise.reject(new Error("No events are sent here")),
     partitions,
     sendCall: async () => Promise.reject(new Error("Nothing is called here")),

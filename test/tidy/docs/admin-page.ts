@@ -25,6 +25,7 @@ const GROUPS: readonly (readonly [title: string, ...tags: string[]])[] = [
   ["Schedules", "schedule"],
   ["Contracts for gRPC", "contract"],
   ["SQL", "introspection"],
+  ["Saved views and known causes", "console"],
   ["The server", "health", "version", "cluster_health", "openapi"],
   ["The cluster", "cluster"],
   ["Kafka", "kafka_cluster"],

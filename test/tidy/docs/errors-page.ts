@@ -1,6 +1,7 @@
 import { CONDITION_KINDS, type ConditionKind } from "#base/condition-table";
 import { ATTEMPT_CODES, type ErrorDefinition, RESTATE_CODES } from "#errors";
 import { ACCESS_ERRORS } from "../../../src/errors/access-errors.ts";
+import { BOARD_ERRORS } from "../../../src/errors/board-errors.ts";
 import { CALL_ERRORS } from "../../../src/errors/call-errors.ts";
 import { CHANGE_FEED_ERRORS } from "../../../src/errors/change-feed-errors.ts";
 import { CLUSTER_ERRORS, COMMAND_ERRORS } from "../../../src/errors/cluster-errors.ts";
@@ -27,6 +28,7 @@ const ANSWERS: readonly Group[] = [
   ["Subscriptions", SUBSCRIPTION_ERRORS],
   ["Change feed", CHANGE_FEED_ERRORS],
   ["Operations on many", OPERATION_ERRORS],
+  ["Saved views and known causes", BOARD_ERRORS],
   ["Contracts", CONTRACT_ERRORS],
   ["Kafka", KAFKA_ERRORS],
   ["Outgoing events", EVENT_ERRORS],

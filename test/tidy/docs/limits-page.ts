@@ -172,6 +172,17 @@ const ADMIN: readonly Limit[] = [
     ["src/admin/routes/operations.ts", "PER_SECOND_MAX"],
     "INVALID_ARGUMENT",
   ],
+  ["saved views", ["src/admin/board/board.ts", "VIEWS_MAX"], "BOARD_FULL"],
+  [
+    "causes that are marked as known",
+    ["src/admin/board/board.ts", "KNOWN_CAUSES_MAX"],
+    "BOARD_FULL",
+  ],
+  [
+    "all saved views together",
+    ["src/admin/board/shared-list.ts", "LIST_BYTES_MAX"],
+    "REGISTRY_FULL",
+  ],
   ["queues that are paused", ["src/schema/rule-book.ts", "PAUSED_QUEUES_MAX"], "RULE_BOOK_FULL"],
   [
     "operations that wait",

@@ -1,0 +1,140 @@
+/** Views of the console that are saved under a name, for everyone. */
+import type { Command } from "commander";
+import { parseFilter } from "#filter-words";
+import type { SavedView } from "../../admin/board/board-types.ts";
+import { adminCommand, changingCommand, commandGroup, type Run, runs } from "../command.ts";
+import { notFound, usageError } from "../operator/operator-error.ts";
+import { parseCount } from "../operator/operator-values.ts";
+import { joinWords } from "./invocations/invocation-filter.ts";
+import { listByWords } from "./invocations/list-by-words.ts";
+import { printQuery } from "./sql-command.ts";
+
+const PATH = "/stet/views";
+/** A filter word, with its quotes. */
+const WORD = /(?:"(?:\\.|[^"\\])*"|\S)+/g;
+
+export function viewsCommands(): Command {
+  return commandGroup("views", "lists, queries and pages saved under a name for everyone", [
+    listCommand(),
+    saveCommand(),
+    showCommand(),
+    deleteCommand(),
+  ]);
+}
+
+function listCommand(): Command {
+  return runs(adminCommand("list", "list the saved views").alias("ls"), async (run) => {
+    const views = await listViews(run);
+    run.report({ views }, () =>
+      run.table(
+        ["NAME", "SHOWS", "DESCRIPTION", "SAVED", "BY"],
+        views.map(({ name, link, description, at, by }) => {
+          const { words, sql } = contentOf(link);
+          return [name, words || sql || `/ui/${link}`, description, run.times.at(at), by ?? ""];
+        }),
+      ),
+    );
+    if (views.length === 0) run.note("There are none: `stet views save` saves one");
+  });
+}
+
+interface SaveOptions {
+  readonly sql?: string;
+  readonly link?: string;
+  readonly description?: string;
+  readonly replace?: true;
+}
+
+function saveCommand(): Command {
+  const command = changingCommand("save", "save a filter, query or page, and print its link")
+    .argument("<name>", "name of the view")
+    .argument("[words...]", "filter words, as for `stet invocations list`")
+    .option("--sql <query>", "save this query instead")
+    .option("--link <url>", "save this page of the console instead")
+    .option("--description <text>", "what it is for")
+    .option("--replace", "replace a view of this name");
+  return runs<SaveOptions>(command, async (run) => {
+    const [name = "", ...words] = run.parameters;
+    const { description, replace, dryRun } = run.options;
+    const link = linkOf(words, run.options);
+    if (dryRun === true) {
+      run.report({ name, link, dry_run: true }, `Would save /ui/${link} as ${name}`);
+      return;
+    }
+    const body = { link, description, replace };
+    const view = await run.client.call<SavedView>(pathOf(name), { method: "PUT", body });
+    const url = addressOf(run, name);
+    run.report({ ...view, url }, `Saved ${name} for everyone: ${url}`);
+  });
+}
+
+function linkOf(words: readonly string[], { sql, link }: SaveOptions): string {
+  if ([words[0], sql, link].filter((given) => given !== undefined).length !== 1) {
+    throw usageError("Say what to save: filter words, or --sql, or --link");
+  }
+  if (link !== undefined) return link.replace(/^[^?]*?\/ui(?:\/|$)/, "");
+  if (sql !== undefined) return `sql?${new URLSearchParams({ q: sql })}`;
+  const show = joinWords(words);
+  const parsed = parseFilter(show);
+  if (!parsed.ok) throw usageError(parsed.problem);
+  return `invocations?${new URLSearchParams({ show })}`;
+}
+
+function showCommand(): Command {
+  const command = adminCommand("show", "print the invocations or rows of a view, or else its link")
+    .argument("<name>", "name of the view")
+    .option("--limit <count>", "invocations at most", "100")
+    .option("--jsonl", "print the rows of a query as a JSON object per line");
+  return runs<{ readonly limit: string; readonly jsonl?: true }>(command, async (run) => {
+    const view = await requireView(run);
+    const { words, sql } = contentOf(view.link);
+    const url = addressOf(run, view.name);
+    if (sql !== undefined) return printQuery(run, sql);
+    if (words === undefined) return void run.report({ ...view, url }, url);
+    const limit = parseCount(run.options.limit, { min: 1, name: "limit" });
+    // As in the console, a filter without a state also finds what has ended.
+    const options = { ...run.options, all: true } as const;
+    return listByWords({ ...run, options, parameters: words.match(WORD) ?? [] }, limit);
+  });
+}
+
+function deleteCommand(): Command {
+  const command = changingCommand("delete", "delete a view, for everyone")
+    .alias("rm")
+    .argument("<name>", "name of the view");
+  return runs(command, async (run) => {
+    const view = await requireView(run);
+    const text = () => `${view.name}: /ui/${view.link}`;
+    if (!(await run.agreeTo({ view }, text, "Delete this view for everyone?"))) return;
+    await run.client.call(pathOf(view.name), { method: "DELETE" });
+    run.report({ name: view.name }, `Deleted ${view.name}`);
+  });
+}
+
+/** The filter of a list, or the text of a query; neither for other pages. */
+function contentOf(link: string): { readonly words?: string; readonly sql?: string } {
+  const { pathname, searchParams } = new URL(link, "http://console/");
+  if (pathname === "/invocations") return { words: searchParams.get("show") ?? "" };
+  const sql = pathname === "/sql" ? searchParams.get("q") : null;
+  return sql === null ? {} : { sql };
+}
+
+async function listViews({ client }: Run): Promise<readonly SavedView[]> {
+  return (await client.call<{ readonly views: readonly SavedView[] }>(PATH)).views;
+}
+
+async function requireView(run: Run): Promise<SavedView> {
+  const [name] = run.parameters;
+  const view = (await listViews(run)).find((each) => each.name === name);
+  if (view !== undefined) return view;
+  throw notFound(`There is no view named ${name}`, "`stet views list` shows all");
+}
+
+function pathOf(name: string): string {
+  return `${PATH}/${encodeURIComponent(name)}`;
+}
+
+/** Opens whatever the view shows by then. */
+function addressOf({ client }: Run, name: string): string {
+  return `${client.url.replace(/\/$/, "")}/ui/views/${encodeURIComponent(name)}`;
+}
