@@ -15,7 +15,7 @@ export async function measureFirstRow(visitor: Visitor, run: string): Promise<st
 async function measureOnce(visitor: Visitor, run: string): Promise<number> {
   // A text of the same server: the page is opened in the same process, which counts.
   // It names no icon, and so browsers ask for one that is not there.
-  const page = await visitor.open("licences.txt", "first row", "light", 404);
+  const page = await visitor.open("licences.txt", "first row", 1440, 404);
   const session = await page.context().newCDPSession(page);
   await session.send("Performance.enable", { timeDomain: "threadTicks" });
   const readMs = async (): Promise<number> => {

@@ -3,28 +3,31 @@ import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { explainUsage, readFlags } from "#fixtures/usage-error";
+import { explainUsage, readFlags, UsageError } from "#fixtures/usage-error";
 import { DEEDS } from "./deeds.ts";
 import { measureFirstRow } from "./first-row.ts";
 import { watchNodeLoss } from "./node-loss.ts";
 import { QUESTIONS } from "./questions.ts";
-import { openShop } from "./sample/shop.ts";
+import { openShop, type Shop } from "./sample/shop.ts";
 import { watchSignIn } from "./sign-in.ts";
 import { SIZE_MAX, sizeOfConsole } from "./size.ts";
 import { SLIPS } from "./slips.ts";
 import { viewsOf } from "./views.ts";
-import { LOOKS, type Look, Visitor } from "./visitor.ts";
+import { SCREENS, Visitor, type Width } from "./visitor.ts";
 
 const HELP = `Usage: node test/ui/run.ts [options]
 
 Opens every page of the console in Chromium, against a node with a small shop, answers ten
-questions by keyboard, changes things, kills one of three nodes, and signs in. Fails on errors,
-violations of the policy, requests to others, texts that are missing, and on its size. Says what a
-long run costs to open. Writes a picture of every page to .build/ui-pictures, also as people see it
-who cannot tell red from green: look at them.
+questions by keyboard, changes things, kills one of three nodes, and signs in. Fails on errors in
+the browser, requests to other hosts, missing texts, pale texts, overflow, invisible focus, and on
+the size of the console. Writes pictures of every page to .build/ui-pictures, at three widths, in
+light and dark, and as people see them who cannot tell red from green: look at them.
 
-Options:
-  --view NAME    only views and changes whose name contains it
+Options, each of which selects a part; names match if they contain one of the given ones:
+  --view NAME,…  pages, as views.ts calls them
+  --deed NAME,…  changes and questions; also "three nodes", "sign in" and "first row"
+Others:
+  --width PX,…   only pictures of these widths: 360, 1440, 2560
   --stay         go on serving the shop until Ctrl-C, and open no page
   --help         print this text
 
@@ -33,68 +36,89 @@ Exit code: 0 when every page is as it should be, 1 otherwise, 2 on wrong usage. 
 `;
 
 const BUILD = join(import.meta.dirname, "..", "..", ".build");
+const PICTURES = join(BUILD, "ui-pictures");
+const OPTIONS = {
+  view: { type: "string" },
+  deed: { type: "string" },
+  width: { type: "string", default: Object.keys(SCREENS).join() },
+  stay: { type: "boolean", default: false },
+  help: { type: "boolean", default: false },
+} as const;
+/** Of the longest run, unless it is looked at: 5,000 take a while. */
+const FEW_STEPS = 40;
+
+/** It notes its problems with the visitor. */
+type Check = () => Promise<unknown>;
+type Wants = (part: "view" | "deed", name: string) => boolean;
 
 async function main(): Promise<number> {
-  const options = {
-    view: { type: "string", default: "" },
-    stay: { type: "boolean", default: false },
-    help: { type: "boolean", default: false },
-  } as const;
-  const { values } = readFlags(() => parseArgs({ options }));
+  const { values } = readFlags(() => parseArgs({ options: OPTIONS }));
   if (values.help) {
     print(HELP);
     return 0;
   }
-  const shop = await openShop();
+  const widths = values.width.split(",").map(Number) as Width[];
+  if (!widths.every((width) => width in SCREENS)) throw new UsageError("There is no such width");
+  const isAll = (values.view ?? values.deed) === undefined;
+  const wants: Wants = (part, name) =>
+    isAll || (values[part]?.split(",").some((word) => name.includes(word)) ?? false);
+  if (isAll && !values.stay) rmSync(PICTURES, { recursive: true, force: true });
+  mkdirSync(PICTURES, { recursive: true });
+  const isLong = wants("view", "run-long") || wants("deed", "first row");
+  const shop = await openShop(isLong ? undefined : FEW_STEPS);
   try {
-    if (values.stay) {
-      print(`${shop.admin}/ui/`);
-      for (const [name, id] of Object.entries(shop.runs)) print(`  ${name} ${id}`);
-      await new Promise((resolve) => process.once("SIGINT", resolve));
-      return 0;
-    }
+    if (values.stay) return await stay(shop);
     const visitor = await Visitor.start(shop.admin);
-    const pictures = join(BUILD, "ui-pictures");
-    if (values.view === "") rmSync(pictures, { recursive: true, force: true });
-    mkdirSync(pictures, { recursive: true });
-    const views = viewsOf(shop).filter(({ name }) => name.includes(values.view));
-    const looks = Object.keys(LOOKS) as Look[];
-    const questions = values.view === "" ? QUESTIONS : [];
-    const deeds = [...DEEDS, ...SLIPS].filter(({ does }) => does.includes(values.view));
-    const checks = [
-      ...questions.map((question) => () => visitor.ask(question, shop)),
-      ...views.flatMap((view) => looks.map((look) => () => visitor.look(view, look, pictures))),
-      // Last: they change what the others see.
-      ...deeds.map((deed) => () => visitor.try(deed, shop)),
-    ];
-    const firstRow = await measureFirstRow(visitor, shop.runs.long);
-    let failed = 0;
-    for (const check of checks) {
-      const before = visitor.problems.length;
-      await check();
-      if (visitor.problems.length > before) failed += 1;
-    }
-    await visitor.close();
-    if ("three nodes".includes(values.view)) {
-      const problems = await watchNodeLoss();
-      visitor.problems.push(...problems);
-      if (problems.length > 0) failed += 1;
-    }
-    if ("sign in".includes(values.view)) {
-      const problems = await watchSignIn(pictures);
-      visitor.problems.push(...problems);
-      if (problems.length > 0) failed += 1;
-    }
-    const size = sizeOfConsole(join(BUILD, "ui"));
-    print(`${Math.round(size / 1_000)} kB of at most ${SIZE_MAX / 1_000}; pictures: ${pictures}`);
-    if (size > SIZE_MAX) failed += 1;
-    print(firstRow);
-    for (const problem of visitor.problems) print(`PROBLEM ${problem}`);
-    print(`${checks.length + 3 - failed} passed, ${failed} failed`);
-    return failed === 0 ? 0 : 1;
+    const checks = checksOf(visitor, shop, { wants, widths });
+    return await runAll(visitor, checks).finally(() => visitor.close());
   } finally {
     await shop.close();
   }
+}
+
+async function stay({ admin, runs }: Shop): Promise<0> {
+  print(`${admin}/ui/`);
+  for (const [name, id] of Object.entries(runs)) print(`  ${name} ${id}`);
+  await new Promise((resolve) => process.once("SIGINT", resolve));
+  return 0;
+}
+
+function checksOf(
+  visitor: Visitor,
+  shop: Shop,
+  { wants, widths }: { readonly wants: Wants; readonly widths: readonly Width[] },
+): readonly Check[] {
+  const views = viewsOf(shop).filter(({ name }) => wants("view", name));
+  const ifWanted = (name: string, check: Check) => (wants("deed", name) ? [check] : []);
+  const note = (problems: readonly string[]) => visitor.problems.push(...problems);
+  return [
+    ...ifWanted("first row", () => measureFirstRow(visitor, shop.runs.long).then(print)),
+    ...QUESTIONS.flatMap((each) => ifWanted(each.asks, () => visitor.ask(each, shop))),
+    ...views.flatMap((view) => widths.map((width) => () => visitor.look(view, width, PICTURES))),
+    // After these: they change what the others see.
+    ...[...SLIPS, ...DEEDS].flatMap((deed) => ifWanted(deed.does, () => visitor.try(deed, shop))),
+    ...ifWanted("three nodes", () => watchNodeLoss().then(note)),
+    ...ifWanted("sign in", () => watchSignIn(PICTURES).then(note)),
+  ];
+}
+
+async function runAll(visitor: Visitor, wanted: readonly Check[]): Promise<number> {
+  if (wanted.length === 0) throw new UsageError("Nothing has such a name");
+  const { problems } = visitor;
+  const weigh = async () => {
+    const size = sizeOfConsole(join(BUILD, "ui"));
+    print(`${Math.round(size / 1_000)} kB of at most ${SIZE_MAX / 1_000}; pictures: ${PICTURES}`);
+    if (size > SIZE_MAX) problems.push("the console is too large");
+  };
+  const checks = [() => visitor.lookAtPlantedFlaws(), ...wanted, weigh];
+  let failed = 0;
+  for (const check of checks) {
+    await check().catch((error: Error) => problems.push(error.message));
+    if (problems.length > 0) failed += 1;
+    for (const problem of problems.splice(0)) print(`PROBLEM ${problem}`);
+  }
+  print(`${checks.length - failed} passed, ${failed} failed`);
+  return failed === 0 ? 0 : 1;
 }
 
 function print(line: string): void {

@@ -11,7 +11,13 @@ import { chromium, type Page } from "playwright-core";
 import { findChromium } from "#fixtures/chromium";
 import { CLIENT, startIdentityProvider } from "#fixtures/identity-provider";
 import { startThreeNodes } from "./sample/three-nodes.ts";
-import { LOOKS } from "./visitor.ts";
+import { SCREENS } from "./visitor.ts";
+
+const LOOKS = {
+  light: SCREENS[1440],
+  dark: { ...SCREENS[1440], colorScheme: "dark" },
+  phone: SCREENS[360],
+} as const;
 
 const CERTIFICATES = join(import.meta.dirname, "..", "fixtures", "certificates");
 const PATH = "/tools/stet";

@@ -4,19 +4,18 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { findChromium } from "#fixtures/chromium";
 import type { Deed } from "./deeds.ts";
+import { findFlaws, type Search, tryPlantedFlaws } from "./flaws.ts";
 import type { Question } from "./questions.ts";
 import type { Shop } from "./sample/shop.ts";
 import type { View } from "./views.ts";
 
-/** How a page is looked at. */
-export const LOOKS = {
-  light: { colorScheme: "light", viewport: { width: 1440, height: 900 } },
-  /** Without a difference between red and green. */
-  deuteranopia: { colorScheme: "light", viewport: { width: 1440, height: 900 } },
-  dark: { colorScheme: "dark", viewport: { width: 1440, height: 900 } },
-  phone: { colorScheme: "light", viewport: { width: 360, height: 740 }, hasTouch: true },
+/** The screens on which pages are looked at, by their width. */
+export const SCREENS = {
+  360: { viewport: { width: 360, height: 740 }, hasTouch: true },
+  1440: { viewport: { width: 1440, height: 900 } },
+  2560: { viewport: { width: 2560, height: 1300 } },
 } as const;
-export type Look = keyof typeof LOOKS;
+export type Width = keyof typeof SCREENS;
 
 const TIMEOUT_MS = 20_000;
 const POLL_MS = 50;
@@ -49,8 +48,8 @@ export class Visitor {
    *
    * @param refusal status of answers that are no mistake
    */
-  async open(path: string, name: string, look: Look = "light", refusal?: number): Promise<Page> {
-    const page = await this.#browser.newPage(LOOKS[look]);
+  async open(path: string, name: string, width: Width = 1440, refusal?: number): Promise<Page> {
+    const page = await this.#browser.newPage(SCREENS[width]);
     page.setDefaultTimeout(TIMEOUT_MS);
     const note = (problem: string): void => void this.problems.push(`${name}: ${problem}`);
     // Violations of the policy are messages as well.
@@ -69,10 +68,6 @@ export class Visitor {
         note(`asks ${url}`);
       }
     });
-    if (look === "deuteranopia") {
-      const session = await page.context().newCDPSession(page);
-      await session.send("Emulation.setEmulatedVisionDeficiency", { type: look });
-    }
     await page.goto(`${this.#admin}/ui/${path}`);
     return page;
   }
@@ -93,7 +88,7 @@ export class Visitor {
 
   /** Changes something, and waits for what has to come of it. */
   async try({ does, refusal, run }: Deed, shop: Shop): Promise<void> {
-    const page = await this.open("", does, "light", refusal);
+    const page = await this.open("", does, 1440, refusal);
     try {
       await run(page, shop, `${this.#admin}/ui/`);
     } catch (error) {
@@ -103,10 +98,11 @@ export class Visitor {
     }
   }
 
-  /** Looks whether a view says what it should, and takes a picture of it. */
-  async look(view: View, look: Look, pictures: string | undefined): Promise<void> {
-    const name = `${view.name}-${look}`;
-    const page = await this.open(view.path, name, look);
+  /** Looks whether a view says what it should and has no flaw, and takes its pictures. */
+  async look(view: View, width: Width, pictures: string): Promise<void> {
+    const name = `${view.name}-${width}`;
+    const page = await this.open(view.path, name, width);
+    const note = (error: Error) => this.problems.push(`${name}: ${error.message.split("\n")[0]}`);
     try {
       if (view.keys !== undefined) await waitForText(page, view.says[0] ?? "");
       for (const key of view.keys ?? []) {
@@ -115,17 +111,42 @@ export class Visitor {
         await page.keyboard.press(key);
         await sleep(KEY_MS);
       }
-      for (const text of look === "phone" ? view.says.slice(0, 1) : view.says) {
-        await waitForText(page, text).catch((error: Error) => {
-          this.problems.push(`${name}: ${error.message}`);
-        });
-      }
-      if (await page.evaluate(isTooWide)) this.problems.push(`${name}: is wider than the screen`);
+      const texts = width === 360 ? view.says.slice(0, 1) : view.says;
+      await Promise.all(texts.map((text) => waitForText(page, text).catch(note)));
       if ((await page.title()) === "owned") this.problems.push(`${name}: a text became code`);
-      if (pictures !== undefined) await page.screenshot({ path: join(pictures, `${name}.png`) });
+      await this.#takePictures(page, name, pictures);
+      await this.#search(page, name, ["findOverflow", "findInvisibleFocus"]);
+    } catch (error) {
+      note(error as Error);
     } finally {
       await page.close();
     }
+  }
+
+  /** Checks the checks, on a page that has each flaw. */
+  async lookAtPlantedFlaws(): Promise<void> {
+    const page = await this.#browser.newPage();
+    this.problems.push(...(await tryPlantedFlaws(page)));
+    await page.close();
+  }
+
+  async #takePictures(page: Page, name: string, pictures: string): Promise<void> {
+    const take = (look: string) =>
+      page.screenshot({ path: join(pictures, `${name}-${look}.png`), animations: "disabled" });
+    for (const colorScheme of ["dark", "light"] as const) {
+      await page.emulateMedia({ colorScheme });
+      await take(colorScheme);
+      await this.#search(page, `${name}-${colorScheme}`, ["findPaleTexts"]);
+    }
+    if (page.viewportSize()?.width !== 1440) return;
+    // Without a difference between red and green.
+    const session = await page.context().newCDPSession(page);
+    await session.send("Emulation.setEmulatedVisionDeficiency", { type: "deuteranopia" });
+    await take("deuteranopia");
+  }
+
+  async #search(page: Page, name: string, searches: readonly Search[]): Promise<void> {
+    for (const flaw of await findFlaws(page, searches)) this.problems.push(`${name}: ${flaw}`);
   }
 }
 
@@ -133,7 +154,7 @@ export class Visitor {
  * Waits until a page says something. Spaces do not count, since parts of a text may be elements. It
  * is asked from here: the policy of the page forbids to wait there.
  */
-async function waitForText(page: Page, text: string): Promise<void> {
+export async function waitForText(page: Page, text: string): Promise<void> {
   const wanted = text.replaceAll(/\s/g, "");
   const giveUpAtMs = Date.now() + TIMEOUT_MS;
   // biome-ignore lint/performance/useDomNodeTextContent: what cannot be seen does not count
@@ -141,10 +162,4 @@ async function waitForText(page: Page, text: string): Promise<void> {
     if (Date.now() > giveUpAtMs) throw new Error(`does not say "${text}"`);
     await sleep(POLL_MS);
   }
-}
-
-function isTooWide(): boolean {
-  type Root = { readonly scrollWidth: number; readonly clientWidth: number };
-  const { document } = globalThis as unknown as { document: { documentElement: Root } };
-  return document.documentElement.scrollWidth > document.documentElement.clientWidth;
 }
