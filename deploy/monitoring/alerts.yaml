@@ -34,6 +34,24 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.node_name }} logs errors"
+      # As above: the first dead letter of a destination makes a series that begins above zero.
+      - alert: StetEventsNotDelivered
+        expr: |-
+          increase(stet_event_attempts_total{outcome="dead_letter"}[15m]) > 0
+          or (stet_event_attempts_total{outcome="dead_letter"} > 0 unless stet_event_attempts_total{outcome="dead_letter"} offset 15m)
+        labels: { severity: warning }
+        annotations:
+          summary: "Events for {{ $labels.destination }} have become dead letters"
+          description: "stet events dead-letters list {{ $labels.destination }} shows why"
+      # Retries of an event are up to 12 minutes apart, with jitter.
+      - alert: StetEventDestinationFailing
+        expr: |-
+          sum by (cluster_name, destination) (increase(stet_event_attempts_total{outcome="retried"}[15m]))
+          > sum by (cluster_name, destination) (increase(stet_event_attempts_total[15m])) / 2
+        for: 20m
+        labels: { severity: warning }
+        annotations:
+          summary: "Most deliveries to {{ $labels.destination }} fail, and its events wait"
       # A pod that is gone is scraped no more, which is no failure; the other nodes miss it.
       - alert: StetNodeMissing
         expr: max by (cluster_name) (restate_failure_detector_nodes_total{state="dead"}) > 0

@@ -63,3 +63,31 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, cluster_name: c }
             exp_annotations: { summary: 1 nodes of c do not answer the others }
+
+  - name: a destination with its first dead letter, one that is down, and one that retries now and then
+    interval: 1m
+    input_series:
+      - series: stet_event_attempts_total{destination="gone", outcome="dead_letter", cluster_name="c"}
+        values: _x4 1x60
+      - series: stet_event_attempts_total{destination="down", outcome="retried", cluster_name="c"}
+        values: 0+1x60
+      - series: stet_event_attempts_total{destination="busy", outcome="retried", cluster_name="c"}
+        values: 0+1x60
+      - series: stet_event_attempts_total{destination="busy", outcome="delivered", cluster_name="c"}
+        values: 0+9x60
+    alert_rule_test:
+      - alertname: StetEventsNotDelivered
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster_name: c, destination: gone, outcome: dead_letter }
+            exp_annotations:
+              summary: Events for gone have become dead letters
+              description: stet events dead-letters list gone shows why
+      - alertname: StetEventsNotDelivered
+        eval_time: 25m
+        exp_alerts: []
+      - alertname: StetEventDestinationFailing
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster_name: c, destination: down }
+            exp_annotations: { summary: "Most deliveries to down fail, and its events wait" }
