@@ -6,6 +6,7 @@ import { type OperatorEnvironment, Program } from "./command.ts";
 import { completionsCommands } from "./completions.ts";
 import { type ConnectRequest, createConnectCommand } from "./connect-command.ts";
 import { createDevCommand, type DevRequest } from "./dev-command.ts";
+import { layOutHelp } from "./help/help.ts";
 import { explainMistake } from "./mistakes.ts";
 import { createNewCommand, type NewRequest } from "./new-command.ts";
 import { expandAbbreviations } from "./operator/abbreviations.ts";
@@ -73,6 +74,7 @@ export async function runProgram(
   words: readonly string[],
 ): Promise<ExitCode | undefined> {
   prepare(program);
+  layOutHelp(program);
   try {
     await program.parseAsync(expand(program, words), { from: "user" });
     return undefined;

@@ -23,10 +23,6 @@ import {
 const ID = ["<id>", "of the subscription"] as const;
 
 const CREATE_HELP = `
-Examples:
-  stet subscriptions create kafka://main/orders service://Orders/receive auto.offset.reset=earliest
-  stet subscriptions create postgres://stet@db.internal/shop -f secrets.properties
-
 The rows of an outbox name their own handlers, so it needs no sink; service://Orders/* limits it to
 one service. "stet subscriptions outbox-sql" prints the SQL that creates the table.`;
 

@@ -20,11 +20,11 @@ const QUEUE = {
   limit_key: "LIMIT-KEY",
   lock_name: "LOCK",
   queue_is_paused: "QUEUE-PAUSED",
-  num_inbox: "INBOX",
+  num_inbox: "QUEUED",
   num_running: "RUNNING",
-  num_suspended: "SUSPENDED",
+  num_suspended: "WAITING",
   num_paused: "PAUSED",
-  num_finished: "FINISHED",
+  num_finished: "ENDED",
 };
 const ENTRY = {
   entry_id: "ENTRY",
@@ -35,6 +35,22 @@ const ENTRY = {
   num_attempts: "TRIES",
   deployment: "DEPLOYMENT",
 };
+
+const { stage: _stage, ...SHOWN_OF_ENTRY } = ENTRY;
+/** Stages and statuses of SQL that are called otherwise everywhere else. */
+const STATES: Readonly<Record<string, string>> = {
+  new: "queued",
+  started: "queued",
+  "backing-off": "failing",
+  suspended: "waiting",
+};
+
+/** One word for stage and status, as other commands have it. */
+function withState(entry: Row): Row {
+  const { stage = "", status = "" } = entry;
+  const word = `${stage === "inbox" || stage === "finished" ? status : stage}`;
+  return { ...entry, status: STATES[word] ?? word };
+}
 
 export function vqueuesCommands(): Command {
   return commandGroup("vqueues", "queues of waiting calls", [
@@ -103,14 +119,16 @@ function describeCommand(): Command {
       throw notFound(`There is no queue ${parameters[0]}`, advice);
     }
     run.report({ ...queue, entries }, () =>
-      [tableOf(run, QUEUE, [queue]), "", tableOf(run, ENTRY, entries)].join("\n"),
+      [tableOf(run, QUEUE, [queue]), "", tableOf(run, SHOWN_OF_ENTRY, entries.map(withState))].join(
+        "\n",
+      ),
     );
   });
 }
 
 function tableOf(
   { table, times }: Run,
-  columns: typeof QUEUE | typeof ENTRY,
+  columns: Readonly<Record<string, string>>,
   rows: readonly Row[],
 ) {
   const names = Object.keys(columns);

@@ -20,15 +20,11 @@ export function backupCommands(): Command {
   ]).alias("backups");
 }
 
-const LIST_EXAMPLES = `
-Examples:
-  stet backup list                              # asks the cluster
-  stet backup list --from s3://bucket/prefix    # needs no cluster`;
-
 function listCommand(): Command {
-  const command = readingCommand("list", "show the backups, and the moments that can be restored")
-    .alias("ls")
-    .addHelpText("after", LIST_EXAMPLES);
+  const command = readingCommand(
+    "list",
+    "show the backups, and the moments that can be restored",
+  ).alias("ls");
   return runs<SourceOptions>(command, async (run) => {
     const { askCluster, findPlace, listBackups, withStore } = await import("./backup-source.ts");
     const place = await findPlace(run);
@@ -45,8 +41,7 @@ function deleteCommand(): Command {
   const command = withConfirmation(operatorCommand("delete", "delete a backup of this cluster"))
     .alias("rm")
     .argument("<name>", 'as "stet backup list" shows it')
-    .option("--dry-run", "only show what would be deleted")
-    .addHelpText("after", "\nExample:\n  stet backup delete before-upgrade");
+    .option("--dry-run", "only show what would be deleted");
   return runs(command, async (run) => {
     const [name] = run.parameters;
     const list = await askBackups<BackupList>(run, "list");

@@ -25,19 +25,15 @@ const SILENCE_MS_MAX = 60_000;
 /** Of the command, and not of the moment: asking again does not help. */
 const LASTING: ReadonlySet<string> = new Set(["BACKUP_NOT_COMPLETED", "ROLE_INSUFFICIENT"]);
 
-const EXAMPLES = `
-The cluster goes on working meanwhile. Ctrl-C ends the waiting, not the backup.
-
-Examples:
-  stet backup create
-  stet backup create --name before-upgrade --full`;
+const REMARKS = `
+The cluster goes on working meanwhile. Ctrl-C ends the waiting, not the backup.`;
 
 export function createCommand(): Command {
   const command = operatorCommand("create", "back up all partitions, as of one moment")
     .option("--name <name>", "name of the backup; by default its time")
     .option("--full", "also write the parts that have not changed since the last backup")
     .option("--no-wait", "end as soon as the backup has begun")
-    .addHelpText("after", EXAMPLES);
+    .addHelpText("after", REMARKS);
   return runs<CreateOptions>(command, async (run) => {
     const { name: wanted, full: isFull, wait } = run.options;
     const { name } = await askBackups<BackupName>(run, "create", { name: wanted, isFull });

@@ -22,15 +22,10 @@ interface RestoreOptions extends ChoiceOptions {
   readonly replication?: string;
 }
 
-const EXAMPLES = `
+const REMARKS = `
 Starts a node with a new cluster on this machine, and runs until Ctrl-C. It only reads the backups,
 and never joins another cluster. Without --replace it keeps apart from production, also with a copy
-of its configuration: it has a new folder and free ports of 127.0.0.1, and makes no backups.
-
-Examples:
-  stet backup restore --at "today 14:05" --paused --from s3://bucket/prefix
-  stet backup restore before-upgrade --paused --config-file stet.toml
-  stet backup restore --replace --paused --config-file stet.toml    # production is lost`;
+of its configuration: it has a new folder and free ports of 127.0.0.1, and makes no backups.`;
 
 const RUNS_AT_ONCE =
   "Without --paused the restored cluster works at once: it calls the deployments, and reads and " +
@@ -55,7 +50,7 @@ export function restoreCommand(): Command {
     .option("--partitions <count>", "number of partitions; by default that of the backup")
     .option("--replication <copies>", "once more nodes have joined: 2, or {zone: 2, node: 3}")
     .option("--dry-run", "only show the backup, the moment and the folder")
-    .addHelpText("after", EXAMPLES);
+    .addHelpText("after", REMARKS);
   return runs<RestoreOptions>(command, async (run) => {
     const { paused: isPaused = false, replace, dryRun } = run.options;
     const wishes = wishesOf(run.options);

@@ -13,20 +13,15 @@ import { showProgress } from "./progress.ts";
 import { runRestoredNode } from "./restored-node.ts";
 import { settingsOf } from "./restored-settings.ts";
 
-const EXAMPLES = `
+const REMARKS = `
 Reads everything that a restore would read, and compares the checksums; it writes nothing there.
 The node of --start runs nothing, listens on free ports of 127.0.0.1, and keeps its data below
-TMPDIR until the command ends. Exit code 1 if the backup cannot be restored.
-
-Examples:
-  stet backup verify
-  stet backup verify before-upgrade --start
-  stet backup verify --at "10 minutes ago" --from s3://bucket/prefix`;
+TMPDIR until the command ends. Exit code 1 if the backup cannot be restored.`;
 
 export function verifyCommand(): Command {
   const command = choosingCommand("verify", "read a backup completely, and check it")
     .option("--start", "also restore it into a temporary node, and count what it holds")
-    .addHelpText("after", EXAMPLES);
+    .addHelpText("after", REMARKS);
   return runs<ChoiceOptions & { readonly start?: true }>(command, async (run) => {
     const { verifyRestorePoint, withRestorePoint } = await import("./backup-source.ts");
     const show = showProgress(run);

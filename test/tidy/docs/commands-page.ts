@@ -1,12 +1,14 @@
 import type { Command, Option } from "commander";
+import { GENERAL_OPTIONS } from "../../../src/cli/help/help.ts";
 import { createProgram, type ProgramOptions } from "../../../src/cli/program.ts";
 import { sentence, table, wrap } from "./markdown.ts";
 
 const INTRODUCTION = `# Commands
 
-\`stet\` runs and manages nodes, services and invocations. Every command has \`--help\`, and you can
-abbreviate it as long as it is unambiguous: \`stet inv ls\`. The commands of Restate's \`restate\`
-have the same names and flags here, except \`cloud\`, \`example\` and \`config\`, which are missing.
+\`stet\` runs and manages nodes, services and invocations. Every command has \`--help\` with
+examples, and you can abbreviate it as long as it is unambiguous: \`stet inv ls\`. The commands of
+Restate's \`restate\` have the same names and flags here, except \`cloud\`, \`example\` and
+\`config\`, which are missing.
 
 ## Which cluster
 
@@ -25,6 +27,15 @@ several in order. Without any address they use \`http://localhost:9070\`, and
 
 \`cluster provision\` always uses the node port, since the admin API starts with the cluster.
 \`partitions unsafe-recover\` tries it first, in case the admin API has not started.
+
+## Output
+
+All commands use the states of the console: queued, scheduled, running, failing, waiting, paused,
+succeeded, failed, cancelled and killed. JSON and SQL also have the statuses of Restate.
+
+In a terminal, tables wrap to fit its width. In a pipe or a file, each row is one line.
+
+Before a command changes more than ten invocations, it counts them by cause.
 
 ## In scripts
 
@@ -95,29 +106,8 @@ function rowOf(command: Command, path: string): string[] {
   ];
 }
 
-/** What each command of a kind has. */
-const COMMON: ReadonlySet<string> = new Set([
-  "--help",
-  "--json",
-  "--yes",
-  "--dry-run",
-  "--admin",
-  "--auth-token",
-  "--environment",
-  "--address",
-  "--connect-timeout",
-  "--request-timeout",
-  "--insecure-skip-tls-verify",
-  "--time-format",
-  "--table-style",
-  "--verbose",
-  "--quiet",
-  "--watch",
-  "--interval",
-]);
-
 function isOwn({ long = "" }: Option): boolean {
-  return !COMMON.has(long ?? "");
+  return !GENERAL_OPTIONS.has(long ?? "") && long !== "--dry-run";
 }
 
 /** What it does, and what else it is called. */

@@ -16,11 +16,6 @@ interface CallOptions {
   readonly scope?: string;
 }
 
-const EXAMPLES = `
-Examples:
-  stet call Greeter/greet '"Ada"'
-  stet call Basket/7/add '{"item":"tea"}' --send --delay 10m`;
-
 const FIRST_LOOK_MS = 10;
 const LOOK_MS_MAX = 1_000;
 
@@ -33,8 +28,7 @@ export function callCommand(): Command {
     .option("--delay <duration>", "let it start later, such as 10m; implies --send")
     .option("--idempotency-key <key>", "calls with the same key run once")
     .option("--scope <scope>", "scope of the call")
-    .option("-H, --header <name:value>", "header for the handler; repeatable", add)
-    .addHelpText("after", EXAMPLES);
+    .option("-H, --header <name:value>", "header for the handler; repeatable", add);
   return runs<CallOptions>(command, async (run) => {
     const isSent = run.options.send === true || run.options.delay !== undefined;
     const body = await bodyOf(run, isSent);

@@ -12,18 +12,21 @@ type CompleteRun = Run<{ readonly scope?: string }>;
 const WHAT = "Workflow/key/promise, the id of an awakeable, or of an invocation that waits for one";
 
 export function resolveCommand(): Command {
-  const command = completingCommand("resolve", "give a promise or an awakeable its value")
-    .argument("<value>", "JSON; null if there is none")
-    .addHelpText("after", examples("resolve", `'"yes"'`));
+  const command = completingCommand("resolve", "give a promise or an awakeable its value").argument(
+    "<value>",
+    "JSON; null if there is none",
+  );
   return runs(command, (run) => {
     return complete(run, "Resolve", { value: typedJson("The value", run.parameters[1] ?? "") });
   });
 }
 
 export function rejectCommand(): Command {
-  const command = completingCommand("reject", "let a promise or an awakeable fail")
-    .argument("[reason]", "message of the error that the handler gets", "rejected by an operator")
-    .addHelpText("after", examples("reject", '"too expensive"'));
+  const command = completingCommand("reject", "let a promise or an awakeable fail").argument(
+    "[reason]",
+    "message of the error that the handler gets",
+    "rejected by an operator",
+  );
   return runs(command, (run) => complete(run, "Reject", { failure: run.parameters[1] ?? "" }));
 }
 
@@ -31,10 +34,6 @@ function completingCommand(name: string, description: string): Command {
   return changingCommand(name, description)
     .argument("<what>", WHAT)
     .option("--scope <scope>", "scope of the workflow");
-}
-
-function examples(name: string, value: string): string {
-  return `\nExamples:\n  stet ${name} Order/one/approval ${value}\n  stet ${name} sign_1… ${value}`;
 }
 
 async function complete(run: CompleteRun, verb: string, result: CompleteBody): Promise<undefined> {

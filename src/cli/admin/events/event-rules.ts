@@ -23,7 +23,7 @@ interface RuleBody {
 }
 
 export function eventRulesCommands(): Command {
-  return commandGroup("rules", "send events when invocations complete or fail", [
+  return commandGroup("rules", "send events when invocations succeed or fail", [
     listCommand(),
     setCommand(),
     deleteCommand(),
@@ -39,7 +39,7 @@ function listCommand(): Command {
         rules.map(({ name, service, handler, on, destination, include_result: hasResult }) => [
           name,
           `${service}/${handler}`,
-          on.join(", "),
+          on.join(", ").replace("completed", "succeeded"),
           destination,
           hasResult,
         ]),
@@ -48,6 +48,9 @@ function listCommand(): Command {
     if (rules.length === 0) run.note("There are none: `stet events rules set` creates one");
   });
 }
+
+/** The API calls the first one `completed`, as the type of its events does. */
+const OUTCOMES = ["succeeded", "failed", "completed"];
 
 interface SetOptions {
   readonly to: string;
@@ -61,13 +64,20 @@ function setCommand(): Command {
     .argument("<name>", RULE)
     .argument("<handler>", "Service/handler, Service for all its handlers, or * for all services")
     .requiredOption("--to <destination>", DESTINATION)
-    .addOption(new Option("--on <outcome>", "only this outcome").choices(["completed", "failed"]))
+    .addOption(new Option("--on <outcome>", "only this outcome").choices(OUTCOMES))
     .option("--no-result", "leave out results and the texts of errors")
     .option("--force", "accept a handler that is not registered yet");
   return runs<SetOptions>(command, async (run) => {
     const { to: destination, on, result, force } = run.options;
     const [service, handler] = (run.parameters[1] ?? "").split(/\/(.*)/);
-    const body = { destination, service, handler, on: on && [on], include_result: result, force };
+    const body = {
+      destination,
+      service,
+      handler,
+      on: on && [on.replace("succeeded", "completed")],
+      include_result: result,
+      force,
+    };
     const rule = await run.client.call<RuleBody>(pathOf(run), { method: "PUT", body });
     run.report(rule, sentenceOf(rule));
   });
@@ -96,5 +106,6 @@ function pathOf({ parameters: [name = ""] }: Run): string {
 }
 
 function sentenceOf({ name, service, handler, on, destination }: RuleBody): string {
-  return `${name} sends to ${destination} when ${service}/${handler} has ${on.join(" or ")}`;
+  const outcomes = on.join(" or ").replace("completed", "succeeded");
+  return `${name} sends to ${destination} when ${service}/${handler} has ${outcomes}`;
 }

@@ -3,7 +3,15 @@ import type { Command } from "commander";
 import { changingCommand, type Run, runs } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { changeMany } from "./change-many.ts";
-import { type Chosen, choiceOf, findChosen, nothingFound } from "./chosen-invocations.ts";
+import {
+  type Choice,
+  type Chosen,
+  choiceOf,
+  findChosen,
+  nothingFound,
+} from "./chosen-invocations.ts";
+import { countByCause } from "./count-causes.ts";
+import { meaningsOfQuery } from "./invocation-filter.ts";
 import { CANCEL, countOf, KILL, questionOf, VERBS, type Verb } from "./verb.ts";
 
 export interface ChangeOptions {
@@ -16,6 +24,8 @@ export interface ChangeOptions {
 const QUERY = "ids, Service, Service/handler, Object/key, Object/key/handler, or filter words";
 /** Above it, the server changes them, at a pace. */
 const FEW_MAX = 500;
+/** So many can be read one by one. */
+const UNCOUNTED_MAX = 10;
 /** Requests at a time. */
 const CONCURRENCY = 32;
 
@@ -50,11 +60,14 @@ async function change(run: Run<ChangeOptions>, verb: Verb): Promise<0 | 1> {
   const found = await findChosen(run, { choice, verb, limit });
   if (found.length === 0) throw nothingFound(parameters, verb);
   if (found.length > FEW_MAX && !given) return changeMany(run, verb, choice);
+  // With --limit, the counts would be of more than are changed.
+  const isCounted = found.length > UNCOUNTED_MAX && found.length < limit;
+  const causes = isCounted ? await countByCause(run, wordsOf(choice, verb, found)) : "";
   const list = () =>
     run.table(
       ["ID", "TARGET"],
       found.map((each) => [each.id, each.target]),
-    );
+    ) + causes;
   const question = questionOf(verb, found.length);
   if (!(await run.agreeTo({ invocations: found }, list, question))) return 0;
   const outcomes = await applyToAll(run, verb, found);
@@ -63,6 +76,13 @@ async function change(run: Run<ChangeOptions>, verb: Verb): Promise<0 | 1> {
   for (const { id, error } of failed) run.terminal.note(`${id}: ${error}`);
   if (found.length === limit) run.note(`These were ${limit}; there may be more: run it again`);
   return failed.length === 0 ? 0 : 1;
+}
+
+/** Filter words for what a choice has found; `a/b` is a handler or a key, as its targets tell. */
+function wordsOf(choice: Choice, verb: Verb, [first]: readonly Chosen[]): string {
+  if (choice.kind === "words") return `${choice.show} ${verb.words}`;
+  const meanings = meaningsOfQuery(choice.query);
+  return `${meanings.at(first?.target === choice.query ? 0 : -1)} ${verb.words}`;
 }
 
 function describe(run: Run<ChangeOptions>, verb: Verb, outcomes: readonly Outcome[]): string {
@@ -78,13 +98,14 @@ function describe(run: Run<ChangeOptions>, verb: Verb, outcomes: readonly Outcom
 }
 
 async function applyToAll(
-  { client, options }: Run<ChangeOptions>,
+  { client, options, terminal }: Run<ChangeOptions>,
   verb: Verb,
   found: readonly Chosen[],
 ): Promise<readonly Outcome[]> {
   const outcomes: Outcome[] = [...found];
   const waiting = found.entries();
   const query = { deployment: options.deployment };
+  let doneCount = 0;
   const work = async () => {
     for (const [position, { id, target }] of waiting) {
       const path = `/invocations/${id}/${verb.name}`;
@@ -92,8 +113,10 @@ async function applyToAll(
         .call<object | undefined>(path, { method: "PATCH", query })
         .then((answer) => ({ id, target, ...answer }))
         .catch((error: Error) => ({ id, target, error: error.message }));
+      terminal.status(`${++doneCount} of ${found.length}`);
     }
   };
   await Promise.all(Array.from({ length: CONCURRENCY }, work));
+  terminal.status("");
   return outcomes;
 }

@@ -8,6 +8,7 @@ import type { Run } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import type { ChangeOptions } from "./change-invocations.ts";
 import { type Choice, wordsFor } from "./chosen-invocations.ts";
+import { countByCause } from "./count-causes.ts";
 import { describeOperation, followOperation, OPERATIONS_PATH } from "./follow-operation.ts";
 import { listPage } from "./list-page.ts";
 import { countOf, questionOf, type Verb } from "./verb.ts";
@@ -28,7 +29,8 @@ export async function changeMany(
   };
   const show = await wordsFor(choice, verb, async (words) => (await preview(words)).matching);
   const foreseen = await preview(show);
-  const text = () => describePreview(run, foreseen);
+  const causes = await countByCause(run, show);
+  const text = () => describePreview(run, foreseen) + causes;
   const { matching } = foreseen;
   if (!(await run.agreeTo({ ...foreseen, show }, text, questionOf(verb, matching)))) return 0;
   const body: OperationBody = {

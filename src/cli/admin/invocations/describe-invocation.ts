@@ -8,7 +8,7 @@ import { adviceOn } from "./advice.ts";
 import { conditionOfQuery } from "./invocation-filter.ts";
 import { INVOCATION_COLUMNS, type InvocationRow } from "./invocation-row.ts";
 import { describeStep, JOURNAL_COLUMNS, type JournalRow } from "./journal.ts";
-import { explainAll } from "./reasons.ts";
+import { explainAll, stateOfStatus } from "./reasons.ts";
 
 const SUBJECT = "id of the invocation, or a target such as Order/7 for its newest one";
 const STEPS_SHOWN = 100;
@@ -28,7 +28,8 @@ export function describeInvocationCommand(): Command {
   return runs<{ readonly payloads?: true }>(command, async (run) => {
     const row = await findInvocation(run);
     const steps = await readJournal(run, row.id, STEPS_SHOWN);
-    const { state = row.status, reason } = (await explainAll([row], run)).get(row.id) ?? {};
+    const { state = stateOfStatus(row.status), reason } =
+      (await explainAll([row], run)).get(row.id) ?? {};
     const payloads = run.options.payloads ? await readPayloads(run, row.id) : [];
     const fields = payloads.map(([name, bytes]) => payloadFields(name, bytes));
     run.report(Object.assign({ ...row, state, reason, journal: steps }, ...fields), () =>

@@ -67,7 +67,7 @@ async function showStatus(run: Run<StatusOptions>): Promise<0> {
         run.times.since(since),
         by && `${by.target}, ${stateOfStatus(by.status)}: ${by.invocation_id}`,
       ]);
-      parts.push("", run.table(["KEY", "WAITING", "FOR", "HELD BY"], rows));
+      parts.push("", run.table(["KEY", "QUEUED", "FOR", "HELD BY"], rows));
     }
     if (invocations.length > 0) {
       const rows = invocations.map((row) => [row.id, row.target, row.state, row.reason]);

@@ -28,7 +28,6 @@ const WRITTEN_TOGETHER = 32;
 const PROGRESS_EVERY = 1_024;
 /** Keys that are named in the end; more are counted. */
 const NAMED_MAX = 20;
-const SET_TEXT = `stet state set Basket/7 owner '"Ada"' --yes`;
 const WHEN = "Stet changes it as soon as no call runs for the key.";
 
 export function stateCommands(): Command {
@@ -67,8 +66,7 @@ function setCommand(): Command {
   const command = withForce(changingCommand("set", "change one value of the state"))
     .argument("<object>", "Object/key")
     .argument("<name>", "name of the value")
-    .argument("<value>", "JSON")
-    .addHelpText("after", `\nExamples:\n  stet state set Basket/7 size 12\n  ${SET_TEXT}`);
+    .argument("<value>", "JSON");
   return runs<StateOptions>(command, async (run) => {
     const [object = "", name = "", typed = ""] = run.parameters;
     const { service, key } = targetOf({ parameters: [object] });

@@ -140,3 +140,29 @@ test.each([
 ])("%s as filter words", (query, words) => {
   expect(meaningsOfQuery(query)).toEqual(words);
 });
+
+test("before the question, they are counted by cause, and the rest by state", async () => {
+  const refused = { service: "Shop", handler: "sell", key: null, step: "pay", message: "refused" };
+  const causes = [
+    { ...refused, state: "failing", show: "error:refused" },
+    { ...refused, state: "failing", show: "error:elsewhere" },
+  ];
+  const counts = { failing: 1_000, waiting: 234, "error%3Arefused": 900, "error%3Aelsewhere": 0 };
+  const lists = Object.entries(counts).map(([words, count]) => [
+    `GET /stet/invocations?show=service%3AShop+unfinished+${words}&`,
+    { count },
+  ]);
+  const { run } = await serve({
+    "GET /stet/summary": { indexing: null, counts: { failing: 5_000, waiting: 234 }, causes },
+    ...Object.fromEntries(lists),
+  });
+
+  const { printed } = await run("invocations cancel Shop --dry-run");
+
+  expect(printed.split("\n").slice(-4)).toEqual([
+    "COUNT  STATUS   TARGET     CAUSE",
+    "  900  failing  Shop/sell  pay: refused",
+    "  234  waiting  -          -",
+    "  100  failing  -          -",
+  ]);
+});

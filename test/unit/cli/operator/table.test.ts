@@ -1,5 +1,6 @@
+import fc from "fast-check";
 import { expect, test } from "vitest";
-
+import { widthOf } from "../../../../src/cli/operator/fit-table.ts";
 import { renderBorderedTable, renderTable } from "../../../../src/cli/operator/table.ts";
 
 test("columns are as wide as their widest cell, and numbers stand to the right", () => {
@@ -51,3 +52,53 @@ test("a table may have a row for each of very many schedules", () => {
   const rows = Array.from({ length: 200_000 }, (_, i) => [`schedule-${i}`, i]);
   expect(renderTable(["NAME", "CALLS"], rows)).toMatch(/\nschedule-199999 +199999$/);
 });
+
+const ID = `inv_1${"a".repeat(33)}`;
+const WHY = "Try 23 failed at call bank: connect ECONNREFUSED bank.internal:443";
+const RUNS = [[ID, "Payments/refund", 23, WHY]];
+const HEADERS = ["ID", "TARGET", "TRIES", "WHY"];
+
+test("in a terminal, the widest text wraps", () => {
+  expect(renderTable(HEADERS, RUNS, 100).split("\n")).toEqual([
+    `${"ID".padEnd(38)}  TARGET           TRIES  WHY`,
+    `${ID}  Payments/refund     23  Try 23 failed at call bank: connect`,
+    `${" ".repeat(64)}ECONNREFUSED bank.internal:443`,
+  ]);
+});
+
+test("a column without room goes to a second line", () => {
+  expect(renderTable(HEADERS, RUNS, 80).split("\n").slice(1)).toEqual([
+    "    WHY",
+    `${ID}  Payments/refund     23`,
+    `    ${WHY}`,
+  ]);
+});
+
+test("a table that fits is the same as in a pipe", () => {
+  expect(renderTable(HEADERS, RUNS, 200)).toBe(renderTable(HEADERS, RUNS, Infinity));
+});
+
+test("letters that take two columns count twice", () => {
+  expect(renderTable(["A", "B"], [["注文", "x"]], 80)).toBe("A     B\n注文  x");
+});
+
+test.each([renderTable, renderBorderedTable])(
+  "%o fits every width, and loses nothing",
+  (render) => {
+    const cell = fc.string({
+      unit: fc.constantFrom(..."x x注🙂\u001b"),
+      maxLength: 120,
+      size: "max",
+    });
+    const rows = fc.array(fc.array(cell, { minLength: 6, maxLength: 6 }), { maxLength: 3 });
+    const count = (text: string) => text.match(/[x注🙂]/gu)?.length;
+    fc.assert(
+      fc.property(rows, fc.integer({ min: 20, max: 200 }), (cells, width) => {
+        const text = render([..."ABCDEF"], cells, width);
+
+        expect(Math.max(...text.split("\n").map(widthOf))).toBeLessThanOrEqual(width);
+        expect(count(text)).toBe(count(cells.join()));
+      }),
+    );
+  },
+);

@@ -1,0 +1,45 @@
+/** What the invocations that are about to be changed have in common. */
+import { STATES } from "#filter-words";
+import type { Cause, InvocationList, Summary } from "../../../admin/console/list-types.ts";
+import type { Run } from "../../command.ts";
+
+/** Each costs a query; the others are counted by their state. */
+const CAUSES_MAX = 30;
+
+/**
+ * A table of counts by cause for the invocations that some words find. Empty for scripts, and
+ * while the node cannot tell.
+ */
+export async function countByCause(run: Run, show: string): Promise<string> {
+  const { client, options, terminal } = run;
+  if (options.json === true) return "";
+  const summary = await client.find<Summary>("/stet/summary");
+  if (summary?.indexing !== null) return "";
+  const count = async (words: string): Promise<number> => {
+    const query = { show: `${show} ${words}`, limit: 1 };
+    return (await client.call<InvocationList>("/stet/invocations", { query })).count;
+  };
+  const rows: (readonly [count: number, state: string, target: string, cause: string])[] = [];
+  for (const state of STATES.filter((each) => (summary.counts[each] ?? 0) > 0)) {
+    terminal.status(`Counting those that are ${state}`);
+    let rest = await count(state);
+    for (const cause of summary.causes.filter((it) => it.state === state).slice(0, CAUSES_MAX)) {
+      const found = rest > 0 ? Math.min(rest, await count(cause.show)) : 0;
+      if (found > 0) rows.push([found, state, targetOf(cause), reasonOf(cause)]);
+      rest -= found;
+    }
+    if (rest > 0) rows.push([rest, state, "", ""]);
+  }
+  terminal.status("");
+  const sorted = rows.sort(([left], [right]) => right - left);
+  return `\n\n${run.table(["COUNT", "STATUS", "TARGET", "CAUSE"], sorted)}`;
+}
+
+function targetOf({ service, key, handler }: Cause): string {
+  return `${service}/${key ?? handler ?? "*"}`;
+}
+
+function reasonOf({ state, step, message, handler }: Cause): string {
+  if (state === "queued") return `behind ${handler ?? "the holder of the key"}`;
+  return [step, message].filter((part) => part !== null).join(": ");
+}

@@ -1,0 +1,85 @@
+/** The order of every help: purpose, examples, usage, own options, remarks, general options. */
+import { type Command, Help, type Option } from "commander";
+import { ADMIN_EXAMPLES } from "./admin-examples.ts";
+import { OPERATOR_EXAMPLES } from "./operator-examples.ts";
+
+/** What every command of a kind has. */
+export const GENERAL_OPTIONS: ReadonlySet<string> = new Set([
+  ...["--help", "--json", "--yes", "--admin", "--auth-token", "--environment", "--address"],
+  ...["--connect-timeout", "--request-timeout", "--insecure-skip-tls-verify", "--time-format"],
+  ...["--table-style", "--verbose", "--quiet", "--watch", "--interval"],
+]);
+
+/** The first commands by topic; the first topic has all that are not named. */
+const TOPICS: Readonly<Record<string, string>> = {
+  "Calls and their state:": "",
+  "Develop:": "new dev test-server connect replay",
+  "Services and what drives them:":
+    "services deployments schedules subscriptions kafka-clusters events change-feed rules " +
+    "vqueues contracts",
+  "Run a cluster:": "server cluster nodes partitions logs metadata backup snapshots config keys",
+  "Access and tools:": "access login logout audit whoami openapi completions",
+};
+
+/** Lays out the help of a command line and of all its commands. */
+export function layOutHelp(program: Command): void {
+  for (const command of program.commands) {
+    const named = Object.entries(TOPICS).find(([, all]) => all.split(" ").includes(command.name()));
+    command.helpGroup(named?.[0] ?? Object.keys(TOPICS)[0] ?? "");
+  }
+  const configure = (command: Command): void => {
+    command.configureHelp({ formatHelp });
+    for (const each of command.commands) configure(each);
+  };
+  configure(program);
+  program.addHelpText("afterAll", ({ command, error }) => {
+    const helper = command.createHelp();
+    const output = command.configureOutput();
+    const helpWidth = error ? output.getErrHelpWidth?.() : output.getOutHelpWidth?.();
+    helper.prepareContext(helpWidth === undefined ? {} : { helpWidth });
+    return `\n${generalOptions(command, helper)}`;
+  });
+}
+
+/** The examples of a command; a group shows the first ones of two of its commands. */
+export function examplesOf(command: Command): readonly string[] {
+  const all = `${ADMIN_EXAMPLES}${OPERATOR_EXAMPLES}`.split("\n");
+  const path = pathOf(command);
+  const below = all.filter((line) => `${line} `.startsWith(`${path} `));
+  const innerOf = (line: string) =>
+    command.commands.find((each) => `${line} `.startsWith(`${path} ${each.name()} `));
+  const own = below.filter((line) => innerOf(line) === undefined);
+  if (own.length > 0) return own;
+  const other = below.find((line) => innerOf(line) !== innerOf(below[0] ?? "")) ?? below[1];
+  return [below[0], other].filter((line) => line !== undefined);
+}
+
+function formatHelp(command: Command, helper: Help): string {
+  const own: Help = Object.assign(Object.create(helper), {
+    commandDescription: () => "",
+    visibleOptions: () => helper.visibleOptions(command).filter((option) => !isGeneral(option)),
+  });
+  const purpose = command.description().replace(/^./, (first) => first.toUpperCase());
+  const usage = Help.prototype.formatHelp.call(own, command, own);
+  const examples = examplesOf(command).map((line) => `  ${line}`);
+  const head = helper.boxWrap(purpose.replace(/\.?$/, "."), helper.helpWidth ?? 80);
+  return [head, "", "Examples:", ...examples, "", usage].join("\n");
+}
+
+function generalOptions(command: Command, helper: Help): string {
+  const options = helper.visibleOptions(command).filter(isGeneral);
+  const width = Math.max(...options.map((option) => helper.optionTerm(option).length));
+  const items = options.map((option) =>
+    helper.formatItem(helper.optionTerm(option), width, helper.optionDescription(option), helper),
+  );
+  return ["General options:", ...items].join("\n");
+}
+
+function isGeneral({ long = "", short, optional }: Option): boolean {
+  // The --json of schedules also takes their input.
+  return (GENERAL_OPTIONS.has(long) && !optional) || short === "-V";
+}
+
+function pathOf(command: Command): string {
+  return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`;
+}

@@ -1,0 +1,76 @@
+// Every command explains itself in the same order, and its examples are accepted.
+import type { Command } from "commander";
+import { describe, expect, test } from "vitest";
+import { examplesOf } from "../../../src/cli/help/help.ts";
+import { runProgram } from "../../../src/cli/program.ts";
+import { createTestProgram } from "./operator/fake-cluster.ts";
+
+const LINE_MAX = 80;
+
+function commandsOf(command: Command, path: readonly string[] = []): (readonly string[])[] {
+  const inner = command.createHelp().visibleCommands(command);
+  return [path, ...inner.flatMap((each) => commandsOf(each, [...path, each.name()]))];
+}
+
+/** A command line whose commands only say that they ran. */
+function idleProgram() {
+  const { program, noted } = createTestProgram({});
+  const ran: Command[] = [];
+  const written: string[] = [];
+  const disarm = (command: Command): void => {
+    command.configureOutput({ writeOut: (text) => written.push(text) });
+    const isGroup = command.commands.length > 0 && command.registeredArguments.length === 0;
+    if (!isGroup) command.action(() => void ran.push(command));
+    for (const each of command.commands) disarm(each);
+  };
+  disarm(program);
+  return { program, ran, written, noted };
+}
+
+/** As a shell passes them, up to a pipe, a redirection or a comment. */
+function wordsOf(line: string): string[] {
+  const words = line.match(/'[^']*'|"[^"]*"|\S+/g) ?? [];
+  const end = words.findIndex((word) => /^[|>#]$/.test(word));
+  return words.slice(1, end < 0 ? undefined : end).map((it) => it.replace(/^(['"])(.*)\1$/, "$2"));
+}
+
+const PATHS = commandsOf(idleProgram().program).map((path) => ({ path, name: path.join(" ") }));
+
+describe.each(PATHS)("stet $name", ({ path, name }) => {
+  test("begins its help with purpose and examples, and ends with the general options", async () => {
+    const { program, written } = idleProgram();
+
+    await runProgram(program, [...path, "--help"]);
+
+    const paragraphs = written.join("").trimEnd().split("\n\n");
+    const [purpose, examples = "", usage] = paragraphs;
+    const [heading, ...lines] = examples.split("\n");
+    expect(purpose).toMatch(/^[A-Z].*\.$/s);
+    expect([heading, lines.length >= 2], "two examples in src/cli/help").toEqual([
+      "Examples:",
+      true,
+    ]);
+    expect(lines.filter((line) => line.length > LINE_MAX)).toEqual([]);
+    expect(usage).toMatch(/^Usage: stet/);
+    expect(paragraphs.at(-1)).toMatch(/^General options:\n.*--help/s);
+    expect(paragraphs.slice(2, -1).join("\n")).not.toMatch(/^Examples?:|^ {2}--admin /m);
+    expect(lines.filter((line) => !line.startsWith(`  stet ${name}`))).toEqual([]);
+  });
+});
+
+test("every example is accepted by its command", async () => {
+  const find = (command: Command, path: readonly string[]): Command =>
+    path.reduce((at, name) => at.commands.find((each) => each.name() === name) ?? at, command);
+  const { program: all } = idleProgram();
+  const examples = new Set(PATHS.flatMap(({ path }) => examplesOf(find(all, path))));
+  const refused: string[] = [];
+
+  for (const example of examples) {
+    const { program, ran, noted } = idleProgram();
+    await runProgram(program, wordsOf(example));
+    if (ran.length !== 1) refused.push(`${example}: ${noted[0]}`);
+  }
+
+  expect(examples.size).toBeGreaterThan(PATHS.length);
+  expect(refused).toEqual([]);
+}, 60_000);
