@@ -10,13 +10,16 @@ import { SignIn } from "./frame/sign-in.tsx";
 import { AuditPage } from "./pages/audit/audit-page.tsx";
 import { ClusterPage } from "./pages/cluster/cluster-page.tsx";
 import { DeploymentsPage } from "./pages/deployments/deployments-page.tsx";
+import { EventsPage } from "./pages/events/events-page.tsx";
 import { InvocationsPage } from "./pages/invocations/invocations-page.tsx";
+import { LimitsPage } from "./pages/limits/limits-page.tsx";
 import { NowPage } from "./pages/now/now-page.tsx";
 import { ObjectsPage } from "./pages/objects/objects-page.tsx";
 import { SchedulesPage } from "./pages/schedules/schedules-page.tsx";
 import { ServicesPage } from "./pages/services/services-page.tsx";
 import { SqlPage } from "./pages/sql/sql-page.tsx";
 import { SubscriptionsPage } from "./pages/subscriptions/subscriptions-page.tsx";
+import { ViewsPage } from "./pages/views/views-page.tsx";
 import { formatTime } from "./parts/time.tsx";
 
 const PAGES: readonly Page[] = [
@@ -26,10 +29,13 @@ const PAGES: readonly Page[] = [
   { name: "objects", title: "Objects", view: ObjectsPage },
   { name: "schedules", title: "Schedules", view: SchedulesPage },
   { name: "deployments", title: "Deployments", view: DeploymentsPage },
+  { name: "limits", title: "Limits", view: LimitsPage },
   { name: "cluster", title: "Cluster", view: ClusterPage },
   { name: "sql", title: "SQL", view: SqlPage },
   { name: "audit", title: "Audit", view: AuditPage },
   { name: "subscriptions", title: "Subscriptions", view: SubscriptionsPage },
+  { name: "events", title: "Events", view: EventsPage },
+  { name: "views", title: "Views", view: ViewsPage },
 ];
 
 const PAGE_KEYS = "1234567890";

@@ -5,19 +5,19 @@ import { request } from "./client.ts";
 export interface AuditQuery {
   readonly text: string;
   readonly result: string;
-  /** How long ago the oldest may be. */
-  readonly sinceMs: number | undefined;
+  /** Time of the oldest. */
+  readonly since: string;
 }
 
 /** @param before number behind the newest entry that is wanted */
 export function listAudit(
-  { text, result, sinceMs }: AuditQuery,
+  { text, result, since }: AuditQuery,
   { before, signal }: { readonly before?: number; readonly signal?: AbortSignal } = {},
 ): Promise<AuditPage> {
   const query = {
     text: text || undefined,
     result: result || undefined,
-    since: sinceMs === undefined ? undefined : new Date(Date.now() - sinceMs).toISOString(),
+    since: since || undefined,
     before: before === undefined ? undefined : String(before),
   };
   return request(["stet", "audit"], { query, ...(signal ? { signal } : {}) });

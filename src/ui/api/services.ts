@@ -76,7 +76,9 @@ export function registerDeployment(
 }
 
 /** New code at an address, or a registered deployment by its id. */
-export type ReplayedCode = Address | { readonly deployment: string };
+export type ReplayedCode =
+  | Address
+  | { readonly deployment: string; readonly services?: readonly string[] };
 
 /** Replays unfinished runs against some code, without effects. */
 export function replayCalls(code: ReplayedCode): Promise<ReplayReport> {

@@ -1,6 +1,7 @@
 import { signal, useSignal } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { request } from "../api/client.ts";
+import { listViews } from "../api/views.ts";
 import type { Page } from "./bar.tsx";
 import { keysAreShown } from "./key-list.tsx";
 import { go, to } from "./place.ts";
@@ -23,7 +24,8 @@ export function Finder({ pages }: { readonly pages: readonly Page[] }) {
   const text = useSignal("");
   const chosen = useSignal(0);
   const services = useSignal<readonly string[]>([]);
-  const loading = useRef(Promise.resolve());
+  const views = useSignal<readonly string[]>([]);
+  const loading = useRef<Promise<unknown>>(Promise.resolve());
   const isOpen = finderIsOpen.value;
   useLayoutEffect(() => {
     if (!isOpen) return dialog.current?.close();
@@ -31,14 +33,13 @@ export function Finder({ pages }: { readonly pages: readonly Page[] }) {
     chosen.value = 0;
     dialog.current?.showModal();
     // Without them the field finds everything else.
-    loading.current = serviceNames().then(
-      (names) => {
-        services.value = names;
-      },
-      () => undefined,
-    );
+    loading.current = Promise.allSettled([
+      serviceNames().then((names) => (services.value = names)),
+      listViews().then((all) => (views.value = all.map(({ name }) => name))),
+    ]);
   }, [isOpen]);
-  const findNow = () => find(text.value.trim(), pages, services.value).slice(0, FINDINGS_MAX);
+  const findNow = () =>
+    find(text.value.trim(), pages, services.value, views.value).slice(0, FINDINGS_MAX);
   const found = findNow();
   const open = (finding: Finding | undefined): void => {
     if (finding === undefined) return;
@@ -115,7 +116,12 @@ async function serviceNames(): Promise<readonly string[]> {
 }
 
 /** What a text may mean, the most exact meaning first. */
-function find(text: string, pages: readonly Page[], services: readonly string[]): Finding[] {
+function find(
+  text: string,
+  pages: readonly Page[],
+  services: readonly string[],
+  views: readonly string[],
+): Finding[] {
   const opens = (title: string, kind: string, href: string): Finding => ({
     title,
     kind,
@@ -131,6 +137,7 @@ function find(text: string, pages: readonly Page[], services: readonly string[])
   }
   const named: Finding[] = [
     ...services.map((name) => opens(name, "service", to(["services", name]))),
+    ...views.map((name) => opens(name, "saved view", to(["views", name]))),
     ...pages.map(({ name, title }) => opens(title, "page", to(name === "" ? [] : [name]))),
     { title: `Colours: ${theme.value}`, kind: "change", run: nextTheme },
     {

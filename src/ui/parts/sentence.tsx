@@ -60,7 +60,7 @@ function Part({ part, tone }: { readonly part: SentencePart } & Pick<PartsProps,
 const ANNOUNCE_MS = 10_000;
 
 /** Those who hear the page are told of changes now and then. */
-function Spoken({ text }: { readonly text: string }) {
+export function Spoken({ text }: { readonly text: string }) {
   const spoken = useRef<HTMLParagraphElement>(null);
   useEffect(() => {
     const timer = setTimeout(() => {

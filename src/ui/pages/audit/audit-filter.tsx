@@ -1,18 +1,17 @@
 import { useEffect, useRef } from "preact/hooks";
 import { useKeys } from "../../frame/keys.ts";
 import { show } from "../../frame/place.ts";
+import { formatTime } from "../../parts/time.tsx";
 
 const HOUR_MS = 3_600_000;
 
-/** How far back the list goes, by its word in the address. */
-export const PERIODS: ReadonlyMap<string, { readonly ms: number; readonly text: string }> = new Map(
-  [
-    ["1h", { ms: HOUR_MS, text: "last hour" }],
-    ["1d", { ms: 24 * HOUR_MS, text: "last day" }],
-    ["7d", { ms: 7 * 24 * HOUR_MS, text: "last week" }],
-    ["30d", { ms: 30 * 24 * HOUR_MS, text: "last 30 days" }],
-  ],
-);
+/** How far back the list may go, in hours. The address has the time, so that a link stays true. */
+const PERIODS = [
+  ["1", "last hour"],
+  ["24", "last day"],
+  ["168", "last week"],
+  ["720", "last 30 days"],
+] as const;
 const RESULTS = ["done", "refused", "failed", "unknown"];
 
 interface AuditFilterProps {
@@ -29,9 +28,10 @@ export function AuditFilter({ text, result, period }: AuditFilterProps) {
     }
   }, [text]);
   useKeys([{ key: "s", does: "write what to look for", run: () => field.current?.focus() }]);
+  const since = Date.parse(period) ? [[period, `since ${formatTime(period)}`] as const] : [];
   return (
     <form
-      class="filter wraps"
+      class="audit-filter buttons"
       role="search"
       onSubmit={(event) => {
         event.preventDefault();
@@ -39,15 +39,13 @@ export function AuditFilter({ text, result, period }: AuditFilterProps) {
         field.current?.blur();
       }}
     >
-      <label for="text">Show</label>
       <input
-        id="text"
+        aria-label="Show"
         ref={field}
-        class="mono"
         type="text"
         autocomplete="off"
         spellcheck={false}
-        placeholder="a name, address, operation or invocation id"
+        placeholder="A name, address, operation or invocation id"
       />
       <Choice
         label="Result"
@@ -60,8 +58,11 @@ export function AuditFilter({ text, result, period }: AuditFilterProps) {
         label="Time"
         value={period}
         all="any time"
-        choices={[...PERIODS].map(([word, { text: said }]) => [word, said])}
-        choose={(value) => show({ since: value, at: undefined }, false)}
+        choices={[...since, ...PERIODS]}
+        choose={(hours) => {
+          const at = hours && new Date(Date.now() - Number(hours) * HOUR_MS).toISOString();
+          show({ since: at, at: undefined }, false);
+        }}
       />
     </form>
   );

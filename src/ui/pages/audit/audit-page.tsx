@@ -6,10 +6,12 @@ import { place, show } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { oneLine } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
+import { PageHead } from "../../parts/page-head.tsx";
 import { Rows } from "../../parts/rows.tsx";
+import { SaveView } from "../../parts/save-view.tsx";
 import { isNarrow } from "../../parts/screen.ts";
-import { Problem, SentenceLine } from "../../parts/sentence.tsx";
-import { AuditFilter, PERIODS } from "./audit-filter.tsx";
+import { Problem } from "../../parts/sentence.tsx";
+import { AuditFilter } from "./audit-filter.tsx";
 import { AuditLine, nameOf, who } from "./audit-line.tsx";
 import { EntryPanel } from "./entry-panel.tsx";
 
@@ -21,7 +23,7 @@ export function AuditPage() {
   const [text, result, period, at] = ["text", "result", "since", "at"].map(
     (name) => query.get(name) ?? "",
   ) as [string, string, string, string];
-  const wanted = { text, result, sinceMs: PERIODS.get(period)?.ms };
+  const wanted = { text, result, since: period };
   const name = `${text}\n${result}\n${period}`;
   const { state } = useResource(
     name,
@@ -43,22 +45,27 @@ export function AuditPage() {
   const isFiltered = text !== "" || result !== "" || period !== "";
   return (
     <>
-      <h1 class="hidden">Audit</h1>
-      {value !== undefined && !isFiltered && <SentenceLine {...describe(newest)} />}
+      {value === undefined || isFiltered ? (
+        <PageHead strong="Who has changed what" rest="" tone="plain">
+          <SaveView />
+        </PageHead>
+      ) : (
+        <PageHead {...describe(newest)} />
+      )}
       <AuditFilter text={text} result={result} period={period} />
       <Problem problem={problem} {...(value === undefined ? { waitsFor: "entries" } : {})} />
       {value !== undefined && rows.length === 0 && isFiltered && (
-        <p class="sentence">
+        <p class="sheet empty">
           {typeof before === "number" ? "None of the latest entries matches." : "No entry matches."}
         </p>
       )}
       {rows.length > 0 && (
-        <div class="beside">
+        <div class="split fills">
           <Rows
             label="Entries"
             class="schedules audit"
             rows={rows}
-            height={isNarrow.value ? 48 : 26}
+            height={isNarrow.value ? 48 : 40}
             chosen={chosen}
             choose={({ number }) => show({ at: String(number) })}
             row={(row) => <AuditLine {...row} />}
@@ -84,16 +91,16 @@ export function AuditPage() {
   );
 }
 
-function describe(rows: readonly AuditRow[]): Sentence {
+function describe(rows: readonly AuditRow[]): Sentence & { readonly lead?: string } {
   const refused = rows.find(({ result }) => result === "refused");
   const change = rows.find(({ access, result }) => access === "change" && result === "done");
   const said = change ?? refused;
   if (said === undefined) {
-    const rest =
+    const lead =
       rows.length > 0
-        ? " The latest entries are reads of payloads."
-        : " Stet begins to record them when the cluster has tokens, or with audit.enable.";
-    return { strong: "No change is on record.", rest, tone: "plain" };
+        ? "The latest entries are reads of payloads."
+        : "Stet begins to record them when the cluster has tokens, or with audit.enable.";
+    return { strong: "No change is on record", rest: ".", tone: "plain", lead };
   }
   const what = said === refused ? "refusal" : "change";
   const target = said.target === undefined ? "" : ` ${oneLine(said.target, 80)}`;

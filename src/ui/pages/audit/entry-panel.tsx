@@ -1,3 +1,4 @@
+import { Fragment } from "preact";
 import type { AuditRow } from "../../../audit/audit-row.ts";
 import { show, to } from "../../frame/place.ts";
 import { oneLine, visible } from "../../model/format.ts";
@@ -21,15 +22,10 @@ export function EntryPanel(row: AuditRow) {
     ["hash", row.hash],
   ];
   return (
-    <aside class="panel" aria-label="Chosen entry">
-      <header>
-        <h2>
-          <span class="soft">{number}</span> {nameOf(row)}
-        </h2>
-        <button type="button" class="plain" onClick={() => show({ at: undefined })}>
-          Close
-        </button>
-      </header>
+    <aside class="sheet detail" aria-label="Chosen entry">
+      <h2>
+        {nameOf(row)} <span class="soft small">entry {number}</span>
+      </h2>
       {target !== undefined && (
         <p class="mono small users">
           {INVOCATION.test(target) ? (
@@ -39,17 +35,20 @@ export function EntryPanel(row: AuditRow) {
           )}
         </p>
       )}
-      <dl class="facts">
+      <dl class="pairs">
         {facts.map(
           ([name, value]) =>
             value !== undefined && (
-              <div key={name}>
+              <Fragment key={name}>
                 <dt>{name}</dt>
                 <dd class="users">{visible(String(value))}</dd>
-              </div>
+              </Fragment>
             ),
         )}
       </dl>
+      <button type="button" onClick={() => show({ at: undefined })}>
+        Close
+      </button>
     </aside>
   );
 }

@@ -6,14 +6,14 @@ import { Ago, Time } from "../../parts/time.tsx";
 /** The last backup, the archive of the log, and what the cluster was restored from. */
 export function Backups({ backups, restoredFrom }: BackupFacts) {
   return (
-    <>
+    <section class="sheet detail">
       <h2>Backups</h2>
       {backups === undefined && (
         <p class="soft">
           This node makes none. They need <code>backup.destination</code> on every node.
         </p>
       )}
-      <dl class="facts">
+      <dl class="pairs">
         {backups !== undefined && <Status {...backups} />}
         {restoredFrom !== undefined && (
           <Fact name="Restored from">
@@ -21,16 +21,16 @@ export function Backups({ backups, restoredFrom }: BackupFacts) {
           </Fact>
         )}
       </dl>
-    </>
+    </section>
   );
 }
 
 function Fact({ name, children }: { readonly name: string; readonly children: ComponentChildren }) {
   return (
-    <div>
+    <>
       <dt>{name}</dt>
       <dd>{children}</dd>
-    </div>
+    </>
   );
 }
 

@@ -9,7 +9,8 @@ import {
 import { useResource } from "../../frame/resource.ts";
 import { counted } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
-import { Problem, SentenceLine } from "../../parts/sentence.tsx";
+import { PageHead } from "../../parts/page-head.tsx";
+import { Problem } from "../../parts/sentence.tsx";
 import { Backups } from "./backups.tsx";
 import { HostTable } from "./host-table.tsx";
 
@@ -22,8 +23,7 @@ export function ClusterPage() {
   if (value === undefined) return <Problem problem={problem} waitsFor="the cluster" />;
   return (
     <>
-      <h1 class="hidden">Cluster</h1>
-      <SentenceLine {...describeCluster(value)} />
+      <PageHead {...describeCluster(value)} />
       <Problem problem={problem} />
       <PauseNotice cluster={value} />
       {value.problems.length > 0 && (
@@ -37,8 +37,10 @@ export function ClusterPage() {
         </ul>
       )}
       <Hosts {...value} />
-      <Grid {...value} />
-      <Backups {...value} />
+      <div class="cards below-caption">
+        <Grid {...value} />
+        <Backups {...value} />
+      </div>
     </>
   );
 }
@@ -115,12 +117,12 @@ const BEHIND_ENTRIES = 1_000;
 
 function Grid({ nodes, partitions }: ClusterView) {
   return (
-    <>
+    <section class="sheet detail">
       <h2>Copies of the {counted(partitions.length, "partition")}</h2>
       <p class="soft small">
         {Object.values(REPLICAS)
           .map((words) => words.join(" "))
-          .join("   ")}
+          .join(" · ")}
       </p>
       <div class="wide">
         <table class="grid">
@@ -145,7 +147,7 @@ function Grid({ nodes, partitions }: ClusterView) {
           </tbody>
         </table>
       </div>
-    </>
+    </section>
   );
 }
 

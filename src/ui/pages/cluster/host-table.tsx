@@ -1,6 +1,7 @@
 import type { ClusterNode, ClusterView, Partition } from "../../api/cluster.ts";
 import { formatDuration } from "../../model/format.ts";
 import { describeLoss, lossOf } from "../../model/node-loss.ts";
+import { type Column, Table } from "../../parts/table.tsx";
 
 /** A machine with its nodes, or one node. */
 export interface Host {
@@ -15,43 +16,34 @@ interface HostTableProps extends Pick<ClusterView, "partitions" | "answeredBy"> 
 
 /** What each machine or node does, and what would happen without it. */
 export function HostTable({ kind, hosts, partitions, answeredBy }: HostTableProps) {
+  const isUp = ({ nodes }: Host) => nodes.every(({ isAlive }) => isAlive);
+  const name = ({ name: text, nodes }: Host) => (
+    <>
+      <b title={nodes.map(({ nodeId }) => `N${nodeId}`).join(", ")}>{text}</b>
+      {nodes.some(({ nodeId }) => nodeId === answeredBy) && <span class="soft"> (this page)</span>}
+    </>
+  );
+  const size: Column<Host> = ["Nodes", ({ nodes }) => nodes.length, "number"];
   return (
-    <div class="wide">
-      <table class="table">
-        <thead>
-          <tr>
-            <th>{kind}</th>
-            {kind === "machine" && <th class="number">nodes</th>}
-            <th>state</th>
-            <th class="number">leads</th>
-            <th class="number">up for</th>
-            <th>if it stops</th>
-          </tr>
-        </thead>
-        <tbody>
-          {hosts.map(({ name, nodes }) => (
-            <tr key={name}>
-              <td title={nodes.map(({ nodeId }) => `N${nodeId}`).join(", ")}>
-                <b>{name}</b>
-                {nodes.some(({ nodeId }) => nodeId === answeredBy) && (
-                  <span class="soft"> (this page)</span>
-                )}
-              </td>
-              {kind === "machine" && <td class="number">{nodes.length}</td>}
-              <td class={nodes.every(({ isAlive }) => isAlive) ? "" : "tone-failed"}>
-                {describeStates(nodes)}
-              </td>
-              <td class="number">{countLed(nodes, partitions)}</td>
-              <td class="number">{describeUptime(nodes)}</td>
-              <td class="soft">
-                {nodes.some(({ isAlive }) => isAlive) &&
-                  describeLoss(lossOf(idsOf(nodes), partitions))}
-              </td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
-    </div>
+    <Table
+      label={`Each ${kind}`}
+      rows={hosts}
+      keyOf={(host) => host.name}
+      stateOf={(host) => (isUp(host) ? "succeeded" : "failed")}
+      columns={[
+        [kind === "node" ? "Node" : "Machine", name],
+        ...(kind === "machine" ? [size] : []),
+        ["State", ({ nodes }) => describeStates(nodes), "toned"],
+        ["Leads", ({ nodes }) => countLed(nodes, partitions), "number"],
+        ["Up for", ({ nodes }) => describeUptime(nodes), "number"],
+        [
+          "If it stops",
+          ({ nodes }) =>
+            nodes.some(({ isAlive }) => isAlive) && describeLoss(lossOf(idsOf(nodes), partitions)),
+          "wraps",
+        ],
+      ]}
+    />
   );
 }
 

@@ -10,11 +10,14 @@ import { getSummary } from "../../api/summary.ts";
 import { livePause } from "../../frame/neighbours.ts";
 import { place, to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { counted, shortId, visible } from "../../model/format.ts";
+import { counted, visible } from "../../model/format.ts";
 import { Deed } from "../../parts/deed.tsx";
-import { Problem, SentenceLine } from "../../parts/sentence.tsx";
+import { PageHead } from "../../parts/page-head.tsx";
+import { Problem } from "../../parts/sentence.tsx";
 import { StateCountList } from "../../parts/state-counts.tsx";
 import { Time } from "../../parts/time.tsx";
+import { OperationLine } from "../invocations/operation-line.tsx";
+import { MoveRuns } from "./move-runs.tsx";
 import { Register } from "./register.tsx";
 import { ReplayCheck } from "./replay-check.tsx";
 
@@ -51,21 +54,15 @@ export function DeploymentsPage() {
   // While the index is built, only some runs are counted.
   const value: Used = { ...loaded, uses: indexing === null ? uses : undefined };
   const { deployments } = value;
-  const free = deployments.filter((each) => holdOf(each, value).isFree).length;
+  const operation = place.value.query.get("operation");
   const chosen = place.value.path[1];
   const shown = deployments.filter(({ id }) => chosen === undefined || id === chosen);
   return (
     <>
-      <h1 class="hidden">Deployments</h1>
-      <SentenceLine
-        strong={
-          deployments.length === 0 ? "No deployment yet" : counted(deployments.length, "deployment")
-        }
-        rest={free === 0 ? "." : `, ${free} of them may be removed.`}
-        tone="plain"
-      />
+      <PageHead {...describe(value)} />
       <Problem problem={problem} />
       <Register onDone={refresh} />
+      {operation !== null && <OperationLine id={operation} />}
       {chosen !== undefined && (
         <p>
           <a href={to(["deployments"])}>Show all {deployments.length}</a>
@@ -80,11 +77,30 @@ export function DeploymentsPage() {
           </a>
         </p>
       )}
-      {shown.map((deployment) => (
-        <Card key={deployment.id} deployment={deployment} known={value} onChange={refresh} />
-      ))}
+      <div class="cards">
+        {shown.map((deployment) => (
+          <Card key={deployment.id} deployment={deployment} known={value} onChange={refresh} />
+        ))}
+      </div>
     </>
   );
+}
+
+function describe(known: Used) {
+  const holds = known.deployments.map((each) => holdOf(each, known));
+  const old = holds.filter(({ isOld, runs }) => isOld && runs > 0);
+  const free = holds.filter(({ isFree }) => isFree).length;
+  const runs = old.reduce((sum, each) => sum + each.runs, 0);
+  const parts = [
+    old.length > 0 ? `, ${counted(runs, "run")} still on old code` : "",
+    free > 0 ? `, ${free} of them may be removed` : "",
+  ];
+  return {
+    strong: holds.length === 0 ? "No deployment yet" : counted(holds.length, "deployment"),
+    rest: `${parts.join("")}.`,
+    tone: "plain",
+    lead: "New calls use the newest deployment. Runs finish on the one they started on.",
+  } as const;
 }
 
 interface CardProps {
@@ -95,20 +111,48 @@ interface CardProps {
 
 function Card({ deployment, known, onChange }: CardProps) {
   const { id, uri, arn, assume_role_arn: role, services, sdk_version, created_at } = deployment;
-  const { isFree, reason, counts } = holdOf(deployment, known);
+  const { isFree, isOld, runs, reason, counts } = holdOf(deployment, known);
+  const successors = successorsOf(deployment, known);
   return (
-    <section class="item">
-      <header>
-        <h2 class="users">{visible(uri ?? arn ?? "")}</h2>
-        <a class="mono soft" href={to(["deployments", id])} title={id}>
-          {shortId(id)}
-        </a>
-        <span class="soft">
-          since <Time at={created_at} />
+    <section class="sheet detail" data-state={isOld ? "waiting" : "succeeded"} aria-label={id}>
+      <h2 class="users">{visible(uri ?? arn ?? "")}</h2>
+      <p>{reason}</p>
+      <dl class="pairs">
+        <dt>Services</dt>
+        <dd class="tags">
+          {services.map(({ name, revision }) => (
+            <a key={name} class="tag users" href={to(["services", name])}>
+              {visible(name)}
+              {!isNewest(name, id, known) && <span class="soft"> old revision {revision}</span>}
+            </a>
+          ))}
+        </dd>
+        <dt>Runs</dt>
+        <dd>
+          {counts !== undefined && <StateCountList counts={counts} words={`deployment:${id}`} />}
+          {counts === undefined && (known.uses === undefined ? "being counted" : "none")}
+        </dd>
+        <dt>Since</dt>
+        <dd>
+          <Time at={created_at} />
           {typeof sdk_version === "string" && `, ${sdk_version}`}
           {arn !== undefined && ", AWS Lambda"}
           {role !== undefined && ` with the role ${role}`}
-        </span>
+        </dd>
+        <dt>Id</dt>
+        <dd>
+          <a class="mono" href={to(["deployments", id])}>
+            {id}
+          </a>
+        </dd>
+      </dl>
+      <div class="buttons">
+        {isOld && runs > 0 && successors.size > 0 && (
+          <MoveRuns from={id} count={runs} successors={successors} />
+        )}
+        {replacesOthers(deployment, known) && (
+          <ReplayCheck name="Could older runs move here?" code={{ deployment: id }} />
+        )}
         <Deed
           name="Remove"
           isGrave={!isFree}
@@ -122,27 +166,15 @@ function Card({ deployment, known, onChange }: CardProps) {
             onChange();
           }}
         />
-      </header>
-      <p>
-        {reason}{" "}
-        {counts !== undefined && <StateCountList counts={counts} words={`deployment:${id}`} />}
-      </p>
-      <p class="soft">
-        {services.map(({ name, revision }, index) => (
-          <span key={name}>
-            {index > 0 && ", "}
-            <a class="users" href={to(["services", name])}>
-              {visible(name)}
-            </a>
-            {!isNewest(name, id, known) && ` (revision ${revision}, there is a newer one)`}
-          </span>
-        ))}
-      </p>
-      {replacesOthers(deployment, known) && (
-        <ReplayCheck name="Could older runs move here?" code={{ deployment: id }} />
-      )}
+      </div>
     </section>
   );
+}
+
+function successorsOf({ services }: Deployment, known: Loaded): ReadonlyMap<string, string[]> {
+  const newest = known.services.filter(({ name }) => services.some((own) => own.name === name));
+  const groups = [...Map.groupBy(newest, ({ deployment_id: id }) => id)];
+  return new Map(groups.map(([id, some]) => [id, some.map(({ name }) => name)]));
 }
 
 function isNewest(name: string, id: string, { services }: Loaded): boolean {
@@ -164,8 +196,7 @@ function holdOf({ id, services }: Deployment, known: Used) {
   const newest = services.filter(({ name }) => isNewest(name, id, known)).length;
   const isCounted = counts !== undefined || (known.uses?.length ?? USES_MAX) < USES_MAX;
   const isFree = newest === 0 && runs === 0 && isCounted;
-  if (isFree) return { isFree, reason: "Can be removed: nothing runs here.", counts };
-  const serves = newest > 0 ? `Takes new calls of ${counted(newest, "service")}.` : "";
-  const holds = newest === 0 && runs > 0 ? "Only finishes its running invocations:" : "";
-  return { isFree, reason: `${serves}${holds}`, counts: runs > 0 ? counts : undefined };
+  const old = isFree ? "Can be removed: nothing runs here." : "Only finishes the runs that it has.";
+  const reason = newest > 0 ? `Takes new calls of ${counted(newest, "service")}.` : old;
+  return { isFree, isOld: newest === 0, runs, reason, counts: runs > 0 ? counts : undefined };
 }

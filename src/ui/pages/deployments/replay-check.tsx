@@ -27,7 +27,7 @@ export function ReplayCheck({
   );
 }
 
-function Report({ report }: { readonly report: ReplayReport }) {
+export function Report({ report }: { readonly report: ReplayReport }) {
   const { calls, failures, skipped, handlers } = report;
   return (
     <>

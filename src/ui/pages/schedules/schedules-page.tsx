@@ -3,12 +3,13 @@ import { go, place, to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { counted, oneLine } from "../../model/format.ts";
 import { Mark } from "../../parts/mark.tsx";
+import { PageHead, Teach } from "../../parts/page-head.tsx";
 import { Rows } from "../../parts/rows.tsx";
 import { isNarrow } from "../../parts/screen.ts";
-import { Problem, SentenceLine } from "../../parts/sentence.tsx";
+import { Problem } from "../../parts/sentence.tsx";
 import { Ago } from "../../parts/time.tsx";
 import { NewSchedule } from "./new-schedule.tsx";
-import { SchedulePage } from "./schedule-page.tsx";
+import { SchedulePanel } from "./schedule-panel.tsx";
 
 const EVERY_MS = 5_000;
 /** Thousands are not asked for again and again. */
@@ -18,64 +19,85 @@ const RESULTS_SHOWN = 10;
 /** When handlers are called by themselves, and what came of it. */
 export function SchedulesPage() {
   const [, name] = place.value.path;
-  if (name === undefined) return <ScheduleList />;
-  return name === "new" ? <NewSchedule /> : <SchedulePage name={name} />;
+  return name === "new" ? <NewSchedule /> : <ScheduleList name={name} />;
 }
 
 function everyMs({ length }: readonly Schedule[]): number {
   return Math.max(EVERY_MS, length * MS_FOR_EACH);
 }
 
-function ScheduleList() {
-  const { state } = useResource("schedules", listSchedules, everyMs);
+function ScheduleList({ name }: { readonly name: string | undefined }) {
+  const { state, refresh } = useResource("schedules", listSchedules, everyMs);
   const { value, problem } = state.value;
   if (value === undefined) return <Problem problem={problem} waitsFor="schedules" />;
-  const chosen = value.findIndex(({ name }) => name === place.value.query.get("at"));
+  // A telephone has room for the list, or for one schedule.
+  const shown = name ?? (isNarrow.value ? undefined : (value.find(isTroubled) ?? value[0])?.name);
+  const isListed = value.length > 0 && !(isNarrow.value && shown !== undefined);
   return (
     <>
-      <h1 class="hidden">Schedules</h1>
-      <div class="heading">
-        <SentenceLine {...describe(value)} />
+      <PageHead {...describe(value)}>
         <a class="button" href={to(["schedules", "new"])}>
           New schedule
         </a>
-      </div>
+      </PageHead>
       <Problem problem={problem} />
-      {value.length > 0 && (
-        <Rows
-          label="Schedules"
-          class="schedules"
-          rows={value}
-          height={isNarrow.value ? 48 : 26}
-          chosen={chosen}
-          choose={({ name }) => go(to(["schedules"], { at: name }), { replace: true })}
-          open={({ name }) => go(to(["schedules", name]))}
-          row={(schedule) => <ScheduleRow {...schedule} />}
-        />
+      {value.length === 0 && (
+        <Teach command="stet schedules create nightly --call Reports/build --cron '0 3 * * *'">
+          A schedule calls a handler at the times of your choice:
+        </Teach>
       )}
+      <div class="split fills">
+        {isListed && (
+          <Rows
+            label="Schedules"
+            class="schedules"
+            rows={value}
+            height={isNarrow.value ? 48 : 40}
+            chosen={value.findIndex((each) => each.name === shown)}
+            choose={(each) => go(to(["schedules", each.name]), { replace: !isNarrow.value })}
+            row={(schedule) => <ScheduleRow {...schedule} />}
+          />
+        )}
+        {shown !== undefined && (
+          <aside class="sheet detail" aria-label="Schedule">
+            <SchedulePanel key={shown} name={shown} onChange={refresh} />
+          </aside>
+        )}
+      </div>
     </>
   );
 }
 
-function describe(schedules: readonly Schedule[]) {
-  const stopped = schedules.filter(({ state }) => state === "stopped").length;
-  if (schedules.length === 0) {
-    const rest = " A schedule calls a handler at times of your choice.";
-    return { strong: "No schedule yet.", rest, tone: "plain" } as const;
+function describe(all: readonly Schedule[]) {
+  if (all.length === 0) return { strong: "No schedule yet", rest: ".", tone: "plain" } as const;
+  const stopped = all.filter(({ state }) => state === "stopped");
+  const failing = all.filter(isFailing);
+  const paused = all.filter(({ state }) => state === "paused").length;
+  const lead = counted(all.length, "schedule") + (paused > 0 ? `, ${paused} of them paused.` : ".");
+  const who = ([first, ...others]: readonly Schedule[]) =>
+    others.length === 0 ? oneLine(first?.name ?? "", 80) : `${others.length + 1} schedules`;
+  if (stopped.length > 0) {
+    const rest = failing.length === 0 ? "." : `, and ${failing.length} more failed the last time.`;
+    return {
+      strong: `${who(stopped)} stopped after failures`,
+      rest,
+      tone: "failing",
+      lead,
+    } as const;
   }
-  const failing = schedules.filter(isFailing).length;
-  if (stopped > 0) {
-    const more = failing === 0 ? "" : ` ${failing} more failed the last time.`;
-    const rest = ` of ${schedules.length} after failures: see why, and resume.${more}`;
-    return { strong: `${counted(stopped, "schedule")} stopped`, rest, tone: "failing" } as const;
+  if (failing.length > 0) {
+    return {
+      strong: `${who(failing)} failed`,
+      rest: " the last time.",
+      tone: "failing",
+      lead,
+    } as const;
   }
-  if (failing > 0) {
-    const rest = ` of ${schedules.length}, the last time: open one to see why.`;
-    return { strong: `${counted(failing, "schedule")} failed`, rest, tone: "failing" } as const;
-  }
-  const paused = schedules.filter(({ state }) => state === "paused").length;
-  const rest = paused === 0 ? ", none has stopped or failed." : `, ${paused} of them paused.`;
-  return { strong: counted(schedules.length, "schedule"), rest, tone: "plain" } as const;
+  return { strong: "No schedule has stopped or failed", rest: ".", tone: "plain", lead } as const;
+}
+
+function isTroubled(schedule: Schedule): boolean {
+  return schedule.state === "stopped" || isFailing(schedule);
 }
 
 /** States of schedules, by the marks of runs. */

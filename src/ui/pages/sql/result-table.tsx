@@ -6,7 +6,7 @@ import { oneLine, visible } from "../../model/format.ts";
 import { Rows } from "../../parts/rows.tsx";
 import { columnsOf, textOf } from "./to-csv.ts";
 
-const CHARACTER_PIXELS = 7.3;
+const CHARACTER_PIXELS = 7.6;
 const SAMPLE = 200;
 const CHARACTERS_MAX = 60;
 
@@ -14,7 +14,7 @@ const CHARACTERS_MAX = 60;
 export function ResultTable({ rows }: { readonly rows: readonly Row[] }) {
   const chosen = useSignal(-1);
   const columns = useMemo(() => columnsOf(rows).map((name) => columnOf(name, rows)), [rows]);
-  if (rows.length === 0) return <p class="examples">No row.</p>;
+  if (rows.length === 0) return <p class="sheet empty">No row matches.</p>;
   const widths = columns.map(({ width }) => `${width}px`).join(" ");
   const width = columns.reduce((sum, column) => sum + column.width, 0);
   const grid = { gridTemplateColumns: widths, display: "grid", width: `${width}px` };

@@ -2,12 +2,17 @@ import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import { type Found, runSql } from "../../api/client.ts";
 import { useKeys } from "../../frame/keys.ts";
-import { place, show } from "../../frame/place.ts";
-import { counted, formatDuration } from "../../model/format.ts";
+import { place, show, to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { counted, formatDuration, visible } from "../../model/format.ts";
+import type { Sentence } from "../../model/sentence.ts";
+import { PageHead } from "../../parts/page-head.tsx";
 import { saveFile } from "../../parts/save-file.ts";
-import { Problem } from "../../parts/sentence.tsx";
+import { SaveView } from "../../parts/save-view.tsx";
+import { remember } from "./history.ts";
 import { ResultTable } from "./result-table.tsx";
-import { SchemaList } from "./schema-list.tsx";
+import { readSchema, SidePanel } from "./side-panel.tsx";
+import { StatementField, write } from "./statement-field.tsx";
 import { toCsv } from "./to-csv.ts";
 
 const EXAMPLES = [
@@ -42,6 +47,7 @@ export function SqlPage() {
       answer.value = { kind: "none" };
       return undefined;
     }
+    remember(statement);
     const asking = new AbortController();
     const startMs = performance.now();
     answer.value = { kind: "asking" };
@@ -60,93 +66,77 @@ export function SqlPage() {
     if (text.trim() === statement) asked.value += 1;
     else show({ q: text.trim() }, false);
   };
-  const insert = (text: string): void => {
-    field.current?.setRangeText(
-      text,
-      field.current.selectionStart,
-      field.current.selectionEnd,
-      "end",
-    );
-    field.current?.focus();
-  };
+  const schema = useResource("schema", readSchema).state.value.value ?? new Map();
+  const { value } = answer;
   return (
     <>
-      <h1 class="hidden">SQL</h1>
-      <form
-        class="sql"
-        onSubmit={(event) => {
-          event.preventDefault();
-          run(field.current?.value ?? "");
-        }}
-      >
-        <textarea
-          ref={field}
-          rows={5}
-          spellcheck={false}
-          aria-label="Statement"
-          placeholder="SELECT …"
-          onKeyDown={(event) => {
-            if (event.key !== "Enter" || !(event.ctrlKey || event.metaKey)) return;
-            event.preventDefault();
-            run(event.currentTarget.value);
-          }}
-        />
-        <div class="buttons">
-          <button type="submit" class="main" title="Ctrl Enter">
-            Run
-          </button>
-          <AnswerLine answer={answer.value} />
-        </div>
-      </form>
-      <div class="beside">
-        {answer.value.kind === "rows" ? (
-          <ResultTable rows={answer.value.rows} />
-        ) : (
-          <div class="examples">
-            {answer.value.kind === "problem" && <Problem problem={answer.value.problem} />}
-            <h2>To begin with</h2>
-            <ul>
-              {EXAMPLES.map(([title, text]) => (
-                <li key={title}>
-                  <button type="button" class="plain" onClick={() => run(text)}>
-                    {title}
-                  </button>
-                </li>
-              ))}
-            </ul>
+      <PageHead {...describe(value)}>{statement !== "" && <SaveView />}</PageHead>
+      <div class="split fills sql">
+        <div>
+          <StatementField field={field} schema={schema} run={run} />
+          <div class="buttons">
+            <button type="button" class="main" onClick={() => run(field.current?.value ?? "")}>
+              Run
+            </button>
+            <span class="soft small hints">
+              <kbd>Ctrl Enter</kbd> runs <kbd>Tab</kbd> completes <kbd>Alt ↑</kbd> history
+            </span>
+            {value.kind === "rows" && value.rows.length > 0 && <Downloads {...value} />}
           </div>
-        )}
-        <SchemaList onPick={insert} />
+          {value.kind === "problem" && (
+            <p class="excerpt users" data-state="failed" role="alert">
+              {visible(value.problem)}
+            </p>
+          )}
+          {value.kind === "rows" && <ResultTable rows={value.rows} />}
+          {value.kind === "none" && <Examples />}
+        </div>
+        <SidePanel schema={schema} onPick={(name) => write(field.current, name)} />
       </div>
     </>
   );
 }
 
-function AnswerLine({ answer }: { readonly answer: Answer }) {
-  if (answer.kind === "asking") return <span class="soft late">Asking…</span>;
-  if (answer.kind !== "rows") return <span class="soft small">Statements only read.</span>;
+function describe(answer: Answer): Sentence & { readonly lead: string } {
+  const lead = "Runs, journals, state and queues are tables. Statements only read.";
+  const plain = { rest: "", tone: "plain", lead } as const;
+  if (answer.kind === "none") return { ...plain, strong: "Ask anything in SQL." };
+  if (answer.kind === "asking") return { ...plain, strong: "Running…" };
+  if (answer.kind === "problem")
+    return { ...plain, strong: "The statement failed.", tone: "failed" };
   const { rows, isWhole, tookMs } = answer;
+  return {
+    ...plain,
+    strong: `${isWhole ? "" : "The first "}${counted(rows.length, "row")}`,
+    rest: ` in ${formatDuration(tookMs)}.`,
+    lead: isWhole ? lead : "There are more than a page can hold: add a condition, or a LIMIT.",
+  };
+}
+
+function Examples() {
+  return (
+    <ul class="starters">
+      {EXAMPLES.map(([title, q]) => (
+        <li key={title}>
+          <a class="sheet detail ink" href={to(["sql"], { q })}>
+            <b>{title}</b>
+            <code class="soft">{q}</code>
+          </a>
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+function Downloads({ rows }: Found) {
   return (
     <>
-      <span class="soft" role="status">
-        {isWhole ? "" : "the first "}
-        {counted(rows.length, "row")} in {formatDuration(tookMs)}
-        {isWhole ? "" : ", and more than a page can hold: add a condition, or a LIMIT"}
-      </span>
-      {rows.length > 0 && (
-        <>
-          <button type="button" class="plain" onClick={() => saveFile("rows.csv", toCsv(rows))}>
-            CSV
-          </button>
-          <button
-            type="button"
-            class="plain"
-            onClick={() => saveFile("rows.json", JSON.stringify(rows, null, 2))}
-          >
-            JSON
-          </button>
-        </>
-      )}
+      <button type="button" onClick={() => saveFile("rows.csv", toCsv(rows))}>
+        CSV
+      </button>
+      <button type="button" onClick={() => saveFile("rows.json", JSON.stringify(rows, null, 2))}>
+        JSON
+      </button>
     </>
   );
 }

@@ -5,7 +5,8 @@ import { counted, oneLine } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
 import { Deed } from "../../parts/deed.tsx";
 import { Mark } from "../../parts/mark.tsx";
-import { Problem, SentenceLine } from "../../parts/sentence.tsx";
+import { PageHead, Teach } from "../../parts/page-head.tsx";
+import { Problem } from "../../parts/sentence.tsx";
 import { Ago } from "../../parts/time.tsx";
 
 const EVERY_MS = 2_000;
@@ -27,12 +28,18 @@ export function SubscriptionsPage() {
   if (value === undefined) return <Problem problem={problem} waitsFor="subscriptions" />;
   return (
     <>
-      <h1 class="hidden">Subscriptions</h1>
-      <SentenceLine {...describe(value)} />
+      <PageHead {...describe(value)} lead="Each record of a source becomes exactly one call." />
       <Problem problem={problem} />
-      {value.map((each) => (
-        <Subscription key={each.id} status={each} refresh={refresh} />
-      ))}
+      {value.length === 0 && (
+        <Teach command="stet subscriptions create kafka://main/orders service://Orders/receive">
+          A subscription reads a Kafka topic, or an outbox table in PostgreSQL:
+        </Teach>
+      )}
+      <div class="cards">
+        {value.map((each) => (
+          <Subscription key={each.id} status={each} refresh={refresh} />
+        ))}
+      </div>
     </>
   );
 }
@@ -42,10 +49,7 @@ function isStuck({ state, pause_reason: reason }: SubscriptionStatus): boolean {
 }
 
 function describe(all: readonly SubscriptionStatus[]): Sentence {
-  if (all.length === 0) {
-    const rest = ' "stet subscriptions create" turns a Kafka topic or an outbox table into calls.';
-    return { strong: "No subscription yet.", rest, tone: "plain" };
-  }
+  if (all.length === 0) return { strong: "No subscription yet", rest: ".", tone: "plain" };
   const lag = all.reduce((sum, each) => sum + (each.lag ?? 0), 0);
   const known = all.some((each) => each.lag === null) ? "at least " : "";
   const rest = `, with a lag of ${known}${counted(lag, "record")}.`;
@@ -64,24 +68,21 @@ function Subscription({ status, refresh }: SubscriptionProps) {
   const { id, source, sink, state, pause_reason: reason, lag, refused, troubles } = status;
   const lagText = lag === null ? "an unknown lag" : `a lag of ${counted(lag, "record")}`;
   const verb = state === "paused" ? "resume" : "pause";
+  const mark = isStuck(status) ? "failing" : MARKS[state];
   return (
-    <section class="subscription" aria-label={id}>
-      <div class="heading">
-        <h2 class="users">
-          <Mark state={isStuck(status) ? "failing" : MARKS[state]} label={state} />{" "}
-          {oneLine(source)}
-        </h2>
-        <Deed
-          name={verb === "pause" ? "Pause" : "Resume"}
-          run={() => switchSubscription(id, verb).then(refresh)}
-        />
-      </div>
-      <p class="users">
-        Is {state}, with {lagText}.{" "}
-        <span class="soft">
-          {id} calls {oneLine(sink)}
-        </span>
+    <section class="sheet detail" data-state={mark} aria-label={id}>
+      <h2 class="users">
+        <Mark state={mark} label={state} /> {oneLine(source)}
+      </h2>
+      <p>
+        Is {state}, with {lagText}.
       </p>
+      <dl class="pairs">
+        <dt>Calls</dt>
+        <dd class="users">{oneLine(sink)}</dd>
+        <dt>Id</dt>
+        <dd class="mono">{id}</dd>
+      </dl>
       {reason !== null && <p class="notice bad users">{oneLine(reason, MESSAGE_LENGTH_MAX)}</p>}
       {troubles.slice(0, TROUBLES_SHOWN).map(({ stream, node, message, since }, index) => (
         <p key={index} class="notice bad users">
@@ -95,6 +96,12 @@ function Subscription({ status, refresh }: SubscriptionProps) {
         </p>
       )}
       {status.streams.length > 1 && <Streams {...status} />}
+      <div class="buttons">
+        <Deed
+          name={verb === "pause" ? "Pause" : "Resume"}
+          run={() => switchSubscription(id, verb).then(refresh)}
+        />
+      </div>
     </section>
   );
 }

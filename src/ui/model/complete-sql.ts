@@ -1,0 +1,67 @@
+/** Names that may complete the word at the caret of a statement. */
+
+/** Columns by table. */
+export type Schema = ReadonlyMap<string, readonly string[]>;
+
+export interface Completion {
+  /** Where the word begins and ends that a name replaces. */
+  readonly from: number;
+  readonly to: number;
+  readonly names: readonly { readonly name: string; readonly kind: string }[];
+}
+
+const NAMES_MAX = 8;
+const KEYWORDS = "SELECT,FROM,WHERE,GROUP BY,ORDER BY,LIMIT,JOIN,HAVING,DISTINCT,BETWEEN,INTERVAL";
+/** Texts and comments, also those that are not closed. */
+const NO_CODE = /'[^']*(?:'|$)|--.*|\/\*[\s\S]*?(?:\*\/|$)/g;
+const SOURCE = /\b(?:from|join)\s+(\w+)(?:\s+(?:as\s+)?(?!join\b)(\w+))?/gi;
+
+/** @param isAsked also offer names before the first letter */
+export function completeSql(
+  text: string,
+  caret: number,
+  schema: Schema,
+  isAsked = false,
+): Completion | undefined {
+  const blank = (part: string) => part.replace(NO_CODE, (found) => "'".repeat(found.length));
+  // The added letter stays only if the caret is in code.
+  const before = blank(`${text.slice(0, caret)}x`);
+  if (!before.endsWith("x")) return undefined;
+  const word = /\w*$/.exec(before.slice(-200, -1))?.[0] ?? "";
+  const from = caret - word.length;
+  const head = before.slice(Math.max(0, from - 200), from);
+  const owner = /(\w+)\.$/.exec(head)?.[1];
+  const isTable = /\b(?:from|join|describe)\s+$/i.test(head);
+  if (/^\d/.test(word) || (word === "" && !isAsked && !isTable && !owner)) return undefined;
+  const all = isTable ? named(schema.keys(), "table") : namesIn(blank(text), owner, schema);
+  const typed = word.toLowerCase();
+  const at = ({ name }: { readonly name: string }) => name.toLowerCase().indexOf(typed);
+  // What is complete needs no list, unless there are longer names.
+  const found = all.filter((each) => at(each) === 0 || (at(each) > 0 && each.kind !== "keyword"));
+  const names = found.sort((left, right) => Math.sign(at(left)) - Math.sign(at(right)));
+  if (names.every(({ name }) => name.toLowerCase() === typed)) return undefined;
+  const to = caret + (/^\w*/.exec(text.slice(caret))?.[0].length ?? 0);
+  return { from, to, names: names.slice(0, NAMES_MAX) };
+}
+
+/** Columns of the tables that a statement reads, or of all if it names none yet; then keywords. */
+function namesIn(code: string, owner: string | undefined, schema: Schema) {
+  const read = [...code.matchAll(SOURCE)]
+    .filter(([, table, alias]) => owner === undefined || owner === table || owner === alias)
+    .map(([, table = ""]) => table.toLowerCase())
+    .filter((table) => schema.has(table));
+  const tables = read.length > 0 ? read : [...schema.keys()];
+  const columns = new Map<string, string>();
+  for (const table of tables) {
+    for (const name of schema.get(table) ?? []) {
+      columns.set(name, (columns.get(name) ?? table) === table ? table : "several tables");
+    }
+  }
+  const keywords = owner === undefined ? named(KEYWORDS.split(","), "keyword") : [];
+  const names = [...columns].map(([name, kind]) => ({ name, kind }));
+  return read.length > 0 ? [...names, ...keywords] : [...keywords, ...names];
+}
+
+function named(names: Iterable<string>, kind: string) {
+  return [...names].map((name) => ({ name, kind }));
+}

@@ -1,0 +1,41 @@
+import { type DeadLetter, listDeadLetters } from "../../api/events.ts";
+import { to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { counted, oneLine, shortenIds } from "../../model/format.ts";
+import { Problem } from "../../parts/sentence.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { Ago } from "../../parts/time.tsx";
+import type { Deliveries } from "./deliveries.ts";
+
+const EVERY_MS = 5_000;
+
+const COLUMNS: readonly Column<DeadLetter>[] = [
+  [
+    "Key",
+    ({ id, key }) => (
+      <a class="users" href={to(["invocations", id])}>
+        {oneLine(shortenIds(key), 24)}
+      </a>
+    ),
+  ],
+  ["Why", ({ error = "" }) => <span class="users">{oneLine(error)}</span>, "wraps"],
+  ["Given up", ({ failed_at: at }) => <Ago at={at} />, "number extra soft"],
+];
+
+/** The oldest events that a destination has not got. */
+export function DeadLetters({ name, service, dead }: Deliveries) {
+  const load = (signal: AbortSignal) => listDeadLetters(name, signal);
+  const { value, problem } = useResource(name, load, () => EVERY_MS).state.value;
+  const all = to(["invocations"], { show: `failed,cancelled,killed service:${service}` });
+  return (
+    <>
+      <h2 class="caption">
+        <a href={all}>{counted(dead, "dead letter")}</a> of {name}, the oldest first
+      </h2>
+      <Problem problem={problem} />
+      {value && (
+        <Table label="Dead letters" rows={value} columns={COLUMNS} keyOf={({ id }) => id} />
+      )}
+    </>
+  );
+}

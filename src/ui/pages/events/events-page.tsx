@@ -1,0 +1,95 @@
+import { getEventSettings } from "../../api/events.ts";
+import { getSummary } from "../../api/summary.ts";
+import { livePause } from "../../frame/neighbours.ts";
+import { go, place, to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { formatCount } from "../../model/format.ts";
+import { Mark } from "../../parts/mark.tsx";
+import { PageHead, Teach } from "../../parts/page-head.tsx";
+import { Problem } from "../../parts/sentence.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { Indexing } from "../now/indexing.tsx";
+import { DeadLetters } from "./dead-letters.tsx";
+import { type Deliveries, deliveriesOf, describeDeliveries, placeOf } from "./deliveries.ts";
+import { DestinationPanel } from "./destination-panel.tsx";
+
+const EVERY_MS = 10_000;
+
+const COLUMNS: readonly Column<Deliveries>[] = [
+  [
+    "Destination",
+    (each) => (
+      <>
+        <Mark state={each.state} />{" "}
+        <a class="ink" href={to(["events", each.name])}>
+          <b>{each.name}</b>
+        </a>{" "}
+        <span class="soft users">{placeOf(each)}</span>
+      </>
+    ),
+    "grows",
+  ],
+  ["Delivered, last hour", ({ delivered }) => formatCount(delivered), "number extra"],
+  [
+    "Backlog",
+    ({ backlog, failing }) => <Count of={backlog} tone={failing > 0 ? "failing" : "plain"} />,
+    "number",
+  ],
+  ["Dead letters", ({ dead }) => <Count of={dead} tone="failed" />, "number"],
+];
+
+/** Where outgoing events go, which wait, and which were given up. */
+export function EventsPage() {
+  const { value, problem } = useResource("events", getEventSettings, () => EVERY_MS).state.value;
+  const counts = useResource("summary", getSummary, livePause).state.value;
+  const summary = counts.value;
+  if (value === undefined || summary === undefined) {
+    return <Problem problem={problem ?? counts.problem} waitsFor="destinations" />;
+  }
+  // Until then dead letters are not counted, and the page would say that all is well.
+  if (summary.indexing !== null) return <Indexing indexing={summary.indexing} />;
+  const all = value.destinations.map((each) => deliveriesOf(each, summary));
+  const chosen =
+    all.find(({ name }) => name === place.value.path[1]) ??
+    all.find(({ state }) => state !== "succeeded") ??
+    all[0];
+  return (
+    <>
+      <PageHead
+        {...describeDeliveries(all)}
+        lead="Stet retries each event until it is accepted, or becomes a dead letter."
+      />
+      <Problem problem={problem ?? counts.problem} />
+      {chosen === undefined ? (
+        <Teach command="stet events destinations set billing --url https://example.com/hooks">
+          Handlers and rules send events to a destination. This creates one, and prints its signing
+          secret:
+        </Teach>
+      ) : (
+        <div class="split">
+          <div>
+            <Table
+              label="Destinations"
+              rows={all}
+              columns={COLUMNS}
+              keyOf={({ name }) => name}
+              stateOf={({ state }) => state}
+              chosen={chosen}
+              choose={({ name }) => go(to(["events", name]), { replace: true })}
+            />
+            {chosen.dead > 0 && <DeadLetters {...chosen} />}
+          </div>
+          <DestinationPanel
+            key={chosen.name}
+            {...chosen}
+            rules={value.rules.filter(({ destination }) => destination === chosen.name)}
+          />
+        </div>
+      )}
+    </>
+  );
+}
+
+function Count({ of, tone }: { readonly of: number; readonly tone: string }) {
+  return of === 0 ? <span class="soft">–</span> : <b class={`tone-${tone}`}>{formatCount(of)}</b>;
+}

@@ -1,0 +1,117 @@
+import { getLimits, type Limits, QUEUES_SHOWN, type Rule } from "../../api/limits.ts";
+import { useKeys } from "../../frame/keys.ts";
+import { place, show, to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { counted, formatCount, oneLine } from "../../model/format.ts";
+import type { Sentence } from "../../model/sentence.ts";
+import { PageHead, Teach } from "../../parts/page-head.tsx";
+import { Problem } from "../../parts/sentence.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { QueueTable } from "./queue-table.tsx";
+import { RulePanel, UsageMeter } from "./rule-panel.tsx";
+
+const EVERY_MS = 2_000;
+/** Queries that take long are repeated less often. */
+const REST_FACTOR = 20;
+
+/** What limits how many calls run at a time, and who waits for what. */
+export function LimitsPage() {
+  const { state, refresh } = useResource("limits", getLimits, ({ tookMs }) =>
+    Math.max(EVERY_MS, tookMs * REST_FACTOR),
+  );
+  const add = () => show({ rule: undefined, new: "yes" });
+  useKeys([{ key: "n", does: "add a rule", run: add }]);
+  const { value, problem } = state.value;
+  if (value === undefined) return <Problem problem={problem} waitsFor="limits" />;
+  const { query } = place.value;
+  const { rules, usages, queues } = value;
+  const named = rules.find(({ pattern }) => pattern === query.get("rule"));
+  const chosen = query.has("new") ? undefined : (named ?? fullest(value) ?? rules[0]);
+  return (
+    <>
+      <PageHead {...describe(value)}>
+        <button type="button" onClick={add}>
+          New rule
+        </button>
+      </PageHead>
+      <Problem problem={problem} />
+      <div class="split">
+        <div>
+          <h2 class="caption">Rules</h2>
+          {rules.length === 0 ? (
+            <Teach command="stet rules set 'tenants/*' --concurrency 10">
+              Any number of calls may run at a time. A rule limits those of a scope, or of each of
+              its limit keys:
+            </Teach>
+          ) : (
+            <Table
+              label="Rules"
+              rows={rules}
+              keyOf={({ pattern }) => pattern}
+              stateOf={(rule) => (usageOf(rule, value).waiting > 0 ? "failing" : undefined)}
+              chosen={chosen}
+              choose={({ pattern }) => show({ rule: pattern, new: undefined })}
+              columns={columnsOf(value)}
+            />
+          )}
+          <h2 class="caption">
+            {queues.length < QUEUES_SHOWN ? "Queues" : `The ${QUEUES_SHOWN} longest queues`}
+          </h2>
+          <QueueTable queues={queues} onChange={refresh} />
+        </div>
+        {(chosen !== undefined || query.has("new")) && (
+          <RulePanel key={chosen?.pattern} rule={chosen} usages={usages} onChange={refresh} />
+        )}
+      </div>
+    </>
+  );
+}
+
+function columnsOf(limits: Limits): readonly Column<Rule>[] {
+  return [
+    [
+      "Scope / limit key",
+      ({ pattern, description = "" }) => (
+        <>
+          <a class="ink" href={to(["limits"], { rule: pattern })}>
+            <b>{pattern}</b>
+          </a>{" "}
+          <span class="soft users">{oneLine(description)}</span>
+        </>
+      ),
+      "grows",
+    ],
+    ["Running (busiest key)", (rule) => <UsageMeter rule={rule} {...usageOf(rule, limits)} />],
+    ["Waiting", (rule) => formatCount(usageOf(rule, limits).waiting), "number extra"],
+  ];
+}
+
+function usageOf({ pattern }: Rule, { usages }: Limits) {
+  const all = usages.find((usage) => usage.pattern === pattern && usage.name === undefined);
+  return { running: all?.running ?? 0, waiting: Number(all?.waiting ?? 0) };
+}
+
+/** The rule for which most calls wait, if any do. */
+function fullest(limits: Limits): Rule | undefined {
+  const waitingFor = (rule: Rule) => usageOf(rule, limits).waiting;
+  const reached = limits.rules.filter((rule) => waitingFor(rule) > 0);
+  return reached.sort((left, right) => waitingFor(right) - waitingFor(left))[0];
+}
+
+function describe(limits: Limits): Sentence & { readonly lead: string } {
+  const { rules, queues } = limits;
+  const total = Number(queues[0]?.total ?? 0);
+  const paused = queues.filter(({ isPaused }) => isPaused).length;
+  const rule = fullest(limits);
+  const lead = [
+    `${counted(rules.filter(({ disabled }) => !disabled).length, "rule")} in force.`,
+    total > 0 ? `${counted(total, "call waits", "calls wait")} in all.` : "",
+    paused > 0 ? `${counted(paused, "queue is", "queues are")} paused.` : "",
+  ].join(" ");
+  if (rule !== undefined) {
+    const strong = counted(usageOf(rule, limits).waiting, "call waits", "calls wait");
+    return { strong, rest: ` for the limit of ${rule.pattern}.`, tone: "failing", lead };
+  }
+  const rest = total === 0 ? ", and no call waits." : ".";
+  return { strong: "No limit is reached", rest, tone: "plain", lead };
+}

@@ -1,0 +1,117 @@
+import { deleteRule, putRule, type Rule, type Usage } from "../../api/limits.ts";
+import { takeFocus } from "../../frame/focus.ts";
+import { show } from "../../frame/place.ts";
+import { formatCount } from "../../model/format.ts";
+import { Deed } from "../../parts/deed.tsx";
+import { Form } from "../../parts/form.tsx";
+import { Meter } from "../../parts/table.tsx";
+
+interface RulePanelProps {
+  /** Undefined for a new one. */
+  readonly rule: Rule | undefined;
+  readonly usages: readonly Usage[];
+  readonly onChange: () => void;
+}
+
+/** A rule: who uses it up, and a form that changes it. */
+export function RulePanel({ rule, usages, onChange }: RulePanelProps) {
+  const save = async (text: (name: string) => string): Promise<void> => {
+    const pattern = rule?.pattern ?? text("pattern").trim();
+    const concurrency = text("limit") === "" ? undefined : Number(text("limit"));
+    const description = text("about") || undefined;
+    await putRule({ disabled: false, ...rule, pattern, concurrency, description });
+    show({ rule: pattern, new: undefined });
+    onChange();
+  };
+  const used = usages.filter(({ pattern, name }) => pattern === rule?.pattern && name);
+  return (
+    <aside class="sheet detail below-caption" aria-label="Rule">
+      <h2>{rule?.pattern ?? "New rule"}</h2>
+      <p class="soft">
+        {rule === undefined ? "The most specific rule applies; * stands for each." : effectOf(rule)}
+      </p>
+      {rule !== undefined && used.length > 0 && (
+        <dl class="pairs">
+          {used.map((usage) => [
+            <dt key={usage.name}>{usage.name}</dt>,
+            <dd key={`${usage.name} `}>
+              <UsageMeter rule={rule} {...usage} />
+              {usage.waiting > 0 && (
+                <span class="soft">, {formatCount(usage.waiting)} waiting</span>
+              )}
+            </dd>,
+          ])}
+        </dl>
+      )}
+      <Form
+        // A colleague's change shows at once, so that a save cannot undo it unseen.
+        key={rule?.version}
+        class="form"
+        action={rule === undefined ? "Create" : "Save"}
+        send={save}
+        others={rule && <Changes rule={rule} onChange={onChange} />}
+      >
+        {rule === undefined && (
+          <label>
+            Scope, or scope/limit-key
+            <input name="pattern" required placeholder="tenants/*" ref={takeFocus} />
+          </label>
+        )}
+        <label>
+          Calls at a time
+          <input
+            name="limit"
+            type="number"
+            min={1}
+            placeholder="any number"
+            defaultValue={rule?.concurrency}
+          />
+        </label>
+        <label>
+          What it is for
+          <input name="about" defaultValue={rule?.description} autocomplete="off" />
+        </label>
+      </Form>
+    </aside>
+  );
+}
+
+function Changes({ rule, onChange }: { readonly rule: Rule; readonly onChange: () => void }) {
+  return (
+    <>
+      <Deed
+        name={rule.disabled ? "Enable" : "Disable"}
+        run={() => putRule({ ...rule, disabled: !rule.disabled }).then(onChange)}
+      />
+      <Deed
+        name="Delete"
+        isGrave
+        warning="Calls that wait for it start at once."
+        run={() => deleteRule(rule).then(onChange)}
+      />
+    </>
+  );
+}
+
+function effectOf({ pattern, concurrency, disabled }: Rule): string {
+  if (disabled) return "This rule is disabled, and limits nothing.";
+  const kind = pattern.includes("/") ? "limit key" : "scope";
+  const whose = pattern.includes("*") ? `Each matching ${kind}` : `This ${kind}`;
+  const many = concurrency === undefined ? "any number" : formatCount(concurrency);
+  return `${whose} may run ${many} at a time.`;
+}
+
+interface UsageProps extends Pick<Usage, "running" | "waiting"> {
+  readonly rule: Rule;
+}
+
+export function UsageMeter({ rule: { concurrency, disabled }, running, waiting }: UsageProps) {
+  if (disabled || concurrency === undefined) {
+    return <span class="soft">{disabled ? "disabled" : "no limit"}</span>;
+  }
+  return (
+    <Meter value={running} of={concurrency} state={waiting > 0 ? "failing" : "running"}>
+      {formatCount(running)} of {formatCount(concurrency)}
+    </Meter>
+  );
+}

@@ -1,0 +1,149 @@
+import { useSignal } from "@preact/signals";
+import {
+  changeSchedule,
+  deleteSchedule,
+  type Firing,
+  getSchedule,
+  putSchedule,
+  type Schedule,
+} from "../../api/schedules.ts";
+import { flip } from "../../frame/flip.ts";
+import { go, to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { counted, oneLine, visible } from "../../model/format.ts";
+import { Deed } from "../../parts/deed.tsx";
+import { JsonEditor } from "../../parts/json-editor.tsx";
+import { Mark } from "../../parts/mark.tsx";
+import { Problem } from "../../parts/sentence.tsx";
+import { Ago, Time } from "../../parts/time.tsx";
+import { MARKS } from "./schedules-page.tsx";
+
+const EVERY_MS = 3_000;
+
+interface PanelProps {
+  readonly name: string;
+  readonly onChange: () => void;
+}
+
+/** One schedule: when it is due, and what came of it. */
+export function SchedulePanel({ name, onChange }: PanelProps) {
+  const { state, refresh } = useResource(
+    name,
+    (signal) => getSchedule(name, signal),
+    () => EVERY_MS,
+  );
+  const isEdited = useSignal(false);
+  const { value, problem } = state.value;
+  if (value === undefined) return <Problem problem={problem} waitsFor="the schedule" />;
+  const change = (kind: "pause" | "resume" | "trigger") => async () => {
+    await changeSchedule(name, kind);
+    refresh();
+    onChange();
+  };
+  const isPaused = value.state === "paused" || value.state === "stopped";
+  return (
+    <>
+      <h2 class="users">{oneLine(name)}</h2>
+      <Answer {...value} />
+      <Trouble {...value} />
+      <dl class="pairs">
+        <dt>Calls</dt>
+        <dd class="users">{visible(value.definition.call)}</dd>
+        <dt>When</dt>
+        <dd class="users">{visible(value.when)}</dd>
+      </dl>
+      <div class="buttons">
+        <Deed name={isPaused ? "Resume" : "Pause"} run={change(isPaused ? "resume" : "pause")} />
+        <Deed name="Call now" run={change("trigger")} />
+        <button type="button" onClick={() => flip(isEdited)}>
+          Edit
+        </button>
+        <Deed
+          name="Delete"
+          isGrave
+          warning="This cannot be undone; running calls continue."
+          run={async () => {
+            await deleteSchedule(name);
+            go(to(["schedules"]));
+            onChange();
+          }}
+        />
+      </div>
+      <Problem problem={problem} />
+      {isEdited.value && (
+        <JsonEditor
+          label="Definition"
+          value={value.definition}
+          save={async (definition) => {
+            await putSchedule(name, definition, value.revision);
+            isEdited.value = false;
+            refresh();
+          }}
+        />
+      )}
+      <Results {...value} />
+    </>
+  );
+}
+
+/** When it is due, or why it is not. */
+function Answer({ next, sentence }: Schedule) {
+  const [reason = ""] = sentence.split(": ");
+  if (next === null) return <p>{visible(reason.charAt(0).toUpperCase() + reason.slice(1))}.</p>;
+  return (
+    <p>
+      Next <Ago at={next} />, at <Time at={next} />.
+    </p>
+  );
+}
+
+/** Why the last time did not go well. */
+function Trouble({ results: [last] }: Schedule) {
+  if (last === undefined || last.reason === null) return null;
+  return (
+    <p class="excerpt users" data-state={last.outcome}>
+      {visible(last.reason)}
+    </p>
+  );
+}
+
+function Results({ running, waiting, results, calls }: Schedule) {
+  const all: readonly RowProps[] = [
+    ...waiting.map((each) => ({ ...each, outcome: "queued" })),
+    ...running.map((each) => ({ ...each, outcome: "running" })),
+    ...results,
+  ];
+  return (
+    <>
+      <h3 class="caption">
+        {counted(calls, "call")} so far{results.length < calls && ", the last ones"}
+      </h3>
+      <ul class="brief">
+        {all.map((each) => (
+          <Row key={`${each.due} ${each.cause} ${each.invocation_id}`} {...each} />
+        ))}
+      </ul>
+    </>
+  );
+}
+
+interface RowProps extends Firing {
+  readonly until?: string | undefined;
+  readonly outcome: string;
+  readonly invocation_id?: string | null;
+  readonly reason?: string | null;
+}
+
+function Row({ due, until, outcome, invocation_id: id, reason }: RowProps) {
+  return (
+    <li>
+      <span class="users" title={visible(reason ?? "")}>
+        <Mark state={MARKS[outcome] ?? outcome} />{" "}
+        {typeof id === "string" ? <a href={to(["invocations", id])}>{outcome}</a> : outcome}{" "}
+        <span class="soft">{oneLine(reason ?? "")}</span>
+      </span>
+      <Time at={due} />
+      {until !== undefined && [" to ", <Time key="until" at={until} />]}
+    </li>
+  );
+}

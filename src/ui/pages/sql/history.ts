@@ -1,0 +1,37 @@
+/** The statements that were run in this browser, the newest first. */
+import { signal } from "@preact/signals";
+
+const NAME = "stet-sql-history";
+const STATEMENTS_MAX = 50;
+const CHARACTERS_MAX = 10_000;
+
+export const statements = signal(read());
+
+export function remember(statement: string): void {
+  if (statement.length > CHARACTERS_MAX) return;
+  // Another tab may have added some.
+  const earlier = [...read(), ...statements.peek()];
+  write([...new Set([statement, ...earlier])].slice(0, STATEMENTS_MAX));
+}
+
+export function forgetAll(): void {
+  write([]);
+}
+
+function read(): readonly string[] {
+  try {
+    const stored = JSON.parse(localStorage.getItem(NAME) ?? "[]") as unknown[];
+    return stored.filter((each) => typeof each === "string");
+  } catch {
+    return [];
+  }
+}
+
+function write(all: readonly string[]): void {
+  statements.value = all;
+  try {
+    localStorage.setItem(NAME, JSON.stringify(all));
+  } catch {
+    // A browser that keeps nothing has them until the page is closed.
+  }
+}

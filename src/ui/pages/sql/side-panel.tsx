@@ -1,0 +1,61 @@
+import { runSql } from "../../api/client.ts";
+import { to } from "../../frame/place.ts";
+import type { Schema } from "../../model/complete-sql.ts";
+import { oneLine } from "../../model/format.ts";
+import { forgetAll, statements } from "./history.ts";
+
+const COLUMNS = `SELECT table_name, column_name FROM information_schema.columns
+WHERE table_schema = 'public' ORDER BY table_name, ordinal_position`;
+
+export async function readSchema(signal: AbortSignal): Promise<Schema> {
+  const { rows } = await runSql(COLUMNS, signal);
+  const tables = [...Map.groupBy(rows, (row) => String(row["table_name"]))];
+  return new Map(tables.map(([name, all]) => [name, all.map((row) => String(row["column_name"]))]));
+}
+
+interface SidePanelProps {
+  readonly schema: Schema;
+  readonly onPick: (text: string) => void;
+}
+
+/** Earlier statements, and tables with their columns; a click writes a column into the field. */
+export function SidePanel({ schema, onPick }: SidePanelProps) {
+  return (
+    <aside class="sheet detail sql-side" aria-label="History and tables">
+      {statements.value.length > 0 && (
+        <>
+          <h2 class="caption">
+            History
+            <button type="button" class="plain" onClick={forgetAll}>
+              Clear
+            </button>
+          </h2>
+          <ul class="history" aria-label="History">
+            {statements.value.map((q) => (
+              <li key={q}>
+                <a class="ink mono users" href={to(["sql"], { q })} title={q}>
+                  {oneLine(q)}
+                </a>
+              </li>
+            ))}
+          </ul>
+        </>
+      )}
+      <h2 class="caption">Tables</h2>
+      {[...schema].map(([table, columns]) => (
+        <details key={table}>
+          <summary class="mono">{table}</summary>
+          <ul>
+            {columns.map((name) => (
+              <li key={name}>
+                <button type="button" class="plain" onClick={() => onPick(name)}>
+                  <code>{name}</code>
+                </button>
+              </li>
+            ))}
+          </ul>
+        </details>
+      ))}
+    </aside>
+  );
+}

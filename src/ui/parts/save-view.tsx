@@ -1,0 +1,122 @@
+import { useSignal } from "@preact/signals";
+import { Refusal } from "../api/client.ts";
+import { saveView } from "../api/views.ts";
+import { copyText } from "../frame/copy.ts";
+import { useKeys } from "../frame/keys.ts";
+import { place, to } from "../frame/place.ts";
+import { visible } from "../model/format.ts";
+import { Form } from "./form.tsx";
+
+const CONFLICT = 409;
+/** Parts of an address that are about this moment, and not about the view. */
+const PASSING = ["at", "operation"];
+
+/** The address that opens a saved view, whatever it shows by then. */
+export function addressOfView(name: string): string {
+  return location.origin + to(["views", name]);
+}
+
+/** A button that saves the present address under a name, for everyone. */
+export function SaveView() {
+  const isOpen = useSignal(false);
+  const open = (): void => {
+    isOpen.value = true;
+  };
+  useKeys([{ key: "S", does: "save this view for everyone", run: open }]);
+  return (
+    <>
+      <button type="button" title="Save this view for everyone: S" onClick={open}>
+        Save this view
+      </button>
+      {isOpen.value && (
+        <dialog
+          class="detail"
+          aria-label="Save this view"
+          ref={(dialog) => void (dialog?.open === false && dialog.showModal())}
+          onClose={() => {
+            isOpen.value = false;
+          }}
+        >
+          <Saving />
+        </dialog>
+      )}
+    </>
+  );
+}
+
+function Saving() {
+  const saved = useSignal<string | undefined>(undefined);
+  /** A name that has another view: a second try replaces it. */
+  const taken = useSignal<string | undefined>(undefined);
+  const close = (
+    <button type="button" onClick={(event) => event.currentTarget.closest("dialog")?.close()}>
+      Close
+    </button>
+  );
+  if (saved.value !== undefined) {
+    return (
+      <>
+        <h2 class="users">Saved “{visible(saved.value)}” for everyone</h2>
+        <p class="soft">
+          Colleagues find it with <kbd>/</kbd>, or by this link:
+        </p>
+        <p class="excerpt">{addressOfView(saved.value)}</p>
+        <div class="buttons">
+          <CopyLink name={saved.value} isFirst />
+          {close}
+        </div>
+      </>
+    );
+  }
+  const save = async (text: (name: string) => string): Promise<void> => {
+    const name = text("name").trim();
+    const view = { link: presentLink(), description: text("about"), replace: name === taken.value };
+    await saveView(name, view).catch((error: unknown) => {
+      const isTaken = error instanceof Refusal && error.status === CONFLICT;
+      if (isTaken && error.message.includes(name)) taken.value = name;
+      throw error;
+    });
+    saved.value = name;
+  };
+  const forget = (): void => {
+    taken.value = undefined;
+  };
+  return (
+    <>
+      <h2>Save this view for everyone</h2>
+      <Form class="form" action={taken.value ? "Replace it" : "Save"} others={close} send={save}>
+        <label>
+          Name
+          <input name="name" required maxLength={80} autocomplete="off" onInput={forget} />
+        </label>
+        <label>
+          What it is for, if you like
+          <input name="about" maxLength={500} autocomplete="off" />
+        </label>
+      </Form>
+    </>
+  );
+}
+
+export function CopyLink({ name, isFirst }: { readonly name: string; readonly isFirst?: true }) {
+  const isCopied = useSignal(false);
+  return (
+    <button
+      type="button"
+      class={isFirst && "main"}
+      ref={(button) => void (isFirst && button?.focus())}
+      onClick={async () => {
+        await copyText(addressOfView(name));
+        isCopied.value = true;
+      }}
+    >
+      {isCopied.value ? "Copied" : "Copy link"}
+    </button>
+  );
+}
+
+function presentLink(): string {
+  const { path, query } = place.peek();
+  const kept = [...query].filter(([name]) => !PASSING.includes(name));
+  return to(path, Object.fromEntries(kept)).slice(to([]).length);
+}

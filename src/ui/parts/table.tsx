@@ -1,0 +1,85 @@
+import type { ComponentChildren } from "preact";
+import { useKeys } from "../frame/keys.ts";
+
+/** A title, what its cells show, and their classes: `number`, `grows`, `extra` (not on phones). */
+export type Column<T> = readonly [
+  title: string,
+  cell: (row: T) => ComponentChildren,
+  classes?: string,
+];
+
+interface TableProps<T> {
+  readonly label: string;
+  readonly rows: readonly T[];
+  readonly columns: readonly Column<T>[];
+  readonly keyOf: (row: T) => string;
+  /** Colours the edge of a row. */
+  readonly stateOf?: (row: T) => string | undefined;
+  readonly chosen?: T | undefined;
+  /** By click, or by `j` and `k`. */
+  readonly choose?: (row: T) => void;
+}
+
+/** A short table on a sheet, whose columns are as wide as they need to be. */
+export function Table<T>({ label, rows, columns, keyOf, stateOf, chosen, choose }: TableProps<T>) {
+  const move = (by: number) => () => {
+    const row = rows[rows.indexOf(chosen as T) + by];
+    if (row !== undefined) choose?.(row);
+  };
+  const keys = [
+    { key: "j", or: "ArrowDown", does: "next row", run: move(1) },
+    { key: "k", or: "ArrowUp", does: "row before", run: move(-1) },
+  ];
+  useKeys(choose === undefined ? [] : keys);
+  return (
+    <div class="sheet listing">
+      <table aria-label={label}>
+        <thead>
+          <tr>
+            {columns.map(([title, , classes]) => (
+              <th key={title} class={classes}>
+                {title}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {rows.map((row) => (
+            <tr
+              key={keyOf(row)}
+              data-state={stateOf?.(row)}
+              aria-current={row === chosen}
+              onClick={() => choose?.(row)}
+            >
+              {columns.map(([title, cell, classes]) => (
+                <td key={title} class={classes}>
+                  {cell(row)}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
+interface MeterProps {
+  readonly value: number;
+  readonly of: number;
+  readonly state: string;
+  readonly children: ComponentChildren;
+}
+
+/** A bar in the colour of a state, and its figure. */
+export function Meter({ value, of, state, children }: MeterProps) {
+  const width = `${value === 0 ? 0 : Math.min(100, Math.max(4, (100 * value) / of))}%`;
+  return (
+    <span class="gauge" data-state={state}>
+      <span>
+        <i style={{ width }} />
+      </span>
+      {children}
+    </span>
+  );
+}
