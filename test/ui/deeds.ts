@@ -6,11 +6,11 @@ import type { Page } from "playwright-core";
 import { changedSignup, serveShop } from "./sample/services.ts";
 import type { Shop } from "./sample/shop.ts";
 
-export interface Deed {
+export interface Deed<Scene = Shop> {
   readonly does: string;
   /** Status of an answer that belongs to it; browsers report these as errors. */
   readonly refusal?: number;
-  readonly run: (page: Page, shop: Shop, ui: string) => Promise<void>;
+  readonly run: (page: Page, scene: Scene, ui: string) => Promise<void>;
 }
 
 const press = (page: Page, name: string | RegExp) =>
@@ -298,7 +298,7 @@ export const DEEDS: readonly Deed[] = [
       await page.goto(ui);
       await says(page, "lost their deployment");
       await page.goto(`${ui}schedules`);
-      await says(page, "1 more failed the last time");
+      await says(page, /1 more failed the last time/);
     },
   },
 ];

@@ -101,7 +101,11 @@ export function viewsOf({ runs }: Shop): readonly View[] {
     { name: "object-held", path: "objects/Inventory/sofa", says: ["recount holds it", "In line"] },
     { name: "services", path: "services", says: ["Payments", "Inventory", "object, revision 1"] },
     { name: "service", path: "services/Inventory", says: ["reserve", "journal retention"] },
-    { name: "schedules", path: "schedules", says: ["nightly report", "1 schedule stopped"] },
+    {
+      name: "schedules",
+      path: "schedules",
+      says: ["check stock stopped after failures", "nightly report", "stock is unknown"],
+    },
     { name: "schedule", path: "schedules/check%20stock", says: ["stock is unknown", "Resume"] },
     { name: "schedule-new", path: "schedules/new", says: ["Time zone"] },
     {
@@ -109,6 +113,9 @@ export function viewsOf({ runs }: Shop): readonly View[] {
       path: "subscriptions",
       says: ["2 subscriptions", "Is paused", "a lag of 1,200 records"],
     },
+    { name: "limits-empty", path: "limits", says: ["No limit is reached", "stet rules set"] },
+    { name: "events-empty", path: "events", says: ["No destination for events yet"] },
+    { name: "views-empty", path: "views", says: ["No saved view yet", "stet views save"] },
     { name: "deployments", path: "deployments", says: ["1 deployment", "new calls of 5 services"] },
     {
       name: "cluster",

@@ -87,10 +87,10 @@ export class Visitor {
   }
 
   /** Changes something, and waits for what has to come of it. */
-  async try({ does, refusal, run }: Deed, shop: Shop): Promise<void> {
+  async try<Scene>({ does, refusal, run }: Deed<Scene>, scene: Scene): Promise<void> {
     const page = await this.open("", does, 1440, refusal);
     try {
-      await run(page, shop, `${this.#admin}/ui/`);
+      await run(page, scene, `${this.#admin}/ui/`);
     } catch (error) {
       this.problems.push(`${does}: ${(error as Error).message} at ${page.url()}`);
     } finally {

@@ -1,0 +1,110 @@
+/** Pages that need limits, events, views and old deployments, and what people change on them. */
+import type { Page } from "playwright-core";
+import type { Deed } from "./deeds.ts";
+import type { Night } from "./sample/night.ts";
+import type { View } from "./views.ts";
+import { waitForText as says } from "./visitor.ts";
+
+export const NIGHT_VIEWS: readonly View[] = [
+  {
+    name: "limits-reached",
+    path: "limits",
+    says: ["28 calls wait for the limit of tenants/*", "6 of 20", "the holder of the key"],
+  },
+  {
+    name: "events-failing",
+    path: "events/crm",
+    says: ["4 events were not delivered to crm, and 4 events wait for billing", "no customer"],
+  },
+  { name: "views-saved", path: "views", says: ["2 saved views", "failing service:Refunds"] },
+  { name: "deployments-old", path: "deployments", says: ["12 runs still on old code"] },
+  {
+    name: "sql-saving",
+    path: "views/stock",
+    says: ["rows in", "Save this view for everyone"],
+    keys: ["S"],
+  },
+  {
+    name: "sql-completing",
+    path: "sql",
+    says: ["sys_journal", "sys_invocation_status table"],
+    keys: [..."sfrom inv"],
+  },
+];
+
+const press = (page: Page, name: string) => page.getByRole("button", { name, exact: true }).click();
+
+export const NIGHT_DEEDS: readonly Deed<Night>[] = [
+  {
+    does: "raises a limit, and adds a rule",
+    async run(page, night, ui) {
+      await page.goto(`${ui}limits`);
+      await page.getByLabel("Calls at a time").fill("7");
+      await press(page, "Save");
+      await says(page, "20 calls wait for the limit");
+      await night.until("running scope:tenants", 15);
+      await press(page, "New rule");
+      await page.keyboard.type("search/*");
+      await page.getByLabel("Calls at a time").fill("2");
+      await press(page, "Create");
+      await says(page, "Each matching limit key may run 2 at a time");
+      await press(page, "Delete…");
+      await press(page, "Delete");
+      await page.getByRole("link", { name: "search/*" }).waitFor({ state: "detached" });
+    },
+  },
+  {
+    does: "pauses a queue, and resumes it",
+    async run(page, _, ui) {
+      await page.goto(`${ui}limits`);
+      const queue = page.getByRole("row", { name: /chair/ });
+      await queue.getByRole("button", { name: "Pause" }).click();
+      await says(page, "1 queue is paused");
+      await queue.getByRole("button", { name: "Resume" }).click();
+      await queue.getByText("the holder of the key").waitFor();
+    },
+  },
+  {
+    does: "sends dead letters again",
+    async run(page, night, ui) {
+      night.isCrmRepaired = true;
+      await page.goto(`${ui}events/crm`);
+      await press(page, "Resend 4…");
+      await press(page, "Resend 4");
+      await night.until("succeeded service:stet.events.crm", 4);
+      await says(page, "4 events wait: deliveries to billing fail");
+    },
+  },
+  {
+    does: "completes names in SQL, and finds the statement again",
+    async run(page, _, ui) {
+      const { keyboard } = page;
+      await page.goto(`${ui}sql`);
+      await says(page, "sys_rules");
+      await keyboard.type("sselect patt");
+      await keyboard.press("Tab");
+      await keyboard.type(" from sys_ru");
+      await keyboard.press("Tab");
+      await keyboard.press("Control+Enter");
+      await says(page, "tenants/*");
+      await page.goto(`${ui}sql`);
+      await page.getByLabel("Statement").press("ArrowUp");
+      const text = await page.getByLabel("Statement").inputValue();
+      if (text !== "select pattern from sys_rules") throw new Error(`The field has ${text}`);
+    },
+  },
+  {
+    does: "replaces a view of a colleague only after a warning",
+    refusal: 409,
+    async run(page, _, ui) {
+      await page.goto(`${ui}sql?q=SELECT+42`);
+      await press(page, "Save this view");
+      await page.keyboard.type("stock\n");
+      await says(page, "There is already a view named 'stock'");
+      await press(page, "Replace it");
+      await says(page, "Saved “stock”");
+      await page.goto(`${ui}views/stock`);
+      await page.waitForURL(`${ui}sql?q=SELECT+42`);
+    },
+  },
+];
