@@ -27,8 +27,10 @@ import type { RuleRegistry, SchemaRegistry, ServiceRevision } from "#schema";
 import type { SignOn } from "#sign-on/sign-on";
 import type { SubscriptionDesk } from "#subscriptions/subscription-desk";
 import type { Board } from "./board/board.ts";
+import type { CauseTrends } from "./console/cause-trends.ts";
 import type { StreamPlaces } from "./console/event-stream.ts";
 import type { LiveAnswers } from "./console/live-answers.ts";
+import type { OutlookDesk } from "./console/outlook-desk.ts";
 import type { Discover, Post } from "./discovery.ts";
 import type { OperationDirectory } from "./operations/operation-directory.ts";
 
@@ -124,6 +126,8 @@ export interface AdminServices {
   readonly changeFeed: () => Promise<ChangeFeed>;
   readonly streams: StreamPlaces;
   readonly live: Pick<LiveAnswers, "answer" | "next">;
+  readonly trends: CauseTrends;
+  readonly outlook: Pick<OutlookDesk, "answer">;
   readonly schedules: PartitionScanner["schedules"];
   readonly operations: OperationDirectory;
   /** Undefined on nodes without a query engine. */

@@ -8,8 +8,10 @@ import { AdminError } from "./admin-error.ts";
 import type { AdminServices } from "./admin-services.ts";
 import { Board } from "./board/board.ts";
 import type { SharedListOptions } from "./board/shared-list.ts";
+import { CauseTrends } from "./console/cause-trends.ts";
 import { StreamPlaces } from "./console/event-stream.ts";
 import { LiveAnswers } from "./console/live-answers.ts";
+import { OutlookDesk } from "./console/outlook-desk.ts";
 import { toAdminError } from "./error-mapping.ts";
 import {
   emptyAnswer,
@@ -33,7 +35,15 @@ import { WebUi } from "./web-ui/web-ui.ts";
 
 export type AdminOptions = Omit<
   AdminServices,
-  "adminOpenApi" | "board" | "live" | "noteDeploymentChange" | "operations" | "pause" | "streams"
+  | "adminOpenApi"
+  | "board"
+  | "live"
+  | "noteDeploymentChange"
+  | "operations"
+  | "outlook"
+  | "trends"
+  | "pause"
+  | "streams"
 > &
   Pick<SharedListOptions, "documents" | "format"> & {
     /** Waits before a deployment that is not there yet is asked again. */
@@ -71,15 +81,21 @@ export function createAdmin(options: AdminOptions): Admin {
   const removed = callInventory && new RemovedDeployments(registry, callInventory, logger);
   const operations = new OperationDirectory(options.peers ?? ALONE);
   const live = new LiveAnswers(options.changes);
-  // Lists say whose deployment is gone.
-  const unfollow = registry.onChange(() => live.noteChange());
   const board = new Board({ ...options, onChange: () => live.noteChange() });
+  const outlook = new OutlookDesk(registry.view());
+  const unfollow = registry.onChange((snapshot) => {
+    outlook.noteRegistry(snapshot, options.clock.nowMs());
+    // Lists say whose deployment is gone.
+    live.noteChange();
+  });
   const services: AdminServices = {
     ...options,
     board,
     operations,
     streams: new StreamPlaces(),
     live,
+    outlook,
+    trends: new CauseTrends(),
     pause: options.pause ?? ((durationMs) => sleep(durationMs)),
     noteDeploymentChange: () => removed?.noteChange(),
     adminOpenApi: () => adminOpenApi(ALL_ROUTES, options.versionInfo.ownVersion),

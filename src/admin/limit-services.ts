@@ -12,6 +12,7 @@ import {
 } from "#partition";
 import { limitSnapshot, type SchemaRegistry } from "#schema";
 import type { AdminServices, QueryRunner } from "./admin-services.ts";
+import { CauseTrends } from "./console/cause-trends.ts";
 import type { Questions } from "./console/inspectors.ts";
 import type { ObjectsAnswer } from "./console/object-list.ts";
 
@@ -38,6 +39,8 @@ export function servicesFor(services: AdminServices, identity: Identity): AdminS
     registry: limitedRegistry as SchemaRegistry,
     inspection: limitInspection(services.inspection, limits, partitions),
     changes: { subscribe: () => withoutIds(changes.subscribe()) },
+    // Earlier counts include invocations outside of the limits.
+    trends: new CauseTrends(),
     // Clients with other limits get other answers.
     live: {
       answer: (question, ...rest) =>

@@ -47,8 +47,8 @@ export type Condition =
   | { readonly field: "state"; readonly values: readonly State[] }
   | { readonly field: "waits"; readonly values: readonly Wait[] }
   | { readonly field: TextField; readonly values: readonly Pattern[] }
-  /** Accepted after, or before, a moment. */
-  | { readonly field: "since" | "until"; readonly moment: Moment }
+  /** Accepted, or ended, after or before a moment. */
+  | { readonly field: "since" | "until"; readonly moment: Moment; readonly isOfEnd?: true }
   /** Milliseconds from the first attempt to the end, or attempts: at least, or less than. */
   | {
       readonly field: "took" | "tries";

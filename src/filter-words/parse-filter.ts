@@ -68,6 +68,10 @@ function conditionOf(word: Word): Condition {
   if (name === "state") return { field: name, values: statesOf(values) ?? unknown(word, STATES) };
   if (name === "waits") return { field: name, values: values.map((each) => waitOf(each, word)) };
   if (name === "since" || name === "until") return { field: name, moment: momentOf(word) };
+  if (name === "ended-since" || name === "ended-until") {
+    const field = name === "ended-since" ? "since" : "until";
+    return { field, moment: momentOf(word), isOfEnd: true };
+  }
   if (name === "took" || name === "tries") return { field: name, ...comparisonOf(name, word) };
   if (isTextField(name)) return { field: name, values };
   const known = ["state", ...TEXT_FIELDS, "waits", "since", "until", "took", "tries"].join(", ");

@@ -3,6 +3,7 @@ import type { Sort, Term } from "./filter.ts";
 /** What pages and commands ask of all invocations; the answer is JSON. */
 export type Question =
   | SummaryQuestion
+  | TrafficQuestion
   | ListQuestion
   | IdsQuestion
   | GroupsQuestion
@@ -20,6 +21,11 @@ export interface SummaryQuestion extends Renewable {
   readonly kind: "summary";
   /** Ids of deployments that were removed: who waits and has begun there may have lost its code. */
   readonly removed?: readonly string[];
+}
+
+/** Who calls which service. */
+export interface TrafficQuestion extends Renewable {
+  readonly kind: "traffic";
 }
 
 /** How runs of a handler usually go. */

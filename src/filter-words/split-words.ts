@@ -40,7 +40,7 @@ class WordReader {
     while (isSpace(this.#text[this.#at])) this.#at++;
     if (this.#at >= this.#text.length) return "end";
     const isNot = this.#take("-");
-    const name = /^[a-z]+(?=:)/i.exec(this.#text.slice(this.#at))?.[0];
+    const name = /^(?:ended-)?[a-z]+(?=:)/i.exec(this.#text.slice(this.#at))?.[0];
     if (name !== undefined) this.#at += name.length + 1;
     const isQuoted = this.#text[this.#at] === '"';
     const values: Pattern[] = [];

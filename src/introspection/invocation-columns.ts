@@ -267,6 +267,7 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
   ],
   // For lists; no table shows them.
   state: ["text", "A word of STATES", (row) => row.state, STATES],
+  failing_since: ["timestamp", "When its retries began", (row) => row.attempt?.failingSinceMs],
   holds_key: ["boolean", "Whether others wait for their turn until it ends", holdsKey],
   error: ["text", "First line of the last error, without its code", errorOf],
   problem: ["text", "The same without what differs between invocations", problemOf],

@@ -132,4 +132,6 @@ export interface InvokerStatus {
   readonly lastAwaitingOn: Future | undefined;
   /** No attempt has got further since that failure. */
   readonly isFailing?: boolean | undefined;
+  /** While it is failing: when the first of the attempts that failed in a row began. */
+  readonly failingSinceMs?: number | undefined;
 }

@@ -406,6 +406,7 @@ class AttemptRunner implements NodeInvoker, StayDriver {
     const isRepeated = stay.lastFailure?.documentedCode === cause.documentedCode;
     const wasFailing = stay.lastFailure !== undefined;
     stay.lastFailure = cause;
+    if (!stay.isFailing) stay.failingSinceMs = stay.lastStartAtMs;
     stay.isFailing = true;
     const decision = decideRetry(
       stay.retryPolicy,

@@ -54,6 +54,8 @@ export class Stay implements Deadline, Waiting {
   failuresSinceEntry = 0;
   /** From a failed attempt until one gets further. */
   isFailing = false;
+  /** Start of the first of these attempts. */
+  failingSinceMs: number | undefined;
   retryPolicy: RetryPolicy = DEFAULT_RETRY_POLICY;
 
   /** Entries that the current attempt began with. */
@@ -145,6 +147,7 @@ export class Stay implements Deadline, Waiting {
       lastFailure: this.lastFailure,
       lastAwaitingOn: this.stream?.awaitingOn ?? this.lastAwaitingOn,
       isFailing: this.isFailing ? true : undefined,
+      failingSinceMs: this.isFailing ? this.failingSinceMs : undefined,
     };
   }
 

@@ -13,4 +13,5 @@ export const attemptStatusCodec: Codec<InvokerStatus> = message<InvokerStatus>({
   lastFailure: optional(7, attemptFailureCodec),
   lastAwaitingOn: optional(8, futureCodec),
   isFailing: optional(9, bool),
+  failingSinceMs: optional(10, uint),
 });

@@ -13,6 +13,7 @@ import { DeploymentsPage } from "./pages/deployments/deployments-page.tsx";
 import { EventsPage } from "./pages/events/events-page.tsx";
 import { InvocationsPage } from "./pages/invocations/invocations-page.tsx";
 import { LimitsPage } from "./pages/limits/limits-page.tsx";
+import { LivePage } from "./pages/live/live-page.tsx";
 import { NowPage } from "./pages/now/now-page.tsx";
 import { ObjectsPage } from "./pages/objects/objects-page.tsx";
 import { SchedulesPage } from "./pages/schedules/schedules-page.tsx";
@@ -32,6 +33,7 @@ const PAGES: readonly Page[] = [
   { name: "limits", title: "Limits", view: LimitsPage },
   { name: "cluster", title: "Cluster", view: ClusterPage },
   { name: "sql", title: "SQL", view: SqlPage },
+  { name: "live", title: "Live", view: LivePage },
   { name: "audit", title: "Audit", view: AuditPage },
   { name: "subscriptions", title: "Subscriptions", view: SubscriptionsPage },
   { name: "events", title: "Events", view: EventsPage },

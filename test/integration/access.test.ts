@@ -227,7 +227,9 @@ describe("a token for one service", () => {
   test("sees nothing else in lists, counts and SQL", async () => {
     const paths = ["/services", "/deployments", "/stet/summary", "/stet/objects/Shop"];
     const texts = await Promise.all(
-      [...paths, "/stet/invocations"].map(async (path) => (await ask("GET", path, { as })).text()),
+      [...paths, "/stet/outlook", "/stet/traffic", "/stet/invocations"].map(async (path) =>
+        (await ask("GET", path, { as })).text(),
+      ),
     );
     for (const text of texts) expect(text).not.toContain("Bank");
     expect(texts[0]).toContain("Shop");

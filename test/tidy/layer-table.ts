@@ -46,6 +46,7 @@ const sealing = "src/sealing";
 /** What nodes may write, by the format of the cluster. */
 const formats = "src/records/formats.ts";
 const listTypes = "src/admin/console/list-types.ts";
+const overviewTypes = "src/admin/console/overview-types.ts";
 const viewTypes = "src/admin/console/api-types.ts";
 const boardTypes = "src/admin/board/board-types.ts";
 const operationTypes = "src/admin/console/operation-types.ts";
@@ -324,6 +325,7 @@ export const LAYERS: readonly Layer[] = [
   },
   // Types alone, which pages read as well.
   { folder: listTypes, imports: [filterWords] },
+  { folder: overviewTypes, imports: [listTypes] },
   { folder: viewTypes, imports: [filterWords, listTypes, stepKinds] },
   { folder: operationTypes, imports: [listTypes] },
   { folder: boardTypes, imports: [] },
@@ -341,6 +343,7 @@ export const LAYERS: readonly Layer[] = [
       base,
       stepKinds,
       listTypes,
+      overviewTypes,
       viewTypes,
       operationTypes,
       replayReport,
@@ -352,6 +355,7 @@ export const LAYERS: readonly Layer[] = [
   {
     folder: "src/introspection",
     imports: [
+      overviewTypes,
       ...[...EDGE, filterWords, listTypes, "src/service-protocol", journal, "src/schedules"],
       sealing,
     ],
@@ -394,7 +398,7 @@ export const LAYERS: readonly Layer[] = [
       outbound,
       filterWords,
       boardTypes,
-      ...[listTypes, viewTypes, operationTypes],
+      ...[listTypes, overviewTypes, viewTypes, operationTypes],
       clusterStatus,
       "src/config",
       "src/machine/part.ts",

@@ -25,7 +25,7 @@ async function openRun(page: Page, id: string): Promise<void> {
 }
 
 export const QUESTIONS: readonly Question[] = [
-  { asks: "Is anything wrong right now?", press: async () => {}, answer: ["4 keep failing"] },
+  { asks: "Is anything wrong right now?", press: async () => {}, answer: ["4 runs keep failing"] },
   {
     asks: "What is stuck, and why?",
     press: async (page) => {

@@ -8,6 +8,7 @@ import { DEEDS, type Deed } from "./deeds.ts";
 import { measureFirstRow } from "./first-row.ts";
 import { NIGHT_DEEDS, NIGHT_VIEWS } from "./night-pages.ts";
 import { watchNodeLoss } from "./node-loss.ts";
+import { NOW_DEEDS, watchFirstStart } from "./now.ts";
 import { QUESTIONS } from "./questions.ts";
 import { Night } from "./sample/night.ts";
 import { openShop, type Shop } from "./sample/shop.ts";
@@ -122,9 +123,16 @@ function shopChecks(shop: Shop, choice: Choice): readonly Check[] {
     ...ifWanted("planted flaws", (visitor) => visitor.lookAtPlantedFlaws()),
     ...ifWanted("first row", (visitor) => measureFirstRow(visitor, shop.runs.long).then(print)),
     ...QUESTIONS.flatMap((each) => ifWanted(each.asks, (visitor) => visitor.ask(each, shop))),
-    ...pageChecks(shop, { views: viewsOf(shop), deeds: [...SLIPS, ...DEEDS] }, choice),
+    ...pageChecks(
+      shop,
+      { views: viewsOf(shop), deeds: [...NOW_DEEDS, ...SLIPS, ...DEEDS] },
+      choice,
+    ),
     ...ifWanted("three nodes", async ({ problems }) => problems.push(...(await watchNodeLoss()))),
     ...ifWanted("sign in", async ({ problems }) => problems.push(...(await watchSignIn(PICTURES)))),
+    ...ifWanted("first start", async ({ problems }) =>
+      problems.push(...(await watchFirstStart(PICTURES, choice.widths))),
+    ),
   ];
 }
 

@@ -1,4 +1,5 @@
 /** Every page, with what it has to say at once. */
+import { NOW_VIEWS } from "./now.ts";
 import type { Shop } from "./sample/shop.ts";
 
 export interface View {
@@ -15,17 +16,7 @@ const encode = encodeURIComponent;
 
 export function viewsOf({ runs }: Shop): readonly View[] {
   return [
-    {
-      name: "now",
-      path: "",
-      says: [
-        "4 keep failing, 5 wait for their turn, 5 wait for something outside",
-        "Payments/refund",
-        "ECONNREFUSED",
-        "Inventory/sofa",
-        "1 thing to look at",
-      ],
-    },
+    ...NOW_VIEWS,
     { name: "invocations", path: "invocations", says: ["Change these", "Payments/refund"] },
     {
       name: "invocations-some",

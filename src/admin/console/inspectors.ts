@@ -3,6 +3,7 @@ import type { Clock } from "#base/clock";
 import type { InvocationId } from "#model";
 import type { InspectedPartition, Inspector, PartitionInspection } from "#partition";
 import type { SchemaSnapshot } from "#schema";
+import { countTimers, type TimersQuestion } from "./coming-timers.ts";
 import { describeLines } from "./describe-lines.ts";
 import { type Moment, viewInvocation } from "./invocation-view.ts";
 import {
@@ -23,6 +24,7 @@ import {
 export interface Questions {
   readonly "console.invocation": { readonly id: InvocationId };
   readonly "console.lines": { readonly ids: readonly InvocationId[] };
+  readonly "console.timers": TimersQuestion;
   readonly "console.journal": JournalQuestion;
   readonly "console.payload": PayloadQuestion;
   readonly "console.objects": ObjectsQuestion;
@@ -41,6 +43,7 @@ type Answers = {
 const ANSWERS: Answers = {
   "console.invocation": (partition, { id }, moment) => viewInvocation(partition, id, moment),
   "console.lines": describeLines,
+  "console.timers": countTimers,
   "console.journal": viewJournal,
   "console.payload": readPayload,
   "console.objects": listObjects,

@@ -29,6 +29,30 @@ export interface Summary {
   readonly deployments: readonly DeploymentUse[];
   /** What is wrong or stuck, grouped; what matters most first, at most 200. */
   readonly causes: readonly Cause[];
+  /** The last hour by minutes, and the last day by half hours; the last step is not over yet. */
+  readonly ended: { readonly last_hour: Ended; readonly last_day: Ended };
+  readonly due: Due;
+}
+
+/** When invocations have ended. */
+export interface Ended extends OverTime {
+  /** Of `counts`, those that did not succeed. */
+  readonly failed: readonly number[];
+}
+
+/** What starts in each of the next 30 minutes; `GET /stet/outlook` has sleeps and schedules. */
+export interface Due {
+  /** Calls that were sent with a delay. */
+  readonly starts: OverTime;
+  /** The next attempt of each invocation that keeps failing. */
+  readonly retries: OverTime;
+  /** The handler with the most delayed calls in one minute. */
+  readonly most: {
+    readonly service: string;
+    readonly handler: string;
+    readonly count: number;
+    readonly at: string;
+  } | null;
 }
 
 /** A handler, over all keys. */
@@ -92,6 +116,14 @@ export interface Cause {
   readonly step: string | null;
   /** The error; what differs between them, such as numbers, is `…`. Null for `queued`. */
   readonly message: string | null;
+  /** When the first of them got into this state. */
+  readonly since: string;
+  /** For each minute of `ended.last_hour`: how many there were; for `failed`, how many failed. */
+  readonly history: readonly number[];
+  /** Over the last five minutes. `over`: none has failed for half an hour. */
+  readonly trend: "growing" | "steady" | "recovering" | "over";
+  /** Missing unless an operator has marked it. */
+  readonly known?: KnownNote;
   readonly first_at: string;
   readonly last_at: string;
   /** When the next attempt of any of them starts. */
@@ -100,6 +132,14 @@ export interface Cause {
   readonly ids: readonly string[];
   /** Filter words that list all of them. */
   readonly show: string;
+}
+
+/** What an operator has said of a cause, by `PUT /stet/known-causes/{fingerprint}`. */
+export interface KnownNote {
+  readonly note: string;
+  readonly by: string | null;
+  readonly at: string;
+  readonly until: string;
 }
 
 /** What operations find. */

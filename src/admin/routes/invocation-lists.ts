@@ -1,11 +1,14 @@
 import { z } from "zod";
+import { viewOf } from "#access/view";
 import { decodeJson } from "#base/json-bytes";
 import { ServerError } from "#errors";
 import { parseFilter, type Question, SORTS } from "#filter-words";
+import type { Identity } from "#gate/identity";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { describeList, explainCauses, removedIn } from "../console/describe-listed.ts";
 import type { InvocationList, Summary } from "../console/list-types.ts";
+import type { Traffic } from "../console/overview-types.ts";
 import { queryNumber } from "../request-body.ts";
 import { route } from "../route.ts";
 import { NOT_MODIFIED, replyLive, wait } from "./reply-live.ts";
@@ -39,9 +42,39 @@ const getSummary = route({
         removed: removedIn(services.registry.view()),
         ...haste(request.query.wait, isRenewal),
       });
-      return explainCauses(summary, services);
+      const causes = await withNotes(services.trends.add(summary), request.identity, services);
+      return explainCauses({ ...summary, causes }, services);
     };
     return replyLive({ name: "summary", answer }, request, services);
+  },
+});
+
+const getOutlook = route({
+  ...about,
+  path: "/stet/outlook",
+  operationId: "get_outlook",
+  summary: "See which timers and schedules are due, and what has changed lately",
+  replies: { 200: "Sleeps and calls of schedules by minute, failing schedules, and changes" },
+
+  async handle({ identity }, services) {
+    const outlook = await services.outlook.answer(services, viewOf(identity));
+    const failing_schedules = await withNotes(outlook.failing_schedules, identity, services);
+    return { status: 200, json: { ...outlook, failing_schedules } };
+  },
+});
+
+const getTraffic = route({
+  ...about,
+  path: "/stet/traffic",
+  operationId: "get_traffic",
+  summary: "See who calls which service, and where calls are blocked",
+  query: z.object({ wait }),
+  replies: { 200: "Calls from each source to each service", 304: NOT_MODIFIED },
+
+  handle(request, services) {
+    const answer = (isRenewal: boolean) =>
+      ask<Traffic>(services, { kind: "traffic", ...haste(request.query.wait, isRenewal) });
+    return replyLive({ name: "traffic", answer }, request, services);
   },
 });
 
@@ -85,6 +118,18 @@ const listInvocations = route({
   },
 });
 
+/** Notes are for the whole cluster, so clients with limits do not get them. */
+async function withNotes<T extends { readonly fingerprint: string }>(
+  causes: readonly T[],
+  { limits }: Identity,
+  { board }: AdminServices,
+): Promise<readonly T[]> {
+  if (limits !== undefined || causes.length === 0) return causes;
+  const marks = await board.knownCauses();
+  const notes = new Map(marks.map(({ fingerprint, ...note }) => [fingerprint, note]));
+  return causes.map((cause) => ({ ...cause, known: notes.get(cause.fingerprint) }));
+}
+
 /** A client that sets a waiting time asks repeatedly; one that renews already has an answer. */
 function haste(waitMs: number | undefined, isRenewal: boolean) {
   return { isRenewal: waitMs !== undefined, patienceMs: isRenewal ? 0 : waitMs };
@@ -102,4 +147,4 @@ async function ask<T>({ introspection }: AdminServices, question: Question): Pro
   }
 }
 
-export const invocationLists = [getSummary, listInvocations];
+export const invocationLists = [getSummary, getOutlook, getTraffic, listInvocations];

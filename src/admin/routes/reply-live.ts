@@ -27,7 +27,8 @@ export async function replyLive(
   const found = await (isWaiting
     ? live.next(question, { known, waitMs, signal })
     : live.answer(question, query.wait !== undefined));
-  const headers = { "cache-control": "no-cache", etag: found?.etag ?? known ?? "" };
+  // Browsers show what they have stored without asking, when people go back or restore a tab.
+  const headers = { "cache-control": "no-store", etag: found?.etag ?? known ?? "" };
   if (found === undefined || (known !== undefined && isKnown(found, known)))
     return { status: 304, headers };
   const { bytes } = found;

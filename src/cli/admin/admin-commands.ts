@@ -3,6 +3,7 @@ import { accessCommands } from "./access.ts";
 import { auditCommands } from "./audit/audit-commands.ts";
 import { callCommand } from "./calls/call-command.ts";
 import { rejectCommand, resolveCommand } from "./calls/complete-commands.ts";
+import { causesCommands } from "./causes.ts";
 import { changeFeedCommands } from "./change-feed.ts";
 import { deploymentsCommands } from "./deployments/deployments-commands.ts";
 import { eventsCommands } from "./events/events-commands.ts";
@@ -30,6 +31,7 @@ export function createAdminCommands(): Command[] {
     resolveCommand(),
     rejectCommand(),
     invocationsCommands(),
+    causesCommands(),
     stateCommands(),
     schedulesCommands(),
     eventsCommands(),

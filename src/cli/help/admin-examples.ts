@@ -114,6 +114,12 @@ stet sql describe
 stet sql describe sys_invocation
 stet search 4711
 stet search ada@example.com --limit 5
+stet causes list
+stet causes list --watch
+stet causes mark 3fa9 "the bank is down until 6" --for 8h
+stet causes mark 3fa9 "declined cards are normal"
+stet causes unmark 3fa9
+stet causes unmark 3fa9 --dry-run
 stet views save refunds failing handler:refund
 stet views save carts --sql "SELECT * FROM state WHERE service_name = 'Cart'"
 stet views show refunds

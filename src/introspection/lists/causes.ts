@@ -5,6 +5,7 @@ import { quote } from "../engine/query-engine.ts";
 import { IS_UNFINISHED } from "./conditions.ts";
 import { DIFFERS } from "./problem.ts";
 import { type Row, type RowSource, textOrNull, timeBefore, timeOf } from "./row-source.ts";
+import { MINUTE_MS, type Steps, spread } from "./timeline.ts";
 
 const CAUSES_MAX = 200;
 const IDS_MAX = 3;
@@ -13,19 +14,31 @@ const FINGERPRINT_CHARACTERS = 12;
 /** Most urgent first. */
 const ORDER = ["failing", "paused", "waiting", "queued", "failed"] as const;
 
+/** What a summary knows before it looks for causes. */
+export interface Known {
+  readonly counts: StateCounts;
+  /** Ids of deployments. */
+  readonly removed: readonly string[];
+  readonly hour: Steps;
+}
+
 /** Invocations that fail, failed in the last day, or wait for others, grouped by what it is. */
 export async function findCauses(
   source: RowSource,
-  counts: StateCounts,
-  removed: readonly string[],
+  { counts, removed, hour }: Known,
 ): Promise<readonly Cause[]> {
+  // All that came before the hour are in the minute before it.
+  const minutes = `histogram(greatest(epoch_ms(since) // ${MINUTE_MS}, ${hour.first - 1}))`;
   const grouped = `count(*) AS count, epoch_ms(min(last)) AS first, epoch_ms(max(last)) AS last,
-    epoch_ms(min(next_retry_at)) AS next_try, max_by(id, last, ${IDS_MAX}) AS ids`;
+    epoch_ms(min(next_retry_at)) AS next_try, max_by(id, last, ${IDS_MAX}) AS ids,
+    epoch_ms(min(since)) AS since, map_keys(${minutes}) AS minutes,
+    map_values(${minutes}) AS arrivals`;
   const hasAny = (states: readonly State[]) => states.some((state) => (counts[state] ?? 0) > 0);
   const rows = (last: string) => `
     SELECT state, target_service_name AS service, target_handler_name AS handler,
       last_failure_related_command_name AS step, problem, error, next_retry_at, id,
-      pinned_deployment_id AS deployment, ${last} AS last
+      pinned_deployment_id AS deployment, ${last} AS last,
+      coalesce(completed_at, failing_since, modified_at) AS since
     FROM ${source.table}`;
   const isRemoved =
     removed.length === 0
@@ -46,8 +59,8 @@ export async function findCauses(
     : await source.read(`
     SELECT 'queued' AS state, waiting.*, holder.handler, holder.id AS holder
     FROM (SELECT target_service_name AS service, target_service_key AS service_key, ${grouped}
-      FROM (SELECT *, coalesce(inboxed_at, created_at) AS last FROM ${source.table}
-        WHERE status = 'pending' AND target_service_key IS NOT NULL)
+      FROM (SELECT *, coalesce(inboxed_at, created_at) AS last, last AS since
+        FROM ${source.table} WHERE status = 'pending' AND target_service_key IS NOT NULL)
       GROUP BY ALL ORDER BY count DESC LIMIT ${CAUSES_MAX}) AS waiting
     LEFT JOIN (SELECT target_service_name AS service, target_service_key AS service_key,
         any_value(target_handler_name) AS handler, any_value(id) AS id FROM ${source.table}
@@ -62,7 +75,7 @@ export async function findCauses(
       AND ${isRemoved})
     GROUP BY ALL ORDER BY count DESC LIMIT ${CAUSES_MAX}`);
   return [...failing, ...stranded, ...queued]
-    .map(causeOf)
+    .map((row) => causeOf(row, hour))
     .sort((left, right) => urgencyOf(left) - urgencyOf(right) || right.count - left.count)
     .slice(0, CAUSES_MAX);
 }
@@ -71,7 +84,20 @@ function urgencyOf({ state }: Cause): number {
   return ORDER.indexOf(state);
 }
 
-function causeOf(row: Row): Cause {
+function itemsOf(list: unknown): readonly unknown[] {
+  return (list as { readonly items: readonly unknown[] }).items;
+}
+
+/** Failures of each minute; of others, how many had come by its end. */
+function historyOf(row: Row, hour: Steps): readonly number[] {
+  const arrivals = itemsOf(row["arrivals"]);
+  const rows = itemsOf(row["minutes"]).map((step, index) => ({ step, count: arrivals[index] }));
+  const counts = spread(rows, { ...hour, first: hour.first - 1, length: hour.length + 1 });
+  let sum = 0;
+  return (row["state"] === "failed" ? counts : counts.map((count) => (sum += count))).slice(1);
+}
+
+function causeOf(row: Row, hour: Steps): Cause {
   // The statements find no others.
   const state = row["state"] as Cause["state"];
   const service = String(row["service"]);
@@ -83,7 +109,6 @@ function causeOf(row: Row): Cause {
   const isStranded = state === "waiting";
   const parts = [state, service, key ?? handler, step, problem];
   if (isStranded) parts.push(deployment);
-  const { items } = row["ids"] as { readonly items: readonly unknown[] };
   return {
     state,
     fingerprint: createHash("sha256")
@@ -98,10 +123,14 @@ function causeOf(row: Row): Cause {
     message: textOrNull(row["error"]) ?? problem,
     lost_deployment: deployment,
     held_by: textOrNull(row["holder"]),
+    since: timeOf(row["since"]) ?? "",
+    history: historyOf(row, hour),
+    // The admin API knows earlier counts, and judges by them.
+    trend: "steady",
     first_at: timeOf(row["first"]) ?? "",
     last_at: timeOf(row["last"]) ?? "",
     next_try_at: timeOf(row["next_try"]),
-    ids: items.map(String),
+    ids: itemsOf(row["ids"]).map(String),
     show: [
       state,
       printWord("service", [service]),
@@ -110,7 +139,7 @@ function causeOf(row: Row): Cause {
       ...(isStranded ? [printWord("deployment", [deployment ?? ""])] : []),
       ...(step === null ? [] : [printWord("step", [step])]),
       ...(problem === null ? [] : [printError(problem)]),
-      ...(state === "failed" ? ["since:1d"] : []),
+      ...(state === "failed" ? ["ended-since:1d"] : []),
     ].join(" "),
   };
 }

@@ -65,9 +65,9 @@ function conditionOf(term: Condition): string {
     case "waits":
       return any(term.values.map((wait) => WAITS[wait]));
     case "since":
-      return `created_at >= ${timeOf(term.moment)}`;
+      return `${term.isOfEnd ? "completed_at" : "created_at"} >= ${timeOf(term.moment)}`;
     case "until":
-      return `created_at < ${timeOf(term.moment)}`;
+      return `${term.isOfEnd ? "completed_at" : "created_at"} < ${timeOf(term.moment)}`;
     case "took":
     case "tries": {
       const value = term.field === "took" ? TOOK : "retry_count";

@@ -17,6 +17,7 @@ import { groupInvocations } from "./group-invocations.ts";
 import { listIds, listInvocations } from "./list-invocations.ts";
 import type { Row, RowSource } from "./row-source.ts";
 import { summarize } from "./summarize.ts";
+import { findTraffic } from "./traffic.ts";
 import { UsualRuns } from "./usual-runs.ts";
 
 /** What lists are made from. */
@@ -116,7 +117,7 @@ export class InvocationLists {
     this.#connection ??= this.#options.engine().then((engine) => engine.connect());
     const connection = await this.#connection;
     if (lost !== undefined) await fillKeys(connection, LOST, lost.ids);
-    const isRenewable = question.kind === "summary" || question.kind === "list";
+    const isRenewable = "isRenewal" in question || "patienceMs" in question;
     const { isRenewal = false, patienceMs } = isRenewable ? question : {};
     if (!(await this.#isReady(isFresh, leftOf(patienceMs, askedAtMs)))) {
       const answer = this.#answerInFlight(connection, question, limits);
@@ -209,6 +210,8 @@ function find(source: RowSource, question: ListsQuestion): Promise<object> {
   switch (question.kind) {
     case "summary":
       return summarize(source, question.removed);
+    case "traffic":
+      return findTraffic(source);
     case "list":
       return listInvocations(source, question);
     case "ids":

@@ -21,7 +21,11 @@ export interface RowSource {
 
 /** A moment, as a constant: with `now()` the engine would not skip what lies elsewhere. */
 export function timeBefore(agoMs: number): string {
-  return `TIMESTAMPTZ '${formatTime(Math.floor(Date.now() - agoMs))}'`;
+  return timeAt(Math.floor(Date.now() - agoMs));
+}
+
+export function timeAt(timeMs: number): string {
+  return `TIMESTAMPTZ '${formatTime(timeMs)}'`;
 }
 
 /** Milliseconds since 1970 as a text. */

@@ -9,11 +9,10 @@ import { STATES, type State, UNFINISHED } from "#filter-words";
 import { findCauses } from "./causes.ts";
 import { IS_UNFINISHED } from "./conditions.ts";
 import { type Row, type RowSource, timeBefore } from "./row-source.ts";
+import { MINUTE_MS, readDue, readEnded, readMinutes, spread, stepsUntil } from "./timeline.ts";
 
 const HANDLERS_MAX = 500;
 const DEPLOYMENTS_MAX = 200;
-const MINUTES = 60;
-const MINUTE_MS = 60_000;
 const WINDOWS = {
   last_5_minutes: 5 * MINUTE_MS,
   last_hour: 60 * MINUTE_MS,
@@ -41,7 +40,10 @@ export async function summarize(
   const total = countsOf(counted);
   const byHandler = Map.groupBy(counted, ({ service, handler }) => nameOf(service, handler));
   const paces = await readPaces(source);
-  const minutes = await readMinutes(source);
+  const nowMs = Date.now();
+  const hour = stepsUntil(nowMs);
+  const minutes = await readMinutes(source, hour);
+  const minutesOf = Map.groupBy(minutes, ({ service, handler }) => nameOf(service, handler));
   const handlers = [...byHandler].map(([name, rows]): HandlerSummary => {
     return {
       service: String(rows[0]?.["service"]),
@@ -50,11 +52,11 @@ export async function summarize(
       last_5_minutes: paces.last_5_minutes.get(name) ?? NOTHING,
       last_hour: paces.last_hour.get(name) ?? NOTHING,
       last_day: paces.last_day.get(name) ?? NOTHING,
-      per_minute: minutes.get(name) ?? new Array<number>(MINUTES).fill(0),
+      per_minute: spread(minutesOf.get(name) ?? [], hour),
     };
   });
   handlers.sort((left, right) => weightOf(right) - weightOf(left));
-  const causes = await findCauses(source, total, removed);
+  const causes = await findCauses(source, { counts: total, removed, hour });
   const stranded = causes.filter(({ state }) => state === "waiting");
   const strandedCount = stranded.reduce((sum, { count }) => sum + count, 0);
   return {
@@ -64,6 +66,8 @@ export async function summarize(
     has_more_handlers: handlers.length > HANDLERS_MAX,
     deployments: deploymentsOf(open),
     causes,
+    ended: await readEnded(source, minutes, hour),
+    due: await readDue(source, nowMs, (total.scheduled ?? 0) + (total.failing ?? 0) > 0),
   };
 }
 
@@ -71,7 +75,8 @@ function nameOf(service: unknown, handler: unknown): string {
   return `${String(service)}/${String(handler)}`;
 }
 
-function countsOf(rows: readonly Row[]): StateCounts {
+/** Adds up rows with a `state` and a `count`. */
+export function countsOf(rows: readonly Row[]): StateCounts {
   const counts = new Map<State, number>();
   for (const { state, count } of rows) {
     // The mirror stores no other words.
@@ -121,23 +126,6 @@ function paceOf(row: Row, window: Window): Pace {
     median_ms: Number(items[0]),
     p95_ms: Number(items[1]),
   };
-}
-
-async function readMinutes(source: RowSource): Promise<ReadonlyMap<string, readonly number[]>> {
-  const rows = await source.read(`
-    SELECT target_service_name AS service, target_handler_name AS handler, count(*) AS count,
-      (epoch_ms(now()) - epoch_ms(completed_at)) // ${MINUTE_MS} AS minute
-    FROM ${source.table} WHERE completed_at > ${timeBefore(WINDOWS.last_hour)}
-    GROUP BY ALL`);
-  const found = new Map<string, number[]>();
-  for (const { service, handler, minute, count } of rows) {
-    const name = nameOf(service, handler);
-    const counts = found.get(name) ?? new Array<number>(MINUTES).fill(0);
-    found.set(name, counts);
-    // Clocks of nodes differ: what ends in the future has just ended.
-    counts[Math.min(MINUTES - 1, MINUTES - 1 - Number(minute))] = Number(count);
-  }
-  return found;
 }
 
 /** What keeps deployments in use. */

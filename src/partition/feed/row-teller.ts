@@ -139,10 +139,11 @@ function withoutResult(value: InvocationStatus | undefined, bytes: Uint8Array): 
 
 /** As times are sent. */
 export function inWholeMs(status: InvokerStatus): InvokerStatus {
-  const { lastStartAtMs, nextRetryAtMs } = status;
+  const { lastStartAtMs, nextRetryAtMs, failingSinceMs } = status;
   return {
     ...status,
     lastStartAtMs: lastStartAtMs && Math.floor(lastStartAtMs),
     nextRetryAtMs: nextRetryAtMs && Math.floor(nextRetryAtMs),
+    failingSinceMs: failingSinceMs && Math.floor(failingSinceMs),
   };
 }

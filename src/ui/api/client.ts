@@ -92,7 +92,9 @@ async function send(path: readonly string[], options: RequestOptions): Promise<R
   // Also without a body: a page of another site could not send it, whatever a proxy does to `host`.
   if (method !== "GET") headers["content-type"] = "application/json";
   const body = json === undefined ? {} : { body: printJson(json) };
-  const init = { method, headers, ...body, ...(signal ? { signal } : {}) };
+  // Going back in a browser would bring stored answers; the node forbids storing those that wait.
+  const cache = options.query?.["wait"] === undefined ? "no-store" : "default";
+  const init: RequestInit = { method, headers, cache, ...body, ...(signal ? { signal } : {}) };
   const response = await fetch(addressOf(path, options.query), init).catch((cause: unknown) => {
     if (signal?.aborted !== true) doubtConnection();
     throw new Error(SILENCE, { cause });

@@ -16,6 +16,7 @@ export interface Journal {
 }
 
 const STEPS_MAX = 5_000;
+const LAST_ENTRIES = 20;
 
 export function getInvocation(id: string, signal?: AbortSignal): Promise<InvocationView> {
   return request(["stet", "invocations", id], signal ? { signal } : {});
@@ -28,6 +29,16 @@ export async function getJournal(id: string, from = 0, signal?: AbortSignal): Pr
   const view = await request<JournalView>(path, options);
   const { length, next, attempts } = view;
   return { steps: readSteps(view.steps), length, next, attempts };
+}
+
+/** The end of a journal, without reading a long one as a whole. */
+export async function getLastSteps(id: string, signal: AbortSignal): Promise<readonly Step[]> {
+  const read = (from: number) => {
+    const query = { from: String(from), limit: String(LAST_ENTRIES) };
+    return request<JournalView>(["stet", "invocations", id, "journal"], { query, signal });
+  };
+  const first = await read(0);
+  return readSteps((first.next === null ? first : await read(first.length - LAST_ENTRIES)).steps);
 }
 
 /** All of a value, of which a step has the beginning. */

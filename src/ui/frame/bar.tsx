@@ -3,6 +3,7 @@ import type { ComponentType } from "preact";
 import { signedInName, signOut } from "../api/access.ts";
 import { needsToken } from "../api/client.ts";
 import { Refused } from "../parts/refused.tsx";
+import { Age } from "./age.tsx";
 import { finderIsOpen } from "./finder.tsx";
 import { place, to } from "./place.ts";
 
@@ -13,6 +14,9 @@ export interface Page {
   readonly title: string;
   readonly view: ComponentType;
 }
+
+/** Pages that are in a menu, unless they are open. */
+const RARE = new Set(["audit", "subscriptions", "events", "views"]);
 
 /** One bar on top: the width belongs to data. */
 export function Bar({ pages }: { readonly pages: readonly Page[] }) {
@@ -25,18 +29,22 @@ export function Bar({ pages }: { readonly pages: readonly Page[] }) {
         stet
       </a>
       <nav aria-label="Pages">
-        {pages.map(({ name, title }) => (
-          <a
-            key={name}
-            href={to(name === "" ? [] : [name])}
-            aria-current={name === current ? "page" : undefined}
-            ref={(link) => {
-              if (name === current) link?.scrollIntoView({ block: "nearest", inline: "nearest" });
-            }}
-          >
-            {title}
-          </a>
-        ))}
+        {pages
+          .filter(({ name }) => !RARE.has(name) || name === current)
+          .map((page) => (
+            <PageLink key={page.name} page={page} isCurrent={page.name === current} />
+          ))}
+      </nav>
+      <button type="button" class="plain more-pages" popovertarget="more-pages">
+        More
+      </button>
+      {/* Another view gets a new one, which is closed. */}
+      <nav id="more-pages" popover="auto" key={current} aria-label="More">
+        {pages
+          .filter(({ name }) => RARE.has(name) && name !== current)
+          .map((page) => (
+            <PageLink key={page.name} page={page} isCurrent={false} />
+          ))}
       </nav>
       <button
         type="button"
@@ -52,6 +60,7 @@ export function Bar({ pages }: { readonly pages: readonly Page[] }) {
         <span>Order number, key, id, error, page …</span>
         <kbd>/</kbd>
       </button>
+      <Age />
       <Refused why={problem.value} />
       {name !== undefined && (
         <button
@@ -68,5 +77,19 @@ export function Bar({ pages }: { readonly pages: readonly Page[] }) {
         </button>
       )}
     </header>
+  );
+}
+
+function PageLink({ page: { name, title }, isCurrent }: { page: Page; isCurrent: boolean }) {
+  return (
+    <a
+      href={to(name === "" ? [] : [name])}
+      aria-current={isCurrent ? "page" : undefined}
+      ref={(link) => {
+        if (isCurrent) link?.scrollIntoView({ block: "nearest", inline: "nearest" });
+      }}
+    >
+      {title}
+    </a>
   );
 }

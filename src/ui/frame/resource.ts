@@ -1,8 +1,10 @@
 /** What a page shows of the server: loaded, kept fresh, and never replaced by an older answer. */
-import { type Signal, useSignal } from "@preact/signals";
-import { useEffect } from "preact/hooks";
+import { type Signal, signal, useSignal } from "@preact/signals";
+import { useEffect, useMemo } from "preact/hooks";
 import { isPointless } from "../api/client.ts";
+import { type Heard, useAge } from "./age.tsx";
 import { silentSince } from "./connection.ts";
+import { livePause } from "./neighbours.ts";
 
 export interface Resource<T> {
   /** The newest answer; stays while the next one is under way. */
@@ -31,11 +33,14 @@ export function useResource<T>(
   load: (signal: AbortSignal, known: T | undefined) => Promise<T>,
   everyMs: (value: T) => number | undefined = () => undefined,
 ): Loading<T> {
-  const state = useSignal<Resource<T>>({ value: undefined, problem: undefined });
+  // New signals, so that not even one frame shows the answer to another question.
+  const state = useMemo(
+    () => signal<Resource<T>>({ value: undefined, problem: undefined }),
+    [what],
+  );
+  const heard = useSignal<Heard | undefined>(undefined);
+  useAge(heard);
   const question = useSignal(0);
-  useEffect(() => {
-    state.value = { value: undefined, problem: undefined };
-  }, [what]);
   const asked = question.value;
   useEffect(() => {
     let asking = new AbortController();
@@ -43,6 +48,10 @@ export function useResource<T>(
     let failures = 0;
     let known: T | undefined;
     let isResting = false;
+    const markStale = (): void => {
+      const last = heard.peek();
+      heard.value = last && { ...last, is: "stale" };
+    };
     const ask = async (): Promise<void> => {
       asking = new AbortController();
       const { signal } = asking;
@@ -56,10 +65,15 @@ export function useResource<T>(
         const { value: shown, problem } = state.peek();
         if (value !== shown || problem !== undefined) state.value = { value, problem: undefined };
         pauseMs = everyMs(value);
+        heard.value = {
+          atMs: Date.now(),
+          is: (pauseMs ?? Infinity) <= livePause() ? "live" : "read",
+        };
       } catch (error) {
         if (signal.aborted) return;
         const problem = error instanceof Error ? error.message : String(error);
         state.value = { value: state.peek().value, problem };
+        markStale();
         if (isPointless(error)) return;
         pauseMs = Math.min(RETRY_MS_MAX, FIRST_RETRY_MS * 2 ** failures++);
       }
@@ -68,7 +82,12 @@ export function useResource<T>(
       if (!isResting) timer = setTimeout(ask, pauseMs);
     };
     const onVisibility = (): void => {
-      if (!document.hidden && isResting) void ask();
+      if (!document.hidden && isResting) {
+        // Asked like this, the node answers at once, and does not wait for a change.
+        known = undefined;
+        markStale();
+        void ask();
+      }
       if (!document.hidden || known === undefined || everyMs(known) === undefined) return;
       asking.abort();
       clearTimeout(timer);
@@ -82,6 +101,7 @@ export function useResource<T>(
       state.value = { value: state.peek().value, problem: undefined };
       asking.abort();
       clearTimeout(timer);
+      known = undefined;
       void ask();
     });
     return () => {

@@ -16,6 +16,12 @@ export function formatCount(count: number): string {
   return plainNumber.format(count);
 }
 
+/** `1.2 %`, of a part from 0 to 1; never 0 or 100 unless it is. */
+export function formatShare(part: number): string {
+  const percent = Number((part * 100).toPrecision(2));
+  return `${part < 1 ? Math.min(99, percent) : percent} %`;
+}
+
 /** `4 runs`, `1 run` */
 export function counted(count: number, one: string, many = `${one}s`): string {
   return `${formatCount(count)} ${count === 1 ? one : many}`;

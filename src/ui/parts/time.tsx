@@ -31,6 +31,12 @@ export function formatTime(at: number | string, withMilliseconds = false): strin
   return format.format(time);
 }
 
+/** `15:07`; `withDay` adds the day if it is not today. */
+export function formatMinute(at: string, withDay = true): string {
+  const minute = formatTime(at).slice(0, -3);
+  return withDay ? minute : minute.slice(-5);
+}
+
 /** A moment; its title has all of it, in UTC. */
 export function Time({ at }: { readonly at: string }) {
   return (

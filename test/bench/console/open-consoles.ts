@@ -15,12 +15,13 @@ const HEALTH: Asked = { path: "health", everyMs: 5_000 };
 
 /** Of each kind of page, what it goes on asking. */
 const PAGES: readonly (readonly Asked[])[] = [
-  [SUMMARY, { path: "stet/cluster", everyMs: 5_000 }],
+  [SUMMARY, { path: "stet/cluster", everyMs: 5_000 }, { path: "stet/outlook", everyMs: 5_000 }],
   [{ path: "stet/invocations?limit=200" }],
   [{ path: "stet/invocations?limit=200&show=failed+service:Shop7+error:declined" }],
   [{ path: "stet/invocations?limit=200&sort=longest" }],
   [SUMMARY, SERVICES],
   [SUMMARY, SERVICES, { path: "deployments", everyMs: 15_000 }],
+  [{ path: "stet/traffic" }, { path: "stet/invocations?limit=40" }],
 ];
 
 /** Keeps pages of all kinds open; the function closes them, and returns how often they heard. */

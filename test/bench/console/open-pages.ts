@@ -11,7 +11,8 @@ export interface View {
 }
 
 export const VIEWS: readonly View[] = [
-  { name: "Now", path: "", answer: ".sentence strong" },
+  { name: "Now", path: "", answer: ".river" },
+  { name: "Live", path: "live", answer: ".arrivals li" },
   { name: "Invocations", path: "invocations", answer: ".runs .row" },
   {
     name: "Invocations that failed",

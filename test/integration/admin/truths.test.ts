@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { NodeProcess } from "#fixtures/node-process";
 import type { InvocationView } from "../../../src/admin/console/api-types.ts";
 import type { InvocationList, Summary } from "../../../src/admin/console/list-types.ts";
+import type { Outlook, Traffic } from "../../../src/admin/console/overview-types.ts";
 
 let attempts = 0;
 const shop = restate.service({
@@ -14,6 +15,14 @@ const shop = restate.service({
     sleep: async (context: restate.Context) => {
       await context.run("begin", () => 1);
       await context.sleep({ hours: 2 });
+    },
+    nap: (context: restate.Context) => context.sleep({ minutes: 10 }),
+    fail: (context: restate.Context) =>
+      context.run("call bank", () => {
+        throw new Error("closed");
+      }),
+    order: async (context: restate.Context): Promise<void> => {
+      context.serviceSendClient<typeof shop>({ name: "Shop" }).fail();
     },
     recover: async (context: restate.Context) => {
       await context.run("call bank", () => {
@@ -119,4 +128,46 @@ test("a run whose deployment was removed has lost it, until it is resumed elsewh
     expect(sentence).toMatch(/^Waiting for a timer/);
     expect(summary.causes).toEqual([]);
   }, 20_000);
+});
+
+const total = (counts: readonly number[]) => counts.reduce((sum, count) => sum + count, 0);
+
+test("the summary, the outlook and the traffic tell of past, present and future", async () => {
+  await Promise.all([send("nap"), send("order")]);
+  await fetch(`${node.ingress}/Shop/nap/send?delay=5m`, { method: "POST" });
+  await ask("POST", "/stet/schedules", { name: "naps", call: "Shop/nap", cron: "0 0 29 2 *" });
+
+  const cause = await vi.waitFor(async () => {
+    const { ended, due, causes } = await ask<Summary>("GET", "/stet/summary");
+    // One was killed above.
+    for (const { counts, failed } of [ended.last_hour, ended.last_day]) {
+      expect([total(counts), total(failed)]).toEqual([2, 1]);
+    }
+    expect([total(due.starts.counts), due.most?.handler]).toEqual([1, "nap"]);
+    expect(causes).toMatchObject([{ state: "failing", step: "call bank", trend: "growing" }]);
+    expect([causes[0]?.history[0], causes[0]?.history.at(-1)]).toEqual([0, 1]);
+    return causes[0];
+  }, 20_000);
+  await ask("PUT", `/stet/known-causes/${cause?.fingerprint}`, { note: "holiday" });
+
+  await vi.waitFor(async () => {
+    const { causes } = await ask<Summary>("GET", "/stet/summary");
+    expect(causes).toMatchObject([{ known: { note: "holiday" }, since: cause?.since }]);
+    // It has been retried meanwhile.
+    expect(causes[0]?.last_at).not.toBe(cause?.last_at);
+    const { routes } = await ask<Traffic>("GET", "/stet/traffic");
+    expect(routes).toMatchObject([
+      { by: "service", from: "Shop", to: "Shop", blocked: 1, counts: { failing: 1 } },
+      { by: "ingress", from: null, to: "Shop", blocked: 0 },
+    ]);
+    const { timers, next_schedules, changes } = await ask<Outlook>("GET", "/stet/outlook");
+    expect([total(timers.counts), next_schedules[0]?.name]).toEqual([1, "naps"]);
+    expect(changes.map(({ text }) => text)).toEqual(
+      expect.arrayContaining([
+        "Schedule naps was created",
+        "Settings of Shop changed: inactivity timeout",
+        expect.stringMatching(/^Deployment http.* was removed$/),
+      ]),
+    );
+  }, 40_000);
 });

@@ -89,6 +89,8 @@ describe("lists of invocations", () => {
       "since:1h handler:echo",
       ({ handler, created_at }) => handler === "echo" && isRecent(created_at),
     ],
+    ["ended-since:1h", ({ ended_at }) => ended_at !== null && isRecent(ended_at)],
+    ["-ended-until:2100-01-01", ({ ended_at }) => ended_at === null],
     ["-since:1h", ({ created_at }) => !isRecent(created_at)],
     // What still runs takes longer from question to question, so the bound is far from all of them.
     ["took:1h", ({ took_ms }) => took_ms !== null && took_ms >= HOUR_MS],

@@ -151,9 +151,11 @@ describe("a call whose attempt has failed", () => {
     node.stream.send(run(1), error({ code: 500, message: "No", relatedCommandIndex: 1 }));
     node.invoker.attemptFailureRecorded(id, 1);
     expect(node.invoker.status(id)).toMatchObject({ isFailing: true });
+    const failingSinceMs = node.invoker.status(id)?.lastStartAtMs;
     node.pass(100_000);
     node.stream.head();
-    expect(node.invoker.status(id)).toMatchObject({ phase: "running", isFailing: true });
+    const retrying = { phase: "running", isFailing: true, failingSinceMs };
+    expect(node.invoker.status(id)).toMatchObject(retrying);
     return { node, isFailing: () => node.invoker.status(id)?.isFailing === true };
   }
 

@@ -24,7 +24,7 @@ describe.each(["light", "dark"] as const)("in %s", (theme) => {
     return (more + 0.05) / (less + 0.05);
   };
 
-  test.each(["ink", "soft", "link", "done", "failed", "failing", "running"])(
+  test.each(["ink", "soft", "link", "done", "failed", "failing", "running", "paused"])(
     "%s can be read on everything",
     (name) => {
       for (const behind of BEHIND) {

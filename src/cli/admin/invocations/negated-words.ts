@@ -9,6 +9,8 @@ const NAMES = [
   "waits",
   "since",
   "until",
+  "ended-since",
+  "ended-until",
   "took",
   "tries",
 ];

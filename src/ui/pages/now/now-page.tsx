@@ -1,177 +1,116 @@
-import { useSignal } from "@preact/signals";
-import type { Cause, Summary } from "../../../admin/console/list-types.ts";
+import type { Outlook } from "../../../admin/console/overview-types.ts";
 import { type ClusterView, getCluster } from "../../api/cluster.ts";
-import { startOperation } from "../../api/operations.ts";
-import { getSummary } from "../../api/summary.ts";
-import { flip } from "../../frame/flip.ts";
-import { moveFocus } from "../../frame/focus.ts";
-import { useKeys } from "../../frame/keys.ts";
+import { getOutlook, getSummary } from "../../api/summary.ts";
 import { livePause } from "../../frame/neighbours.ts";
-import { place, show, to } from "../../frame/place.ts";
+import { place, to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { fitTarget, formatCount, oneLine } from "../../model/format.ts";
-import type { Sentence } from "../../model/sentence.ts";
-import { Deed } from "../../parts/deed.tsx";
-import { Mark } from "../../parts/mark.tsx";
-import { Problem, SentenceLine } from "../../parts/sentence.tsx";
-import { ROOM } from "../../parts/target.tsx";
-import { Ago, now } from "../../parts/time.tsx";
+import { oneLine } from "../../model/format.ts";
+import { headlineOf, listTroubles } from "../../model/troubles.ts";
+import { Problem, Spoken } from "../../parts/sentence.tsx";
+import { formatMinute } from "../../parts/time.tsx";
 import { describeCluster, PauseNotice } from "../cluster/cluster-page.tsx";
 import { OperationLine } from "../invocations/operation-line.tsx";
-import { HandlerTable } from "../services/handler-table.tsx";
+import { FirstStart } from "./first-start.tsx";
+import { HandlerPaces } from "./handler-paces.tsx";
 import { Indexing } from "./indexing.tsx";
+import { River } from "./river.tsx";
+import { TroubleList } from "./trouble-list.tsx";
+import { TroublePanel } from "./trouble-panel.tsx";
 
-const CLUSTER_EVERY_MS = 5_000;
-const HANDLERS_SHOWN = 20;
-/** The most urgent come first. */
-const CAUSES_SHOWN = 12;
-const CAUSES = ".causes .what";
+const EVERY_MS = 5_000;
+const CHANGES_SHOWN = 6;
 
-/** Is anything wrong right now, and what is it? */
+/** What happened, what is going on, what comes next; and what needs attention. */
 export function NowPage() {
-  const { state } = useResource("summary", getSummary, livePause);
-  const { value, problem } = state.value;
-  const cluster = useResource("cluster", getCluster, () => CLUSTER_EVERY_MS).state.value.value;
-  useKeys([
-    { key: "j", or: "ArrowDown", does: "next cause", run: () => moveFocus(CAUSES) },
-    { key: "k", or: "ArrowUp", does: "cause before", run: () => moveFocus(CAUSES, -1) },
-  ]);
-  if (value === undefined) return <Problem problem={problem} waitsFor="how things are" />;
-  const { causes, handlers, indexing } = value;
-  const operation = place.value.query.get("operation");
-  return (
+  const { value, problem } = useResource("summary", getSummary, livePause).state.value;
+  const cluster = useResource("cluster", getCluster, () => EVERY_MS).state.value.value;
+  const { state, refresh } = useResource("outlook", getOutlook, () => EVERY_MS);
+  const outlook = state.value.value;
+  if (value === undefined) {
+    return (
+      <>
+        <Problem problem={problem} waitsFor="the summary" />
+        {problem === undefined && <div class="sheet outline late" />}
+      </>
+    );
+  }
+  const { handlers, indexing } = value;
+  const { query } = place.value;
+  const operation = query.get("operation");
+  const troubles = listTroubles(value, outlook?.failing_schedules ?? []);
+  const chosen = troubles.find(({ fingerprint }) => fingerprint === query.get("cause"));
+  const shown = chosen ?? troubles[0];
+  const notices = (
     <>
-      <h1 class="hidden">Now</h1>
-      <div class="heading">
-        <SentenceLine {...sentenceOf(value)} />
-        {cluster !== undefined && <ClusterLine cluster={cluster} />}
-      </div>
-      <Problem problem={problem} />
+      <Problem problem={problem ?? state.value.problem} />
       <PauseNotice cluster={cluster} />
       <Indexing indexing={indexing} />
-      {operation !== null && <OperationLine key={operation} id={operation} />}
-      {causes.length > 0 && <Causes causes={causes} />}
-      {handlers.length > 0 ? (
-        <HandlerTable handlers={handlers.slice(0, HANDLERS_SHOWN)} withService />
-      ) : (
-        indexing === null && <Beginning />
-      )}
-      {handlers.length > HANDLERS_SHOWN && <a href={to(["services"])}>All handlers</a>}
     </>
   );
-}
-
-/** The first clause is what matters most. */
-function sentenceOf({ sentence, counts, causes }: Summary): Sentence {
-  // Numbers have commas as well.
-  const end = /[,.;](?!\d)/.exec(sentence)?.index ?? sentence.length;
-  const hasLost = causes.some(({ state }) => state === "waiting");
-  const isStuck = hasLost || (counts.failing ?? 0) + (counts.paused ?? 0) > 0;
-  const tone = isStuck ? "failing" : "plain";
-  return { strong: sentence.slice(0, end), rest: sentence.slice(end), tone };
+  if (handlers.length + troubles.length === 0 && indexing === null) {
+    return <FirstStart>{notices}</FirstStart>;
+  }
+  const { strong, rest, state: tone, lead } = headlineOf(value, troubles);
+  return (
+    <div class="now">
+      <header>
+        <h1>
+          <span class={tone && "toned"} data-state={tone}>
+            {strong}
+          </span>
+          {rest}
+        </h1>
+        <Spoken text={strong} />
+        <p class="lead">{lead}</p>
+        {cluster !== undefined && <ClusterLine cluster={cluster} />}
+      </header>
+      {notices}
+      <River summary={value} outlook={outlook} />
+      {operation !== null && <OperationLine key={operation} id={operation} />}
+      {shown !== undefined && (
+        <div class="split">
+          <TroubleList troubles={troubles} chosen={shown} />
+          <TroublePanel
+            key={shown.fingerprint}
+            trouble={shown}
+            changes={outlook?.changes ?? []}
+            onMark={refresh}
+          />
+          <Changes outlook={outlook} />
+        </div>
+      )}
+      {handlers.length > 0 && <HandlerPaces summary={value} />}
+      {shown === undefined && <Changes outlook={outlook} />}
+    </div>
+  );
 }
 
 function ClusterLine({ cluster }: { readonly cluster: ClusterView }) {
   const { strong, rest, tone } = describeCluster(cluster);
   return (
-    <a class={`soft cluster-line tone-${tone}`} href={to(["cluster"])}>
+    <a class={`soft small tone-${tone}`} href={to(["cluster"])}>
       {strong}
       {rest}
     </a>
   );
 }
 
-function Causes({ causes }: { readonly causes: readonly Cause[] }) {
-  const isWhole = useSignal(false);
-  const shown = isWhole.value ? causes : causes.slice(0, CAUSES_SHOWN);
+function Changes({ outlook }: { readonly outlook: Outlook | undefined }) {
+  if (outlook === undefined || outlook.changes.length === 0) return null;
   return (
-    <ul class="causes" aria-label="What is wrong or stuck">
-      {shown.map((cause) => (
-        <CauseRow key={cause.fingerprint} cause={cause} />
-      ))}
-      {shown.length < causes.length && (
-        <li>
-          <button type="button" class="plain what" onClick={() => flip(isWhole)}>
-            {formatCount(causes.length - shown.length)} more
-          </button>
-        </li>
-      )}
-    </ul>
-  );
-}
-
-function CauseRow({ cause }: { readonly cause: Cause }) {
-  const { state, count, service, key, handler, step, message, last_at, next_try_at } = cause;
-  const words = cause.show;
-  const href = to(["invocations"], { show: words });
-  const short = fitTarget({ service, key, handler: key === null ? (handler ?? "") : "" }, ROOM);
-  return (
-    <li>
-      <Mark state={state} />
-      <a class="count" href={href} title="Show them" tabIndex={-1}>
-        {formatCount(count)}
-      </a>
-      <a class="what users" href={href}>
-        <b title={service}>{short.service}</b>
-        {key === null ? ` / ${short.handler}` : <span class="soft"> / {short.key}</span>}
-      </a>
-      <span class="why users">
-        {/* The index has no errors of those that are paused: one was asked. */}
-        {state === "paused" && count > 1 && message !== null && (
-          <span class="soft">one of them: </span>
-        )}
-        {step !== null && <>“{oneLine(step, 60)}”: </>}
-        {state === "queued"
-          ? `in line behind ${handler ?? "one"}, which holds the key`
-          : oneLine(message ?? (state === "paused" ? "goes on when it is resumed" : ""))}
-      </span>
-      {(state === "failing" || state === "paused") && (
-        <Deed
-          name={state === "paused" ? "Resume" : "Retry now"}
-          run={async () => {
-            const { id } = await startOperation({ verb: "resume", show: words });
-            show({ operation: id });
-          }}
-        />
-      )}
-      {state === "waiting" && (
-        <Deed
-          name="Resume elsewhere"
-          warning="They continue on the latest deployment, which has to take the same steps so far."
-          run={async () => {
-            const { id } = await startOperation({
-              verb: "resume",
-              show: words,
-              deployment: "latest",
-            });
-            show({ operation: id });
-          }}
-        />
-      )}
-      <span class="when soft">
-        {next_try_at === null ? (
-          <>
-            last <Ago at={last_at} />
-          </>
-        ) : (
-          <>
-            {Date.parse(next_try_at) > now.value ? "next try " : "tried "}
-            <Ago at={next_try_at} />
-          </>
-        )}
-      </span>
-    </li>
-  );
-}
-
-function Beginning() {
-  return (
-    <div class="notice">
-      <p>Nothing has run yet.</p>
-      <p class="soft">
-        Register where your handlers are on <a href={to(["deployments"])}>Deployments</a>, then call
-        one of them from its page in <a href={to(["services"])}>Services</a>.
-      </p>
-    </div>
+    <section>
+      <h2 class="caption">Recent changes</h2>
+      <ol class="sheet changes">
+        {outlook.changes.slice(0, CHANGES_SHOWN).map(({ at, text, by }) => (
+          <li key={at + text}>
+            <time class="soft" title={at}>
+              {formatMinute(at)}
+            </time>
+            <span class="users">{oneLine(text)}</span>
+            <span class="soft users">{oneLine(by ?? "")}</span>
+          </li>
+        ))}
+      </ol>
+    </section>
   );
 }

@@ -5,6 +5,7 @@ import type { ChangeEvents, InvocationView } from "../../../admin/console/api-ty
 import { followChanges } from "../../api/changes.ts";
 import { isPointless } from "../../api/client.ts";
 import { findExample, getInvocation, getJournal, type Journal } from "../../api/run.ts";
+import { type Heard, useAge } from "../../frame/age.tsx";
 import { isCrowded } from "../../frame/neighbours.ts";
 import { readSteps } from "../../model/read-steps.ts";
 import type { Step } from "../../model/step.ts";
@@ -28,10 +29,15 @@ const RETRY_MS = 2_000;
 /** Loads a run and goes on with it, step by step, until it has ended. */
 export function useRun(id: string): Signal<FollowedRun> {
   const state = useSignal<FollowedRun>(NOTHING);
+  const heard = useSignal<Heard | undefined>(undefined);
+  useAge(heard);
   useEffect(() => {
     state.value = NOTHING;
     const follower = new RunFollower(id, (change) => {
       state.value = { ...state.peek(), ...change };
+      const { run, problem } = state.peek();
+      const is = problem !== undefined ? "stale" : run?.ended_at === null ? "live" : "read";
+      heard.value = run && { atMs: is === "stale" ? Date.parse(run.as_of) : Date.now(), is };
     });
     return () => follower.close();
   }, [id]);

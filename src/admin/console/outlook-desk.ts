@@ -1,0 +1,148 @@
+/** Gathers what is due and what has changed, once for all pages that ask at about the same time. */
+import type { View } from "#access/view";
+import type { AuditRow } from "#audit/audit-row";
+import { decodeJson } from "#base/json-bytes";
+import { formatTime, type ScheduleStatus } from "#model";
+import type { SchemaSnapshot } from "#schema";
+import type { AdminServices } from "../admin-services.ts";
+import { findEntries } from "../routes/audit-search.ts";
+import type { ComingTimers, TimersQuestion } from "./coming-timers.ts";
+import { ask } from "./inspectors.ts";
+import type { Change, Outlook } from "./overview-types.ts";
+import {
+  changesOfDeployments,
+  changesOfOperations,
+  changesOfRules,
+  changesOfSchedules,
+  changesOfSettings,
+  withAudit,
+} from "./recent-changes.ts";
+import { countCalls, findFailing, findNext } from "./schedule-outlook.ts";
+
+const MINUTE_MS = 60_000;
+const MINUTES = 30;
+const SCHEDULES_MAX = 10_000;
+const CHANGES_MAX = 50;
+const CHANGES_MS = 7 * 24 * 60 * MINUTE_MS;
+const AUDIT_ENTRIES = 200;
+/** Part of a core that gathering may take, and the least and the most time between two. */
+const SHARE = 0.005;
+const KEPT_MS_MIN = 1_000;
+const KEPT_MS_MAX = 30_000;
+/** A partition without a leader must not hold up the rest. */
+const PATIENCE_MS = 2_000;
+
+interface Gathered {
+  readonly outlook: Outlook;
+  readonly entries: readonly AuditRow[];
+}
+
+export class OutlookDesk {
+  #document: SchemaSnapshot["document"];
+  #settings: readonly Change[] = [];
+  #kept: { readonly gathered: Promise<Gathered>; untilMs: number } | undefined;
+
+  constructor({ document }: SchemaSnapshot) {
+    this.#document = document;
+  }
+
+  /** To be called with every new version of the registry. */
+  noteRegistry({ document }: SchemaSnapshot, nowMs: number): void {
+    const changes = changesOfSettings(this.#document, document, Math.floor(nowMs));
+    this.#settings = [...changes, ...this.#settings].slice(0, CHANGES_MAX);
+    this.#document = document;
+    this.#kept = undefined;
+  }
+
+  /** @param services as the client may use them; one with limits is told of its schedules only */
+  async answer(services: AdminServices, { limits, seesAudit }: View): Promise<Outlook> {
+    if (limits !== undefined) return (await this.#gather(services, true)).outlook;
+    const { outlook, entries } = await this.#share(services);
+    if (!seesAudit) return outlook;
+    return { ...outlook, changes: latest(withAudit(outlook.changes, entries), outlook.as_of) };
+  }
+
+  #share(services: AdminServices): Promise<Gathered> {
+    const startMs = performance.now();
+    if (this.#kept !== undefined && startMs < this.#kept.untilMs) return this.#kept.gathered;
+    const gathered = this.#gather(services, false).finally(() => {
+      const keptMs = Math.max(KEPT_MS_MIN, (performance.now() - startMs) / SHARE);
+      kept.untilMs = performance.now() + Math.min(KEPT_MS_MAX, keptMs);
+    });
+    const kept = { gathered, untilMs: Number.POSITIVE_INFINITY };
+    this.#kept = kept;
+    return gathered;
+  }
+
+  async #gather(services: AdminServices, isLimited: boolean): Promise<Gathered> {
+    const { clock, registry, rules, operations, inspection, auditStore } = services;
+    const nowMs = Math.floor(clock.nowMs());
+    const span = { fromMs: nowMs - (nowMs % MINUTE_MS), minutes: MINUTES };
+    const wanted = { limit: AUDIT_ENTRIES, sinceMs: nowMs - CHANGES_MS, result: "done" } as const;
+    const partitionIds = isLimited ? [] : inspection.allPartitionIds;
+    const [schedules, operated, audited, ...timers] = await Promise.all([
+      inTime(readSchedules(services)),
+      isLimited ? undefined : inTime(operations.list()),
+      isLimited ? undefined : inTime(findEntries(auditStore, wanted)),
+      ...partitionIds.map((partitionId) => inTime(readTimers(services, partitionId, span))),
+    ]);
+    const known = schedules ?? [];
+    const calls = countCalls(known, span);
+    const steps = { from: formatTime(span.fromMs), step_ms: MINUTE_MS };
+    const sleeps = calls.counts.map((_, minute) =>
+      timers.reduce((sum, each) => sum + (each?.counts[minute] ?? 0), 0),
+    );
+    const changes = isLimited
+      ? []
+      : [
+          ...changesOfDeployments(registry.view().document),
+          ...this.#settings,
+          ...changesOfRules(rules.view()),
+          ...changesOfOperations(operated ?? []),
+        ];
+    const as_of = formatTime(nowMs);
+    const hasAll = schedules !== undefined && known.length < SCHEDULES_MAX;
+    const outlook = {
+      as_of,
+      timers: { ...steps, counts: sleeps },
+      scheduled_calls: { ...steps, counts: calls.counts },
+      is_whole: hasAll && [calls, ...timers].every((each) => each?.isWhole === true),
+      next_schedules: findNext(known),
+      failing_schedules: findFailing(known),
+      changes: latest([...changes, ...changesOfSchedules(known)], as_of),
+    };
+    return { outlook, entries: audited?.entries ?? [] };
+  }
+}
+
+function latest(changes: readonly Change[], now: string): readonly Change[] {
+  const oldest = formatTime(Date.parse(now) - CHANGES_MS);
+  return changes
+    .filter(({ at }) => at >= oldest)
+    .sort((left, right) => Number(left.at < right.at) - Number(left.at > right.at))
+    .slice(0, CHANGES_MAX);
+}
+
+async function readSchedules({ schedules }: AdminServices): Promise<readonly ScheduleStatus[]> {
+  const found: ScheduleStatus[] = [];
+  for await (const page of schedules({})) {
+    if (found.push(...page) >= SCHEDULES_MAX) break;
+  }
+  return found;
+}
+
+async function readTimers(
+  { inspection }: AdminServices,
+  partitionId: number,
+  span: TimersQuestion,
+): Promise<ComingTimers | undefined> {
+  const answer = await ask(inspection, "console.timers", { partitionId, ...span });
+  return answer && decodeJson<ComingTimers>(answer);
+}
+
+/** Undefined if it fails or takes too long. */
+function inTime<T>(promise: Promise<T>): Promise<T | undefined> {
+  const { promise: late, resolve } = Promise.withResolvers<undefined>();
+  const timer = setTimeout(resolve, PATIENCE_MS, undefined);
+  return Promise.race([promise.catch(() => undefined), late]).finally(() => clearTimeout(timer));
+}

@@ -1,0 +1,128 @@
+/** What is wrong or stuck, as on the first page of the console. */
+import type { Command } from "commander";
+import type { Cause, KnownNote, Summary } from "#console/list-types";
+import type { FailingSchedule, Outlook } from "#console/overview-types";
+import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../command.ts";
+import { notFound } from "../operator/operator-error.ts";
+
+/** A cause, or a schedule that fails. */
+interface Line {
+  readonly fingerprint: string;
+  readonly state: string;
+  readonly count: number;
+  readonly target: string;
+  readonly trend: string;
+  readonly since: string;
+  readonly why: string;
+  readonly known?: KnownNote | undefined;
+}
+
+const CHANGES_SHOWN = 5;
+
+export function causesCommands(): Command {
+  return commandGroup("causes", "what is wrong or stuck, grouped by cause", [
+    listCommand(),
+    markCommand(),
+    unmarkCommand(),
+  ]);
+}
+
+function listCommand(): Command {
+  const description = "list the causes with their trend, and the latest changes";
+  return runs(watchedCommand("list", description).alias("ls"), async (run) => {
+    const { summary, outlook, lines } = await readCauses(run);
+    const { sentence, causes, indexing } = summary;
+    const { failing_schedules, changes } = outlook;
+    const rows = lines.map(({ fingerprint, state, count, target, trend, since, why, known }) => [
+      ...[fingerprint, state, count, target, trend, run.times.at(since)],
+      known === undefined ? why : `(known: ${known.note}) ${why}`,
+    ]);
+    const changed = changes.slice(0, CHANGES_SHOWN).map(({ at, text }) => [run.times.at(at), text]);
+    run.report({ sentence, indexing, causes, failing_schedules, changes }, () =>
+      [
+        sentence,
+        rows.length === 0
+          ? "No cause needs attention."
+          : run.table(["CAUSE", "STATE", "COUNT", "TARGET", "TREND", "SINCE", "WHY"], rows),
+        ...(changed.length === 0 ? [] : [run.table(["WHEN", "CHANGE"], changed)]),
+      ].join("\n\n"),
+    );
+  });
+}
+
+function markCommand(): Command {
+  const command = changingCommand("mark", "mark a cause as known, with a note for everyone")
+    .argument("<cause>", "as `stet causes list` shows it, or its beginning")
+    .argument("<note>", "what the others should know")
+    .option("--for <duration>", "how long the mark stays", "30d");
+  return runs<{ readonly for: string }>(command, async (run) => {
+    const { fingerprint, target } = await requireCause(run);
+    const body = { note: run.parameters[1], for: run.options.for };
+    if (run.options.dryRun === true) {
+      run.report({ fingerprint, ...body, dry_run: true }, `Would mark ${fingerprint} of ${target}`);
+      return;
+    }
+    const mark = await run.client.call(pathOf(fingerprint), { method: "PUT", body });
+    run.report(mark, `Marked ${fingerprint} of ${target} as known for ${body.for}`);
+  });
+}
+
+function unmarkCommand(): Command {
+  const command = changingCommand("unmark", "remove the mark of a known cause").argument(
+    "<cause>",
+    "as `stet causes list` shows it, or its beginning",
+  );
+  return runs(command, async (run) => {
+    // A mark outlasts its cause.
+    type Marks = { readonly known_causes: readonly { readonly fingerprint: string }[] };
+    const { known_causes } = await run.client.call<Marks>("/stet/known-causes");
+    const { fingerprint } = pick(known_causes, run, "known cause");
+    if (run.options.dryRun === true) {
+      run.report({ fingerprint, dry_run: true }, `Would remove the mark of ${fingerprint}`);
+      return;
+    }
+    await run.client.call(pathOf(fingerprint), { method: "DELETE" });
+    run.report({ fingerprint }, `Removed the mark of ${fingerprint}`);
+  });
+}
+
+async function readCauses({ client }: Run) {
+  const [summary, outlook] = await Promise.all([
+    client.call<Summary>("/stet/summary"),
+    client.call<Outlook>("/stet/outlook"),
+  ]);
+  const lines = [...summary.causes.map(lineOf), ...outlook.failing_schedules.map(scheduleLineOf)];
+  return { summary, outlook, lines };
+}
+
+function lineOf(cause: Cause): Line {
+  const { service, key, handler, step, message, held_by } = cause;
+  const why = held_by === null ? [step, message] : [`behind ${handler} ${held_by}`];
+  return { ...cause, target: `${service}/${key ?? handler}`, why: why.filter(Boolean).join(": ") };
+}
+
+function scheduleLineOf(schedule: FailingSchedule): Line {
+  const { name, is_stopped, failures_in_row: count, reason } = schedule;
+  const state = is_stopped ? "stopped" : "failing";
+  return { ...schedule, state, count, target: `schedule ${name}`, trend: "", why: reason ?? "" };
+}
+
+async function requireCause(run: Run): Promise<Line> {
+  return pick((await readCauses(run)).lines, run, "cause");
+}
+
+function pick<T extends { readonly fingerprint: string }>(
+  all: readonly T[],
+  run: Run,
+  noun: string,
+) {
+  const [given = ""] = run.parameters;
+  const [found, ...others] = all.filter(({ fingerprint }) => fingerprint.startsWith(given));
+  if (found !== undefined && given !== "" && others.length === 0) return found;
+  const problem = others.length === 0 ? `No ${noun} begins` : `Several ${noun}s begin`;
+  throw notFound(`${problem} with "${given}"`, "`stet causes list` shows them in its first column");
+}
+
+function pathOf(fingerprint: string): string {
+  return `/stet/known-causes/${encodeURIComponent(fingerprint)}`;
+}

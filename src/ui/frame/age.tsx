@@ -1,0 +1,44 @@
+/** How old the data of the current view is. */
+import { type Signal, signal } from "@preact/signals";
+import { useLayoutEffect } from "preact/hooks";
+import { formatAge } from "../model/format.ts";
+import { formatTime, now } from "../parts/time.tsx";
+import { silentSince } from "./connection.ts";
+
+/** When a view last heard from the node, and what follows. */
+export interface Heard {
+  readonly atMs: number;
+  /** `live`: the node sends changes. `stale`: the last request failed, or the tab was hidden. */
+  readonly is: "live" | "read" | "stale";
+}
+
+type Source = Signal<Heard | undefined>;
+
+/** A page asks for its main data first. */
+const sources = signal<readonly Source[]>([]);
+
+/** Lets the bar say how old the data of a component is. */
+export function useAge(source: Source): void {
+  useLayoutEffect(() => {
+    sources.value = [...sources.peek(), source];
+    return () => {
+      sources.value = sources.peek().filter((each) => each !== source);
+    };
+  }, [source]);
+}
+
+export function Age() {
+  const heard = sources.value[0]?.value;
+  if (heard === undefined) return <span class="age" />;
+  const is = silentSince.value === undefined ? heard.is : "stale";
+  const age = formatAge(Math.max(1_000, now.value - heard.atMs));
+  return (
+    <span
+      class="age small"
+      data-state={{ live: "succeeded", read: "", stale: "failing" }[is]}
+      title={`Last answer of the node: ${formatTime(heard.atMs)}`}
+    >
+      {is === "live" ? "live" : `${age} old`}
+    </span>
+  );
+}

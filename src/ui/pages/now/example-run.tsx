@@ -1,0 +1,57 @@
+import { useRef } from "preact/hooks";
+import { getInvocation, getLastSteps } from "../../api/run.ts";
+import { to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { formatDuration, oneLine, shortId } from "../../model/format.ts";
+import { Mark } from "../../parts/mark.tsx";
+import { Ago } from "../../parts/time.tsx";
+
+const STEPS_SHOWN = 5;
+const EVERY_MS = 5_000;
+
+/** The last steps of one run of a cause; each time it is read anew, it may be a newer run. */
+export function ExampleRun({ first, isHolder }: { first: string; isHolder: boolean }) {
+  const latest = useRef(first);
+  latest.current = first;
+  const load = ((signal) => {
+    const id = latest.current;
+    return Promise.all([getInvocation(id, signal), getLastSteps(id, signal)]);
+  }) satisfies (signal: AbortSignal) => unknown;
+  const { value } = useResource("example", load, () => EVERY_MS).state.value;
+  if (value === undefined) return null;
+  const [run, all] = value;
+  const steps = all.filter(({ kind }) => kind !== "input" && kind !== "output").slice(-STEPS_SHOWN);
+  return (
+    <>
+      <h3 class="caption">
+        {isHolder ? "The holder" : "One of them"}{" "}
+        <a class="mono" href={to(["invocations", run.id])}>
+          {shortId(run.id)}
+        </a>
+      </h3>
+      <ol class="last-steps">
+        {steps.map(({ index, kind, name, startMs, endMs, failure, wakeAtMs }) => {
+          const isOpen = endMs === undefined;
+          const ended = failure === undefined ? "succeeded" : "failed";
+          return (
+            <li key={index}>
+              <Mark state={isOpen ? run.state : ended} />
+              <span class="users">
+                {kind !== "run" && <span class="soft">{kind} </span>}
+                {isOpen ? <b>{oneLine(name)}</b> : oneLine(name)}
+              </span>
+              <span class="soft">
+                {!isOpen && formatDuration(endMs - startMs)}
+                {isOpen && wakeAtMs !== undefined && <Ago at={new Date(wakeAtMs).toISOString()} />}
+                {isOpen && run.state === "failing" && `try ${run.tries ?? 1}`}
+              </span>
+            </li>
+          );
+        })}
+      </ol>
+      {steps.length === 0 && (
+        <p class="users">{oneLine(run.sentence.map(({ text }) => text).join(""))}</p>
+      )}
+    </>
+  );
+}

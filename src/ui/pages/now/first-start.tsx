@@ -1,0 +1,108 @@
+import { useSignal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
+import { callHandler, getIngress } from "../../api/calls.ts";
+import { listServices, type Service } from "../../api/services.ts";
+import { copyText } from "../../frame/copy.ts";
+import { API, to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { exampleOf } from "../../model/example-of.ts";
+import { counted, visible } from "../../model/format.ts";
+import { printCurl } from "../../model/print-call.ts";
+import { Deed } from "../../parts/deed.tsx";
+import { Mark } from "../../parts/mark.tsx";
+
+const EVERY_MS = 1_000;
+const REGISTER = "stet deployments register http://localhost:9080";
+
+/** A node without runs shows the way to the first one, and ticks off each step. */
+export function FirstStart({ children }: { readonly children?: ComponentChildren }) {
+  const services = useResource("services", listServices, () => EVERY_MS).state.value.value;
+  const ingress = useResource("ingress", getIngress).state.value.value;
+  const call = services && firstCallOf(services);
+  const hasServices = (services?.length ?? 0) > 0;
+  return (
+    <div class="first">
+      <h1>{hasServices ? "Ready for the first call." : "Stet is running. Nothing has run yet."}</h1>
+      <p class="lead">This page comes alive when the first call arrives.</p>
+      {children}
+      {services !== undefined && (
+        <ol class="sheet">
+          <li>
+            <Mark state={hasServices ? "succeeded" : "running"} />
+            <h2>Register your handlers</h2>
+            {hasServices ? (
+              <p>
+                <a href={to(["services"])}>{counted(services.length, "service")}</a> registered.
+              </p>
+            ) : (
+              <>
+                <p>
+                  Start your service, then tell Stet its address, here or on{" "}
+                  <a href={to(["deployments"])}>Deployments</a>. No service yet?{" "}
+                  <code>stet new</code> writes one.
+                </p>
+                <Command text={`${REGISTER} --admin ${API.href.slice(0, -1)}`} />
+              </>
+            )}
+          </li>
+          <li>
+            <Mark state={hasServices ? "running" : "waiting"} />
+            <h2>Call one</h2>
+            {call === undefined && <p>For example, the handler greet of a service Greeter:</p>}
+            {ingress !== undefined && (
+              <Command
+                text={printCurl({ ...(call ?? GREETING), ingress, scope: null, file: "input" })}
+              />
+            )}
+            {call !== undefined && (
+              <p class="buttons">
+                <Deed name="Send this call" run={() => send(call)} />
+                <a href={to(["services", call.service])}>or choose another input</a>
+              </p>
+            )}
+          </li>
+        </ol>
+      )}
+    </div>
+  );
+}
+
+const GREETING = { service: "Greeter", key: null, handler: "greet", input: '"Ada"' };
+
+/** Of the simplest public handler. */
+function firstCallOf(services: readonly Service[]) {
+  const [found] = services
+    .toSorted((left, right) => Number(left.ty !== "Service") - Number(right.ty !== "Service"))
+    .flatMap((service) => service.handlers.map((handler) => ({ service, handler })))
+    .filter(({ handler }) => handler.public);
+  if (found === undefined) return undefined;
+  const { service, handler } = found;
+  const example = exampleOf(handler.input_json_schema) || GREETING.input;
+  return {
+    service: service.name,
+    key: service.ty === "Service" ? null : "first",
+    handler: handler.name,
+    input: handler.input_description === "none" ? "" : example,
+  };
+}
+
+function send({ key, input, ...target }: NonNullable<ReturnType<typeof firstCallOf>>) {
+  const given = input === "" ? {} : { input: JSON.parse(input) as unknown };
+  return callHandler({ ...target, ...(key === null ? {} : { key }), ...given });
+}
+
+function Command({ text }: { readonly text: string }) {
+  const isCopied = useSignal(false);
+  return (
+    <div class="command">
+      <pre class="excerpt users">{visible(text)}</pre>
+      <Deed
+        name={isCopied.value ? "Copied" : "Copy"}
+        run={async () => {
+          await copyText(text);
+          isCopied.value = true;
+        }}
+      />
+    </div>
+  );
+}

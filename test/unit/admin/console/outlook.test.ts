@@ -1,0 +1,91 @@
+import { expect, test } from "vitest";
+import type { AuditRow } from "#audit/audit-row";
+import type { ScheduleStatus } from "#model";
+import type { InspectedPartition } from "#partition";
+import { countTimers } from "../../../../src/admin/console/coming-timers.ts";
+import type { Change } from "../../../../src/admin/console/overview-types.ts";
+import { withAudit } from "../../../../src/admin/console/recent-changes.ts";
+import { countCalls, findFailing } from "../../../../src/admin/console/schedule-outlook.ts";
+
+const MINUTE_MS = 60_000;
+const SPAN = { fromMs: 100 * MINUTE_MS, minutes: 3 };
+
+function partitionWith(timers: readonly { kind: string; timeMs: number }[]): InspectedPartition {
+  const read = async (after: (typeof timers)[number] | undefined, limit: number) => {
+    const first = after === undefined ? 0 : timers.indexOf(after) + 1;
+    return timers.slice(first, first + limit);
+  };
+  return { tables: async () => ({ timers: read }) } as unknown as InspectedPartition;
+}
+
+const timersAt = (minute: number, length: number, kind = "sleep") =>
+  Array.from({ length }, () => ({ kind, timeMs: minute * MINUTE_MS }));
+
+test("sleeps are counted by minute, across pages, and other timers are not", async () => {
+  const timers = [timersAt(99, 2), timersAt(101, 4, "start"), timersAt(102, 300), timersAt(103, 1)];
+
+  const found = await countTimers(partitionWith(timers.flat()), SPAN);
+
+  expect(found).toEqual({ counts: [2, 0, 300], isWhole: true });
+});
+
+test("counting stops at its bound, and says so", async () => {
+  const found = await countTimers(partitionWith(timersAt(100, 6_000)), SPAN);
+
+  expect(found).toEqual({ counts: [5_272, 0, 0], isWhole: false });
+});
+
+function scheduleOf(status: object = {}, definition: object = {}): ScheduleStatus {
+  const timing = { kind: "interval", everyMs: 20_000, offsetMs: 0 };
+  return {
+    definition: { name: "report", call: { service: "Shop" }, timing, jitterMs: 0, ...definition },
+    next: { dueMs: SPAN.fromMs + 40_000 },
+    ...{ dueCallCount: 0, failuresInRow: 0, results: [], modifiedAtMs: 0, ...status },
+  } as unknown as ScheduleStatus;
+}
+
+test.each([
+  ["active", scheduleOf(), [1, 3, 3]],
+  ["paused", scheduleOf({ pause: { reason: "operator" } }), [0, 0, 0]],
+  ["nearly finished", scheduleOf({ dueCallCount: 8 }, { callsMax: 10 }), [1, 1, 0]],
+])("the calls of a schedule that is %s", (_, schedule, counts) => {
+  expect(countCalls([schedule], SPAN)).toEqual({ counts, isWhole: true });
+});
+
+test("a schedule fails although it has not stopped, but not once an operator pauses it", () => {
+  const results = [
+    { outcome: "failed", atMs: 3_000, reason: "no handler" },
+    { outcome: "failed", atMs: 2_000 },
+    { outcome: "succeeded", atMs: 1_500 },
+    { outcome: "failed", atMs: 1_000 },
+  ];
+  const failing = { failuresInRow: 2, results };
+
+  const found = findFailing([
+    scheduleOf(),
+    scheduleOf(failing),
+    scheduleOf({ ...failing, pause: { reason: "operator" } }),
+    scheduleOf({ ...failing, pause: { reason: "failures" } }),
+  ]);
+
+  expect(found).toMatchObject([
+    { is_stopped: false, reason: "no handler", since: "1970-01-01T00:00:02.000Z" },
+    { is_stopped: true, next_at: null },
+  ]);
+});
+
+test("the audit log names who made a change, and adds other actions", () => {
+  const time = "2026-01-01T12:00:00.000Z";
+  const change: Change = { at: time, kind: "deployment", text: "New", services: [], by: null };
+  const entries = [
+    { operation: "create_deployment", identity: "pipeline", access: "change", time },
+    { operation: "kill_invocation", identity: "ada", target: "inv_1", access: "change", time },
+    { operation: "save_view", identity: "ada", access: "change", time },
+    { operation: "get_invocation", identity: "ada", access: "read", time },
+  ] as AuditRow[];
+
+  expect(withAudit([change], entries).map(({ text, by }) => [text, by])).toEqual([
+    ["New", "pipeline"],
+    ["Kill invocation inv_1", "ada"],
+  ]);
+});
