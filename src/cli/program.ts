@@ -57,10 +57,12 @@ export function createProgram(options: ProgramOptions, firstWord?: string): Comm
   program.addCommand(createNewCommand(options.create));
   program.addCommand(createConnectCommand(options.connect));
   program.addCommand(createTestServerCommand(options.serveTests));
-  if (program.commands.some((command) => command.name() === firstWord)) return program;
-  for (const command of createAdminCommands()) program.addCommand(command);
-  for (const command of createOperatorCommands()) program.addCommand(command);
-  program.addCommand(completionsCommands());
+  if (!program.commands.some((command) => command.name() === firstWord)) {
+    for (const command of createAdminCommands()) program.addCommand(command);
+    for (const command of createOperatorCommands()) program.addCommand(command);
+    program.addCommand(completionsCommands());
+  }
+  layOutHelp(program, (text) => options.operators.terminal.print(text));
   return program;
 }
 
@@ -74,7 +76,6 @@ export async function runProgram(
   words: readonly string[],
 ): Promise<ExitCode | undefined> {
   prepare(program);
-  layOutHelp(program);
   try {
     await program.parseAsync(expand(program, words), { from: "user" });
     return undefined;

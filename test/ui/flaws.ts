@@ -25,7 +25,7 @@ const PLANTED = `<body style="background: #fff; margin: 0">
   <div style="opacity: 0.4"><i>faded</i></div>
   <div style="width: 40px; border: 1px solid; white-space: nowrap">too long for its frame</div>
   <h4 style="width: 40px; border: 1px solid; white-space: nowrap; overflow: hidden">is cut off</h4>
-  <hr style="width: calc(100vw + 50px); margin: 0; border: 0">
+  <hr style="width: calc(100vw + 50px); height: 1px; margin: 0; border: 0">
   <a href="#" style="outline: none">unmarked</a><button>marked</button>`;
 const EXPECTED = [
   '"pale" (p) has a contrast of 4.48',

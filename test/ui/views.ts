@@ -95,7 +95,7 @@ export function viewsOf({ runs }: Shop): readonly View[] {
     {
       name: "schedules",
       path: "schedules",
-      says: ["check stock stopped after failures", "nightly report", "stock is unknown"],
+      says: ["“check stock” stopped after failures", "nightly report", "stock is unknown"],
     },
     { name: "schedule", path: "schedules/check%20stock", says: ["stock is unknown", "Resume"] },
     { name: "schedule-new", path: "schedules/new", says: ["Time zone"] },
@@ -116,7 +116,7 @@ export function viewsOf({ runs }: Shop): readonly View[] {
     {
       name: "audit",
       path: "audit",
-      says: ["Last change: create schedule", "create deployment", "any result"],
+      says: ["Last change: pause subscription", "create deployment", "any result"],
       keys: ["j", "j"],
     },
     { name: "audit-some", path: "audit?text=deployment&result=done", says: ["create deployment"] },

@@ -21,14 +21,19 @@ const TOPICS: Readonly<Record<string, string>> = {
   "Access and tools:": "access login logout audit whoami openapi completions",
 };
 
-/** Lays out the help of a command line and of all its commands. */
-export function layOutHelp(program: Command): void {
+/**
+ * Lays out the help of a command line and of all its commands.
+ *
+ * @param print ends the line, and does not mind a reader that leaves early, as `head` does
+ */
+export function layOutHelp(program: Command, print: (text: string) => void): void {
   for (const command of program.commands) {
     const named = Object.entries(TOPICS).find(([, all]) => all.split(" ").includes(command.name()));
     command.helpGroup(named?.[0] ?? Object.keys(TOPICS)[0] ?? "");
   }
   const configure = (command: Command): void => {
-    command.configureHelp({ formatHelp });
+    command.configureHelp({ formatHelp, groupItems });
+    command.configureOutput({ writeOut: (text) => print(text.replace(/\n$/, "")) });
     for (const each of command.commands) configure(each);
   };
   configure(program);
@@ -65,6 +70,13 @@ function formatHelp(command: Command, helper: Help): string {
   const head = helper.boxWrap(purpose.replace(/\.?$/, "."), helper.helpWidth ?? 80);
   return [head, "", "Examples:", ...examples, "", usage].join("\n");
 }
+
+/** In the order of the topics. */
+const groupItems: Help["groupItems"] = (all, visible, topicOf) => {
+  const order = Object.keys(TOPICS);
+  const groups = [...Help.prototype.groupItems(all, visible, topicOf)];
+  return new Map(groups.sort(([left], [right]) => order.indexOf(left) - order.indexOf(right)));
+};
 
 function generalOptions(command: Command, helper: Help): string {
   const options = helper.visibleOptions(command).filter(isGeneral);

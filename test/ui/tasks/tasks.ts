@@ -112,7 +112,7 @@ export const TASKS: readonly Task[] = [
           await hand.use(hand.button("Save"));
           await hand.button("Save").waitFor({ state: "detached" });
         },
-        byCommand: (stet) => stet(["state", "set", object, "left", "7500", "--yes"], /new state/),
+        byCommand: (stet) => stet(["state", "set", object, "left", "7500", "--yes"], /is 7500 now/),
         async check() {
           const id = await ended(night, `${object}/reserve`, 0);
           await night.until(`id:${id} result:7500`, 1);

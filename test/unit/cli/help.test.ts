@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { describe, expect, test } from "vitest";
 import { examplesOf } from "../../../src/cli/help/help.ts";
-import { runProgram } from "../../../src/cli/program.ts";
+import { createProgram, runProgram } from "../../../src/cli/program.ts";
 import { createTestProgram } from "./operator/fake-cluster.ts";
 
 const LINE_MAX = 80;
@@ -74,3 +74,12 @@ test("every example is accepted by its command", async () => {
   expect(examples.size).toBeGreaterThan(PATHS.length);
   expect(refused).toEqual([]);
 }, 60_000);
+
+test("help goes to the terminal, which copes with a closed pipe", async () => {
+  const printed: string[] = [];
+  const operators = { terminal: { print: (text: string) => printed.push(text) } };
+
+  await runProgram(createProgram({ version: "1", operators } as never), ["--help"]);
+
+  expect(printed.join("\n")).toMatch(/\nCalls and their state:\n.*\nDevelop:\n.*General options/s);
+});

@@ -34,8 +34,8 @@ export function HostTable({ kind, hosts, partitions, answeredBy }: HostTableProp
         [kind === "node" ? "Node" : "Machine", name],
         ...(kind === "machine" ? [size] : []),
         ["State", ({ nodes }) => describeStates(nodes), "toned"],
-        ["Leads", ({ nodes }) => countLed(nodes, partitions), "number"],
-        ["Up for", ({ nodes }) => describeUptime(nodes), "number"],
+        ["Leads", ({ nodes }) => countLed(nodes, partitions), "number extra"],
+        ["Up for", ({ nodes }) => describeUptime(nodes), "number extra"],
         [
           "If it stops",
           ({ nodes }) =>

@@ -75,7 +75,7 @@ function describe(all: readonly Schedule[]) {
   const paused = all.filter(({ state }) => state === "paused").length;
   const lead = counted(all.length, "schedule") + (paused > 0 ? `, ${paused} of them paused.` : ".");
   const who = ([first, ...others]: readonly Schedule[]) =>
-    others.length === 0 ? oneLine(first?.name ?? "", 80) : `${others.length + 1} schedules`;
+    others.length === 0 ? `“${oneLine(first?.name ?? "", 80)}”` : `${others.length + 1} schedules`;
   if (stopped.length > 0) {
     const rest = failing.length === 0 ? "." : `, and ${failing.length} more failed the last time.`;
     return {
