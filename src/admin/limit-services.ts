@@ -1,6 +1,7 @@
 import { isWithin, type Limits, mayConcern } from "#access/limits";
 import { type View, viewOf } from "#access/view";
 import { decodeJson, encodeJson } from "#base/json-bytes";
+import { isPayloadField, type Question } from "#filter-words";
 import type { Identity } from "#gate/identity";
 import type { InvocationId } from "#model";
 import {
@@ -11,6 +12,7 @@ import {
   type PartitionInspection,
 } from "#partition";
 import { limitSnapshot, type SchemaRegistry } from "#schema";
+import { AdminError } from "./admin-error.ts";
 import type { AdminServices, QueryRunner } from "./admin-services.ts";
 import { CauseTrends } from "./console/cause-trends.ts";
 import type { Questions } from "./console/inspectors.ts";
@@ -64,11 +66,24 @@ function limitQueries(runner: QueryRunner, view: View): QueryRunner {
   const { limits } = view;
   return {
     query: (sql, format, signal) => runner.query(sql, format, signal, view),
-    ask: (question) => runner.ask(question, limits),
+    ask: async (question) =>
+      runner.ask(view.seesPayloads ? question : withoutPayloads(question), limits),
     glance: async (question, patienceMs) =>
       limits === undefined ? runner.glance(question, patienceMs) : undefined,
     prepare: () => runner.prepare(),
   };
+}
+
+/** `contains:` then looks at id, key and error alone. */
+function withoutPayloads(question: Question): Question {
+  if (!("terms" in question)) return question;
+  const terms = question.terms.map((term) => {
+    if (term.field === "contains") return { ...term, field: "text" as const };
+    if (!isPayloadField(term.field)) return term;
+    const text = `"${term.field}:" looks at payloads, which the role of this token does not see`;
+    throw new AdminError("ROLE_INSUFFICIENT", text);
+  });
+  return { ...question, terms };
 }
 
 /** Says only that something has changed. */
@@ -126,6 +141,7 @@ function limitInspection(
         }
         // Their ids are from lists, which keep to the limits.
         case "console.lines":
+        case "console.about":
           return inspection.inspect(asked);
         default:
           throw outsideLimits(limits);

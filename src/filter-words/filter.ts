@@ -1,6 +1,9 @@
 import type { State } from "./states.ts";
 
-/** Fields with texts; `text` is what a bare word looks for in id, key and error. */
+/**
+ * Fields with texts. `text` is what a bare word looks for in id, key and error; `contains` looks
+ * in input and result as well.
+ */
 export const TEXT_FIELDS = [
   "service",
   "handler",
@@ -12,8 +15,18 @@ export const TEXT_FIELDS = [
   "deployment",
   "by",
   "text",
+  "contains",
+  "input",
+  "result",
 ] as const;
 export type TextField = (typeof TEXT_FIELDS)[number];
+
+/** Those that look at payloads. */
+export type PayloadField = Extract<TextField, "contains" | "input" | "result">;
+
+export function isPayloadField(field: string): field is PayloadField {
+  return field === "contains" || field === "input" || field === "result";
+}
 
 /** What a value may look like. More than one part: anything may stand between them. */
 export interface Pattern {

@@ -3,8 +3,18 @@
  *
  * Pure: it knows neither SQL nor pages.
  */
-export type { Condition, Moment, Pattern, Sort, Term, TextField, Wait } from "./filter.ts";
-export { SORTS, TEXT_FIELDS } from "./filter.ts";
+export type {
+  Condition,
+  Moment,
+  Pattern,
+  PayloadField,
+  Sort,
+  Term,
+  TextField,
+  Wait,
+} from "./filter.ts";
+export { isPayloadField, SORTS, TEXT_FIELDS } from "./filter.ts";
+export { findText } from "./find-text.ts";
 export { type ParsedFilter, parseFilter } from "./parse-filter.ts";
 export { printWord } from "./print-word.ts";
 export type {

@@ -3,6 +3,8 @@
  *
  * Pure: no I/O, no clock, no randomness. It does not know how anything is stored or sent.
  */
+
+export { ABOUT_METADATA, type AboutPath, parseAboutFields } from "./about-fields.ts";
 export type { AttemptEvent, AttemptFailure, EndNote } from "./attempt-event.ts";
 export { errorFingerprint } from "./attempt-event.ts";
 export type { AwakeableId } from "./awakeable-id.ts";
@@ -120,6 +122,7 @@ export {
   serviceBucketOf,
   servicePartitionKey,
 } from "./partition-key.ts";
+export { searchedText } from "./payload-text.ts";
 export type { Queued } from "./queue-id.ts";
 export {
   lockNameOf,

@@ -6,6 +6,8 @@ interface SettingValues {
   readonly duration: number;
   /** One of `words`. */
   readonly word: string;
+  /** As `parseAboutFields` reads them; none unless they are set. */
+  readonly fields: string;
 }
 
 /**
@@ -79,6 +81,14 @@ const SETTINGS = [
     description: "time after that until its attempt is ended",
     hasMaximum: false,
   },
+  {
+    key: "about",
+    type: "fields",
+    name: "about",
+    manifestName: "about",
+    description: "values of the input that lists show, such as order=$.order.id, amount",
+    hasMaximum: false,
+  },
 ] as const satisfies readonly ServiceSetting[];
 
 type Setting = (typeof SETTINGS)[number];
@@ -89,8 +99,8 @@ export const SERVICE_SETTINGS: readonly (ServiceSetting & Pick<Setting, "key" | 
 
 /** A value for each setting. */
 export type ServiceOptions = {
-  readonly [S in Setting as S["key"]]: SettingValues[S["type"]];
-};
+  readonly [S in Setting as Exclude<S["key"], "about">]: SettingValues[S["type"]];
+} & { readonly about?: string };
 
 export type SettingValue = SettingValues[keyof SettingValues];
 

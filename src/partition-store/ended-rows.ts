@@ -42,6 +42,11 @@ export function entriesIn(row: Uint8Array): readonly JournalEntry[] {
   return end === row.length ? [] : decode(journalChunkCodec, row.subarray(end)).entries;
 }
 
+/** Whether the row of an invocation has more than its status. */
+export function hasEntries(row: Uint8Array): boolean {
+  return statusEnd(row) < row.length;
+}
+
 function statusEnd(row: Uint8Array): number {
   const reader = new ByteReader(row);
   const length = reader.readVarint();

@@ -18,7 +18,7 @@ import {
 import { scheduleCodec } from "#records/schedule-codec";
 import type { InboxItem, PromiseStatus } from "#state-machine";
 import type { CacheRooms } from "./cache-rooms.ts";
-import { encodeEndedRow, statusIn } from "./ended-rows.ts";
+import { encodeEndedRow } from "./ended-rows.ts";
 import { CacheRoom } from "./generational-cache.ts";
 import type { GroupFormat } from "./group-table.ts";
 import { instancePrefix, invocationKey, sequenceKey, TABLES, tablePrefix } from "./keys.ts";
@@ -70,7 +70,6 @@ export function invocationFormat(
         ? encodeShared(statusCodec, value)
         : encodeEndedRow(value, entries);
     },
-    valueIn: statusIn,
     decode: (bytes) => decode(statusCodec, bytes),
   };
 }

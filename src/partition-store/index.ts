@@ -8,6 +8,7 @@
 export { type CacheRooms, cacheRooms } from "./cache-rooms.ts";
 export { ChangeNotes, type NotedState } from "./change-notes.ts";
 export type { ChangeRows } from "./change-rows.ts";
+export { encodeEndedRow, entriesIn, hasEntries } from "./ended-rows.ts";
 export type { Cut } from "./facts.ts";
 export { CacheRoom } from "./generational-cache.ts";
 export { BLOCKS, type Block, blockOf, readBlocks } from "./image-blocks.ts";
@@ -22,6 +23,7 @@ export {
   verifyImage,
 } from "./partition-image.ts";
 export { PartitionStore } from "./partition-store.ts";
+export { keepsJournal } from "./payload-rows.ts";
 export { restorePartition } from "./restore-partition.ts";
 export { countRetained } from "./retained-count.ts";
 export type { RowFollower, WrittenRow } from "./row-table.ts";

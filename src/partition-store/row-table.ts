@@ -12,7 +12,7 @@ export interface WrittenRow<V> {
   readonly key: Uint8Array;
   /** Undefined: the row is removed. */
   readonly value: V | undefined;
-  /** The encoded value; empty for a row that is removed. */
+  /** The encoded value, with what the row has behind it; empty for a row that is removed. */
   readonly bytes: Uint8Array;
   /** What the engine held; undefined if that is not known, or nothing. */
   readonly before: V | undefined;
@@ -35,8 +35,6 @@ export interface RowFormat<V> {
   readonly room: CacheRoom;
   key(name: string): Uint8Array;
   encode(value: V, name: string): Uint8Array;
-  /** The encoded value in a row that has more than that. */
-  valueIn?(row: Uint8Array): Uint8Array;
   /** Spares writing a row that came back to what it was; left out where that does not happen. */
   isEqual?(left: V, right: V): boolean;
   decode(bytes: Uint8Array): V;
@@ -183,12 +181,10 @@ export class RowTable<V extends object> {
     }
     if (before !== undefined && this.#format.isEqual?.(before, value) === true) return;
     const key = this.#format.key(name);
-    const stored = this.#format.encode(value, name);
-    batch.put(key, stored);
+    const bytes = this.#format.encode(value, name);
+    batch.put(key, bytes);
     row.isStored = true;
-    if (!isFollowed) return;
-    const bytes = this.#format.valueIn?.(stored) ?? stored;
-    follower.onWritten({ name, key, value, bytes, before, isNew });
+    if (isFollowed) follower.onWritten({ name, key, value, bytes, before, isNew });
   }
 
   #insert(name: string, value: V | undefined, isStored: boolean | undefined): Row<V> {

@@ -51,12 +51,15 @@ import {
   tablePrefix,
   timeOfKey,
 } from "./keys.ts";
+import { readFirstEntries, readPayloads, type StoredPayloads } from "./payload-rows.ts";
 import { readTimerKey, timerKey } from "./timer-keys.ts";
 
 /** The status of an invocation as bytes. */
 export interface StoredInvocation {
   readonly id: Uint8Array;
   readonly status: Uint8Array;
+  /** The status, and behind it the journal of a short invocation that has ended. */
+  readonly row: Uint8Array;
 }
 
 /** Rows that are read first, before it is known how large they are. */
@@ -76,6 +79,7 @@ export interface InstanceRow<V> {
 export interface ContentReader {
   /** Without a successful result, which no list shows. */
   listed(status: InvocationStatus): InvocationStatus;
+  status(status: InvocationStatus): InvocationStatus;
   entry(entry: JournalEntry): JournalEntry;
   event(event: StoredEvent): StoredEvent;
   promise(promise: PromiseStatus): PromiseStatus;
@@ -139,9 +143,25 @@ export class PartitionTables {
     const prefix = tablePrefix(this.#partitionId, TABLES.invocation);
     const rows = await this.#reader.getMany(ids.map((id) => concat(prefix, id)));
     return ids.flatMap((id, i) => {
-      const status = rows[i];
-      return status === undefined ? [] : [{ id, status: statusIn(status) }];
+      const row = rows[i];
+      return row === undefined ? [] : [{ id, status: statusIn(row), row }];
     });
+  }
+
+  /** The first entries, as they are stored, of journals that have rows of their own. */
+  firstEntries(ids: readonly Uint8Array[]): ReturnType<typeof readFirstEntries> {
+    return readFirstEntries(this.#reader, this.#partitionId, ids);
+  }
+
+  /** Some invocations with their inputs and results, which can be read. */
+  async *payloads(ids: readonly Uint8Array[]): AsyncIterable<StoredPayloads> {
+    const contents = this.#contents;
+    for await (const row of readPayloads(this.#reader, this.#partitionId, ids)) {
+      const { id, status, input } = row;
+      yield contents === undefined
+        ? row
+        : { id, status: contents.status(status), input: input && contents.entry(input) };
+    }
   }
 
   /**
@@ -152,7 +172,7 @@ export class PartitionTables {
     const prefix = tablePrefix(this.#partitionId, TABLES.invocation);
     const start = after === undefined ? prefix : keyAfter(concat(prefix, after));
     for await (const { key, value } of this.#largeRows(start, prefixEnd(prefix))) {
-      yield { id: key.subarray(TABLE_PREFIX_BYTES), status: statusIn(value) };
+      yield { id: key.subarray(TABLE_PREFIX_BYTES), status: statusIn(value), row: value };
     }
   }
 

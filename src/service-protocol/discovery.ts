@@ -177,6 +177,7 @@ function readHandler(json: unknown, path: string): ManifestHandler {
 
 function readerOf({ type, words = [] }: (typeof SERVICE_SETTINGS)[number]) {
   if (type === "word") return oneOf(Object.fromEntries(words.map((word) => [word, word])));
+  if (type === "fields") return readText;
   return type === "boolean" ? readFlag : readCount;
 }
 

@@ -250,6 +250,28 @@ describe("a token for one service", () => {
   });
 });
 
+test("only roles that see payloads find them, and within their limits", async () => {
+  await ask("POST", "/Bank/vault/put", { port: "ingress", body: "gold-4711" });
+  const list = (as: string, words: string) =>
+    ask("GET", `/stet/invocations?about=true&wait=1s&show=${words}`, { as });
+  const seenBy = async (as: string, words: string) => (await list(as, words)).text();
+
+  // Each node keeps an answer for the next client that asks the same.
+  for (const _ of nodes) {
+    for (const words of ["contains:gold-4711", "key:vault"]) {
+      await expect.poll(() => seenBy("operator", words), { timeout: TIMEOUT_MS }).toContain("gold");
+    }
+  }
+  for (const as of ["reader", "reader", "reader", "deployer", "shop"]) {
+    expect(JSON.parse(await seenBy(as, "contains:gold-4711"))).toMatchObject({
+      count: 0,
+      states: {},
+    });
+    expect(await seenBy(as, "key:vault")).not.toContain("gold");
+  }
+  expect((await list("reader", "-result:gold")).status).toBe(403);
+});
+
 test("readers see schedules, and not what these send", async () => {
   const body = { name: "nightly", call: "Shop/ada/put", json: "payload", cron: "0 0 * * *" };
   expect((await ask("POST", "/stet/schedules", { as: "deployer", body })).status).toBe(201);

@@ -4,6 +4,7 @@ import type { InvocationId } from "#model";
 import type { InspectedPartition, Inspector, PartitionInspection } from "#partition";
 import type { SchemaSnapshot } from "#schema";
 import { countTimers, type TimersQuestion } from "./coming-timers.ts";
+import { type AboutQuestion, readAboutLines } from "./about-lines.ts";
 import { describeLines } from "./describe-lines.ts";
 import { type Moment, viewInvocation } from "./invocation-view.ts";
 import {
@@ -25,6 +26,7 @@ export interface Questions {
   readonly "console.invocation": { readonly id: InvocationId };
   readonly "console.lines": { readonly ids: readonly InvocationId[] };
   readonly "console.timers": TimersQuestion;
+  readonly "console.about": AboutQuestion;
   readonly "console.journal": JournalQuestion;
   readonly "console.payload": PayloadQuestion;
   readonly "console.objects": ObjectsQuestion;
@@ -44,6 +46,7 @@ const ANSWERS: Answers = {
   "console.invocation": (partition, { id }, moment) => viewInvocation(partition, id, moment),
   "console.lines": describeLines,
   "console.timers": countTimers,
+  "console.about": readAboutLines,
   "console.journal": viewJournal,
   "console.payload": readPayload,
   "console.objects": listObjects,

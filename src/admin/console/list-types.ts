@@ -161,6 +161,13 @@ export interface InvocationList {
   readonly count: number;
   /** How many there are. */
   readonly total: number;
+  /** How many match all words but those for states. */
+  readonly states: StateCounts;
+  /**
+   * Whether `contains:` looks at inputs and results: not for roles that see no payloads, nor where
+   * contents are encrypted. Missing while the index is built.
+   */
+  readonly searches_payloads?: boolean;
   /** When those that match were accepted; null with `after`. */
   readonly over_time: OverTime | null;
 }
@@ -173,8 +180,28 @@ export interface OverTime {
   readonly counts: readonly number[];
 }
 
+/** A business field: a value of the input, by the name that its service gives it. */
+export interface AboutField {
+  readonly name: string;
+  /** A text without its quotes; anything else as JSON. */
+  readonly value: string;
+}
+
+/** What an invocation is about; with `about=true`, for roles that see payloads. */
+export interface About {
+  readonly about: readonly AboutField[];
+  /** The beginnings of its payloads as text; null if there is none, or it is no longer kept. */
+  readonly input: string | null;
+  readonly result: string | null;
+  /** The place where a text of the filter is first found, with some characters around it. */
+  readonly found: { readonly in: "input" | "result"; readonly text: string } | null;
+}
+
 /** An invocation as one line. */
-export interface ListedInvocation {
+export interface ListedInvocation extends IndexedInvocation, Partial<About> {}
+
+/** What the index knows of an invocation. */
+export interface IndexedInvocation {
   readonly id: string;
   readonly state: State;
   readonly service: string;

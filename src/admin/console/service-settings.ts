@@ -1,6 +1,6 @@
 /** Settings of a service, each with where it comes from. */
 import { formatDuration } from "#base/duration";
-import { type ManifestOptions, SERVICE_SETTINGS, type SetOptions } from "#model";
+import { ABOUT_METADATA, type ManifestOptions, SERVICE_SETTINGS, type SetOptions } from "#model";
 import {
   limited,
   resolveServiceOptions,
@@ -26,6 +26,7 @@ export function settingsOf(revision: ServiceRevision, defaults: SchemaDefaults):
   const changeable = SERVICE_SETTINGS.filter(
     ({ isForWorkflows }) => !isForWorkflows || type === "workflow",
   ).map(({ key, name, type }): ServiceSetting => {
+    if (key === "about") return aboutSetting(service);
     const wanted = options[key] ?? fallbacks[key];
     const isUnused = key === "inactivityTimeoutMs" && deployment.protocolMode !== "bidi-stream";
     const isLimited = limited(wanted, key, defaults.maxima) !== wanted;
@@ -56,6 +57,19 @@ export function settingsOf(revision: ServiceRevision, defaults: SchemaDefaults):
       ...fixed,
     },
   ];
+}
+
+/** Code sets it in its metadata, for the service or for single handlers. */
+function aboutSetting({ options, metadata, handlers }: ServiceRevision["service"]): ServiceSetting {
+  const own = metadata?.[ABOUT_METADATA];
+  const naming = handlers.filter((each) => each.metadata?.[ABOUT_METADATA] !== undefined);
+  return {
+    name: "about",
+    value: options.about ?? own ?? "",
+    from: options.about !== undefined ? "operator" : own === undefined ? "server" : "service",
+    handlers: naming.map(({ name }) => name),
+    can_change: true,
+  };
 }
 
 function printPolicy(policy: SchemaDefaults["retryPolicy"]): string {

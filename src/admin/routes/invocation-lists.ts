@@ -6,6 +6,7 @@ import { parseFilter, type Question, SORTS } from "#filter-words";
 import type { Identity } from "#gate/identity";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
+import { addAbout } from "../console/add-about.ts";
 import { describeList, explainCauses, removedIn } from "../console/describe-listed.ts";
 import type { InvocationList, Summary } from "../console/list-types.ts";
 import type { Traffic } from "../console/overview-types.ts";
@@ -82,6 +83,8 @@ const listInvocations = route({
   ...about,
   path: "/stet/invocations",
   operationId: "list_invocations",
+  access: "read-payloads",
+  withholdsPayloads: true,
   summary: "List invocations, page by page",
   query: z.object({
     show: z
@@ -90,8 +93,13 @@ const listInvocations = route({
       .describe(
         "Words that must all match: failing service:Payments,Orders -handler:refund key:ada* " +
           'error:refused step:"call bank" since:1h took:>5s tries:>3. A comma is or, a minus is ' +
-          "not; other text is looked for in id, key and error",
+          "not; other text is looked for in id, key and error. contains:4711 looks in input and " +
+          "result as well, input: and result: in one of them",
       ),
+    about: z
+      .enum(["true", "false"])
+      .default("false")
+      .describe("Add the business fields of each invocation, and how its input and result begin"),
     sort: z.enum(SORTS).default(SORTS[0]).describe("What comes first"),
     after: z.string().max(60).optional().describe("The next_page of the page before"),
     limit: queryNumber(1).max(LIMIT_MAX).default(LIMIT_DEFAULT),
@@ -107,14 +115,20 @@ const listInvocations = route({
     const filter = parseFilter(show);
     if (!filter.ok) throw invalidField("show", filter.problem);
     const question = { kind: "list", terms: filter.terms, sort, after, limit } as const;
+    const mayRead = viewOf(request.identity).seesPayloads;
+    const hasAbout = mayRead && request.query.about === "true";
     const answer = async (isRenewal: boolean) => {
       const list = await ask<InvocationList>(services, {
         ...question,
         ...haste(request.query.wait, isRenewal),
       });
-      return describeList(list, services);
+      const described = await describeList(list, services);
+      if (!mayRead) return { ...described, searches_payloads: false };
+      return hasAbout ? addAbout(described, filter.terms, services) : described;
     };
-    return replyLive({ name: JSON.stringify(question), answer }, request, services);
+    // Clients that see no payloads never share an answer with those that do.
+    const name = JSON.stringify({ ...question, mayRead, hasAbout });
+    return replyLive({ name, answer }, request, services);
   },
 });
 

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { mapSettings, SERVICE_SETTINGS, type SettingValue } from "#model";
+import { mapSettings, parseAboutFields, SERVICE_SETTINGS, type SettingValue } from "#model";
 import { AdminError } from "../admin-error.ts";
 import type { ServiceSettings } from "../console/api-types.ts";
 import { settingsOf } from "../console/service-settings.ts";
@@ -8,6 +8,7 @@ import { findService } from "../find-service.ts";
 import { route } from "../route.ts";
 import { handlerBody, serviceBody } from "../service-body.ts";
 
+const FIELDS_CHARACTERS_MAX = 2_000;
 const PATH = "/services/{service}";
 const about = {
   access: "read",
@@ -52,7 +53,19 @@ type SettingName = (typeof SERVICE_SETTINGS)[number]["name"];
 
 function schemaOf({ type, words }: (typeof SERVICE_SETTINGS)[number]) {
   if (type === "duration") return durationSchema();
-  const schemas = { boolean: z.boolean(), count: z.int().min(0), word: z.enum(words ?? []) };
+  const fields = z
+    .string()
+    .max(FIELDS_CHARACTERS_MAX)
+    .superRefine((text, context) => {
+      const { problem } = parseAboutFields(text);
+      if (problem !== undefined) context.addIssue({ code: "custom", message: problem });
+    });
+  const schemas = {
+    boolean: z.boolean(),
+    count: z.int().min(0),
+    word: z.enum(words ?? []),
+    fields,
+  };
   return schemas[type].nullish().transform((value) => value ?? undefined);
 }
 

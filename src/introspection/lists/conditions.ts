@@ -1,5 +1,4 @@
 import {
-  type Condition,
   type Moment,
   type Pattern,
   type Term,
@@ -26,7 +25,10 @@ const EXACT: Readonly<Partial<Record<TextField, readonly string[]>>> = {
 const CONTAINED: Readonly<Partial<Record<TextField, readonly string[]>>> = {
   error: ["error"],
   text: ["id", "target_service_key", "error"],
+  contains: ["target_service_key", "error"],
 };
+/** What `contains:` looks for in ids as well: no number, nor what is in many of them by chance. */
+const PART_OF_ID = /^(?!\d+$)\w{7,}$/;
 const WAITS: Readonly<Record<Wait, string>> = {
   lock: "status = 'pending'",
   time: "status = 'scheduled'",
@@ -46,19 +48,22 @@ export const TOOK = `epoch_ms(coalesce(completed_at, now())) - epoch_ms(running_
 
 export const IS_UNFINISHED = `state IN (${UNFINISHED.map(quote).join(", ")})`;
 
+/** Statements that select the `payload_key` of all that terms find; others look at no payloads. */
+export type FoundKeys = ReadonlyMap<Term, string>;
+
 /** Filter words as a condition on the mirror. */
-export function conditionOn(terms: readonly Term[]): string {
+export function conditionOn(terms: readonly Term[], found?: FoundKeys): string {
   if (terms.length === 0) return "true";
   return terms
     .map((term) => {
-      const condition = `coalesce(${conditionOf(term)}, false)`;
-      return term.isNot ? `NOT ${condition}` : conditionOf(term);
+      const condition = conditionOf(term, found?.get(term));
+      return term.isNot ? `NOT coalesce(${condition}, false)` : condition;
     })
     .map((condition) => `(${condition})`)
     .join(" AND ");
 }
 
-function conditionOf(term: Condition): string {
+function conditionOf(term: Term, found: string | undefined): string {
   switch (term.field) {
     case "state":
       return `state IN (${term.values.map(quote).join(", ")})`;
@@ -74,26 +79,53 @@ function conditionOf(term: Condition): string {
       return `${value} ${term.comparison === "below" ? "<" : ">="} ${term.limit}`;
     }
     default:
+      if (found !== undefined) return `payload_key IN (${found})`;
       return any(term.values.flatMap((value) => matches(term.field, value)));
   }
 }
 
-function matches(field: TextField, { parts }: Pattern): readonly string[] {
+function matches(field: TextField, pattern: Pattern): readonly string[] {
+  const { parts } = pattern;
   const exact = EXACT[field] ?? [];
-  const like = parts.map((part) => part.replaceAll(/[\\%_]/g, "\\$&")).join("%");
+  const like = likeOf(pattern);
   const [whole = ""] = parts;
+  const mayBeId = field === "contains" && PART_OF_ID.test(parts.join(""));
   return [
     ...exact.map((column) =>
       parts.length === 1
         ? `${column} = ${quote(whole)}`
         : `${column} LIKE ${quote(like)} ESCAPE '\\'`,
     ),
-    ...(CONTAINED[field] ?? []).map((column) =>
-      parts.length === 1
-        ? `contains(lower(${column}), lower(${quote(whole)}))`
-        : `${column} ILIKE ${quote(`%${like}%`)} ESCAPE '\\'`,
-    ),
+    ...(CONTAINED[field] ?? []).map((column) => containsSql(column, pattern)),
+    // Of these characters, only the underscore means something to LIKE: it finds itself, too.
+    ...(mayBeId
+      ? [
+          parts.length === 1
+            ? `contains(id, ${quote(whole)})`
+            : `id LIKE ${quote(`%${parts.join("%")}%`)}`,
+        ]
+      : []),
   ];
+}
+
+/** The condition that a column has a text in it, whatever its case. */
+export function containsSql(column: string, pattern: Pattern): string {
+  const [whole = "", ...others] = pattern.parts;
+  if (others.length > 0) {
+    // The engine takes ten times as long for ILIKE, or with an escape character.
+    const like = likeOf(pattern);
+    const escaped = like.includes("\\") ? " ESCAPE '\\'" : "";
+    return `lower(${column}) LIKE lower(${quote(`%${like}%`)})${escaped}`;
+  }
+  const asTyped = `contains(${column}, ${quote(whole)})`;
+  if (whole.toLowerCase() === whole.toUpperCase()) return asTyped;
+  // Changing the case takes several times as long as looking.
+  const inAnyCase = `contains(lower(${column}), lower(${quote(whole)}))`;
+  return `CASE WHEN ${asTyped} THEN true ELSE ${inAnyCase} END`;
+}
+
+function likeOf({ parts }: Pattern): string {
+  return parts.map((part) => part.replaceAll(/[\\%_]/g, "\\$&")).join("%");
 }
 
 function timeOf(moment: Moment): string {
@@ -102,7 +134,7 @@ function timeOf(moment: Moment): string {
 }
 
 function any(conditions: readonly string[]): string {
-  return conditions.map((condition) => `(${condition})`).join(" OR ");
+  return conditions.map((condition) => `(${condition})`).join(" OR ") || "false";
 }
 
 function awaits(bits: number): string {

@@ -18,7 +18,7 @@ export async function groupInvocations(
       coalesce(target_service_ty = 'workflow', false) AS is_workflow,
       coalesce(journal_size, 0) > 0 AS has_journal, count(*) AS count,
       array_to_string(min_by(id, created_at, ${EXAMPLES_MAX}), ',') AS ids
-    FROM ${source.table} WHERE ${conditionOn(terms)} GROUP BY 1, 2, 3`);
+    FROM ${source.table} WHERE ${conditionOn(terms, source.found)} GROUP BY 1, 2, 3`);
   const groups = rows.map((row) => ({
     status: String(row["status"]),
     is_workflow: row["is_workflow"] === true,

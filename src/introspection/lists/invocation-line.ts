@@ -1,4 +1,4 @@
-import type { ListedInvocation } from "#console/list-types";
+import type { IndexedInvocation } from "#console/list-types";
 import type { State } from "#filter-words";
 import { TOOK } from "./conditions.ts";
 import { type Row, textOrNull, timeOf } from "./row-source.ts";
@@ -8,9 +8,9 @@ const knownTime = (value: unknown) => timeOf(value) ?? "";
 
 /** What a line says of an invocation: where it stands in the mirror, and how it is printed. */
 const FACTS: {
-  readonly [Name in keyof ListedInvocation]: readonly [
+  readonly [Name in keyof IndexedInvocation]: readonly [
     sql: string,
-    print: (value: unknown) => ListedInvocation[Name],
+    print: (value: unknown) => IndexedInvocation[Name],
   ];
 } = {
   id: ["id", String],
@@ -36,7 +36,7 @@ const FACTS: {
   deployment: ["coalesce(pinned_deployment_id, last_attempt_deployment_id)", textOrNull],
   called_by: ["invoked_by_id", textOrNull],
 };
-type Fact = keyof ListedInvocation;
+type Fact = keyof IndexedInvocation;
 const ALL = Object.keys(FACTS) as readonly Fact[];
 
 /** Columns of a statement for `lineOf`; their names are those of no others. */
@@ -47,7 +47,7 @@ export function factsSql(names: readonly Fact[] = ALL): string {
 export function lineOf<Name extends Fact = Fact>(
   row: Row,
   names: readonly Name[] = ALL as readonly Name[],
-): Pick<ListedInvocation, Name> {
+): Pick<IndexedInvocation, Name> {
   const facts = names.map((name) => [name, FACTS[name][1](row[`line_${name}`])]);
   return Object.fromEntries(facts);
 }

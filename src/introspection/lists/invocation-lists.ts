@@ -15,6 +15,7 @@ import type { TableFacts } from "../table.ts";
 import { LOST } from "./conditions.ts";
 import { groupInvocations } from "./group-invocations.ts";
 import { listIds, listInvocations } from "./list-invocations.ts";
+import { PayloadSearch } from "./payload-search.ts";
 import type { Row, RowSource } from "./row-source.ts";
 import { summarize } from "./summarize.ts";
 import { findTraffic } from "./traffic.ts";
@@ -82,6 +83,7 @@ export class InvocationLists {
   readonly #encoder = new TextEncoder();
   readonly #usualRuns: UsualRuns;
   #connection: Promise<EngineConnection> | undefined;
+  #search: PayloadSearch | undefined;
   readonly #recalled = new Map<string, Recalled>();
   #summary: { readonly bytes: Uint8Array; readonly untilMs: number } | undefined;
 
@@ -124,16 +126,21 @@ export class InvocationLists {
       mirror.giveWay(answer);
       return answer;
     }
+    this.#search ??= new PayloadSearch(connection);
+    const place = mirror.payloads;
+    const terms = "terms" in question ? question.terms : [];
     const source: RowSource = {
       table: tableWithin(MIRROR_TABLE, limits),
       isWhole: true,
+      found: place && (await this.#search.find(terms, place)),
       read: (sql) => connection.readRows(sql),
       recall: (name, sql) => {
         const named = limits === undefined ? name : `${name} ${JSON.stringify(limits)}`;
         return this.#recall(connection, { name: named, sql, isRenewal });
       },
     };
-    const answer = await find(source, question);
+    const searches = question.kind === "list" && { searches_payloads: place !== undefined };
+    const answer = { ...(await find(source, question)), ...searches };
     const isSearched = lost === undefined || lost.part === 1;
     const invocations = mirror.progress.rows;
     return this.#print(answer, isSearched ? null : { part: lost.part, invocations });

@@ -1,5 +1,5 @@
-import type { IdPage, InvocationList, OverTime } from "#console/list-types";
-import type { IdsQuestion, ListQuestion, Sort } from "#filter-words";
+import type { IdPage, InvocationList, OverTime, StateCounts } from "#console/list-types";
+import type { IdsQuestion, ListQuestion, Sort, Term } from "#filter-words";
 import { QueryError } from "../query-error.ts";
 import { conditionOn } from "./conditions.ts";
 import { factsSql, lineOf } from "./invocation-line.ts";
@@ -28,8 +28,8 @@ const CURSOR = /^(-?\d{1,19})\.(\d{1,20})(?:\.(\d{1,15}))?$/;
 export async function listInvocations(
   source: RowSource,
   { terms, sort, after, limit }: ListQuestion,
-): Promise<Omit<InvocationList, "as_of" | "indexing">> {
-  const where = conditionOn(terms);
+): Promise<Omit<InvocationList, "as_of" | "indexing" | "searches_payloads">> {
+  const where = conditionOn(terms, source.found);
   const atMs = momentOf(after);
   const [value, order] = orderOf(sort, atMs);
   const behind = after === undefined ? "true" : conditionBehind(sort, after);
@@ -40,20 +40,39 @@ export async function listInvocations(
   const shown = rows.slice(0, limit);
   const last = rows.length > limit ? shown.at(-1) : undefined;
   const name = JSON.stringify(terms);
-  const [counts = {}] = await source.recall(
-    `count ${name}`,
-    `
-    SELECT count(*) AS count, epoch_ms(min(created_at)) AS first, epoch_ms(max(created_at)) AS last
-    FROM ${source.table} WHERE ${where}`,
-  );
+  const { counts, states } = await countByState(source, terms);
   const [all = {}] = await source.read(`SELECT count(*) AS total FROM ${source.table}`);
   return {
     invocations: shown.map((row) => lineOf(row)),
     next_page: last === undefined ? null : nextPage(last, sort === "longest" ? atMs : undefined),
     count: Number(counts["count"]),
     total: Number(all["total"]),
+    states,
     over_time: after === undefined ? await countOverTime(source, { name, where, counts }) : null,
   };
+}
+
+/** Counts all states, also those that the words leave out: pages offer them. */
+async function countByState(
+  source: RowSource,
+  terms: readonly Term[],
+): Promise<{ readonly counts: Row; readonly states: StateCounts }> {
+  const { state: ofState = [], other = [] } = Object.groupBy(terms, ({ field }) =>
+    field === "state" ? "state" : "other",
+  );
+  const rows = await source.recall(
+    `count ${JSON.stringify(terms)}`,
+    `
+    SELECT state::VARCHAR AS name, ${conditionOn(ofState)} AS is_shown, count(*) AS count,
+      epoch_ms(min(created_at)) AS first, epoch_ms(max(created_at)) AS last
+    FROM ${source.table} WHERE ${conditionOn(other, source.found)} GROUP BY state ORDER BY state`,
+  );
+  const shown = rows.filter((row) => row["is_shown"] === true);
+  const all = (name: string) => shown.map((row) => Number(row[name]));
+  const count = all("count").reduce((sum, each) => sum + each, 0);
+  const span = count > 0 && { first: Math.min(...all("first")), last: Math.max(...all("last")) };
+  const states = Object.fromEntries(rows.map((row) => [row["name"], Number(row["count"])]));
+  return { counts: { count, ...span }, states };
 }
 
 /** Ids of those that match, the oldest first: a page of thousands costs no more than a list. */
@@ -64,7 +83,7 @@ export async function listIds(
   const behind = after === undefined ? "true" : conditionBehind("oldest", after);
   const rows = await source.read(`
     SELECT id, ${ORDERS.oldest[0]} AS place, row_key::VARCHAR AS name
-    FROM ${source.table} WHERE ${conditionOn(terms)} AND ${behind}
+    FROM ${source.table} WHERE ${conditionOn(terms, source.found)} AND ${behind}
     ORDER BY created_at ASC NULLS LAST, row_key LIMIT ${limit + 1}`);
   const last = rows.length > limit ? rows[limit - 1] : undefined;
   return {

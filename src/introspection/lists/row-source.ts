@@ -1,3 +1,4 @@
+import type { Term } from "#filter-words";
 import { formatTime } from "#model";
 
 /** A row with values that JavaScript has itself. */
@@ -9,6 +10,8 @@ export interface RowSource {
   readonly table: string;
   /** False if it has only what runs on this node. */
   readonly isWhole: boolean;
+  /** What those terms of the question find that look at payloads. */
+  readonly found?: ReadonlyMap<Term, string> | undefined;
   read(sql: string): Promise<readonly Row[]>;
   /**
    * As `read`, for what costs much and changes little: answers that are asked for again and again

@@ -1,6 +1,9 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 
+/** Name of the database that has the mirror. */
+export const MIRROR = "mirror";
+
 const FILES = ["invocations-1.db", "invocations-2.db"];
 /** What the engine writes beside a database file. */
 const COMPANIONS = ["", ".wal", ".wal.checkpoint", ".wal.recovery"];

@@ -1,30 +1,33 @@
 import {
+  inputIn,
   type NotedState,
   type RowChange,
   readChanges,
   readInvocation,
+  readToldRow,
 } from "#partition/feed/mirror-source";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { quote } from "../engine/query-engine.ts";
 import type { TableFacts } from "../table.ts";
 import { MIRROR_COLUMNS } from "./mirror-columns.ts";
+import { MIRROR } from "./mirror-paths.ts";
+import { PAYLOAD_COLUMNS, PayloadTable, type PayloadWriter, payloadKey } from "./payload-table.ts";
 import type { PendingRow, TakenChanges } from "./pending-changes.ts";
 import { RowAppender } from "./row-appender.ts";
 import { withShownErrors } from "./shown-errors.ts";
 
-/** Name of the database that has the mirror. */
-export const MIRROR = "mirror";
 /** The mirror, in any statement. */
 export const MIRROR_TABLE = `${MIRROR}.invocation`;
 
 /** Up to which place of which log the mirror has each partition; the largest counts. */
 const STATES = `${MIRROR}.states`;
 
-/** The row's part of the invocation's id, its partition, and bits of `AWAITED`. */
+/** The row's part of the invocation's id, its partition, bits of `AWAITED`, and its payloads. */
 const OWN_COLUMNS = [
   { name: "row_key", form: "uint64", sqlType: "UBIGINT", words: [] },
   { name: "row_partition", form: "uint32", sqlType: "UINTEGER", words: [] },
   { name: "awaits", form: "uint32", sqlType: "UINTEGER", words: [] },
+  { name: "payload_key", form: "uint64", sqlType: "UBIGINT", words: [] },
 ] as const;
 const COLUMNS = [...OWN_COLUMNS, ...MIRROR_COLUMNS];
 const DESCRIBED = COLUMNS.map(({ name, sqlType }) => `"${name}" ${sqlType}`).join(", ");
@@ -46,11 +49,15 @@ const GROUPS_MAX = 8;
 export class MirrorStore {
   readonly #connection: EngineConnection;
   readonly #facts: TableFacts;
+  readonly payloads: PayloadTable;
+  /** The last batch of payloads before partitions were read; undefined while none are. */
+  #beforeReading: number | undefined;
 
   /** @param connection for this store alone; the database is attached */
   constructor(connection: EngineConnection, facts: TableFacts) {
     this.#connection = connection;
     this.#facts = facts;
+    this.payloads = new PayloadTable(connection);
   }
 
   /** Creates the tables of an empty database. */
@@ -60,6 +67,7 @@ export class MirrorStore {
     await this.#connection.run(
       `CREATE TABLE ${STATES} (id UINTEGER, place UBIGINT, session VARCHAR)`,
     );
+    await this.payloads.create();
     await this.#createGone();
   }
 
@@ -68,6 +76,7 @@ export class MirrorStore {
     const made = `SELECT name = ${this.#format()} FROM ${MIRROR}.format`;
     const isOwn = (await this.#connection.read(made))[0]?.[0] === true;
     if (!isOwn) return new Map();
+    await this.payloads.resume();
     await this.#createGone();
     const rows = await this.#connection.read(
       `SELECT id, max(place), arg_max(session, place) FROM ${STATES} GROUP BY id`,
@@ -99,6 +108,9 @@ export class MirrorStore {
 
   /** Makes room for the rows of partitions that are read anew. */
   async beginReading(): Promise<void> {
+    // What is read may bring dropped invocations back.
+    await this.payloads.sweep();
+    this.#beforeReading = this.payloads.place.batch;
     await this.#connection.run(`CREATE OR REPLACE TABLE ${MIRROR}.found (${DESCRIBED})`);
     await this.#connection.run(`CREATE OR REPLACE TABLE ${MIRROR}.recent (${DESCRIBED})`);
     await this.#connection.run(`CREATE OR REPLACE TABLE ${MIRROR}.touched (row_key UBIGINT)`);
@@ -118,9 +130,16 @@ export class MirrorStore {
   /** Takes rows as they are found; they count when `endReading` is done. */
   async openFound(): Promise<{ add(change: RowChange): void; close(): void }> {
     const appender = await this.#openAppender("found");
+    const payloads = await this.#openPayloads();
     return {
-      add: (change) => addRow(appender, change, this.#facts),
-      close: () => appender.close(),
+      add: (change) => {
+        const { key, result } = addRow(appender, change, this.#facts);
+        payloads?.add(key, inputIn(change.status), result);
+      },
+      close: () => {
+        appender.close();
+        payloads?.close();
+      },
     };
   }
 
@@ -155,6 +174,11 @@ export class MirrorStore {
     const read = partitionIds.join(", ");
     const replaced = partitionIds.filter((id) => !keptIds.has(id)).join(", ") || "NULL";
     await this.#transact(async () => {
+      await this.payloads.removeUpTo(
+        this.#beforeReading ?? 0,
+        `SELECT payload_key FROM ${MIRROR_TABLE}
+         WHERE row_partition IN (${replaced}) OR row_key IN (SELECT row_key FROM ${MIRROR}.stale)`,
+      );
       await this.#connection.run(
         `DELETE FROM ${MIRROR_TABLE} WHERE row_partition IN (${replaced})`,
       );
@@ -173,6 +197,8 @@ export class MirrorStore {
          ) ORDER BY created_at`,
       );
     });
+    this.#beforeReading = undefined;
+    this.payloads.publish(Symbol());
     for (const name of ["found", "recent", "touched", "stale"]) {
       await this.#connection.run(`DROP TABLE ${MIRROR}.${name}`);
     }
@@ -192,6 +218,8 @@ export class MirrorStore {
         `DELETE FROM ${STATES} AS old USING (${read}) AS newest(id, place)
          WHERE old.id = newest.id AND old.place < newest.place`,
       );
+      // Rows of invocations that were removed meanwhile may still be found.
+      if (this.#beforeReading === undefined) await this.payloads.sweep();
     });
     await this.#connection.runAside(`CHECKPOINT ${MIRROR}`);
     return places;
@@ -219,7 +247,7 @@ export class MirrorStore {
 
   /** A literal that is another one whenever rows would look different. */
   #format(): string {
-    return quote(`${FORMAT}, ${this.#facts.serverVersion}: ${DESCRIBED}`);
+    return quote(`${FORMAT}, ${this.#facts.serverVersion}: ${DESCRIBED}; ${PAYLOAD_COLUMNS}`);
   }
 
   /** Together with the rows, so that no file ever says more of itself than it has. */
@@ -236,6 +264,7 @@ export class MirrorStore {
     try {
       await change();
       await this.#connection.run("COMMIT");
+      this.payloads.publish();
     } catch (error) {
       await this.#connection.run("ROLLBACK").catch(() => undefined);
       throw error;
@@ -261,10 +290,25 @@ export class MirrorStore {
 
   async #append(table: string, rows: readonly PendingRow[]): Promise<void> {
     const appender = await this.#openAppender(table);
-    for (const { change } of rows) {
-      if (change.kind !== "removed") addRow(appender, change, this.#facts);
+    const payloads = await this.#openPayloads();
+    const dropped: bigint[] = [];
+    for (const { change, beforeMs, withInput } of rows) {
+      const added = change.kind === "removed" ? undefined : addRow(appender, change, this.#facts);
+      const input = added?.keepsInput && withInput ? inputIn(withInput) : undefined;
+      if (added !== undefined) payloads?.add(added.key, input, added.result);
+      const isSame = added?.createdAtMs === beforeMs;
+      if (beforeMs === 0 || (isSame && added.keepsInput)) continue;
+      dropped.push(payloadKey(keyOf(change.id), beforeMs, true));
+      if (!isSame) dropped.push(payloadKey(keyOf(change.id), beforeMs, false));
     }
     appender.close();
+    payloads?.close();
+    if (payloads !== undefined) await this.payloads.drop(dropped);
+  }
+
+  /** Where contents are encrypted, the mirror has no payloads. */
+  async #openPayloads(): Promise<PayloadWriter | undefined> {
+    return this.#facts.showError === undefined ? this.payloads.open() : undefined;
   }
 
   async #openAppender(table: string): Promise<RowAppender> {
@@ -279,7 +323,7 @@ export async function fillTable(
 ): Promise<void> {
   await connection.run(`CREATE OR REPLACE TEMP TABLE ${rows.name} (${DESCRIBED})`);
   const appender = new RowAppender(await connection.appendTo(rows.name, "temp"), COLUMNS);
-  readChanges(rows.bytes, (change) => addRow(appender, change, rows.facts));
+  readChanges(rows.bytes, (change) => void addRow(appender, change, rows.facts));
   appender.close();
 }
 
@@ -298,16 +342,22 @@ export async function fillKeys(
   appender.close();
 }
 
-function addRow(appender: RowAppender, change: RowChange, facts: TableFacts): void {
-  const known = readInvocation(change);
+function addRow(appender: RowAppender, change: RowChange, facts: TableFacts) {
+  const { status, result, keepsInput } = readToldRow(change.status);
+  const known = readInvocation(change, status);
+  const { createdAtMs } = known;
+  const rowKey = keyOf(change.id);
+  const key = payloadKey(rowKey, createdAtMs, keepsInput);
   const row = facts.showError === undefined ? known : withShownErrors(known, facts.showError);
-  appender.set(0, keyOf(change.id));
+  appender.set(0, rowKey);
   appender.set(1, change.partitionId);
   appender.set(2, change.awaits);
+  appender.set(3, key);
   for (const [index, { value }] of MIRROR_COLUMNS.entries()) {
     appender.set(index + OWN_COLUMNS.length, value(row, facts));
   }
   appender.endRow();
+  return { key, result, keepsInput, createdAtMs };
 }
 
 /** A number for an id; two invocations that were created in one millisecond never share one. */

@@ -10,9 +10,10 @@ import type { EngineConnection } from "../engine/engine-connection.ts";
 import { type QueryEngine, quote } from "../engine/query-engine.ts";
 import { Turns } from "../engine/turns.ts";
 import type { TableFacts } from "../table.ts";
-import { removeDatabase } from "./mirror-paths.ts";
+import { MIRROR, removeDatabase } from "./mirror-paths.ts";
 import type { FromMirror, MirrorAnswer, MirrorRequest, ToMirror } from "./mirror-protocol.ts";
-import { MIRROR, MirrorStore } from "./mirror-store.ts";
+import { MirrorStore } from "./mirror-store.ts";
+import type { PayloadPlace } from "./payload-table.ts";
 import { PendingChanges } from "./pending-changes.ts";
 import { hideError, type ShowError } from "./shown-errors.ts";
 
@@ -59,6 +60,10 @@ type FoundRows = Awaited<ReturnType<MirrorStore["openFound"]>>;
 
 /** Changed rows that wait at most. */
 const WAITING_ROWS_MAX = 50_000;
+/** Their bytes: the event loop gives the mirror up at four times as many. */
+const WAITING_BYTES_MAX = 16 * 1024 * 1024;
+/** Texts of payloads after which the file is written: until then they are in memory. */
+const CHECKPOINT_CHARACTERS = 128 * 1024 * 1024;
 /** Changed rows after which the file is written, at the latest. */
 const CHECKPOINT_ROWS = 500_000;
 /** The file is written when nothing was merged for that long. */
@@ -114,6 +119,11 @@ export class Mirror {
     this.#options = options;
     this.#isFile =
       options.memoryRowsMax === undefined || options.paths.some((path) => existsSync(path));
+  }
+
+  /** How far the table of payloads is; undefined if there is none to search. */
+  get payloads(): PayloadPlace | undefined {
+    return this.#options.memoryRowsMax === undefined ? this.#store?.payloads.place : undefined;
   }
 
   /** Takes a message of the event loop. */
@@ -286,7 +296,7 @@ export class Mirror {
         const isStored = stored !== undefined && storedIds.includes(partitionId);
         if (isStored) await this.#readPartition(store, { stored, partitionId }, result);
         else await this.#ask({ ask: "tell-all", partitionId });
-        const isMuch = this.#pending.rowCount > WAITING_ROWS_MAX;
+        const isMuch = this.#isMuchWaiting || store.payloads.characterCount > CHECKPOINT_CHARACTERS;
         if (isMuch || !isStored) reach(result, await this.#merge(store, partitionIds));
       }
       // What was new while rows were read may be among them: all of it has to be there first.
@@ -352,7 +362,8 @@ export class Mirror {
     await store.merge(changes);
     this.#options.send({ kind: "mirror-merged", byteCount });
     this.#changedRows += changes.rows.length;
-    if (this.#changedRows >= CHECKPOINT_ROWS) await this.#checkpoint(store);
+    const hasMuchText = store.payloads.characterCount > CHECKPOINT_CHARACTERS;
+    if (this.#changedRows >= CHECKPOINT_ROWS || hasMuchText) await this.#checkpoint(store);
     this.#idleTimer ??= setTimeout(() => this.#checkpointIdle(store), IDLE_MS).unref();
     this.#idleTimer.refresh();
     return recent.reached;
@@ -365,6 +376,7 @@ export class Mirror {
 
   async #checkpoint(store: MirrorStore): Promise<void> {
     this.#changedRows = 0;
+    store.payloads.characterCount = 0;
     this.#options.send({ kind: "mirror-saved", places: await store.checkpoint() });
     if (!this.#isFile) this.#requireMemoryFor(await store.countRows());
   }
@@ -374,10 +386,15 @@ export class Mirror {
     if (!this.#isFile && rowCount > memoryRowsMax) throw TOO_LARGE;
   }
 
+  get #isMuchWaiting(): boolean {
+    const { rowCount, byteCount } = this.#pending;
+    return rowCount > WAITING_ROWS_MAX || byteCount > WAITING_BYTES_MAX;
+  }
+
   #addChanges(bytes: Uint8Array): void {
     this.#pending.add(bytes, (row) => this.#found?.add(row));
     const store = this.#store;
-    const isDue = this.#pending.rowCount > WAITING_ROWS_MAX && this.progress.state === "ready";
+    const isDue = this.#isMuchWaiting && this.progress.state === "ready";
     if (!isDue || this.#isMergeDue || store === undefined) return;
     this.#isMergeDue = true;
     const merge = async (): Promise<void> => {

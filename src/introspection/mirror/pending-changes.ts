@@ -1,4 +1,9 @@
-import { type NotedState, type RowChange, readChanges } from "#partition/feed/mirror-source";
+import {
+  hasInput,
+  type NotedState,
+  type RowChange,
+  readChanges,
+} from "#partition/feed/mirror-source";
 
 /** What a table has to do to follow a row. */
 export interface PendingRow {
@@ -8,6 +13,8 @@ export interface PendingRow {
   readonly isStored: boolean;
   /** When that form says that the invocation was created; 0 if that is not known. */
   readonly beforeMs: number;
+  /** The status of the change that has told the input, if one of those that wait has. */
+  readonly withInput: Uint8Array | undefined;
 }
 
 /** Changes, and what the table is like when it has followed all of them. */
@@ -93,7 +100,13 @@ export class PendingChanges {
       return;
     }
     if (before === undefined) this.rowCount++;
-    rows.set(name, { change, isStored, beforeMs });
+    const told = kind !== "removed" && hasInput(change.status) ? change.status : before?.withInput;
+    rows.set(name, {
+      change,
+      isStored,
+      beforeMs,
+      withInput: kind === "removed" ? undefined : told,
+    });
   }
 
   #rowsOf(partitionId: number): Map<string, PendingRow> {

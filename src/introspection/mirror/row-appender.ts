@@ -30,6 +30,12 @@ export class RowAppender {
     if (this.#rowCount === CHUNK_ROWS) this.#appendChunk();
   }
 
+  /** Moves the rows so far from memory into the table. */
+  flush(): void {
+    this.#appendChunk();
+    this.#appender.flushSync();
+  }
+
   /** Everything is in the table when it returns. */
   close(): void {
     this.#appendChunk();

@@ -17,7 +17,10 @@ export interface RowChange {
   readonly beforeMs: number;
   /** What the invocation waits for in its journal: bits of `AWAITED`. */
   readonly awaits: number;
-  /** The stored status; empty if there is none. For `reached`, the session of the state. */
+  /**
+   * The status as `told-rows.ts` has it; empty if there is none. For `reached`, the session of the
+   * state.
+   */
   readonly status: Uint8Array;
   /** What the invoker knows; empty if it knows nothing. */
   readonly attempt: Uint8Array;

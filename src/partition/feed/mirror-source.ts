@@ -1,9 +1,8 @@
 /** For a copy of all invocations in another thread: what changes say, and what the store holds. */
 import { decode } from "#base/wire-codec";
 import { openRocksDbReader } from "#engine";
-import { invocationIdFromBytes } from "#model";
+import { type InvocationStatus, invocationIdFromBytes } from "#model";
 import { type NotedState, PartitionTables } from "#partition-store";
-import { statusCodec } from "#records/row-codec";
 import { attemptStatusCodec } from "../attempt-codec.ts";
 import type { InvocationRow } from "../client.ts";
 import { invocationRow } from "../invocation-row.ts";
@@ -11,19 +10,23 @@ import { AWAITED } from "./awaited.ts";
 import type { RowChange } from "./change-buffer.ts";
 import { readSomeRows, readStoredRows, type StoredRow } from "./stored-rows.ts";
 
+export { hasEntries as hasInput } from "#partition-store";
 export { type RowChange, readChanges } from "./change-buffer.ts";
+export { inputIn, readToldRow, type ToldPayloads } from "./told-rows.ts";
 export type { NotedState, StoredRow };
 export { AWAITED };
 
 /** What a stored status and an attempt say of an invocation. */
-export function readInvocation({
-  id,
-  partitionId,
-  status,
-  attempt,
-  awaits,
-}: Pick<RowChange, "id" | "partitionId" | "status" | "attempt" | "awaits">): InvocationRow {
-  return invocationRow(invocationIdFromBytes(id), decode(statusCodec, status), {
+export function readInvocation(
+  {
+    id,
+    partitionId,
+    attempt,
+    awaits,
+  }: Pick<RowChange, "id" | "partitionId" | "attempt" | "awaits">,
+  status: InvocationStatus,
+): InvocationRow {
+  return invocationRow(invocationIdFromBytes(id), status, {
     partitionId,
     attempt: attempt.length === 0 ? undefined : decode(attemptStatusCodec, attempt),
     // A step of its own is work.

@@ -7,7 +7,14 @@ import {
   invocationIdToBytes,
   type JournalEntry,
 } from "#model";
-import type { NotedState, PartitionTables, WrittenRow } from "#partition-store";
+import {
+  entriesIn,
+  hasEntries,
+  keepsJournal,
+  type NotedState,
+  type PartitionTables,
+  type WrittenRow,
+} from "#partition-store";
 import { statusCodec } from "#records/row-codec";
 import { attemptStatusCodec } from "../attempt-codec.ts";
 import type { PartitionProcessor } from "../processor.ts";
@@ -15,6 +22,7 @@ import { type AttemptChange, type AttemptSource, AttemptWatch } from "./attempt-
 import { findAwaited } from "./awaited.ts";
 import { ChangeWriter } from "./change-buffer.ts";
 import { readAwaited } from "./stored-rows.ts";
+import { encodeToldRow, WHOLE_ROW_BYTES_MAX } from "./told-rows.ts";
 
 export interface RowTellerOptions {
   /** Attempts that are told with the rows of their invocations. */
@@ -26,8 +34,6 @@ export interface RowTellerOptions {
   onAdded(): void;
 }
 
-/** A longer row goes without the result of the invocation, which is not searched. */
-const WHOLE_ROW_BYTES_MAX = 4 * 1024;
 const TABLE_PREFIX_BYTES = 3;
 const EMPTY = new Uint8Array(0);
 
@@ -42,7 +48,8 @@ export class RowTeller {
     this.#watch = new AttemptWatch(options.attempts);
   }
 
-  onWritten({ name, key, value, bytes, before, isNew }: WrittenRow<InvocationStatus>): void {
+  onWritten(row: WrittenRow<InvocationStatus>): void {
+    const { name, key, value, before, isNew } = row;
     // The row that is told here replaces what was told of the attempt.
     if (value?.kind === "invoked") this.#watch.forget(name as InvocationId);
     const partitionId = (key[0] as number) * 256 + (key[1] as number);
@@ -53,9 +60,20 @@ export class RowTeller {
       awaits: this.#awaitedBy(name as InvocationId, partitionId, future),
       id: key.subarray(TABLE_PREFIX_BYTES),
       beforeMs: before?.metadata.createdAtMs ?? 0,
-      status: bytes.length > WHOLE_ROW_BYTES_MAX ? withoutResult(value, bytes) : bytes,
+      status: this.#told(row, partitionId),
       attempt: EMPTY,
     });
+  }
+
+  /** The input comes once, with the first row of an invocation: its journal is in memory then. */
+  #told({ name, value, bytes, before }: WrittenRow<InvocationStatus>, partitionId: number) {
+    if (value === undefined) return bytes;
+    const isShort = bytes.length <= WHOLE_ROW_BYTES_MAX;
+    if (hasEntries(bytes)) return isShort ? bytes : encodeToldRow(value, entriesIn(bytes)[0]);
+    const isFirst = before?.metadata.createdAtMs !== value.metadata.createdAtMs;
+    const hasInput = isFirst && keepsJournal(value);
+    const input = hasInput ? this.#journalOf(name as InvocationId, partitionId)?.[0] : undefined;
+    return isShort && input === undefined ? bytes : encodeToldRow(value, input);
   }
 
   /** Everything that was stored up to this state was told. */
@@ -130,11 +148,6 @@ export class RowTeller {
     const store = this.#options.processor(partitionId)?.store;
     return store?.isJournalLoaded(id) === true ? store.journal(id).entries : undefined;
   }
-}
-
-function withoutResult(value: InvocationStatus | undefined, bytes: Uint8Array): Uint8Array {
-  if (value?.kind !== "completed" || value.result.kind !== "success") return bytes;
-  return encode(statusCodec, { ...value, result: { kind: "success", value: EMPTY } });
 }
 
 /** As times are sent. */

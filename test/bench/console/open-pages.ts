@@ -19,6 +19,8 @@ export const VIEWS: readonly View[] = [
     path: "invocations?show=failed%20service:Shop7%20error:declined",
     answer: ".runs .row",
   },
+  { name: "search for a number", path: "invocations?show=7000042", answer: ".runs .row mark" },
+  { name: "search for what all have", path: "invocations?show=Street", answer: ".runs .row mark" },
   { name: "longest first", path: "invocations?sort=longest", answer: ".runs .row" },
   { name: "Services", path: "services", answer: ".item" },
   { name: "Deployments", path: "deployments", answer: ".item" },

@@ -1,10 +1,17 @@
 /** Fills the store of a node that does not run with invocations, as its partitions would have. */
 import { encode } from "#base/wire-codec";
 import { openRocksDbEngine, WriteBatch } from "#engine";
-import { type DeploymentId, failureOf, type InvocationStatus } from "#model";
+import {
+  COMMAND_TYPES,
+  type DeploymentId,
+  encodeInput,
+  failureOf,
+  type InvocationStatus,
+} from "#model";
+import { encodeEndedRow } from "#partition-store";
 import { equalPartitionOfHalves } from "#partitioning";
-import { statusCodec } from "#records/row-codec";
-import { TABLES, tablePrefix } from "../../../src/partition-store/keys.ts";
+import { journalChunkCodec, statusCodec } from "#records/row-codec";
+import { concat, TABLES, tablePrefix } from "../../../src/partition-store/keys.ts";
 
 /** What is stored, and where. */
 export interface StoredOptions {
@@ -52,13 +59,35 @@ export async function storeInvocations(options: StoredOptions): Promise<void> {
       const key = new Uint8Array(27);
       key.set(tablePrefix(partitionId, TABLES.invocation));
       key.set(id, 3);
-      batch.put(key, encode(statusCodec, statusOf(stored, createdAtMs)));
+      const status = statusOf(stored, createdAtMs);
+      const body = encodeInput([], inputOf(stored));
+      const entries = [{ type: COMMAND_TYPES.input, body, appendedAtMs: createdAtMs }];
+      // Those that took long have their journal in rows of its own.
+      if (status.kind === "completed" && stored % 4 > 0) {
+        batch.put(key, encodeEndedRow(status, entries));
+        continue;
+      }
+      batch.put(key, encode(statusCodec, status));
+      const journal = concat(tablePrefix(partitionId, TABLES.journal), id, new Uint8Array(4));
+      batch.put(journal, encode(journalChunkCodec, { entries }));
     }
     await engine.write(batch);
     onProgress?.(stored);
   }
   await engine.flush();
   await engine.close();
+}
+
+/** An order of some 300 bytes; its number is 7,000,000 more than its place. */
+function inputOf(index: number): Uint8Array {
+  const word = (place: number) => mixed(index * 8 + place).toString(36);
+  const items = [1, 2].map((place) => {
+    return { sku: `item-${mixed(index + place) % 5_000}`, count: place, price: index % 9_000 };
+  });
+  const customer = { name: `${word(1)} ${word(2)}`, email: `${word(3)}@example.com` };
+  const address = { street: `${word(4)} street ${index % 200}`, city: word(5), country: "DE" };
+  const order = { order: 7_000_000 + index, customer, address, items, token: word(6) + word(7) };
+  return Buffer.from(JSON.stringify(order));
 }
 
 /** The same number for the same place, and no pattern. */

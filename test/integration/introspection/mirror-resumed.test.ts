@@ -8,7 +8,7 @@ import { openRocksDbEngine } from "#engine";
 import { idIn } from "#fixtures/partition-cluster";
 import type { Introspection } from "#introspection";
 import { rowsOf } from "./introspection-harness.ts";
-import { MirroredCluster } from "./mirrored-cluster.ts";
+import { idsFound, MirroredCluster } from "./mirrored-cluster.ts";
 
 const ALL = "SELECT * FROM sys_invocation ORDER BY id";
 /** Written into the file: it is seen if the file was used, and never otherwise. */
@@ -105,6 +105,10 @@ async function isFromFile(expected: readonly Record<string, unknown>[]): Promise
     isMarked && row["id"] === MARKED ? { ...row, trace_id: MARK } : row;
   expect(found).toEqual(expected.map(withMark));
   expect(found.length).toBeGreaterThan(60);
+  const sent = expected.filter((row) => ["hold", "echo"].includes(`${row["target_handler_name"]}`));
+  expect(await idsFound(mirrored, "input:p handler:hold,echo")).toEqual(
+    sent.map(({ id }) => id).sort(),
+  );
   return isMarked;
 }
 

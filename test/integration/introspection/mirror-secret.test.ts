@@ -2,9 +2,11 @@
 import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { DuckDBInstance } from "@duckdb/node-api";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { idIn } from "#fixtures/partition-cluster";
 import { rowsOf } from "./introspection-harness.ts";
-import { MirroredCluster } from "./mirrored-cluster.ts";
+import { idsFound, MirroredCluster } from "./mirrored-cluster.ts";
 
 const FAILED = `SELECT DISTINCT completion_failure AS text FROM sys_invocation
   WHERE completion_result = 'failure'`;
@@ -33,6 +35,22 @@ test("the copy of all invocations is in memory, with the errors", async () => {
   const place = join(folder, "memory");
   expect(await textsWith(1_000_000, place)).toContain("killed");
   expect(readdirSync(place)).toEqual([]);
+});
+
+test("no copy has inputs or results, which may be older than the keys", async () => {
+  await life.send(idIn(0, "plain"), "hold", "in plain text");
+  const open = life.open(1, true, join(folder, "open"));
+  expect(await idsFound(open, "contains:plain")).toEqual([idIn(0, "plain")]);
+  await open.close();
+
+  const place = join(folder, "no payloads");
+  const secret = life.open(1, true, place, { memoryRowsMax: 10 });
+  expect(await idsFound(secret, "contains:plain")).toEqual([]);
+  await secret.close();
+  const database = await DuckDBInstance.create(join(place, "invocations-1.db"));
+  const rows = await (await database.connect()).runAndReadAll("SELECT * FROM payload");
+  database.closeSync();
+  expect(rows.getRows()).toEqual([]);
 });
 
 test("a copy that is too large for that is a file without them", async () => {

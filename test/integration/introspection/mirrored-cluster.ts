@@ -2,7 +2,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { InvocationList } from "#console/list-types";
 import { type KeyValueEngine, WriteBatch } from "#engine";
+import { parseFilter } from "#filter-words";
 import { FakeCluster } from "#fixtures/partition-cluster";
 import { bytes, request, target } from "#fixtures/partition-commands";
 import { createIntrospection, type Introspection, type MirrorSource } from "#introspection";
@@ -14,6 +16,19 @@ import { EMPTY_RULES, snapshotOf } from "./schema-fixture.ts";
 
 /** In the keys of rows. */
 const INVOCATION_TABLE = 2;
+
+/** Ids of the invocations that filter words find, in the order of the alphabet. */
+export async function idsFound(introspection: Introspection, words: string): Promise<string[]> {
+  const filter = parseFilter(words);
+  if (!filter.ok) throw new Error(filter.problem);
+  const { terms } = filter;
+  for (;;) {
+    const question = { kind: "list", terms, sort: "newest", after: undefined, limit: 500 } as const;
+    const answer = Buffer.from(await introspection.ask(question));
+    const { indexing, invocations } = JSON.parse(answer.toString()) as InvocationList;
+    if (indexing === null) return invocations.map(({ id }) => id).sort();
+  }
+}
 
 export class MirroredCluster {
   readonly cluster: FakeCluster;
@@ -61,8 +76,8 @@ export class MirroredCluster {
     return opened;
   }
 
-  async send(id: InvocationId, handler: string): Promise<void> {
-    const content = request(id, { target: target({ handler }), payload: bytes("p") });
+  async send(id: InvocationId, handler: string, input = "p"): Promise<void> {
+    const content = request(id, { target: target({ handler }), payload: bytes(input) });
     const asked = {
       kind: "append-invocation",
       request: content,

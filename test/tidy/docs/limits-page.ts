@@ -141,6 +141,16 @@ const ADMIN: readonly Limit[] = [
     ["src/admin/request-body.ts", "REQUEST_BODY_BYTES_MAX"],
     "PAYLOAD_TOO_LARGE",
   ],
+  [
+    "what a search looks at, of each input and result",
+    ["src/partition/feed/told-rows.ts", "SEARCHED_BYTES_MAX"],
+    "the rest is not found",
+  ],
+  [
+    "business fields of a service",
+    ["src/model/about-fields.ts", "ABOUT_FIELDS_MAX"],
+    "the others are not shown",
+  ],
   ["memory of all queries", "admin.query-engine.memory-size", "QUERY_FAILED"],
   [
     "words and values in a SQL statement",

@@ -5,7 +5,7 @@ import { command, invoke, local, PIN, workflowTarget } from "#fixtures/partition
 import type { InvokerStatus } from "#invoker";
 import { AWAITED } from "../../../src/partition/feed/awaited.ts";
 import { type RowChange, readChanges } from "../../../src/partition/feed/change-buffer.ts";
-import { readInvocation } from "../../../src/partition/feed/mirror-source.ts";
+import { readInvocation, readToldRow } from "../../../src/partition/feed/mirror-source.ts";
 import { RowTeller } from "../../../src/partition/feed/row-teller.ts";
 
 const WAITING: InvokerStatus = {
@@ -50,5 +50,7 @@ test.each([
   readChanges(teller.writer.take(), (change) => told.push(change));
   expect(partition.store.isJournalLoaded(id)).toBe(limits === ROOMY);
   expect(told).toMatchObject([{ awaits: AWAITED.step | AWAITED.promise }]);
-  expect(told.map(readInvocation)).toMatchObject([{ state: "waiting" }]);
+  expect(
+    told.map((change) => readInvocation(change, readToldRow(change.status).status)),
+  ).toMatchObject([{ state: "waiting" }]);
 });

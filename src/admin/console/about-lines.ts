@@ -1,0 +1,126 @@
+/** What invocations are about, from the partition that has their payloads. */
+import { isJson, splitList, splitObject } from "#base/json-text";
+import { findText, type Pattern } from "#filter-words";
+import {
+  ABOUT_METADATA,
+  type AboutPath,
+  decodeInput,
+  type InvocationId,
+  invocationIdFromBytes,
+  invocationIdToBytes,
+  parseAboutFields,
+  searchedText,
+} from "#model";
+import type { InspectedPartition } from "#partition";
+import type { SchemaSnapshot } from "#schema";
+import type { Moment } from "./invocation-view.ts";
+import type { About, AboutField } from "./list-types.ts";
+
+export interface AboutQuestion {
+  readonly ids: readonly InvocationId[];
+  /** Texts whose place is wanted. */
+  readonly searched: Readonly<Record<"input" | "result", readonly Pattern[]>>;
+}
+
+export type AboutLines = Readonly<Record<InvocationId, About>>;
+
+/** Fields are looked for in inputs up to this size. */
+const PARSED_BYTES_MAX = 256 * 1024;
+/** As far as the index looks, and some more. */
+const TEXT_BYTES = 5 * 1024;
+const PREVIEW_CHARACTERS = 200;
+const VALUE_CHARACTERS = 80;
+const CHARACTERS_BEFORE = 12;
+/** The name of a member, and the short beginning of its value. */
+const MEMBER = /"[\w -]{1,30}"\s*:\s*\[?"?[^"{,]{0,20}$/;
+/** Payloads that one question reads; the other invocations are left for the next one. */
+const READ_BYTES_MAX = 4 * 1024 * 1024;
+const EMPTY = new Uint8Array(0);
+
+export async function readAboutLines(
+  partition: InspectedPartition,
+  { ids, searched }: AboutQuestion,
+  { schema }: Moment,
+): Promise<AboutLines> {
+  const lines: Record<InvocationId, About> = {};
+  const tables = await partition.tables();
+  let readBytes = 0;
+  for await (const { id, status, input: entry } of tables.payloads(ids.map(invocationIdToBytes))) {
+    const input = entry === undefined ? EMPTY : decodeInput(entry.body).payload;
+    const ended = status.kind === "completed" ? status.result : undefined;
+    const result = ended?.kind === "success" ? ended.value : EMPTY;
+    const paths = aboutPathsOf(schema, status.metadata.target);
+    lines[invocationIdFromBytes(id)] = aboutOf({ input, result }, paths, searched);
+    readBytes += input.length + result.length;
+    if (readBytes > READ_BYTES_MAX) break;
+  }
+  return lines;
+}
+
+/** The fields of a handler, then those of its service; an operator's replace the latter. */
+export function aboutPathsOf(
+  schema: SchemaSnapshot,
+  target: { readonly service: string; readonly handler: string },
+): readonly AboutPath[] {
+  const service = schema.latestRevision(target.service)?.service;
+  const handler = service?.handlers.find(({ name }) => name === target.handler);
+  const declared = [handler, service].map(
+    (each) => each?.options.about ?? each?.metadata?.[ABOUT_METADATA] ?? "",
+  );
+  return parseAboutFields(declared.join(",")).fields;
+}
+
+export function aboutOf(
+  payloads: Readonly<Record<"input" | "result", Uint8Array>>,
+  paths: readonly AboutPath[],
+  searched: AboutQuestion["searched"],
+): About {
+  const texts = {
+    input: searchedText(payloads.input.subarray(0, TEXT_BYTES)),
+    result: searchedText(payloads.result.subarray(0, TEXT_BYTES)),
+  };
+  const around = (part: "input" | "result"): About["found"] => {
+    const [start] = findText(texts[part], searched[part])[0] ?? [];
+    if (start === undefined) return null;
+    const before = texts[part].slice(0, start);
+    const from =
+      before.search(MEMBER) >= 0 ? before.search(MEMBER) : Math.max(0, start - CHARACTERS_BEFORE);
+    const text = cut(texts[part].slice(from), PREVIEW_CHARACTERS);
+    return { in: part, text: from > 0 ? `…${text}` : text };
+  };
+  return {
+    about: fieldsOf(payloads.input, paths),
+    input: cut(texts.input, PREVIEW_CHARACTERS) || null,
+    result: cut(texts.result, PREVIEW_CHARACTERS) || null,
+    found: around("input") ?? around("result"),
+  };
+}
+
+/** Numbers stay as they were written; a field that the input lacks is left out. */
+function fieldsOf(input: Uint8Array, paths: readonly AboutPath[]): readonly AboutField[] {
+  if (paths.length === 0 || input.length > PARSED_BYTES_MAX) return [];
+  const json = Buffer.from(input.buffer, input.byteOffset, input.length).toString();
+  if (!isJson(json)) return [];
+  const fields = new Map<string, string>();
+  for (const { name, path } of paths) {
+    const value = path.reduce(stepInto, json.trim());
+    if (value === "" || value === "null" || fields.has(name)) continue;
+    fields.set(name, cut(value.startsWith('"') ? JSON.parse(value) : value, VALUE_CHARACTERS));
+  }
+  return [...fields].map(([name, value]) => ({ name, value }));
+}
+
+/** Empty if there is no such member or item. */
+function stepInto(json: string, step: string | number): string {
+  if (typeof step === "string") return new Map(splitObject(json)).get(step) ?? "";
+  return json.startsWith("[") ? (splitList(json)[step] ?? "") : "";
+}
+
+function cut(text: string, length: number): string {
+  const short = text
+    .slice(0, 2 * length)
+    .replace(/\s+/g, " ")
+    .trim();
+  const isWhole = short.length <= length && text.length <= 2 * length;
+  return (isWhole ? short : `${short.slice(0, length)}…`).toWellFormed();
+}

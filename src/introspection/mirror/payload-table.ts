@@ -1,0 +1,142 @@
+import { sealedKindOf, searchedText } from "#model";
+import type { EngineConnection } from "../engine/engine-connection.ts";
+import { MIRROR } from "./mirror-paths.ts";
+import { RowAppender } from "./row-appender.ts";
+import { addToSignature, SIGNATURE_WORDS } from "./text-signature.ts";
+
+/** The beginnings of inputs and results, for searches; joined by `payload_key`. */
+export const PAYLOAD_TABLE = `${MIRROR}.payload`;
+/** Keys whose rows are removed before the file is written. */
+const DROPPED = `${MIRROR}.dropped`;
+
+const COLUMNS = [
+  { name: "payload_key", form: "uint64", sqlType: "UBIGINT", words: [] },
+  { name: "batch", form: "uint64", sqlType: "UBIGINT", words: [] },
+  { name: "input", form: "text", sqlType: "VARCHAR", words: [] },
+  { name: "result", form: "text", sqlType: "VARCHAR", words: [] },
+  ...Array.from({ length: SIGNATURE_WORDS }, (_, index) => {
+    return { name: `bits_${index}`, form: "uint32", sqlType: "UINTEGER", words: [] } as const;
+  }),
+] as const;
+const FIRST_BITS = COLUMNS.length - SIGNATURE_WORDS;
+export const PAYLOAD_COLUMNS = COLUMNS.map(({ name, sqlType }) => `${name} ${sqlType}`).join(", ");
+/** Texts that wait in memory for the table. */
+const UNFLUSHED_CHARACTERS_MAX = 8 * 1024 * 1024;
+
+/** What a search has to know to go on from an earlier one. */
+export interface PayloadPlace {
+  /** Another one whenever rows may have been added out of order. */
+  readonly edition: symbol;
+  /** All rows of batches up to this one are in the table. */
+  readonly batch: number;
+}
+
+/** Takes the payloads of one batch. */
+export interface PayloadWriter {
+  add(key: bigint, input: Uint8Array | undefined, result: Uint8Array | undefined): void;
+  close(): void;
+}
+
+/**
+ * The key of the payloads of an invocation. A later invocation with the same id has another one,
+ * and so has one whose input is no longer kept: no search finds what is left of the past.
+ */
+export function payloadKey(rowKey: bigint, createdAtMs: number, keepsInput: boolean): bigint {
+  return rowKey ^ BigInt(Math.floor(createdAtMs) * 2 + (keepsInput ? 0 : 1));
+}
+
+/**
+ * Rows are only added, each payload once, however often its invocation changes. They are removed
+ * now and then, many at a time.
+ */
+export class PayloadTable {
+  readonly #connection: EngineConnection;
+  #lastBatch = 0;
+  #hasDropped = false;
+  place: PayloadPlace = { edition: Symbol(), batch: 0 };
+  /** Added since the caller has last set it to 0. */
+  characterCount = 0;
+
+  constructor(connection: EngineConnection) {
+    this.#connection = connection;
+  }
+
+  async create(): Promise<void> {
+    await this.#connection.run(`CREATE TABLE ${PAYLOAD_TABLE} (${PAYLOAD_COLUMNS})`);
+    await this.#connection.run(`CREATE TABLE ${DROPPED} (payload_key UBIGINT)`);
+  }
+
+  async resume(): Promise<void> {
+    const rows = await this.#connection.read(`SELECT max(batch) FROM ${PAYLOAD_TABLE}`);
+    this.#lastBatch = Number(rows[0]?.[0] ?? 0);
+    this.#hasDropped = true;
+    this.publish();
+  }
+
+  /** Lets searches have what was added; once it is committed. */
+  publish(edition = this.place.edition): void {
+    this.place = { edition, batch: this.#lastBatch };
+  }
+
+  /** Begins a batch. */
+  async open(): Promise<PayloadWriter> {
+    const batch = ++this.#lastBatch;
+    const rows = new RowAppender(await this.#connection.appendTo("payload", MIRROR), COLUMNS);
+    const bits = new Uint32Array(SIGNATURE_WORDS);
+    let unflushed = 0;
+    const setText = (column: number, payload: Uint8Array | undefined): number => {
+      if (payload === undefined || sealedKindOf(payload) !== undefined) return 0;
+      const text = searchedText(payload);
+      addToSignature(bits, text);
+      if (text !== "") rows.set(column, text);
+      return text.length;
+    };
+    return {
+      add: (key, input, result) => {
+        bits.fill(0);
+        const length = setText(2, input) + setText(3, result);
+        if (length === 0) return;
+        rows.set(0, key);
+        rows.set(1, batch);
+        for (let at = 0; at < SIGNATURE_WORDS; at++) rows.set(FIRST_BITS + at, bits[at]);
+        rows.endRow();
+        this.characterCount += length;
+        unflushed += length;
+        if (unflushed < UNFLUSHED_CHARACTERS_MAX) return;
+        unflushed = 0;
+        rows.flush();
+      },
+      close: () => rows.close(),
+    };
+  }
+
+  /** Notes keys that no invocation has any more. */
+  async drop(keys: readonly bigint[]): Promise<void> {
+    if (keys.length === 0) return;
+    const appender = await this.#connection.appendTo("dropped", MIRROR);
+    const rows = new RowAppender(appender, COLUMNS.slice(0, 1));
+    for (const key of keys) {
+      rows.set(0, key);
+      rows.endRow();
+    }
+    rows.close();
+    this.#hasDropped = true;
+  }
+
+  /** Removes the rows of dropped keys. */
+  async sweep(): Promise<void> {
+    if (!this.#hasDropped) return;
+    this.#hasDropped = false;
+    await this.#connection.run(
+      `DELETE FROM ${PAYLOAD_TABLE} WHERE payload_key IN (SELECT payload_key FROM ${DROPPED})`,
+    );
+    await this.#connection.run(`DELETE FROM ${DROPPED}`);
+  }
+
+  /** Removes what batches up to one have of the keys that a statement selects. */
+  async removeUpTo(batch: number, keysSql: string): Promise<void> {
+    await this.#connection.run(
+      `DELETE FROM ${PAYLOAD_TABLE} WHERE batch <= ${batch} AND payload_key IN (${keysSql})`,
+    );
+  }
+}

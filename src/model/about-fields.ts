@@ -1,0 +1,46 @@
+/** Which values of an input say what a call is about: `order=$.order.id, amount, items[0].sku`. */
+
+/** A value of the input, and what people call it. */
+export interface AboutPath {
+  readonly name: string;
+  /** Names of members, and places in lists. */
+  readonly path: readonly (string | number)[];
+}
+
+/** Under which services and handlers declare them in their metadata. */
+export const ABOUT_METADATA = "stet.about";
+export const ABOUT_FIELDS_MAX = 8;
+const FIELD = /^(?:([^=]{1,40})=)?\s*(?:\$(?![^.[]))?(.{0,200})$/s;
+const STEP = /(?:^|\.)([^.[\]\s=]+)|\[(\d{1,6})\]|\["([^"]+)"\]/gy;
+
+/** The fields that can be read, and a sentence about the first that cannot. */
+export function parseAboutFields(text: string): {
+  readonly fields: readonly AboutPath[];
+  readonly problem: string | undefined;
+} {
+  const written = text
+    .split(",")
+    .map((each) => each.trim())
+    .filter((each) => each !== "");
+  const read = written.map(readField);
+  const fields = read.filter((field) => field !== undefined).slice(0, ABOUT_FIELDS_MAX);
+  const wrong = written[read.indexOf(undefined)];
+  const problem =
+    wrong !== undefined
+      ? `"${wrong}" is no field: write it like amount, order=$.order.id or item=items[0].sku`
+      : written.length > ABOUT_FIELDS_MAX
+        ? `at most ${ABOUT_FIELDS_MAX} fields can be named`
+        : undefined;
+  return { fields, problem };
+}
+
+function readField(text: string): AboutPath | undefined {
+  const [, label, written] = FIELD.exec(text) ?? [];
+  if (written === undefined) return undefined;
+  const steps = [...written.matchAll(STEP)];
+  if (steps.map(([step]) => step).join("") !== written) return undefined;
+  const path = steps.map(([, member, place, quoted]) => member ?? quoted ?? Number(place));
+  const name = label?.trim() ?? path.findLast((step) => typeof step === "string");
+  // The whole input is `$`, and needs a name.
+  return name && (path.length > 0 || text.endsWith("$")) ? { name, path } : undefined;
+}
