@@ -8,6 +8,7 @@ import { changeFeedCommands } from "./change-feed.ts";
 import { deploymentsCommands } from "./deployments/deployments-commands.ts";
 import { eventsCommands } from "./events/events-commands.ts";
 import { invocationsCommands } from "./invocations/invocations-commands.ts";
+import { tailCommand } from "./invocations/tail-command.ts";
 import { kafkaClusterCommands } from "./kafka-clusters.ts";
 import { loginCommand, logoutCommand } from "./login.ts";
 import { replayCommand } from "./replay-command.ts";
@@ -38,6 +39,7 @@ export function createAdminCommands(): Command[] {
     sqlCommand(),
     searchCommand(),
     viewsCommands(),
+    tailCommand(),
     rulesCommands(),
     vqueuesCommands(),
     kafkaClusterCommands(),

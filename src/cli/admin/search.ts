@@ -1,8 +1,13 @@
 import type { Command } from "commander";
-import { runs, watchedCommand } from "../command.ts";
+import { printWord } from "#filter-words";
+import type { ListedInvocation } from "../../admin/console/list-types.ts";
+import { type Run, runs, watchedCommand } from "../command.ts";
 import { parseCount } from "../operator/operator-values.ts";
+import { listPage } from "./invocations/list-page.ts";
+import { printAbout, shorten } from "./invocations/print-about.ts";
+import { withPayloads } from "./invocations/read-payloads.ts";
 import { addressOf, readDeployments, readServices } from "./registry.ts";
-import { literal } from "./sql-text.ts";
+import { isOneOf, literal } from "./sql-text.ts";
 
 interface Found {
   readonly kind: string;
@@ -11,15 +16,21 @@ interface Found {
 }
 
 const COLUMNS = ["id", "target", "idempotency_key", "last_failure", "completion_failure"];
+const PAGE_MAX = 500;
 
 export function searchCommand(): Command {
   const command = watchedCommand("search", "find invocations, services and deployments by a text")
-    .argument("<text>", "part of an id, name, key or error")
-    .option("--limit <count>", "invocations at most", "50");
-  return runs<{ readonly limit: string }>(command, async (run) => {
+    .argument("<text>", "part of an input, result, id, name, key or error")
+    .option("--limit <count>", "invocations at most", "50")
+    .option("--no-payloads", "leave inputs and results out of --json");
+  return runs<{ readonly limit: string; readonly payloads: boolean }>(command, async (run) => {
     const [text = ""] = run.parameters;
     const limit = parseCount(run.options.limit, { min: 1, name: "limit" });
-    const holds = COLUMNS.map((column) => `strpos(${column}, ${literal(text)}) > 0`).join(" OR ");
+    const listed = await searchPayloads(run, text, limit);
+    const holds = [
+      ...COLUMNS.map((column) => `strpos(${column}, ${literal(text)}) > 0`),
+      ...(listed.size === 0 ? [] : [isOneOf("id", [...listed.keys()])]),
+    ].join(" OR ");
     const [services, deployments, invocations] = await Promise.all([
       readServices(run.client),
       readDeployments(run.client),
@@ -41,14 +52,38 @@ export function searchCommand(): Command {
       .map((each): Found => ({ kind: "deployment", id: each.id, what: addressOf(each) }))
       .filter(({ id, what }) => id.includes(text) || what.includes(text));
     const called = invocations.map(({ id, target, status }): Found => {
-      return { kind: "invocation", id, what: `${target}, ${status}` };
+      const { state, about, found: match } = listed.get(id) ?? {};
+      const facts = state && { state, about, match };
+      return { kind: "invocation", id, what: `${target}, ${status}`, ...facts };
     });
-    const found = [...named, ...placed, ...called];
-    run.report({ found }, () =>
-      run.table(
-        ["KIND", "ID", "WHAT"],
-        found.map(({ kind, id, what }) => [kind, id, what]),
-      ),
-    );
+    const found = [...named, ...placed, ...(await withPayloads(run, called))];
+    const cellsOf = ({ kind, id, what }: Found) => {
+      const row = listed.get(id);
+      if (row === undefined) return [kind, id, what];
+      const match = row.found ? `${row.found.in}: ${shorten(row.found.text)}` : (row.error ?? "");
+      return [kind, id, what.replace(/[\w-]+$/, row.state), printAbout(row), match];
+    };
+    const headers = ["KIND", "ID", "WHAT", ...(listed.size === 0 ? [] : ["ABOUT", "FOUND IN"])];
+    run.report({ found }, () => run.table(headers, found.map(cellsOf)));
   });
+}
+
+/** The newest invocations that have the text in input, result, key or error, by their ids. */
+async function searchPayloads(run: Run, text: string, limit: number) {
+  const found = new Map<string, ListedInvocation>();
+  const show = printWord("contains", [text]);
+  for (let after: string | undefined; ; ) {
+    const rest = Math.min(PAGE_MAX, limit - found.size);
+    const page = await listPage(run, { show, about: true, after, limit: rest });
+    for (const row of page.invocations) found.set(row.id, row);
+    after = page.next_page ?? undefined;
+    if (after !== undefined && found.size < limit) continue;
+    if (after !== undefined) run.note(`${page.count} invocations have it: add --limit to see more`);
+    if (page.searches_payloads === false) {
+      run.note(
+        "Inputs and results were not searched: they are encrypted, or the role does not see them",
+      );
+    }
+    return found;
+  }
 }

@@ -120,6 +120,8 @@ stet causes mark 3fa9 "the bank is down until 6" --for 8h
 stet causes mark 3fa9 "declined cards are normal"
 stet causes unmark 3fa9
 stet causes unmark 3fa9 --dry-run
+stet tail Orders/ship
+stet tail failed contains:4711 --json
 stet views save refunds failing handler:refund
 stet views save carts --sql "SELECT * FROM state WHERE service_name = 'Cart'"
 stet views show refunds

@@ -40,6 +40,24 @@ test("the list tells why each invocation is not done", async () => {
   expect(JSON.parse(words)).toMatchObject({ count: 1, invocations: [{ id: scene["failing"] }] });
 });
 
+test("search finds a text in an input, and JSON has that input", async () => {
+  const body = '{"order":12345678901234567890,"item":"Sofa-3-Seater"}';
+  const sent = { method: "POST", headers: { "content-type": "application/json" }, body };
+  const answer = await fetch(`${node.ingress}/Account/eve/hold/send`, sent);
+  const { invocationId: id } = (await answer.json()) as { readonly invocationId: string };
+
+  expect(await stet("search sofa-3")).toMatch(new RegExp(`${id}.*input: …"item":"Sofa-3-Seater"`));
+  for (const words of [
+    "search sofa-3",
+    `inv describe ${id}`,
+    "inv list --key eve",
+    "inv list input:sofa",
+  ]) {
+    expect((await stet(`${words} --json`)).replace(/\s/g, "")).toContain(`"input":${body}`);
+    expect(await stet(`${words} --json --no-payloads`)).not.toContain(`"input":`);
+  }
+});
+
 test("state is changed, and the change can be read", async () => {
   await stet('state patch Account ada -p [{"op":"replace","path":"/sum","value":9}] -y');
 

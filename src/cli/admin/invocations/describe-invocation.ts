@@ -1,13 +1,14 @@
 import type { Command } from "commander";
 import { type Run, runs, watchedCommand } from "../../command.ts";
-import { EXIT_NOT_FOUND, notFound, type OperatorError } from "../../operator/operator-error.ts";
+import { notFound } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
-import { payloadFields, printPayload, readOutcome, resultOf } from "../calls/payloads.ts";
+import { payloadFields, printPayload } from "../calls/payloads.ts";
 import { literal } from "../sql-text.ts";
 import { adviceOn } from "./advice.ts";
 import { conditionOfQuery } from "./invocation-filter.ts";
 import { INVOCATION_COLUMNS, type InvocationRow } from "./invocation-row.ts";
 import { describeStep, JOURNAL_COLUMNS, type JournalRow } from "./journal.ts";
+import { readPayloads, withPayloads } from "./read-payloads.ts";
 import { explainAll, stateOfStatus } from "./reasons.ts";
 
 const SUBJECT = "id of the invocation, or a target such as Order/7 for its newest one";
@@ -24,15 +25,18 @@ export function describeInvocationCommand(): Command {
   const command = watchedCommand("describe", "show an invocation with its last steps")
     .alias("get")
     .argument("<id>", SUBJECT)
-    .option("--payloads", "show its input and its result as well");
-  return runs<{ readonly payloads?: true }>(command, async (run) => {
+    .option("--payloads", "show its input and its result as well; --json has them anyway")
+    .option("--no-payloads", "leave them out of --json");
+  return runs<{ readonly payloads?: boolean }>(command, async (run) => {
     const row = await findInvocation(run);
     const steps = await readJournal(run, row.id, STEPS_SHOWN);
     const { state = stateOfStatus(row.status), reason } =
       (await explainAll([row], run)).get(row.id) ?? {};
-    const payloads = run.options.payloads ? await readPayloads(run, row.id) : [];
+    const payloads = run.options.payloads ? await readPayloads(run.client, row.id) : [];
     const fields = payloads.map(([name, bytes]) => payloadFields(name, bytes));
-    run.report(Object.assign({ ...row, state, reason, journal: steps }, ...fields), () =>
+    const described = Object.assign({ ...row, state, reason, journal: steps }, ...fields);
+    const [json] = run.options.payloads ? [described] : await withPayloads(run, [described]);
+    run.report(json, () =>
       [
         `${row.target} ${VERBS[state] ?? "is"} ${state}. ${reason}`,
         "",
@@ -68,20 +72,6 @@ async function findInvocation({ client, parameters }: Run): Promise<InvocationRo
   );
   if (row !== undefined) return row;
   throw notFound(`There is no invocation ${query}`, undefined, "INVOCATION_NOT_FOUND");
-}
-
-/** Those that it has, and that are still kept. */
-async function readPayloads({ client }: Run, id: string): Promise<[string, Buffer][]> {
-  const orNothing = (error: OperatorError) => {
-    if (error.exitCode !== EXIT_NOT_FOUND) throw error;
-    return Buffer.alloc(0);
-  };
-  const payloads = {
-    // The handler gets its input as the result of its first step.
-    input: await client.fetch(`/stet/invocations/${id}/journal/0/result`).catch(orNothing),
-    result: await readOutcome(client, id).then(resultOf, orNothing),
-  };
-  return Object.entries(payloads).filter(([, bytes]) => bytes.length > 0);
 }
 
 async function readJournal(

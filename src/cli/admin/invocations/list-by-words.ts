@@ -5,6 +5,8 @@ import type { Run } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { joinWords, meaningsOfQuery } from "./invocation-filter.ts";
 import { listPage } from "./list-page.ts";
+import { printTarget } from "./print-about.ts";
+import { withPayloads } from "./read-payloads.ts";
 
 export interface ListOptions {
   readonly service?: readonly string[];
@@ -19,6 +21,7 @@ export interface ListOptions {
   readonly zombie?: true;
   readonly oldestFirst?: true;
   readonly limit: string;
+  readonly payloads?: boolean;
 }
 
 const PAGE_MAX = 500;
@@ -44,12 +47,13 @@ export async function listByWords(run: Run<ListOptions>, limit: number): Promise
     if (invocations.length > 0) break;
   }
   const { count = 0, next_page = null } = page ?? {};
-  run.report({ invocations, count, has_more: next_page !== null }, () =>
+  const listed = await withPayloads(run, invocations);
+  run.report({ invocations: listed, count, has_more: next_page !== null }, () =>
     run.table(
       ["ID", "TARGET", "STATUS", "CREATED", "WHY"],
       invocations.map((each) => [
         each.id,
-        [each.service, each.key, each.handler].filter((part) => part !== null).join("/"),
+        printTarget(each),
         each.state,
         run.times.at(each.created_at),
         each.sentence,

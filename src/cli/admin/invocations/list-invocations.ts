@@ -7,6 +7,7 @@ import { isOneOf, whereAll } from "../sql-text.ts";
 import { adviceOn } from "./advice.ts";
 import { INVOCATION_COLUMNS, type InvocationRow } from "./invocation-row.ts";
 import { type ListOptions, listByWords, NONE_UNDER_WAY } from "./list-by-words.ts";
+import { withPayloads } from "./read-payloads.ts";
 import { explainAll } from "./reasons.ts";
 
 /** Statuses of SQL; all other words are those of filters. */
@@ -37,7 +38,8 @@ export function listInvocationsCommand(): Command {
     .option("--virtual-objects-only", "of virtual objects")
     .option("--zombie", "whose deployment is no longer registered")
     .option("--oldest-first", "the oldest first instead of the newest")
-    .option("--limit <count>", "so many at most", "100");
+    .option("--limit <count>", "so many at most", "100")
+    .option("--no-payloads", "leave inputs and results out of --json");
   return runs<ListOptions>(command, listInvocations);
 }
 
@@ -59,7 +61,8 @@ async function listInvocations(run: Run<ListOptions>): Promise<0> {
   );
   const rows = found.slice(0, limit);
   const explained = await explainAll(rows, run);
-  const invocations = rows.map((row) => ({ ...row, ...explained.get(row.id) }));
+  const listed = rows.map((row) => ({ ...row, ...explained.get(row.id) }));
+  const invocations = await withPayloads(run, listed);
   run.report({ invocations, has_more: found.length > limit }, () =>
     run.table(
       ["ID", "TARGET", "STATUS", "CREATED", "WHY"],

@@ -1,0 +1,21 @@
+import type { ListedInvocation } from "../../../admin/console/list-types.ts";
+
+const CHARACTERS_MAX = 80;
+
+export function printTarget({ service, key, handler }: ListedInvocation): string {
+  return [service, key, handler].filter((part) => part !== null).join("/");
+}
+
+/** `order=4711 amount=12.50`, or how the input begins. */
+export function printAbout({ about = [], input }: ListedInvocation): string {
+  return shorten(about.map(({ name, value }) => `${name}=${value}`).join(" ") || (input ?? ""));
+}
+
+export function shorten(text: string): string {
+  return text.length > CHARACTERS_MAX ? `${text.slice(0, CHARACTERS_MAX).toWellFormed()}…` : text;
+}
+
+/** Without the beginnings of payloads: in the JSON of commands, these names have whole ones. */
+export function withoutPreviews({ input, result, found, ...row }: ListedInvocation) {
+  return row;
+}

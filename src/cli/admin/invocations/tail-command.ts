@@ -1,0 +1,167 @@
+/** `stet tail`: a line for each invocation that arrives or changes its state. */
+import type { Command } from "commander";
+import { printJson } from "#base/json-text";
+import { parseFilter } from "#filter-words";
+import type { ListedInvocation } from "../../../admin/console/list-types.ts";
+import { adminCommand, type Run, runs } from "../../command.ts";
+import { type OperatorError, usageError } from "../../operator/operator-error.ts";
+import { parseCount } from "../../operator/operator-values.ts";
+import { joinWords, meaningsOfQuery } from "./invocation-filter.ts";
+import { listPage } from "./list-page.ts";
+import { printAbout, printTarget, shorten, withoutPreviews } from "./print-about.ts";
+import { withPayloads } from "./read-payloads.ts";
+
+interface TailOptions {
+  readonly lines: string;
+  readonly payloads: boolean;
+}
+
+const LOOK_MS = 500;
+const FIRST_PAGE = 50;
+const PAGE = 500;
+/** Changes that one look prints; nobody reads more. */
+const LOOK_ROWS_MAX = 2_000;
+/** Partitions are not of one moment: a change may come after a later one. */
+const LATE_MS = 2_000;
+const PRINTED_MAX = 20_000;
+/** Exit codes of a node that cannot be reached, or cannot answer now. */
+const TEMPORARY: ReadonlySet<number> = new Set([5, 8]);
+const STATE_WIDTH = "succeeded".length;
+
+export function tailCommand(): Command {
+  const command = adminCommand("tail", "print invocations as they arrive, fail and end")
+    .argument("[filter...]", "a target such as Orders/ship, or words such as failed contains:4711")
+    .option("-n, --lines <count>", "begin with so many of the latest, up to 500", "10")
+    .option("--no-payloads", "leave inputs and results out of --json");
+  return runs<TailOptions>(command, async (run) => {
+    const lines = Math.min(PAGE, parseCount(run.options.lines, { min: 0, name: "lines" }));
+    const tail = new Tail(run, await filterOf(run));
+    await tail.begin(lines);
+    run.note("Waiting for invocations; Ctrl-C ends");
+    const interruption = run.environment.awaitInterrupt();
+    const pause = () => Promise.race([interruption.happened, run.environment.pause(LOOK_MS)]);
+    try {
+      while ((await pause()) !== "interrupted") await tail.look();
+    } finally {
+      interruption.forget();
+    }
+    return 0;
+  });
+}
+
+/** A first word that names a registered service is a target. */
+async function filterOf({ client, parameters }: Run): Promise<string> {
+  const [first = "", ...rest] = parameters;
+  const [name = ""] = first.split("/");
+  const service = /^[\w.]+$/.test(name)
+    ? await client.find<{ readonly ty: string }>(`/services/${name}`)
+    : undefined;
+  const isKey = service?.ty !== "Service" && first.split("/").length === 2;
+  const target = service && meaningsOfQuery(first)[isKey ? 1 : 0];
+  const filter = target === undefined ? joinWords(parameters) : `${target} ${joinWords(rest)}`;
+  const parsed = parseFilter(filter);
+  if (!parsed.ok) throw usageError(parsed.problem);
+  return filter.trim();
+}
+
+class Tail {
+  readonly #run: Run<TailOptions>;
+  readonly #filter: string;
+  /** What was last printed of each; the oldest first. */
+  readonly #printed = new Map<string, string>();
+  /** Of the latest change that was seen. */
+  #seenMs = 0;
+  /** Changes up to here were before the command began. */
+  #beganMs = 0;
+  #isCutOff = false;
+
+  constructor(run: Run<TailOptions>, filter: string) {
+    this.#run = run;
+    this.#filter = filter;
+  }
+
+  async begin(lines: number): Promise<void> {
+    const { invocations } = await this.#page(Math.max(1, lines));
+    this.#seenMs = Math.max(0, ...invocations.map(({ modified_at }) => Date.parse(modified_at)));
+    this.#beganMs = this.#seenMs;
+    await this.#print(this.#takeNews(invocations.toReversed()).slice(lines === 0 ? 1 : 0));
+    this.#takeNews(await this.#failing());
+  }
+
+  async look(): Promise<void> {
+    try {
+      const changed = await this.#changed();
+      await this.#print(this.#takeNews([...changed.toReversed(), ...(await this.#failing())]));
+      this.#isCutOff = false;
+    } catch (error) {
+      const { exitCode, message } = error as OperatorError;
+      if (!TEMPORARY.has(exitCode)) throw error;
+      if (!this.#isCutOff) this.#run.note(`${message}. Trying again`);
+      this.#isCutOff = true;
+    }
+  }
+
+  /** The latest first. */
+  async #changed(): Promise<readonly ListedInvocation[]> {
+    const fromMs = Math.max(this.#beganMs + 1, this.#seenMs - LATE_MS);
+    const rows: ListedInvocation[] = [];
+    for (let after: string | undefined; ; ) {
+      const page = await this.#page(after === undefined ? FIRST_PAGE : PAGE, after);
+      const recent = page.invocations.filter((row) => Date.parse(row.modified_at) >= fromMs);
+      rows.push(...recent);
+      if (page.next_page === null || recent.length < page.invocations.length) break;
+      after = page.next_page;
+      if (rows.length < LOOK_ROWS_MAX) continue;
+      const isBehind = Date.parse(rows.at(-1)?.modified_at ?? "") > this.#seenMs;
+      if (isBehind) this.#run.note("Some were skipped, since so many change: add filter words");
+      break;
+    }
+    this.#seenMs = Math.max(this.#seenMs, ...rows.map((row) => Date.parse(row.modified_at)));
+    return rows;
+  }
+
+  /** A failed attempt changes nothing that is stored, and so no time. */
+  async #failing(): Promise<readonly ListedInvocation[]> {
+    const query = { show: `${this.#filter} failing`, sort: "changed", about: true, limit: PAGE };
+    return (await listPage(this.#run, query)).invocations.toReversed();
+  }
+
+  #page(limit: number, after?: string) {
+    return listPage(this.#run, { show: this.#filter, sort: "changed", about: true, limit, after });
+  }
+
+  #takeNews(rows: readonly ListedInvocation[]): readonly ListedInvocation[] {
+    const news = rows.filter(({ id, created_at, state }) => {
+      const name = `${id} ${created_at}`;
+      const isNew = this.#printed.get(name) !== state;
+      this.#printed.delete(name);
+      this.#printed.set(name, state);
+      return isNew;
+    });
+    for (const name of this.#printed.keys()) {
+      if (this.#printed.size <= PRINTED_MAX) break;
+      this.#printed.delete(name);
+    }
+    return news;
+  }
+
+  async #print(rows: readonly ListedInvocation[]): Promise<void> {
+    const { options, terminal } = this.#run;
+    const lines =
+      options.json === true
+        ? (await withPayloads(this.#run, rows.map(withoutPreviews))).map((row) => printJson(row))
+        : rows.map(lineOf);
+    for (const line of lines) terminal.print(line);
+  }
+}
+
+function lineOf(row: ListedInvocation): string {
+  const { id, state, modified_at, result, sentence } = row;
+  const time = new Date(modified_at).toTimeString().slice(0, 8);
+  const outcome = result ? `→ ${shorten(result)}` : sentence;
+  const cells = [time, state.padEnd(STATE_WIDTH), id, printTarget(row), printAbout(row), outcome];
+  return cells
+    .filter((cell) => cell !== "")
+    .join("  ")
+    .replace(/\s*\n\s*/g, " ");
+}
