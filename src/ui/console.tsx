@@ -25,7 +25,7 @@ import { formatTime } from "./parts/time.tsx";
 
 const PAGES: readonly Page[] = [
   { name: "", title: "Now", view: NowPage },
-  { name: "invocations", title: "Invocations", view: InvocationsPage },
+  { name: "invocations", title: "Runs", view: InvocationsPage },
   { name: "services", title: "Services", view: ServicesPage },
   { name: "objects", title: "Objects", view: ObjectsPage },
   { name: "schedules", title: "Schedules", view: SchedulesPage },

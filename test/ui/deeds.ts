@@ -3,6 +3,7 @@ import { execFile } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import type { Page } from "playwright-core";
+import { LIST_DEEDS } from "./list-pages.ts";
 import { changedSignup, serveShop } from "./sample/services.ts";
 import type { Shop } from "./sample/shop.ts";
 
@@ -26,6 +27,7 @@ const seeing = (isSeen: boolean) => `
   document.dispatchEvent(new Event("visibilitychange"));`;
 
 export const DEEDS: readonly Deed[] = [
+  ...LIST_DEEDS,
   {
     does: "sees why subscriptions are stuck, and pauses and resumes one",
     async run(page, { postgres }, ui) {
@@ -140,13 +142,13 @@ export const DEEDS: readonly Deed[] = [
   {
     does: "finds a run by its id as lists write it",
     async run(page, { runs }, ui) {
-      await page.goto(`${ui}invocations?show=handler:recount`);
+      await page.goto(`${ui}invocations?show=handler:recount&at=${runs.asleep}`);
       const id = (await page.getByTitle(runs.asleep).textContent()) ?? "";
       await page.keyboard.press("/");
       await page.getByLabel("Id, key, service, page or action").fill(id);
       await page.keyboard.press("Enter");
-      await page.waitForURL((url) => url.searchParams.get("show") === id);
-      await says(page, /^1 of/);
+      await page.waitForURL((url) => url.searchParams.get("show") === `contains:${id}`);
+      await says(page, /^1 run contains/);
       await page.getByTitle(runs.asleep).waitFor();
     },
   },

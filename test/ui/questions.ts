@@ -81,7 +81,7 @@ export const QUESTIONS: readonly Question[] = [
   {
     asks: "How do I repair many runs at once without making it worse?",
     press: async (page) => {
-      await find(page, "Invocations");
+      await find(page, "Runs");
       await page.getByRole("grid", { name: "Runs" }).waitFor();
       await page.keyboard.press("s");
       await page.keyboard.type("failing");

@@ -1,4 +1,6 @@
 /** Every page, with what it has to say at once. */
+
+import { listViewsOf } from "./list-pages.ts";
 import { NOW_VIEWS } from "./now.ts";
 import type { Shop } from "./sample/shop.ts";
 
@@ -14,19 +16,21 @@ export interface View {
 
 const encode = encodeURIComponent;
 
-export function viewsOf({ runs }: Shop): readonly View[] {
+export function viewsOf(shop: Shop): readonly View[] {
+  const { runs } = shop;
   return [
     ...NOW_VIEWS,
     { name: "invocations", path: "invocations", says: ["Change these", "Payments/refund"] },
+    ...listViewsOf(shop),
     {
       name: "invocations-some",
       path: "invocations?show=failing%20service:Payments",
-      says: ["4 of", "Change these"],
+      says: ["4 failing runs match", "Change these"],
     },
     {
       name: "change-many",
       path: "invocations?show=failing",
-      says: ["4 of", "4 runs match", "Resume 4"],
+      says: ["4 failing runs", "4 runs match", "Resume 4"],
       keys: [".", "Tab", "Enter"],
     },
     {

@@ -3,8 +3,8 @@ import type { Clock } from "#base/clock";
 import type { InvocationId } from "#model";
 import type { InspectedPartition, Inspector, PartitionInspection } from "#partition";
 import type { SchemaSnapshot } from "#schema";
-import { countTimers, type TimersQuestion } from "./coming-timers.ts";
 import { type AboutQuestion, readAboutLines } from "./about-lines.ts";
+import { countTimers, type TimersQuestion } from "./coming-timers.ts";
 import { describeLines } from "./describe-lines.ts";
 import { type Moment, viewInvocation } from "./invocation-view.ts";
 import {

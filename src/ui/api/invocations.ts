@@ -8,16 +8,24 @@ export interface ListQuery {
   readonly sort?: string | undefined;
   readonly after?: string | undefined;
   readonly limit?: number;
+  /** With business fields, and the beginnings of inputs and results. */
+  readonly about?: true;
 }
 
 const LIMIT = 200;
 
 /** @param known to wait for another one */
 export function listInvocations(
-  { show, sort, after, limit = LIMIT }: ListQuery,
+  { show, sort, after, about, limit = LIMIT }: ListQuery,
   signal?: AbortSignal,
   known?: InvocationList,
 ): Promise<InvocationList> {
-  const query = { show: show || undefined, sort, after, limit: String(limit) };
+  const query = {
+    show: show || undefined,
+    sort,
+    after,
+    about: about && "true",
+    limit: String(limit),
+  };
   return requestLive(["stet", "invocations"], { query, ...(signal ? { signal } : {}) }, known);
 }

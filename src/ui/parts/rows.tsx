@@ -18,6 +18,8 @@ export interface RowsProps<T> {
   /** Pixels; all rows have the same. */
   readonly height: number;
   readonly head?: ComponentChildren;
+  /** Pixels, if its style gives it another height. */
+  readonly headHeight?: number;
   readonly class?: string;
   /** Pixels, if rows may be wider than what can be seen. */
   readonly width?: number;
@@ -33,6 +35,7 @@ export interface RowsProps<T> {
 /** A table of any length: only rows that can be seen exist. */
 export function Rows<T>(props: RowsProps<T>) {
   const { label, rows, height, head, chosen, choose, open, onShown, row } = props;
+  const { headHeight = HEAD } = props;
   const count = rows.length;
   const at = (index: number): T => rows[index] as T;
   const top = useSignal(0);
@@ -59,7 +62,7 @@ export function Rows<T>(props: RowsProps<T>) {
     if (element === null || chosen < 0) return;
     const above = chosen * height;
     if (above < element.scrollTop) element.scrollTop = above;
-    const bottom = above + height + (head === undefined ? 0 : HEAD) - element.clientHeight;
+    const bottom = above + height + (head === undefined ? 0 : headHeight) - element.clientHeight;
     if (bottom > element.scrollTop) element.scrollTop = bottom;
   }, [chosen]);
   const move = (by: number) => () => {
@@ -78,7 +81,7 @@ export function Rows<T>(props: RowsProps<T>) {
       ? []
       : [{ key: "Enter", does: "open the row", run: () => chosen >= 0 && open(at(chosen)) }]),
   ]);
-  const whole = count * height + (head === undefined ? 2 : HEAD + 2);
+  const whole = count * height + (head === undefined ? 2 : headHeight + 2);
   return (
     <div
       ref={box}

@@ -16,8 +16,13 @@ export function addressOfView(name: string): string {
   return location.origin + to(["views", name]);
 }
 
+interface SaveViewProps {
+  /** Parts of the address that are saved otherwise, such as with relative times. */
+  readonly changes?: Readonly<Record<string, string>> | undefined;
+}
+
 /** A button that saves the present address under a name, for everyone. */
-export function SaveView() {
+export function SaveView({ changes }: SaveViewProps) {
   const isOpen = useSignal(false);
   const open = (): void => {
     isOpen.value = true;
@@ -37,14 +42,14 @@ export function SaveView() {
             isOpen.value = false;
           }}
         >
-          <Saving />
+          <Saving changes={changes} />
         </dialog>
       )}
     </>
   );
 }
 
-function Saving() {
+function Saving({ changes }: SaveViewProps) {
   const saved = useSignal<string | undefined>(undefined);
   /** A name that has another view: a second try replaces it. */
   const taken = useSignal<string | undefined>(undefined);
@@ -70,7 +75,11 @@ function Saving() {
   }
   const save = async (text: (name: string) => string): Promise<void> => {
     const name = text("name").trim();
-    const view = { link: presentLink(), description: text("about"), replace: name === taken.value };
+    const view = {
+      link: presentLink(changes),
+      description: text("about"),
+      replace: name === taken.value,
+    };
     await saveView(name, view).catch((error: unknown) => {
       const isTaken = error instanceof Refusal && error.status === CONFLICT;
       if (isTaken && error.message.includes(name)) taken.value = name;
@@ -115,8 +124,8 @@ export function CopyLink({ name, isFirst }: { readonly name: string; readonly is
   );
 }
 
-function presentLink(): string {
+function presentLink(changes: SaveViewProps["changes"]): string {
   const { path, query } = place.peek();
   const kept = [...query].filter(([name]) => !PASSING.includes(name));
-  return to(path, Object.fromEntries(kept)).slice(to([]).length);
+  return to(path, { ...Object.fromEntries(kept), ...changes }).slice(to([]).length);
 }

@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import { fitTarget, visible } from "../model/format.ts";
 import { printTarget } from "../model/read-steps.ts";
 import { isNarrow } from "./screen.ts";
@@ -11,6 +12,8 @@ interface TargetProps {
   };
   /** Characters for which there is room. */
   readonly room?: number;
+  /** Writes the key, such as with what a search has found in it. */
+  readonly write?: (text: string) => ComponentChildren;
 }
 
 /** In the first column of lists. */
@@ -18,7 +21,7 @@ export const ROOM = 34;
 const ROOM_NARROW = 26;
 
 /** What is called; struck through if it was ended from outside. */
-export function Target({ of, room = isNarrow.value ? ROOM_NARROW : ROOM }: TargetProps) {
+export function Target({ of, write, room = isNarrow.value ? ROOM_NARROW : ROOM }: TargetProps) {
   const { service, key, handler } = fitTarget(of, room);
   const isGone = of.state === "cancelled" || of.state === "killed";
   const isShort = service !== of.service || key !== (of.key ?? null) || handler !== of.handler;
@@ -35,7 +38,7 @@ export function Target({ of, room = isNarrow.value ? ROOM_NARROW : ROOM }: Targe
       {key !== null && (
         <>
           <i>/</i>
-          <span class="soft">{key}</span>
+          <span class="soft">{write?.(key) ?? key}</span>
         </>
       )}
       <i>/</i>

@@ -18,6 +18,7 @@ export const couriers = new Map<string, string>();
 
 const payments = restate.service({
   name: "Payments",
+  metadata: { "stet.about": "order=$" },
   handlers: {
     charge: async (context: restate.Context, order: string): Promise<{ receipt: string }> => {
       const receipt = await context.run("call bank", () => outside(18, `r-${order}`));
@@ -36,6 +37,7 @@ const payments = restate.service({
 
 const orders = restate.service({
   name: "Orders",
+  metadata: { "stet.about": "order=id" },
   handlers: {
     ship: async (context: restate.Context, order: { id: string }): Promise<string> => {
       await context.run("pick from shelf", () => outside(35, 3));

@@ -3,14 +3,16 @@ import { useEffect } from "preact/hooks";
 import type { ListedInvocation } from "../../../admin/console/list-types.ts";
 import { useKeys } from "../../frame/keys.ts";
 import { go, place, show, to } from "../../frame/place.ts";
-import { formatAge, formatDuration, oneLine, shortenIds, shortId } from "../../model/format.ts";
+import { formatAge, formatDuration, oneLine, shortenIds } from "../../model/format.ts";
+import { pairsOf } from "../../model/payload-pairs.ts";
 import { Mark } from "../../parts/mark.tsx";
 import { Rows } from "../../parts/rows.tsx";
 import { isNarrow } from "../../parts/screen.ts";
 import { Target } from "../../parts/target.tsx";
 import { formatTime, now } from "../../parts/time.tsx";
+import { About, Marked, Pairs, type Searched } from "./about.tsx";
 
-interface InvocationTableProps {
+interface InvocationTableProps extends Searched {
   readonly rows: readonly ListedInvocation[];
   readonly hasMore: boolean;
   readonly readOn: () => Promise<void>;
@@ -21,11 +23,13 @@ interface InvocationTableProps {
 }
 
 const AHEAD = 50;
+const ROW = 34;
+const ROW_NARROW = 72;
 let isReading = false;
 
-/** A row is one line, and its middle says what is going on. */
+/** A row is one line: whom the run is about, and what is going on. */
 export function InvocationTable(props: InvocationTableProps) {
-  const { rows, hasMore, readOn, picked, isRead } = props;
+  const { rows, hasMore, readOn, picked, isRead, searched } = props;
   const chosen = rows.findIndex(({ id }) => id === place.value.query.get("at"));
   const pick = (): void => {
     const id = rows[chosen]?.id;
@@ -36,14 +40,25 @@ export function InvocationTable(props: InvocationTableProps) {
   };
   useKeys(picked === undefined ? [] : [{ key: "x", does: "choose the row, or not", run: pick }]);
   useEffect(() => {
-    if (isRead !== undefined && chosen > 0) isRead.value = true;
+    if (isRead !== undefined) isRead.value = chosen > 0;
   }, [chosen > 0]);
+  const head = (
+    <>
+      <span class="what">Run</span>
+      <span class="about">About</span>
+      <span class="says">What it does, waits for, or gave</span>
+      <span class="when">Started</span>
+      <span class="took">Took</span>
+    </>
+  );
   return (
     <Rows
       label="Runs"
-      class="runs"
+      class={`runs ${rows.some(({ about }) => about) ? "" : "bare"}`}
       rows={rows}
-      height={isNarrow.value ? 48 : 26}
+      height={isNarrow.value ? ROW_NARROW : ROW}
+      head={isNarrow.value ? undefined : head}
+      headHeight={ROW}
       chosen={chosen}
       choose={({ id }) => show({ at: id })}
       open={({ id }) => go(to(["invocations", id]))}
@@ -55,46 +70,68 @@ export function InvocationTable(props: InvocationTableProps) {
           isReading = false;
         });
       }}
-      row={(row) => <InvocationRow row={row} isPicked={picked?.value.has(row.id) === true} />}
+      row={(row) => (
+        <InvocationRow
+          row={row}
+          searched={searched}
+          isPicked={picked?.value.has(row.id) === true}
+        />
+      )}
     />
   );
 }
 
-const LOUD = new Set(["failing", "failed", "paused"]);
-
-interface InvocationRowProps {
+interface RowProps extends Searched {
   readonly row: ListedInvocation;
-  readonly isPicked: boolean;
 }
 
-function InvocationRow({ row, isPicked }: InvocationRowProps) {
-  const { id, state, sentence, created_at, ended_at, took_ms } = row;
-  const isOver = ended_at !== null;
-  const took =
-    took_ms === null
-      ? ""
-      : isOver
-        ? formatDuration(took_ms)
-        : formatAge(now.value - Date.parse(created_at));
+function InvocationRow({ row, searched, isPicked }: RowProps & { readonly isPicked: boolean }) {
+  const { id, state, created_at } = row;
   return (
     <>
       <span class="what">
-        {isPicked && <b class="picked">✓</b>}
-        <Mark state={state} />{" "}
+        {isPicked ? <b class="picked">✓</b> : <Mark state={state} />}
         <a href={to(["invocations", id])} tabIndex={-1}>
-          <Target of={row} />
+          <Target of={row} write={(text) => <Marked text={text} searched={searched} />} />
         </a>
       </span>
-      <span class={`says users ${LOUD.has(state) ? "" : "soft"}`}>
-        {oneLine(shortenIds(sentence))}
+      <span class="about users">
+        <About of={row} searched={searched} />
       </span>
-      <span class="when number soft" title={created_at}>
+      <span class="says users" data-state={state}>
+        <Says row={row} searched={searched} />
+      </span>
+      <span class="when" title={created_at}>
         {formatTime(created_at)}
       </span>
-      <span class="took number">{took}</span>
-      <span class="id mono soft" title={id}>
-        {shortId(id)}
-      </span>
+      <span class="took">{tookOf(row)}</span>
     </>
   );
+}
+
+/** What every run in such a state says. */
+const EXPLANATION = /\.? It goes on when [^.]*\.|\.$/g;
+
+function Says({ row, searched }: RowProps) {
+  const { state, sentence, step, error, result, found } = row;
+  if (state === "succeeded" && result && result !== "null") {
+    return (
+      <Pairs pairs={pairsOf(found?.in === "result" ? found.text : result)} searched={searched} />
+    );
+  }
+  // What else is wrong, such as a removed deployment, comes first in its sentence.
+  const isError = error !== null && /^(?:Try|Fail)/.test(sentence);
+  const text = oneLine(shortenIds(isError ? error : sentence.replace(EXPLANATION, "")));
+  return (
+    <span class={isError || state === "paused" ? "toned" : "soft"}>
+      {isError && step && <b>{oneLine(step)}: </b>}
+      <Marked text={text} searched={searched} />
+    </span>
+  );
+}
+
+function tookOf({ state, tries, took_ms, created_at, ended_at }: ListedInvocation): string {
+  if (state === "failing" && tries) return `try ${tries}`;
+  if (ended_at !== null) return took_ms === null ? "" : formatDuration(took_ms);
+  return state === "scheduled" ? "" : formatAge(Math.max(0, now.value - Date.parse(created_at)));
 }

@@ -1,215 +1,184 @@
 import { useSignal } from "@preact/signals";
-import { useEffect, useRef } from "preact/hooks";
-import { SORTS, type Sort } from "#filter-words";
+import { useEffect, useMemo } from "preact/hooks";
 import type { InvocationList } from "../../../admin/console/list-types.ts";
 import { flip } from "../../frame/flip.ts";
 import { useKeys } from "../../frame/keys.ts";
-import { go, place, show, to } from "../../frame/place.ts";
+import { place, show, to } from "../../frame/place.ts";
 import { counted, formatCount } from "../../model/format.ts";
+import {
+  asTyped,
+  type ListWord,
+  searchedIn,
+  settleWords,
+  wordsOf,
+} from "../../model/list-words.ts";
+import { SaveView } from "../../parts/save-view.tsx";
+import { isNarrow } from "../../parts/screen.ts";
 import { Problem } from "../../parts/sentence.tsx";
 import { Sparkline } from "../../parts/sparkline.tsx";
 import { Indexing } from "../now/indexing.tsx";
 import { RunPage } from "../run/run-page.tsx";
 import { ChangeMany } from "./change-many.tsx";
+import { FilterField } from "./filter-field.tsx";
 import { InvocationTable } from "./invocation-table.tsx";
+import { ListTitle, Order, StateBar } from "./list-head.tsx";
 import { OperationLine } from "./operation-line.tsx";
+import { RunPreview } from "./run-preview.tsx";
 import { useList } from "./use-list.ts";
-import { WordHelp } from "./word-help.tsx";
+
+/** Fewer make no line. */
+const BARS_MIN = 12;
 
 /** Runs that match the words in the field, or one of them. */
 export function InvocationsPage() {
-  const { path, query } = place.value;
-  const [, id] = path;
-  return id === undefined ? (
-    <InvocationListPage words={query.get("show") ?? ""} sort={query.get("sort") ?? undefined} />
-  ) : (
-    <RunPage id={id} />
-  );
+  const [, id] = place.value.path;
+  return id === undefined ? <InvocationListPage /> : <RunPage id={id} />;
 }
 
-interface InvocationListPageProps {
-  readonly words: string;
-  readonly sort: string | undefined;
+/** The filter of the address, which is rewritten so that it means the same tomorrow. */
+function useFilter(): string {
+  const given = place.value.query.get("show") ?? "";
+  const filter = useMemo(() => settleWords(given, Date.now()), [given]);
+  useEffect(() => {
+    if (filter !== given) show({ show: filter });
+  }, [given]);
+  return filter;
 }
 
-function InvocationListPage({ words, sort }: InvocationListPageProps) {
+function InvocationListPage() {
   const { query } = place.value;
+  const [filter, sort, at] = [useFilter(), query.get("sort") ?? undefined, query.get("at")];
+  const words = useMemo(() => wordsOf(filter), [filter]);
+  const searched = searchedIn(words);
   const picked = useSignal<ReadonlySet<string>>(new Set());
   const isChanging = useSignal(false);
   const isRead = useSignal(false);
-  const list = useList({ words, sort, isRead });
+  const list = useList({ words: filter, sort, isRead });
   const { answer, rows, waiting, problem } = list;
   useEffect(() => {
     picked.value = new Set();
     isChanging.value = false;
-  }, [words]);
+  }, [filter]);
+  // A search is for one run more often than not.
+  useEffect(() => {
+    if (searched.length > 0 && at === null && !isNarrow.value && rows[0]) show({ at: rows[0].id });
+  }, [rows.length > 0]);
+  const ids = [...picked.value];
+  const leave = (): void => {
+    if (!isChanging.value && ids.length === 0) show({ at: undefined });
+    isChanging.value = false;
+    picked.value = new Set();
+  };
   useKeys([
-    {
-      key: ".",
-      does: "change these runs",
-      run: () => flip(isChanging),
-    },
-    {
-      key: "Escape",
-      does: "leave what was begun",
-      run: () => {
-        isChanging.value = false;
-        picked.value = new Set();
-      },
-    },
+    { key: ".", does: "change these runs", run: () => flip(isChanging) },
+    { key: "Escape", does: "close what is open", run: leave },
   ]);
   const operation = query.get("operation");
-  const ids = [...picked.value];
+  const counts = answer?.over_time?.counts ?? [];
   return (
     <>
-      <h1 class="hidden">Invocations</h1>
-      <FilterField words={words} answer={answer} />
+      <div class="list-head">
+        <ListTitle words={words} answer={answer} />
+        <span class="buttons list-actions">
+          {waiting > 0 && (
+            <button type="button" class="main" onClick={list.catchUp}>
+              Show {formatCount(waiting)} new
+            </button>
+          )}
+          {rows.length > 0 && (
+            <button
+              type="button"
+              title="Resume, cancel, restart: ."
+              aria-expanded={isChanging.value}
+              onClick={() => flip(isChanging)}
+            >
+              {ids.length > 0
+                ? `Change the ${counted(ids.length, "chosen run")}…`
+                : "Change these…"}
+            </button>
+          )}
+          {filter !== "" && <SaveView changes={{ show: asTyped(filter) }} />}
+        </span>
+      </div>
+      <FilterField words={words}>
+        {counts.length > BARS_MIN && <Sparkline counts={counts} label="When Stet accepted them" />}
+        <Order sort={sort} />
+      </FilterField>
+      {problem === undefined && <StateBar words={words} answer={answer} />}
       <Indexing indexing={answer?.indexing ?? null} />
       <Problem problem={problem} {...(answer === undefined ? { waitsFor: "runs" } : {})} />
+      {answer?.searches_payloads === false &&
+        words.some(({ term }) => term?.field === "contains") && (
+          <p class="notice">
+            Only ids, keys and errors were searched: inputs and results are encrypted, or your role
+            does not see them.
+          </p>
+        )}
       {operation !== null && <OperationLine key={operation} id={operation} />}
       {isChanging.value && (
         <ChangeMany
-          key={`${words} ${ids.length}`}
-          selection={ids.length > 0 ? { ids } : { show: words || "unfinished" }}
+          key={`${filter} ${ids.length}`}
+          selection={ids.length > 0 ? { ids } : { show: filter || "unfinished" }}
           onClose={() => flip(isChanging)}
         />
       )}
-      {answer?.indexing === null && rows.length === 0 && <Nothing words={words} />}
-      {rows.length > 0 && !isChanging.value && (
-        <p class="soft small above">
-          <button type="button" class="plain" title="." onClick={() => flip(isChanging)}>
-            {ids.length > 0 ? `Change the ${counted(ids.length, "chosen run")}…` : "Change these…"}
-          </button>
-          <Order sort={sort} />
-          {waiting > 0 && (
-            <button type="button" class="plain" onClick={list.catchUp}>
-              {waiting} new
-            </button>
+      {answer !== undefined && (
+        <div class="split fills">
+          {rows.length > 0 ? (
+            <InvocationTable
+              rows={rows}
+              hasMore={list.hasMore}
+              readOn={list.readOn}
+              picked={picked}
+              isRead={isRead}
+              searched={searched}
+            />
+          ) : (
+            answer.indexing === null && <Nothing words={words} answer={answer} />
           )}
-        </p>
-      )}
-      {rows.length > 0 && (
-        <InvocationTable
-          rows={rows}
-          hasMore={list.hasMore}
-          readOn={list.readOn}
-          picked={picked}
-          isRead={isRead}
-        />
+          {at !== null && (
+            <RunPreview
+              id={at}
+              row={rows.find(({ id }) => id === at)}
+              searched={searched}
+              seesPayloads={
+                rows.length === 0
+                  ? answer.searches_payloads === true
+                  : rows.some(({ about }) => about)
+              }
+            />
+          )}
+        </div>
       )}
     </>
   );
 }
 
-const ORDERS: Readonly<Record<Sort, string>> = {
-  newest: "newest first",
-  oldest: "oldest first",
-  changed: "changed last",
-  longest: "longest first",
-  tries: "most attempts",
-};
-
-function Order({ sort }: { readonly sort: string | undefined }) {
-  return (
-    <select
-      class="order"
-      aria-label="Order"
-      value={sort ?? SORTS[0]}
-      onChange={(event) => {
-        const { value } = event.currentTarget;
-        show({ sort: value === SORTS[0] ? undefined : value, at: undefined });
-      }}
-    >
-      {SORTS.map((each) => (
-        <option key={each} value={each}>
-          {ORDERS[each]}
-        </option>
-      ))}
-    </select>
-  );
-}
-
-interface FilterFieldProps {
-  readonly words: string;
-  readonly answer: InvocationList | undefined;
-}
-
-function FilterField({ words, answer }: FilterFieldProps) {
-  const field = useRef<HTMLInputElement>(null);
-  const isHelpful = useSignal(false);
-  useEffect(() => {
-    if (field.current !== null && document.activeElement !== field.current) {
-      field.current.value = words;
-    }
-  }, [words]);
-  useKeys([{ key: "s", does: "write filter words", run: () => field.current?.focus() }]);
-  const counts = answer?.over_time?.counts ?? [];
-  return (
-    <form
-      class="filter"
-      role="search"
-      onSubmit={(event) => {
-        event.preventDefault();
-        show({ show: field.current?.value.trim() }, false);
-        field.current?.blur();
-      }}
-    >
-      <label for="words">Show</label>
-      <input
-        id="words"
-        ref={field}
-        class="mono"
-        type="text"
-        autocomplete="off"
-        spellcheck={false}
-        placeholder="failing service:Payments key:ada error:refused since:1h took:>5s"
-        onFocus={() => {
-          isHelpful.value = true;
-        }}
-        onBlur={() => {
-          isHelpful.value = false;
-        }}
-        onKeyDown={(event) => {
-          if (event.key !== "Escape") return;
-          event.currentTarget.value = words;
-          event.currentTarget.blur();
-        }}
-      />
-      {answer !== undefined && (
-        <span class="soft count" role="status">
-          {formatCount(answer.count)}
-          {answer.count !== answer.total && ` of ${formatCount(answer.total)}`}
-        </span>
-      )}
-      {counts.length > 1 && <Sparkline counts={counts} label="When Stet accepted them" />}
-      {isHelpful.value && (
-        <WordHelp
-          onPick={(word) => {
-            const input = field.current;
-            if (input === null) return;
-            input.value = `${input.value.trim()} ${word}`.trim();
-            input.focus();
-          }}
-        />
-      )}
-    </form>
-  );
-}
-
-function Nothing({ words }: { readonly words: string }) {
-  if (words === "") {
+function Nothing({
+  words,
+  answer,
+}: {
+  readonly words: readonly ListWord[];
+  readonly answer: InvocationList;
+}) {
+  if (answer.total === 0) {
     return (
-      <p class="sentence">
-        Nothing has run here yet. Register a deployment, and call one of its handlers.
+      <p class="sheet empty">
+        Nothing has run here yet. <a href={to([])}>Make a first call</a>
       </p>
     );
   }
   return (
-    <p class="sentence">
-      No run matches.{" "}
-      <button type="button" class="plain" onClick={() => go(to(["invocations"]))}>
-        Show all
-      </button>
-    </p>
+    <div class="sheet empty">
+      <p>
+        No run matches. <a href={to(["invocations"])}>Show all</a>
+      </p>
+      {searchedIn(words).length > 0 && (
+        <p class="small">
+          Stet searches the first 4 KiB of each input and result, for as long as their service keeps
+          them.
+        </p>
+      )}
+    </div>
   );
 }

@@ -17,7 +17,7 @@ export function useList({ words, sort, isRead }: ListOptions) {
   const { state } = useResource(
     `${words}\n${sort}`,
     (signal, known: InvocationList | undefined) =>
-      listInvocations({ show: words, sort }, signal, known),
+      listInvocations({ show: words, sort, about: true }, signal, known),
     livePause,
   );
   const older = useSignal<readonly ListedInvocation[]>([]);
@@ -47,7 +47,7 @@ export function useList({ words, sort, isRead }: ListOptions) {
     hasMore: typeof after === "string",
     readOn: async (): Promise<void> => {
       if (typeof after !== "string") return;
-      const page = await listInvocations({ show: words, sort, after });
+      const page = await listInvocations({ show: words, sort, after, about: true });
       seen.current = new Set([...seen.current, ...page.invocations.map(({ id }) => id)]);
       older.value = [...older.value, ...page.invocations];
       nextPage.value = page.next_page;

@@ -141,7 +141,7 @@ function LastRuns({ words }: { readonly words: string }) {
   const { state } = useResource(
     words,
     (signal, known: InvocationList | undefined) =>
-      listInvocations({ show: words, limit: RUNS_SHOWN }, signal, known),
+      listInvocations({ show: words, limit: RUNS_SHOWN, about: true }, signal, known),
     livePause,
   );
   const rows = state.value.value?.invocations ?? [];

@@ -58,7 +58,7 @@ function Row({ setting, change }: RowProps) {
       <th scope="row">{name.replaceAll("_", " ")}</th>
       <td>
         {isOpen.value ? (
-          <DurationField
+          <ValueField
             name={name}
             value={String(value)}
             save={async (next) => {
@@ -67,7 +67,9 @@ function Row({ setting, change }: RowProps) {
             }}
           />
         ) : (
-          <b>{typeof value === "boolean" ? (value ? "yes" : "no") : value}</b>
+          <b>
+            {typeof value === "boolean" ? (value ? "yes" : "no") : value === "" ? "none" : value}
+          </b>
         )}
       </td>
       <td class="users">
@@ -102,13 +104,14 @@ function deedOf(setting: string, value: boolean) {
     : { name: "Show to clients", warning: "Every client of the ingress can call it." };
 }
 
-interface DurationFieldProps {
+interface ValueFieldProps {
   readonly name: string;
   readonly value: string;
   readonly save: (value: string) => Promise<void>;
 }
 
-function DurationField({ name, value, save }: DurationFieldProps) {
+function ValueField({ name, value, save }: ValueFieldProps) {
+  const example = name === "about" ? "order=$.order.id, amount" : "2h or 30 days";
   return (
     <Form
       action="Save"
@@ -123,7 +126,8 @@ function DurationField({ name, value, save }: DurationFieldProps) {
     >
       <input
         name="value"
-        aria-label={`New ${name.replaceAll("_", " ")}, such as 2h or 30 days`}
+        aria-label={`New ${name.replaceAll("_", " ")}, such as ${example}`}
+        placeholder={example}
         defaultValue={value}
         autocomplete="off"
         ref={(field) => field?.focus()}

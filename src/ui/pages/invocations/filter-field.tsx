@@ -1,0 +1,119 @@
+import { useSignal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
+import { useRef } from "preact/hooks";
+import { useKeys } from "../../frame/keys.ts";
+import { show } from "../../frame/place.ts";
+import { oneLine } from "../../model/format.ts";
+import { asTyped, type ListWord, settleWords } from "../../model/list-words.ts";
+import { formatTime } from "../../parts/time.tsx";
+import { WordHelp } from "./word-help.tsx";
+
+/** Shows the runs that these words find. */
+export function showWords(words: string): void {
+  show({ show: settleWords(words, Date.now()), at: undefined }, false);
+}
+
+interface FilterFieldProps {
+  readonly words: readonly ListWord[];
+  /** At its right end. */
+  readonly children: ComponentChildren;
+}
+
+/** The words of the list as chips, and a field for more. */
+export function FilterField({ words, children }: FilterFieldProps) {
+  const field = useRef<HTMLInputElement>(null);
+  const typed = useSignal("");
+  const isOpen = useSignal(false);
+  /** The chip whose text is in the field. */
+  const edited = useSignal<string | undefined>(undefined);
+  const kept = words.filter(({ text }) => text !== edited.value);
+  const without = (word?: ListWord) =>
+    kept.flatMap((each) => (each === word ? [] : each.text)).join(" ");
+  const write = (text: string, chip?: string): void => {
+    typed.value = text;
+    edited.value = chip;
+    field.current?.focus();
+  };
+  const edit = (word: ListWord | undefined) => word && write(asTyped(word.text), word.text);
+  const leave = (): void => {
+    write("");
+    field.current?.blur();
+  };
+  useKeys([{ key: "s", does: "search, or add a filter word", run: () => field.current?.focus() }]);
+  return (
+    <form
+      class="sheet ask"
+      role="search"
+      onSubmit={(event) => {
+        event.preventDefault();
+        showWords(`${without()} ${typed.value}`);
+        leave();
+      }}
+    >
+      {kept.map((word) => (
+        <span class="word" key={word.text} data-state={word.term ? undefined : "failed"}>
+          <button type="button" title={`Change ${word.text}`} onClick={() => edit(word)}>
+            <Word {...word} />
+          </button>
+          <button
+            type="button"
+            aria-label={`Remove ${word.text}`}
+            onClick={() => showWords(without(word))}
+          >
+            ×
+          </button>
+        </span>
+      ))}
+      <input
+        id="words"
+        ref={field}
+        type="text"
+        aria-label="Search runs"
+        autocomplete="off"
+        spellcheck={false}
+        placeholder={
+          kept.length > 0
+            ? "and …"
+            : "Search by order number, name, key or error, or filter: failing since:1h"
+        }
+        value={typed.value}
+        onInput={(event) => {
+          typed.value = event.currentTarget.value;
+        }}
+        onFocus={() => {
+          isOpen.value = true;
+        }}
+        onBlur={() => {
+          isOpen.value = false;
+        }}
+        onKeyDown={(event) => {
+          if (event.key === "Escape") leave();
+          if (event.key !== "Backspace" || typed.value !== "" || edited.value !== undefined) return;
+          event.preventDefault();
+          edit(kept.at(-1));
+        }}
+      />
+      {children}
+      {isOpen.value && (
+        <WordHelp
+          typed={typed.value}
+          onPick={(word) => write(typed.value.replace(/\S*$/, word), edited.value)}
+        />
+      )}
+    </form>
+  );
+}
+
+/** `since 15:07:36`, `not service Payments` */
+function Word({ text, term }: ListWord) {
+  const [, not, name, value = ""] = /^(-?)(?:([a-z]+):)?(.*)$/is.exec(text) ?? [];
+  const time = term && "moment" in term && "time" in term.moment && term.moment.time;
+  // Times without a zone are in UTC.
+  const shown = time ? formatTime(time.replace(/(T.*\d)$/, "$1Z")) : oneLine(value, 60);
+  return (
+    <>
+      {not && "not "}
+      {name} <b class="users">{shown}</b>
+    </>
+  );
+}
