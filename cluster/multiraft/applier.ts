@@ -15,6 +15,8 @@ export interface ApplierHost {
   onPause(): void;
   /** Runs a step after a wait; nothing happens when the replica has stopped meanwhile. */
   resume(run: () => void): void;
+  /** Runs a step after the input and output that are waiting. */
+  defer(run: () => void): void;
   fail(error: unknown): void;
   nowMs(): number;
   /** Entries were applied at once: those were committed, and that began, at these times. */
@@ -29,6 +31,20 @@ export interface RestoreWork {
   finish(): void;
 }
 
+/** Entries that are applied together. */
+interface Slice {
+  readonly entries: readonly Entry[];
+  readonly bytes: number;
+  /** Set for the last slice of a message. */
+  readonly ends: Message | undefined;
+  readonly committedMs: number;
+}
+
+/**
+ * After this many bytes of entries, applying gives way to the rest of the node. They hold about 400
+ * calls; a backlog that is applied in one go would keep the node from answering pings.
+ */
+const SLICE_BYTES = 128 * 1024;
 /** Portions of entries in one tick from which a follower gathers them. */
 const BUSY_PORTIONS = 3;
 /** Portions that wait at most. */
@@ -45,9 +61,9 @@ export class Applier {
   appliedIndex: number;
   readonly #machine: StateMachine;
   readonly #host: ApplierHost;
-  #queue: Message[] = [];
-  /** When each of them was queued. */
-  #queuedMs: number[] = [];
+  readonly #queue: Slice[] = [];
+  /** Applied since applying last gave way. */
+  #bytesInOneGo = 0;
   #restore: RestoreWork | undefined;
   #running: Promise<void> | undefined;
   #isStopped = false;
@@ -82,8 +98,16 @@ export class Applier {
 
   /** Queues committed entries; `run` starts them. */
   push(message: Message): void {
-    this.#queue.push(message);
-    this.#queuedMs.push(this.#host.nowMs());
+    const { entries } = message;
+    const committedMs = this.#host.nowMs();
+    for (let from = 0, to = 0; from < entries.length; from = to) {
+      let bytes = 0;
+      while (to < entries.length && bytes < SLICE_BYTES)
+        bytes += (entries[to++] as Entry).data.length;
+      const ends = to === entries.length ? message : undefined;
+      const slice = ends !== undefined && from === 0 ? entries : entries.slice(from, to);
+      this.#queue.push({ entries: slice, bytes, ends, committedMs });
+    }
     this.#portions++;
     this.#hasChange ||= message.entries.some(({ type }) => isConfChange(type));
   }
@@ -125,10 +149,14 @@ export class Applier {
           this.#restore = undefined;
           work.finish();
         });
+      } else if (this.#queue.length === 0) {
+        break;
+      } else if (this.#bytesInOneGo >= SLICE_BYTES) {
+        this.#wait(new Promise((resolve) => this.#host.defer(resolve)), () => {
+          this.#bytesInOneGo = 0;
+        });
       } else {
-        const message = this.#queue.shift();
-        if (message === undefined) break;
-        this.#apply(message, this.#queuedMs.shift() ?? 0);
+        this.#apply(this.#queue.shift() as Slice);
       }
     }
     this.#host.onPause();
@@ -146,16 +174,16 @@ export class Applier {
     this.#running = undefined;
   }
 
-  #apply(message: Message, committedMs: number): void {
-    const { entries } = message;
+  #apply({ entries, bytes, ends, committedMs }: Slice): void {
     const last = assertPresent(entries.at(-1), "there are entries to apply").index;
     if (last <= this.appliedIndex) {
-      this.#host.finishApply(message);
+      this.#finish(ends, this.appliedIndex);
       return;
     }
+    this.#bytesInOneGo += bytes;
     const kind = kindOf(entries);
     if (kind === "changes") {
-      this.#wait(this.#applyChanges(entries), () => this.#finish(message, last));
+      this.#wait(this.#applyChanges(entries), () => this.#finish(ends, last));
       return;
     }
     const isPlain = kind === "proposals" && this.#parts.firstIndex === undefined;
@@ -164,15 +192,15 @@ export class Applier {
     const result = this.#hand(proposals, last);
     if (result === undefined) {
       this.#host.onApplied(proposals.length, committedMs, startMs);
-      this.#finish(message, last);
+      this.#finish(ends, last);
       return;
     }
-    this.#wait(result, () => this.#finish(message, last));
+    this.#wait(result, () => this.#finish(ends, last));
   }
 
-  #finish(message: Message, last: number): void {
+  #finish(message: Message | undefined, last: number): void {
     this.appliedIndex = last;
-    this.#host.finishApply(message);
+    if (message !== undefined) this.#host.finishApply(message);
   }
 
   /** Entries with membership changes among them: rare, so each change may wait for the disk. */

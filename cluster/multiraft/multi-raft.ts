@@ -301,6 +301,10 @@ export class MultiRaft implements ReplicaHost {
     return this.#options.scheduler.after(delayMs, run);
   }
 
+  defer(run: () => void): void {
+    this.#options.defer(run);
+  }
+
   isAlive(nodeId: number): boolean {
     return this.#options.peers?.isAlive(nodeId) === true;
   }

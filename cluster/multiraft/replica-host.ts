@@ -45,6 +45,8 @@ export interface ReplicaHost {
   sendSnapshot(replica: Replica, message: Message): void;
   /** Runs a function once after some milliseconds. */
   after(delayMs: number, run: () => void): ScheduledCall;
+  /** Runs a function after the input and output that are waiting. */
+  defer(run: () => void): void;
   nodeOf(group: number, replicaId: number): number | undefined;
   replicaOn(group: number, nodeId: number): number | undefined;
   /** True if a node answers; always false where nodes are not watched. */

@@ -409,12 +409,12 @@ export class Replica implements PartitionLog {
       findWhole: (index) => this.#proposals.takeWhole(index),
       finishApply: (message) => this.#finishApply(message),
       onPause: () => this.#announce(),
-      resume: (run) => {
+      resume: (run) =>
         this.#guard(() => {
           run();
           this.#host.schedule(this);
-        });
-      },
+        }),
+      defer: (run) => this.#host.defer(run),
       fail: (error) => this.#fail(error),
       nowMs: () => this.#host.nowMs(),
       onApplied: (count, committedMs, startMs) =>

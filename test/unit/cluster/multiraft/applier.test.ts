@@ -6,7 +6,9 @@ import { Applier } from "../../../../cluster/multiraft/applier.ts";
 class Fixture {
   /** Last index of each batch that the state machine got. */
   readonly batches: number[] = [];
+  readonly finished: Message[] = [];
   readonly applier: Applier;
+  readonly #deferred: (() => void)[] = [];
   #index = 0;
 
   constructor() {
@@ -20,9 +22,10 @@ class Fixture {
     this.applier = new Applier(machine, {
       findWhole: () => undefined,
       applyChange: async () => {},
-      finishApply: () => {},
+      finishApply: (message) => void this.finished.push(message),
       onPause: () => {},
       resume: (run) => run(),
+      defer: (run) => void this.#deferred.push(run),
       fail: (error) => {
         throw error;
       },
@@ -35,6 +38,12 @@ class Fixture {
   take(mayWait: boolean, type: Entry["type"] = "normal"): void {
     this.applier.push(portion(++this.#index, type));
     this.applier.proceed(mayWait);
+  }
+
+  /** Lets the event loop turn once. */
+  async turn(): Promise<void> {
+    for (const run of this.#deferred.splice(0)) run();
+    await new Promise((resolve) => setImmediate(resolve));
   }
 
   /** Three portions in one tick make it busy. */
@@ -50,7 +59,42 @@ function portion(index: number, type: Entry["type"]): Message {
   return message;
 }
 
+/** A portion of entries of 64 KiB each. */
+function backlog(...indexes: number[]): Message {
+  const message = createMessage("storage-apply", APPLY_THREAD);
+  const data = new Uint8Array(64 * 1024);
+  message.entries = indexes.map((index) => ({ term: 1, index, type: "normal", data }));
+  return message;
+}
+
 describe("Applier", () => {
+  test.each([
+    ["one portion", [[1, 2, 3, 4, 5]], [[2], [2, 4], [2, 4, 5]]],
+    [
+      "many portions",
+      [[1], [2], [3], [4], [5]],
+      [
+        [1, 2],
+        [1, 2, 3, 4],
+        [1, 2, 3, 4, 5],
+      ],
+    ],
+  ])("a backlog in %s is applied over several turns", async (_, indexes, byTurn) => {
+    const fixture = new Fixture();
+    const portions = indexes.map((each) => backlog(...each));
+    for (const each of portions) fixture.applier.push(each);
+
+    fixture.applier.run();
+
+    for (const batches of byTurn) {
+      expect(fixture.batches).toEqual(batches);
+      const last = batches.at(-1) ?? 0;
+      const whole = portions.filter(({ entries }) => entries.every(({ index }) => index <= last));
+      expect(fixture.finished).toEqual(whole);
+      await fixture.turn();
+    }
+  });
+
   test("few portions are applied as they come", () => {
     const fixture = new Fixture();
 

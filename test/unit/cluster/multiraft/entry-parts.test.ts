@@ -30,6 +30,7 @@ function start(findWhole: (index: number) => Uint8Array | undefined = () => unde
     finishApply: () => {},
     onPause: () => {},
     resume: (run) => run(),
+    defer: (run) => run(),
     fail: (error) => {
       throw error;
     },
