@@ -11,6 +11,11 @@ import type { StoredSubscription } from "./subscription-registry.ts";
 /** One record of the log does a bounded amount of work; a larger call goes alone. */
 const BATCH_CALLS_MAX = 256;
 const BATCH_BYTES_MAX = 256 * 1024;
+/**
+ * Streams with a backlog take turns, however many there are: the logs have to find time for
+ * handlers and other callers as well. A delivery of few records does not wait.
+ */
+const FEW_RECORDS = 64;
 const RETRY_FIRST_MS = 20;
 const RETRY_LONGEST_MS = 1_000;
 /** How long a try may go on after a stop: only once it ends can the source commit its records. */
@@ -51,6 +56,7 @@ export class Feeder {
   readonly #reader: RecordReader;
   readonly #link: ProducerLink;
   readonly #cutOff = new AbortController();
+  #lastTurn: Promise<unknown> = Promise.resolve();
 
   constructor(subscription: StoredSubscription, options: FeederOptions) {
     this.#subscription = subscription;
@@ -65,24 +71,12 @@ export class Feeder {
   /** See `Intake`. */
   deliver(stream: string, records: readonly StreamRecord[]): Promise<Poison | undefined> {
     const durable = new Set<number>();
-    return this.#persist(stream, async () => {
-      let { lanes, poison } = this.#sort(records, durable);
-      if (poison !== undefined && UNREGISTERED.has(poison.code)) {
-        await this.#options.refreshSchema();
-        ({ lanes, poison } = this.#sort(records, durable));
-      }
-      const sent = [...lanes].map(async ([partitionId, { batches }]) => {
-        for (const calls of batches) {
-          this.#cutOff.signal.throwIfAborted();
-          const { takenCount } = await this.#link.send(partitionId, { stream, calls });
-          for (const { offset } of calls) durable.add(offset);
-          this.#options.onTaken(nameOfStream(stream), takenCount);
-        }
-      });
-      // All lanes come to rest before the next try.
-      await Promise.allSettled(sent);
-      await Promise.all(sent);
-      return poison;
+    const handOver = () => this.#handOver(stream, records, durable);
+    return this.#persist(stream, () => {
+      if (records.length <= FEW_RECORDS) return handOver();
+      const turn = this.#lastTurn.then(handOver);
+      this.#lastTurn = turn.catch(() => undefined);
+      return turn;
     });
   }
 
@@ -105,6 +99,27 @@ export class Feeder {
   /** See `Intake`. */
   resumeOffset(stream: string): Promise<number | undefined> {
     return this.#persist(stream, () => this.#link.resumeOffset(stream));
+  }
+
+  /** One try; adds the offsets that have become durable. */
+  async #handOver(stream: string, records: readonly StreamRecord[], durable: Set<number>) {
+    let { lanes, poison } = this.#sort(records, durable);
+    if (poison !== undefined && UNREGISTERED.has(poison.code)) {
+      await this.#options.refreshSchema();
+      ({ lanes, poison } = this.#sort(records, durable));
+    }
+    const sent = [...lanes].map(async ([partitionId, { batches }]) => {
+      for (const calls of batches) {
+        this.#cutOff.signal.throwIfAborted();
+        const { takenCount } = await this.#link.send(partitionId, { stream, calls });
+        for (const { offset } of calls) durable.add(offset);
+        this.#options.onTaken(nameOfStream(stream), takenCount);
+      }
+    });
+    // All lanes come to rest before the next try.
+    await Promise.allSettled(sent);
+    await Promise.all(sent);
+    return poison;
   }
 
   /** Sorts the records up to the first poison by their partitions. */

@@ -9,7 +9,7 @@ import { type Link, streamOf } from "./positions.ts";
 import { streamRecordOf } from "./stream-record.ts";
 
 /** Records in one call of `deliver`. */
-const RECORDS_MAX = 2_000;
+const RECORDS_MAX = 512;
 const REASON_LENGTH_MAX = 1_000;
 
 /** The record at which a partition has to wait; all before it are durable. */

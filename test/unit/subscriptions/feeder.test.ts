@@ -76,6 +76,25 @@ test("each record becomes one call, in order, despite overload and lost answers"
   expect(troubles).toEqual(["too much", "no leader", "no leader", undefined]);
 });
 
+test("streams with a backlog take turns, and one with few records passes them", async () => {
+  const asked = new Set<string>();
+  const answer = Promise.withResolvers<PartitionReply>();
+  const request = (_id: number, batch: object): Promise<PartitionReply> => {
+    asked.add((batch as CommandOf<"ingest">).stream);
+    return answer.promise;
+  };
+  const feeder = feederOf(request, {});
+
+  const delivered = ["0", "1", "2"].map((stream) => feeder.deliver(stream, records));
+  delivered.push(feeder.deliver("few", records.slice(0, 3)));
+  await new Promise((resolve) => setImmediate(resolve));
+
+  expect([...asked].sort()).toEqual(["0", "few"]);
+  answer.resolve({ kind: "ingested", takenCount: 0, highestOffset: undefined });
+  await Promise.all(delivered);
+  expect(asked.size).toBe(4);
+});
+
 test("a stop lets a delivery end, so that the source knows what has become calls", async () => {
   const stopping = new AbortController();
   const request = async (): Promise<PartitionReply> => {
