@@ -1,12 +1,13 @@
 /** The deployment of a run, as a child process. */
 import type { ChildProcess } from "node:child_process";
 import { fork } from "node:child_process";
+import { once } from "node:events";
 import { join } from "node:path";
 
 /** A running deployment. */
 export class DeploymentProcess {
   readonly uri: string;
-  readonly #child: ChildProcess;
+  #child: ChildProcess;
 
   private constructor(child: ChildProcess, uri: string) {
     this.#child = child;
@@ -14,12 +15,20 @@ export class DeploymentProcess {
   }
 
   /** Starts it on a host; resolves once it listens. */
-  static async start(host: string): Promise<DeploymentProcess> {
-    const child = fork(join(import.meta.dirname, "deployment.ts"), [host]);
+  static async start(host: string, port = "0"): Promise<DeploymentProcess> {
+    const child = fork(join(import.meta.dirname, "deployment.ts"), [host, port]);
     const { promise, resolve, reject } = Promise.withResolvers<number>();
     child.once("message", (port: number) => resolve(port));
     child.once("exit", (code) => reject(new Error(`The deployment ended with ${code}`)));
     return new DeploymentProcess(child, `http://${host}:${await promise}`);
+  }
+
+  /** Kills it, and starts another one at the same address. */
+  async restart(): Promise<void> {
+    const { hostname, port } = new URL(this.uri);
+    this.stop();
+    await once(this.#child, "exit");
+    this.#child = (await DeploymentProcess.start(hostname, port)).#child;
   }
 
   stop(): void {

@@ -86,7 +86,7 @@ const handler = restate.createEndpointHandler({
   // Faults break streams; that is what this is about, not worth a line each.
   logger: () => {},
 });
-const server = createServer(handler).listen(0, host);
+const server = createServer(handler).listen(Number(process.argv[3] ?? 0), host);
 await once(server, "listening");
 process.on("disconnect", () => process.exit(0)); // It ends with its parent.
 process.on("SIGINT", () => {}); // The parent ends it.

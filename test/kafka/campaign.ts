@@ -23,6 +23,7 @@ const TOPIC_PARTITIONS = 6;
 const WRITE_RECORDS = 5_000;
 /** Longer than the session, so that the group goes on without the node. */
 const FROZEN_MS = 6_000;
+const DEPLOYMENT_LIFE_MS = 120_000;
 const STALLED_MS = 180_000;
 const FAULTS = [
   "kill a node",
@@ -43,7 +44,18 @@ export async function runCampaign(options: CampaignOptions): Promise<readonly st
   const deployment = await DeploymentProcess.start(network.deploymentHost);
   opened.defer(() => deployment.stop());
   await cluster.register(deployment.uri);
-  return await new Campaign(cluster, broker, options).run();
+  const ended = new AbortController();
+  const restarts = restartOften(deployment, ended.signal);
+  const run = new Campaign(cluster, broker, options).run().finally(() => ended.abort());
+  const [violations] = await Promise.all([run, restarts]);
+  return violations;
+}
+
+/** One more fault. Besides, the SDK gets several times slower after some 100,000 calls. */
+async function restartOften(deployment: DeploymentProcess, signal: AbortSignal): Promise<void> {
+  while (await sleep(DEPLOYMENT_LIFE_MS, true, { signal }).catch(() => false)) {
+    await deployment.restart();
+  }
 }
 
 class Campaign {

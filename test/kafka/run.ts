@@ -9,8 +9,8 @@ import { runCampaign } from "./campaign.ts";
 const HELP = `Usage: node test/kafka/run.ts [options]
 
 Records go through a real broker and three nodes into counters. Meanwhile nodes are killed and
-frozen, the broker is killed, and the consumers restart without their offsets. Each record has to
-count once, and those of a key in order. Needs Java 17 and Maven.
+frozen, the broker and the deployment are killed, and the consumers restart without their offsets.
+Each record has to count once, and those of a key in order. Needs Java 17 and Maven.
 
 Options:
   --records N      records (default: 1000000)
