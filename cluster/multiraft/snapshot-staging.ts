@@ -16,6 +16,9 @@ const COMPLETE_SUFFIX = ".snapshot";
 const COMPLETE_NAME = /^(\d+)-(\d+)\.snapshot$/;
 /** Length and checksum. */
 const FRAME_HEADER_BYTES = 8;
+/** Each write waits for the disk, so frames are written together. */
+const WRITE_BYTES = 4 * 1024 * 1024;
+const WRITE_PARTS_MAX = 512;
 
 /**
  * Images that have been received and not yet been taken over by their state machines, one file per
@@ -120,25 +123,37 @@ export class SnapshotStaging {
   }
 }
 
+/** The next frames arrive while the ones before them are written. */
 async function writeFrames(file: LogFile, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-  let position = 0;
-  let checksum = 0;
-  const writeFrame = async (bytes: Uint8Array): Promise<void> => {
-    const frame = new Uint8Array(FRAME_HEADER_BYTES + bytes.length);
+  let [position, checksum, bytesWaiting] = [0, 0, 0];
+  let waiting: Uint8Array[] = [];
+  let writing = Promise.resolve();
+  const add = (bytes: Uint8Array): void => {
+    const header = new DataView(new ArrayBuffer(FRAME_HEADER_BYTES));
     checksum = crc32(bytes, checksum);
-    const view = new DataView(frame.buffer);
-    view.setUint32(0, bytes.length, true);
-    view.setUint32(4, checksum, true);
-    frame.set(bytes, FRAME_HEADER_BYTES);
-    const start = position;
-    position += frame.length;
-    await settled((done) => file.write([frame], start, done));
+    header.setUint32(0, bytes.length, true);
+    header.setUint32(4, checksum, true);
+    waiting.push(new Uint8Array(header.buffer), bytes);
+    bytesWaiting += FRAME_HEADER_BYTES + bytes.length;
   };
-  for await (const chunk of chunks) {
-    // A frame without bytes would be the end.
-    if (chunk.length > 0) await writeFrame(chunk);
+  const startWrite = async (): Promise<void> => {
+    await writing;
+    const [parts, start] = [waiting, position];
+    [waiting, position, bytesWaiting] = [[], position + bytesWaiting, 0];
+    writing = settled((done) => file.write(parts, start, done));
+    writing.catch(() => undefined);
+  };
+  try {
+    for await (const chunk of chunks) {
+      // A frame without bytes would be the end.
+      if (chunk.length > 0) add(chunk);
+      if (bytesWaiting >= WRITE_BYTES || waiting.length >= WRITE_PARTS_MAX) await startWrite();
+    }
+    add(new Uint8Array(0));
+    await startWrite();
+  } finally {
+    await writing;
   }
-  await writeFrame(new Uint8Array(0));
 }
 
 function settled(operation: (done: DiskCallback) => void): Promise<void> {

@@ -26,7 +26,7 @@ const MORE_BYTES = 64;
 const PARTITION_BYTES = 2;
 
 /** One row of an image; the key starts with the table. */
-export interface ImageRow {
+interface ImageRow {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
 }
@@ -99,21 +99,9 @@ export class PartitionImage {
 }
 
 /**
- * Reads the rows of an image while it arrives; holds one block and one chunk.
- *
- * @throws WireFormatError when the image is damaged, ends early, or is of another index
- */
-export async function* readImage(
-  chunks: AsyncIterable<Uint8Array>,
-  index: number,
-): AsyncGenerator<ImageRow> {
-  for await (const { rows } of readRows(chunks, index)) yield* rows;
-}
-
-/**
  * Passes an image on while it arrives; holds one block and one chunk.
  *
- * @throws WireFormatError as `readImage`, before the damaged block is passed on
+ * @throws WireFormatError as `readRows`, before the damaged block is passed on
  */
 export async function* verifyImage(
   chunks: AsyncIterable<Uint8Array>,
@@ -122,14 +110,19 @@ export async function* verifyImage(
   for await (const { bytes } of readRows(chunks, index)) yield bytes;
 }
 
-/** Reads a whole image, and counts its rows. @throws WireFormatError as `readImage` */
+/** Reads a whole image, and counts its rows. @throws WireFormatError as `readRows` */
 export async function countRows(chunks: AsyncIterable<Uint8Array>, index: number): Promise<number> {
   let count = 0;
   for await (const { rows } of readRows(chunks, index)) count += rows.length;
   return count;
 }
 
-async function* readRows(
+/**
+ * Reads the rows of an image while it arrives; holds one block and one chunk.
+ *
+ * @throws WireFormatError when the image is damaged, ends early, or is of another index
+ */
+export async function* readRows(
   chunks: AsyncIterable<Uint8Array>,
   index: number,
 ): AsyncGenerator<ReadBlock> {

@@ -4,7 +4,7 @@ import { type KeyValueEngine, WriteBatch } from "#engine";
 import { factsCodec } from "./facts.ts";
 import { concat, partitionRange, scopesKey, TABLES } from "./keys.ts";
 import { putMarker, readMarker } from "./marker.ts";
-import { readImage } from "./partition-image.ts";
+import { readRows } from "./partition-image.ts";
 
 /** Bytes of rows that are written together. */
 const BATCH_BYTES = 1024 * 1024;
@@ -32,14 +32,23 @@ export async function restorePartition(
   await engine.write(batch);
   batch = new WriteBatch();
   let facts: Uint8Array | undefined;
-  for await (const { key, value } of readImage(image.chunks, image.index)) {
-    if (batch.bytes >= BATCH_BYTES) {
-      await engine.write(batch);
-      batch = new WriteBatch();
+  // The next batch is read while the engine writes this one.
+  let writing = Promise.resolve();
+  try {
+    for await (const { rows } of readRows(image.chunks, image.index)) {
+      if (batch.bytes >= BATCH_BYTES) {
+        await writing;
+        [writing, batch] = [engine.write(batch), new WriteBatch()];
+        writing.catch(() => undefined);
+      }
+      for (const { key, value } of rows) {
+        // The applied index comes last, with the marker: without it the rows count for nothing.
+        if (key[0] === TABLES.facts) facts = value;
+        else batch.put(concat(partition, key), value);
+      }
     }
-    // The applied index comes last, with the marker: without it the rows count for nothing.
-    if (key[0] === TABLES.facts) facts = value.slice();
-    else batch.put(concat(partition, key), value.slice());
+  } finally {
+    await writing;
   }
   const index = facts === undefined ? 0 : decode(factsCodec, facts).appliedIndex;
   const expected = `an image of record ${image.index} holds the state after it, not after ${index}`;
