@@ -27,7 +27,12 @@ const ALONE = [
  * once (`Check failed: jit_page.has_value()`): so they are never replaced.
  */
 const NO_NEW_WRAPPERS = `--wasm-wrapper-tiering-budget=${2 ** 31 - 1}`;
-const timeouts = { testTimeout: 60_000, hookTimeout: 60_000 };
+/** Bounds for hangs, not for speed. `expect.poll` has that of `fixtures/eventually.ts`. */
+const timeouts = {
+  testTimeout: 120_000,
+  hookTimeout: 120_000,
+  expect: { poll: { timeout: 50_000 } },
+};
 
 /** Real processes, disks and ports: one file at a time. */
 const integration = { name: "integration", include: ALL, fileParallelism: false, ...timeouts };
@@ -64,13 +69,13 @@ export default defineConfig({
           name: "unit",
           include: ["test/{unit,scenario,replay,sim,simulation}/**/*.test.ts"],
           // Pure computation, but some of it long, and machines are shared.
-          testTimeout: 60_000,
+          testTimeout: 180_000,
           // No I/O and no shared state, so files share a process: half of the run time.
           isolate: false,
           maxWorkers: WORKERS,
         },
       },
-      { extends: true, test: { name: "tidy", include: ["test/tidy/**/*.test.ts"] } },
+      { extends: true, test: { name: "tidy", include: ["test/tidy/**/*.test.ts"], ...timeouts } },
       // Need Java, and start a broker each.
       {
         extends: true,

@@ -50,6 +50,7 @@ const READY_TIMEOUT_MS = 30_000;
 const RESIZE_TIMEOUT_MS = 90_000;
 const POLL_MS = 25;
 const UPTIME_MS_MAX = 3_500;
+const OPERATIONS_PER_KILL = 12;
 const OPERATIONS_PER_KILL_MIN = 5;
 const LOG_TAIL_CHARACTERS = 3_000;
 const SETTINGS = {
@@ -168,8 +169,8 @@ class Campaign {
     const random = this.#random.fork();
     while (this.#serverKills < this.#options.kills) {
       // Most crashes hit a working server, some one that has not finished starting.
-      const isEarly = random.chance(0.15);
-      if (!isEarly) await this.#untilReady();
+      const isEarly = random.chance(0.15) && this.#serverKills < this.#options.kills - 1;
+      if (!isEarly) await this.#untilAtWork();
       await sleep(isEarly ? random.between(1, 600) : random.between(1, UPTIME_MS_MAX));
       if (random.chance(0.12)) await this.#crashDeployment(random);
       this.#serverKills++;
@@ -203,6 +204,16 @@ class Campaign {
     await sleep(random.between(1, 800));
     await this.#deployment.start();
     await sleep(random.between(1, 500));
+  }
+
+  /** Waits for a server at work: short lives, or a slow machine, may have left too little done. */
+  async #untilAtWork(): Promise<void> {
+    await this.#untilReady();
+    const wanted = OPERATIONS_PER_KILL * (this.#serverKills + 1);
+    const giveUpAtMs = performance.now() + READY_TIMEOUT_MS;
+    while (this.#workload.finishedCount < wanted && performance.now() < giveUpAtMs) {
+      await sleep(POLL_MS);
+    }
   }
 
   async #untilReady(): Promise<void> {

@@ -11,9 +11,9 @@ import { createNetwork, enterNamespaces } from "./network.ts";
 
 const NODES = 3;
 const PARTITIONS = 12;
-/** Nodes notice the cut, find a way around it, and say so. */
-const NOTICED_MS = 8_000;
-const PATIENCE_MS = 10_000;
+/** A bound for hangs, not for speed. */
+const PATIENCE_MS = 50_000;
+const LOOK_MS = 100;
 const CUTS = {
   "one way": [[0, 1]],
   "both ways": [
@@ -49,11 +49,12 @@ async function main(): Promise<number> {
     let count = 1;
     for (const [way, links] of Object.entries(CUTS)) {
       for (const [from, to] of links) network.cutLink(from, to);
-      await sleep(NOTICED_MS);
+      await problemsWhenTold(cluster, [0, 1]);
       const unserved = await callAll(cluster, ++count);
-      const problems = await Promise.all(cluster.nodes.map((_, node) => problemsOf(cluster, node)));
+      const problems = await problemsWhenTold(cluster, [0, 1]);
       process.stdout.write(`${JSON.stringify({ way, unserved, problems })}\n`);
       for (const [from, to] of links) network.healLink(from, to);
+      await problemsWhenTold(cluster, []);
       await cluster.waitUntilSettled();
     }
     return 0;
@@ -79,6 +80,19 @@ async function callAll({ nodes }: TestCluster, expected: number): Promise<readon
     }),
   );
   return (await Promise.all(calls)).flat();
+}
+
+/** What each node says, once only these tell of the broken link, or after too long. */
+async function problemsWhenTold(cluster: TestCluster, troubled: readonly number[]) {
+  const giveUpAtMs = performance.now() + PATIENCE_MS;
+  for (;;) {
+    const said = await Promise.all(cluster.nodes.map((_, node) => problemsOf(cluster, node)));
+    const isTold = said.every(
+      ([, ...codes], node) => codes.join() === (troubled.includes(node) ? "LINK_BROKEN" : ""),
+    );
+    if (isTold || performance.now() > giveUpAtMs) return said;
+    await sleep(LOOK_MS);
+  }
 }
 
 async function problemsOf({ nodes }: TestCluster, node: number): Promise<readonly string[]> {

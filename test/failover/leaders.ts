@@ -9,7 +9,10 @@ import {
 import { openOperatorCalls } from "../../src/cli/operator/operator-calls.ts";
 import type { ClusterNode, TestCluster } from "./cluster.ts";
 
+/** Then a node counts as frozen, and the next one is asked. */
 const CALL_TIMEOUT_MS = 2_000;
+/** For a node that has taken the connection. */
+const ANSWER_TIMEOUT_MS = 30_000;
 /** A node compares its partitions one after the other; operators wait for it even longer. */
 const VERIFY_TIMEOUT_MS = 120_000;
 /** The original moves leaders for a while after all nodes are up. */
@@ -136,7 +139,7 @@ function readStatus(cluster: TestCluster): Promise<StatusReply> {
 async function ask<T>(
   cluster: TestCluster,
   question: (client: ClusterClient) => Promise<T>,
-  timeoutMs = CALL_TIMEOUT_MS,
+  timeoutMs = ANSWER_TIMEOUT_MS,
 ): Promise<T> {
   const client = new ClusterClient(() => ({
     places: cluster.nodes

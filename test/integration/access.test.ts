@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { INGRESS_OPERATIONS } from "#access/ingress-operations";
 import { mayUse, ROLE_NAMES, type Role } from "#access/roles";
 import type { Operation } from "#base/operation";
+import { eventually } from "#fixtures/eventually";
 import { findServerPorts } from "#fixtures/free-ports";
 import { EMPTY_MESSAGE, GRPC_WEB, grpcStatusOf } from "#fixtures/grpc-web-status";
 import { NodeProcess } from "#fixtures/node-process";
@@ -227,13 +228,17 @@ describe("a token for one service", () => {
   test("sees nothing else in lists, counts and SQL", async () => {
     const paths = ["/services", "/deployments", "/stet/summary", "/stet/objects/Shop"];
     const texts = await Promise.all(
-      [...paths, "/stet/outlook", "/stet/traffic", "/stet/invocations"].map(async (path) =>
+      [...paths, "/stet/outlook", "/stet/traffic"].map(async (path) =>
         (await ask("GET", path, { as })).text(),
       ),
     );
+    // A node lists what it has indexed so far.
+    await eventually(async () => {
+      texts.push(await (await ask("GET", "/stet/invocations", { as })).text());
+      expect(texts.at(-1)).toContain(ids["Shop"]);
+    });
     for (const text of texts) expect(text).not.toContain("Bank");
     expect(texts[0]).toContain("Shop");
-    expect(texts.at(-1)).toContain(ids["Shop"]);
 
     const count = "SELECT DISTINCT service_name AS s FROM state";
     expect(await rowsOf(count)).toEqual([{ s: "Shop" }]);

@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { eventually } from "#fixtures/eventually";
 import { findServerPorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 import type { AuditRow } from "../../src/audit/audit-row.ts";
@@ -221,11 +222,14 @@ test(
     await Promise.all(changes);
 
     const other = (leader + 1) % NODES;
-    const ids = (await readLog(other)).flatMap(({ request_id: id = "" }) =>
-      id.startsWith("change-") ? id : [],
-    );
-    expect(ids.length).toBe(new Set(ids).size);
-    expect(answered.filter((id) => !ids.includes(id))).toEqual([]);
+    // An entry that waits long for a leader is written after its answer.
+    await eventually(async () => {
+      const ids = (await readLog(other)).flatMap(({ request_id: id = "" }) =>
+        id.startsWith("change-") ? id : [],
+      );
+      expect(ids.length).toBe(new Set(ids).size);
+      expect(answered.filter((id) => !ids.includes(id))).toEqual([]);
+    });
     expect(await stet(["audit", "verify"], other)).toMatchObject({ exitCode: 0 });
   },
   TIMEOUT_MS,

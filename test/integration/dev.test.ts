@@ -193,13 +193,14 @@ test("a service that writes a source with each start comes up", async () => {
   writeService("price: async () => 5,");
   writeFileSync(
     join(folder, "start.mjs"),
-    `import { writeFileSync } from "node:fs";
+    `import { existsSync, writeFileSync } from "node:fs";
     writeFileSync("generated.ts", "// " + Date.now());
-    setTimeout(() => import("./app.mjs"), 1_000);`,
+    setInterval(() => existsSync(".stet/go") && import("./app.mjs"), 20);`,
   );
   const development = develop("--", process.execPath, "start.mjs");
 
   await development.whenSaid("generated.ts changes with each start");
+  writeFileSync(join(folder, ".stet", "go"), "");
   await development.whenSaid("Registered");
 
   expect(await call("price")).toBe(5);

@@ -16,7 +16,7 @@ import { runShownCommands, type ShownNode } from "../examples/shown-commands.ts"
 const FOLDER = fileURLToPath(new URL("../../docs/examples", import.meta.url));
 /** What others import. */
 const PARTS = ["model.ts"];
-const WAIT = { timeout: 10_000 };
+const WAIT = { timeout: 50_000 };
 const files = globSync("*.ts", { cwd: FOLDER }).filter((file) => !PARTS.includes(file));
 
 /** What each example would serve, when it is imported instead of started. */

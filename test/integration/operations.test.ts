@@ -48,7 +48,7 @@ beforeAll(async () => {
     const { json } = await ask<{ indexing: object | null }>("GET", "/stet/invocations?limit=1");
     return json.indexing === null ? true : undefined;
   });
-}, 120_000);
+});
 
 afterAll(async () => {
   await node?.dispose();
@@ -137,7 +137,7 @@ describe("an operation on invocations in every state", () => {
       sets.flat(),
       sets.flatMap(() => STATES),
     );
-  }, 60_000);
+  });
 
   test.each(verbs)("does what its dry run has said: %s", async (verb) => {
     const ids = idsOf.get(verb);

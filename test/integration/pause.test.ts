@@ -58,7 +58,7 @@ beforeAll(async () => {
   });
   node = await NodeProcess.start();
   await ask("POST", "/deployments", { uri: `http://127.0.0.1:${port}` });
-}, 120_000);
+});
 
 afterAll(async () => {
   await node?.dispose();

@@ -10,6 +10,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { eventually } from "#fixtures/eventually";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 
@@ -55,7 +56,7 @@ beforeAll(async () => {
   const uri = `http://127.0.0.1:${port}`;
   const registered = await request("POST", "/deployments", { uri });
   expect(registered.status).toBe(201);
-}, 120_000);
+});
 
 afterAll(async () => {
   await node?.dispose();
@@ -108,14 +109,16 @@ test("a schedule calls once for each due time, also over a kill", async () => {
   await until(() => seen.size >= 6);
   expect(await schedules("delete", "each second", "--yes")).toMatchObject({ code: 0 });
 
-  const calls = [...seen.values()];
-  const due = calls.map((call) => Date.parse(call.due ?? ""));
-  const [first = 0] = due;
-  expect([...due].sort((a, b) => a - b)).toEqual(due.map((_, i) => first + i * 1_000));
-  const [call] = calls;
+  // Calls that are made up for run side by side, in any order.
+  await eventually(() => {
+    const due = [...seen.values()].map((call) => Date.parse(call.due ?? "")).sort((a, b) => a - b);
+    const [first = 0] = due;
+    expect(due).toEqual(due.map((_, i) => first + i * 1_000));
+  });
+  const [call] = seen.values();
   const input = { due: call?.due, for: "sales" };
   expect(call).toEqual({ due: call?.due, schedule: "each%20second", input });
-}, 60_000);
+});
 
 test("a file declares schedules: what it says is made so, and only that", async () => {
   const file = join(folder, "billing.toml");
@@ -159,7 +162,7 @@ test("a long file is applied to its end after the node was killed meanwhile", as
     said: expect.stringContaining("none of them is declared"),
   });
   expect(await schedules("apply", file, "--replace")).toMatchObject({ code: 0 });
-}, 120_000);
+});
 
 test("what cannot be is refused by name, from API, command and file alike", async () => {
   const base = { name: "bad", call: "Jobs/run", cron: "0 9 * * *" };

@@ -54,6 +54,8 @@ export async function runUpgrade(options: UpgradeOptions): Promise<UpgradeReport
     nodeCount: NODE_COUNT,
     partitionCount,
     threads,
+    // Our own questions for their health look like those of a load balancer, which nodes wait for.
+    environment: { INGRESS__SHUTDOWN_DELAY: "1s" },
     ...(oldBuild === undefined ? {} : { build: oldBuild }),
   });
   const upgrade = new Upgrade(options, cluster);

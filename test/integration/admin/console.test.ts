@@ -3,7 +3,8 @@ import { createServer, type Http2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { eventually } from "#fixtures/eventually";
 import { NodeProcess } from "#fixtures/node-process";
 import type {
   ChangeEvents,
@@ -13,6 +14,7 @@ import type {
   ObjectView,
 } from "../../../src/admin/console/api-types.ts";
 import type { InvocationList, Summary } from "../../../src/admin/console/list-types.ts";
+import { listenToChanges } from "./change-listener.ts";
 
 const shop = restate.service({
   name: "Shop",
@@ -76,7 +78,7 @@ beforeAll(async () => {
   const { port } = deployment.address() as AddressInfo;
   const registered = await api("POST", "/deployments", { uri: `http://127.0.0.1:${port}` });
   expect(registered.status).toBe(201);
-}, 120_000);
+});
 
 afterAll(async () => {
   await node?.dispose();
@@ -188,13 +190,10 @@ describe("an invocation", () => {
     await view(cancelled, "cancelled");
     for (const id of others) await view(id, "failed");
     // The first list may come before the index is complete.
-    await vi.waitFor(
-      async () => {
-        const { json } = await api("GET", "/stet/invocations?show=failed+handler:reject");
-        expect(json).toMatchObject({ count: 2, indexing: null });
-      },
-      { timeout: 20_000 },
-    );
+    await eventually(async () => {
+      const { json } = await api("GET", "/stet/invocations?show=failed+handler:reject");
+      expect(json).toMatchObject({ count: 2, indexing: null });
+    });
   });
 
   test("that is unknown, or is no id, is refused", async () => {
@@ -244,8 +243,10 @@ describe("a journal", () => {
 
     const failing = await send("Shop/fail/send");
     await view(failing, "failing");
-    const { attempts } = (await api("GET", `/stet/invocations/${failing}/journal`)).json;
-    expect(attempts[0]).toMatchObject({ step: "call bank", message: "connection refused" });
+    const journal = () => api("GET", `/stet/invocations/${failing}/journal`);
+    await expect
+      .poll(async () => (await journal()).json.attempts[0])
+      .toMatchObject({ step: "call bank", message: "connection refused" });
   });
 });
 
@@ -308,7 +309,7 @@ describe("lists and counts", () => {
         expect([first.json.indexing, same.status, same.text]).toEqual([null, 304, ""]);
         return { first, known, same };
       };
-      const { first, known, same } = await vi.waitFor(ask, { timeout: 40_000 });
+      const { first, known, same } = await eventually(ask);
       expect(same.headers.has("content-length")).toBe(false);
 
       const next = api("GET", `${path}wait=30s`, undefined, known);
@@ -354,10 +355,17 @@ describe("changes", () => {
   });
 
   test("have bounds", async () => {
-    const streams = await Promise.all(Array.from({ length: 64 }, () => listen("")));
+    // The node hears a moment later that a stream was closed.
+    const open = () =>
+      eventually(async () => {
+        const stream = await listen("");
+        expect(stream.status).toBe(200);
+        return stream;
+      });
+    const streams = await Promise.all(Array.from({ length: 64 }, open));
     expect((await listen("")).status).toBe(429);
     for (const stream of streams) stream.close();
-    while ((await listen("")).status !== 200) await sleep(20);
+    await open();
     expect((await listen("?invocation=x")).status).toBe(400);
     expect((await listen(`?invocation=${UNKNOWN}`)).status).toBe(404);
   });
@@ -370,36 +378,8 @@ async function resolveAwakeable(waits: InvocationView["waiting_for"]): Promise<v
   expect((await fetch(url, { method: "POST", headers, body: '"yes"' })).status).toBe(202);
 }
 
-/** Listens to changes, as browsers do. */
-async function listen(query: string, lastEventId?: string) {
-  const left = new AbortController();
-  const response = await fetch(`${node.admin}/stet/changes${query}`, {
-    signal: left.signal,
-    headers: lastEventId === undefined ? {} : { "last-event-id": lastEventId },
-  });
-  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
-  let received = "";
-  return {
-    status: response.status,
-    close: () => left.abort(),
-    /** Reads up to the next event of that name. */
-    async next(name: keyof ChangeEvents): Promise<{ readonly id: string; readonly data: unknown }> {
-      for (;;) {
-        const end = received.indexOf("\n\n");
-        if (end < 0) {
-          const { value, done } = (await reader?.read()) ?? { done: true };
-          if (done) throw new Error(`The stream ended before '${name}'`);
-          received += value;
-          continue;
-        }
-        const lines = received.slice(0, end).split("\n");
-        received = received.slice(end + 2);
-        const field = (each: string) =>
-          lines.find((line) => line.startsWith(`${each}: `))?.slice(each.length + 2) ?? "";
-        if (field("event") === name) return { id: field("id"), data: JSON.parse(field("data")) };
-      }
-    },
-  };
+function listen(query: string, lastEventId?: string) {
+  return listenToChanges(node.admin, query, lastEventId);
 }
 
 describe("what a console does", () => {
@@ -458,7 +438,7 @@ describe("what a console does", () => {
 
   test("changes state, and hears whether it was another one by then", async () => {
     const write = (version: string, owner: string, key = "written") =>
-      api("POST", "/services/Account/state?wait=100ms", {
+      api("POST", `/services/Account/state?wait=${key === "busy" ? "100ms" : "50s"}`, {
         object_key: key,
         new_state: { owner },
         version,
@@ -519,7 +499,7 @@ describe("lists", () => {
       expect(shown).toEqual([id, page.state, inGeneral(said)]);
     };
     // A try may begin or end between the two questions.
-    for (const { id } of invocations) await vi.waitFor(() => compare(id), { timeout: 10_000 });
+    for (const { id } of invocations) await eventually(() => compare(id));
   });
 
   test.each([
@@ -569,32 +549,35 @@ describe("lists", () => {
   });
 
   test("group what is wrong, with the error", async () => {
-    const { json } = await api("GET", "/stet/summary");
-    const { causes, counts } = json as Summary;
+    // The last summary may be a second old.
+    await eventually(async () => {
+      const { json } = await api("GET", "/stet/summary");
+      const { causes, counts } = json as Summary;
 
-    const messages = causes.map(({ state, message }) => `${state}: ${message}`);
-    expect(messages).toContain("failing: connection refused");
-    expect(messages).toContain("paused: connection refused");
-    expect(messages).toContain("failed: no such order");
-    expect(counts.waiting).toBeGreaterThan(1);
-    for (const { show, count } of causes) {
-      const { json: list } = await api("GET", `/stet/invocations?show=${encodeURIComponent(show)}`);
-      expect([show, list.count]).toEqual([show, count]);
-    }
+      const messages = causes.map(({ state, message }) => `${state}: ${message}`);
+      expect(messages).toContain("failing: connection refused");
+      expect(messages).toContain("paused: connection refused");
+      expect(messages).toContain("failed: no such order");
+      expect(counts.waiting).toBeGreaterThan(1);
+      for (const { show, count } of causes) {
+        const { json: list } = await api(
+          "GET",
+          `/stet/invocations?show=${encodeURIComponent(show)}`,
+        );
+        expect([show, list.count]).toEqual([show, count]);
+      }
+    });
   });
 
   test("name an error in full unless it differs from run to run", async () => {
     const errors = ["port 443 refuses", "port 443 refuses", "order 1 is lost", "order 2 is lost"];
     for (const error of errors) await view(await send("Shop/reject/send", error), "failed");
 
-    await vi.waitFor(
-      async () => {
-        // The last summary may be a second old.
-        const { causes } = (await api("GET", "/stet/summary")).json as Summary;
-        const found = causes.filter(({ count }) => count === 2).map(({ message }) => message);
-        expect(found).toEqual(expect.arrayContaining(["port 443 refuses", "order … is lost"]));
-      },
-      { timeout: 10_000 },
-    );
+    await eventually(async () => {
+      // The last summary may be a second old.
+      const { causes } = (await api("GET", "/stet/summary")).json as Summary;
+      const found = causes.filter(({ count }) => count === 2).map(({ message }) => message);
+      expect(found).toEqual(expect.arrayContaining(["port 443 refuses", "order … is lost"]));
+    });
   });
 });

@@ -40,7 +40,7 @@ let node: NodeProcess;
 
 beforeAll(async () => {
   node = await NodeProcess.start();
-}, 120_000);
+});
 
 afterAll(() => node?.dispose());
 
@@ -69,4 +69,4 @@ test("every question has an answer, and every refusal its code", async () => {
   }
 
   expect(complaints).toEqual([]);
-}, 120_000);
+});

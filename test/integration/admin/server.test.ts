@@ -1,9 +1,10 @@
 import { once } from "node:events";
 import { connect as connectHttp2, constants } from "node:http2";
 import { connect as connectTcp } from "node:net";
-import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import type { QueryReply } from "#admin";
 import { ServerError } from "#errors";
+import { eventually } from "#fixtures/eventually";
 import { expectNothingHeld } from "#fixtures/nothing-held";
 import { UnfinishedPost } from "../ingress/broken-off.ts";
 import { type AdminHarness, startAdmin } from "./admin-harness.ts";
@@ -326,7 +327,7 @@ describe("queries", () => {
 
   test("a body that is broken off over HTTP/2 is none", async () => {
     const post = new UnfinishedPost(admin.port, "/query", JSON.stringify({ query: "half" }));
-    await vi.waitFor(() => expect(admin.admin.held()["adminRequests"]).toBe(1));
+    await eventually(() => expect(admin.admin.held()["adminRequests"]).toBe(1));
 
     post.cancel();
 

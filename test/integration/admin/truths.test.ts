@@ -2,7 +2,8 @@
 import { createServer, type Http2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { eventually } from "#fixtures/eventually";
 import { NodeProcess } from "#fixtures/node-process";
 import type { InvocationView } from "../../../src/admin/console/api-types.ts";
 import type { InvocationList, Summary } from "../../../src/admin/console/list-types.ts";
@@ -76,7 +77,7 @@ async function look(id: string) {
 
 beforeAll(async () => {
   node = await NodeProcess.start();
-}, 120_000);
+});
 
 afterAll(async () => {
   await node.dispose();
@@ -87,7 +88,7 @@ test("a run whose step has succeeded after all fails no more, while its attempt 
   await register();
   const id = await send("recover");
 
-  await vi.waitFor(async () => {
+  await eventually(async () => {
     const { view, row, summary } = await look(id);
     expect([view.state, row?.state, summary.counts]).toEqual([
       "waiting",
@@ -95,22 +96,22 @@ test("a run whose step has succeeded after all fails no more, while its attempt 
       { waiting: 1 },
     ]);
     expect([view.tries, summary.causes]).toEqual([2, []]);
-  }, 20_000);
+  });
   await ask("PATCH", `/invocations/${id}/kill`);
 });
 
 test("a run whose deployment was removed has lost it, until it is resumed elsewhere", async () => {
   await ask("PATCH", "/services/Shop", { inactivity_timeout: "100ms" });
   const id = await send("sleep");
-  const { deployment } = await vi.waitFor(async () => {
+  const { deployment } = await eventually(async () => {
     const sql = { query: `SELECT status FROM sys_invocation WHERE id = '${id}'` };
     expect(await ask("POST", "/query", sql)).toEqual({ rows: [{ status: "suspended" }] });
     return (await look(id)).view;
-  }, 20_000);
+  });
   await ask("DELETE", `/deployments/${deployment}?force=true`);
 
   const said = "Its deployment was removed: it can only go on if";
-  await vi.waitFor(async () => {
+  await eventually(async () => {
     const { view, sentence, row, summary } = await look(id);
     expect(view.missing_code).toMatchObject({ reason: "removed", deployment, elsewhere: null });
     expect(sentence).toContain(said);
@@ -118,16 +119,16 @@ test("a run whose deployment was removed has lost it, until it is resumed elsewh
     expect(summary.sentence).toBe("1 has lost its deployment.");
     expect(summary.causes).toMatchObject([{ state: "waiting", message: expect.any(String) }]);
     expect(summary.causes[0]?.message).toContain(said);
-  }, 20_000);
+  });
 
   const latest = await register();
   await ask("PATCH", `/invocations/${id}/resume?deployment=latest`);
-  await vi.waitFor(async () => {
+  await eventually(async () => {
     const { view, sentence, summary } = await look(id);
     expect(view).toMatchObject({ deployment: latest, missing_code: null, state: "waiting" });
     expect(sentence).toMatch(/^Waiting for a timer/);
     expect(summary.causes).toEqual([]);
-  }, 20_000);
+  });
 });
 
 const total = (counts: readonly number[]) => counts.reduce((sum, count) => sum + count, 0);
@@ -137,7 +138,7 @@ test("the summary, the outlook and the traffic tell of past, present and future"
   await fetch(`${node.ingress}/Shop/nap/send?delay=5m`, { method: "POST" });
   await ask("POST", "/stet/schedules", { name: "naps", call: "Shop/nap", cron: "0 0 29 2 *" });
 
-  const cause = await vi.waitFor(async () => {
+  const cause = await eventually(async () => {
     const { ended, due, causes } = await ask<Summary>("GET", "/stet/summary");
     // One was killed above.
     for (const { counts, failed } of [ended.last_hour, ended.last_day]) {
@@ -147,10 +148,10 @@ test("the summary, the outlook and the traffic tell of past, present and future"
     expect(causes).toMatchObject([{ state: "failing", step: "call bank", trend: "growing" }]);
     expect([causes[0]?.history[0], causes[0]?.history.at(-1)]).toEqual([0, 1]);
     return causes[0];
-  }, 20_000);
+  });
   await ask("PUT", `/stet/known-causes/${cause?.fingerprint}`, { note: "holiday" });
 
-  await vi.waitFor(async () => {
+  await eventually(async () => {
     const { causes } = await ask<Summary>("GET", "/stet/summary");
     expect(causes).toMatchObject([{ known: { note: "holiday" }, since: cause?.since }]);
     // It has been retried meanwhile.

@@ -242,7 +242,12 @@ test("an object whose state exceeds the limit reads it on demand", async () => {
 });
 
 test("calls beyond the concurrency of a function wait, and no attempt fails", async () => {
-  await deploy("Narrow");
+  const run = functionOf("Narrow");
+  await deploy("Narrow", {}, async (event, context) => {
+    // No call ends before one has found the function busy.
+    while (event.path !== "/discover" && !aws.refusals.has("Narrow")) await sleep(10);
+    return await run(event, context);
+  });
   aws.concurrency.set("Narrow", 4);
 
   const keys = Array.from({ length: 100 }, (_, key) => key);

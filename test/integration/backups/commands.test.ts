@@ -6,6 +6,7 @@ import {
   mkdtempSync,
   readdirSync,
   rmSync,
+  watch,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -68,7 +69,7 @@ async function whenArchived(): Promise<string> {
   };
   // A change, so that there is another cut.
   await fetch(`${production.ingress}/Counter/first/get`, { method: "POST" });
-  await expect.poll(async () => (await until()) > now, { timeout: 45_000 }).toBe(true);
+  await expect.poll(async () => (await until()) > now).toBe(true);
   return await until();
 }
 
@@ -142,10 +143,13 @@ test("verify --start counts what the backup holds, and leaves nothing behind", a
 });
 
 test("verify --start leaves nothing behind after Ctrl-C either", async () => {
+  const hasFolder = Promise.withResolvers<void>();
+  const watcher = watch(temporary, (_, name) => {
+    if (name?.startsWith("stet-verify-") === true) hasFolder.resolve();
+  });
   const command = start("backup", "verify", "--start");
-  await expect
-    .poll(() => readdirSync(temporary), { timeout: 45_000, interval: 5 })
-    .toContainEqual(expect.stringMatching(/^stet-verify-/));
+  await hasFolder.promise;
+  watcher.close();
 
   await command.end();
 

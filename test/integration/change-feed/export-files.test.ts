@@ -125,7 +125,7 @@ test("a cluster with another history replaces no file of the original", async ()
   }
 
   expect((await numbers()).sort()).toEqual([1, 1, 2, 2]);
-}, 60_000);
+});
 
 test("the daily export takes the changes before its time, in a file for each day", async () => {
   for (const timeMs of [DAY_MS - 1, DAY_MS, 2 * DAY_MS - 60_001, 2 * DAY_MS - 60_000]) {
@@ -137,7 +137,7 @@ test("the daily export takes the changes before its time, in a file for each day
 
   expect(readdirSync(folder).sort()).toEqual(["date=1970-01-01", "date=1970-01-02"]);
   expect(await numbers()).toEqual([1, 2, 3]);
-}, 60_000);
+});
 
 test("a destination that has never got a file notices what the retention has removed", async () => {
   const settings = { ...DOCUMENT.settings, export: { destination: "files", at: "00:00" } };
@@ -193,9 +193,9 @@ test("the export starts by itself at its time, and not while the cluster is paus
   expect(await waiting()).toBe(2);
 
   cluster.isPaused = false;
-  await expect.poll(waiting, { timeout: 50_000 }).toBe(1);
+  await expect.poll(waiting).toBe(1);
   expect(await numbers()).toEqual([1]);
-}, 60_000);
+});
 
 test("the feed cannot be turned on before an upgrade is finished", async () => {
   const { feed } = await openFeed({ format: NEWEST_FORMAT - 1, isPaused: false });

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { afterAll, expect, test, vi } from "vitest";
+import { eventually } from "#fixtures/eventually";
 import { findServerPorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 import {
@@ -39,7 +40,7 @@ async function startCluster(): Promise<NodeProcess[]> {
   const ports = await findServerPorts(3);
   const settings = {
     METADATA_CLIENT__ADDRESSES: ports.map(([, , port]) => `http://127.0.0.1:${port}`).join(","),
-    DEFAULT_REPLICATION: "3",
+    DEFAULT_REPLICATION: "2",
     DEFAULT_NUM_PARTITIONS: "6",
   };
   const starting = ports.map((own, i) =>
@@ -123,10 +124,8 @@ test(
 
     const { changes } = await readAll(third);
     const ids = changes.map(({ id }) => id).sort();
-    await vi.waitFor(
-      () =>
-        expect([overSse.length, overGrpc.length, ...troubles]).toEqual([ids.length, ids.length]),
-      PATIENCE,
+    await eventually(() =>
+      expect([overSse.length, overGrpc.length, ...troubles]).toEqual([ids.length, ids.length]),
     );
     const exports = await Promise.all(
       [second, third].map((node) => stet(node, "change-feed", "export")),

@@ -175,9 +175,9 @@ test("the export to S3 runs by itself, and reports changes that it lost", async 
   expect(rows).toContainEqual(
     expect.objectContaining({ key: "late", name: "a", value: "1", time: expect.any(Date) }),
   );
-  expect(await metrics()).toMatch(
-    new RegExp(`change_feed_delivered_total.*"export".* ${rows.length}\n`),
-  );
+  await expect
+    .poll(metrics)
+    .toMatch(new RegExp(`change_feed_delivered_total.*"export".* ${rows.length}\n`));
 
   await patch({ export: null, retention: "1s" });
   await call("Shelf/lost/add", "a");

@@ -120,7 +120,7 @@ test("a paused queue lets nothing start, also after a crash, until it is resumed
 
   // The first question after a start takes a while.
   const describe = () => stet(`invocations describe ${id}`);
-  await expect.poll(describe, { timeout: 20_000 }).toContain("Its queue is paused");
+  await expect.poll(describe).toContain("Its queue is paused");
   expect(await stet("state get Account bob --plain")).toBe('{"owner":"bob","sum":1}');
   await stet(`vqueues resume ${queue} -y`);
   await expect.poll(() => stet("state get Account bob --plain")).toBe('{"owner":"bob","sum":3}');
@@ -151,7 +151,7 @@ test("the promise of a workflow is resolved or rejected by its name, or by who w
   const start = async (key: string) => {
     const id = await stet(`call Signup/${key}/run --send`);
     const describe = () => stet(`invocations describe ${id}`);
-    await expect.poll(describe, { timeout: 20_000 }).toContain("Waiting for promise");
+    await expect.poll(describe).toContain("Waiting for promise");
     return { id, describe };
   };
   const [yes, no] = [await start("yes"), await start("no")];
@@ -159,6 +159,6 @@ test("the promise of a workflow is resolved or rejected by its name, or by who w
   await stet('resolve Signup/yes/confirmed "yes" -y');
   await stet(`reject ${no.id} late -y`);
 
-  await expect.poll(yes.describe, { timeout: 20_000 }).toContain("has succeeded");
-  await expect.poll(no.describe, { timeout: 20_000 }).toMatch(/has failed.*late/);
+  await expect.poll(yes.describe).toContain("has succeeded");
+  await expect.poll(no.describe).toMatch(/has failed.*late/);
 });

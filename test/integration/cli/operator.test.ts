@@ -4,8 +4,11 @@ import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { eventually } from "#fixtures/eventually";
 import { findFreePorts } from "../../fixtures/free-ports.ts";
 import { NodeProcess } from "../../fixtures/node-process.ts";
 
@@ -14,6 +17,7 @@ const PATH = process.env["PATH"] ?? "";
 const NODES = ["n1", "n2", "n3"] as const;
 type NodeName = (typeof NODES)[number];
 const DEADLINE_MS = 40_000;
+const LOOK_MS = 200;
 
 interface Result {
   readonly exitCode: number;
@@ -63,7 +67,7 @@ class ThreeNodes {
     const options = { env: { PATH, STET_ADDRESS: address }, timeout: DEADLINE_MS };
     return new Promise((resolve) => {
       execFile(launcher, words.split(" "), options, (error, stdout, stderr) => {
-        resolve({ exitCode: typeof error?.code === "number" ? error.code : 0, stdout, stderr });
+        resolve({ exitCode: error === null ? 0 : Number(error.code ?? -1), stdout, stderr });
       });
     });
   }
@@ -81,6 +85,7 @@ class ThreeNodes {
       const result = await this.run(words);
       if (isWanted(result)) return result;
       if (performance.now() > endMs) throw new Error(`${words}: ${JSON.stringify(result)}`);
+      await sleep(LOOK_MS);
     }
   }
 }
@@ -114,11 +119,12 @@ describe("three nodes", () => {
 
   test("show their status, whichever of them is asked", async () => {
     for (const address of cluster.addresses) {
-      const { exitCode, stdout } = await stet("cluster status --extra", address);
-
-      expect(exitCode).toBe(0);
-      expect(stdout).toContain("3 of 3 nodes alive");
-      expect(stdout.match(/^ *\d+ +N\d +(Leader|Voter) +Active/gm)).toHaveLength(12);
+      await eventually(async () => {
+        const { exitCode, stdout } = await stet("cluster status --extra", address);
+        expect(exitCode).toBe(0);
+        expect(stdout).toContain("3 of 3 nodes alive");
+        expect(stdout.match(/^ *\d+ +N\d +(Leader|Voter) +Active/gm)).toHaveLength(12);
+      }, LOOK_MS);
     }
   });
 
@@ -140,7 +146,12 @@ describe("three nodes", () => {
   });
 
   test("compare their replicas on request", async () => {
-    const verified = await cluster.json<{ partitions: object[] }>("partitions verify");
+    // A leader that hands over at that moment compares nothing.
+    const { stdout } = await cluster.until(
+      "partitions verify --json",
+      (result) => !result.stdout.includes('"unknown"'),
+    );
+    const verified = JSON.parse(stdout) as { partitions: object[] };
 
     const equal = { kind: "equal", count: 3 };
     expect(verified.partitions).toEqual([0, 1, 2, 3].map((id) => ({ partitionId: id, ...equal })));
@@ -162,14 +173,22 @@ describe("three nodes", () => {
     ["snapshots list", 2],
   ])("answer %s over the admin API as over their own port", async (words, exitCode) => {
     const { admin, node } = cluster.node("n2");
-    const own = await stet(words, node);
-    const other = await stet(`${words} --admin ${admin}`, "http://127.0.0.1:1");
-
-    const stable = ({ stdout, ...rest }: Result) => {
+    const ask = async (...line: Parameters<typeof stet>) => {
+      const { stdout, ...rest } = await stet(...line);
       return { ...rest, stdout: stdout.replace(/"uptimeMs": \d+/g, "") };
     };
+    let own = await ask(words, node);
+    let other = await ask(`${words} --admin ${admin}`, "http://127.0.0.1:1");
+    // Leaders move by themselves: answers may differ if the cluster has changed between them.
+    while (!isDeepStrictEqual(own, other)) {
+      const later = await ask(words, node);
+      if (isDeepStrictEqual(later, own)) break;
+      own = later;
+      other = await ask(`${words} --admin ${admin}`, "http://127.0.0.1:1");
+    }
+
     expect(own.exitCode).toBe(exitCode);
-    expect(stable(other)).toEqual(stable(own));
+    expect(other).toEqual(own);
   });
 
   test("say which flag is for which port", async () => {
@@ -239,11 +258,10 @@ describe("three nodes", () => {
   test("turn red when partitions cannot be led", async () => {
     await cluster.node("n2").end("SIGKILL");
 
-    const { stdout } = await cluster.until("cluster status", ({ exitCode }) => exitCode === 1);
-    expect(stdout).toMatch(/Node N\d \("n2"\) is down/);
-    const health = await stet("cluster health");
-    expect(health.exitCode).toBe(1);
-    expect(health.stdout).toMatch(/^unavailable/);
+    const red = (stdout: RegExp) => ({ exitCode: 1, stdout: expect.stringMatching(stdout) });
+
+    await expect.poll(() => stet("cluster status")).toMatchObject(red(/Node N\d \("n2"\) is down/));
+    await expect.poll(() => stet("cluster health")).toMatchObject(red(/^unavailable/));
   });
 });
 

@@ -47,4 +47,4 @@ test("every record applied before a SIGKILL is there afterwards, once and in ord
     });
     await cluster.close();
   }
-}, 60_000);
+});

@@ -102,7 +102,8 @@ async function startNode(nodeId: number): Promise<void> {
     metrics: silentMetrics(),
     transport: transportOf(nodeId),
     replicas: { nodeOf: (_group, id) => id, replicaOn: (_group, id) => id },
-    tickMs: 10,
+    // Leaders stay while a busy disk takes its time.
+    tickMs: 50,
     onFatal: (error) => {
       throw error;
     },
@@ -181,7 +182,7 @@ test("three replicas agree, elect another leader, and catch up from segments", a
   await allHave(600);
   for (const { machine } of nodes.values()) expect(numbers(machine.records)).toEqual(upTo(600));
   expect(nodes.get(firstId)?.machine.leadership.leaderNode).toBe(second.replica.replicaId);
-}, 30_000);
+});
 
 test("leadership is handed over on request, and proposals go on", async () => {
   await Promise.all(NODE_IDS.map(startNode));
@@ -196,7 +197,7 @@ test("leadership is handed over on request, and proposals go on", async () => {
   propose(nodes.get(target) as Node, 10, 10);
   await allHave(20);
   for (const { machine } of nodes.values()) expect(numbers(machine.records)).toEqual(upTo(20));
-}, 30_000);
+});
 
 test("without a majority nothing is committed, and reads fail", async () => {
   await Promise.all(NODE_IDS.map(startNode));
@@ -208,4 +209,4 @@ test("without a majority nothing is committed, and reads fail", async () => {
   await expect(first.replica.readIndex()).rejects.toMatchObject({ code: "NOT_LEADER" });
   await until(() => !first.machine.leadership.isLeader);
   expect(first.machine.records).toHaveLength(1);
-}, 30_000);
+});

@@ -180,10 +180,10 @@ describe("a node alone", () => {
       Uint8Array.of(fromNode, ...payload),
     );
     const self = { nodeId: 1, service: "contracts.list" };
-    const answer = await cluster.calls.call(self, Uint8Array.of(7), { timeoutMs: 1000 });
+    const answer = await cluster.calls.call(self, Uint8Array.of(7), { timeoutMs: 30_000 });
     expect([...answer]).toEqual([1, 7]);
     const unknown = cluster.calls.call({ nodeId: 2, service: "contracts.list" }, Uint8Array.of(7), {
-      timeoutMs: 1000,
+      timeoutMs: 30_000,
     });
     await expect(unknown).rejects.toMatchObject({ code: "NODE_UNREACHABLE" });
     await cluster.close();

@@ -133,7 +133,7 @@ describe("a cluster on this machine", () => {
       const texts = nodes.map(async ({ metrics }) => await (await fetch(metrics)).text());
       return (await Promise.all(texts)).join("\n");
     };
-    await expect.poll(report, { timeout: 30_000 }).toMatch(/^stet_backup_age_seconds/m);
+    await expect.poll(report).toMatch(/^stet_backup_age_seconds/m);
     const reported = await report();
     const asked = deployFiles("monitoring/grafana/dashboards").flatMap((path) => [
       // Of the matchers, the only one whose values the server chooses and the file does not.

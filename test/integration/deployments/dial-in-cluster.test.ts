@@ -68,6 +68,7 @@ async function startNode(index: number): Promise<NodeProcess> {
       INGRESS__DIAL_IN_SECRET: "open sesame",
       METADATA_CLIENT__ADDRESSES: JSON.stringify(seeds),
       DEFAULT_REPLICATION: "3",
+      DEFAULT_NUM_PARTITIONS: "8",
     },
   });
   nodes.push(node);

@@ -158,7 +158,7 @@ test("a call whose deployment was overwritten by one without its service says so
 
   const query = "SELECT last_failure FROM sys_invocation WHERE target_service_name = 'Before'";
   await expect
-    .poll(async () => (await post(`${node.admin}/query`, { query })).text, { timeout: 20_000 })
+    .poll(async () => (await post(`${node.admin}/query`, { query })).text)
     .toContain("no longer has the handler Before/greet: it was overwritten by one without it");
   expect((await post(`${node.ingress}/Before/greet`, {})).text).toContain("Before");
 });

@@ -24,7 +24,7 @@ beforeAll(async () => {
   deployment = await serveServices();
   node = await NodeProcess.start({ settings: { ENCRYPTION__MASTER_KEY_FILE: file } });
   await ask("/deployments", { uri: deployment.url });
-}, 120_000);
+});
 
 afterAll(async () => {
   await node?.dispose();
@@ -55,7 +55,7 @@ test("handlers and clients see what they would see without encryption", async ()
     status: 418,
     answer: { message: `${SECRET}-failure`, code: 418, source: "invocation" },
   });
-}, 60_000);
+});
 
 test("errors can be read and searched", async () => {
   expect((await call("Echo/stumble", SECRET)).answer).toBe(SECRET);
@@ -66,7 +66,7 @@ test("errors can be read and searched", async () => {
     "SELECT completion_failure FROM sys_invocation WHERE completion_result = 'failure'";
   const [listed] = await rows(failed);
   expect(listed?.["completion_failure"]).toBe(`[418] ${SECRET}-failure`);
-}, 60_000);
+});
 
 test("a value that comes later reaches the handler that waits", async () => {
   const answer = call("Echo/wait", "x");
@@ -78,7 +78,7 @@ test("a value that comes later reaches the handler that waits", async () => {
   const run = call("Flow/f/run");
   await call("Flow/f/say", `${SECRET}-promised`);
   expect((await run).answer).toBe(`${SECRET}-promised`);
-}, 60_000);
+});
 
 test("operators read state and journals, and change state if it is as expected", async () => {
   const [state] = await rows("SELECT value_utf8 FROM state WHERE service_key = 'a'");
@@ -101,7 +101,7 @@ test("operators read state and journals, and change state if it is as expected",
   await change(version);
   expect((await call("Vault/a/read")).answer).toBe(`${SECRET}-changed`);
   await expect(change(version)).rejects.toThrow("409");
-}, 60_000);
+});
 
 test("neither a running nor a stopped node has contents on its disk", async () => {
   await rows("SELECT count(*) FROM sys_invocation");
@@ -110,7 +110,7 @@ test("neither a running nor a stopped node has contents on its disk", async () =
   // What is not encrypted is found.
   expect(filesWith(node.dataFolder, "Vault")).not.toEqual([]);
   expect(filesWith(node.dataFolder, SECRET)).toEqual([]);
-}, 60_000);
+});
 
 test("a node without the key does not start, and says why", async () => {
   const { folder: data, ingress, admin, node: nodeUrl } = node;
@@ -119,4 +119,4 @@ test("a node without the key does not start, and says why", async () => {
   await other.whenSaid("this node has no master key");
   await other.whenEnded();
   expect(other.exitCode).toBe(1);
-}, 60_000);
+});

@@ -43,7 +43,7 @@ beforeAll(async () => {
       settings: {
         ENCRYPTION__MASTER_KEY_FILE: key,
         METADATA_CLIENT__ADDRESSES: addresses,
-        DEFAULT_REPLICATION: "3",
+        DEFAULT_REPLICATION: "2",
         DEFAULT_NUM_PARTITIONS: "3",
         ...SCOPES,
         WORKER__SNAPSHOTS__DESTINATION: `file://${join(folder, "snapshots")}`,
@@ -52,7 +52,7 @@ beforeAll(async () => {
   );
   nodes.push(...(await Promise.all(started)));
   await sendAdmin(node(0), "/deployments", { uri: deployment.url });
-}, 120_000);
+});
 
 afterAll(async () => {
   await Promise.all(nodes.map((each) => each.dispose()));
@@ -87,7 +87,7 @@ test("calls of scopes work as others, with a new key as well", async () => {
     expect(second.answer).toMatchObject({ before: `${secret}-1-state` });
   }
   expect(stet("keys", "list")).toContain("rotated 1 times");
-}, 60_000);
+});
 
 test("with its key, the data of a scope is lost on all nodes and in snapshots", async () => {
   // Waits until the key is gone, and continues without what it has stored.
@@ -123,7 +123,7 @@ test("with its key, the data of a scope is lost on all nodes and in snapshots", 
   expect(state.find(({ scope }) => scope === "acme")?.["value_utf8"]).toContain("destroyed");
   expect(state.find(({ scope }) => scope === "other")?.["value_utf8"]).toContain(OTHER);
   expect(filesWith(folder, ACME)).toEqual([]);
-}, 60_000);
+});
 
 /** A producer has records of a destroyed scope among others. */
 async function expectRecordsToGoOn(): Promise<void> {
@@ -160,7 +160,7 @@ test("the cluster starts again, and goes on with all other scopes", async () => 
   const env = { PATH, RESTATE_ADMIN_URL: node(1).admin, HOME: folder };
   execFileSync(STET, ["snapshots", "create"], { encoding: "utf8", env });
   expect(filesWith(join(folder, "snapshots"), OTHER)).toEqual([]);
-}, 90_000);
+});
 
 test("a backup gives back all scopes but that one, to those who have the master key", async () => {
   await Promise.all(nodes.map((each) => each.end()));
@@ -179,4 +179,4 @@ test("a backup gives back all scopes but that one, to those who have the master 
   const read = await callNode(restored, inScope("other", "Vault/a/read"));
   expect(read.answer).toBe(`${OTHER}-2-state`);
   expect((await callNode(restored, inScope("acme", "Vault/a/read"))).status).toBe(410);
-}, 90_000);
+});

@@ -39,7 +39,7 @@ beforeAll(async () => {
     settings: { BASE_DIR: folder, CLUSTER_NAME: "localcluster" },
   });
   await sendAdmin(node, "/deployments", { uri: deployment.url });
-}, 120_000);
+});
 
 afterAll(async () => {
   await node?.dispose();
@@ -79,7 +79,7 @@ test("new data is encrypted from then on, and earlier data stays readable", asyn
   await callNode(node, "Vault/old/put", SECRET);
   expect(await read()).toBe(`${SECRET}-state`);
   expect(filesWith(folder, SECRET)).toEqual([]);
-}, 90_000);
+});
 
 test("a new master key takes over, be it in a file or a key service", async () => {
   const next = join(folder, "next.key");
@@ -102,4 +102,4 @@ test("a new master key takes over, be it in a file or a key service", async () =
   await untilKeys("command-");
   await restart(command);
   expect(await read()).toBe(`${SECRET}-state`);
-}, 90_000);
+});

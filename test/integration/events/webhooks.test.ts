@@ -35,7 +35,7 @@ beforeAll(async () => {
   };
   node = await NodeProcess.start({ settings });
   await admin("POST", "/deployments", { uri: deployment.uri });
-}, 120_000);
+});
 
 afterAll(async () => {
   await node?.dispose();

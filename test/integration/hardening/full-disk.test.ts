@@ -6,7 +6,8 @@ import type { Http2Server } from "node:http2";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
-import { afterAll, expect, test, vi } from "vitest";
+import { afterAll, expect, test } from "vitest";
+import { eventually } from "#fixtures/eventually";
 import { NodeProcess } from "../../fixtures/node-process.ts";
 import { serveUpgradeServices } from "../../replay/upgrade-services.ts";
 
@@ -46,9 +47,7 @@ test.skipIf(!isPossible)(
         () => "",
       );
 
-    await vi.waitFor(async () => expect(await health()).toContain("STORAGE_FULL"), {
-      timeout: 30_000,
-    });
+    await eventually(async () => expect(await health()).toContain("STORAGE_FULL"));
     unlinkSync(join("/proc", String(starting.pid), "root", folder, "filler"));
     await starting.whenReady();
 

@@ -15,7 +15,6 @@ import { NodeProcess } from "../../fixtures/node-process.ts";
 /** More than one attempt may have unapplied, and more than the log keeps in memory. */
 const LARGE_CHARACTERS = 3_000_000;
 const REQUEST_BYTES_MAX = 32 * 1024 * 1024;
-const DEADLINE_MS = 30_000;
 
 const deployment: Http2Server = createServer(createEndpointHandler({ services: handlers() }));
 let node: NodeProcess;
@@ -25,7 +24,7 @@ beforeAll(async () => {
   node = await NodeProcess.start({ settings: { DEFAULT_NUM_PARTITIONS: "2" } });
   const { port } = deployment.address() as AddressInfo;
   await post(`${node.admin}/deployments`, { uri: `http://127.0.0.1:${port}` });
-}, DEADLINE_MS);
+});
 
 afterAll(async () => {
   await node.dispose();
@@ -33,21 +32,21 @@ afterAll(async () => {
 });
 
 describe("a large value", () => {
-  test("is the result of a step, and the handler goes on", { timeout: DEADLINE_MS }, async () => {
+  test("is the result of a step, and the handler goes on", async () => {
     expect(await call("Large/step", LARGE_CHARACTERS)).toBe(LARGE_CHARACTERS);
   });
 
-  test("is the argument of a call between services", { timeout: DEADLINE_MS }, async () => {
+  test("is the argument of a call between services", async () => {
     expect(await call("Large/pass", LARGE_CHARACTERS)).toBe(LARGE_CHARACTERS);
   });
 
-  test("of the size of the largest request body comes back", { timeout: DEADLINE_MS }, async () => {
+  test("of the size of the largest request body comes back", async () => {
     const text = "x".repeat(REQUEST_BYTES_MAX - '""'.length);
 
     expect(await call("Large/echo", text)).toBe(text);
   });
 
-  test("is a state that survives a kill", { timeout: DEADLINE_MS }, async () => {
+  test("is a state that survives a kill", async () => {
     await call("LargeState/key/keep", LARGE_CHARACTERS);
     await node.end("SIGKILL");
     node.spawn();

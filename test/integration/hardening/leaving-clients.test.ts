@@ -2,7 +2,8 @@
 import { createServer, type Http2Server } from "node:http2";
 import { type AddressInfo, connect } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { eventually } from "#fixtures/eventually";
 import { NodeProcess } from "#fixtures/node-process";
 
 const OPEN_FILES = 300;
@@ -33,7 +34,7 @@ beforeAll(async () => {
   const { port } = deployment.address() as AddressInfo;
   const registered = await post(`${node.admin}/deployments`, { uri: `http://127.0.0.1:${port}` });
   expect(registered.status).toBe(201);
-}, 120_000);
+});
 
 afterAll(async () => {
   await node?.dispose();
@@ -60,11 +61,8 @@ function callAndLeave(): Promise<void> {
 test("calls that clients have given up keep no connection from the next ones", async () => {
   await Promise.all(Array.from({ length: CLIENTS }, callAndLeave));
 
-  await vi.waitFor(
-    async () => {
-      const calls = Array.from({ length: 10 }, () => post(`${node.ingress}/Calls/echo`, "here"));
-      expect((await Promise.all(calls)).map(({ status }) => status)).toEqual(Array(10).fill(200));
-    },
-    { timeout: 15_000, interval: 200 },
-  );
+  await eventually(async () => {
+    const calls = Array.from({ length: 10 }, () => post(`${node.ingress}/Calls/echo`, "here"));
+    expect((await Promise.all(calls)).map(({ status }) => status)).toEqual(Array(10).fill(200));
+  }, 200);
 });

@@ -49,7 +49,7 @@ beforeAll(async () => {
     body: JSON.stringify({ uri: `http://127.0.0.1:${(deployment.address() as AddressInfo).port}` }),
   });
   expect(registered.status).toBe(201);
-}, 120_000);
+});
 
 afterAll(async () => {
   client?.close();

@@ -1,6 +1,6 @@
 // HTTP/1 on a real socket: what clients may send, what they get, when connections close.
 import { once } from "node:events";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import type { PartitionReply } from "#partition";
 import { defaultReply } from "../../unit/ingress/support.ts";
 import { parseResponses, RawClient, TestIngress } from "./support.ts";
@@ -292,8 +292,11 @@ test("close answers who has connected and is only about to ask", async () => {
   const client = clientOf(ingress);
   await once(client.socket, "connect");
 
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
   const closed = ingress.ingress.close();
-  await new Promise((resolve) => setTimeout(resolve, 20));
+  // Until it waits for silent connections, on a clock that stands.
+  while (vi.getTimerCount() === 0) await new Promise(setImmediate);
   client.send(`${CALL}content-length: 1\r\n\r\n1`);
   const text = await client.untilEnd();
   client.socket.end();

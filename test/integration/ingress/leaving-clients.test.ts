@@ -1,8 +1,9 @@
 // Clients that go away while their calls run: what was held for them is given back.
 import { once } from "node:events";
 import { connect as connectHttp2, constants } from "node:http2";
-import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { ServerError } from "#errors";
+import { eventually } from "#fixtures/eventually";
 import { expectNothingHeld } from "#fixtures/nothing-held";
 import type { Caller, PartitionReply, PartitionRequest } from "#partition";
 import { defaultReply } from "../../unit/ingress/support.ts";
@@ -130,7 +131,7 @@ describe.each(["own", "node"] as const)("over HTTP/2 (%s server), a client", (ht
       else if (how === "GOAWAY") session.goaway(constants.NGHTTP2_INTERNAL_ERROR);
       else session.destroy();
 
-      await vi.waitFor(() => expect(server.ingress.held()["requests"]).toBe(0));
+      await eventually(() => expect(server.ingress.held()["requests"]).toBe(0));
       session.destroy();
       await expectNothingHeld(server.ingress);
     },
@@ -140,12 +141,12 @@ describe.each(["own", "node"] as const)("over HTTP/2 (%s server), a client", (ht
     "that leaves a body with %s has called nothing",
     async (how) => {
       const post = new UnfinishedPost(server.port, "/Echo/echo", "1");
-      await vi.waitFor(() => expect(server.ingress.held()["requests"]).toBe(1));
+      await eventually(() => expect(server.ingress.held()["requests"]).toBe(1));
 
       if (how === "RST_STREAM") post.cancel();
       else post.socket.resetAndDestroy();
 
-      await vi.waitFor(() => expect(server.ingress.held()["requests"]).toBe(0));
+      await eventually(() => expect(server.ingress.held()["requests"]).toBe(0));
       post.socket.destroy();
       await expectNothingHeld(server.ingress);
       expect(waiting.length).toBe(0);

@@ -1,4 +1,5 @@
-import { afterEach, describe, expect, test, vi } from "vitest";
+import { afterEach, describe, expect, test } from "vitest";
+import { eventually } from "#fixtures/eventually";
 import { expectNothingHeld } from "#fixtures/nothing-held";
 import type { Introspection, IntrospectionOptions } from "#introspection";
 import { keyedPartitionKey } from "#model";
@@ -78,11 +79,12 @@ describe("introspection", () => {
   });
 
   test("a query that runs too long is cancelled, and the next one is served", async () => {
-    const introspection = start(new FakeScanner(), { queryTimeoutMs: 300 });
+    const introspection = start(new FakeScanner(), { queryTimeoutMs: 300, queriesMax: 1 });
     const endless =
       "SELECT count(*) FROM range(10000000) a, range(10000000) b WHERE a.value + b.value = 7";
     await expect(rowsOf(introspection, endless)).rejects.toThrow("took too long");
-    expect(await rowsOf(introspection, "SELECT 1 AS a")).toEqual([{ a: 1 }]);
+    // The limit holds for this one, too, and the engine may still be loading.
+    await expect.poll(() => rowsOf(introspection, "SELECT 1 AS a")).toEqual([{ a: 1 }]);
   });
 
   test("a reader that leaves early cancels the query and frees its place", async () => {
@@ -100,6 +102,7 @@ describe("introspection", () => {
 
   test("a reader that stalls loses its place when others wait, and learns of it", async () => {
     const scanner = new FakeScanner();
+    scanner.pageSize = 500;
     scanner.stateRows = stateRows(20_000);
     const introspection = start(scanner, { queriesMax: 1, stallTimeoutMs: 10 });
     const answer = await introspection.query("SELECT * FROM state", "json");
@@ -149,7 +152,7 @@ describe("introspection", () => {
     const first = introspection.query("SELECT * FROM state", "json", running.signal);
     const client = new AbortController();
     const queued = introspection.query("SELECT 1 AS a", "json", client.signal);
-    await vi.waitFor(() => expect(introspection.held()["waitingQueries"]).toBe(1));
+    await eventually(() => expect(introspection.held()["waitingQueries"]).toBe(1));
 
     client.abort();
 

@@ -1,7 +1,8 @@
 // Queries by the copy that the query thread keeps, beside queries that read every row.
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { eventually } from "#fixtures/eventually";
 import { idIn } from "#fixtures/partition-cluster";
 import type { Introspection } from "#introspection";
 import { rowsOf } from "./introspection-harness.ts";
@@ -118,9 +119,8 @@ describe("the copy of invocations", () => {
       });
     const [small, large] = [open(false), open(true)];
 
-    await vi.waitFor(
-      async () => expect(await large.glance({ kind: "summary" }, 1_000)).toBeDefined(),
-      { timeout: 20_000 },
+    await eventually(async () =>
+      expect(await large.glance({ kind: "summary" }, 1_000)).toBeDefined(),
     );
 
     expect(looks).toBeGreaterThan(2);

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { afterEach, describe, expect, test } from "vitest";
+import { findFreePorts } from "#fixtures/free-ports";
 import { HTTP2_ERROR } from "#http2/protocol";
 import { createTransport } from "../../../src/invoker/transport/create-transport.ts";
 import { fetchOnce } from "../../../src/invoker/transport/fetch-once.ts";
@@ -49,7 +50,7 @@ function post(
 }
 
 describe.each([{ secure: false }, { secure: true }])("node:http2, TLS $secure", ({ secure }) => {
-  test("10 MB both ways through windows of a few bytes", { timeout: 60_000 }, async () => {
+  test("10 MB both ways through windows of a few bytes", async () => {
     const settings = { initialWindowSize: 3000 };
     const windows = { streamWindowBytes: 5000, connectionWindowBytes: 65_535 };
     const { transport } = await start(echo, { secure, settings }, windows);
@@ -64,7 +65,7 @@ describe.each([{ secure: false }, { secure: true }])("node:http2, TLS $secure", 
     expect(recorder.body.equals(body)).toBe(true);
   });
 
-  test("500 streams at once where a connection allows 10", { timeout: 60_000 }, async () => {
+  test("500 streams at once where a connection allows 10", async () => {
     let open = 0;
     const perSession = new Map<unknown, number>();
     let sessionMax = 0;
@@ -127,7 +128,7 @@ describe.each([{ secure: false }, { secure: true }])("node:http2, TLS $secure", 
     await until(() => transport.stats().streamsActive === 0);
   });
 
-  test("thousands of short streams, some reset by either side", { timeout: 60_000 }, async () => {
+  test("thousands of short streams, some reset by either side", async () => {
     const handler: H2Handler = (stream, headers) => {
       if (headers[":path"] === "/reset") stream.close(HTTP2_ERROR.CANCEL);
       else echo(stream, headers);
@@ -201,7 +202,7 @@ describe.skipIf(!hasNghttpd)("nghttpd", () => {
     const root = mkdtempSync(join(tmpdir(), "stet-nghttpd-"));
     const file = patternBytes(12 * 1024 * 1024);
     writeFileSync(join(root, "file"), file);
-    const port = 20_100 + (process.pid % 100);
+    const [port = 0] = await findFreePorts(1);
     const argumentList = ["--no-tls", "-a", "127.0.0.1", "-d", root, "--echo-upload", ...extra];
     const server: ChildProcess = spawn("nghttpd", [...argumentList, String(port)]);
     cleanups.push(() => {

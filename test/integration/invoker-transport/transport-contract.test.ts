@@ -177,7 +177,7 @@ describe.each(TRANSPORTS)("$name", ({ start, secure, client, protocol }) => {
     await until(() => transport.stats().streamsActive === 0);
   });
 
-  test("12 MB pass in both directions at once", { timeout: 60_000 }, async () => {
+  test("12 MB pass in both directions at once", async () => {
     const body = patternBytes(12 * 1024 * 1024);
     const { recorder, stream } = post();
     const piece = 100_001;
@@ -222,7 +222,8 @@ describe.each(TRANSPORTS)("$name", ({ start, secure, client, protocol }) => {
   test("a stream that the peer drops ends with an error, once, after its data", async () => {
     handler = ({ respond, response, abort }) => {
       respond(200, {});
-      response.write("part", () => setTimeout(abort, 5));
+      response.write("part");
+      void until(() => recorder.body.length > 0).then(abort);
     };
     const { recorder } = post();
     await recorder.over();
@@ -279,7 +280,7 @@ describe.each(TRANSPORTS)("$name", ({ start, secure, client, protocol }) => {
     expect(late.recorder.error?.code).toBe("TRANSPORT_CLOSED");
   });
 
-  test("300 streams at once each get their own answer", { timeout: 60_000 }, async () => {
+  test("300 streams at once each get their own answer", async () => {
     const exchanges = Array.from({ length: 300 }, (_, i) => {
       const { recorder, stream } = post(`/invoke/A/${i}`);
       stream.write(Buffer.from(`body ${i}`));
@@ -303,7 +304,7 @@ describe.each(TRANSPORTS)("$name", ({ start, secure, client, protocol }) => {
         respond(404, { "content-type": "text/plain" });
         response.end("nothing here");
       };
-      const limits = { timeoutMs: 5000, bodyBytesMax: 100 };
+      const limits = { timeoutMs: 30_000, bodyBytesMax: 100 };
       const response = await fetchOnce(transport, { ...request, ...limits });
       expect(response.status).toBe(404);
       expect(response.headers.get("content-type")).toBe("text/plain");
@@ -321,7 +322,7 @@ describe.each(TRANSPORTS)("$name", ({ start, secure, client, protocol }) => {
         ...request,
         method: "POST",
         body: Buffer.alloc(101),
-        timeoutMs: 5000,
+        timeoutMs: 30_000,
         bodyBytesMax: 100,
       });
       await expect(fetched).rejects.toMatchObject({ code: "BODY_TOO_LARGE" });

@@ -6,7 +6,8 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { eventually } from "#fixtures/eventually";
 import { loadConfiguration } from "../../../src/config/index.ts";
 import { runMachine } from "../../../src/machine/machine.ts";
 import { NodeCountFile } from "../../../src/machine/node-count.ts";
@@ -99,7 +100,7 @@ async function start(threads: number): Promise<void> {
     },
   });
   const { present } = counts();
-  await vi.waitFor(() => expect(started.length).toBe(before + Math.max(threads, present)));
+  await eventually(() => expect(started.length).toBe(before + Math.max(threads, present)));
 }
 
 function countFile(): NodeCountFile {
@@ -138,9 +139,9 @@ test("a node that is killed before it is ready starts again, and the others stay
   await start(2);
   latest(1).beReady();
   latest(2).die(null);
-  await vi.waitFor(() => expect(started.map(({ index }) => index)).toEqual([1, 2, 2]));
+  await eventually(() => expect(started.map(({ index }) => index)).toEqual([1, 2, 2]));
   latest(2).beReady();
-  await vi.waitFor(() => expect(counts()).toEqual({ present: 2, wanted: 2 }));
+  await eventually(() => expect(counts()).toEqual({ present: 2, wanted: 2 }));
 });
 
 test("a node that says why it cannot start ends the machine", async () => {
@@ -157,7 +158,7 @@ test("nodes that were about to go stay, also if the machine dies before they hea
   // Killed now: the next start finds this file.
   expect(counts()).toEqual({ present: 2, wanted: 1 });
   for (const index of [1, 2]) latest(index).beReady();
-  await vi.waitFor(() => expect(counts()).toEqual({ present: 2, wanted: 2 }));
+  await eventually(() => expect(counts()).toEqual({ present: 2, wanted: 2 }));
   expect(members.map(({ workerState }) => workerState)).toEqual(["active", "active"]);
 });
 
@@ -166,7 +167,7 @@ test("a disk that refuses the new number does not end the nodes", async () => {
   mkdirSync(join(folder, "box.nodes.new"));
   for (const index of [1, 2]) latest(index).beReady();
   const said = "The number of nodes cannot change; the next start tries again";
-  await vi.waitFor(() => expect(errors).toEqual([said]));
+  await eventually(() => expect(errors).toEqual([said]));
   expect([latest(1).connected, latest(2).connected]).toEqual([true, true]);
 });
 
@@ -175,7 +176,7 @@ test("what an interrupted removal has left is gone when its node stays", async (
   mkdirSync(join(folder, "box.2.removed"));
   await start(2);
   for (const index of [1, 2]) latest(index).beReady();
-  await vi.waitFor(() => expect(counts()).toEqual({ present: 2, wanted: 2 }));
+  await eventually(() => expect(counts()).toEqual({ present: 2, wanted: 2 }));
   expect(readdirSync(folder)).toEqual(["box.nodes"]);
 });
 
@@ -187,7 +188,7 @@ test("what an interrupted removal has left does not stop the next one", async ()
   }
   await start(1);
   for (const index of [1, 2]) latest(index).beReady();
-  await vi.waitFor(() => expect(counts()).toEqual({ present: 1, wanted: 1 }));
+  await eventually(() => expect(counts()).toEqual({ present: 1, wanted: 1 }));
   expect(readdirSync(folder)).toEqual(["box.nodes"]);
   expect(members.map(({ nodeName }) => nodeName)).toEqual(["box"]);
 });
@@ -198,10 +199,10 @@ test("a node that has just died is not started again while it is removed", async
   await start(1);
   latest(2).beReady();
   latest(2).die(null);
-  await vi.waitFor(() => expect(started.length).toBe(3));
+  await eventually(() => expect(started.length).toBe(3));
   latest(2).die(null);
   latest(1).beReady();
-  await vi.waitFor(() => expect(counts()).toEqual({ present: 1, wanted: 1 }));
+  await eventually(() => expect(counts()).toEqual({ present: 1, wanted: 1 }));
   // It would start after its pause, which has begun before.
   await sleep(300);
   expect(started.length).toBe(3);
@@ -221,6 +222,6 @@ test("a node that is given a replica at the last moment stays until that has mov
   };
   await start(1);
   for (const index of [1, 2]) latest(index).beReady();
-  await vi.waitFor(() => expect(counts()).toEqual({ present: 1, wanted: 1 }), 5_000);
+  await eventually(() => expect(counts()).toEqual({ present: 1, wanted: 1 }));
   expect(looks).toBe(3);
 });

@@ -329,7 +329,7 @@ test("across a kill and a stop, each row gives one call, one event and one chang
   expect([...new Set(announced)]).toEqual(ended.map((each) => each.invocation_id));
   expect((await admin("DELETE", "/stet/events/rules/ends")).status).toBeLessThan(300);
   await admin("DELETE", "/stet/change-feed");
-}, 120_000);
+});
 
 test("the commands create, pause, describe, change, resume and delete an outbox", async () => {
   table = "shop.outbox";

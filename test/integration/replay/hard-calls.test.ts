@@ -1,6 +1,7 @@
 // Calls that are hard to replay: in the middle of a step, cancelled, restarted, or very long.
 import * as restate from "@restatedev/restate-sdk";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { eventually } from "#fixtures/eventually";
 import { ReplayTarget, ReplayUnanswered, replayCalls } from "../../../src/replay/index.ts";
 import { TestServer } from "../../../src/testing/index.ts";
 import { problemsOf, replayWith, rowsOf, serve, step } from "./recording.ts";
@@ -39,7 +40,7 @@ async function record(work: Handler, size: number, headers = {}): Promise<string
 async function journalHas(id: string, size: number): Promise<void> {
   const query = `SELECT journal_size FROM sys_invocation WHERE id = '${id}'`;
   const isThere = async () => expect(await rowsOf(server)(query)).toEqual([{ journal_size: size }]);
-  await vi.waitFor(isThere, { timeout: 50_000 });
+  await eventually(isThere);
 }
 
 async function replay(work: Handler): Promise<readonly string[]> {
@@ -98,7 +99,7 @@ test("a call that was killed for an exception is not held against the code", asy
 
   await fetch(`${server.adminAPIBaseUrl()}/invocations/${id}/kill`, { method: "PATCH" });
 
-  await vi.waitFor(async () => expect(await replay(work)).toEqual([]), { timeout: 20_000 });
+  await eventually(async () => expect(await replay(work)).toEqual([]));
 });
 
 test("a handler reads the idempotency key that its call had", async () => {

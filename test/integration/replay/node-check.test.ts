@@ -66,7 +66,7 @@ beforeAll(async () => {
   const service = orders("charge");
   server = await TestServer.start({ services: [service], logger: () => undefined });
   await server.client(service).order(0);
-  for (const days of [30, 31]) server.client(service).order(days).then(undefined, String);
+  for (const days of [30, 31]) await server.ingress.serviceSendClient(service).order(days);
   await server.time.settle();
   firstDeployment = (await ask("GET /deployments")).json.deployments[0]?.id;
 });

@@ -2,11 +2,15 @@
 import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import type { Scheduler } from "#base/clock";
+import { systemScheduler } from "#cluster";
 import { unpackDirectory } from "../../replay/packed-directory.ts";
 import {
   ask,
   call,
   KEYS,
+  LATER_MS,
+  later,
   post,
   type Row,
   SnapshotLab,
@@ -156,7 +160,10 @@ test("the right to read objects is enough to restore them", async () => {
 });
 
 test("a copy of a cluster that still works starts paused, whatever was asked for", async () => {
-  const original = await lab.start("n1", lab.directory());
+  // Its signs of life come after a tenth of their usual pause.
+  const after: Scheduler["after"] = (delayMs, call) =>
+    systemScheduler.after(delayMs === 20_000 ? 2_000 : delayMs, call);
+  const original = await lab.start("n1", lab.directory(), { scheduler: { after } });
   await lab.work(original);
   await ask(original, "snapshots.create");
 
@@ -177,7 +184,7 @@ test("a cluster restored paused can be looked at, runs nothing, and goes on when
   const first = await lab.start("n2", { ...paused, ...restore("paused") });
   // Also after a restart, whatever the configuration says by then.
   await lab.stop(first);
-  const node = await lab.start("n2", paused);
+  const node = await lab.start("n2", paused, later(2 * LATER_MS));
 
   const refused = await post(`${node.addresses.ingress}Tally/a/add`, 1);
 

@@ -2,11 +2,14 @@
 // calls under way, timers, registered services.
 import { readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
+import { eventually } from "#fixtures/eventually";
 import {
   ask,
   call,
   KEYS,
+  LATER_MS,
+  later,
   post,
   type Row,
   SnapshotLab,
@@ -25,7 +28,7 @@ async function transfer(node: TestNode, round: string): Promise<void> {
     const found = await Promise.all(keys.map((key) => call(node, `Tally/${key}/add`, 0)));
     expect(found).toEqual(keys.map(() => 2));
   };
-  await vi.waitFor(haveArrived, { timeout: 60_000, interval: 50 });
+  await eventually(haveArrived);
 }
 
 describe.each([
@@ -41,11 +44,8 @@ describe.each([
     await lab.stop(first);
 
     // Other partitions than were asked for before are not made.
-    const second = await lab.start("n2", {
-      ...variables(),
-      ...RESTORE,
-      DEFAULT_NUM_PARTITIONS: "7",
-    });
+    const settings = { ...variables(), ...RESTORE, DEFAULT_NUM_PARTITIONS: "7" };
+    const second = await lab.start("n2", settings, later(LATER_MS - 2_000));
 
     expect(await totals(second)).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
     const id = await call(second, "Tally/waiting/remembered");
@@ -54,9 +54,7 @@ describe.each([
       "done",
     );
     expect(resolved.status).toBe(202);
-    while ((await call(second, "Tally/later/add", 0)) !== 100) {
-      // Its time has not come yet.
-    }
+    await expect.poll(() => call(second, "Tally/later/add", 0)).toBe(100);
     const again = await ask<{ snapshots: Row[] }>(second, "snapshots.create");
     const before = new Map(created.snapshots.map((row) => [row.partitionId, row.appliedIndex]));
     expect(again.snapshots).toHaveLength(4);

@@ -12,6 +12,7 @@ import { ConditionRegistry, createLogger, createMetrics } from "#telemetry";
 import { openOperatorCalls } from "../../../src/cli/operator/operator-calls.ts";
 import { type RunningNode, startNode } from "../../../src/node/node.ts";
 import { systemWorld } from "../../../src/node/system-world.ts";
+import type { NodeWorld } from "../../../src/node/world.ts";
 
 /** A snapshot as operators see it. */
 export interface Row {
@@ -37,6 +38,14 @@ const TIMEOUT_MS = 300_000;
 
 /** Keys in all of four partitions; `work` adds 1 to the first, 2 to the second, and so on. */
 export const KEYS = ["a", "b", "c", "d", "e", "f", "g", "h"];
+
+/** The delay of the send that `work` makes. */
+export const LATER_MS = 3_600_000;
+
+/** The world of a node that starts so much later. */
+export function later(aheadMs: number): Partial<NodeWorld> {
+  return { clock: { ...systemClock, nowMs: () => systemClock.nowMs() + aheadMs } };
+}
 
 /** What a test works with; made anew for each. */
 export class SnapshotLab {
@@ -93,7 +102,11 @@ export class SnapshotLab {
   });
 
   /** Starts a node; on the data that one of that name has left, if there was one. */
-  async start(name: string, variables: Variables): Promise<TestNode> {
+  async start(
+    name: string,
+    variables: Variables,
+    world: Partial<NodeWorld> = {},
+  ): Promise<TestNode> {
     const environment: Record<string, string> = {
       STET_NODE_NAME: name,
       AWS_EC2_METADATA_DISABLED: "true",
@@ -126,7 +139,7 @@ export class SnapshotLab {
       logger,
       metrics,
       conditions,
-      world: systemWorld,
+      world: { ...systemWorld, ...world },
       version: "1",
       environment: {},
     });
@@ -148,7 +161,7 @@ export class SnapshotLab {
     while ((await call(node, "Tally/waiting/remembered")) === null) {
       // The handler has not stored it yet.
     }
-    await call(node, "Tally/later/add/send?delay=3s", 100);
+    await call(node, `Tally/later/add/send?delay=${LATER_MS}ms`, 100);
   }
 }
 

@@ -154,7 +154,7 @@ test("partitions that start together read the registry once", async () => {
 });
 
 describe("a node at work", () => {
-  test("answers as its metrics say", { timeout: 60_000 }, async () => {
+  test("answers as its metrics say", async () => {
     const work = [
       ...Array.from({ length: 12 }, (_, i) => call("Worker/fanOut", `key-${i % 3}`)),
       ...Array.from({ length: 5 }, (_, i) => call("Worker/echo/send?delay=300ms", `text-${i}`)),
@@ -187,7 +187,7 @@ describe("a node at work", () => {
     expect(requests('status="admitted"}')).toBeGreaterThan(20);
   });
 
-  test("counts what deployments do and fail to do", { timeout: 60_000 }, async () => {
+  test("counts what deployments do and fail to do", async () => {
     await deployment.close();
     // The name of a handler that nobody serves any more: the attempt cannot connect.
     const failing = await call("Worker/echo/send", "nobody listens");

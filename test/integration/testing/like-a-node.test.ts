@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createServer, type Http2ServerResponse } from "node:http2";
 import type { AddressInfo } from "node:net";
-import { setTimeout } from "node:timers/promises";
+
 import * as restate from "@restatedev/restate-sdk";
 import { expect, onTestFinished, test } from "vitest";
 import { NodeProcess } from "#fixtures/node-process";
@@ -135,7 +135,7 @@ test.each<[string, (server: TestServer, id: string) => Promise<unknown>]>([
 
   await end(server, invocationId);
 
-  await expect.poll(() => signal.aborted, { timeout: 10_000 }).toBe(true);
+  await expect.poll(() => signal.aborted).toBe(true);
 });
 
 test("a stop refuses a caller who waits, and does not wait for the handler", async () => {
@@ -146,8 +146,7 @@ test("a stop refuses a caller who waits, and does not wait for the handler", asy
       work: (context: restate.Context) =>
         context.run("work", async () => {
           begun.resolve();
-          const signal = context.request().attemptCompletedSignal;
-          await setTimeout(4_000, undefined, { signal });
+          await once(context.request().attemptCompletedSignal, "abort");
         }),
     },
   });

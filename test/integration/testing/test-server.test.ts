@@ -1,5 +1,5 @@
 import * as restate from "@restatedev/restate-sdk";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { TestServer } from "../../../src/testing/index.ts";
 
 const DAY_MS = 86_400_000;
@@ -24,7 +24,7 @@ const reminders = restate.object({
       const startMs = await context.date.now();
       await context.sleep({ days });
       await context.sleep({ days });
-      return (await context.date.now()) - startMs;
+      context.set("slept", (await context.date.now()) - startMs);
     },
   },
 });
@@ -36,19 +36,22 @@ beforeAll(async () => {
 afterAll(() => server.stop());
 
 test("a delayed call comes when its time has passed", async () => {
+  server.time.stop();
+  onTestFinished(() => server.time.run());
   await server.client(reminders, "ada").remindIn(30);
   await server.time.advance({ days: 29 });
   expect(await server.stateOf(reminders, "ada").get("sent")).toBeNull();
 
   await server.time.advance({ days: 1 });
   expect(await server.stateOf(reminders, "ada").get("sent")).toBe(1);
-  expect(await server.stateOf(reminders, "ada").get("waited")).toBeLessThan(30 * DAY_MS + 5_000);
+  expect(await server.stateOf(reminders, "ada").get("waited")).toBe(30 * DAY_MS);
 });
 
 test("sleeps follow one another at their own times", async () => {
-  const slept = server.client(reminders, "bob").sleepTwice(10);
+  await server.ingress.objectSendClient(reminders, "bob").sleepTwice(10);
   await server.time.advance("25d");
-  expect(Math.round(((await slept) as number) / DAY_MS)).toBe(20);
+  const sleptMs = await server.stateOf(reminders, "bob").get("slept");
+  expect(Math.round(Number(sleptMs) / DAY_MS)).toBe(20);
 });
 
 test("what was begun goes on after a restart, at the same address", async () => {

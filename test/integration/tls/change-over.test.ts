@@ -32,7 +32,11 @@ beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), "stet-change-over-"));
   const ports = await findFreePorts(10);
   const addresses = [2, 5, 8].map((index) => `http://127.0.0.1:${ports[index]}`).join(",");
-  const settings = { METADATA_CLIENT__ADDRESSES: addresses, DEFAULT_REPLICATION: "2" };
+  const settings = {
+    METADATA_CLIENT__ADDRESSES: addresses,
+    DEFAULT_REPLICATION: "2",
+    DEFAULT_NUM_PARTITIONS: "6",
+  };
   const started = [1, 2, 3].map((number) => {
     const own = ports.slice(3 * number - 3, 3 * number);
     return NodeProcess.start({ name: `node-${number}`, ports: own, settings });

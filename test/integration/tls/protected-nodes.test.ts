@@ -14,8 +14,6 @@ const REPOSITORY = join(import.meta.dirname, "..", "..", "..");
 const CERTIFICATES = join(REPOSITORY, "test", "fixtures", "certificates");
 const CA = join(CERTIFICATES, "ca.crt");
 const MODES = ["allow", "prefer", "require"] as const;
-/** A bound for hangs, not for speed. */
-const TIMEOUT_MS = 30_000;
 
 const nodes: NodeProcess[] = [];
 
@@ -48,7 +46,7 @@ beforeAll(async () => {
   );
   nodes.push(...(await Promise.all(started)));
   await Promise.all(nodes.map((node) => node.whenListening()));
-}, TIMEOUT_MS);
+});
 
 afterAll(async () => {
   await Promise.all(nodes.map((node) => node.dispose()));
@@ -75,12 +73,12 @@ async function listNodes(certificate?: string): Promise<string> {
 }
 
 describe("a cluster on its way to TLS", () => {
-  test("works while its nodes are at different steps", { timeout: TIMEOUT_MS }, async () => {
+  test("works while its nodes are at different steps", async () => {
     const list = () => listNodes("operator");
-    await expect.poll(list, { timeout: TIMEOUT_MS }).toMatch(/(?:Alive.*){3}/s);
+    await expect.poll(list).toMatch(/(?:Alive.*){3}/s);
   });
 
-  test("lets commands in with a certificate that it knows", { timeout: TIMEOUT_MS }, async () => {
+  test("lets commands in with a certificate that it knows", async () => {
     expect(await listNodes()).toContain("its certificate is not accepted");
     expect(await listNodes("stranger")).toContain("its certificate is not accepted");
 
@@ -104,11 +102,11 @@ describe("the ports of a node with a certificate", () => {
     expect(await getSecurely(`${open}/health`)).toBe(200);
   });
 
-  test("are named as clients have to call them", { timeout: TIMEOUT_MS }, async () => {
+  test("are named as clients have to call them", async () => {
     const { admin = "", ingress = "" } = nodes[2] ?? {};
     const log = () => nodes[2]?.log;
     for (const url of [admin, ingress]) {
-      await expect.poll(log, { timeout: TIMEOUT_MS }).toContain(url.replace("http:", "https:"));
+      await expect.poll(log).toContain(url.replace("http:", "https:"));
     }
   });
 

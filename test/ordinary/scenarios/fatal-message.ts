@@ -1,8 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { type Context, service } from "@restatedev/restate-sdk";
 import type { Scenario } from "../scenario.ts";
-
-const STEP_MS = 300;
 
 export const scenario: Scenario = {
   says: "an invocation whose message was being read at two ends of its node is paused",
@@ -10,8 +9,10 @@ export const scenario: Scenario = {
   isQuick: true,
   async run(stage) {
     const node = await stage.node();
-    await stage.register(node, await stage.handlers());
-    const sent = await stage.call(node, "Handlers/step/send", STEP_MS);
+    const gate = Promise.withResolvers<string>();
+    const pass = (context: Context) => context.run("wait", () => gate.promise);
+    await stage.register(node, await stage.serve(service({ name: "Gated", handlers: { pass } })));
+    const sent = await stage.call(node, "Gated/pass/send");
     const { invocationId } = JSON.parse(sent.text) as { readonly invocationId: string };
 
     // No message is known that ends a node. What one would leave is the same after any end.
@@ -26,7 +27,7 @@ export const scenario: Scenario = {
       (await stage.ask(`${node.admin}/query`, { query }, JSON_ANSWER)).text;
     const statusQuery = `SELECT status FROM sys_invocation WHERE id = '${invocationId}'`;
     let status = "";
-    for (let i = 0; i < 50 && !status.includes("paused"); i++) {
+    for (let i = 0; i < 500 && !status.includes("paused"); i++) {
       await new Promise((resolve) => setTimeout(resolve, 100));
       status = await ask(statusQuery);
     }
@@ -36,6 +37,7 @@ export const scenario: Scenario = {
     stage.check("it is paused", status.includes("paused"), status);
     stage.check("its journal says why", events.includes("ended 2 times"), events);
 
+    gate.resolve("done");
     const resumed = await fetch(`${node.admin}/invocations/${invocationId}/resume`, {
       method: "PATCH",
     });

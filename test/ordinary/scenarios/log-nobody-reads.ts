@@ -7,22 +7,24 @@ import { service, TerminalError } from "@restatedev/restate-sdk";
 import type { Scenario } from "../scenario.ts";
 
 /** Failures whose texts fill a pipe, and what a node keeps for it, several times over. */
-const FAILURES = 12;
+const FAILURES = 5;
+const DEPLOYMENTS = 4;
 const TEXT_CHARACTERS = 250_000;
-/** A node logs five failures in ten seconds, and only counts the others. */
+/** A node logs five failures of a deployment in ten seconds, and only counts the others. */
 const FAILURE_EVERY_MS = 750;
 
-const failing = service({
-  name: "Failing",
-  handlers: {
-    fail: async () => {
-      throw new Error("x".repeat(TEXT_CHARACTERS));
+const failing = (number: number) =>
+  service({
+    name: `Failing${number}`,
+    handlers: {
+      fail: async () => {
+        throw new Error("x".repeat(TEXT_CHARACTERS));
+      },
+      refuse: async () => {
+        throw new TerminalError("No");
+      },
     },
-    refuse: async () => {
-      throw new TerminalError("No");
-    },
-  },
-});
+  });
 
 /** The runtime prints warnings itself unless somebody else does. */
 const WARNING_EVERY_SECOND =
@@ -57,19 +59,21 @@ export const scenario: Scenario = {
       rmSync(folder, { recursive: true, force: true });
     });
     const node = await stage.node({ folder, settings: { NODE_OPTIONS: WARNING_EVERY_SECOND } });
-    await stage.register(node, await stage.serve(failing));
 
-    for (let i = 0; i < FAILURES; i++) await stage.call(node, "Failing/fail/send");
+    for (let number = 0; number < DEPLOYMENTS; number++) {
+      await stage.register(node, await stage.serve(failing(number)));
+      for (let i = 0; i < FAILURES; i++) await stage.call(node, `Failing${number}/fail/send`);
+    }
     const hasDropped = async (): Promise<boolean> => {
       const metrics = await (await fetch(`${node.node}/metrics`)).text();
       return /^stet_log_lines_dropped_total\{.*\} [1-9]/m.test(metrics);
     };
     while (!(await hasDropped())) {
-      await stage.call(node, "Failing/fail/send");
+      await stage.call(node, "Failing0/fail/send");
       await sleep(FAILURE_EVERY_MS);
     }
 
-    const answer = await stage.call(node, "Failing/refuse");
+    const answer = await stage.call(node, "Failing0/refuse");
     stage.check("calls are answered", answer.status === 500, answer);
     const health = await fetch(`${node.node}/health`);
     const text = await health.text();
@@ -80,6 +84,11 @@ export const scenario: Scenario = {
     while (!log.includes("Lines are missing here")) {
       log += drain(pipe);
       await sleep(10);
+    }
+    // The first ones may be among the missing lines.
+    for (let looks = 0; looks < 3_000 && !log.includes("Careful"); looks++) {
+      await sleep(10);
+      log += drain(pipe);
     }
     stage.check("warnings of the runtime are among the lines", log.includes("Careful"));
     const lines = log.split("\n").slice(0, -1);

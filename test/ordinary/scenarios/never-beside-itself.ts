@@ -33,7 +33,7 @@ export const scenario: Scenario = {
     /** Starts a call of a key, and waits until it is at its step. */
     const start = async (key: string): Promise<string> => {
       const { text } = await stage.call(node, `Worker/${key}/work/send`);
-      while (running.get(key) !== 1) await sleep(10);
+      while (!running.has(key)) await sleep(10);
       return (JSON.parse(text) as { invocationId: string }).invocationId;
     };
 

@@ -6,7 +6,7 @@ import { encodeFrame } from "#service-protocol";
 import type { Scenario } from "../scenario.ts";
 import type { Stage } from "../stage.ts";
 
-const TIMEOUT_MS = 15_000;
+const TIMEOUT_MS = 40_000;
 const STEP = 1;
 
 const MANIFEST = {

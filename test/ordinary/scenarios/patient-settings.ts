@@ -43,6 +43,7 @@ export const scenario: Scenario = {
 
     await stage.call(node, "Patient/fail/send");
     const waited = await stage.call(node, "Patient/wait");
+    while (attempts === 0) await sleep(10);
     await sleep(WATCHED_MS);
     await node.end();
     const lines = node.log.split("\n").length;

@@ -2,7 +2,7 @@ import { type Context, type ObjectContext, object, service } from "@restatedev/r
 import type { Scenario } from "../scenario.ts";
 
 /** The original never answers some of these calls. */
-const TIMEOUT_MS = 15_000;
+const TIMEOUT_MS = 40_000;
 
 export const scenario: Scenario = {
   says: "calls that were accepted before a deployment was removed finish there",

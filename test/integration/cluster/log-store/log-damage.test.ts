@@ -194,4 +194,4 @@ test("every entry acknowledged before a SIGKILL is there afterwards", async () =
     }
     await log.store.close();
   }
-}, 60_000);
+});

@@ -15,7 +15,7 @@ beforeEach(() => {
 
 afterEach(async () => {
   await harness.close();
-}, 30_000);
+});
 
 /** Lets a stopped node have seen more elections of partition 0 than it has. */
 async function raiseTerm(node: TestNode, term: number): Promise<void> {

@@ -16,7 +16,7 @@ beforeEach(() => {
 
 afterEach(async () => {
   await harness.close();
-}, 30_000);
+});
 
 const markerPath = (node: TestNode): string => join(node.directory, ".cluster-marker");
 const markerOf = (node: TestNode) => JSON.parse(readFileSync(markerPath(node), "utf8"));
@@ -59,6 +59,7 @@ test("a new cluster begins with the newest format, and nodes that join it write 
 test("nodes of an earlier build could take over again until the upgrade is finished", async () => {
   const nodes = await harness.startThree();
   const [first, second, third] = nodes;
+  const { nodeId } = third;
   await forgetFormat(nodes);
   await Promise.all([first.start(), second.start()]);
   await until(() => harness.metadataVoters() === 3);
@@ -66,7 +67,7 @@ test("nodes of an earlier build could take over again until the upgrade is finis
   expect(haveFormat([first, second], FIRST_FORMAT)).toBe(true);
   await expect(first.ask("cluster.finishUpgrade")).rejects.toMatchObject({
     code: "CONFLICT",
-    message: expect.stringContaining('N3 ("n3") does not answer') as string,
+    message: expect.stringContaining(`N${nodeId} ("n3") does not answer`) as string,
   });
 
   await third.start();

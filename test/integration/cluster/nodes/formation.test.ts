@@ -1,5 +1,5 @@
 // How nodes find together, over real connections. What they report is noted as it is reported.
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
 import type { ConditionCode } from "#base/condition-table";
 import type { ConditionFinding, Conditions } from "#base/conditions";
@@ -8,18 +8,14 @@ import { decodeNodes, NODES_DOCUMENT } from "../../../../cluster/membership/node
 import { NodeHarness, type TestNode, until } from "./node-harness.ts";
 
 let harness: NodeHarness;
-// Two runs at the same time on one machine stay apart.
-let firstPort = 22_100 + (process.pid % 5) * 100;
 
-function newHarness(): NodeHarness {
-  harness = new NodeHarness(firstPort);
-  firstPort += 10;
-  return harness;
-}
+beforeEach(async () => {
+  harness = await NodeHarness.overGrpc();
+});
 
 afterEach(async () => {
   await harness.close();
-}, 30_000);
+});
 
 class NotedConditions implements Conditions {
   readonly details = new Map<ConditionCode, string | undefined>();
@@ -47,7 +43,6 @@ function fingerprints(nodes: readonly TestNode[]): Set<bigint> {
 
 describe("nodes that are told nothing but each other's addresses", () => {
   test("form one cluster, which the first by name has created", async () => {
-    newHarness();
     const nodes = harness.add("n3", "n1", "n2");
 
     await Promise.all(nodes.map((node) => node.start(unsaid)));
@@ -57,7 +52,6 @@ describe("nodes that are told nothing but each other's addresses", () => {
   });
 
   test("wait for one that is missing, and say so, until an operator decides", async () => {
-    newHarness();
     const [first, second] = harness.add("n1", "n2", "absent") as [TestNode, TestNode, TestNode];
     const conditions = new NotedConditions();
     const starting = [first.start({ ...unsaid, conditions }), second.start(unsaid)];
@@ -74,7 +68,6 @@ describe("nodes that are told nothing but each other's addresses", () => {
 });
 
 test("a node that names only itself, under another name, creates a cluster of one", async () => {
-  newHarness();
   const [node] = harness.add("n1") as [TestNode];
 
   await node.start({ ...unsaid, seedAddresses: [node.address.replace("127.0.0.1", "localhost")] });
@@ -84,7 +77,6 @@ test("a node that names only itself, under another name, creates a cluster of on
 });
 
 test("clusters of one name that meet say so", async () => {
-  newHarness();
   const [first, second] = harness.add("n1", "n2") as [TestNode, TestNode];
   const conditions = new NotedConditions();
   await first.start({ autoProvision: true, seedAddresses: [] });
@@ -100,7 +92,6 @@ describe("a node at an address that others cannot reach", () => {
   const lostAddress = "127.0.0.1:1";
 
   test("does not join, and is told why", async () => {
-    newHarness();
     const [first, second] = harness.add("n1", "n2") as [TestNode, TestNode];
     await first.start({ autoProvision: true, seedAddresses: [] });
 
@@ -114,7 +105,6 @@ describe("a node at an address that others cannot reach", () => {
   });
 
   test("says so when it was a member before", async () => {
-    newHarness();
     const [first, second] = harness.add("n1", "n2") as [TestNode, TestNode];
     const conditions = new NotedConditions();
     await first.start({ autoProvision: true, seedAddresses: [] });

@@ -19,7 +19,7 @@ beforeEach(() => {
 
 afterEach(async () => {
   await harness.close();
-}, 30_000);
+});
 
 function ledBy(node: TestNode): readonly number[] {
   return PARTITIONS.filter((partitionId) => harness.leaderOf(partitionId) === node);

@@ -7,7 +7,7 @@ import {
   encodeNodes,
   type NodeRecord,
 } from "../../../../cluster/membership/nodes-document.ts";
-import { NodeHarness, type TestNode, until } from "./node-harness.ts";
+import { NodeHarness, retried, type TestNode, until } from "./node-harness.ts";
 
 let harness: NodeHarness;
 
@@ -17,7 +17,7 @@ beforeEach(() => {
 
 afterEach(async () => {
   await harness.close();
-}, 30_000);
+});
 
 /** Starts nodes on one machine, the first of which creates the cluster. */
 async function startMachine(names: readonly string[], nodeCopies = 1): Promise<TestNode[]> {
@@ -26,19 +26,6 @@ async function startMachine(names: readonly string[], nodeCopies = 1): Promise<T
   const start = (node: TestNode, i: number) => node.start({ ...options, autoProvision: i === 0 });
   await Promise.all(nodes.map(start));
   return nodes;
-}
-
-/** Asks the first node until it does not refuse for this reason any more. */
-async function insist(service: string, request: unknown, code: string): Promise<void> {
-  for (;;) {
-    try {
-      await harness.nodes[0]?.ask(service, request);
-      return;
-    } catch (error) {
-      expect(error).toMatchObject({ code });
-    }
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
 }
 
 function machinesKnownTo(node: TestNode): (string | undefined)[] {
@@ -81,21 +68,22 @@ test("a node says on which machine it is, again after an earlier build has forgo
 
 test("leaders of a machine that stops go to another one, and nowhere once all stop", async () => {
   const machine = await startMachine(["n1", "n1.2"]);
+  const [first] = machine as [TestNode];
   const [third] = harness.add("n3") as [TestNode];
   await third.start();
   // Copies that an operator has put on one machine.
   const nodes = [...machine, third].map(({ nodeId }) => nodeId);
   for (let partitionId = 0; partitionId < 4; partitionId++) {
     // Not while the partition moves away from one of them.
-    await insist("partitions.placement", { partitionId, nodes }, "CONFLICT");
+    await retried(() => first.ask("partitions.placement", { partitionId, nodes }), "CONFLICT");
     await third.ask("partitions.pin", { partitionId, nodeId: nodes[0] });
   }
   await harness.settled(3);
-  await until(() => [0, 1, 2, 3].every((p) => harness.leaderOf(p) === machine[0]));
+  await until(() => [0, 1, 2, 3].every((p) => harness.leaderOf(p) === first));
   const terms = () => [...third.machines.values()].map(({ log }) => log.term);
   const before = terms();
 
-  await machine[0]?.running.drainLeadership(5_000);
+  await first.running.drainLeadership(5_000);
   await until(() => [0, 1, 2, 3].every((p) => harness.leaderOf(p) === third));
   expect(terms()).toEqual(before.map((term) => term + 1));
 
@@ -120,7 +108,7 @@ test("a machine alone has one voter, single copies, and can do with fewer nodes"
   for (let p = 0; p < 4; p++) await harness.write(p, "kept");
 
   await first.ask("nodes.setWorkerState", { nodeId, workerState: "draining" });
-  await insist("nodes.remove", { nodeId }, "NODE_IN_USE");
+  await retried(() => first.ask("nodes.remove", { nodeId }), "NODE_IN_USE");
   await until(() => third.failures.length > 0);
   expect(third.failures).toMatchObject([{ code: "NODE_REMOVED" }]);
   for (let p = 0; p < 4; p++) await harness.replicated(p, ["kept"]);

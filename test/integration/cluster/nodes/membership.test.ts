@@ -13,7 +13,7 @@ let harness: NodeHarness;
 
 afterEach(async () => {
   await harness.close();
-}, 30_000);
+});
 
 function metadataVoters(node: TestNode): number[] | undefined {
   const [metadata] = node.running.replicaStatus();

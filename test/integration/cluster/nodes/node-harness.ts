@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import {
   type Cluster,
   type ClusterOptions,
@@ -14,6 +15,7 @@ import {
   systemScheduler,
 } from "#cluster";
 import { MemoryEngine } from "#engine";
+import { findFreePorts } from "#fixtures/free-ports";
 import { silentMetrics } from "#fixtures/silent-metrics";
 import type { NodeTransport } from "#transport";
 import { silentLogger } from "../log-store/log-harness.ts";
@@ -118,7 +120,7 @@ export class TestNode {
     const transport = this.transport as NodeTransport;
     const { nodeId } = transport.identity;
     const payload = new TextEncoder().encode(JSON.stringify(request));
-    const options = { timeoutMs: 10_000 };
+    const options = { timeoutMs: 30_000 };
     const reply =
       nodeId === 0
         ? await this.harness
@@ -146,6 +148,8 @@ export class TestNode {
   }
 }
 
+const NODES_MAX = 10;
+
 /** All nodes of a test. */
 export class NodeHarness {
   readonly directory = mkdtempSync(join(tmpdir(), "stet-nodes-"));
@@ -167,6 +171,12 @@ export class NodeHarness {
   constructor(firstPort?: number) {
     this.#firstPort = firstPort;
     this.network = firstPort === undefined ? new InProcessNetwork() : undefined;
+  }
+
+  /** Nodes that talk over loopback. */
+  static async overGrpc(): Promise<NodeHarness> {
+    const [firstPort] = await findFreePorts(NODES_MAX);
+    return new NodeHarness(firstPort);
   }
 
   /** Adds nodes, all of which are seeds. */
@@ -248,7 +258,12 @@ export class NodeHarness {
     for (;;) {
       await until(() => this.leaderOf(partitionId));
       const machine = this.leaderOf(partitionId)?.machines.get(partitionId);
-      if (machine === undefined || machine.propose(record) !== "accepted") continue;
+      // What the leader before has accepted may have been committed after all.
+      if (machine?.records.includes(record) === true) return;
+      if (machine?.propose(record) !== "accepted") {
+        await sleep(LOOK_MS);
+        continue;
+      }
       await until(() => machine.records.includes(record) || !machine.leadership.isLeader);
       if (machine.records.includes(record)) return;
     }
@@ -272,13 +287,26 @@ export class NodeHarness {
 }
 
 const LOOK_MS = 10;
-const GIVE_UP_MS = 25_000;
+const GIVE_UP_MS = 50_000;
 
 /** Resolves when something holds; there is no event for everything that nodes do on their own. */
 export async function until(isMet: () => unknown, what = "it"): Promise<void> {
   const startMs = Date.now();
   while (!isMet()) {
     if (Date.now() - startMs > GIVE_UP_MS) throw new Error(`Waited in vain for ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+    await sleep(LOOK_MS);
+  }
+}
+
+/** Tries until it works, as long as it fails with this code. */
+export async function retried(attempt: () => Promise<unknown>, code: string): Promise<void> {
+  for (;;) {
+    try {
+      await attempt();
+      return;
+    } catch (error) {
+      if ((error as { code?: string }).code !== code) throw error;
+      await sleep(LOOK_MS);
+    }
   }
 }

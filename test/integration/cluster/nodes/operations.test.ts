@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-
-import { NodeHarness, type TestNode, until } from "./node-harness.ts";
+import { systemClock } from "#cluster";
+import { NodeHarness, retried, type TestNode, until } from "./node-harness.ts";
 
 let harness: NodeHarness;
 
@@ -10,7 +10,7 @@ beforeEach(() => {
 
 afterEach(async () => {
   await harness.close();
-}, 30_000);
+});
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 const textOf = (contents: Uint8Array | undefined) => contents && new TextDecoder().decode(contents);
@@ -92,8 +92,12 @@ describe("metadata", () => {
 
 describe("leaders", () => {
   test("of a node that stops are handed over first", async () => {
-    const [, second] = await harness.startThree({ partitionCount: 6 });
-    await until(() => ledBy(second) > 0);
+    const timing = { leaderBalanceIntervalMs: 0 };
+    const [first, second] = await harness.startThree({ partitionCount: 6, timing });
+    for (const partitionId of [0, 1]) {
+      await first.ask("partitions.transfer", { partitionId, nodeId: second.nodeId });
+      await until(() => harness.leaderOf(partitionId) === second);
+    }
     const terms = new Map(
       [...second.machines].map(([partitionId, { log }]) => [partitionId, log.term]),
     );
@@ -166,7 +170,7 @@ describe("a node", () => {
     await harness.settled(3);
     await harness.replicated(0, records);
     await until(() => fourth.running.partitions().length === 0);
-    await until(async () => true);
+
     await until(() =>
       first.running.table.partitions.every(({ replicas }) => replicas.length === 3),
     );
@@ -174,7 +178,7 @@ describe("a node", () => {
     await until(() => first.running.membership.nodes().length === 3);
     await fourth.stop();
     await expect(
-      fourth.start({ timing: { initializationMs: 1_000 } }).then(() =>
+      fourth.start().then(() =>
         until(() => fourth.failures.length > 0).then(() => {
           throw fourth.failures[0];
         }),
@@ -198,9 +202,12 @@ describe("a node", () => {
   });
 
   test("that is dead for too long is replaced, and no sooner", async () => {
-    await harness.startThree({ timing: { replicaDeadAfterMs: 1_500 } });
+    let standsAtMs: number | undefined;
+    const clock = { ...systemClock, monotonicMs: () => standsAtMs ?? systemClock.monotonicMs() };
+    const options = { clock, timing: { replicaDeadAfterMs: 1_500 } };
+    await harness.startThree(options);
     const [fourth] = harness.add("n4") as [TestNode];
-    await fourth.start({ timing: { replicaDeadAfterMs: 1_500 } });
+    await fourth.start(options);
     await until(() => replicasOn(fourth, fourth.nodeId) === 3);
     await harness.settled(3);
     for (let p = 0; p < 4; p++) await harness.write(p, "kept");
@@ -208,9 +215,11 @@ describe("a node", () => {
     const deadId = dead.nodeId;
     const before = replicasOn(fourth, deadId);
     expect(before).toBeGreaterThan(0);
+    standsAtMs = clock.monotonicMs();
     await dead.stop();
     await until(() => [0, 1, 2, 3].every((p) => harness.leaderOf(p)));
     expect(replicasOn(fourth, deadId)).toBe(before);
+    standsAtMs = undefined;
     await until(() => replicasOn(fourth, deadId) === 0);
     await harness.settled(3);
     for (let p = 0; p < 4; p++) await harness.replicated(p, ["kept"]);
@@ -346,16 +355,3 @@ describe("a partition with fewer copies than asked for", () => {
     expect([before, await isThin()]).toEqual([[false], [true]]);
   });
 });
-
-/** Tries until it works, as long as it fails with this code. */
-async function retried(attempt: () => Promise<unknown>, code: string): Promise<void> {
-  for (;;) {
-    try {
-      await attempt();
-      return;
-    } catch (error) {
-      if ((error as { code?: string }).code !== code) throw error;
-      await new Promise((resolve) => setTimeout(resolve, 20));
-    }
-  }
-}

@@ -1,30 +1,24 @@
 // The same nodes as in the other tests, over real connections: what the network within the process
 // cannot show is that nothing relies on its speed and order.
-import { afterEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 
 import { systemClock, systemRandom, systemScheduler } from "#cluster";
 import { GrpcNodeTransport } from "#transport";
 import { SCHEMA_DOCUMENT_BYTES_MAX } from "../../../../src/schema/schema-document.ts";
 import { silentLogger } from "../log-store/log-harness.ts";
-import { NodeHarness, type TestNode, until } from "./node-harness.ts";
+import { NodeHarness, retried, type TestNode, until } from "./node-harness.ts";
 
 let harness: NodeHarness;
-// Two runs at the same time on one machine stay apart.
-let firstPort = 21_100 + (process.pid % 5) * 20;
 
-function newHarness(): NodeHarness {
-  harness = new NodeHarness(firstPort);
-  // A port that has just been closed may still be in use.
-  firstPort += 10;
-  return harness;
-}
+beforeEach(async () => {
+  harness = await NodeHarness.overGrpc();
+});
 
 afterEach(async () => {
   await harness.close();
-}, 30_000);
+});
 
 test("three nodes are provisioned by a tool, serve, and survive the loss of any", async () => {
-  newHarness();
   const nodes = harness.add("n1", "n2", "n3") as [TestNode, TestNode, TestNode];
   const starting = nodes.map((node) => node.start({ partitionCount: 6 }));
   await until(() => nodes.every(({ transport }) => transport !== undefined));
@@ -46,12 +40,12 @@ test("three nodes are provisioned by a tool, serve, and survive the loss of any"
   });
   const payload = new TextEncoder().encode(JSON.stringify({ nodeCopies: 2 }));
   const target = { address: nodes[1].address, service: "cluster.provision" };
-  const reply = await tool.callAddress(target, payload, { timeoutMs: 5_000 });
+  const reply = await tool.callAddress(target, payload, { timeoutMs: 30_000 });
   expect(JSON.parse(new TextDecoder().decode(reply))).toMatchObject({ nodeId: 1 });
   await Promise.all(starting);
   await harness.settled(3);
   const status = { address: nodes[2].address, service: "cluster.status" };
-  const seen = await tool.callAddress(status, new Uint8Array(), { timeoutMs: 5_000 });
+  const seen = await tool.callAddress(status, new Uint8Array(), { timeoutMs: 30_000 });
   expect(JSON.parse(new TextDecoder().decode(seen))).toMatchObject({ clusterName: "test" });
   await tool.close();
 
@@ -72,7 +66,6 @@ test("three nodes are provisioned by a tool, serve, and survive the loss of any"
 });
 
 test("nodes join, are refused, are wiped and are removed", async () => {
-  newHarness();
   const [first, , third] = await harness.startThree();
   for (let p = 0; p < 4; p++) await harness.write(p, "kept");
   const [fourth, impostor] = harness.add("n4", "impostor") as [TestNode, TestNode];
@@ -95,13 +88,12 @@ test("nodes join, are refused, are wiped and are removed", async () => {
   await until(() => fourth.running.partitions().length === 0);
   await harness.settled(3);
   for (let p = 0; p < 4; p++) await harness.replicated(p, ["kept"]);
-  await first.ask("nodes.remove", { nodeId });
+  await retried(() => first.ask("nodes.remove", { nodeId }), "NODE_IN_USE");
   await until(() => fourth.failures.length > 0);
   expect(fourth.failures[0]).toMatchObject({ code: "NODE_REMOVED" });
 });
 
 test("records of 10 MB reach all replicas, and no node counts as down for it", async () => {
-  newHarness();
   const partitions = [0, 1, 2, 3];
   harness.timing = { ...harness.timing, tickMs: 100 };
   const nodes = await harness.startThree({ partitionCount: partitions.length, log: {} });
@@ -126,7 +118,6 @@ test("records of 10 MB reach all replicas, and no node counts as down for it", a
 });
 
 test("the metadata takes a registry of services as large as that may become", async () => {
-  newHarness();
   harness.timing = { ...harness.timing, tickMs: 100 };
   const nodes = await harness.startThree({ log: {} });
   const contents = new Uint8Array(SCHEMA_DOCUMENT_BYTES_MAX).fill(7);

@@ -12,7 +12,7 @@ beforeEach(() => {
 
 afterEach(async () => {
   await harness.close();
-}, 30_000);
+});
 
 const text = new TextEncoder();
 

@@ -59,7 +59,7 @@ describe("calls", () => {
       { nodeId: 1, service: "partition.request" },
       text(""),
       {
-        timeoutMs: 1000,
+        timeoutMs: 30_000,
       },
     );
 
@@ -240,7 +240,7 @@ describe("calls", () => {
     }
     const ask = async (from: TestNode, address: string) => {
       const target = { address, service: "contracts.show" };
-      const answer = await from.transport.callAddress(target, text(""), { timeoutMs: 2000 });
+      const answer = await from.transport.callAddress(target, text(""), { timeoutMs: 30_000 });
       return Buffer.from(answer).toString();
     };
 
@@ -263,7 +263,7 @@ describe("calls", () => {
     guarded.transport.register("metadata.write", async () => text("written"));
     const ask = (from: TestNode, service: string) =>
       from.transport.callAddress({ address: guarded.address, service }, text(""), {
-        timeoutMs: 2000,
+        timeoutMs: 30_000,
       });
 
     expect(Buffer.from(await ask(tool, "contracts.show")).toString()).toBe("shown");

@@ -81,7 +81,7 @@ test("connections that are used no more close, and open again", async () => {
   ] as const) {
     answers.push(await ask(from, to.nodeId));
     await expect
-      .poll(() => [statesOf(second), statesOf(third)], { timeout: 30_000 })
+      .poll(() => [statesOf(second), statesOf(third)])
       .toEqual([
         ["up", "unused"],
         ["up", "unused"],

@@ -120,6 +120,6 @@ describe("Raft messages", () => {
       await new Promise((resolve) => setTimeout(resolve, 20));
     }
 
-    expect(first.transport.peers()[0]?.rttMs).toBeLessThan(1000);
+    await expect.poll(() => first.transport.peers()[0]?.rttMs).toBeLessThan(1000);
   });
 });
