@@ -3,6 +3,8 @@ import type { Locator, Page } from "playwright-core";
 import { waitForText } from "../visitor.ts";
 
 const TABS_MAX = 250;
+/** The first page may learn of a failing schedule after half a minute. */
+const PATIENCE_MS = 60_000;
 
 /** A step is a click, a key, a text that is typed, or tabbing to a control. */
 export class Hand {
@@ -12,6 +14,7 @@ export class Hand {
 
   constructor(page: Page, way: "mouse" | "keyboard") {
     this.page = page;
+    page.setDefaultTimeout(PATIENCE_MS);
     this.hasMouse = way === "mouse";
   }
 

@@ -62,6 +62,16 @@ export async function explainAll(
   );
 }
 
+/** Asks for the states of some holders; of all others, their status has to tell. */
+export async function findStates(
+  run: Pick<Run, "client" | "environment">,
+  holders: readonly Holder[],
+): Promise<(holder: Holder) => string> {
+  const ids = holders.map(({ invocation_id: id }) => id);
+  const known = await findExplained(ids, run);
+  return ({ invocation_id: id, status }) => known.get(id)?.state ?? stateOfStatus(status);
+}
+
 /** The state of an invocation with a status of SQL, as far as that tells. */
 export function stateOfStatus(status: string): string {
   const [state = status, ...others] = STATE_WORDS.get(status) ?? [];

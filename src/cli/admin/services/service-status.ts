@@ -1,9 +1,10 @@
 import { type Command, Option } from "commander";
 import { UNFINISHED } from "#filter-words";
+import type { Summary } from "../../../admin/console/list-types.ts";
 import { type Run, runs, watchedCommand } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { INVOCATION_COLUMNS, type InvocationRow } from "../invocations/invocation-row.ts";
-import { explainAll, findHolders, stateOfStatus } from "../invocations/reasons.ts";
+import { explainAll, findHolders, findStates, stateOfStatus } from "../invocations/reasons.ts";
 import { kindOf, readService, readServices, type ServiceReply } from "../registry.ts";
 import { isOneOf, literal } from "../sql-text.ts";
 
@@ -58,14 +59,17 @@ async function showStatus(run: Run<StatusOptions>): Promise<0> {
   ]);
   const held = keys.map((row) => ({ ...row, held_by: holders.get(`${row.service}/${row.key}`) }));
   const invocations = recent.map((row) => ({ ...row, ...explained.get(row.id) }));
+  // SQL calls an invocation running until it is suspended, also while it only waits.
+  const summary = options.json === true ? undefined : await client.find<Summary>("/stet/summary");
+  const stateOf = await findStates(run, summary === undefined ? [] : [...holders.values()]);
   run.report({ services: withCounts(services, counts), keys: held, invocations }, () => {
-    const parts = [printCounts(run, services, counts)];
+    const parts = [printCounts(run, services, counts, summary)];
     if (keys.length > 0) {
       const rows = held.map(({ service, key, waiting, since, held_by: by }) => [
         `${service}/${key}`,
         waiting,
         run.times.since(since),
-        by && `${by.target}, ${stateOfStatus(by.status)}: ${by.invocation_id}`,
+        by && `${by.target}, ${stateOf(by)}: ${by.invocation_id}`,
       ]);
       parts.push("", run.table(["KEY", "QUEUED", "FOR", "HELD BY"], rows));
     }
@@ -119,15 +123,19 @@ function printCounts(
   { table, times }: Run,
   services: readonly ServiceReply[],
   counts: readonly CountRow[],
+  summary: Summary | undefined,
 ): string {
   const rows = services.flatMap((service) =>
     service.handlers.map(({ name: handler }) => {
       const own = counts.filter((row) => row.service === service.name && row.handler === handler);
       const oldest = own.toSorted((left, right) => (left.since < right.since ? -1 : 1))[0];
+      const known = summary?.handlers.find(
+        (each) => each.service === service.name && each.handler === handler,
+      );
       return [
         `${service.name}/${handler}`,
         kindOf(service),
-        ...UNFINISHED.map((state) => countOf(own, state)),
+        ...UNFINISHED.map((state) => (known ? known.counts[state] : countOf(own, state))),
         times.since(oldest?.since),
         oldest?.oldest,
       ];

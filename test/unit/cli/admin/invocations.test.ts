@@ -207,6 +207,21 @@ test("calls of a service are counted by what they do in the words of the console
   expect(printed).toMatch(/Account\/add .* 5 +- +- +7 /);
 });
 
+test("a call that SQL calls running is counted as waiting if the console says so", async () => {
+  const named = { service: "Account", handler: "add" };
+  const service = { name: "Account", ty: "VirtualObject", handlers: [{ name: "add" }] };
+  const { run } = await serve({
+    "GET /services": { services: [service] },
+    "GET /stet/summary": { handlers: [{ ...named, counts: { waiting: 4 } }] },
+    "SELECT target_service_name AS service, target_handler_name": [
+      { ...named, status: "running", count: 4, since: ROW.created_at },
+    ],
+    SELECT: [],
+  });
+
+  expect((await run("services status")).printed).toMatch(/Account\/add [a-z ]+(?:- +){4}4 /);
+});
+
 test("an unknown word or status is refused before anybody is asked", async () => {
   const { run, asked } = await serve({});
 
