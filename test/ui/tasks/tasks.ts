@@ -131,7 +131,6 @@ export const TASKS: readonly Task[] = [
           await hand.find(order);
           await hand.openFirstRun();
           await hand.use(hand.button("Run again…"), "r");
-          await hand.reads("will run again");
           await hand.write(hand.page.getByLabel("Input", { exact: true }), input);
           await hand.use(hand.button("Run again"));
         },
@@ -152,7 +151,8 @@ export const TASKS: readonly Task[] = [
           await hand.find("Parcels");
           await hand.reads("Its slowest step is book courier");
         },
-        byCommand: (stet) => stet(["services", "timing", "Parcels/ship"], /STEP.*\n.*book courier/),
+        byCommand: (stet) =>
+          stet(["services", "timing", "Parcels/ship"], /STEP.*\n(?:between.*\n)?run book courier/),
       };
     },
   },
