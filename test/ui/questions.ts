@@ -86,7 +86,7 @@ export const QUESTIONS: readonly Question[] = [
       await page.keyboard.press("s");
       await page.keyboard.type("failing");
       await page.keyboard.press("Enter");
-      await page.getByText("4 of").waitFor();
+      await page.getByRole("heading", { name: "4 failing runs" }).waitFor();
       await page.keyboard.press(".");
       await page.getByLabel("What to do").waitFor();
       await page.keyboard.press("Tab");
