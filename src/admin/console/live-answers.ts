@@ -18,6 +18,8 @@ export interface LiveAnswer {
 export interface LiveQuestion {
   /** The same for the same question. */
   readonly name: string;
+  /** After this time its answer is made anew, although nothing has happened; a minute if absent. */
+  readonly ageMsMax?: number;
   /** @param isRenewal it is asked again and again: what costs much may be some seconds old */
   readonly answer: (isRenewal: boolean) => Promise<object>;
 }
@@ -35,7 +37,7 @@ interface Made extends LiveAnswer {
   readonly order: number;
   /** Number of changes that were heard of when it was begun. */
   readonly changeCount: number;
-  readonly atMs: number;
+  readonly staleAtMs: number;
   /** False while it says how far something is. */
   readonly isWhole: boolean;
 }
@@ -114,9 +116,9 @@ export class LiveAnswers {
     return this.#renew(topic, question, false);
   }
 
-  #isCurrent({ isWhole, changeCount, atMs }: Made): boolean {
+  #isCurrent({ isWhole, changeCount, staleAtMs }: Made): boolean {
     const isSame = changeCount === this.#changeCount && this.#reader?.hasNews === false;
-    return isWhole && isSame && performance.now() < atMs + AGE_MS_MAX;
+    return isWhole && isSame && performance.now() < staleAtMs;
   }
 
   /**
@@ -204,7 +206,7 @@ export class LiveAnswers {
   async #makeNext(topic: Topic): Promise<void> {
     const { latest } = topic;
     if (latest?.isWhole === true) {
-      const staleAtMs = latest.atMs + AGE_MS_MAX;
+      const { staleAtMs } = latest;
       while (latest.changeCount === this.#changeCount && performance.now() < staleAtMs) {
         const restMs = staleAtMs - performance.now();
         await Promise.race([this.#heard.promise, sleep(restMs, undefined, { ref: false })]);
@@ -240,7 +242,7 @@ export class LiveAnswers {
     return made;
   }
 
-  async #make({ answer }: LiveQuestion, isRenewal: boolean): Promise<Made> {
+  async #make({ answer, ageMsMax = AGE_MS_MAX }: LiveQuestion, isRenewal: boolean): Promise<Made> {
     const order = ++this.#lastOrder;
     const changeCount = this.#changeCount;
     const json = await answer(isRenewal);
@@ -251,7 +253,7 @@ export class LiveAnswers {
       bytes: Buffer.from(text),
       order,
       changeCount,
-      atMs: performance.now(),
+      staleAtMs: performance.now() + ageMsMax,
       isWhole: !("indexing" in json) || json.indexing === null,
     };
   }

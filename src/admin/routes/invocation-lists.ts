@@ -16,6 +16,8 @@ import { NOT_MODIFIED, replyLive, wait } from "./reply-live.ts";
 
 const LIMIT_DEFAULT = 100;
 const LIMIT_MAX = 500;
+/** Calls leave "the last minute" also when no others come. */
+const TRAFFIC_AGE_MS_MAX = 10_000;
 const about = {
   method: "GET",
   access: "read",
@@ -75,7 +77,7 @@ const getTraffic = route({
   handle(request, services) {
     const answer = (isRenewal: boolean) =>
       ask<Traffic>(services, { kind: "traffic", ...haste(request.query.wait, isRenewal) });
-    return replyLive({ name: "traffic", answer }, request, services);
+    return replyLive({ name: "traffic", answer, ageMsMax: TRAFFIC_AGE_MS_MAX }, request, services);
   },
 });
 

@@ -43,6 +43,7 @@ export interface Headline {
   readonly lead: string;
 }
 
+/** @param isRestWell schedules have been read, and the cluster has no problem */
 export function headlineOf(
   {
     counts,
@@ -51,6 +52,7 @@ export function headlineOf(
     sentence,
   }: Pick<Summary, "counts" | "ended" | "indexing" | "sentence">,
   troubles: readonly Trouble[],
+  isRestWell = true,
 ): Headline {
   const loud = troubles.filter((each) => !isQuiet(each));
   const of = (state: string) => loud.filter(isCause).filter((cause) => cause.state === state);
@@ -111,10 +113,11 @@ export function headlineOf(
   }
   const { counts: all, failed: bad } = ended.last_hour;
   const good = sum(all) - sum(bad);
+  const well = known > 0 ? "Nothing new is wrong." : "All is well.";
   return {
-    strong: known > 0 ? "Nothing new is wrong." : "All is well.",
+    strong: isRestWell ? well : "No run needs attention.",
     rest: good > 0 ? ` ${counted(good, "run")} succeeded in the last hour.` : "",
-    state: "succeeded",
+    state: isRestWell ? "succeeded" : "",
     lead: lead || "Nothing is in progress.",
   };
 }

@@ -74,3 +74,11 @@ test("the change before a cause is one of its service, else a general one, and n
   expect(changeBefore(trouble, [later, other, general, old])).toBe(general);
   expect(changeBefore(trouble, [later, other, old])).toBeUndefined();
 });
+
+test("all is not called well while the cluster has a problem", () => {
+  const ended = { last_hour: { counts: [], failed: [] } } as unknown as Summary["ended"];
+
+  const headline = headlineOf({ counts: {}, ended, indexing: null, sentence: "" }, [], false);
+
+  expect(headline).toMatchObject({ strong: "No run needs attention.", state: "" });
+});

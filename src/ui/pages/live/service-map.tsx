@@ -35,7 +35,7 @@ export function ServiceMap({ routes, chosen }: ServiceMapProps) {
             if (from === undefined || end === undefined || from === end) return null;
             const [x1, x2] = [(from.column + BOX) * width, end.column * width];
             const [y1, y2] = [from.height * 100, end.height * 100];
-            const bend = Math.abs(x2 - x1) / 2;
+            const bend = Math.min(Math.abs(x2 - x1) / 2, width * (1 - BOX));
             // A line that would pass behind a box goes around it.
             const isHidden = [...nodes.values()].some(({ column, height }) => {
               const part = (column - from.column) / (end.column - from.column);

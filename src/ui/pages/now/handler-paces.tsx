@@ -61,6 +61,8 @@ function Row({ of, top, isDay }: { of: HandlerSummary; top: number; isDay: boole
   const open = openOf(of);
   const states = UNFINISHED.filter((state) => (counts[state] ?? 0) > 0);
   const said = states.map((state) => `${formatCount(counts[state] ?? 0)} ${state}`).join(", ");
+  // The current minute is not over, and must not look like a drop.
+  const minutes = per_minute.with(-1, Math.max(...per_minute.slice(-2)));
   const rate = of.last_5_minutes.ended / 5;
   return (
     <tr>
@@ -84,8 +86,7 @@ function Row({ of, top, isDay }: { of: HandlerSummary; top: number; isDay: boole
       <td data-state="succeeded">
         {sum(per_minute) > 0 && (
           <span class="load soft">
-            {/* The current minute is not over, and would look like a drop. */}
-            <TrendLine counts={per_minute.slice(0, -1)} label="Completed per minute" />
+            <TrendLine counts={minutes} label="Completed per minute" />
             {formatCount(rate < 10 ? rate : Math.round(rate))}
           </span>
         )}

@@ -37,7 +37,9 @@ export function NowPage() {
   const { handlers, indexing } = value;
   const { query } = place.value;
   const operation = query.get("operation");
-  const troubles = listTroubles(value, outlook?.failing_schedules ?? []);
+  // A summary stays the same while nothing happens, and queues grow old meanwhile.
+  const as_of = [value.as_of, outlook?.as_of ?? ""].sort()[1] ?? "";
+  const troubles = listTroubles({ causes: value.causes, as_of }, outlook?.failing_schedules ?? []);
   const chosen = troubles.find(({ fingerprint }) => fingerprint === query.get("cause"));
   const shown = chosen ?? troubles[0];
   const notices = (
@@ -50,7 +52,9 @@ export function NowPage() {
   if (handlers.length + troubles.length === 0 && indexing === null) {
     return <FirstStart>{notices}</FirstStart>;
   }
-  const { strong, rest, state: tone, lead } = headlineOf(value, troubles);
+  const isRestWell =
+    outlook !== undefined && cluster !== undefined && describeCluster(cluster).tone === "plain";
+  const { strong, rest, state: tone, lead } = headlineOf(value, troubles, isRestWell);
   return (
     <div class="now">
       <header>

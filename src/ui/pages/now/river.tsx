@@ -86,7 +86,8 @@ function Past({ summary }: Pick<RiverProps, "summary">) {
         </a>
         {failed > 0 && (
           <a href={runsLink(`-succeeded ${since}`)}>
-            , <b class="tone-failed">{formatCount(failed)}</b> failed ({formatShare(failed / all)})
+            , <b class="tone-failed">{formatCount(failed)}</b> failed or cancelled (
+            {formatShare(failed / all)})
           </a>
         )}{" "}
         in the last{" "}
