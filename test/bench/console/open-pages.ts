@@ -23,7 +23,7 @@ export const VIEWS: readonly View[] = [
   { name: "search for what all have", path: "invocations?show=Street", answer: ".runs .row mark" },
   { name: "longest first", path: "invocations?sort=longest", answer: ".runs .row" },
   { name: "Services", path: "services", answer: ".item" },
-  { name: "Deployments", path: "deployments", answer: ".item" },
+  { name: "Deployments", path: "deployments", answer: ".cards .sheet" },
 ];
 
 const TIMEOUT_MS = 120_000;
