@@ -15,6 +15,7 @@ export const NOW_VIEWS: readonly View[] = [
       "ECONNREFUSED",
       "Inventory/sofa",
       "look up receipt",
+      "o-230",
       "nightly report",
       "earlier: Deployment",
       "1 thing to look at",

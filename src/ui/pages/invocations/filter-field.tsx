@@ -106,7 +106,7 @@ export function FilterField({ words, children }: FilterFieldProps) {
 
 /** `since 15:07:36`, `not service Payments` */
 function Word({ text, term }: ListWord) {
-  const [, not, name, value = ""] = /^(-?)(?:([a-z]+):)?(.*)$/is.exec(text) ?? [];
+  const [, not, name, value = ""] = /^(-?)(?:((?:ended-)?[a-z]+):)?(.*)$/is.exec(text) ?? [];
   const time = term && "moment" in term && "time" in term.moment && term.moment.time;
   // Times without a zone are in UTC.
   const shown = time ? formatTime(time.replace(/(T.*\d)$/, "$1Z")) : oneLine(value, 60);

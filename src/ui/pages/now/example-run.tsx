@@ -1,4 +1,5 @@
 import { useRef } from "preact/hooks";
+import { Refusal } from "../../api/client.ts";
 import { getInvocation, getLastSteps } from "../../api/run.ts";
 import { to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
@@ -8,6 +9,19 @@ import { Ago } from "../../parts/time.tsx";
 
 const STEPS_SHOWN = 5;
 const EVERY_MS = 5_000;
+const FORBIDDEN = 403;
+let mayReadSteps = true;
+
+/** A role without payloads gets none, and does not fill the audit log with refusals. */
+async function stepsOf(id: string, signal: AbortSignal): ReturnType<typeof getLastSteps> {
+  try {
+    return mayReadSteps ? await getLastSteps(id, signal) : [];
+  } catch (error) {
+    if (!(error instanceof Refusal) || error.status !== FORBIDDEN) throw error;
+    mayReadSteps = false;
+    return [];
+  }
+}
 
 /** The last steps of one run of a cause; each time it is read anew, it may be a newer run. */
 export function ExampleRun({ first, isHolder }: { first: string; isHolder: boolean }) {
@@ -15,7 +29,7 @@ export function ExampleRun({ first, isHolder }: { first: string; isHolder: boole
   latest.current = first;
   const load = ((signal) => {
     const id = latest.current;
-    return Promise.all([getInvocation(id, signal), getLastSteps(id, signal)]);
+    return Promise.all([getInvocation(id, signal), stepsOf(id, signal)]);
   }) satisfies (signal: AbortSignal) => unknown;
   const { value } = useResource("example", load, () => EVERY_MS).state.value;
   if (value === undefined) return null;

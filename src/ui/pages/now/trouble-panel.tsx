@@ -1,5 +1,5 @@
 import { useSignal } from "@preact/signals";
-import type { Cause } from "../../../admin/console/list-types.ts";
+import type { Cause, ListedInvocation } from "../../../admin/console/list-types.ts";
 import type { Change } from "../../../admin/console/overview-types.ts";
 import { listInvocations } from "../../api/invocations.ts";
 import { markKnown } from "../../api/summary.ts";
@@ -8,6 +8,7 @@ import { takeFocus } from "../../frame/focus.ts";
 import { show, to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { counted, formatAge, formatCount, oneLine, shortId, visible } from "../../model/format.ts";
+import { pairsOf } from "../../model/payload-pairs.ts";
 import { changeBefore, describeTrend, isCause, type Trouble } from "../../model/troubles.ts";
 import { Deed } from "../../parts/deed.tsx";
 import { Refused } from "../../parts/refused.tsx";
@@ -118,16 +119,25 @@ export function TroublePanel({ trouble, changes, onMark }: TroublePanelProps) {
   );
 }
 
+/** As people know a run: by its first business field, its key, or the beginning of its input. */
+function nameOf({ about: [field] = [], key, input, id, state }: ListedInvocation): string {
+  if (field !== undefined) return `${field.name} ${field.value}`;
+  // All runs of a queue have the same key.
+  if (key !== null && state !== "queued") return key;
+  const [first] = input ? pairsOf(input) : [];
+  return first === undefined ? shortId(id) : `${first.name} ${first.value}`.trim();
+}
+
 function Affected({ cause: { show: words, count } }: { readonly cause: Cause }) {
   const load = (signal: AbortSignal) =>
-    listInvocations({ show: words, limit: AFFECTED_SHOWN }, signal);
+    listInvocations({ show: words, limit: AFFECTED_SHOWN, about: true }, signal);
   const list = useResource(words, load, () => AFFECTED_EVERY_MS).state.value.value;
   const rows = list?.invocations ?? [];
   return (
     <dd class="users">
       {rows.map((row) => (
         <a key={row.id} class="tag" href={to(["invocations", row.id])}>
-          {oneLine(row.key ?? shortId(row.id), 32)}
+          {oneLine(nameOf(row), 32)}
         </a>
       ))}
       {list !== undefined && count > rows.length && (
