@@ -83,6 +83,7 @@ export {
   decodeOutput,
   encodeInput,
   nameOfCommand,
+  resultCompletionOf,
 } from "./journal-codec.ts";
 export type { Header, JournalEntry } from "./journal-entry.ts";
 export { isNotificationType } from "./journal-entry.ts";

@@ -119,6 +119,12 @@ export function completionIdsOfCommand(type: number, body: Uint8Array): readonly
   return ids;
 }
 
+/** Completion id of the result of a command that has one. */
+export function resultCompletionOf(body: Uint8Array): number {
+  // Only calls have a second one, which is not read for other types.
+  return completionIdsOfCommand(COMMAND_TYPES.run, body)[0] ?? 0;
+}
+
 /** Label that the user gave a command; empty if there is none. Also of SendSignal. */
 export function nameOfCommand(body: Uint8Array): string {
   const reader = new ByteReader(body);

@@ -90,11 +90,12 @@ export function commandTypeName(type: number): string | undefined {
   return COMMAND_NAMES.get(type);
 }
 
+const ENTRY_NAMES: ReadonlyMap<number, string> = new Map([
+  ...[...COMMAND_NAMES].map(([type, name]) => [type, `Command: ${name}`] as const),
+  ...[...NOTIFICATION_NAMES].map(([type, name]) => [type, `Notification: ${name}`] as const),
+]);
+
 /** `Command: Sleep` or `Notification: CallInvocationId`, as introspection prints entry types. */
 export function entryTypeName(type: number): string {
-  const command = COMMAND_NAMES.get(type);
-  if (command !== undefined) return `Command: ${command}`;
-  const notification = NOTIFICATION_NAMES.get(type);
-  if (notification !== undefined) return `Notification: ${notification}`;
-  return `Unknown: 0x${type.toString(16)}`;
+  return ENTRY_NAMES.get(type) ?? `Unknown: 0x${type.toString(16)}`;
 }

@@ -13,6 +13,7 @@ import type {
 import type {
   AuditBatch,
   ChangeLogRequest,
+  GivenResult,
   IngestBatch,
   OperationRefusal,
   PartitionReply,
@@ -53,6 +54,7 @@ export type PartitionRequest =
       readonly kind: "resume-invocation";
       readonly invocationId: InvocationId;
       readonly deployment: DeploymentChoice;
+      readonly given?: GivenResult | undefined;
     }
   | {
       readonly kind: "restart-invocation";
@@ -60,6 +62,8 @@ export type PartitionRequest =
       /** Entry index of the last journal entry that is kept. */
       readonly from: number;
       readonly deployment: DeploymentChoice;
+      readonly input?: Uint8Array | undefined;
+      readonly given?: GivenResult | undefined;
     }
   | { readonly kind: "purge-invocation"; readonly invocationId: InvocationId }
   | { readonly kind: "purge-journal"; readonly invocationId: InvocationId }
@@ -209,6 +213,8 @@ export interface JournalEventRow {
   readonly eventType: "TransientError" | "Paused" | "Suspended";
   /** JSON as the original prints it. */
   readonly eventJson: string;
+  /** Of a failed attempt: the number of the command at which it failed. */
+  readonly failedCommand?: number | undefined;
 }
 
 /** One value of keyed state. */
@@ -252,6 +258,8 @@ export interface ScanFilter {
   readonly invocationId?: InvocationId;
   readonly service?: string;
   readonly serviceKey?: string;
+  /** Of events: each failed attempt, also if it failed like the one before. */
+  readonly withRepeats?: true;
 }
 
 export interface ScheduleFilter {

@@ -4,7 +4,7 @@ import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import type { PartitionLog, PartitionTable, StateMachine } from "#cluster";
 import type { KeyValueEngine } from "#engine";
-import { hasCode, ServerError } from "#errors";
+import { hasCode } from "#errors";
 import type { InvokerStatus, NodeInvoker } from "#invoker";
 import {
   type InvocationId,
@@ -55,6 +55,7 @@ import {
   type PartitionPeers,
   PartitionRouter,
 } from "./routing/partition-router.ts";
+import { requireFormat } from "./rpc/require-format.ts";
 
 export interface PartitionHostOptions extends Pick<LeaderServices, "tracer"> {
   readonly engine: KeyValueEngine;
@@ -452,9 +453,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     request: PartitionRequest,
     leaving: Caller | undefined,
   ): Promise<PartitionReply> {
-    if (request.kind === "complete-promise" || request.kind === "peek-promise") {
-      this.#requireUpgraded();
-    }
+    requireFormat(request, this.#format());
     const deduplicationId = isToldByTarget(request) ? undefined : this.#mintId();
     const processor = this.#processors.get(partitionId);
     const { scheduler, acceptMs = ACCEPT_MS } = this.#options;
@@ -476,13 +475,6 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
 
   #format(): number {
     return this.#options.format?.() ?? NEWEST_FORMAT;
-  }
-
-  /** During an upgrade, nodes of the build before know promises only from handlers. */
-  #requireUpgraded(): void {
-    if (allows(this.#format(), "outside-promises")) return;
-    const text = 'Promises can be used from outside after "stet cluster finish-upgrade"';
-    throw new ServerError("UPGRADE_UNFINISHED", text);
   }
 
   #mintId(): string {

@@ -22,6 +22,7 @@ import type {
   CommandOf,
   DeliveredMessage,
   Expiry,
+  GivenResult,
   LogRecord,
   PinChange,
   Timer,
@@ -139,6 +140,11 @@ const pinChangeCodec: Codec<PinChange> = union<PinChange>({
   }),
 });
 
+export const givenResultCodec: Codec<GivenResult> = message<GivenResult>({
+  index: field(1, uint),
+  result: field(2, invocationResultCodec),
+});
+
 const operation = {
   invocationId: field(1, invocationIdCodec),
   requestId: optional(2, requestIdCodec),
@@ -176,13 +182,19 @@ const commandCodec: Codec<Command> = union<Command>({
   "cancel-invocation": variant(8, operation),
   "kill-invocation": variant(9, operation),
   "pause-invocation": variant(10, { ...operation, afterStep: optional(3, bool) }),
-  "resume-invocation": variant(11, { ...operation, pinChange: field(3, pinChangeCodec) }),
+  "resume-invocation": variant(11, {
+    ...operation,
+    pinChange: field(3, pinChangeCodec),
+    given: optional(4, givenResultCodec),
+  }),
   "restart-invocation": variant(12, {
     ...operation,
     newInvocationId: field(3, invocationIdCodec),
     from: field(4, uint),
     pinChange: field(5, pinChangeCodec),
     retention: field(6, retentionCodec),
+    input: optional(7, bytes),
+    given: optional(8, givenResultCodec),
   }),
   "purge-invocation": variant(13, operation),
   "purge-journal": variant(14, operation),

@@ -49,6 +49,8 @@ const FIRST_FORMATS = {
   cuts: 4,
   /** The metadata has saved views, and causes that are marked as known. */
   "shared-lists": 4,
+  /** Operators can give a step its result, and a restart another input. */
+  "given-results": 4,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

@@ -25,6 +25,10 @@ export function payloadBytesOf(command: Command): number {
     case "append-signal":
     case "complete-promise":
       return resultBytes(command.result);
+    case "resume-invocation":
+      return resultBytes(command.given?.result);
+    case "restart-invocation":
+      return (command.input?.length ?? 0) + resultBytes(command.given?.result);
     case "patch-state": {
       let bytes = 0;
       for (const [key, value] of command.mutation.state) bytes += key.length + value.length;

@@ -55,10 +55,12 @@ export class ContentSealer {
 
   /** A call from outside, with its headers in the payload: one sealed value costs less than two. */
   request(request: InvocationRequest): InvocationRequest {
-    const { headers, payload } = request;
-    const input = encodeInput(headers, payload);
-    const sealed = this.#sealer.seal(this.#scope, input, SEALED_KINDS.input);
-    return { ...request, headers: [], payload: sealed };
+    return { ...request, headers: [], payload: this.input(request.headers, request.payload) };
+  }
+
+  /** Headers and payload of a call, as one payload. */
+  input(headers: readonly Header[], payload: Uint8Array): Uint8Array {
+    return this.#sealer.seal(this.#scope, encodeInput(headers, payload), SEALED_KINDS.input);
   }
 
   schedule(definition: ScheduleDefinition): ScheduleDefinition {

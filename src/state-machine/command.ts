@@ -96,6 +96,13 @@ export type PinChange =
       readonly lenient: boolean;
     };
 
+/** The result of a step, as an operator has entered it. */
+export interface GivenResult {
+  /** Place of the step in the journal. */
+  readonly index: number;
+  readonly result: InvocationResult;
+}
+
 /** Everything that can change a partition. Kinds match `commands/*.ts`. */
 export type Command =
   | {
@@ -156,12 +163,20 @@ export type Command =
       /** A step is running, and its result still counts. */
       readonly afterStep?: boolean | undefined;
     })
-  | (InvocationOperation<"resume-invocation"> & { readonly pinChange: PinChange })
+  | (InvocationOperation<"resume-invocation"> & {
+      readonly pinChange: PinChange;
+      /** For a step of the handler's own code that has no result yet. */
+      readonly given?: GivenResult | undefined;
+    })
   | (InvocationOperation<"restart-invocation"> & {
       readonly newInvocationId: InvocationId;
       readonly from: number;
       readonly pinChange: PinChange;
       readonly retention: Retention;
+      /** In place of the payload that it had. */
+      readonly input?: Uint8Array | undefined;
+      /** In place of what a step of the prefix got, if it got anything. */
+      readonly given?: GivenResult | undefined;
     })
   | InvocationOperation<"purge-invocation">
   | InvocationOperation<"purge-journal">

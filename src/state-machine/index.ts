@@ -34,6 +34,7 @@ export type {
   CommandOf,
   DeliveredMessage,
   Expiry,
+  GivenResult,
   LimitRule,
   LogRecord,
   PartitionRule,

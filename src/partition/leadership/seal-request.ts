@@ -1,4 +1,4 @@
-import { type InvocationRequest, instanceOf, stateVersion } from "#model";
+import { decodeInput, type InvocationRequest, instanceOf, stateVersion } from "#model";
 import type { PartitionStore } from "#partition-store";
 import type { Sealing } from "#sealing";
 import type { LoggedRequest } from "../rpc/build-command.ts";
@@ -36,6 +36,9 @@ export function sealRequest(
       sealing.requireKey(scope);
       return { ...request, result: sealing.for(scope).result(request.result) };
     }
+    case "resume-invocation":
+    case "restart-invocation":
+      return sealGiven(request, sealing, store);
     case "patch-state":
       return sealPatch(request, sealing, store);
     case "put-schedule": {
@@ -55,6 +58,34 @@ function sealCall<Call extends { readonly request: InvocationRequest }>(
   const { scope } = call.request.target;
   sealing.requireKey(scope);
   return { ...call, request: sealing.for(scope).request(call.request) };
+}
+
+/** What an operator has entered for an invocation. A new input keeps the headers of the old one. */
+function sealGiven(
+  request: RequestOf<"resume-invocation" | "restart-invocation">,
+  sealing: Sealing,
+  store: Pick<PartitionStore, "readStored">,
+): LoggedRequest | Promise<LoggedRequest> {
+  const { invocationId, given } = request;
+  const input = request.kind === "restart-invocation" ? request.input : undefined;
+  if (given === undefined && input === undefined) return request;
+  const found = store.readStored((stored) => {
+    const status = stored.invocation(invocationId);
+    const isKept = input !== undefined && status?.kind === "completed" && status.journalLength > 0;
+    const first = isKept ? sealing.open(stored).journal(invocationId).entries[0] : undefined;
+    const headers = first === undefined ? [] : decodeInput(first.body).headers;
+    return { scope: status?.metadata.target.scope, headers };
+  });
+  const seal = ({ scope, headers }: Awaited<typeof found>): LoggedRequest => {
+    sealing.requireKey(scope);
+    const sealer = sealing.for(scope);
+    return {
+      ...request,
+      given: given && { ...given, result: sealer.result(given.result) },
+      ...(input && { input: sealer.input(headers, input) }),
+    };
+  };
+  return found instanceof Promise ? found.then(seal) : seal(found);
 }
 
 /**

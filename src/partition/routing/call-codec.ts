@@ -19,7 +19,7 @@ import {
 import { hasCode, ServerError } from "#errors";
 import { auditBatchFields } from "#records/audit-codec";
 import { configureChangesFields, moveChangeSinkFields } from "#records/change-codec";
-import { deliverCodec } from "#records/command-codec";
+import { deliverCodec, givenResultCodec } from "#records/command-codec";
 import {
   deploymentIdCodec,
   invocationIdCodec,
@@ -117,11 +117,17 @@ const requestCodec: Codec<PartitionRequest> = union<PartitionRequest>({
   "cancel-invocation": variant(5, target),
   "kill-invocation": variant(6, target),
   "pause-invocation": variant(7, target),
-  "resume-invocation": variant(8, { ...target, deployment: field(2, deploymentChoiceCodec) }),
+  "resume-invocation": variant(8, {
+    ...target,
+    deployment: field(2, deploymentChoiceCodec),
+    given: optional(3, givenResultCodec),
+  }),
   "restart-invocation": variant(9, {
     ...target,
     from: field(2, uint),
     deployment: field(3, deploymentChoiceCodec),
+    input: optional(4, bytes),
+    given: optional(5, givenResultCodec),
   }),
   "purge-invocation": variant(10, target),
   "purge-journal": variant(11, target),

@@ -130,20 +130,21 @@ function withStatus(
 }
 
 function buildResume(
-  { invocationId, deployment }: LoggedRequest & { readonly kind: "resume-invocation" },
+  { invocationId, deployment, given }: LoggedRequest & { readonly kind: "resume-invocation" },
   context: BuildContext,
   status: InvocationStatus,
 ): BuiltCommand {
   const pinChange = resolvePinChange(deployment, context.schema, status.metadata);
   if (pinChange === undefined) return DEPLOYMENT_NOT_FOUND;
-  return (origin) => ({ kind: "resume-invocation", invocationId, pinChange, ...origin });
+  return (origin) => ({ kind: "resume-invocation", invocationId, pinChange, given, ...origin });
 }
 
 function buildRestart(
-  { invocationId, from, deployment }: LoggedRequest & { readonly kind: "restart-invocation" },
+  request: LoggedRequest & { readonly kind: "restart-invocation" },
   context: BuildContext,
   status: InvocationStatus,
 ): BuiltCommand {
+  const { invocationId, from, deployment, input, given } = request;
   const { schema, clock, random } = context;
   const pinChange: PinChange | undefined =
     from === 0 && deployment.kind === "latest"
@@ -160,6 +161,8 @@ function buildRestart(
     from,
     pinChange,
     retention,
+    input,
+    given,
     ...origin,
   });
 }

@@ -16,6 +16,7 @@ import {
 } from "#model";
 import { admit } from "../admission.ts";
 import type { CommandOf } from "../command.ts";
+import { withInput, withResult } from "../given-results.ts";
 import { reply } from "../messages.ts";
 import { readNotificationHead } from "../notification-head.ts";
 import type { PartitionReply } from "../partition-reply.ts";
@@ -53,7 +54,7 @@ function restartCompleted(
   command: CommandOf<"restart-invocation">,
   status: CompletedStatus,
 ): PartitionReply {
-  const { invocationId, newInvocationId, from, pinChange } = command;
+  const { invocationId, newInvocationId, from, pinChange, input, given } = command;
   const { metadata, pin } = status;
   if (metadata.target.serviceType === "workflow") {
     return { kind: "refused", reason: { kind: "unsupported-restart" } };
@@ -64,7 +65,10 @@ function restartCompleted(
   if (from > 0 && (pin === undefined || pin.protocolVersion < PREFIX_PROTOCOL_VERSION_MIN)) {
     return { kind: "refused", reason: { kind: "unsupported-restart" } };
   }
-  const prefix = cutJournal(turn.state.journal(invocationId).entries, from);
+  const recorded = withInput(turn.state.journal(invocationId).entries, input);
+  const entries = given === undefined ? recorded : withResult(recorded, given);
+  if (entries === undefined) return { kind: "refused", reason: { kind: "index-out-of-range" } };
+  const prefix = cutJournal(entries, from);
   if (prefix === undefined) return { kind: "refused", reason: { kind: "incomplete-prefix" } };
   const newPin = changedPin(pin, pinChange);
   if ("refusal" in newPin) return newPin.refusal;

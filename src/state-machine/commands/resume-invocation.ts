@@ -1,6 +1,15 @@
 import { assertNever } from "#base/assert";
-import type { Pin } from "#model";
-import type { CommandOf, PinChange } from "../command.ts";
+import {
+  COMMAND_TYPES,
+  type InvocationId,
+  NOTIFICATION_TYPES,
+  type Pin,
+  resultCompletionOf,
+} from "#model";
+import { releaseLimits } from "../admission.ts";
+import type { CommandOf, GivenResult, PinChange } from "../command.ts";
+import type { StartedStatus } from "../completion.ts";
+import { JournalDraft } from "../journal-draft.ts";
 import { reply } from "../messages.ts";
 import { resume } from "../notifications.ts";
 import type { PartitionReply } from "../partition-reply.ts";
@@ -19,9 +28,10 @@ export function applyResumeInvocation(turn: Turn, command: CommandOf<"resume-inv
  *   completed, free     -> (same)   refused
  */
 function resumeByOperator(turn: Turn, command: CommandOf<"resume-invocation">): PartitionReply {
-  const { invocationId: id, pinChange } = command;
+  const { invocationId: id, pinChange, given } = command;
   const status = turn.state.invocation(id);
   if (status === undefined) return { kind: "not-found" };
+  if (given !== undefined && "journal" in status) return resumeWithResult(turn, id, status, given);
   switch (status.kind) {
     case "paused":
     case "suspended": {
@@ -56,6 +66,31 @@ function resumeByOperator(turn: Turn, command: CommandOf<"resume-invocation">): 
     default:
       return assertNever(status);
   }
+}
+
+/**
+ * Records the result of a `run` step that has none, and goes on with a new attempt. A live attempt
+ * is aborted, since it would not expect the result.
+ */
+function resumeWithResult(
+  turn: Turn,
+  id: InvocationId,
+  status: StartedStatus,
+  { index, result }: GivenResult,
+): PartitionReply {
+  const step = turn.state.journal(id).entries[index];
+  const draft = new JournalDraft(turn, { id, token: undefined }, status);
+  const isRecorded =
+    step?.type === COMMAND_TYPES.run &&
+    draft.appendCompletion(NOTIFICATION_TYPES.run, resultCompletionOf(step.body), result) !==
+      undefined;
+  if (!isRecorded) return { kind: "refused", reason: { kind: "index-out-of-range" } };
+  if (status.kind === "invoked") {
+    turn.effects.push({ kind: "abort", invocationId: id });
+    releaseLimits(turn, status.metadata);
+  }
+  resume(turn, id, { ...status, journal: draft.position() });
+  return { kind: "done" };
 }
 
 /** Pin after the change, or why it is refused. The protocol version never changes. */

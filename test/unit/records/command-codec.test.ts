@@ -223,6 +223,7 @@ const message = union<OutboxMessage>({
 const requestId: fc.Arbitrary<RequestId> = fc.record({ epoch: uint, sequence: uint });
 const deduplicationId = optional(text);
 const operation = { invocationId, requestId: optional(requestId), deduplicationId };
+const given = optional(fc.record({ index: fc.nat(), result }));
 const pinChange = union<PinChange>({
   keep: {},
   unpin: {},
@@ -354,13 +355,15 @@ const commands: Cases<Command> = {
   "cancel-invocation": operation,
   "kill-invocation": operation,
   "pause-invocation": { ...operation, afterStep: optional(fc.boolean()) },
-  "resume-invocation": { ...operation, pinChange },
+  "resume-invocation": { ...operation, pinChange, given },
   "restart-invocation": {
     ...operation,
     newInvocationId: invocationId,
     from: fc.nat(),
     pinChange,
     retention,
+    input: optional(fc.uint8Array()),
+    given,
   },
   "purge-invocation": operation,
   "purge-journal": operation,

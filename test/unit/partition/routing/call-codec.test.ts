@@ -81,6 +81,8 @@ const REQUESTS: Readonly<Record<PartitionRequest["kind"], PartitionRequest>> = {
     kind: "restart-invocation",
     invocationId,
     from: 3,
+    input: Uint8Array.of(1),
+    given: { index: 3, result: { kind: "success", value: Uint8Array.of(2) } },
     deployment: { kind: "latest" },
   },
   "purge-invocation": { kind: "purge-invocation", invocationId },
