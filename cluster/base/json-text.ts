@@ -62,8 +62,8 @@ export function parseLongNumbers(text: string): unknown {
 /**
  * Parses JSON, and keeps one part of it as it was written.
  *
- * @param path names of members on the way there; `*` stands for every item of a list. Undefined:
- *     there is no such part
+ * @param path names of members on the way there; `*` stands for every item of a list, `a|b` for
+ *     both members. Undefined: there is no such part
  * @throws SyntaxError
  */
 export function parseJsonAround(text: string, path: readonly string[] | undefined): unknown {
@@ -84,9 +84,12 @@ export function keepText(
     const items = splitList(text);
     return value.map((item, index) => keepText(item, items[index] ?? "", rest));
   }
-  if (!isObject(value) || !Object.hasOwn(value, name)) return value;
-  const member = new Map(splitObject(text)).get(name) ?? "";
-  return { ...value, [name]: keepText(value[name], member, rest) };
+  if (!isObject(value)) return value;
+  const names = name.split("|").filter((each) => Object.hasOwn(value, each));
+  if (names.length === 0) return value;
+  const members = new Map(splitObject(text));
+  const kept = names.map((each) => [each, keepText(value[each], members.get(each) ?? "", rest)]);
+  return { ...value, ...Object.fromEntries(kept) };
 }
 
 function isObject(value: unknown): value is Readonly<Record<string, unknown>> {

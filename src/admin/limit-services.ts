@@ -120,6 +120,9 @@ function limitInspection(
       switch (asked.name as keyof Questions) {
         case "console.invocation":
         case "console.journal":
+        case "console.steps":
+        case "console.times":
+        case "console.state-history":
         case "console.payload": {
           const known = id && (await partitions.progress({ invocationId: id, known: undefined }));
           return known && inspection.inspect(asked);
@@ -142,6 +145,7 @@ function limitInspection(
         // Their ids are from lists, which keep to the limits.
         case "console.lines":
         case "console.about":
+        case "console.sampled-times":
           return inspection.inspect(asked);
         default:
           throw outsideLimits(limits);

@@ -4,7 +4,6 @@
  */
 import {
   COMMAND_TYPES,
-  completionIdsOfCommand,
   decodeEagerState,
   decodeEagerStateKeys,
   decodeInput,
@@ -12,6 +11,7 @@ import {
   type InvocationId,
   type NotificationResult,
   nameOfCommand,
+  resultCompletionOf,
 } from "#model";
 import { type AttachTarget, type CallRequest, COMMAND_READERS } from "#service-protocol";
 import type { EntryPrinter } from "./entry-printer.ts";
@@ -62,9 +62,7 @@ interface Description<Command> extends Traits {
 const RECORDED = {
   ...COMMAND_READERS,
   input: decodeInput,
-  run: (body: Uint8Array) => {
-    return { completionId: completionIdsOfCommand(COMMAND_TYPES.run, body)[0] ?? 0 };
-  },
+  run: (body: Uint8Array) => ({ completionId: resultCompletionOf(body) }),
   getEagerState: decodeEagerState,
   getEagerStateKeys: (body: Uint8Array) => ({ keys: decodeEagerStateKeys(body) }),
 };

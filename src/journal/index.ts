@@ -7,4 +7,6 @@ export type { EntryPrinter } from "./entry-printer.ts";
 export type { OriginalStatus } from "./invocation-state.ts";
 export { originalStatusOf, stateOf } from "./invocation-state.ts";
 export { nameOfSignal } from "./outcome.ts";
-export type { StepKind } from "./step-kinds.ts";
+export { factsOfKind, type StepKind } from "./step-kinds.ts";
+export { type Step, StepReader, stepsIn, targetOf } from "./step-reader.ts";
+export { criticalPath, groupOf, patternOf, type Span } from "./step-times.ts";

@@ -5,6 +5,8 @@ interface StepKindFacts {
   readonly word?: string;
   /** The handler itself does nothing meanwhile. */
   readonly waits?: true;
+  /** What it does with values of the state. */
+  readonly state?: "reads" | "writes";
 }
 
 export const STEP_KINDS = {
@@ -16,11 +18,11 @@ export const STEP_KINDS = {
   sleep: { waits: true },
   attach: { word: "attach to", waits: true },
   "peek-output": { word: "look at" },
-  "get-state": { word: "read" },
+  "get-state": { word: "read", state: "reads" },
   "get-state-keys": { word: "read keys" },
-  "set-state": { word: "write" },
-  "clear-state": { word: "clear" },
-  "clear-all-state": { word: "clear all" },
+  "set-state": { word: "write", state: "writes" },
+  "clear-state": { word: "clear", state: "writes" },
+  "clear-all-state": { word: "clear all", state: "writes" },
   "get-promise": { word: "promise", waits: true },
   "peek-promise": { word: "look at" },
   "complete-promise": { word: "complete" },

@@ -22,6 +22,8 @@ export interface CallChoice {
   readonly exceptDeployment?: string | undefined;
   /** Only those that run there, or ran there. */
   readonly onlyDeployment?: string | undefined;
+  /** Only those with these ids. */
+  readonly ids?: readonly string[] | undefined;
   /** None that has completed. */
   readonly isUnfinished?: boolean;
 }
@@ -74,13 +76,14 @@ const SHORT_JOURNAL_BYTES_MAX = 64 * 1024;
 /** Names the calls to replay: those that are under way first, and of each handler the latest. */
 export async function findCalls(
   ask: AskRows,
-  { services, count, exceptDeployment, onlyDeployment, isUnfinished }: CallChoice,
+  { services, count, ids, exceptDeployment, onlyDeployment, isUnfinished }: CallChoice,
 ): Promise<readonly Omit<RecordedCall, "entries">[]> {
   const names = listOf(services);
   const pinned = (relation: string, id: string | undefined): string =>
     id === undefined ? "" : `AND pinned_deployment_id ${relation} ${listOf([id])}`;
   const places = `${pinned("IS DISTINCT FROM", exceptDeployment)} ${pinned("=", onlyDeployment)}`;
   const unfinished = isUnfinished === true ? "AND status <> 'completed'" : "";
+  const named = ids === undefined ? "" : `AND id IN (${listOf(ids)})`;
   const columns =
     "id, target_service_name, target_handler_name, target_service_key, target_service_ty, " +
     "pinned_service_protocol_version, created_at, scope, idempotency_key, limit_key, " +
@@ -89,8 +92,8 @@ export async function findCalls(
     `SELECT ${columns}, has_ended FROM (SELECT ${columns}, row_number() OVER (PARTITION BY ` +
       "target_service_name, target_handler_name, status = 'completed' ORDER BY created_at DESC) " +
       "AS place, status = 'completed' AS has_ended FROM sys_invocation " +
-      `WHERE journal_size > 1 AND target_service_name IN (${names}) ${places} ${unfinished}) ` +
-      `ORDER BY has_ended, place LIMIT ${count}`,
+      `WHERE journal_size > 1 AND target_service_name IN (${names}) ${places} ${unfinished} ` +
+      `${named}) ORDER BY has_ended, place LIMIT ${count}`,
   );
   const origins = await findOrigins(ask, rows);
   return rows.flatMap((row) => {

@@ -34,6 +34,7 @@ const filterWords = "src/filter-words";
 /** What the steps of a journal say, and the words for them, which pages read as well. */
 const journal = "src/journal";
 const stepKinds = "src/journal/step-kinds.ts";
+const stepTimes = "src/journal/step-times.ts";
 const clusterStatus = "src/cluster-status";
 /** What became of replayed calls, which pages read as well. */
 const replayReport = "src/replay/replay-report.ts";
@@ -224,6 +225,7 @@ export const LAYERS: readonly Layer[] = [
   { folder: "src/service-protocol", imports: [base, model] },
   { folder: journal, imports: [base, model, filterWords, "src/service-protocol"] },
   { folder: stepKinds, imports: [] },
+  { folder: stepTimes, imports: [] },
   { folder: formats, imports: [] },
   { folder: "src/schema", imports: [base, errors, model, formats] },
   {
@@ -342,6 +344,7 @@ export const LAYERS: readonly Layer[] = [
       filterWords,
       base,
       stepKinds,
+      stepTimes,
       listTypes,
       overviewTypes,
       viewTypes,

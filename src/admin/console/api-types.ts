@@ -7,12 +7,16 @@
  * | `GET /invocations/{id}` | `InvocationView` |
  * | `GET /invocations/{id}/journal?from=&limit=&preview=` | `JournalView` |
  * | `GET /invocations/{id}/journal/{index}/input`, `…/result` | one payload, as a file |
+ * | `GET /invocations/{id}/timing` | `TimingView` |
+ * | `GET /invocations/{id}/state?preview=` | `StateHistory` |
+ * | `GET /services/{service}/handlers/{handler}/steps` | `HandlerSteps` |
  * | `GET /objects/{service}?prefix=&scope=&after=&limit=` | `ObjectList` |
  * | `GET /objects/{service}/{key}?scope=&preview=` | `ObjectView` |
  * | `GET /changes?invocation=` | events, see `ChangeEvents` |
  * | `GET /changes` | events, see `ChangeEvents` |
  * | `POST /invocations` with `CallBody` | 202 `Called` |
  * | `POST /invocations/{id}/complete` with `CompleteBody` | 200 `Completed` |
+ * | `POST /invocations/{id}/rerun` with `RerunBody` | 200 `Rerun` |
  * | `POST /services/{service}/state?wait=5s`, which is not below `/stet` | 200 `StateWritten` |
  *
  * Times are texts such as `2026-12-22T08:30:00.000Z`. What is null is not there, or not known.
@@ -61,6 +65,8 @@ export interface InvocationView extends TargetView {
   readonly waiting_for: readonly WaitingFor[];
   /** Whether one of them is enough. */
   readonly needs: "one" | "all";
+  /** How many wait for the key that it holds. Earlier builds leave it out. */
+  readonly behind?: number;
   readonly created_at: string;
   /** When it is to start, if that was said. */
   readonly start_at: string | null;
@@ -210,6 +216,100 @@ export interface FailedAttempt extends FailureView {
   readonly at: string;
 }
 
+/** What takes time: steps, the `queue` before the first attempt, and all `between` steps. */
+export type SpentOn =
+  | Extract<StepKind, "run" | "call" | "attach" | "sleep" | "get-promise" | "signal">
+  | "queue"
+  | "between";
+
+/** `GET /stet/invocations/{id}/timing` */
+export interface TimingView {
+  readonly as_of: string;
+  /** Follows the sentence of the invocation; may be empty. */
+  readonly sentence: readonly SentencePart[];
+  /** The steps that decided how long it took; below a long call, those of what it called. */
+  readonly path: readonly PathStep[];
+  /** Of other invocations of its handler; null if fewer than three are known. */
+  readonly usual: HandlerSteps | null;
+}
+
+/** Steps whose names differ only in words with digits count as one, with `…` for these. */
+interface NamedSteps {
+  readonly kind: SpentOn;
+  /** Of a call: `Service / handler`. Empty for awakeables. */
+  readonly name: string;
+  readonly count: number;
+  readonly failed_tries: number;
+}
+
+export interface PathStep extends NamedSteps {
+  readonly invocation: string;
+  /** How many calls lie between it and the invocation that was asked for. */
+  readonly depth: number;
+  /** Place in the journal of the longest of them. */
+  readonly index: number | null;
+  readonly took_ms: number;
+  readonly usual_ms: number | null;
+}
+
+/** `GET /stet/services/{service}/handlers/{handler}/steps` */
+export interface HandlerSteps {
+  /** Invocations that were read: the latest that have succeeded, at most 100. */
+  readonly sampled: number;
+  readonly median_ms: number | null;
+  /** By `total_ms`, the largest first. */
+  readonly steps: readonly UsualStep[];
+}
+
+export interface UsualStep extends NamedSteps {
+  readonly total_ms: number;
+  /** Of one step; where an invocation has several, of their mean. */
+  readonly median_ms: number;
+  readonly p95_ms: number;
+  /** Its part in the critical paths, from 0 to 1. */
+  readonly share: number;
+  readonly slowest: { readonly invocation: string; readonly index: number | null };
+}
+
+/** `GET /stet/invocations/{id}/state` */
+export interface StateHistory {
+  readonly as_of: string;
+  /** When its first attempt began; if none has, now. */
+  readonly before: readonly PastValue[];
+  /** While it ran, in their order. */
+  readonly changes: readonly StateChange[];
+  /** There are more than 1,000 names, or 10,000 changes. */
+  readonly is_cut: boolean;
+}
+
+export interface PastValue {
+  readonly name: string;
+  /** Null if it was not set, or is unknown. */
+  readonly value: {
+    /** Its beginning: text, or hexadecimal for bytes that are none. */
+    readonly text: string;
+    readonly bytes: number;
+    readonly is_text: boolean;
+    readonly is_whole: boolean;
+  } | null;
+  /**
+   * `read`: the invocation itself has read it. `earlier`: an earlier one has written or read it.
+   * `later`: a later one has read it. `now`: no kept journal has changed it since. All but `read`
+   * miss changes by operators, and by invocations that are forgotten.
+   */
+  readonly source: "read" | "earlier" | "later" | "now" | "unknown";
+  /** Whose journal says so. */
+  readonly invocation: string | null;
+}
+
+export interface StateChange extends Pick<PastValue, "value"> {
+  readonly invocation: string;
+  readonly index: number;
+  readonly at: string;
+  /** Null: all values were cleared. */
+  readonly name: string | null;
+}
+
 /** `GET /stet/objects/{service}`: objects that have state, a holder or a queue, in no order. */
 export interface ObjectList {
   readonly as_of: string;
@@ -325,10 +425,12 @@ export interface InvocationOutcome {
   readonly failure?: { readonly code: number; readonly message: string };
 }
 
-/** Body of `POST /stet/invocations/{id}/complete`: one of the first two, and one of the others. */
+/** Body of `POST /stet/invocations/{id}/complete`: one of the first three, and of the others. */
 export interface CompleteBody {
   readonly awakeable?: string;
   readonly promise?: string;
+  /** Place in the journal, or name, of a `run` step that has no result. */
+  readonly step?: number | string;
   /** Any JSON; `null` is a value. */
   readonly value?: unknown;
   /** Message of the failure that the handler sees. */
@@ -337,7 +439,24 @@ export interface CompleteBody {
 
 /** Answer to `POST /stet/invocations/{id}/complete`. */
 export interface Completed {
-  readonly completed: { readonly awakeable: string } | { readonly promise: string };
+  readonly completed:
+    | { readonly awakeable: string }
+    | { readonly promise: string }
+    | { readonly step: number };
+}
+
+/** Body of `POST /stet/invocations/{id}/rerun`. */
+export interface RerunBody extends Pick<CompleteBody, "value" | "failure"> {
+  /** Place in the journal, or name: it runs again, or gets `value` or `failure`. */
+  readonly step?: number | string;
+  /** Any JSON; left out: the same input. */
+  readonly input?: unknown;
+  readonly deployment?: string;
+}
+
+/** The new invocation. */
+export interface Rerun {
+  readonly id: string;
 }
 
 /**

@@ -16,6 +16,7 @@ export type DescribedInvocation = Pick<
   | "failure"
   | "waiting_for"
   | "needs"
+  | "behind"
   | "step_count"
   | "missing_code"
   | "is_being_cancelled"
@@ -36,9 +37,16 @@ export function describeInvocation(invocation: DescribedInvocation, around: Arou
   const doing = [
     ...(isCancelled ? [strong("Being cancelled"), plain(". ")] : []),
     ...describeState(invocation, around),
+    ...describeBehind(invocation),
   ];
   if (!missing || missing.is_running) return doing;
   return [...describeMissing(missing, state), plain(" "), ...doing];
+}
+
+function describeBehind({ behind = 0 }: DescribedInvocation): Parts {
+  if (behind === 0) return [];
+  const others = behind === 1 ? "1 other waits" : `${behind.toLocaleString("en")} others wait`;
+  return [plain(" It holds its key: "), strong(others), plain(".")];
 }
 
 function describeState(invocation: DescribedInvocation, { nowMs, holder }: Around): Parts {

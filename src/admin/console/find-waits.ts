@@ -1,5 +1,5 @@
 /** What an invocation cannot go on without. */
-import { nameOfSignal } from "#journal";
+import { nameOfSignal, type Step, stepsIn } from "#journal";
 import {
   CANCEL_SIGNAL,
   type Future,
@@ -13,7 +13,6 @@ import {
 import { findFullLimit, findPause, type PartitionState } from "#partition";
 import type { WaitingFor } from "./api-types.ts";
 import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
-import { type Step, stepsIn } from "./journal-steps.ts";
 
 /** All that is missing, and whether one of it is enough. */
 export interface Waits {

@@ -1,4 +1,6 @@
 /** Tells what changes at one invocation, until it has ended. */
+
+import { type Step, StepReader } from "#journal";
 import type { InvocationId } from "#model";
 import {
   type FollowedNews,
@@ -11,7 +13,6 @@ import { invalidField } from "../admin-error.ts";
 import type { InvocationView } from "./api-types.ts";
 import { eventOf, SIGN_OF_LIFE } from "./event-stream.ts";
 import { ask } from "./inspectors.ts";
-import { type Step, StepReader } from "./journal-steps.ts";
 import { columnsOf } from "./step-columns.ts";
 import { keepPace, waitForNews } from "./wait-for-news.ts";
 

@@ -8,9 +8,11 @@ import { countTimers, type TimersQuestion } from "./coming-timers.ts";
 import { describeLines } from "./describe-lines.ts";
 import { type Moment, viewInvocation } from "./invocation-view.ts";
 import {
+  findSteps,
   type JournalQuestion,
   type PayloadQuestion,
   readPayload,
+  type StepsQuestion,
   viewJournal,
 } from "./journal-view.ts";
 import { listObjects, type ObjectsQuestion } from "./object-list.ts";
@@ -20,6 +22,8 @@ import {
   type StateValueQuestion,
   viewObject,
 } from "./object-view.ts";
+import { type HistoryQuestion, viewStateHistory } from "./state-history.ts";
+import { readTimeSpent } from "./time-spent.ts";
 
 /** What is asked, by name. Nodes of different versions ask each other: fields are only added. */
 export interface Questions {
@@ -29,6 +33,10 @@ export interface Questions {
   readonly "console.about": AboutQuestion;
   readonly "console.journal": JournalQuestion;
   readonly "console.payload": PayloadQuestion;
+  readonly "console.steps": StepsQuestion;
+  readonly "console.times": { readonly id: InvocationId };
+  readonly "console.sampled-times": { readonly ids: readonly InvocationId[] };
+  readonly "console.state-history": HistoryQuestion;
   readonly "console.objects": ObjectsQuestion;
   readonly "console.object": ObjectQuestion;
   readonly "console.state-value": StateValueQuestion;
@@ -49,6 +57,10 @@ const ANSWERS: Answers = {
   "console.about": readAboutLines,
   "console.journal": viewJournal,
   "console.payload": readPayload,
+  "console.steps": findSteps,
+  "console.times": (partition, { id }, moment) => readTimeSpent(partition, { ids: [id] }, moment),
+  "console.sampled-times": readTimeSpent,
+  "console.state-history": viewStateHistory,
   "console.objects": listObjects,
   "console.object": viewObject,
   "console.state-value": readStateValue,

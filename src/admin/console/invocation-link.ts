@@ -1,5 +1,5 @@
 /** Other invocations that pages link to. */
-import { type StepTarget, stateOf } from "#journal";
+import { stateOf, targetOf } from "#journal";
 import type { InvocationId } from "#model";
 import type { InspectedPartition, PartitionState } from "#partition";
 import type { InvocationLink, TargetView } from "./api-types.ts";
@@ -8,11 +8,6 @@ import type { InvocationLink, TargetView } from "./api-types.ts";
 export type Attempt = NonNullable<ReturnType<InspectedPartition["attemptOf"]>>;
 
 export type AttemptOf = InspectedPartition["attemptOf"];
-
-export function targetOf(target: StepTarget): TargetView {
-  const { service, key = null, handler = "run", scope = null } = target;
-  return { service, key, handler, scope };
-}
 
 /** Another invocation; what is kept in other partitions is not looked at. */
 export function linkTo(

@@ -1,7 +1,7 @@
 /** One invocation with all that is known of it, from one read of its partition. */
 
 import { adviceBesideError } from "#errors";
-import { stateOf } from "#journal";
+import { type StepReader, stateOf, stepsIn, targetOf } from "#journal";
 import {
   CANCEL_SIGNAL,
   type Failure,
@@ -9,6 +9,7 @@ import {
   type InvocationId,
   type InvocationMetadata,
   type InvocationStatus,
+  instanceOf,
   type Pin,
   resultExpiresAtMs,
 } from "#model";
@@ -17,8 +18,7 @@ import type { SchemaSnapshot } from "#schema";
 import type { FailureView, InvocationView, MissingCode, TraceView } from "./api-types.ts";
 import { describeInvocation } from "./describe-invocation.ts";
 import { findWaits } from "./find-waits.ts";
-import { type Attempt, type AttemptOf, linkTo, targetOf } from "./invocation-link.ts";
-import { type StepReader, stepsIn } from "./journal-steps.ts";
+import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
 import { findMissingCode } from "./missing-code.ts";
 import { plain } from "./sentence-parts.ts";
 
@@ -90,6 +90,7 @@ function factsOf(
     service_type,
     waiting_for: waitingFor,
     needs,
+    behind: countBehind(state, id, status),
     ...timesOf(status),
     ...attemptFacts(attempt),
     failure: failureIn(status, attempt, () => stepsIn(id, state.journal(id).entries)),
@@ -120,14 +121,27 @@ function timeOrNull(timeMs: number | undefined): string | null {
   return timeMs === undefined || timeMs === 0 ? null : formatTime(Math.floor(timeMs));
 }
 
+/** When its first attempt began; undefined if none has. */
+export function startedAtOf(status: InvocationStatus): number | undefined {
+  const started = status.kind === "inboxed" ? status.resumed : status;
+  return (started && "runningAtMs" in started && started.runningAtMs) || undefined;
+}
+
+/** How many wait for the key that it holds. */
+function countBehind(state: PartitionState, id: InvocationId, status: InvocationStatus): number {
+  const { target } = status.metadata;
+  if (status.kind === "completed" || target.key === undefined) return 0;
+  const instance = instanceOf(target);
+  return state.lock(instance) === id ? state.inbox(instance).size : 0;
+}
+
 function timesOf(status: InvocationStatus) {
   const { createdAtMs, executionTimeMs } = status.metadata;
   const isEnded = status.kind === "completed";
-  const started = status.kind === "inboxed" ? status.resumed : status;
   return {
     created_at: formatTime(createdAtMs),
     start_at: timeOrNull(executionTimeMs),
-    started_at: timeOrNull(started && "runningAtMs" in started ? started.runningAtMs : undefined),
+    started_at: timeOrNull(startedAtOf(status)),
     modified_at: formatTime(status.modifiedAtMs),
     ended_at: timeOrNull(isEnded ? status.completedAtMs : undefined),
     expires_at: timeOrNull(isEnded ? resultExpiresAtMs(status) : undefined),

@@ -1,9 +1,10 @@
 /** The journal of an invocation, and single payloads of it. */
+
+import { type Step, StepReader, stepsIn } from "#journal";
 import { formatTime, type InvocationId, type InvocationStatus, type JournalEntry } from "#model";
-import type { InspectedPartition } from "#partition";
+import type { InspectedPartition, PartitionState } from "#partition";
 import type { FailedAttempt, JournalView } from "./api-types.ts";
 import { attemptFailureView, type Moment } from "./invocation-view.ts";
-import { type Step, StepReader, stepsIn } from "./journal-steps.ts";
 import { columnsOf } from "./step-columns.ts";
 
 export interface JournalQuestion {
@@ -22,6 +23,8 @@ export interface PayloadQuestion {
 
 const PREVIEW_BYTES_MAX = 4 * 1024 * 1024;
 const ATTEMPTS_MAX = 50;
+const COUNTED_ATTEMPTS_MAX = 1_000;
+const FOUND_MAX = 10;
 
 /** Undefined if there is no such invocation. */
 export async function viewJournal(
@@ -33,8 +36,7 @@ export async function viewJournal(
   const view = await partition.read((state) => {
     const status = state.invocation(id);
     if (status === undefined) return undefined;
-    const isKept = status.kind !== "completed" || status.journalLength > 0;
-    const { entries } = isKept ? state.journal(id) : { entries: [] };
+    const { entries } = isForgotten(status) ? { entries: [] } : state.journal(id);
     const steps = readSteps(id, entries).filter(({ index }) => index >= from);
     const epochMs = entries[0]?.appendedAtMs ?? status.metadata.createdAtMs;
     const shown = steps.slice(0, stepsMax);
@@ -43,12 +45,13 @@ export async function viewJournal(
       length: entries.length,
       next: steps[stepsMax]?.index ?? null,
       steps: columnsOf(shown, { epochMs, previewBytes }),
-      hasEvents: hasEvents(status),
+      status,
     };
   });
   if (view === undefined) return undefined;
-  const { hasEvents: hasFailed, ...answer } = view;
-  return { ...answer, attempts: hasFailed ? await failedAttempts(partition, id) : [] };
+  const { status, ...answer } = view;
+  const attempts = await failedAttempts(partition, id, status);
+  return { ...answer, attempts: attempts.slice(-ATTEMPTS_MAX) };
 }
 
 function hasEvents(status: InvocationStatus): boolean {
@@ -64,9 +67,7 @@ export function readPayload(
 ): Promise<Uint8Array | undefined> {
   return partition.read((state) => {
     const status = state.invocation(id);
-    if (status === undefined || (status.kind === "completed" && status.journalLength === 0)) {
-      return undefined;
-    }
+    if (status === undefined || isForgotten(status)) return undefined;
     const steps = readSteps(id, state.journal(id).entries);
     return steps.find((step) => step.index === index)?.[part];
   });
@@ -78,10 +79,58 @@ function readSteps(id: InvocationId, entries: readonly JournalEntry[]): readonly
   return [...new Set(entries.flatMap((entry) => reader.add(entry) ?? []))];
 }
 
-async function failedAttempts(
+/**
+ * The steps that an invocation has taken itself, without those that a restart has copied; undefined
+ * if it is unknown, or its journal is not kept.
+ */
+export function ownSteps(state: PartitionState, id: InvocationId) {
+  const status = state.invocation(id);
+  if (status === undefined || isForgotten(status)) return undefined;
+  const { restartedFrom, createdAtMs } = status.metadata;
+  const steps = readSteps(id, state.journal(id).entries);
+  const isOwn = ({ startMs }: Step) => startMs > createdAtMs;
+  return { status, steps: restartedFrom === undefined ? steps : steps.filter(isOwn) };
+}
+
+function isForgotten(status: InvocationStatus): boolean {
+  return status.kind === "completed" && status.journalLength === 0;
+}
+
+export interface StepsQuestion {
+  readonly id: InvocationId;
+  /** Place in the journal, or name; of a call, `Service/handler`. */
+  readonly step: number | string;
+}
+
+export interface FoundStep extends Pick<Step, "index" | "kind" | "name"> {
+  readonly isOpen: boolean;
+}
+
+/** The last few that match. */
+export function findSteps(
+  partition: InspectedPartition,
+  { id, step: wanted }: StepsQuestion,
+): Promise<readonly FoundStep[]> {
+  return partition.read((state) => {
+    const status = state.invocation(id);
+    if (status === undefined || isForgotten(status)) return [];
+    return readSteps(id, state.journal(id).entries)
+      .filter(({ index, name, called }) => {
+        const target = called?.target && `${called.target.service}/${called.target.handler}`;
+        return index === wanted || name === wanted || target === wanted;
+      })
+      .slice(-FOUND_MAX)
+      .map(({ index, kind, name, endMs }) => ({ index, kind, name, isOpen: endMs === undefined }));
+  });
+}
+
+/** The oldest first. */
+export async function failedAttempts(
   partition: InspectedPartition,
   id: InvocationId,
+  status: InvocationStatus,
 ): Promise<readonly FailedAttempt[]> {
+  if (!hasEvents(status)) return [];
   const entries = await partition.read((state) => state.journal(id).entries);
   const steps = stepsIn(id, entries);
   const attempts: FailedAttempt[] = [];
@@ -89,7 +138,7 @@ async function failedAttempts(
   for await (const [, { event, appendedAtMs }] of tables.events(id)) {
     if (event.kind !== "transient-error") continue;
     attempts.push({ at: formatTime(appendedAtMs), ...attemptFailureView(event.cause, steps) });
-    if (attempts.length > ATTEMPTS_MAX) attempts.shift();
+    if (attempts.length > COUNTED_ATTEMPTS_MAX) attempts.shift();
   }
   return attempts;
 }

@@ -1,7 +1,8 @@
 /** Steps as the columns that pages read. */
+
+import type { Step } from "#journal";
 import { formatTime, shortenText } from "#model";
 import type { StepColumns } from "./api-types.ts";
-import type { Step } from "./journal-steps.ts";
 import { previewOf } from "./payload-preview.ts";
 
 /** Longest message of a failure; stack traces of handlers may stand in it. */

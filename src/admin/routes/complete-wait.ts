@@ -1,17 +1,16 @@
 import { z } from "zod";
-import { printJson } from "#base/json-text";
-import { failureOf, type InvocationId, type InvocationResult, parseAwakeableId } from "#model";
+import { type InvocationId, type InvocationResult, parseAwakeableId } from "#model";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import type { Completed, InvocationView } from "../console/api-types.ts";
+import { operationOutcome, outcomeOrThrow } from "../invocation-operation.ts";
 import { invocationIdOf } from "../path-parameters.ts";
 import { route } from "../route.ts";
+import { findStep, findSteps, resultFields, resultOf, stepField } from "./given-results.ts";
 import { readInvocation } from "./view-invocation.ts";
 
 const LOOKS_MAX = 20;
 const LOOK_MS = 50;
-/** Code of the failure that handlers see; the same as at the ingress. */
-const REJECTED_CODE = 500;
 /** Of what it waits for, so many are named. */
 const NAMED_MAX = 3;
 
@@ -23,13 +22,13 @@ export const completeWait = route({
   subject: "invocations",
   keepsLimits: true,
   summary:
-    "Complete an awakeable or promise that an invocation waits for, with a value or " + "a failure",
+    "Give a value or a failure to an awakeable, promise or step that an invocation waits for",
   tag: "invocation",
   body: z.strictObject({
     awakeable: z.string().optional().describe("Left out with promise: the one that it waits for"),
     promise: z.string().optional(),
-    value: z.unknown().optional().describe("Any JSON"),
-    failure: z.string().optional().describe("Message of the failure that the handler sees"),
+    step: stepField.describe("Place in the journal, or name, of a run step that has no result"),
+    ...resultFields,
   }),
   keeps: ["value"],
   replies: { 200: "What was completed" },
@@ -42,6 +41,13 @@ export const completeWait = route({
     if (view.ended_at !== null) {
       throw new AdminError("INVOCATION_ALREADY_COMPLETED", `The invocation '${id}' has ended`);
     }
+    if (body.step !== undefined) {
+      if ((body.awakeable ?? body.promise) !== undefined) {
+        throw invalidField("step", "name a step, an awakeable or a promise, and only one");
+      }
+      const json: Completed = { completed: await completeStep(id, body.step, result, services) };
+      return { status: 200, json };
+    }
     const completed = chosen(body, view);
     if ("awakeable" in completed)
       await completeAwakeable(id, completed.awakeable, result, services);
@@ -50,21 +56,6 @@ export const completeWait = route({
     return { status: 200, json };
   },
 });
-
-interface GivenResult {
-  readonly value?: unknown;
-  readonly failure?: string | undefined;
-}
-
-/** @throws AdminError unless it says exactly one of both */
-function resultOf({ value, failure }: GivenResult): InvocationResult {
-  if ((value === undefined) === (failure === undefined)) {
-    const fault = value === undefined ? "" : ", not both";
-    throw new AdminError("INVALID_ARGUMENT", `Give a 'value' or a 'failure'${fault}`);
-  }
-  if (failure !== undefined) return { kind: "failure", failure: failureOf(REJECTED_CODE, failure) };
-  return { kind: "success", value: Buffer.from(printJson(value)) };
-}
 
 async function findView(
   id: InvocationId,
@@ -79,15 +70,17 @@ async function findView(
   }
 }
 
+type Outside = Exclude<Completed["completed"], { readonly step: number }>;
+
 /** What is to be completed. @throws AdminError if that is not clear */
 function chosen(
   body: { readonly awakeable?: string | undefined; readonly promise?: string | undefined },
   { waiting_for }: InvocationView,
-): Completed["completed"] {
+): Outside {
   const { awakeable, promise } = body;
   if (awakeable !== undefined && promise === undefined) return { awakeable };
   if (promise !== undefined && awakeable === undefined) return { promise };
-  const known = waiting_for.flatMap((wait): Completed["completed"][] => {
+  const known = waiting_for.flatMap((wait): Outside[] => {
     if (wait.kind === "awakeable") return [{ awakeable: wait.awakeable }];
     return wait.kind === "promise" ? [{ promise: wait.promise }] : [];
   });
@@ -98,7 +91,7 @@ function chosen(
 
 function explainChoice(
   { awakeable }: { readonly awakeable?: string | undefined },
-  known: readonly Completed["completed"][],
+  known: readonly Outside[],
   waiting: InvocationView["waiting_for"],
 ): string {
   if (awakeable !== undefined) return "Name an 'awakeable' or a 'promise', not both";
@@ -108,20 +101,27 @@ function explainChoice(
   }
   const kinds = [...new Set(waiting.map(({ kind }) => kind))];
   const others = kinds.length === 0 ? "" : `, but for: ${kinds.join(", ")}`;
-  return `The invocation waits for no awakeable and no promise${others}`;
+  const isAtStep = kinds.includes("retry") || kinds.includes("run") || kinds.includes("resume");
+  const advice = isAtStep ? ". To give a step its result, name the 'step'" : "";
+  return `The invocation waits for no awakeable and no promise${others}${advice}`;
 }
 
 async function completeAwakeable(
   id: InvocationId,
   awakeable: string,
   result: InvocationResult,
-  { partitions }: Pick<AdminServices, "partitions">,
+  services: Pick<AdminServices, "partitions" | "inspection">,
 ): Promise<void> {
   const parsed = parseAwakeableId(awakeable);
   if (!parsed.ok) throw invalidField("awakeable", parsed.error);
   const { invocationId, index: signal } = parsed.value;
   if (invocationId !== id) throw invalidField("awakeable", "it belongs to another invocation");
-  await partitions.request(id, { kind: "append-signal", invocationId, signal, result });
+  // A second result would be recorded, and never reach the handler.
+  if ((await findSteps(services, { id, step: awakeable })).some(({ kind }) => kind === "signal")) {
+    const message = `The awakeable '${awakeable}' has a result, which stays`;
+    throw new AdminError("INVOCATION_CONFLICT", message);
+  }
+  await services.partitions.request(id, { kind: "append-signal", invocationId, signal, result });
 }
 
 async function completePromise(
@@ -140,4 +140,28 @@ async function completePromise(
   if (reply.kind === "done") return;
   const message = `The promise '${promise}' has a result, which stays`;
   throw new AdminError("PROMISE_ALREADY_COMPLETED", message);
+}
+
+/** The step is not tried again: the invocation goes on as if it had brought this. */
+async function completeStep(
+  id: InvocationId,
+  step: number | string,
+  result: InvocationResult,
+  services: Pick<AdminServices, "partitions" | "inspection">,
+): Promise<{ readonly step: number }> {
+  const { index, kind } = await findStep(services, { id, step }, true);
+  if (kind !== "run") throw invalidField("step", `only runs take a result, but this is ${kind}`);
+  const request = {
+    ...({ kind: "resume-invocation", invocationId: id, deployment: { kind: "keep" } } as const),
+    given: { index, result },
+  };
+  const reply = await services.partitions.request(id, request);
+  if (reply.kind === "refused" && reply.reason.kind === "index-out-of-range") {
+    const text =
+      `Step ${index} has a result, which stays. ` +
+      'When the invocation has ended, "stet invocations rerun" can give it another one';
+    throw new AdminError("INVOCATION_CONFLICT", text);
+  }
+  outcomeOrThrow(operationOutcome(request, reply));
+  return { step: index };
 }

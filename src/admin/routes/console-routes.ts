@@ -1,11 +1,14 @@
 import type { Route } from "../route.ts";
 import { callHandler } from "./call-handler.ts";
 import { completeWait } from "./complete-wait.ts";
+import { rerunInvocation } from "./rerun-invocation.ts";
 import { viewSettings } from "./services.ts";
 import { viewInvocation } from "./view-invocation.ts";
 import { journalRoutes } from "./view-journal.ts";
 import { objectRoutes } from "./view-objects.ts";
 import { viewResult } from "./view-result.ts";
+import { viewStateHistory } from "./view-state-history.ts";
+import { timingRoutes } from "./view-timing.ts";
 import { watchChanges } from "./watch-changes.ts";
 
 /** What pages and commands read and do with one invocation, object or service. */
@@ -13,9 +16,12 @@ export const consoleRoutes: readonly Route[] = [
   viewInvocation,
   viewResult,
   ...journalRoutes,
+  ...timingRoutes,
+  viewStateHistory,
   ...objectRoutes,
   viewSettings,
   watchChanges,
   callHandler,
   completeWait,
+  rerunInvocation,
 ];

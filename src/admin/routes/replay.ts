@@ -3,11 +3,12 @@ import { deploymentNotFound, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { additionalHeadersSchema, connectionOf } from "../deployment-request.ts";
 import { discoverDeployment } from "../discovery.ts";
-import { deploymentIdOf } from "../path-parameters.ts";
+import { deploymentIdOf, invocationIdOf } from "../path-parameters.ts";
 import { checkReplay, REPLAYED_CALLS, type ReplayCheck } from "../replay-check.ts";
 import { route } from "../route.ts";
 
 const SAMPLE_MAX = 10_000;
+const IDS_MAX = 1_000;
 
 const bodySchema = z.strictObject({
   uri: z.string().optional().describe("Address of the new code; it need not be registered"),
@@ -20,6 +21,7 @@ const bodySchema = z.strictObject({
     .optional()
     .describe("In place of `uri`: a registered deployment, tried with the calls of the others"),
   services: z.array(z.string()).optional().describe("All of the deployment if left out"),
+  invocations: z.array(z.string()).min(1).max(IDS_MAX).optional().describe("Only these, by id"),
   unfinished: z.boolean().default(false).describe("Leave out completed calls"),
   sample: z.int().min(1).max(SAMPLE_MAX).default(REPLAYED_CALLS).describe("Calls to replay"),
 });
@@ -49,6 +51,7 @@ export const replay = route({
     const check = {
       ...{ ...target, discovered, count: body.sample, isUnfinished: body.unfinished },
       services: body.services ?? known,
+      ids: body.invocations?.map(invocationIdOf),
     };
     return { status: 200, json: await checkReplay(services, check, request) };
   },

@@ -8,6 +8,7 @@ interface Wanted {
   readonly usesHttp1: boolean;
   /** All of the deployment if left out. */
   readonly services?: readonly string[] | undefined;
+  readonly ids?: readonly string[] | undefined;
   readonly count: number;
 }
 
@@ -26,7 +27,7 @@ export function replayOnNode(
 /** Repeats recorded calls with new code; the command reads them over the admin API. */
 export async function replayFromHere(
   { client, note }: Pick<Run, "client" | "note">,
-  { deployment, usesHttp1, services, count }: Wanted,
+  { deployment, usesHttp1, services, ids, count }: Wanted,
 ): Promise<ReplayReport> {
   const { ReplayTarget, ReplayUnanswered, replayCalls } = await import("../../replay/index.ts");
   const refuse = (problem: string) => new OperatorError("DEPLOYMENT_UNREACHABLE", problem);
@@ -35,7 +36,7 @@ export async function replayFromHere(
   });
   try {
     return await replayCalls({
-      ...{ target, services, count },
+      ...{ target, services, ids, count },
       ask: (...question) => client.rows(...question),
       onProgress: (done) => note(`${done} calls replayed`),
     });

@@ -6,6 +6,7 @@ import { describeReplay, hasPassed, replayFromHere, replayOnNode } from "./repla
 interface ReplayOptions {
   readonly deployment: string;
   readonly service?: readonly string[];
+  readonly invocation?: readonly string[];
   readonly sample: string;
   readonly "useHttp1.1"?: true;
   readonly assumeRoleArn?: string;
@@ -23,6 +24,7 @@ export function replayCommand(): Command {
       "URL or Lambda ARN of the new code; it need not be registered",
     )
     .option("--service <names...>", "only these; all of the deployment if left out")
+    .option("--invocation <ids...>", "only these calls")
     .option("--sample <number>", "calls to replay: running ones first, then the latest", "1000")
     .option("--use-http1.1", "for deployments without HTTP/2")
     .option("--assume-role-arn <arn>", "role that the node assumes to call a Lambda function")
@@ -36,13 +38,13 @@ export function replayCommand(): Command {
     if (!Number.isInteger(count) || count < 1 || count > SAMPLE_MAX) {
       throw usageError(`--sample takes a number from 1 to ${SAMPLE_MAX}`);
     }
-    const { deployment, service: services, "useHttp1.1": http1 } = run.options;
+    const { deployment, service: services, invocation: ids, "useHttp1.1": http1 } = run.options;
     const usesHttp1 = http1 === true;
     const lambda = { arn: deployment, assume_role_arn: run.options.assumeRoleArn };
     // The nodes have the credentials for Lambda.
     const report = deployment.startsWith("arn:")
-      ? await replayOnNode(run, { ...lambda, services, sample: count })
-      : await replayFromHere(run, { deployment, services, usesHttp1, count });
+      ? await replayOnNode(run, { ...lambda, services, invocations: ids, sample: count })
+      : await replayFromHere(run, { deployment, services, ids, usesHttp1, count });
     run.report(report, () => describeReplay(run, report));
     return hasPassed(run, report) ? 0 : 1;
   });

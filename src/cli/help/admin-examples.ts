@@ -8,6 +8,10 @@ stet invocations describe inv_1…
 stet invocations describe inv_1… --payloads
 stet invocations journal inv_1…
 stet invocations journal inv_1… --limit 20 --json
+stet invocations timing inv_1…
+stet invocations timing Orders/ship --json
+stet invocations rerun inv_1… --input '{"order":7}'
+stet invocations rerun inv_1… --step "book courier" --result '"N-1"'
 stet invocations cancel inv_1…
 stet invocations cancel failing service:Payments --dry-run
 stet invocations kill inv_1…
@@ -35,7 +39,7 @@ stet test-server --deployment http://localhost:9080 --always-replay
 stet call Greeter/greet '"Ada"'
 stet call Basket/7/add '{"item":"tea"}' --send --delay 10m
 stet resolve Order/one/approval '"yes"'
-stet resolve sign_1… '"yes"'
+stet resolve inv_1… '"r-4711"' --step "call bank"
 stet reject Order/one/approval "too expensive"
 stet reject sign_1…
 stet services list
@@ -44,6 +48,8 @@ stet services describe Orders
 stet services describe Orders --json
 stet services status
 stet services status Stock --watch
+stet services timing Orders/ship
+stet services timing Orders/ship --json
 stet services config view Orders
 stet services config view Orders --json
 stet services config edit Orders
@@ -60,6 +66,8 @@ stet deployments remove dp_1…
 stet deployments remove dp_1… dp_2… --dry-run
 stet state get Basket/7
 stet state get Basket/7 --plain
+stet state before inv_1…
+stet state before Basket/7/add --json
 stet state set Basket/7 size 12
 stet state set Basket/7 owner '"Ada"' --yes
 stet state edit Basket/7

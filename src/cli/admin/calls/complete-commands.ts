@@ -5,42 +5,48 @@ import { parseAwakeableId } from "#model";
 import { changingCommand, type Run, runs } from "../../command.ts";
 import { notFound, usageError } from "../../operator/operator-error.ts";
 import { literal } from "../sql-text.ts";
-import { typedJson } from "./payloads.ts";
+import { stepOf, typedJson } from "./payloads.ts";
 
-type CompleteRun = Run<{ readonly scope?: string }>;
+type CompleteRun = Run<{ readonly scope?: string; readonly step?: string }>;
 
 const WHAT = "Workflow/key/promise, the id of an awakeable, or of an invocation that waits for one";
 
 export function resolveCommand(): Command {
-  const command = completingCommand("resolve", "give a promise or an awakeable its value").argument(
-    "<value>",
-    "JSON; null if there is none",
-  );
+  const command = completingCommand(
+    "resolve",
+    "give a promise, an awakeable or a failing step its value",
+  ).argument("<value>", "JSON; null if there is none");
   return runs(command, (run) => {
     return complete(run, "Resolve", { value: typedJson("The value", run.parameters[1] ?? "") });
   });
 }
 
 export function rejectCommand(): Command {
-  const command = completingCommand("reject", "let a promise or an awakeable fail").argument(
-    "[reason]",
-    "message of the error that the handler gets",
-    "rejected by an operator",
-  );
+  const command = completingCommand(
+    "reject",
+    "let a promise, an awakeable or a step fail for good",
+  ).argument("[reason]", "message of the error that the handler gets", "rejected by an operator");
   return runs(command, (run) => complete(run, "Reject", { failure: run.parameters[1] ?? "" }));
 }
 
 function completingCommand(name: string, description: string): Command {
   return changingCommand(name, description)
     .argument("<what>", WHAT)
-    .option("--scope <scope>", "scope of the workflow");
+    .option("--scope <scope>", "scope of the workflow")
+    .option(
+      "--step <step>",
+      "name or number of a step of that invocation, which is not tried again",
+    );
 }
 
 async function complete(run: CompleteRun, verb: string, result: CompleteBody): Promise<undefined> {
   const [what = ""] = run.parameters;
   const { id, ...named } = await find(run, what);
   const body = { ...named, ...result };
-  const plan = () => `${what} belongs to ${id}`;
+  const { step } = run.options;
+  const subject = step === undefined ? what : `Step "${step}"`;
+  const plan = () =>
+    subject === id ? `This is for what ${id} waits for` : `${subject} belongs to ${id}`;
   if (!(await run.agreeTo({ id, ...body }, plan, `${verb} it? This cannot be undone.`))) return;
   const path = `/stet/invocations/${id}/complete`;
   const { completed } = await run.client.call<Completed>(path, { method: "POST", body });
@@ -50,14 +56,16 @@ async function complete(run: CompleteRun, verb: string, result: CompleteBody): P
 }
 
 async function find(run: CompleteRun, what: string): Promise<CompleteBody & { id: string }> {
-  if (/^inv_\w+$/.test(what)) return { id: what };
+  const { scope, step } = run.options;
+  if (/^inv_\w+$/.test(what))
+    return { id: what, ...(step !== undefined && { step: stepOf(step) }) };
+  if (step !== undefined) throw usageError(`--step needs the id of an invocation, not "${what}"`);
   const [, service, key = "", promise = ""] = /^([^/]+)\/(.+)\/([^/]+)$/s.exec(what) ?? [];
   if (service === undefined) {
     const parsed = parseAwakeableId(what);
     if (!parsed.ok) throw usageError(`"${what}" is not ${WHAT}`);
     return { id: parsed.value.invocationId, awakeable: what };
   }
-  const { scope } = run.options;
   const [row] = await run.client.rows<{ readonly id: string }>(
     `SELECT id FROM sys_invocation WHERE target_service_name = ${literal(service)} ` +
       `AND target_service_key = ${literal(key)} AND status <> 'completed' ` +

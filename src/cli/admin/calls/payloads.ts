@@ -15,6 +15,11 @@ export function typedJson(what: string, text: string): JsonText {
   }
 }
 
+/** A step as the server takes it: by its number in the journal, or by its name. */
+export function stepOf(text: string): number | string {
+  return /^\d{1,9}$/.test(text) ? Number(text) : text;
+}
+
 /** A payload for `--json`: under its name if it is JSON, else as `…_text` or `…_base64`. */
 export function payloadFields(name: string, bytes: Buffer): Record<string, unknown> {
   if (bytes.length === 0) return {};

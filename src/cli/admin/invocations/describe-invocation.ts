@@ -11,7 +11,7 @@ import { describeStep, JOURNAL_COLUMNS, type JournalRow } from "./journal.ts";
 import { readPayloads, withPayloads } from "./read-payloads.ts";
 import { explainAll, stateOfStatus } from "./reasons.ts";
 
-const SUBJECT = "id of the invocation, or a target such as Order/7 for its newest one";
+export const SUBJECT = "id of the invocation, or a target such as Order/7 for its newest one";
 const STEPS_SHOWN = 100;
 /** Before states; `is` before all others. */
 const VERBS: Readonly<Record<string, string>> = {
@@ -64,7 +64,7 @@ export function journalCommand(): Command {
   });
 }
 
-async function findInvocation({ client, parameters }: Run): Promise<InvocationRow> {
+export async function findInvocation({ client, parameters }: Run): Promise<InvocationRow> {
   const [query = ""] = parameters;
   const [row] = await client.rows<InvocationRow>(
     `SELECT ${INVOCATION_COLUMNS} FROM sys_invocation WHERE ${conditionOfQuery(query)} ` +

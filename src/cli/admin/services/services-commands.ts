@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { commandGroup } from "../../command.ts";
+import { handlerTimingCommand } from "../invocations/timing.ts";
 import { describeServiceCommand, listServicesCommand } from "./list-services.ts";
 import { serviceConfigCommands } from "./service-config.ts";
 import { serviceStatusCommand } from "./service-status.ts";
@@ -9,6 +10,7 @@ export function servicesCommands(): Command {
     listServicesCommand(),
     describeServiceCommand(),
     serviceStatusCommand(),
+    handlerTimingCommand(),
     serviceConfigCommands(),
   ]).alias("svc");
 }

@@ -5,6 +5,7 @@ import { describeFailure, notFound, usageError } from "../../operator/operator-e
 import { printPayload, typedJson } from "../calls/payloads.ts";
 import { editText } from "../editor.ts";
 import { patchJson } from "./patch-json.ts";
+import { stateBeforeCommand } from "./state-before.ts";
 import {
   fromJson,
   readStates,
@@ -33,6 +34,7 @@ const WHEN = "Stet changes it as soon as no call runs for the key.";
 export function stateCommands(): Command {
   return commandGroup("state", "state of objects and workflows: show and change it", [
     getCommand(),
+    stateBeforeCommand(),
     setCommand(),
     editCommand(),
     patchCommand(),

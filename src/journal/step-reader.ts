@@ -1,8 +1,20 @@
 /** Steps of a journal: what a handler asked for, joined with what came of it. */
-import { describeEntry, type EntryDetails, type StepKind } from "#journal";
 import { type Failure, type InvocationId, isNotificationType, type JournalEntry } from "#model";
-import type { CalledLink } from "./api-types.ts";
-import { targetOf } from "./invocation-link.ts";
+import type { StepTarget } from "./commands.ts";
+import { describeEntry, type EntryDetails } from "./describe-entry.ts";
+import type { StepKind } from "./step-kinds.ts";
+
+/** Whom a step called, or attached to. The id is null until the call is recorded. */
+interface CalledLink {
+  readonly id: string | null;
+  readonly target: ReturnType<typeof targetOf> | null;
+}
+
+/** A target as answers have it. */
+export function targetOf(target: StepTarget) {
+  const { service, key = null, handler = "run", scope = null } = target;
+  return { service, key, handler, scope };
+}
 
 /** What is known of a step; payloads are views of the journal. */
 export interface Step {
@@ -11,6 +23,8 @@ export interface Step {
   readonly kind: StepKind;
   readonly name: string;
   readonly startMs: number;
+  /** When the entry before it was recorded. */
+  readonly previousMs: number;
   /** Undefined while there is no result. */
   endMs: number | undefined;
   readonly input: Uint8Array | undefined;
@@ -39,6 +53,7 @@ export class StepReader {
   /** Places of the commands. */
   readonly #commands: number[] = [];
   #length = 0;
+  #lastMs = 0;
 
   constructor(id: InvocationId) {
     this.#id = id;
@@ -69,13 +84,15 @@ export class StepReader {
     if (!isNotificationType(entry.type)) this.#commands.push(index);
     const details = describeEntry(this.#id, entry);
     const { kind, completionIds, name, input, result, failure, untilMs } = details;
-    const startMs = entry.appendedAtMs;
+    const [startMs, previousMs] = [entry.appendedAtMs, this.#lastMs];
+    this.#lastMs = startMs;
     if (kind === "completion") return this.#complete(details, startMs);
     const step: Step = {
       index,
       kind,
       name: kind === "cancel" ? "" : name,
       startMs,
+      previousMs,
       endMs: completionIds.length === 0 ? startMs : undefined,
       input,
       result,

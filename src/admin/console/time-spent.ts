@@ -1,0 +1,151 @@
+/** What invocations have spent their time on, from the partition that has them. */
+
+import type { Step } from "#journal";
+import { criticalPath, groupOf, patternOf, type Span } from "#journal";
+import { type InvocationId, type InvocationStatus, parseAwakeableId } from "#model";
+import type { InspectedPartition } from "#partition";
+import type { SpentOn } from "./api-types.ts";
+import { type Moment, startedAtOf } from "./invocation-view.ts";
+import { failedAttempts, ownSteps } from "./journal-view.ts";
+
+/** Steps of one invocation that do the same. */
+export interface StepGroup {
+  readonly kind: SpentOn;
+  readonly name: string;
+  readonly count: number;
+  readonly totalMs: number;
+  /** The part of it that is on the critical path. */
+  readonly pathMs: number;
+  readonly failedTries: number;
+  /** The longest of them, those on the critical path first; null for time outside of steps. */
+  readonly longest: Timed | null;
+}
+
+/** A step, or the wait that a signal has ended. */
+export interface Timed extends Span {
+  readonly index: number;
+  readonly kind: SpentOn;
+  readonly name: string;
+  readonly isOpen: boolean;
+  readonly calledId: string | null;
+}
+
+export interface TimeSpent {
+  readonly id: InvocationId;
+  readonly service: string;
+  readonly handler: string;
+  readonly hasEnded: boolean;
+  /** From its first attempt to its end, or to the last thing that it did. */
+  readonly tookMs: number;
+  /** In the order in which they first happened. */
+  readonly groups: readonly StepGroup[];
+}
+
+/** Of an invocation; the shorter ones are left out. */
+const GROUPS_MAX = 200;
+const TIMED_KINDS: ReadonlySet<string> = new Set([
+  "run",
+  "call",
+  "sleep",
+  "attach",
+  "get-promise",
+  "signal",
+]);
+
+/** Without those that are unknown, have not begun, or have no journal any more. */
+export async function readTimeSpent(
+  partition: InspectedPartition,
+  { ids }: { readonly ids: readonly InvocationId[] },
+  { nowMs }: Moment,
+): Promise<readonly TimeSpent[]> {
+  const found: TimeSpent[] = [];
+  for (const id of ids) {
+    const read = await partition.read((state) => ownSteps(state, id));
+    if (read === undefined || startedAtOf(read.status) === undefined) continue;
+    const attempts = await failedAttempts(partition, id, read.status);
+    const failedAt = attempts.map(({ step_index }) => step_index);
+    found.push(timeSpentBy(id, { ...read, failedAt, nowMs }));
+  }
+  return found;
+}
+
+interface Recorded {
+  readonly status: InvocationStatus;
+  readonly steps: readonly Step[];
+  /** For each failed attempt, the place of its step. */
+  readonly failedAt: readonly (number | null)[];
+  readonly nowMs: number;
+}
+
+export function timeSpentBy(id: InvocationId, recorded: Recorded): TimeSpent {
+  const { status, steps, failedAt } = recorded;
+  const { target, createdAtMs, executionTimeMs = 0 } = status.metadata;
+  const startMs = startedAtOf(status) ?? createdAtMs;
+  const hasEnded = status.kind === "completed";
+  const timed = timedSteps(steps, startMs, hasEnded ? undefined : recorded.nowMs);
+  const lastMs = timed.reduce((last, { endMs }) => Math.max(last, endMs), startMs);
+  const tookMs = (hasEnded ? status.completedAtMs : lastMs) - startMs;
+  const failures = Map.groupBy(failedAt, (index) => index);
+  const groups = groupSteps(timed, (index) => failures.get(index)?.length ?? 0);
+  const inSteps = groups.reduce((sum, { pathMs }) => sum + pathMs, 0);
+  const triedInSteps = groups.reduce((sum, { failedTries }) => sum + failedTries, 0);
+  const kept = new Set(groups.toSorted((a, b) => b.totalMs - a.totalMs).slice(0, GROUPS_MAX));
+  return {
+    ...{ id, service: target.service, handler: target.handler, hasEnded, tookMs },
+    groups: [
+      ...outside("queue", startMs - Math.max(createdAtMs, executionTimeMs), 0),
+      ...groups.filter((group) => kept.has(group)),
+      ...outside("between", tookMs - inSteps, failedAt.length - triedInSteps),
+    ],
+  };
+}
+
+function outside(kind: SpentOn, totalMs: number, failedTries: number): readonly StepGroup[] {
+  const group = { kind, name: "", count: 1, totalMs, pathMs: totalMs, failedTries, longest: null };
+  return totalMs > 0 ? [group] : [];
+}
+
+/** @param nowMs undefined if it has ended: then it did not wait for what has no result */
+function timedSteps(steps: readonly Step[], startMs: number, nowMs?: number): readonly Timed[] {
+  // Of several that are open, earlier ones are mostly timeouts.
+  const open = steps.findLast(({ kind, endMs }) => endMs === undefined && isAtWork(kind));
+  return steps.flatMap((step): Timed | [] => {
+    const { index, kind, called, previousMs } = step;
+    const endMs = step === open ? nowMs : step.endMs;
+    if (endMs === undefined || !TIMED_KINDS.has(kind)) return [];
+    return {
+      ...{ index, kind: kind as SpentOn, name: nameOf(step), isOpen: step === open, endMs },
+      // A journal does not say since when a signal was awaited: at the latest since its last entry.
+      startMs: Math.max(startMs, kind === "signal" ? previousMs : step.startMs),
+      calledId: kind === "call" ? (called?.id ?? null) : null,
+    };
+  });
+}
+
+function isAtWork(kind: string): boolean {
+  return kind === "run" || kind === "call";
+}
+
+/** Without what differs from one invocation to the next. */
+function nameOf({ kind, name, called }: Step): string {
+  if (called?.target) return `${called.target.service} / ${called.target.handler}`;
+  return kind === "signal" && parseAwakeableId(name).ok ? "" : name;
+}
+
+function groupSteps(timed: readonly Timed[], failuresAt: (index: number) => number): StepGroup[] {
+  const path = new Set(criticalPath(timed));
+  const lengthOf = ({ startMs, endMs }: Span) => Math.max(0, endMs - startMs);
+  const sum = (steps: readonly Timed[]) => steps.reduce((ms, step) => ms + lengthOf(step), 0);
+  return [...Map.groupBy(timed, groupOf).values()].map((steps) => {
+    const onPath = steps.filter((step) => path.has(step));
+    const longest = (onPath.length > 0 ? onPath : steps).reduce((most, step) =>
+      lengthOf(step) > lengthOf(most) ? step : most,
+    );
+    const { kind, name } = longest;
+    return {
+      ...{ kind, count: steps.length, totalMs: sum(steps), pathMs: sum(onPath), longest },
+      name: steps.every((step) => step.name === name) ? name : patternOf(name),
+      failedTries: steps.reduce((count, { index }) => count + failuresAt(index), 0),
+    };
+  });
+}

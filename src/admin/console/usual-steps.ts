@@ -1,0 +1,107 @@
+/** How the steps of a handler usually go, from its latest invocations that have succeeded. */
+import { decodeJson } from "#base/json-bytes";
+import { groupOf, patternOf } from "#journal";
+import type { InvocationId } from "#model";
+import type { AdminServices } from "../admin-services.ts";
+import type { HandlerSteps, UsualStep } from "./api-types.ts";
+import { findRuns } from "./find-runs.ts";
+import { ask } from "./inspectors.ts";
+import type { TimeSpent } from "./time-spent.ts";
+
+export interface NamedHandler {
+  readonly service: string;
+  readonly handler: string;
+}
+
+const SAMPLE_MAX = 100;
+/** Steps of a sample; of long invocations, fewer are read. */
+const SAMPLE_STEPS_MAX = 30_000;
+const STEPS_MAX = 200;
+/** Every open page of a handler's invocations asks: they share a sample for this long. */
+const KEPT_MS = 5_000;
+const KEPT_MAX = 100;
+
+interface Kept {
+  readonly untilMs: number;
+  readonly sample: Promise<readonly TimeSpent[]>;
+}
+
+/** Clients with limits have an inspection of their own for each request, and so share nothing. */
+const samples = new WeakMap<object, Map<string, Kept>>();
+
+/** Empty while the index of invocations is built. */
+export function sampleOf(of: NamedHandler, services: AdminServices): Promise<readonly TimeSpent[]> {
+  const kept = samples.get(services.inspection) ?? new Map<string, Kept>();
+  samples.set(services.inspection, kept);
+  const [name, nowMs] = [`${of.service}/${of.handler}`, services.clock.monotonicMs()];
+  for (const [each, { untilMs }] of kept) {
+    if (untilMs < nowMs || kept.size > KEPT_MAX) kept.delete(each);
+  }
+  const sample = kept.get(name)?.sample ?? readSample(of, services);
+  if (!kept.has(name)) kept.set(name, { untilMs: nowMs + KEPT_MS, sample });
+  const forget = () => kept.delete(name);
+  sample.then((runs) => runs.length === 0 && forget(), forget);
+  return sample;
+}
+
+async function readSample(
+  { service, handler }: NamedHandler,
+  services: AdminServices,
+): Promise<readonly TimeSpent[]> {
+  const { invocations } = await findRuns(services, {
+    names: { service, handler },
+    others: [{ field: "state", values: ["succeeded"] }],
+    sort: "newest",
+    limit: SAMPLE_MAX,
+  });
+  let steps = 0;
+  const ids = invocations.flatMap(({ id, step_count: count }) => {
+    const hasRoom = steps < SAMPLE_STEPS_MAX;
+    steps += count;
+    return hasRoom ? [id as InvocationId] : [];
+  });
+  const { inspection } = services;
+  const asked = [...Map.groupBy(ids, (id) => inspection.partitionOf(id))].map(
+    async ([partitionId, own]) => {
+      const answer = await ask(inspection, "console.sampled-times", { partitionId, ids: own });
+      return answer === undefined ? [] : decodeJson<readonly TimeSpent[]>(answer);
+    },
+  );
+  return (await Promise.all(asked)).flat();
+}
+
+/** The steps of a sample; those that cost the most time come first. */
+export function usualStepsIn(sample: readonly TimeSpent[]): HandlerSteps {
+  const all = sample.flatMap(({ id, groups }) => groups.map((group) => ({ ...group, id })));
+  const wholeMs = all.reduce((sum, { pathMs }) => sum + pathMs, 0);
+  const steps = [...Map.groupBy(all, groupOf).values()].map((groups) => {
+    const sum = (of: "count" | "totalMs" | "pathMs" | "failedTries") =>
+      groups.reduce((total, group) => total + group[of], 0);
+    const slowest = groups.reduce((most, group) => (group.totalMs > most.totalMs ? group : most));
+    const { kind, name } = slowest;
+    const times = groups.map(({ totalMs, count }) => totalMs / count);
+    const step: UsualStep = {
+      kind,
+      name: groups.every((group) => group.name === name) ? name : patternOf(name),
+      count: sum("count"),
+      total_ms: sum("totalMs"),
+      median_ms: quantile(times, 0.5),
+      p95_ms: quantile(times, 0.95),
+      share: Number((sum("pathMs") / Math.max(1, wholeMs)).toFixed(3)),
+      failed_tries: sum("failedTries"),
+      slowest: { invocation: slowest.id, index: slowest.longest?.index ?? null },
+    };
+    return step;
+  });
+  const took = sample.map(({ tookMs }) => tookMs);
+  return {
+    sampled: sample.length,
+    median_ms: sample.length === 0 ? null : quantile(took, 0.5),
+    steps: steps.sort((left, right) => right.total_ms - left.total_ms).slice(0, STEPS_MAX),
+  };
+}
+
+function quantile(values: readonly number[], part: number): number {
+  const sorted = values.toSorted((left, right) => left - right);
+  return Number((sorted[Math.ceil(part * sorted.length) - 1] ?? 0).toFixed(1));
+}

@@ -1,0 +1,80 @@
+/** Where the time goes: of one invocation, and of a handler. */
+import type { Command } from "commander";
+import { formatElapsed } from "#base/elapsed";
+import type { HandlerSteps, InvocationView, SpentOn, TimingView } from "#console/api-types";
+import { runs, watchedCommand } from "../../command.ts";
+import { usageError } from "../../operator/operator-error.ts";
+import { findInvocation, SUBJECT } from "./describe-invocation.ts";
+
+const WORDS: Readonly<Partial<Record<SpentOn, string>>> = {
+  "get-promise": "promise",
+  queue: "in the queue",
+  between: "between steps",
+};
+
+function nameOf({ kind, name }: { readonly kind: SpentOn; readonly name: string }): string {
+  if (kind === "signal" && name === "") return "awakeable";
+  return `${WORDS[kind] ?? kind} ${name}`.trim();
+}
+
+export function invocationTimingCommand(): Command {
+  const command = watchedCommand(
+    "timing",
+    "show why an invocation is slow: its critical path, and what is usual",
+  ).argument("<id>", SUBJECT);
+  return runs(command, async (run) => {
+    const { id } = await findInvocation(run);
+    const [view, timing] = await Promise.all([
+      run.client.call<InvocationView>(`/stet/invocations/${id}`),
+      run.client.call<TimingView>(`/stet/invocations/${id}/timing`),
+    ]);
+    const sentence = [view, timing]
+      .map((each) => each.sentence.map(({ text }) => text).join(""))
+      .join(" ")
+      .trim();
+    const rows = timing.path.map((step) => [
+      step.index ?? "",
+      `${"↳ ".repeat(step.depth)}${nameOf(step)}${step.count > 1 ? ` × ${step.count}` : ""}`,
+      formatElapsed(step.took_ms),
+      step.usual_ms === null ? "" : formatElapsed(step.usual_ms),
+      step.failed_tries || "",
+    ]);
+    if (view.step_count === 0 && view.ended_at !== null) run.note("Its journal was not kept");
+    run.report({ id, sentence, path: timing.path }, () => {
+      if (rows.length === 0) return sentence;
+      return `${sentence}\n\n${run.table(["#", "STEP", "TOOK", "USUAL", "FAILED TRIES"], rows)}`;
+    });
+  });
+}
+
+export function handlerTimingCommand(): Command {
+  const command = watchedCommand(
+    "timing",
+    "show the steps of a handler, the slowest first",
+  ).argument("<handler>", "Service/handler");
+  return runs(command, async (run) => {
+    const [target = ""] = run.parameters;
+    const [, service, handler] = /^([^/]+)\/([^/]+)$/.exec(target) ?? [];
+    if (service === undefined || handler === undefined) {
+      throw usageError(`"${target}" names no handler: write Service/handler, without a key`);
+    }
+    const path = ["services", service, "handlers", handler, "steps"].map(encodeURIComponent);
+    const found = await run.client.call<HandlerSteps>(`/stet/${path.join("/")}`);
+    const { sampled, median_ms: medianMs, steps } = found;
+    const headers = ["STEP", "OF THE TIME", "USUAL", "95 %", "PER RUN", "FAILED TRIES"];
+    const rows = steps.map((step) => [
+      nameOf(step),
+      `${Math.round(100 * step.share)} %`,
+      formatElapsed(step.median_ms),
+      formatElapsed(step.p95_ms),
+      step.slowest.index === null ? "" : Number((step.count / sampled).toFixed(1)),
+      step.failed_tries || "",
+    ]);
+    run.report(found, () => {
+      if (medianMs === null) return `No invocation of ${target} with a journal has succeeded yet`;
+      const by = `by the latest ${sampled} that succeeded`;
+      const usual = `${target} usually takes ${formatElapsed(medianMs)}, ${by}.`;
+      return `${usual}\n\n${run.table(headers, rows)}`;
+    });
+  });
+}

@@ -1,0 +1,49 @@
+import type { Command } from "commander";
+import type { PastValue, StateHistory } from "#console/api-types";
+import { adminCommand, runs } from "../../command.ts";
+import { findInvocation, SUBJECT } from "../invocations/describe-invocation.ts";
+
+const PREVIEW_BYTES = 1024 * 1024;
+const SOURCES: Readonly<Record<PastValue["source"], string>> = {
+  read: "read by it",
+  earlier: "left by",
+  later: "read later by",
+  now: "as it is now",
+  unknown: "no kept journal has seen it",
+};
+
+export function stateBeforeCommand(): Command {
+  const command = adminCommand(
+    "before",
+    "show the state of a key before an invocation, and what that made of it",
+  ).argument("<id>", SUBJECT);
+  return runs(command, async (run) => {
+    const { id } = await findInvocation(run);
+    const query = { preview: PREVIEW_BYTES };
+    const history = await run.client.call<StateHistory>(`/stet/invocations/${id}/state`, { query });
+    const { before, changes } = history;
+    const rows = before.map(({ name, value, source, invocation }) => {
+      const last = changes.findLast((change) => change.name === name || change.name === null);
+      return [
+        name,
+        source === "unknown" ? "(unknown)" : print(value),
+        last === undefined ? "(not written)" : print(last.value),
+        `${SOURCES[source]} ${source === "read" ? "" : (invocation ?? "")}`.trim(),
+      ];
+    });
+    run.report({ id, ...history }, () =>
+      rows.length === 0
+        ? "No value is known"
+        : run.table(["KEY", "BEFORE", "AFTER", "KNOWN AS"], rows),
+    );
+    if (history.is_cut) run.note("There are more values or changes than are shown");
+    if (before.some(({ source }) => source !== "read" && source !== "unknown")) {
+      run.note("Values that it has not read miss changes by operators and forgotten invocations");
+    }
+  });
+}
+
+function print(value: PastValue["value"]): string {
+  if (value === null) return "(not set)";
+  return `${value.is_text ? "" : "hex:"}${value.text}${value.is_whole ? "" : "…"}`;
+}
