@@ -14,6 +14,7 @@ import { sysPromise } from "./tables/sys-promise.ts";
 import { sysRules } from "./tables/sys-rules.ts";
 import { sysSchedule } from "./tables/sys-schedule.ts";
 import { sysService } from "./tables/sys-service.ts";
+import { sysStep } from "./tables/sys-step.ts";
 
 /** Every table that can be queried, by name. */
 export const TABLES: ReadonlyMap<string, AnyTable> = new Map(
@@ -23,6 +24,7 @@ export const TABLES: ReadonlyMap<string, AnyTable> = new Map(
     sysInvocationState,
     sysJournal,
     sysJournalEvents,
+    sysStep,
     state,
     sysPromise,
     sysService,

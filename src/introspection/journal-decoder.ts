@@ -1,20 +1,20 @@
-import type { InvocationId } from "#model";
+import type { JournalRow } from "#partition";
 import type { CallTargets } from "./call-targets.ts";
 import { calleeOf, journalEntryValues } from "./journal-entry-json.ts";
-import type { JournalCells } from "./queries/worker-protocol.ts";
 import type { Cell, Column, TableFacts } from "./table.ts";
 import { DECODED_COLUMNS, type DecodedJournalRow } from "./tables/sys-journal.ts";
 
 /**
- * Decodes journal entries, one invocation at a time: a call names its callee only in a later
- * notification, so that rows are held back until their invocation is complete.
+ * Decodes journal entries. For their JSON it takes one invocation at a time: a call names its
+ * callee only in a later notification, so rows are held back until their invocation is complete.
  */
 export class JournalDecoder {
   readonly #columns: readonly Column<DecodedJournalRow>[];
   readonly #isDecoded: boolean;
+  readonly #isWhole: boolean;
   readonly #facts: TableFacts;
   readonly #callTargets: () => CallTargets;
-  #pending: JournalCells[] = [];
+  #pending: JournalRow[] = [];
 
   /** @param columns of the journal table; of any other table, nothing is ever decoded */
   constructor(
@@ -25,18 +25,17 @@ export class JournalDecoder {
     // Only rows of the journal are handed to `decode`, and only with the columns of its table.
     this.#columns = columns as unknown as readonly Column<DecodedJournalRow>[];
     this.#isDecoded = columns.some(({ name }) => DECODED_COLUMNS.has(name));
+    this.#isWhole = columns.some(({ name }) => name === "entry_json");
     this.#facts = facts;
     this.#callTargets = callTargets;
   }
 
   /** Takes a page of rows; returns the values of complete invocations, by column. */
-  decode(rows: readonly JournalCells[]): readonly Cell[][] | undefined {
+  decode(rows: readonly JournalRow[]): readonly Cell[][] | undefined {
+    if (!this.#isDecoded) return this.#values(rows);
     const complete: DecodedJournalRow[] = [];
     for (const row of rows) {
-      const [first] = this.#pending;
-      if (first !== undefined && first.invocationId !== row.invocationId) {
-        complete.push(...this.#takePending());
-      }
+      if (row.invocationId !== this.#pending[0]?.invocationId) this.#movePending(complete);
       this.#pending.push(row);
     }
     return this.#values(complete);
@@ -44,29 +43,23 @@ export class JournalDecoder {
 
   /** The values of what is left, by column. */
   finish(): readonly Cell[][] | undefined {
-    return this.#values(this.#takePending());
+    const complete: DecodedJournalRow[] = [];
+    this.#movePending(complete);
+    return this.#values(complete);
   }
 
-  #takePending(): DecodedJournalRow[] {
-    const rows = this.#pending;
-    this.#pending = [];
+  #movePending(complete: DecodedJournalRow[]): void {
     const calleeIds = new Map<number, string>();
-    if (this.#isDecoded) {
-      for (const { type, body } of rows) {
-        const callee = calleeOf(type, body);
-        if (callee !== undefined) calleeIds.set(callee.completionId, callee.invocationId);
-      }
+    for (const { type, body } of this.#pending) {
+      const callee = calleeOf(type, body);
+      if (callee !== undefined) calleeIds.set(callee.completionId, callee.invocationId);
     }
-    const context = { calleeIds, callTargets: this.#callTargets() };
-    return rows.map(({ invocationId, index, type, body, appendedAtMs }) => ({
-      // The id was made by the partition that stored the entry.
-      invocationId: invocationId as InvocationId,
-      index,
-      type,
-      body,
-      appendedAtMs,
-      values: this.#isDecoded ? journalEntryValues(type, body, context) : undefined,
-    }));
+    const context = { calleeIds, callTargets: this.#callTargets(), isLite: !this.#isWhole };
+    for (const { invocationId, index, type, body, appendedAtMs } of this.#pending) {
+      const values = journalEntryValues(type, body, context);
+      complete.push({ invocationId, index, type, body, appendedAtMs, values });
+    }
+    this.#pending = [];
   }
 
   #values(rows: readonly DecodedJournalRow[]): readonly Cell[][] | undefined {

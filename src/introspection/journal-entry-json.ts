@@ -18,6 +18,8 @@ export interface EntryContext {
   /** Invocation ids of callees, by the completion id of their notification. */
   readonly calleeIds: ReadonlyMap<number, string>;
   readonly callTargets: CallTargets;
+  /** Only the form without payloads is wanted: the other may be left out. */
+  readonly isLite?: boolean;
 }
 
 /** A journal entry as two JSON values: complete, and without payloads. */
@@ -34,7 +36,7 @@ export function journalEntryValues(
 ): EntryValues | undefined {
   try {
     return isNotificationType(type)
-      ? notificationValues(type, body)
+      ? notificationValues(type, body, context)
       : commandValues(type, body, context);
   } catch (error) {
     // Entries that another version wrote are shown by their bytes alone.
@@ -60,7 +62,11 @@ export function calleeOf(
   }
 }
 
-function notificationValues(type: number, body: Uint8Array): EntryValues | undefined {
+function notificationValues(
+  type: number,
+  body: Uint8Array,
+  { isLite }: EntryContext,
+): EntryValues | undefined {
   const { id, result } = decodeNotification(body);
   if (id.kind === "signal") {
     const { signal } = id;
@@ -76,7 +82,7 @@ function notificationValues(type: number, body: Uint8Array): EntryValues | undef
   }
   const name = entryTypeName(type).split(": ")[1] ?? "";
   const { completionId } = id;
-  const content = { completion_id: completionId, ...completionContent(type, result) };
+  const content = isLite ? {} : { completion_id: completionId, ...completionContent(type, result) };
   return {
     full: { Notification: { Completion: { [name]: content } } },
     lite: {
@@ -101,9 +107,9 @@ function commandValues(
   body: Uint8Array,
   context: EntryContext,
 ): EntryValues | undefined {
-  const full = printCommand(type, body, printerOf(context, true));
-  if (full === undefined) return undefined;
   const lite = printCommand(type, body, printerOf(context, false));
+  if (lite === undefined) return undefined;
+  const full = context.isLite ? undefined : printCommand(type, body, printerOf(context, true));
   const name = commandTypeName(type) as string;
   return { full: { Command: { [name]: full } }, lite: { Command: { [name]: lite } } };
 }

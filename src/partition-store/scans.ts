@@ -32,7 +32,7 @@ import type {
   Timer,
 } from "#state-machine";
 import { type NotedState, readChangedIds, readNotedState } from "./change-notes.ts";
-import { readJournals, statusIn } from "./ended-rows.ts";
+import { entriesIn, readJournals, statusIn } from "./ended-rows.ts";
 import { readFacts } from "./facts.ts";
 import { decodeInstance } from "./formats.ts";
 import {
@@ -41,6 +41,7 @@ import {
   invocationIdOfKey,
   invocationKey,
   keyAfter,
+  numberOfKey,
   prefixEnd,
   readInstanceKey,
   readTextKey,
@@ -66,8 +67,16 @@ export interface StoredInvocation {
 const FIRST_ROWS = 64;
 /** Bytes that are read at a time, if rows are as large as those before. */
 const PAGE_BYTES = 2 * 1024 * 1024;
+const JOURNAL_ROWS_MAX = 1_000;
 /** Rows of a journal that are read at a time from its end. */
 const LATEST_CHUNKS = 4;
+
+/** Consecutive entries of a journal, from the index `first` on. */
+interface EntryRun {
+  readonly invocationId: InvocationId;
+  readonly first: number;
+  readonly entries: readonly JournalEntry[];
+}
 
 /** A row of a table that is named by a keyed instance. */
 export interface InstanceRow<V> {
@@ -182,19 +191,49 @@ export class PartitionTables {
     end: Uint8Array,
     pageRowsMax = SCAN_LIMIT_MAX,
   ): AsyncIterable<KeyValueRow> {
+    for await (const rows of this.#largePages(from, end, pageRowsMax)) yield* rows;
+  }
+
+  async *#largePages(
+    from: Uint8Array,
+    end: Uint8Array,
+    pageRowsMax: number,
+  ): AsyncIterable<readonly KeyValueRow[]> {
     let start = from;
     for (let limit = FIRST_ROWS; ; ) {
       const rows = await this.#reader.scan({ start, end }, { limit });
-      let bytes = 0;
-      for (const row of rows) {
-        bytes += row.value.length;
-        yield row;
-      }
+      yield rows;
       const last = rows.at(-1);
       if (last === undefined || rows.length < limit) return;
       start = keyAfter(last.key);
+      const bytes = rows.reduce((sum, { value }) => sum + value.length, 0);
       const rowsMax = Math.floor((PAGE_BYTES * rows.length) / Math.max(1, bytes));
       limit = Math.max(1, Math.min(rowsMax, limit * 4, pageRowsMax));
+    }
+  }
+
+  /**
+   * As `journal`, for those who read much: many runs of entries at a time, each decoded when it is
+   * taken. Journals are in no order.
+   */
+  async *journalRuns(id?: InvocationId): AsyncIterable<Iterable<EntryRun>> {
+    for (const table of [TABLES.journal, TABLES.invocation]) {
+      const prefix = tablePrefix(this.#partitionId, table);
+      const start = id === undefined ? prefix : invocationKey(prefix, id);
+      for await (const rows of this.#largePages(start, prefixEnd(start), JOURNAL_ROWS_MAX)) {
+        yield this.#runsIn(rows, table === TABLES.invocation);
+      }
+    }
+  }
+
+  *#runsIn(rows: readonly KeyValueRow[], areStatuses: boolean): Iterable<EntryRun> {
+    const contents = this.#contents;
+    for (const { key, value } of rows) {
+      const stored = areStatuses ? entriesIn(value) : decode(journalChunkCodec, value).entries;
+      if (stored.length === 0) continue;
+      const entries = contents === undefined ? stored : stored.map((each) => contents.entry(each));
+      const first = areStatuses ? 0 : numberOfKey(key);
+      yield { invocationId: invocationIdOfKey(key), first, entries };
     }
   }
 

@@ -20,6 +20,9 @@ import { invocationRow } from "./invocation-row.ts";
 import type { PartitionHost, PartitionView } from "./partition-host.ts";
 
 const PAGE_ROWS = 500;
+/** Entries of journals cost less than other rows, unless they are large. */
+const JOURNAL_PAGE_ROWS = 2_000;
+const JOURNAL_PAGE_BYTES = 1024 * 1024;
 
 /**
  * Reads the tables of all partitions for introspection, each from its leader. Every scan first
@@ -28,7 +31,7 @@ const PAGE_ROWS = 500;
 export function createScanner(host: PartitionHost): PartitionScanner {
   return {
     invocations: (filter) => invocationRows(host, filter),
-    journal: (filter) => pages(journalRows(host, filter)),
+    journal: (filter) => journalPages(host, filter),
     journalEvents: (filter) => pages(eventRows(host, filter)),
     state: (filter) => pages(stateRows(host, filter)),
     promises: (filter) => pages(promiseRows(host, filter)),
@@ -102,14 +105,29 @@ function matches({ metadata }: InvocationStatus, { service, serviceKey }: ScanFi
   return serviceKey === undefined || target.key === serviceKey;
 }
 
-async function* journalRows(host: PartitionHost, filter: ScanFilter): AsyncIterable<JournalRow> {
+/** Entries of one journal follow each other, in their order. */
+async function* journalPages(
+  host: PartitionHost,
+  filter: ScanFilter,
+): AsyncIterable<readonly JournalRow[]> {
   await host.flush();
+  let page: JournalRow[] = [];
+  let bytes = 0;
   for (const partitionId of partitionsOf(host, filter)) {
-    const entries = host.view(partitionId).tables.journal(filter.invocationId);
-    for await (const [invocationId, index, { type, body, appendedAtMs }] of entries) {
-      yield { invocationId, index, type, body, appendedAtMs };
+    for await (const runs of host.view(partitionId).tables.journalRuns(filter.invocationId)) {
+      for (const { invocationId, first, entries } of runs) {
+        let index = first;
+        for (const { type, body, appendedAtMs } of entries) {
+          page.push({ invocationId, index: index++, type, body, appendedAtMs });
+          bytes += body.length;
+        }
+        if (page.length < JOURNAL_PAGE_ROWS && bytes < JOURNAL_PAGE_BYTES) continue;
+        yield page;
+        [page, bytes] = [[], 0];
+      }
     }
   }
+  if (page.length > 0) yield page;
 }
 
 async function* eventRows(host: PartitionHost, filter: ScanFilter): AsyncIterable<JournalEventRow> {
@@ -118,7 +136,8 @@ async function* eventRows(host: PartitionHost, filter: ScanFilter): AsyncIterabl
   for (const partitionId of partitionsOf(host, filter)) {
     for await (const [id, stored] of host.view(partitionId).tables.events(filter.invocationId)) {
       const { afterJournalEntryIndex, appendedAtMs, event } = stored;
-      if (event.kind === "transient-error") {
+      const isFailure = event.kind === "transient-error";
+      if (isFailure && filter.withRepeats !== true) {
         // The original has one event for attempts in a row that fail in the same way.
         const error = `${id}/${afterJournalEntryIndex}/${errorFingerprint(event.cause)}`;
         if (error === lastError) continue;
@@ -130,6 +149,7 @@ async function* eventRows(host: PartitionHost, filter: ScanFilter): AsyncIterabl
         appendedAtMs,
         eventType: EVENT_TYPES[event.kind],
         eventJson: eventJson(event),
+        failedCommand: isFailure ? event.cause.relatedCommandIndex : undefined,
       };
     }
   }

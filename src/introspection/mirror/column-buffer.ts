@@ -5,8 +5,15 @@ import type { MirrorColumn, StoredForm } from "./mirror-columns.ts";
 /** Rows that the engine takes at a time. */
 export const CHUNK_ROWS = 2_048;
 
+/** How a column is laid out; tables that are filled for a query have two more forms. */
+export interface BufferedColumn extends Pick<MirrorColumn, "words"> {
+  readonly form: StoredForm | "bytes" | "interval";
+}
+
 const HANDLE_BYTES = 16;
-const WIDTHS: Readonly<Record<StoredForm, number>> = {
+const WIDTHS: Readonly<Record<BufferedColumn["form"], number>> = {
+  bytes: HANDLE_BYTES,
+  interval: 16,
   text: HANDLE_BYTES,
   word: 1,
   boolean: 1,
@@ -24,15 +31,16 @@ const TRIAL_ROWS = 64;
  * column are copied at once, and a text that repeats is stored once.
  */
 export class ColumnBuffer {
-  readonly #column: Pick<MirrorColumn, "form" | "words">;
+  readonly #column: BufferedColumn;
   readonly #bytes: Uint8Array<ArrayBuffer>;
   readonly #view: DataView;
   readonly #valid = new Uint8Array(CHUNK_ROWS / 8);
   readonly #numbers: ReadonlyMap<unknown, number>;
   readonly #texts: (string | undefined)[] = [];
+  readonly #blobs: (Uint8Array | undefined)[] = [];
   #hasValues = false;
 
-  constructor(column: Pick<MirrorColumn, "form" | "words">) {
+  constructor(column: BufferedColumn) {
     this.#column = column;
     this.#bytes = new Uint8Array(CHUNK_ROWS * WIDTHS[column.form]);
     this.#view = new DataView(this.#bytes.buffer);
@@ -46,6 +54,13 @@ export class ColumnBuffer {
     switch (this.#column.form) {
       case "text":
         this.#texts[row] = typeof cell === "string" ? cell : `[${String(cell)}]`;
+        break;
+      case "bytes":
+        this.#blobs[row] = cell as Uint8Array;
+        break;
+      case "interval":
+        // Months and days, which come first, stay 0.
+        this.#setSafe(2 * row + 1, Math.floor(cell as number) * MICROS_PER_MILLI);
         break;
       case "word":
         this.#bytes[row] = this.#numbers.get(cell) ?? 0;
@@ -68,6 +83,7 @@ export class ColumnBuffer {
   /** Moves the values of so many rows into a vector of the engine, and starts anew. */
   moveTo(vector: Vector, rowCount: number): void {
     if (this.#column.form === "text") this.#moveTexts(vector, rowCount);
+    else if (this.#column.form === "bytes") this.#moveBlobs(vector);
     else {
       const byteCount = rowCount * WIDTHS[this.#column.form];
       duckdb.copy_data_to_vector(vector, 0, this.#bytes.buffer, 0, byteCount);
@@ -90,17 +106,30 @@ export class ColumnBuffer {
     this.#view.setInt32(row * 8 + 4, Math.floor(value / TWO_TO_32), true);
   }
 
+  #moveBlobs(vector: Vector): void {
+    for (const [row, bytes] of this.#blobs.entries()) {
+      if (bytes !== undefined) duckdb.vector_assign_string_element_len(vector, row, bytes);
+    }
+    this.#blobs.length = 0;
+  }
+
   #moveTexts(vector: Vector, rowCount: number): void {
     if (!this.#hasValues) return;
     const first = new Map<string, number>();
     const repeated: [row: number, first: number][] = [];
+    let foundCount = 0;
     for (let row = 0; row < rowCount; row++) {
       const text = this.#texts[row];
       if (text === undefined) continue;
-      const isSearched = first.size < TRIAL_ROWS || repeated.length > first.size;
+      if (text === this.#texts[row - 1]) {
+        repeated.push([row, row - 1]);
+        continue;
+      }
+      const isSearched = first.size < TRIAL_ROWS || foundCount > first.size;
       const same = isSearched ? first.get(text) : undefined;
       if (same !== undefined) {
         repeated.push([row, same]);
+        foundCount++;
         continue;
       }
       if (isSearched) first.set(text, row);

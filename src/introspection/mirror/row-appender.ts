@@ -2,8 +2,7 @@ import type { DuckDBAppender } from "@duckdb/node-api";
 import { DuckDBDataChunk } from "@duckdb/node-api";
 import duckdb from "@duckdb/node-bindings";
 import type { Cell } from "../table.ts";
-import { CHUNK_ROWS, ColumnBuffer } from "./column-buffer.ts";
-import type { MirrorColumn } from "./mirror-columns.ts";
+import { type BufferedColumn, CHUNK_ROWS, ColumnBuffer } from "./column-buffer.ts";
 
 /** Appends rows to a table of the engine, some thousands at a time. */
 export class RowAppender {
@@ -13,7 +12,7 @@ export class RowAppender {
   #rowCount = 0;
 
   /** @param columns all columns of the table, in their order */
-  constructor(appender: DuckDBAppender, columns: readonly Pick<MirrorColumn, "form" | "words">[]) {
+  constructor(appender: DuckDBAppender, columns: readonly BufferedColumn[]) {
     this.#appender = appender;
     const types = columns.map((_column, index) => appender.columnType(index));
     this.#chunk = DuckDBDataChunk.create(types);
@@ -23,6 +22,21 @@ export class RowAppender {
   /** Sets a value of the row that `endRow` ends. */
   set(column: number, cell: Cell): void {
     this.#buffers[column]?.set(this.#rowCount, cell);
+  }
+
+  /** Appends whole rows, given by column. */
+  append(columns: readonly (readonly Cell[])[]): void {
+    const count = columns[0]?.length ?? 0;
+    for (let from = 0; from < count; ) {
+      const taken = Math.min(count - from, CHUNK_ROWS - this.#rowCount);
+      for (const [index, buffer] of this.#buffers.entries()) {
+        const cells = columns[index] ?? [];
+        for (let row = 0; row < taken; row++) buffer.set(this.#rowCount + row, cells[from + row]);
+      }
+      from += taken;
+      this.#rowCount += taken;
+      if (this.#rowCount === CHUNK_ROWS) this.#appendChunk();
+    }
   }
 
   endRow(): void {

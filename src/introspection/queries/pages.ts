@@ -48,6 +48,6 @@ export function cellsOf(
 }
 
 /** Sending a view would send the whole buffer behind it. */
-export function copyOf(bytes: Uint8Array): Uint8Array {
+function copyOf(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes);
 }

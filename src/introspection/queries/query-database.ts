@@ -1,6 +1,8 @@
 import { type DuckDBDataChunk, DuckDBDataChunkWriter, type DuckDBResult } from "@duckdb/node-api";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import type { QueryEngine } from "../engine/query-engine.ts";
+import type { BufferedColumn } from "../mirror/column-buffer.ts";
+import { RowAppender } from "../mirror/row-appender.ts";
 import { toEngineValue } from "../results/engine-value.ts";
 import type { Cell, ColumnType } from "../table.ts";
 
@@ -14,6 +16,17 @@ const ENGINE_TYPES: Readonly<Record<ColumnType, string>> = {
   duration: "INTERVAL",
   "uint32-list": "UINTEGER[]",
   "text-list": "VARCHAR[]",
+};
+
+/** Types that are written in the engine's own layout, which is several times faster. */
+const FORMS: Readonly<Partial<Record<ColumnType, BufferedColumn["form"]>>> = {
+  text: "text",
+  uint32: "uint32",
+  uint64: "uint64",
+  boolean: "boolean",
+  bytes: "bytes",
+  timestamp: "micros",
+  duration: "interval",
 };
 
 /** A column of a table to fill. */
@@ -108,6 +121,14 @@ export class QueryDatabase {
     await this.#connection.run(`CREATE TABLE "${name}" (${described.join(", ")})`);
     this.#tables.add(name);
     const appender = await this.#connection.appendTo(name, this.#name);
+    const buffered = columns.flatMap(({ type }) => {
+      const form = FORMS[type];
+      return form === undefined ? [] : [{ form, words: [] }];
+    });
+    if (buffered.length === columns.length) {
+      const rows = new RowAppender(appender, buffered);
+      return { append: (cells) => rows.append(cells), finish: () => rows.close() };
+    }
     const writer = DuckDBDataChunkWriter.forAppender(appender);
     return {
       append(cells) {

@@ -4,11 +4,12 @@ import { callTargetsOf } from "../call-targets.ts";
 import { QueryError, sqlError, toQueryFailure } from "../query-error.ts";
 import type { AnyTable, TableFacts, TableSources } from "../table.ts";
 import { BODY_COLUMNS, sysJournal } from "../tables/sys-journal.ts";
+import { packJournal } from "./journal-page.ts";
 import type { PageGate } from "./page-gate.ts";
-import { cellsOf, copyOf, pagesOf } from "./pages.ts";
+import { cellsOf, pagesOf } from "./pages.ts";
 import { type TableScan, tableNamed } from "./scan-plan.ts";
 import type { PreparedStatement } from "./statement.ts";
-import type { FromQuery, JournalCells, QueryFormat, ToWorker } from "./worker-protocol.ts";
+import type { FromQuery, QueryFormat, ToWorker } from "./worker-protocol.ts";
 
 /** An answer that is made while it is consumed; leaving early cancels the query. */
 export interface QueryAnswer {
@@ -33,8 +34,6 @@ export interface QueryHandleOptions {
   /** Called once, when the query thread has ended the query. */
   readonly onDone: () => void;
 }
-
-const EMPTY = new Uint8Array(0);
 
 /** One query as the event loop sees it: serves scans, hands the answer on. */
 export class QueryHandle {
@@ -162,11 +161,9 @@ export class QueryHandle {
     const toMessage = (rows: readonly never[]): ToWorker => {
       if (!isJournal) return { kind: "page", queryId, columns: cellsOf(columns, rows, facts) };
       // Pages of this table come from `PartitionScanner.journal`.
-      const page = (rows as readonly unknown[] as readonly JournalRow[]).map((row) =>
-        journalCells(row, isBodyNeeded),
-      );
+      const page = packJournal(rows as readonly JournalRow[], isBodyNeeded);
       const callTargets = rowCount === rows.length ? callTargetsOf(sources.schema()) : undefined;
-      return { kind: "journal-page", queryId, rows: page, callTargets };
+      return { kind: "journal-page", queryId, page, callTargets };
     };
     const pages = pagesOf(table, sources, scan.filters);
     try {
@@ -187,7 +184,7 @@ export class QueryHandle {
     }
   }
 
-  /** Sends a page and waits until it was stored, so that at most one is on its way. */
+  /** Sends a page and waits until it was taken, so that at most one is on its way. */
   async #sendPage(page: ToWorker): Promise<void> {
     const taken = new Promise<void>((resolve) => {
       this.#wakeScan = resolve;
@@ -196,11 +193,6 @@ export class QueryHandle {
     if (this.#isDone || this.#isCancelled) return;
     await taken;
   }
-}
-
-function journalCells(row: JournalRow, isBodyNeeded: boolean): JournalCells {
-  const { invocationId, index, type, body, appendedAtMs } = row;
-  return { invocationId, index, type, body: isBodyNeeded ? copyOf(body) : EMPTY, appendedAtMs };
 }
 
 function tooManyRows(table: AnyTable, rowsMax: number): QueryError {

@@ -10,6 +10,7 @@ import { QueryError, type QueryFailure, toQueryFailure } from "../query-error.ts
 import { encodeRows } from "../results/encode-rows.ts";
 import type { RowChunk } from "../results/row-chunk.ts";
 import { type AnyTable, type Cell, isWholeKey } from "../table.ts";
+import { unpackJournal } from "./journal-page.ts";
 import { type PointRead, planPointRead, selectRows } from "./point-read.ts";
 import type { QueryDatabase, QueryDatabases } from "./query-database.ts";
 import { type TableScan, tableNamed } from "./scan-plan.ts";
@@ -220,13 +221,14 @@ export class QuerySession {
       const message = await this.#nextScanMessage();
       if (message.kind === "scan-failed") throw failureOf(message);
       if (message.kind === "scan-end") break;
+      // The event loop reads the next page while this one is stored.
+      this.#send({ kind: "page-taken", queryId });
       if (message.kind === "page") yield message.columns;
       else {
         this.#callTargets = message.callTargets ?? this.#callTargets;
-        const decoded = decoder.decode(message.rows);
+        const decoded = decoder.decode(unpackJournal(message.page));
         if (decoded !== undefined) yield decoded;
       }
-      this.#send({ kind: "page-taken", queryId });
     }
     const rest = decoder.finish();
     if (rest !== undefined) yield rest;

@@ -5,6 +5,7 @@ import type { CallTargets } from "../call-targets.ts";
 import type { FromMirror, ToMirror } from "../mirror/mirror-protocol.ts";
 import type { QueryFailure } from "../query-error.ts";
 import type { Cell } from "../table.ts";
+import type { JournalPage } from "./journal-page.ts";
 import type { TableScan } from "./scan-plan.ts";
 import type { PreparedStatement } from "./statement.ts";
 
@@ -24,16 +25,6 @@ export interface FoundLost {
   readonly ids: Uint8Array;
   /** Share of the search that is done. */
   readonly part: number;
-}
-
-/** A journal entry on its way to the thread that decodes it. */
-export interface JournalCells {
-  readonly invocationId: string;
-  readonly index: number;
-  readonly type: number;
-  /** Empty when no column needs it. */
-  readonly body: Uint8Array;
-  readonly appendedAtMs: number;
 }
 
 /** What the event loop tells the query thread. */
@@ -67,7 +58,7 @@ export type ToWorker =
   | {
       readonly kind: "journal-page";
       readonly queryId: number;
-      readonly rows: readonly JournalCells[];
+      readonly page: JournalPage;
       readonly callTargets: CallTargets | undefined;
     }
   | { readonly kind: "scan-end"; readonly queryId: number }
@@ -92,7 +83,7 @@ export interface ListAnswer {
 /** What the query thread tells of one query. */
 export type FromQuery =
   | { readonly kind: "scan"; readonly queryId: number; readonly scan: TableScan }
-  /** The page was stored; the next one may be sent. */
+  /** The page is being stored; the next one may be sent. */
   | { readonly kind: "page-taken"; readonly queryId: number }
   | { readonly kind: "started"; readonly queryId: number; readonly contentType: string }
   | { readonly kind: "chunk"; readonly queryId: number; readonly bytes: Uint8Array }

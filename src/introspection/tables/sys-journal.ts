@@ -1,6 +1,8 @@
+import { describeEntry } from "#journal";
 import { entryTypeName, isNotificationType, nameOfCommand, partitionKeyOf } from "#model";
 import type { JournalRow } from "#partition";
 import type { EntryValues } from "../journal-entry-json.ts";
+import { utf8OrAbsent } from "../results/utf8-text.ts";
 import { columnsOf, PARTITION_KEY, table } from "../table.ts";
 
 /**
@@ -9,7 +11,7 @@ import { columnsOf, PARTITION_KEY, table } from "../table.ts";
  */
 export interface DecodedJournalRow extends JournalRow {
   /** Undefined when no column asked for it, or when the bytes cannot be understood. */
-  readonly values: EntryValues | undefined;
+  readonly values?: EntryValues | undefined;
 }
 
 /** Columns that need `DecodedJournalRow.values`. */
@@ -19,6 +21,7 @@ export const DECODED_COLUMNS: ReadonlySet<string> = new Set(["entry_json", "entr
 export const BODY_COLUMNS: ReadonlySet<string> = new Set([
   ...DECODED_COLUMNS,
   "name",
+  "payload_utf8",
   "raw",
   "raw_length",
 ]);
@@ -52,10 +55,16 @@ export const sysJournal = table<DecodedJournalRow>({
       ({ values }) => JSON.stringify(values?.lite),
     ],
     ["timestamp appended_at", "When it was recorded", "appendedAtMs"],
+    [
+      "text payload_utf8",
+      "The input, result or value in the entry as text; null if it has none, or that is no text",
+      (row) => {
+        const { input, result } = describeEntry(row.invocationId, row);
+        return utf8OrAbsent(input ?? result);
+      },
+    ],
   ]),
   pushed: { invocationId: "id" },
-  payloads: ["raw", "entry_json", "entry_lite_json"],
-  // The missing part of these rows is added where they are decoded.
-  scan: ({ scanner }, filter) =>
-    scanner.journal(filter) as AsyncIterable<readonly DecodedJournalRow[]>,
+  payloads: ["raw", "entry_json", "entry_lite_json", "payload_utf8"],
+  scan: ({ scanner }, filter) => scanner.journal(filter),
 });
