@@ -14,9 +14,9 @@ export interface Deed<Scene = Shop> {
   readonly run: (page: Page, scene: Scene, ui: string) => Promise<void>;
 }
 
-const press = (page: Page, name: string | RegExp) =>
+export const press = (page: Page, name: string | RegExp) =>
   page.getByRole("button", { name, exact: true }).click();
-const says = (page: Page, text: string | RegExp) =>
+export const says = (page: Page, text: string | RegExp) =>
   page.locator("main").getByText(text).filter({ visible: true }).first().waitFor();
 
 const CROWDED_MS = 20_000;
@@ -226,9 +226,9 @@ export const DEEDS: readonly Deed[] = [
     does: "restarts from a step",
     async run(page, { runs }, ui) {
       await page.goto(`${ui}invocations/${runs.paid}?step=4`);
-      await press(page, "Restart from here…");
+      await press(page, "Run again from here…");
       await says(page, "2 steps will run again: Inventory / lamp / reserve, Orders / ship");
-      await press(page, "Restart from here");
+      await press(page, "Run again");
       await page.waitForURL((url) => !url.href.includes(runs.paid));
       await says(page, "Finished");
     },

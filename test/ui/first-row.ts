@@ -1,4 +1,4 @@
-/** What it costs to open a run of 5,000 steps. It is told, not asserted: machines differ. */
+/** What it costs to open a run of 10,000 steps. It is told, not asserted: machines differ. */
 import type { Visitor } from "./visitor.ts";
 
 const GOAL_MS = 300;
@@ -9,7 +9,7 @@ export async function measureFirstRow(visitor: Visitor, run: string): Promise<st
   const found: number[] = [];
   for (let time = 0; time < TIMES; time += 1) found.push(await measureOnce(visitor, run));
   const medianMs = found.toSorted((left, right) => left - right)[Math.floor(TIMES / 2)] ?? 0;
-  return `${Math.round(medianMs)} ms of CPU to the first of 5,000 steps (goal: ${GOAL_MS})`;
+  return `${Math.round(medianMs)} ms of CPU to the first of 10,000 steps (goal: ${GOAL_MS})`;
 }
 
 async function measureOnce(visitor: Visitor, run: string): Promise<number> {

@@ -9,6 +9,7 @@ import { measureFirstRow } from "./first-row.ts";
 import { NIGHT_DEEDS, NIGHT_VIEWS } from "./night-pages.ts";
 import { watchNodeLoss } from "./node-loss.ts";
 import { NOW_DEEDS, watchFirstStart } from "./now.ts";
+import { RUN_DEEDS } from "./one-run.ts";
 import { QUESTIONS } from "./questions.ts";
 import { Night } from "./sample/night.ts";
 import { openShop, type Shop } from "./sample/shop.ts";
@@ -125,7 +126,7 @@ function shopChecks(shop: Shop, choice: Choice): readonly Check[] {
     ...QUESTIONS.flatMap((each) => ifWanted(each.asks, (visitor) => visitor.ask(each, shop))),
     ...pageChecks(
       shop,
-      { views: viewsOf(shop), deeds: [...NOW_DEEDS, ...SLIPS, ...DEEDS] },
+      { views: viewsOf(shop), deeds: [...NOW_DEEDS, ...SLIPS, ...DEEDS, ...RUN_DEEDS] },
       choice,
     ),
     ...ifWanted("three nodes", async ({ problems }) => problems.push(...(await watchNodeLoss()))),

@@ -2,6 +2,7 @@
 
 import { listViewsOf } from "./list-pages.ts";
 import { NOW_VIEWS } from "./now.ts";
+import { runViewsOf } from "./one-run.ts";
 import type { Shop } from "./sample/shop.ts";
 
 export interface View {
@@ -63,7 +64,7 @@ export function viewsOf(shop: Shop): readonly View[] {
     {
       name: "run-call",
       path: `invocations/${runs.paid}`,
-      says: ["Payments/charge", "write ledger", "Restart from here"],
+      says: ["Payments/charge", "write ledger", "Run again from here"],
       keys: ["j", "j", "ArrowRight"],
     },
     {
@@ -87,6 +88,7 @@ export function viewsOf(shop: Shop): readonly View[] {
       path: `invocations/${runs.queued}`,
       says: ["in line behind recount", "which sleeps"],
     },
+    ...runViewsOf(shop),
     { name: "objects", path: "objects/Inventory", says: ["sofa", "lamp", "5 wait"] },
     {
       name: "object",
@@ -111,7 +113,7 @@ export function viewsOf(shop: Shop): readonly View[] {
     { name: "limits-empty", path: "limits", says: ["No limit is reached", "stet rules set"] },
     { name: "events-empty", path: "events", says: ["No destination for events yet"] },
     { name: "views-empty", path: "views", says: ["No saved view yet", "stet views save"] },
-    { name: "deployments", path: "deployments", says: ["1 deployment", "new calls of 5 services"] },
+    { name: "deployments", path: "deployments", says: ["1 deployment", "new calls of 6 services"] },
     {
       name: "cluster",
       path: "cluster",

@@ -1,5 +1,12 @@
 /** What changes invocations, or makes new ones. */
-import type { CallBody, Called, CompleteBody } from "../../admin/console/api-types.ts";
+import type {
+  CallBody,
+  Called,
+  CompleteBody,
+  InvocationView,
+  Rerun,
+  RerunBody,
+} from "../../admin/console/api-types.ts";
 import { request } from "./client.ts";
 
 /** Resolves once the call is durable. */
@@ -18,20 +25,19 @@ export function changeInvocation(id: string, change: Change): Promise<unknown> {
   return request(["invocations", id, change], { method: "PATCH" });
 }
 
-/** Lets an unfinished invocation go on where new calls go, whose own deployment is gone. */
-export async function moveToLatest(id: string, isAtRest: boolean): Promise<unknown> {
-  if (!isAtRest) await changeInvocation(id, "pause");
-  const query = { deployment: "latest" };
-  return request(["invocations", id, "resume"], { method: "PATCH", query });
+/**
+ * Lets an unfinished invocation go on with other code.
+ *
+ * @param deployment its id, or `latest`
+ */
+export async function moveTo(deployment: string, { id, state }: InvocationView): Promise<unknown> {
+  if (state !== "paused") await changeInvocation(id, "pause");
+  return request(["invocations", id, "resume"], { method: "PATCH", query: { deployment } });
 }
 
-/** @param from last journal entry that is kept; 0 keeps the input only */
-export async function restartInvocation(id: string, from = 0): Promise<string> {
-  const path = ["invocations", id, "restart-as-new"];
-  const query = { from: String(from) };
-  type Answer = { readonly new_invocation_id: string };
-  const answer = await request<Answer>(path, { method: "PATCH", query });
-  return answer.new_invocation_id;
+/** Resolves with the id of the new invocation. */
+export async function rerunInvocation(id: string, json: RerunBody): Promise<string> {
+  return (await request<Rerun>(["stet", "invocations", id, "rerun"], { method: "POST", json })).id;
 }
 
 /** Address that clients call. */

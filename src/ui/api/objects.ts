@@ -22,8 +22,9 @@ export function getObject(
   key: string,
   signal?: AbortSignal,
   preview = PREVIEW_BYTES,
+  scope: string | null = null,
 ): Promise<ObjectView> {
-  const query = { preview: String(preview) };
+  const query = { preview: String(preview), scope: scope ?? undefined };
   return request(["stet", "objects", service, key], { query, ...(signal ? { signal } : {}) });
 }
 

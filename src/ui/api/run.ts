@@ -1,5 +1,12 @@
 /** One invocation, its journal, and what changes of it. */
-import type { FailedAttempt, InvocationView, JournalView } from "../../admin/console/api-types.ts";
+import type {
+  FailedAttempt,
+  InvocationOutcome,
+  InvocationView,
+  JournalView,
+  StateHistory,
+  TimingView,
+} from "../../admin/console/api-types.ts";
 import { readSteps } from "../model/read-steps.ts";
 import type { Step } from "../model/step.ts";
 import { fetchBytes, request } from "./client.ts";
@@ -17,6 +24,8 @@ export interface Journal {
 
 const STEPS_MAX = 5_000;
 const LAST_ENTRIES = 20;
+/** Of one run on a page. */
+const ALL_STEPS_MAX = 100_000;
 
 export function getInvocation(id: string, signal?: AbortSignal): Promise<InvocationView> {
   return request(["stet", "invocations", id], signal ? { signal } : {});
@@ -39,6 +48,31 @@ export async function getLastSteps(id: string, signal: AbortSignal): Promise<rea
   };
   const first = await read(0);
   return readSteps((first.next === null ? first : await read(first.length - LAST_ENTRIES)).steps);
+}
+
+/** All steps, up to a number that no page should hold more of. */
+export async function getWholeJournal(id: string, signal: AbortSignal): Promise<Journal> {
+  let journal = await getJournal(id, 0, signal);
+  while (journal.next !== null && journal.steps.length < ALL_STEPS_MAX) {
+    const more = await getJournal(id, journal.next, signal);
+    journal = { ...more, steps: [...journal.steps, ...more.steps] };
+  }
+  return journal;
+}
+
+export function getTiming(id: string, signal: AbortSignal): Promise<TimingView> {
+  return request(["stet", "invocations", id, "timing"], { signal });
+}
+
+export function getStateHistory(id: string, signal: AbortSignal): Promise<StateHistory> {
+  return request(["stet", "invocations", id, "state"], { signal });
+}
+
+/** The value that an invocation has ended with. */
+export async function getOutcome(id: string, signal: AbortSignal): Promise<Uint8Array> {
+  const path = ["stet", "invocations", id, "result"];
+  const { value_base64: encoded = "" } = await request<InvocationOutcome>(path, { signal });
+  return Uint8Array.from(atob(encoded), (character) => character.charCodeAt(0));
 }
 
 /** All of a value, of which a step has the beginning. */

@@ -1,5 +1,5 @@
 /** Services and deployments, as the admin API answers them. */
-import type { ServiceSettings } from "../../admin/console/api-types.ts";
+import type { HandlerSteps, ServiceSettings } from "../../admin/console/api-types.ts";
 import type { ReplayReport } from "../../replay/replay-report.ts";
 import { request } from "./client.ts";
 
@@ -43,6 +43,18 @@ export async function listServices(signal: AbortSignal): Promise<readonly Servic
   return services.toSorted((left, right) => left.name.localeCompare(right.name));
 }
 
+export function getService(name: string, signal: AbortSignal): Promise<Service> {
+  return request(["services", name], { signal });
+}
+
+export function getHandlerSteps(
+  service: string,
+  handler: string,
+  signal: AbortSignal,
+): Promise<HandlerSteps> {
+  return request(["stet", "services", service, "handlers", handler, "steps"], { signal });
+}
+
 export function getSettings(service: string, signal: AbortSignal): Promise<ServiceSettings> {
   return request(["stet", "services", service, "settings"], { signal });
 }
@@ -80,9 +92,13 @@ export type ReplayedCode =
   | Address
   | { readonly deployment: string; readonly services?: readonly string[] };
 
-/** Replays unfinished runs against some code, without effects. */
-export function replayCalls(code: ReplayedCode): Promise<ReplayReport> {
-  return request(["stet", "replay"], { method: "POST", json: { ...code, unfinished: true } });
+/** Replays unfinished runs against some code, without effects: all, or those that are named. */
+export function replayCalls(
+  code: ReplayedCode,
+  invocations?: readonly string[],
+): Promise<ReplayReport> {
+  const json = { ...code, unfinished: true, ...(invocations && { invocations }) };
+  return request(["stet", "replay"], { method: "POST", json });
 }
 
 export function removeDeployment(id: string): Promise<void> {

@@ -24,6 +24,8 @@ export interface Axis {
   readonly ticks: readonly Tick[];
   /** Where a time is, in pixels. */
   x(atMs: number): number;
+  /** Which time is at a pixel; beyond the ends, the first or the last. */
+  at(x: number): number;
 }
 
 const FOLD_PIXELS = 60;
@@ -62,6 +64,12 @@ export function layOut(
       const { x, width, startMs, endMs } = piece;
       const part = (atMs - startMs) / Math.max(1e-6, endMs - startMs);
       return x + width * Math.min(1, Math.max(0, part));
+    },
+    at: (pixel) => {
+      const piece = pieces.find(({ x, width }) => pixel <= x + width) ?? pieces.at(-1);
+      if (piece === undefined) return stretches[0]?.startMs ?? options.originMs;
+      const { x, width, startMs, endMs } = piece;
+      return startMs + (endMs - startMs) * Math.min(1, Math.max(0, (pixel - x) / width));
     },
   };
 }

@@ -45,9 +45,20 @@ function distanceTo(step: Step | undefined, steps: readonly Step[], from: number
 }
 
 function nameOf({ kind, name }: Step): string {
-  return `${kind} ${name}`;
+  // Awakeables have an id of their own in each run.
+  return `${kind} ${kind === "signal" && name.startsWith("sign_") ? "" : name}`;
 }
 
 function valuesOf({ input, result, failure }: Step): string {
   return JSON.stringify([input?.text, input?.byteCount, result?.text, result?.byteCount, failure]);
+}
+
+/** A text in three parts: the words in its middle differ from those of another. */
+export function splitDifference(text: string, other: string): readonly [string, string, string] {
+  const [own = [], others = []] = [text, other].map((each) => each.match(/[\p{L}\d]+|./gu) ?? []);
+  let [from, to] = [0, own.length];
+  while (from < to && own[from] === others[from]) from += 1;
+  const shift = others.length - own.length;
+  while (to > from && to + shift > from && own[to - 1] === others[to - 1 + shift]) to -= 1;
+  return [own.slice(0, from).join(""), own.slice(from, to).join(""), own.slice(to).join("")];
 }

@@ -1,4 +1,5 @@
 /** Steps of a run, and below each call those of what it called, as bars that do not overlap. */
+import { criticalPath } from "../../journal/step-times.ts";
 import type { Stretch } from "./axis.ts";
 import type { Step } from "./step.ts";
 
@@ -84,4 +85,19 @@ export function busyTimes(flames: readonly Flame[], startMs: number, endMs: numb
     } else busy.push({ startMs: Math.max(startMs, flame.startMs), endMs: until, works: true });
   }
   return [{ startMs, endMs, works: false }, ...busy];
+}
+
+/** The flames that decided how long the first run took, also inside of its calls. */
+export function criticalFlames(flames: readonly Flame[]): ReadonlySet<Flame> {
+  // The flame of a send lasts as long as what it started, which the run did not wait for.
+  const spans = flames.map((flame, at) => {
+    return { ...flame, at, endMs: flame.step.endMs ?? flame.endMs };
+  });
+  const inside = Map.groupBy(spans, ({ parent }) => parent);
+  const pathIn = (parent: number): readonly Flame[] =>
+    criticalPath(inside.get(parent) ?? []).flatMap(({ at }) => [
+      flames[at] as Flame,
+      ...pathIn(at),
+    ]);
+  return new Set(pathIn(-1));
 }

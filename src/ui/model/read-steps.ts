@@ -3,12 +3,19 @@ import type { StepColumns, TargetView } from "../../admin/console/api-types.ts";
 import { factsOfKind } from "../../journal/step-kinds.ts";
 import type { Payload, Step } from "./step.ts";
 
+const encoder = new TextEncoder();
+
 export function readSteps(columns: StepColumns): readonly Step[] {
   const { index: places, kind: kinds, name: names, start_ms, took_ms } = columns;
   const epochMs = Date.parse(columns.epoch);
   const failures = new Map(columns.failures.map((each) => [each.row, each]));
   const called = new Map(columns.called.map((each) => [each.row, each]));
   const until = new Map(columns.until.map((each) => [each.row, each.at]));
+  /** A signal was awaited at the latest since the step before it had ended. */
+  const awaitedSince = (row: number): number => {
+    const endedMs = (start_ms[row - 1] ?? Infinity) + (took_ms[row - 1] ?? 0);
+    return Math.min(endedMs, start_ms[row] ?? 0);
+  };
   return places.map((index, row): Step => {
     const kind = kinds[row] ?? "other";
     const { word = kind, waits = false } = factsOfKind(kind);
@@ -21,7 +28,7 @@ export function readSteps(columns: StepColumns): readonly Step[] {
       index,
       kind: word,
       name: names[row] || printTarget(link?.target ?? null),
-      startMs,
+      startMs: kind === "signal" ? epochMs + awaitedSince(row) : startMs,
       endMs: typeof tookMs === "number" ? startMs + tookMs : undefined,
       works: !waits,
       input: payloadOf(columns.input[row], columns.input_bytes[row]),
@@ -45,6 +52,7 @@ export function printTarget(target: Omit<TargetView, "scope"> | null): string {
 function payloadOf(text: string | null | undefined, byteCount = 0): Payload | undefined {
   if (text === null || text === undefined) return undefined;
   const length = Math.abs(byteCount);
-  const shown = byteCount < 0 ? text.length / 2 : new TextEncoder().encode(text).length;
-  return { text, byteCount: length, isWhole: shown >= length };
+  const shown = byteCount < 0 ? text.length / 2 : text.length;
+  const isWhole = shown >= length || (byteCount > 0 && encoder.encode(text).length >= length);
+  return { text, byteCount: length, isWhole };
 }

@@ -9,6 +9,8 @@ import type { Payload } from "../model/step.ts";
 const TREE_CHARACTERS_MAX = 256_000;
 const ITEMS_FIRST = 100;
 const OPEN_DEPTH = 2;
+/** What is shorter is open one level deeper. */
+const SHORT_CHARACTERS = 80;
 
 interface PayloadViewProps {
   readonly payload: Payload;
@@ -81,7 +83,7 @@ function Value({ json, depth }: { readonly json: string; readonly depth: number 
   if (entries.length === 0) return <>{`${open}${close}`}</>;
   const shown = entries.slice(0, count.value);
   return (
-    <details open={depth < OPEN_DEPTH}>
+    <details open={depth < OPEN_DEPTH || (depth === OPEN_DEPTH && json.length < SHORT_CHARACTERS)}>
       <summary>
         {open}
         <span class="folded">

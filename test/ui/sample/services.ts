@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createServer, type Http2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
+import { customers } from "./courier.ts";
 import { HOSTILE } from "./hostile.ts";
 
 const pause = (durationMs: number) => new Promise((resolve) => setTimeout(resolve, durationMs));
@@ -138,7 +139,14 @@ export const changedSignup = restate.workflow({
 });
 
 export async function serveShop(
-  services: restate.EndpointOptions["services"] = [payments, orders, inventory, signup, checkout],
+  services: restate.EndpointOptions["services"] = [
+    payments,
+    orders,
+    inventory,
+    signup,
+    checkout,
+    customers,
+  ],
 ): Promise<{ readonly server: Http2Server; readonly uri: string }> {
   const handler = restate.createEndpointHandler({ services, logger: () => {} });
   const server = createServer(handler).listen(0, "127.0.0.1");

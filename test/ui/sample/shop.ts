@@ -3,6 +3,7 @@
 import { defineTable } from "../../../src/outbox/table-definition.ts";
 import { NodeProcess } from "../../fixtures/node-process.ts";
 import { Postgres } from "../../fixtures/postgres.ts";
+import { orderOf, SLOW_ORDER } from "./courier.ts";
 import { HOSTILE } from "./hostile.ts";
 import { couriers, serveShop } from "./services.ts";
 
@@ -23,6 +24,8 @@ type RunName =
   | "long"
   | "hostile"
   | "queued"
+  | "slow"
+  | "usual"
   | "asleep";
 
 /**
@@ -30,7 +33,7 @@ type RunName =
  *
  * @param steps of the longest run
  */
-export async function openShop(steps = 5_000): Promise<Shop> {
+export async function openShop(steps = 10_000): Promise<Shop> {
   const { server, uri } = await serveShop();
   const node = await NodeProcess.start({ name: "shop", settings: { AUDIT__ENABLE: "true" } });
   const { admin, ingress } = node;
@@ -42,6 +45,13 @@ export async function openShop(steps = 5_000): Promise<Shop> {
   const attach = (id: string) => fetch(`${ingress}/restate/invocation/${id}/attach`);
   const paid = await send("Checkout/o-17/pay", "o-17");
   await attach(paid);
+  const [usual = ""] = await Promise.all(
+    [88_112, 88_115, 88_117, 88_119].map((id) =>
+      send(`Customers/c-${id - 82_600}/order`, orderOf(id)),
+    ),
+  );
+  await attach(usual);
+  const slow = await send("Customers/c-5512/order", orderOf(SLOW_ORDER));
   const refunds = ["o-2301", "o-2302", "o-2303", "o-2304"];
   const [failing = ""] = await Promise.all(refunds.map((id) => send("Payments/refund", id)));
   const asleep = await send("Inventory/sofa/recount");
@@ -62,12 +72,12 @@ export async function openShop(steps = 5_000): Promise<Shop> {
   await schedule(admin);
   const postgres = await Postgres.start();
   await subscribe(admin, postgres);
-  await Promise.all([attach(long), attach(hostile), attach(last)]);
+  await Promise.all([attach(long), attach(hostile), attach(last), attach(slow)]);
   return {
     admin,
     ingress,
     postgres,
-    runs: { paid, waiting, failing, refused, long, hostile, queued, asleep },
+    runs: { paid, waiting, failing, refused, long, hostile, queued, asleep, slow, usual },
     close: async () => {
       await node.dispose();
       await postgres.dispose();

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { compareSteps } from "../../../src/ui/model/compare-steps.ts";
+import { compareSteps, splitDifference } from "../../../src/ui/model/compare-steps.ts";
 import type { Step } from "../../../src/ui/model/step.ts";
 
 const step = (name: string, text = "1"): Step => ({
@@ -35,4 +35,12 @@ test("a step that one run lacks does not shift the rest", () => {
 test("a run that has not come so far ends earlier", () => {
   expect(print([step("a")], [step("a"), step("b")])).toEqual(["a a", "- b !"]);
   expect(print([], [])).toEqual([]);
+});
+
+test.each([
+  ['{"n":121,"a":1}', '{"n":112,"a":1}', ['{"n":', "121", ',"a":1}']],
+  ["[1,1]", "[1]", ["[1", ",1", "]"]],
+  ["same", "same", ["same", "", ""]],
+])("of %s beside %s, only what differs is marked", (text, other, parts) => {
+  expect(splitDifference(text, other)).toEqual(parts);
 });

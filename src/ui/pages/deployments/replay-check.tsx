@@ -53,7 +53,13 @@ function verdictOf({ calls, failures }: ReplayReport): string {
     : `${failures} of ${runs} would break with this code.`;
 }
 
-function Breakage({ handler, found }: { readonly handler: string; readonly found: ReplayProblem }) {
+interface BreakageProps {
+  /** Left out on the page of the run itself. */
+  readonly handler?: string;
+  readonly found: ReplayProblem;
+}
+
+export function Breakage({ handler, found }: BreakageProps) {
   const { count, example, step, recorded, attempted, problem } = found;
   const sides = recorded && attempted && [wordsOf(recorded), wordsOf(attempted)];
   // Steps of the same kind and name differ in their values, which only the text has.
@@ -61,13 +67,18 @@ function Breakage({ handler, found }: { readonly handler: string; readonly found
   return (
     <div class="notice bad">
       <p>
-        <span class="users">{visible(handler)}</span>: {counted(count, "run")}, such as{" "}
-        <a class="mono" href={to(["invocations", example])}>
-          {shortId(example)}
-        </a>
+        {handler !== undefined && (
+          <>
+            <span class="users">{visible(handler)}</span>: {counted(count, "run")}, such as{" "}
+            <a class="mono" href={to(["invocations", example])}>
+              {shortId(example)}
+            </a>
+            .{" "}
+          </>
+        )}
         {differs && (
           <>
-            . Step {step} was <code class="users">{sides[0]}</code>, and is now{" "}
+            Step {step} was <code class="users">{sides[0]}</code>, and is now{" "}
             <code class="users">{sides[1]}</code>.
           </>
         )}

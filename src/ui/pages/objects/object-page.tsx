@@ -1,5 +1,5 @@
 import { printWord } from "#filter-words";
-import type { ObjectView, QueuedView } from "../../../admin/console/api-types.ts";
+import type { ObjectView } from "../../../admin/console/api-types.ts";
 import type { InvocationList } from "../../../admin/console/list-types.ts";
 import { listInvocations } from "../../api/invocations.ts";
 import { getObject } from "../../api/objects.ts";
@@ -7,11 +7,12 @@ import { useKeys } from "../../frame/keys.ts";
 import { livePause } from "../../frame/neighbours.ts";
 import { goBack, to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { bothEnds, counted, formatCount, oneLine, visible } from "../../model/format.ts";
+import { bothEnds, counted, oneLine, visible } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
 import { Mark } from "../../parts/mark.tsx";
 import { Problem, SentenceLine } from "../../parts/sentence.tsx";
 import { InvocationTable } from "../invocations/invocation-table.tsx";
+import { KeyLine } from "./key-line.tsx";
 import { StateTable } from "./state-table.tsx";
 
 const EVERY_MS = 2_000;
@@ -43,7 +44,12 @@ export function ObjectPage({ service, name }: ObjectPageProps) {
       </h1>
       <SentenceLine {...describe(value)} />
       <Problem problem={problem} />
-      {value.queue.length > 0 && <Line {...value} words={words} />}
+      {value.queue.length > 0 && (
+        <>
+          <h2>In line</h2>
+          <KeyLine object={value} />
+        </>
+      )}
       {value.promises.length > 0 && <Promises {...value} />}
       <StateTable object={value} onChange={refresh} />
       <LastRuns words={words} />
@@ -71,44 +77,6 @@ function describe({ holder, waiting, state, has_lost_holder: isLost }: ObjectVie
     rest: `; ${line}.`,
     tone: isStuck && waiting > 0 ? "failing" : "plain",
   };
-}
-
-/** The list of runs has the later ones. */
-const LINE_SHOWN = 5;
-
-/** Service and key are those of the page. */
-function Line({ holder, queue, waiting, words }: ObjectView & { readonly words: string }) {
-  const shown = queue.slice(0, LINE_SHOWN);
-  return (
-    <>
-      <h2>In line</h2>
-      <ol class="line">
-        {holder !== null && (
-          <li>
-            <Mark state={holder.state ?? "running"} />{" "}
-            <a href={to(["invocations", holder.id])}>{oneLine(holder.handler, 80)}</a> holds it
-          </li>
-        )}
-        {shown.map((queued, index) => (
-          <li key={queued.kind === "invocation" ? queued.id : index}>
-            <Mark state="queued" /> {linkOf(queued)}
-          </li>
-        ))}
-        {waiting > shown.length && (
-          <li>
-            <a href={to(["invocations"], { show: `queued ${words}` })}>
-              and {formatCount(waiting - shown.length)} more
-            </a>
-          </li>
-        )}
-      </ol>
-    </>
-  );
-}
-
-function linkOf(queued: QueuedView) {
-  if (queued.kind === "state-change") return "a change of the state";
-  return <a href={to(["invocations", queued.id])}>{oneLine(queued.handler, 80)}</a>;
 }
 
 const PROMISE_MARKS = { open: "waiting", resolved: "succeeded", rejected: "failed" } as const;

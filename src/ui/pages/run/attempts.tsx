@@ -9,11 +9,11 @@ const FOREIGN_FRAME = /node_modules|\(?node:|site-packages|\/usr\/|<anonymous>/;
 /** Failed attempts: the newest first, equal ones as one. */
 export function Attempts({ attempts }: { readonly attempts: readonly FailedAttempt[] }) {
   return (
-    <section class="attempts">
-      <h3>{counted(attempts.length, "failed attempt")}</h3>
+    <section class="attempts" data-state="failing">
+      <h3 class="caption">{counted(attempts.length, "failed attempt")}</h3>
       {groupAttempts(attempts).map((attempt) => (
         <div key={attempt.firstMs}>
-          <p class="users tone-failing">{visible(attempt.message)}</p>
+          <p class="excerpt users">{visible(attempt.message)}</p>
           <p class="small soft">{whenOf(attempt)}</p>
           {attempt.stack !== null && <Stack stack={attempt.stack} />}
         </div>

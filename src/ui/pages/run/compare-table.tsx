@@ -1,27 +1,35 @@
 import { useMemo } from "preact/hooks";
-import { getInvocation, getJournal } from "../../api/run.ts";
+import type { InvocationView } from "../../../admin/console/api-types.ts";
+import { getInvocation, getWholeJournal } from "../../api/run.ts";
 import { place, show, to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { compareSteps, type StepPair } from "../../model/compare-steps.ts";
-import { formatDuration, oneLine, shortId } from "../../model/format.ts";
+import { compareSteps, type StepPair, splitDifference } from "../../model/compare-steps.ts";
+import { formatDuration, oneLine, shortenIds } from "../../model/format.ts";
 import type { Step } from "../../model/step.ts";
+import { isSlow } from "../../model/usual.ts";
 import { Mark } from "../../parts/mark.tsx";
+import { Meter } from "../../parts/meter.tsx";
 import { Rows } from "../../parts/rows.tsx";
 import { Problem, SentenceLine } from "../../parts/sentence.tsx";
+import { formatTime } from "../../parts/time.tsx";
 
 interface CompareTableProps {
+  readonly run: InvocationView;
   readonly steps: readonly Step[];
   /** Id of the run beside it. */
   readonly other: string;
 }
 
 async function load(id: string, signal: AbortSignal) {
-  const [run, journal] = await Promise.all([getInvocation(id, signal), getJournal(id, 0, signal)]);
+  const [run, journal] = await Promise.all([
+    getInvocation(id, signal),
+    getWholeJournal(id, signal),
+  ]);
   return { run, journal };
 }
 
 /** A run beside another one: where do they begin to differ? */
-export function CompareTable({ steps, other }: CompareTableProps) {
+export function CompareTable({ run, steps, other }: CompareTableProps) {
   const { state } = useResource(other, (signal) => load(other, signal));
   const { value, problem } = state.value;
   const pairs = useMemo(
@@ -31,35 +39,66 @@ export function CompareTable({ steps, other }: CompareTableProps) {
   if (value === undefined) return <Problem problem={problem} waitsFor="the other run" />;
   const first = pairs.findIndex(({ isSame }) => !isSame);
   const chosen = Number(place.value.query.get("pair") ?? first);
+  const mostMs = pairs.reduce((most, each) => Math.max(most, took(each.left), took(each.right)), 1);
+  const { strong, rest, tone } = describe(pairs[first]);
   return (
     <>
-      <SentenceLine {...describe(pairs[first])} />
+      <div class="heading compared-head">
+        <SentenceLine strong={strong} rest={rest + describeTimes(pairs)} tone={tone} />
+        <button type="button" onClick={() => show({ with: undefined, pair: undefined })}>
+          This run alone
+        </button>
+      </div>
       <Rows
         label="Both runs"
         class="compared"
         rows={pairs}
-        height={26}
+        height={32}
         chosen={chosen}
         choose={(_, index) => show({ pair: String(index) })}
         head={
           <>
             <span>step</span>
-            <span>this run</span>
+            <span>
+              <Mark state={run.state} /> this run
+            </span>
+            <span class="number">{tookAll(run)}</span>
             <span>
               <Mark state={value.run.state} />{" "}
-              <a href={to(["invocations", other])}>{shortId(other)}</a>
+              <a href={to(["invocations", other])}>the run of {formatTime(value.run.created_at)}</a>
             </span>
+            <span class="number">{tookAll(value.run)}</span>
           </>
         }
-        row={(pair) => <PairRow pair={pair} />}
+        row={(pair) => <PairRow pair={pair} mostMs={mostMs} />}
       />
-      <p>
-        <button type="button" onClick={() => show({ with: undefined, pair: undefined })}>
-          This run alone
-        </button>
-      </p>
     </>
   );
+}
+
+function took(step: Step | undefined): number {
+  return step?.endMs === undefined ? 0 : step.endMs - step.startMs;
+}
+
+function tookAll({ started_at: start, ended_at: end }: InvocationView): string {
+  return start && end ? `${formatDuration(Date.parse(end) - Date.parse(start))} in all` : "";
+}
+
+/** Names the step of both whose times differ most. */
+function describeTimes(pairs: readonly StepPair[]): string {
+  const gap = ({ left, right }: StepPair) =>
+    left?.endMs && right?.endMs ? Math.abs(took(left) - took(right)) : 0;
+  const most = pairs.reduce((best, pair) => (gap(pair) > gap(best) ? pair : best), NO_PAIR);
+  const { left, right } = most;
+  if (left === undefined) return "";
+  const [here, there] = [left, right].map((step) => formatDuration(took(step)));
+  return ` The times differ most at ${nameOf(left)}: ${here} here, ${there} there.`;
+}
+
+const NO_PAIR: StepPair = { left: undefined, right: undefined, isSame: true };
+
+function nameOf({ kind, name }: Pick<Step, "kind" | "name">): string {
+  return name === "" ? `the ${kind}` : `${kind} “${oneLine(shortenIds(name), 60)}”`;
 }
 
 function describe(pair: StepPair | undefined) {
@@ -68,33 +107,54 @@ function describe(pair: StepPair | undefined) {
     return { strong: "No difference", rest: ": both did the same.", tone };
   }
   const { left, right } = pair;
-  const { kind = "", name = "" } = left ?? right ?? {};
-  const step = name === "" ? `the ${kind}` : `${kind} “${oneLine(name, 60)}”`;
+  const step = nameOf(left ?? right ?? { kind: "", name: "" });
   const rest = ` at ${step}${left && right ? "" : ", which only one has"}.`;
   return { strong: "They differ first", rest, tone };
 }
 
-function PairRow({ pair: { left, right, isSame } }: { readonly pair: StepPair }) {
+function PairRow({ pair, mostMs }: { readonly pair: StepPair; readonly mostMs: number }) {
+  const { left, right, isSame } = pair;
   const { kind, name } = left ?? right ?? { kind: "", name: "" };
   return (
     <>
       <span class="users">
-        <span class="soft">{kind}</span> <b>{oneLine(name, 100)}</b>
+        <span class="soft">{kind}</span> <b>{oneLine(shortenIds(name), 100)}</b>
       </span>
-      <Side step={left} isSame={isSame} />
-      <Side step={right} isSame={isSame} />
+      <Side step={left} other={right} isSame={isSame} mostMs={mostMs} />
+      <Side step={right} other={left} isSame={isSame} mostMs={mostMs} />
     </>
   );
 }
 
-function Side({ step, isSame }: { readonly step: Step | undefined; readonly isSame: boolean }) {
-  if (step === undefined) return <span class="soft">not there</span>;
-  const { failure, result, input, startMs, endMs } = step;
-  const text = oneLine(failure ?? result?.text ?? input?.text ?? "", 200);
-  const took = endMs === undefined ? "no result yet" : formatDuration(endMs - startMs);
+interface SideProps {
+  readonly step: Step | undefined;
+  readonly other: Step | undefined;
+  readonly isSame: boolean;
+  readonly mostMs: number;
+}
+
+function textOf(step: Step | undefined): string {
+  return oneLine(step?.failure ?? step?.result?.text ?? step?.input?.text ?? "", 200);
+}
+
+function Side({ step, other, isSame, mostMs }: SideProps) {
+  const [same, differs, sameAgain] = splitDifference(textOf(step), textOf(other));
+  const isSlower = other?.endMs !== undefined && isSlow(took(step), took(other));
   return (
-    <span class={`mono users ${isSame ? "soft" : ""}`} title={took}>
-      {text}
-    </span>
+    <>
+      {step === undefined ? (
+        <span class="soft">not there</span>
+      ) : (
+        <span class={`mono users ${isSame ? "soft" : ""}`}>
+          {same}
+          {differs !== "" && <mark>{differs}</mark>}
+          {sameAgain}
+        </span>
+      )}
+      <span class={`took ${isSlower ? "slow" : "soft"}`}>
+        <Meter part={took(step) / mostMs} state={isSlower ? "failing" : "running"} />
+        {step && step.endMs === undefined ? "open" : took(step) > 0 && formatDuration(took(step))}
+      </span>
+    </>
   );
 }

@@ -7,10 +7,17 @@ export const ROW_PIXELS = 22;
 const LETTER_PIXELS = 6.5;
 const LABELLED_PIXELS = 28;
 
+interface Drawing {
+  readonly axis: Axis;
+  readonly chosen: Flame | undefined;
+  /** The others are pale. */
+  readonly critical: ReadonlySet<Flame>;
+}
+
 export function drawFlames(
   canvas: HTMLCanvasElement,
   flames: readonly Flame[],
-  { axis, chosen }: { readonly axis: Axis; readonly chosen: Flame | undefined },
+  { axis, chosen, critical }: Drawing,
 ): void {
   paint(canvas, (context, { ink, paper, waiting, running, failed }, { fontFamily }) => {
     context.font = `12px ${fontFamily}`;
@@ -21,11 +28,14 @@ export function drawFlames(
       const width = Math.max(2, axis.x(endMs) - left - 1);
       const top = row * ROW_PIXELS + 1;
       const height = ROW_PIXELS - 2;
-      const isSolid = isWork(step) || step.failure !== undefined;
+      const isCritical = critical.has(flame);
+      const isSolid = (isWork(step) && isCritical) || step.failure !== undefined;
       context.fillStyle = step.failure === undefined ? running : failed;
       context.strokeStyle = flame === chosen ? ink : waiting;
       context.lineWidth = flame === chosen ? 3 : 1;
-      if (isSolid) context.fillRect(left, top, width, height);
+      context.globalAlpha = isSolid ? 1 : isCritical ? 0.35 : 0.1;
+      if (isSolid || isCritical || isWork(step)) context.fillRect(left, top, width, height);
+      context.globalAlpha = 1;
       if (!isSolid || flame === chosen) {
         context.strokeRect(left + 0.5, top + 0.5, Math.max(1, width - 1), height - 1);
       }

@@ -5,7 +5,7 @@ import { type CalledRuns, readCalledRuns } from "../../api/called-runs.ts";
 import { to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { layOut } from "../../model/axis.ts";
-import { busyTimes, type Flame, layOutFlames, within } from "../../model/flames.ts";
+import { busyTimes, criticalFlames, type Flame, layOutFlames, within } from "../../model/flames.ts";
 import { counted, formatCount, formatDuration, oneLine } from "../../model/format.ts";
 import type { Step } from "../../model/step.ts";
 import { useCanvas } from "../../parts/canvas.ts";
@@ -44,10 +44,11 @@ export function Flames({ run, steps }: FlamesProps) {
     return layOut(busy, { width: width.value, originMs, folds });
   }, [flames, width.value, zoom.value]);
   const visible = useMemo(() => within(flames, zoom.value), [flames, zoom.value]);
+  const critical = useMemo(() => criticalFlames(flames), [flames]);
   const one = flames[chosen.value];
   const draw = (canvas: HTMLCanvasElement): void => {
     width.value = canvas.clientWidth;
-    drawFlames(canvas, visible, { axis, chosen: one });
+    drawFlames(canvas, visible, { axis, chosen: one, critical });
   };
   const canvas = useCanvas(draw, [visible, axis, one]);
   const open = (): void => openRun(one);
@@ -63,7 +64,7 @@ export function Flames({ run, steps }: FlamesProps) {
   };
   const rows = flames.reduce((most, { row }) => Math.max(most, row + 1), 1);
   return (
-    <section class="flames" aria-label="Flames" aria-busy={value === undefined}>
+    <section class="sheet detail flames" aria-label="Flames" aria-busy={value === undefined}>
       <Problem problem={problem} />
       <p role="status">{one === undefined ? <Help /> : <About flame={one} sinceMs={originMs} />}</p>
       <div class="times">
@@ -139,7 +140,9 @@ function spanOf({ startMs, endMs = Number.POSITIVE_INFINITY }: Step) {
 
 function Help() {
   return (
-    <span class="soft">Arrows choose a step, Enter opens its run, + and - change the time.</span>
+    <span class="soft">
+      Blue is the critical path. Arrows choose a step, Enter opens its run, + and - change the time.
+    </span>
   );
 }
 

@@ -4,7 +4,13 @@ import { ENDED } from "#filter-words";
 import type { ChangeEvents, InvocationView } from "../../../admin/console/api-types.ts";
 import { followChanges } from "../../api/changes.ts";
 import { isPointless } from "../../api/client.ts";
-import { findExample, getInvocation, getJournal, type Journal } from "../../api/run.ts";
+import {
+  findExample,
+  getInvocation,
+  getJournal,
+  getWholeJournal,
+  type Journal,
+} from "../../api/run.ts";
 import { type Heard, useAge } from "../../frame/age.tsx";
 import { isCrowded } from "../../frame/neighbours.ts";
 import { readSteps } from "../../model/read-steps.ts";
@@ -77,7 +83,7 @@ class RunFollower {
     try {
       const [run, journal] = await Promise.all([
         getInvocation(this.#id, signal),
-        getJournal(this.#id, 0, signal),
+        getWholeJournal(this.#id, signal),
       ]);
       isOver = ENDED.includes(run.state);
       this.#journal = journal;

@@ -1,5 +1,6 @@
 /** Rows of the table of steps: what happened, what is awaited, and what came next last time. */
 import type { FailedAttempt, WaitingFor } from "../../../admin/console/api-types.ts";
+import { stepAsOf } from "../../model/moments.ts";
 import { printTarget } from "../../model/read-steps.ts";
 import type { Step } from "../../model/step.ts";
 
@@ -38,6 +39,7 @@ interface Known {
 
 const RESULT_CHARACTERS = 1_000;
 const AWAKEABLE_END = 4;
+const NONE: readonly FailedAttempt[] = [];
 
 export function linesOf(known: Known): Line[] {
   const { steps, waits, next, attempts, words, onlyFailed, runId, depth = 0 } = known;
@@ -46,9 +48,10 @@ export function linesOf(known: Known): Line[] {
   const attemptsAt = Map.groupBy(attempts, ({ step_index }) => step_index);
   const places = new Set(steps.map(({ index }) => index));
   const happened = steps.map((step): Line => {
-    const failed = attemptsAt.get(step.index) ?? [];
+    const failed = attemptsAt.get(step.index) ?? NONE;
     return {
-      ...place,
+      runId,
+      depth,
       id: idOf(String(step.index)),
       kind: step.kind,
       name: step.name,
@@ -61,7 +64,13 @@ export function linesOf(known: Known): Line[] {
   });
   const awaited = waits
     .filter(({ kind, step_index: index }) => kind !== "retry" && !places.has(index ?? -1))
-    .map((wait): Line => {
+    .map((known): Line => {
+      // A journal does not say since when a signal is awaited: at the latest since its last step.
+      const lastMs = steps.at(-1)?.endMs;
+      const wait = {
+        ...known,
+        since: known.since ?? (lastMs ? new Date(lastMs).toISOString() : null),
+      };
       const name = nameOf(wait);
       const blank = { ...place, step: undefined, attempts: [], usualMs: undefined };
       return { id: `awaits ${name}`, kind: "awaits", name, state: "waiting", wait, ...blank };
@@ -86,6 +95,18 @@ function stateOf(step: Step, failures: number): string {
   if (step.endMs !== undefined) return "succeeded";
   if (failures > 0) return "failing";
   return step.works ? "running" : "waiting";
+}
+
+/** As it was at a moment, if one is given: what began later has no state. */
+export function lineAsOf(line: Line, atMs: number | undefined): Line {
+  if (atMs === undefined || line.state === undefined) return line;
+  const startMs = line.step?.startMs ?? Date.parse(line.wait?.since ?? "");
+  if (startMs > atMs)
+    return { ...line, state: undefined, step: undefined, wait: undefined, attempts: NONE };
+  if (line.step === undefined) return line;
+  const step = stepAsOf(line.step, atMs);
+  const attempts = line.attempts.filter(({ at }) => Date.parse(at) <= atMs);
+  return { ...line, step, attempts, state: stateOf(step, attempts.length) };
 }
 
 /** Steps of the same kind one after the other, whose names differ in numbers only, as one line. */

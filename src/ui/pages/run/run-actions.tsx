@@ -1,39 +1,29 @@
 import { ENDED } from "#filter-words";
 import type { InvocationView } from "../../../admin/console/api-types.ts";
-import { type Change, changeInvocation, moveToLatest, restartInvocation } from "../../api/calls.ts";
-import { go, to } from "../../frame/place.ts";
+import { type Change, changeInvocation, moveTo } from "../../api/calls.ts";
+import { go, place, to } from "../../frame/place.ts";
 import { Deed } from "../../parts/deed.tsx";
+import { obstacleOf } from "./step-deeds.tsx";
 
 /** What can be done with a run now. Whatever ends something asks once. */
 export function RunActions({ run }: { readonly run: InvocationView }) {
   const { id, state } = run;
   const change = (name: Change) => () => changeInvocation(id, name);
   if (ENDED.includes(state)) {
-    const isLost = run.step_count === 0;
-    const obstacle = isLost ? "Its journal was not kept, so its input is missing" : undefined;
-    const workflow = "A workflow runs once for each key";
-    const isWorkflow = run.service_type === "workflow" && run.handler === "run";
     return (
       <span class="buttons">
-        <Deed name="Send again, edited" obstacle={obstacle} run={async () => go(formFor(run))} />
-        <Deed
-          name="Restart"
-          obstacle={isWorkflow ? workflow : obstacle}
-          warning="All of its steps run again, in a new run."
-          run={async () => go(to(["invocations", await restartInvocation(id)]))}
-        />
+        <Deed name="Run again…" obstacle={obstacleOf(run)} run={async () => offerRerun(id)} />
       </span>
     );
   }
   const { missing_code: missing } = run;
-  const isAtRest = state === "paused" || (state === "waiting" && missing?.is_running === false);
   return (
     <span class="buttons">
       {missing?.is_bound === true && missing.elsewhere !== null && (
         <Deed
           name="Resume on the latest deployment"
           warning="Its recorded steps are kept. The code there has to take the same steps so far."
-          run={() => moveToLatest(id, isAtRest)}
+          run={() => moveTo("latest", run)}
         />
       )}
       {state === "paused" || state === "failing" ? (
@@ -57,8 +47,7 @@ export function RunActions({ run }: { readonly run: InvocationView }) {
   );
 }
 
-/** The form of the service. It reads the input itself: histories and logs keep addresses. */
-function formFor({ id, service, handler, key, scope, limit_key }: InvocationView): string {
-  const call = { handler, key: key ?? undefined, scope: scope ?? undefined };
-  return to(["services", service], { ...call, limit_key: limit_key ?? undefined, again: id });
+/** Opens the form beside the steps, also from a list. */
+export function offerRerun(id: string): void {
+  go(to(["invocations", id], { again: "yes" }), { replace: place.peek().path[1] === id });
 }

@@ -1,11 +1,13 @@
 import type { ComponentChildren } from "preact";
-import type { FailedAttempt, InvocationView, TraceView } from "../../../admin/console/api-types.ts";
-import { to } from "../../frame/place.ts";
+import type { InvocationView, TraceView } from "../../../admin/console/api-types.ts";
+import type { Journal } from "../../api/run.ts";
+import { place, show, to } from "../../frame/place.ts";
 import { formatDuration, oneLine, shortId, visible } from "../../model/format.ts";
 import { Time } from "../../parts/time.tsx";
 import { Attempts } from "./attempts.tsx";
 import { CompleteWait } from "./complete-wait.tsx";
 import { nameOf } from "./lines.ts";
+import { obstacleOf, RunAgain, StepDeeds } from "./step-deeds.tsx";
 
 const KEY_CHARACTERS = 80;
 const GONE = {
@@ -16,21 +18,47 @@ const GONE = {
 
 interface RunFactsProps {
   readonly run: InvocationView;
-  readonly attempts: readonly FailedAttempt[];
+  readonly journal: Journal;
 }
 
 /** What is known of the run as a whole, while no step is chosen. */
-export function RunFacts({ run, attempts }: RunFactsProps) {
+export function RunFacts({ run, journal: { steps, attempts } }: RunFactsProps) {
   const { service, key, deployment, waiting_for: waits } = run;
   const [wait] = waits;
+  const [input] = steps;
+  if (place.value.query.has("again") && input !== undefined && obstacleOf(run) === undefined) {
+    const back = (
+      <button type="button" onClick={() => show({ again: undefined })}>
+        Not now
+      </button>
+    );
+    return (
+      <aside class="sheet detail run-panel" aria-label="Run again">
+        <h2>Run again</h2>
+        <RunAgain run={run} step={input} steps={steps} others={back} />
+      </aside>
+    );
+  }
+  const failing = steps.findLast(({ index, endMs }) => {
+    return index === run.failure?.step_index && endMs === undefined;
+  });
+  const isAsked = wait?.kind === "awakeable" || wait?.kind === "promise";
   return (
-    <aside class="panel" aria-label="About this run">
+    <aside class="sheet detail run-panel" aria-label="About this run">
+      <h2 class="users">
+        {isAsked && waits.length === 1
+          ? `Answer ${oneLine(nameOf(wait))}`
+          : failing
+            ? oneLine(failing.name || "The step that fails")
+            : "This run"}
+      </h2>
       {wait !== undefined && waits.length === 1 && (
         // What is written is for this one alone.
         <CompleteWait key={nameOf(wait)} id={run.id} wait={wait} />
       )}
       {attempts.length > 0 && <Attempts attempts={attempts} />}
-      <dl class="facts">
+      {failing && <StepDeeds key={failing.index} run={run} step={failing} steps={steps} />}
+      <dl class="pairs">
         <Fact name="accepted">
           <Time at={run.created_at} />
         </Fact>
@@ -95,9 +123,9 @@ function TraceFact({ trace: { id, url } }: { readonly trace: TraceView }) {
 
 function Fact({ name, children }: { readonly name: string; readonly children: ComponentChildren }) {
   return (
-    <div>
+    <>
       <dt>{name}</dt>
       <dd>{children}</dd>
-    </div>
+    </>
   );
 }

@@ -1,36 +1,37 @@
 import { useSignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
-import type { InvocationView } from "../../../admin/console/api-types.ts";
-import { findExample, type Journal } from "../../api/run.ts";
+import type { HandlerSteps, InvocationView } from "../../../admin/console/api-types.ts";
+import { findExample, getTiming, type Journal } from "../../api/run.ts";
 import { copyText } from "../../frame/copy.ts";
 import { flip } from "../../frame/flip.ts";
 import { moveFocus } from "../../frame/focus.ts";
 import { useKeys } from "../../frame/keys.ts";
 import { go, goBack, place, show, to } from "../../frame/place.ts";
-import { bothEnds } from "../../model/format.ts";
-import { printTarget } from "../../model/read-steps.ts";
-import { toneOf } from "../../model/sentence.ts";
+import { formatCount } from "../../model/format.ts";
 import type { Step } from "../../model/step.ts";
-import { Mark } from "../../parts/mark.tsx";
-import { Problem, SentenceParts } from "../../parts/sentence.tsx";
-import { Target } from "../../parts/target.tsx";
+import { findUsual } from "../../model/usual.ts";
+import { Problem } from "../../parts/sentence.tsx";
 import { CompareTable } from "./compare-table.tsx";
-import { CopyAs } from "./copy-as.tsx";
 import { Flames } from "./flames.tsx";
 import { type FollowedRun, useRun } from "./follow-run.ts";
-import { foldRepeats, type Line, linesOf, unfoldCalls } from "./lines.ts";
+import { foldRepeats, type Line, lineAsOf, linesOf, unfoldCalls } from "./lines.ts";
+import { NewerCode } from "./newer-code.tsx";
 import { PlainRun } from "./plain-run.tsx";
-import { RunActions } from "./run-actions.tsx";
+import { offerRerun } from "./run-actions.tsx";
+import { RunCards } from "./run-cards.tsx";
 import { RunFacts } from "./run-facts.tsx";
+import { RunHeading } from "./run-heading.tsx";
+import { useOfRun } from "./run-resource.ts";
 import { StepPanel } from "./step-panel.tsx";
 import { StepTable } from "./step-table.tsx";
 import { Strip } from "./strip.tsx";
+import { type Travel, useTravel } from "./time-line.tsx";
 import { useUnfoldedCalls } from "./unfolded-calls.ts";
 
 /** With fewer steps, the strip would say what the rows say. */
 const STRIP_STEPS_MIN = 30;
-/** Of a key in the title. */
-const KEY_CHARACTERS = 60;
+/** They are lower than the panel beside them. */
+const FEW_LINES_MAX = 7;
 
 /** What a run did, does, and waits for. */
 export function RunPage({ id }: { readonly id: string }) {
@@ -42,14 +43,38 @@ export function RunPage({ id }: { readonly id: string }) {
   return (
     <>
       <Problem problem={problem} />
-      <Heading run={run} />
-      {run.step_count === 0 ? (
-        <RunFacts run={run} attempts={journal.attempts} />
-      ) : place.value.query.has("flames") ? (
-        <Flames key={run.id} run={run} steps={journal.steps} />
-      ) : (
-        <Steps run={run} journal={journal} example={example} />
+      <Run key={run.id} run={run} journal={journal} example={example} />
+    </>
+  );
+}
+
+function Run({ run, journal, example }: Omit<StepsProps, "usual" | "travel">) {
+  const { value: timing } = useOfRun(run, getTiming);
+  const travel = useTravel(journal);
+  const { query } = place.value;
+  const { steps, next } = journal;
+  const other = query.get("with");
+  useRunKeys(run);
+  const canMove = run.ended_at === null && run.deployment !== null && run.state !== "queued";
+  return (
+    <>
+      <RunHeading run={run} timing={timing} />
+      {canMove && !run.missing_code && <NewerCode run={run} />}
+      {next !== null && (
+        <p class="notice">The first {formatCount(steps.length)} steps are shown.</p>
       )}
+      <div class="run-body">
+        {run.step_count === 0 ? null : query.has("flames") ? (
+          <Flames run={run} steps={steps} />
+        ) : other !== null ? (
+          <CompareTable run={run} steps={steps} other={other} />
+        ) : (
+          <Steps {...{ run, journal, example, travel }} usual={timing?.usual} />
+        )}
+        <RunCards run={run} steps={steps} timing={timing} atMs={travel.atMs}>
+          {run.step_count === 0 && <RunFacts run={run} journal={journal} />}
+        </RunCards>
+      </div>
     </>
   );
 }
@@ -58,9 +83,11 @@ interface StepsProps {
   readonly run: InvocationView;
   readonly journal: Journal;
   readonly example: FollowedRun["example"];
+  readonly usual: HandlerSteps | null | undefined;
+  readonly travel: Travel;
 }
 
-function Steps({ run, journal, example }: StepsProps) {
+function Steps({ run, journal, example, usual, travel }: StepsProps) {
   const { steps, attempts } = journal;
   const shown = useSignal({ from: 0, to: 0 });
   const unfolds = useSignal(false);
@@ -81,7 +108,6 @@ function Steps({ run, journal, example }: StepsProps) {
   const chosen = lines.findIndex(({ id }) => id === query.get("step"));
   const choose = (index: number): void => show({ step: lines[index]?.id });
   useKeys([
-    { key: "Escape", does: "back", run: () => leave(chosen >= 0) },
     {
       key: "f",
       does: "failed steps only, or all",
@@ -104,9 +130,8 @@ function Steps({ run, journal, example }: StepsProps) {
       run: () => flip(unfolds),
     },
   ]);
-  useRunKeys(run);
-  const other = query.get("with");
-  if (other !== null) return <CompareTable steps={steps} other={other} />;
+  const line = lines[chosen];
+  const areFew = Math.max(steps.length, own.length) <= FEW_LINES_MAX && !onlyFailed && words === "";
   return (
     <>
       {steps.length >= STRIP_STEPS_MIN && (
@@ -123,7 +148,7 @@ function Steps({ run, journal, example }: StepsProps) {
           <a href={to(["invocations", run.id])}>Show all</a>
         </p>
       )}
-      <div class="beside">
+      <div class={`split run-split ${areFew ? "few-steps" : ""}`}>
         <StepTable
           run={run}
           lines={lines}
@@ -132,14 +157,21 @@ function Steps({ run, journal, example }: StepsProps) {
           unfold={(line) => void (calls.has(line) ? calls.fold(line) : calls.unfold(line))}
           folds={!unfolds.value}
           exampleId={example?.id}
+          usual={usual}
+          travel={travel}
           onShown={(from, end) => {
             shown.value = { from, to: end };
           }}
         />
-        {lines[chosen] === undefined ? (
-          <RunFacts run={run} attempts={attempts} />
+        {line === undefined ? (
+          <RunFacts run={run} journal={journal} />
         ) : (
-          <StepPanel run={run} line={lines[chosen] as Line} lines={lines} />
+          <StepPanel
+            run={run}
+            line={lineAsOf(line, travel.atMs)}
+            steps={steps}
+            usual={line.depth === 0 ? findUsual(usual, line.step) : undefined}
+          />
         )}
       </div>
     </>
@@ -149,6 +181,10 @@ function Steps({ run, journal, example }: StepsProps) {
 /** What can be done with a run, whichever step is chosen. */
 function useRunKeys(run: InvocationView): void {
   useKeys([
+    { key: "Escape", does: "back", run: leave },
+    ...(run.ended_at === null
+      ? []
+      : [{ key: "r", does: "run it again", run: () => offerRerun(run.id) }]),
     {
       key: "c",
       does: "compare with the last run that succeeded",
@@ -182,10 +218,11 @@ function followingIn(example: FollowedRun["example"], count: number): readonly S
   return (example?.steps ?? []).slice(count).filter(({ kind }) => kind !== "signal");
 }
 
-/** First from the step, then from the run. */
-function leave(isStepChosen: boolean): void {
-  if (isStepChosen) show({ step: undefined });
-  else goBack(to(["invocations"]));
+/** First from what is chosen on the page, then from the run. */
+function leave(): void {
+  const chosen = ["step", "at", "again"];
+  if (!chosen.some((name) => place.peek().query.has(name))) goBack(to(["invocations"]));
+  else show(Object.fromEntries(chosen.map((name) => [name, undefined])));
 }
 
 function callerOf(run: InvocationView): string {
@@ -198,45 +235,4 @@ function lineOf(lines: readonly Line[], wanted: Step): number {
   if (own >= 0) return own;
   const after = lines.findIndex(({ step }) => step !== undefined && step.startMs >= wanted.startMs);
   return after < 0 ? lines.length - 1 : after;
-}
-
-function Heading({ run }: { readonly run: InvocationView }) {
-  const { called_by: caller } = run;
-  return (
-    <header class="answer-first">
-      {caller !== null && (
-        <p class="small soft">
-          called by{" "}
-          <a class="users" href={callerOf(run)}>
-            {printTarget(caller)}
-          </a>
-        </p>
-      )}
-      <h1>
-        <Mark state={run.state} />{" "}
-        <Target
-          of={{ ...run, key: run.key && bothEnds(run.key, KEY_CHARACTERS) }}
-          room={Infinity}
-        />
-      </h1>
-      <SentenceParts parts={run.sentence} tone={toneOf(run.state)} />
-      {run.failure?.advice !== undefined && <p>What to do: {run.failure.advice}.</p>}
-      <div class="tools">
-        <span class="mono soft">{run.id}</span>
-        <CopyAs run={run} />
-        {run.step_count > 0 && <ViewLink id={run.id} />}
-        <RunActions run={run} />
-      </div>
-    </header>
-  );
-}
-
-/** From the steps to the flames, and back. */
-function ViewLink({ id }: { readonly id: string }) {
-  const isFlames = place.value.query.has("flames");
-  return (
-    <a href={to(["invocations", id], { flames: isFlames ? undefined : "yes" })} title="v">
-      {isFlames ? "Steps" : "Flames"}
-    </a>
-  );
 }

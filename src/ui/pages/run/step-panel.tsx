@@ -1,41 +1,40 @@
-import type { InvocationView } from "../../../admin/console/api-types.ts";
-import { restartInvocation } from "../../api/calls.ts";
-import { go, show, to } from "../../frame/place.ts";
-import { counted, formatDuration, oneLine, visible } from "../../model/format.ts";
-import { Deed } from "../../parts/deed.tsx";
+import type { InvocationView, UsualStep } from "../../../admin/console/api-types.ts";
+import { show, to } from "../../frame/place.ts";
+import { counted, formatDuration, oneLine, shortenIds, visible } from "../../model/format.ts";
+import type { Step } from "../../model/step.ts";
 import { formatTime } from "../../parts/time.tsx";
 import { Attempts } from "./attempts.tsx";
 import { CompleteWait } from "./complete-wait.tsx";
 import type { Line } from "./lines.ts";
+import { StepDeeds } from "./step-deeds.tsx";
 import { StepPayload } from "./step-payload.tsx";
 
 interface StepPanelProps {
   readonly run: InvocationView;
+  /** As it was at the moment that is shown. */
   readonly line: Line;
-  readonly lines: readonly Line[];
+  /** The steps of the run, as they are now. */
+  readonly steps: readonly Step[];
+  readonly usual: UsualStep | undefined;
 }
 
 /** All that is known of the chosen step, and what can be done from it. */
-export function StepPanel({ run, line, lines }: StepPanelProps) {
+export function StepPanel({ run, line, steps, usual }: StepPanelProps) {
   const { step, kind, name, attempts, wait } = line;
+  const own = line.depth === 0 ? steps.find(({ index }) => index === step?.index) : undefined;
   return (
-    <aside class="panel" aria-label="Chosen step">
-      <header>
-        <h2 class="users">
-          <span class="soft">{kind}</span> {oneLine(name)}
-        </h2>
+    <aside class="sheet detail run-panel" aria-label="Chosen step">
+      <p class="small soft">
+        {standingOf(line)}
         <button type="button" class="plain" title="Esc" onClick={() => show({ step: undefined })}>
           Close
         </button>
-      </header>
-      {step !== undefined && (
-        <p class="small soft">
-          {formatTime(step.startMs, true)}
-          {step.endMs !== undefined && `, took ${formatDuration(step.endMs - step.startMs)}`}
-          {step.wakeAtMs !== undefined && `, until ${formatTime(step.wakeAtMs)}`}
-        </p>
-      )}
-      {wait?.kind === "awakeable" && <p class="mono small users">{visible(wait.awakeable)}</p>}
+      </p>
+      <h2 class="title users">
+        <span class="soft">{kind}</span> {oneLine(shortenIds(name))}
+      </h2>
+      {step !== undefined && <Times step={step} failures={attempts.length} usual={usual} />}
+      {wait?.kind === "awakeable" && <p class="mono users">{visible(wait.awakeable)}</p>}
       {wait !== undefined && <CompleteWait key={line.id} id={run.id} wait={wait} />}
       {step?.calledId !== undefined && (
         <p>
@@ -43,52 +42,63 @@ export function StepPanel({ run, line, lines }: StepPanelProps) {
         </p>
       )}
       {step?.failure !== undefined && (
-        <section>
-          <h3>Failed for good</h3>
-          <p class="tone-failed users">{visible(step.failure)}</p>
+        <section data-state="failed">
+          <h3 class="caption">Failed for good</h3>
+          <p class="excerpt users">{visible(step.failure)}</p>
         </section>
       )}
       {step !== undefined && (
-        <div key={step.index}>
+        <div key={line.id}>
           <StepPayload id={line.runId} step={step} which="input" />
           <StepPayload id={line.runId} step={step} which="result" />
         </div>
       )}
+      {own !== undefined && <StepDeeds key={own.index} run={run} step={own} steps={steps} />}
       {attempts.length > 0 && <Attempts attempts={attempts} />}
-      {step !== undefined && <RestartFrom run={run} line={line} lines={lines} />}
     </aside>
   );
 }
 
-const NAMED_MAX = 8;
+function standingOf({ step, wait, state }: Line): string {
+  if (step === undefined) return wait === undefined ? "Has not begun" : "What it waits for";
+  if (state === undefined || step.endMs === undefined) return `Step ${step.index}, no result yet`;
+  return `Step ${step.index}, recorded${step.kind === "run" ? ": it never runs again" : ""}`;
+}
 
-/** Keeps what is above a step, and runs the rest again: it says first what that is. */
-function RestartFrom({ run, line, lines }: Pick<StepPanelProps, "run" | "line" | "lines">) {
-  const { step } = line;
-  if (step === undefined || step.kind === "input" || line.depth > 0) return null;
-  const rest = lines.filter(
-    (each) => each.depth === 0 && each.step !== undefined && each.step.index >= step.index,
-  );
-  const again = rest.filter(({ kind }) => kind === "run" || kind === "call" || kind === "send");
-  const names = again.slice(0, NAMED_MAX).map(({ name, kind }) => oneLine(name || kind, 40));
-  const more = again.length > NAMED_MAX ? ` and ${again.length - NAMED_MAX} more` : "";
-  const isWorkflow = run.service_type === "workflow" && run.handler === "run";
+interface TimesProps extends Pick<StepPanelProps, "usual"> {
+  readonly step: Step;
+  readonly failures: number;
+}
+
+function Times({ step: { startMs, endMs, wakeAtMs }, failures, usual }: TimesProps) {
   return (
-    <section>
-      <Deed
-        name="Restart from here"
-        obstacle={isWorkflow ? "A workflow runs once for each key" : undefined}
-        warning={
-          <span class="users">
-            In a new run, {counted(again.length, "step")} will run again
-            {names.length > 0 && `: ${names.join(", ")}${more}`}.
-          </span>
-        }
-        run={async () => {
-          const id = await restartInvocation(run.id, Math.max(0, step.index - 1));
-          go(to(["invocations", id]));
-        }}
-      />
-    </section>
+    <dl class="pairs">
+      <dt>Began</dt>
+      <dd>
+        {formatTime(startMs, true)}
+        {wakeAtMs !== undefined && `, until ${formatTime(wakeAtMs)}`}
+      </dd>
+      {endMs !== undefined && endMs > startMs && (
+        <>
+          <dt>Took</dt>
+          <dd>
+            {formatDuration(endMs - startMs)}
+            {failures > 0 && (
+              <span class="tone-failing">
+                , with {counted(failures, "failed try", "failed tries")}
+              </span>
+            )}
+          </dd>
+        </>
+      )}
+      {usual !== undefined && (
+        <>
+          <dt>Usual</dt>
+          <dd>
+            {formatDuration(usual.median_ms)}; 95 % within {formatDuration(usual.p95_ms)}
+          </dd>
+        </>
+      )}
+    </dl>
   );
 }

@@ -16,7 +16,7 @@ interface StepPayloadProps {
 }
 
 /** What went into a step, or came out: all of it, if it is not too long. */
-export function StepPayload({ id, step, which }: StepPayloadProps) {
+export function WholePayload({ id, step, which }: StepPayloadProps) {
   const payload = step[which];
   const whole = useSignal<Payload | undefined>(undefined);
   const { byteCount = 0, isWhole = true } = payload ?? {};
@@ -29,12 +29,11 @@ export function StepPayload({ id, step, which }: StepPayloadProps) {
     // The beginning is shown in any case.
     if (!isWhole && byteCount <= LOADED_BYTES) load().catch(() => undefined);
   }, [id, step.index, isWhole, byteCount]);
-  if (payload === undefined) return null;
+  if (payload === undefined) return <p class="soft">empty</p>;
   const shown = whole.value ?? payload;
   const path = ["stet", "invocations", id, "journal", String(step.index), which];
   return (
-    <section>
-      <h3>{titleOf(step, which)}</h3>
+    <>
       <PayloadView
         payload={shown}
         file={{ href: addressOf(path), name: `${which}-${step.index}` }}
@@ -46,6 +45,18 @@ export function StepPayload({ id, step, which }: StepPayloadProps) {
           </button>
         </p>
       )}
+    </>
+  );
+}
+
+/** The same with a title, if the step has it. */
+export function StepPayload(props: StepPayloadProps) {
+  const { step, which } = props;
+  if (step[which] === undefined) return null;
+  return (
+    <section>
+      <h3 class="caption">{titleOf(step, which)}</h3>
+      <WholePayload {...props} />
     </section>
   );
 }

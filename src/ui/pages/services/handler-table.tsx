@@ -79,7 +79,16 @@ function Row(props: HandlerSummary & { readonly withService: boolean }) {
         )}
         <a class="ink" href={to(["invocations"], { show: words })}>
           {short.handler}
-        </a>
+        </a>{" "}
+        {(counts.succeeded ?? 0) > 0 && (
+          <a
+            class="small"
+            href={to(["services", service], { steps: handler })}
+            title="Its steps, sorted by time"
+          >
+            steps
+          </a>
+        )}
       </td>
       <td>
         <StateCountList counts={Object.fromEntries(open)} words={words} />

@@ -7,6 +7,7 @@ import { useResource } from "../../frame/resource.ts";
 import { counted, oneLine, shortId, visible } from "../../model/format.ts";
 import { Problem, SentenceLine } from "../../parts/sentence.tsx";
 import { CallForm } from "./call-form.tsx";
+import { StepTimes } from "./handler-steps.tsx";
 import { HandlerTable } from "./handler-table.tsx";
 import { SettingTable } from "./setting-table.tsx";
 
@@ -39,7 +40,7 @@ export function ServicesPage() {
       />
       <Problem problem={problem} />
       {value.map((each) => (
-        <section key={each.name} class="item">
+        <section key={each.name} class="sheet detail service">
           <ServiceHeading service={each} />
           <Handlers service={each} summary={summary} />
         </section>
@@ -87,18 +88,33 @@ function Handlers({ service, summary }: HandlersProps) {
   return <HandlerTable handlers={handlers} />;
 }
 
+/** The one that is named, or else the one that has succeeded most often. */
+function timedHandler({ service, summary }: HandlersProps): string | undefined {
+  const own = summary?.handlers.filter((each) => each.service === service.name) ?? [];
+  const [busiest] = own.toSorted((a, b) => (b.counts.succeeded ?? 0) - (a.counts.succeeded ?? 0));
+  return place.value.query.get("steps") ?? busiest?.handler;
+}
+
 function OneService({ service, summary }: HandlersProps) {
+  const timed = timedHandler({ service, summary });
   return (
     <>
-      <section class="item">
+      <section class="sheet detail service">
         <ServiceHeading service={service} />
         {typeof service.documentation === "string" && (
           <p class="users documentation">{visible(service.documentation)}</p>
         )}
         <Handlers service={service} summary={summary} />
       </section>
-      <CallForm key={service.name} service={service} />
-      <SettingTable key={`${service.name} settings`} service={service.name} />
+      {timed !== undefined && <StepTimes service={service.name} handler={timed} />}
+      <div class="service-forms" key={service.name}>
+        <div class="sheet detail">
+          <CallForm service={service} />
+        </div>
+        <div class="sheet detail">
+          <SettingTable service={service.name} />
+        </div>
+      </div>
     </>
   );
 }

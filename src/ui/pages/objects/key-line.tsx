@@ -1,0 +1,43 @@
+import { printWord } from "#filter-words";
+import type { ObjectView } from "../../../admin/console/api-types.ts";
+import { to } from "../../frame/place.ts";
+import { formatCount, oneLine } from "../../model/format.ts";
+import { Mark } from "../../parts/mark.tsx";
+
+/** The list of runs has the later ones. */
+const SHOWN = 5;
+
+interface KeyLineProps {
+  readonly object: ObjectView;
+  /** The run whose page it is. */
+  readonly own?: string;
+}
+
+/** Who holds a key, and who waits for it. */
+export function KeyLine({ object: { service, key, holder, queue, waiting }, own }: KeyLineProps) {
+  const shown = queue.slice(0, SHOWN);
+  const show = `queued ${printWord("service", [service])} ${printWord("key", [key])}`;
+  const link = ({ id, handler }: { readonly id: string; readonly handler: string }) =>
+    id === own ? <b>this run</b> : <a href={to(["invocations", id])}>{oneLine(handler, 80)}</a>;
+  return (
+    <ol class="key-line">
+      {holder !== null && (
+        <li>
+          <Mark state={holder.state ?? "running"} /> {link(holder)} holds it
+          {holder.state !== null && <span class="soft">, and is {holder.state}</span>}
+        </li>
+      )}
+      {shown.map((queued, index) => (
+        <li key={queued.kind === "invocation" ? queued.id : index}>
+          <Mark state="queued" />{" "}
+          {queued.kind === "invocation" ? link(queued) : "a change of the state"}
+        </li>
+      ))}
+      {waiting > shown.length && (
+        <li>
+          <a href={to(["invocations"], { show })}>and {formatCount(waiting - shown.length)} more</a>
+        </li>
+      )}
+    </ol>
+  );
+}

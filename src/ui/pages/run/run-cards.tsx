@@ -1,0 +1,201 @@
+/** What stands below the steps of a run. */
+import type { ComponentChildren } from "preact";
+import { printWord } from "#filter-words";
+import type { InvocationView, PathStep, TimingView } from "../../../admin/console/api-types.ts";
+import type { InvocationList } from "../../../admin/console/list-types.ts";
+import { listInvocations } from "../../api/invocations.ts";
+import { getObject } from "../../api/objects.ts";
+import { getOutcome } from "../../api/run.ts";
+import { go, place, to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { formatCount, formatDuration, oneLine, visible } from "../../model/format.ts";
+import { printBytes, type Step } from "../../model/step.ts";
+import { isSlow, wordsOf } from "../../model/usual.ts";
+import { Mark } from "../../parts/mark.tsx";
+import { Meter } from "../../parts/meter.tsx";
+import { PayloadView } from "../../parts/payload.tsx";
+import { Problem } from "../../parts/sentence.tsx";
+import { formatTime } from "../../parts/time.tsx";
+import { KeyLine } from "../objects/key-line.tsx";
+import { Card } from "./card.tsx";
+import { PromiseCard, StateCard } from "./state-card.tsx";
+import { WholePayload } from "./step-payload.tsx";
+
+const LAST_RUNS = 8;
+const PATH_STEPS_MAX = 10;
+const EVERY_MS = 2_000;
+
+interface RunCardsProps {
+  readonly run: InvocationView;
+  readonly steps: readonly Step[];
+  readonly timing: TimingView | undefined;
+  readonly atMs: number | undefined;
+  /** Comes first. */
+  readonly children?: ComponentChildren;
+}
+
+export function RunCards({ run, steps, timing, atMs, children }: RunCardsProps) {
+  const [input] = steps;
+  const isInLine = (run.behind ?? 0) > 0 || run.waiting_for[0]?.kind === "lock";
+  return (
+    <div class="run-cards">
+      {children}
+      {isInLine && <LineCard run={run} />}
+      <Card title="Input">
+        {input === undefined ? (
+          <p class="soft">Its journal was not kept, and with it the input.</p>
+        ) : (
+          <WholePayload id={run.id} step={input} which="result" />
+        )}
+        {input !== undefined && run.ended_at !== null && (
+          <p class="buttons">
+            <button type="button" onClick={() => go(formFor(run))}>
+              Send again, edited
+            </button>
+          </p>
+        )}
+      </Card>
+      {run.ended_at !== null && (
+        <Card title="Result">
+          {atMs !== undefined && atMs < Date.parse(run.ended_at) ? (
+            <p class="soft">There was none yet at that moment.</p>
+          ) : (
+            <Outcome run={run} step={steps.findLast(({ kind }) => kind === "output")} />
+          )}
+        </Card>
+      )}
+      {run.key !== null && <StateCard run={run} atMs={atMs} />}
+      <PromiseCard steps={steps} atMs={atMs} />
+      {timing?.path.some(({ index }) => index !== null) && <PathCard path={timing.path} />}
+      <LastRuns run={run} />
+    </div>
+  );
+}
+
+/** The form of the service. It reads the input itself: histories and logs keep addresses. */
+function formFor({ id, service, handler, key, scope, limit_key }: InvocationView): string {
+  const call = { handler, key: key ?? undefined, scope: scope ?? undefined };
+  return to(["services", service], { ...call, limit_key: limit_key ?? undefined, again: id });
+}
+
+function Outcome({ run, step }: { readonly run: InvocationView; readonly step: Step | undefined }) {
+  const { id, failure } = run;
+  if (failure !== null) {
+    return (
+      <p class="excerpt users" data-state="failed">
+        [{failure.code}] {visible(failure.message)}
+      </p>
+    );
+  }
+  return step === undefined ? (
+    <KeptResult id={id} />
+  ) : (
+    <WholePayload id={id} step={step} which="result" />
+  );
+}
+
+/** A result may be kept longer than the journal. */
+function KeptResult({ id }: { readonly id: string }) {
+  const { value, problem } = useResource(id, (signal) => getOutcome(id, signal)).state.value;
+  if (value === undefined) return <Problem problem={problem} waitsFor="the result" />;
+  return (
+    <PayloadView payload={{ text: printBytes(value), byteCount: value.length, isWhole: true }} />
+  );
+}
+
+function LineCard({ run: { id, service, key, scope } }: { readonly run: InvocationView }) {
+  const { value, problem } = useResource(
+    id,
+    (signal) => getObject(service, key ?? "", signal, 0, scope),
+    () => EVERY_MS,
+  ).state.value;
+  return (
+    <Card title={`In line for its key${value ? `: ${formatCount(value.waiting)}` : ""}`}>
+      {value === undefined ? (
+        <Problem problem={problem} waitsFor="the line" />
+      ) : (
+        <KeyLine object={value} own={id} />
+      )}
+    </Card>
+  );
+}
+
+/** The longest parts, in their order; what lies below a call that is left out is as well. */
+function PathCard({ path }: { readonly path: readonly PathStep[] }) {
+  const longest = path.toSorted((left, right) => right.took_ms - left.took_ms);
+  const shown = new Set(longest.slice(0, PATH_STEPS_MAX));
+  const mostMs = longest[0]?.took_ms ?? 1;
+  return (
+    <Card title="Where the time went: the critical path">
+      <ol class="timed">
+        {path
+          .filter((step) => shown.has(step))
+          .map((step) => {
+            const { invocation, index, depth, count, took_ms, usual_ms, failed_tries } = step;
+            const [kind, name] = wordsOf(step);
+            const isBad = isSlow(took_ms, usual_ms) || failed_tries > 0;
+            const href = to(["invocations", invocation], { step: index?.toString() });
+            return (
+              <li key={`${invocation} ${index} ${name}`}>
+                <a class="ink users" href={href} style={{ paddingLeft: `${depth * 14}px` }}>
+                  <span class="soft">{kind}</span> {oneLine(name)}
+                  {count > 1 && <span class="soft"> × {formatCount(count)}</span>}
+                </a>
+                <Meter part={took_ms / mostMs} state={isBad ? "failing" : stateOfTime(step)} />
+                <span class={isBad ? "slow" : ""}>{formatDuration(took_ms)}</span>
+                <span class="small soft">
+                  {usual_ms !== null && `usually ${formatDuration(usual_ms)}`}
+                </span>
+              </li>
+            );
+          })}
+      </ol>
+    </Card>
+  );
+}
+
+function stateOfTime({ kind }: PathStep): string {
+  return kind === "run" || kind === "call" ? "running" : "waiting";
+}
+
+function LastRuns({ run }: { readonly run: InvocationView }) {
+  const show = `${printWord("service", [run.service])} ${printWord("handler", [run.handler])}`;
+  const { value, problem } = useResource<InvocationList>(
+    `${run.id} ${run.ended_at}`,
+    (signal) => listInvocations({ show, limit: LAST_RUNS }, signal),
+    ({ indexing }) => (indexing === null ? undefined : EVERY_MS),
+  ).state.value;
+  const rows = value?.invocations ?? [];
+  const mostMs = Math.max(
+    1,
+    ...rows.map((row) => (row.ended_at === null ? 0 : (row.took_ms ?? 0))),
+  );
+  const title = (
+    <a class="ink users" href={to(["invocations"], { show })}>
+      Last runs of {oneLine(run.handler, 60)}
+    </a>
+  );
+  return (
+    <Card title={title}>
+      {value === undefined && <Problem problem={problem} waitsFor="them" />}
+      <ol class="timed">
+        {rows.map(({ id, state, key, created_at, ended_at, took_ms }) => (
+          <li key={id} aria-current={id === run.id}>
+            <a class="ink users" href={to(["invocations", id])}>
+              <Mark state={state} /> {formatTime(created_at)} {oneLine(key ?? "", 60)}
+            </a>
+            <Meter part={ended_at === null ? 0 : (took_ms ?? 0) / mostMs} state={state} />
+            <span>{ended_at === null || took_ms === null ? state : formatDuration(took_ms)}</span>
+            {id === run.id ? (
+              <span class="small soft">this run</span>
+            ) : (
+              <a class="small" href={to(place.value.path, { with: id })}>
+                compare
+              </a>
+            )}
+          </li>
+        ))}
+      </ol>
+    </Card>
+  );
+}

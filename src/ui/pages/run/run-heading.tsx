@@ -1,0 +1,66 @@
+import type { InvocationView, TimingView } from "../../../admin/console/api-types.ts";
+import { place, to } from "../../frame/place.ts";
+import { bothEnds } from "../../model/format.ts";
+import { printTarget } from "../../model/read-steps.ts";
+import { toneOf } from "../../model/sentence.ts";
+import { Mark } from "../../parts/mark.tsx";
+import { SentenceParts } from "../../parts/sentence.tsx";
+import { Target } from "../../parts/target.tsx";
+import { CopyAs } from "./copy-as.tsx";
+import { RunActions } from "./run-actions.tsx";
+
+/** Of a key in the title. */
+const KEY_CHARACTERS = 60;
+
+interface HeadingProps {
+  readonly run: InvocationView;
+  readonly timing: TimingView | undefined;
+}
+
+export function RunHeading({ run, timing }: HeadingProps) {
+  const { id, called_by: caller } = run;
+  const isFlames = place.value.query.has("flames");
+  const why = timing?.sentence ?? [];
+  return (
+    <header class="run-head">
+      <p class="small soft">
+        <a href={to(["invocations"])}>Runs</a> ›{" "}
+        {caller !== null && (
+          <>
+            called by{" "}
+            <a class="users" href={to(["invocations", caller.id])}>
+              {printTarget(caller)}
+            </a>{" "}
+            ›{" "}
+          </>
+        )}
+        <span class="mono">{id}</span>
+      </p>
+      <h1>
+        <Mark state={run.state} />{" "}
+        <Target
+          of={{ ...run, key: run.key && bothEnds(run.key, KEY_CHARACTERS) }}
+          room={Infinity}
+        />
+      </h1>
+      <SentenceParts
+        parts={why.length === 0 ? run.sentence : [...run.sentence, { text: " " }, ...why]}
+        tone={toneOf(run.state)}
+      />
+      {run.failure?.advice !== undefined && <p>What to do: {run.failure.advice}.</p>}
+      <div class="tools">
+        <RunActions run={run} />
+        {run.step_count > 0 && (
+          <a
+            class="button"
+            href={to(["invocations", id], { flames: isFlames ? undefined : "yes" })}
+            title="v"
+          >
+            {isFlames ? "Steps" : "Flames"}
+          </a>
+        )}
+        <CopyAs run={run} />
+      </div>
+    </header>
+  );
+}

@@ -1,0 +1,103 @@
+import { useSignal } from "@preact/signals";
+import { useMemo } from "preact/hooks";
+import type { Journal } from "../../api/run.ts";
+import { useKeys } from "../../frame/keys.ts";
+import { place, show } from "../../frame/place.ts";
+import type { Axis } from "../../model/axis.ts";
+import { momentsOf, nextMoment } from "../../model/moments.ts";
+import { formatTime } from "../../parts/time.tsx";
+
+/** The moment that the page shows. */
+export interface Travel {
+  /** Undefined: the present. */
+  readonly atMs: number | undefined;
+  readonly moments: readonly number[];
+  /** While the line is dragged; the address gets the moment at the end. */
+  drag(atMs: number): void;
+  go(atMs: number | undefined): void;
+  /** To the moment before or after, with its step. */
+  move(direction: -1 | 1): void;
+}
+
+export function useTravel({ steps, attempts }: Journal): Travel {
+  const dragged = useSignal<number | undefined>(undefined);
+  const named = Date.parse(place.value.query.get("at") ?? "");
+  const atMs = dragged.value ?? (Number.isNaN(named) ? undefined : named);
+  const moments = useMemo(() => {
+    return momentsOf(
+      steps,
+      attempts.map(({ at }) => Date.parse(at)),
+    );
+  }, [steps, attempts]);
+  const go = (toMs: number | undefined, more = {}): void => {
+    dragged.value = undefined;
+    show({ at: toMs === undefined ? toMs : new Date(toMs).toISOString(), ...more });
+  };
+  const move = (direction: -1 | 1): void => {
+    const toMs = nextMoment(moments, atMs, direction);
+    const step = steps.findLast(({ startMs }) => toMs !== undefined && startMs <= toMs);
+    go(toMs, { step: step && String(step.index) });
+  };
+  useKeys([
+    { key: "[", does: "a moment back in time", run: () => move(-1) },
+    { key: "]", does: "a moment on", run: () => move(1) },
+  ]);
+  const drag = (toMs: number): void => {
+    dragged.value = toMs;
+  };
+  return { atMs, moments, drag, go, move };
+}
+
+interface HandleProps {
+  readonly travel: Travel;
+  readonly axis: Axis;
+  /** Of the line, in pixels. */
+  readonly x: number;
+}
+
+/** The handle of the line; all of the lane's head takes the pointer. */
+export function TimeHandle({ travel, axis, x }: HandleProps) {
+  const { atMs, moments, drag, go, move } = travel;
+  const [first = 0, last = 0] = [moments[0], moments.at(-1)];
+  const momentAt = ({ clientX, currentTarget }: PointerEvent): number => {
+    const pixels = clientX - (currentTarget as Element).getBoundingClientRect().left;
+    return Math.round(axis.at(pixels)) - (pixels < 0 ? 1 : 0);
+  };
+  const keys: Readonly<Record<string, () => void>> = {
+    ArrowLeft: () => move(-1),
+    ArrowRight: () => move(1),
+    Home: () => go(first),
+    End: () => go(undefined),
+  };
+  return (
+    <span
+      class="time-handle"
+      role="slider"
+      tabIndex={0}
+      aria-label="Moment that is shown"
+      aria-valuemin={0}
+      aria-valuemax={last - first}
+      aria-valuenow={Math.min(atMs ?? last, last) - first}
+      aria-valuetext={atMs === undefined ? "now" : formatTime(atMs, true)}
+      title="Drag the line, or press [ and ]"
+      onPointerDown={(event) => {
+        event.currentTarget.setPointerCapture(event.pointerId);
+        drag(momentAt(event));
+      }}
+      onPointerMove={(event) => {
+        if (event.currentTarget.hasPointerCapture(event.pointerId)) drag(momentAt(event));
+      }}
+      onPointerUp={(event) => {
+        const toMs = momentAt(event);
+        go(toMs >= axis.at(Number.POSITIVE_INFINITY) && toMs >= last ? undefined : toMs);
+      }}
+      onKeyDown={(event) => {
+        if (keys[event.key] === undefined) return;
+        event.preventDefault();
+        keys[event.key]?.();
+      }}
+    >
+      <i style={{ left: `${x}px` }} />
+    </span>
+  );
+}
