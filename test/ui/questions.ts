@@ -33,7 +33,7 @@ export const QUESTIONS: readonly Question[] = [
       await cause.focus();
       await page.keyboard.press("Enter");
     },
-    answer: ["4 of", "failed at “call bank”: connect ECONNREFUSED"],
+    answer: ["4 failing runs", "call bank: connect ECONNREFUSED"],
   },
   {
     asks: "What did this run do, step by step, and how long did it take?",
