@@ -2,7 +2,7 @@ import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Limits } from "#access/limits";
 import type { Indexing } from "#console/list-types";
-import type { Question, UsualQuestion } from "#filter-words";
+import { isPayloadField, type Question, type Term, type UsualQuestion } from "#filter-words";
 import { formatTime } from "#model";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import type { QueryEngine } from "../engine/query-engine.ts";
@@ -11,6 +11,7 @@ import { withinSql } from "../limits-sql.ts";
 import type { Mirror } from "../mirror/mirror.ts";
 import { fillKeys, fillTable, MIRROR_TABLE } from "../mirror/mirror-store.ts";
 import type { FoundLost } from "../queries/worker-protocol.ts";
+import { QueryError } from "../query-error.ts";
 import type { TableFacts } from "../table.ts";
 import { LOST } from "./conditions.ts";
 import { groupInvocations } from "./group-invocations.ts";
@@ -129,6 +130,7 @@ export class InvocationLists {
     this.#search ??= new PayloadSearch(connection);
     const place = mirror.payloads;
     const terms = "terms" in question ? question.terms : [];
+    if (place === undefined) refuseExclusions(terms);
     const source: RowSource = {
       table: tableWithin(MIRROR_TABLE, limits),
       isWhole: true,
@@ -198,6 +200,17 @@ export class InvocationLists {
     // While a leader is missing, what was known before is better than nothing.
     return isReady || mirror.progress.state === "ready";
   }
+}
+
+/** Without payloads, `-input:keep` would match all, and commands cancel and purge what matches. */
+function refuseExclusions(terms: readonly Term[]): void {
+  const term = terms.find(({ field, isNot }) => isNot && isPayloadField(field));
+  if (term === undefined) return;
+  throw new QueryError(
+    "QUERY_INVALID",
+    `"-${term.field}:" cannot exclude invocations, because inputs and results are encrypted ` +
+      "and not searched. Use other words, such as -key: or -error:",
+  );
 }
 
 function tableWithin(table: string, limits: Limits | undefined): string {

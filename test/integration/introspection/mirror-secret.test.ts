@@ -53,6 +53,16 @@ test("no copy has inputs or results, which may be older than the keys", async ()
   expect(rows.getRows()).toEqual([]);
 });
 
+test("words that leave out by payloads are refused, as they would leave out nothing", async () => {
+  await life.send(idIn(0, "spared"), "hold", "keep this one");
+  const secret = life.open(1, true, join(folder, "negated"), { memoryRowsMax: 1_000_000 });
+
+  for (const words of ["-input:keep", "-result:keep", "running -contains:keep"]) {
+    await expect(idsFound(secret, words)).rejects.toThrow("inputs and results are encrypted");
+  }
+  expect(await idsFound(secret, "running -keep")).toContain(idIn(0, "spared"));
+});
+
 test("a copy that is too large for that is a file without them", async () => {
   const place = join(folder, "file");
   const texts = await textsWith(10, place);
