@@ -1,4 +1,5 @@
 /** What invocations are about, from the partition that has their payloads. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { isJson, splitList, splitObject } from "#base/json-text";
 import { findText, type Pattern } from "#filter-words";
 import {
@@ -26,6 +27,8 @@ export type AboutLines = Readonly<Record<InvocationId, About>>;
 
 /** Fields are looked for in inputs up to this size. */
 const PARSED_BYTES_MAX = 256 * 1024;
+/** Larger inputs take milliseconds to parse, so other work has a turn after each. */
+const QUICK_BYTES_MAX = 16 * 1024;
 /** As far as the index looks, and some more. */
 const TEXT_BYTES = 5 * 1024;
 const PREVIEW_CHARACTERS = 200;
@@ -53,6 +56,7 @@ export async function readAboutLines(
     lines[invocationIdFromBytes(id)] = aboutOf({ input, result }, paths, searched);
     readBytes += input.length + result.length;
     if (readBytes > READ_BYTES_MAX) break;
+    if (paths.length > 0 && input.length > QUICK_BYTES_MAX) await nextTurn();
   }
   return lines;
 }
@@ -102,6 +106,12 @@ function fieldsOf(input: Uint8Array, paths: readonly AboutPath[]): readonly Abou
   const json = Buffer.from(input.buffer, input.byteOffset, input.length).toString();
   if (!isJson(json)) return [];
   const fields = new Map<string, string>();
+  const split = new Map<string, Parts>();
+  const stepInto = (outer: string, step: string | number): string => {
+    const parts = split.get(outer) ?? partsOf(outer);
+    split.set(outer, parts);
+    return parts.get(step) ?? "";
+  };
   for (const { name, path } of paths) {
     const value = path.reduce(stepInto, json.trim());
     if (value === "" || value === "null" || fields.has(name)) continue;
@@ -110,10 +120,11 @@ function fieldsOf(input: Uint8Array, paths: readonly AboutPath[]): readonly Abou
   return [...fields].map(([name, value]) => ({ name, value }));
 }
 
-/** Empty if there is no such member or item. */
-function stepInto(json: string, step: string | number): string {
-  if (typeof step === "string") return new Map(splitObject(json)).get(step) ?? "";
-  return json.startsWith("[") ? (splitList(json)[step] ?? "") : "";
+/** Members by their names, or items by their places. */
+type Parts = ReadonlyMap<string | number, string>;
+
+function partsOf(json: string): Parts {
+  return json.startsWith("[") ? new Map(splitList(json).entries()) : new Map(splitObject(json));
 }
 
 function cut(text: string, length: number): string {

@@ -1,6 +1,8 @@
-import { expect, test } from "vitest";
-import { parseAboutFields, searchedText } from "#model";
-import { aboutOf } from "../../../src/admin/console/about-lines.ts";
+import { expect, test, vi } from "vitest";
+import { encodeInput, parseAboutFields, searchedText } from "#model";
+import type { InspectedPartition } from "#partition";
+import { aboutOf, readAboutLines } from "../../../src/admin/console/about-lines.ts";
+import type { Moment } from "../../../src/admin/console/invocation-view.ts";
 
 const NOTHING = { input: [], result: [] };
 const fieldsOf = (input: string, declared: string) => {
@@ -24,6 +26,37 @@ test.each([
 
 test("a whole input can be a field, and one that is no JSON has none", () => {
   expect([fieldsOf('"o-17"', "order=$"), fieldsOf('{"sum":1', "sum")]).toEqual(["order=o-17", ""]);
+});
+
+const WIDE = JSON.stringify({ order: { ...Array.from({ length: 5_000 }, (_, index) => index) } });
+
+test("an input is taken apart once, however many fields it has", () => {
+  const parse = vi.spyOn(JSON, "parse");
+  const shown = fieldsOf(WIDE, "order.1, order.2, order.3");
+  const parseCount = parse.mock.calls.length;
+  parse.mockRestore();
+
+  expect(shown).toBe("1=1 2=2 3=3");
+  expect(parseCount).toBeLessThan(5_010);
+});
+
+test("other work has a turn between large inputs", async () => {
+  const order: string[] = [];
+  async function* payloads() {
+    const input = { body: encodeInput([], Buffer.from(WIDE)) };
+    for (const name of ["first", "second"]) {
+      order.push(name);
+      yield { id: new Uint8Array(24), status: { metadata: { target: {} } }, input };
+    }
+  }
+  const partition = { tables: async () => ({ payloads }) } as unknown as InspectedPartition;
+  const service = { handlers: [], options: { about: "order.1" } };
+  const moment = { schema: { latestRevision: () => ({ service }) } } as unknown as Moment;
+  setImmediate(() => order.push("other work"));
+
+  await readAboutLines(partition, { ids: [], searched: NOTHING }, moment);
+
+  expect(order).toEqual(["first", "other work", "second"]);
 });
 
 test.each(["items[", "a..b", "$", "[0]", "a=", "a b", "a,b,c,d,e,f,g,h,i"])(
