@@ -37,7 +37,14 @@ interface Gathered {
   readonly entries: readonly AuditRow[];
 }
 
+/** The latest changes in the audit log, up to the entry with the number `last`. */
+interface Audited {
+  readonly last: number;
+  readonly entries: readonly AuditRow[];
+}
+
 export class OutlookDesk {
+  #audited: Audited = { last: 0, entries: [] };
   #document: SchemaSnapshot["document"];
   #settings: readonly Change[] = [];
   #kept: { readonly gathered: Promise<Gathered>; untilMs: number } | undefined;
@@ -75,15 +82,14 @@ export class OutlookDesk {
   }
 
   async #gather(services: AdminServices, isLimited: boolean): Promise<Gathered> {
-    const { clock, registry, rules, operations, inspection, auditStore } = services;
+    const { clock, registry, rules, operations, inspection } = services;
     const nowMs = Math.floor(clock.nowMs());
     const span = { fromMs: nowMs - (nowMs % MINUTE_MS), minutes: MINUTES };
-    const wanted = { limit: AUDIT_ENTRIES, sinceMs: nowMs - CHANGES_MS, result: "done" } as const;
     const partitionIds = isLimited ? [] : inspection.allPartitionIds;
     const [schedules, operated, audited, ...timers] = await Promise.all([
       inTime(readSchedules(services)),
       isLimited ? undefined : inTime(operations.list()),
-      isLimited ? undefined : inTime(findEntries(auditStore, wanted)),
+      isLimited ? undefined : inTime(this.#readAudit(services, nowMs - CHANGES_MS)),
       ...partitionIds.map((partitionId) => inTime(readTimers(services, partitionId, span))),
     ]);
     const known = schedules ?? [];
@@ -112,6 +118,25 @@ export class OutlookDesk {
       changes: latest([...changes, ...changesOfSchedules(known)], as_of),
     };
     return { outlook, entries: audited?.entries ?? [] };
+  }
+
+  /** Most entries are reads, so it keeps the changes, and looks only at what is new. */
+  async #readAudit({ auditStore }: AdminServices, sinceMs: number): Promise<Audited> {
+    const known = this.#audited;
+    const last = (await auditStore.segments()).at(-1)?.last ?? 0;
+    const { entries } = await findEntries(auditStore, {
+      limit: AUDIT_ENTRIES,
+      after: known.last,
+      before: last + 1,
+      sinceMs,
+      access: "change",
+      result: "done",
+    });
+    this.#audited = {
+      last: Math.max(last, known.last),
+      entries: [...entries, ...known.entries].slice(0, AUDIT_ENTRIES),
+    };
+    return this.#audited;
   }
 }
 

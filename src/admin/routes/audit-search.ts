@@ -5,7 +5,10 @@ export interface WantedEntries {
   readonly limit: number;
   /** Number of the entry behind the newest one that is wanted. */
   readonly before?: number | undefined;
+  /** Number of the entry before the oldest one that is wanted. */
+  readonly after?: number;
   readonly sinceMs: number;
+  readonly access?: AuditRow["access"];
   readonly result?: AuditRow["result"] | undefined;
   readonly text?: string | undefined;
 }
@@ -24,7 +27,7 @@ export async function findEntries(
   const oldest = segments.find(({ endMs }) => endMs >= wanted.sinceMs)?.first ?? Infinity;
   const newest = segments.at(-1)?.last ?? 0;
   let before = Math.min(wanted.before ?? Infinity, newest + 1);
-  const lookedAtMin = Math.max(oldest, before - LOOKED_AT_MAX);
+  const lookedAtMin = Math.max(oldest, before - LOOKED_AT_MAX, (wanted.after ?? 0) + 1);
   const entries: AuditRow[] = [];
   while (before > lookedAtMin) {
     const first = Math.max(lookedAtMin, before - BLOCK);
@@ -52,7 +55,8 @@ async function readBlock(
   return rows;
 }
 
-function isWanted(row: AuditRow, { result, text, sinceMs }: WantedEntries): boolean {
+function isWanted(row: AuditRow, { access, result, text, sinceMs }: WantedEntries): boolean {
+  if (access !== undefined && row.access !== access) return false;
   if (result !== undefined && row.result !== result) return false;
   if (Date.parse(row.time) < sinceMs) return false;
   if (text === undefined) return true;

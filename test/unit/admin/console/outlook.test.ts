@@ -1,8 +1,11 @@
 import { expect, test } from "vitest";
+import { WHOLE_VIEW } from "#access/view";
 import type { AuditRow } from "#audit/audit-row";
 import type { ScheduleStatus } from "#model";
 import type { InspectedPartition } from "#partition";
+import type { AdminServices } from "../../../../src/admin/admin-services.ts";
 import { countTimers } from "../../../../src/admin/console/coming-timers.ts";
+import { OutlookDesk } from "../../../../src/admin/console/outlook-desk.ts";
 import type { Change } from "../../../../src/admin/console/overview-types.ts";
 import { withAudit } from "../../../../src/admin/console/recent-changes.ts";
 import { countCalls, findFailing } from "../../../../src/admin/console/schedule-outlook.ts";
@@ -88,4 +91,42 @@ test("the audit log names who made a change, and adds other actions", () => {
     ["New", "pipeline"],
     ["Kill invocation inv_1", "ada"],
   ]);
+});
+
+test("reads in the audit log do not push changes out, and no entry is read twice", async () => {
+  const time = "2026-01-01T12:00:00.000Z";
+  const log: string[] = [];
+  const add = (operation: string, access: string) =>
+    log.push(JSON.stringify({ number: log.length + 1, operation, access, result: "done", time }));
+  let readCount = 0;
+  const auditStore = {
+    segments: async () => [{ first: 1, last: log.length, endMs: Date.parse(time) }],
+    async *lines(after: number) {
+      for (const line of log.slice(after)) {
+        readCount++;
+        yield line;
+      }
+    },
+  };
+  const services = {
+    auditStore,
+    clock: { nowMs: () => Date.parse(time) },
+    registry: { view: () => ({ document: { deployments: [], removed: [] } }) },
+    rules: { view: () => ({ rules: [] }) },
+    operations: { list: async () => [] },
+    inspection: { allPartitionIds: [] },
+    schedules: () => [],
+  } as unknown as AdminServices;
+  const desk = new OutlookDesk(services.registry.view());
+  const changes = async () => {
+    desk.noteRegistry(services.registry.view(), 0);
+    return (await desk.answer(services, WHOLE_VIEW)).changes.map(({ text }) => text);
+  };
+  add("kill_invocation", "change");
+  for (let count = 0; count < 300; count++) add("list_invocations", "read-payloads");
+
+  expect(await changes()).toEqual(["Kill invocation"]);
+  add("purge_invocation", "change");
+  expect(await changes()).toEqual(["Purge invocation", "Kill invocation"]);
+  expect(readCount).toBe(log.length);
 });
