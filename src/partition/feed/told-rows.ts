@@ -2,7 +2,7 @@
  * Invocations as a copy of them gets them: in the form of an ended row, the status and behind it
  * the beginning of the journal. Builds that do not search inputs read the status alone.
  */
-import { decode } from "#base/wire-codec";
+import { decode, encodeShared } from "#base/wire-codec";
 import { decodeInput, encodeInput, type InvocationStatus, type JournalEntry } from "#model";
 import { encodeEndedRow, entriesIn, keepsJournal } from "#partition-store";
 import { statusCodec } from "#records/row-codec";
@@ -14,7 +14,10 @@ export const WHOLE_ROW_BYTES_MAX = SEARCHED_BYTES_MAX;
 
 /** @param input the first entry of the journal; undefined if the copy has it, or there is none */
 export function encodeToldRow(status: InvocationStatus, input: JournalEntry | undefined) {
-  return encodeEndedRow(withShortResult(status), input === undefined ? [] : [shortInput(input)]);
+  const short = withShortResult(status);
+  // Whatever follows the status counts as the input, even an empty journal.
+  if (input === undefined) return encodeShared(statusCodec, short);
+  return encodeEndedRow(short, [shortInput(input)]);
 }
 
 function withShortResult(status: InvocationStatus): InvocationStatus {

@@ -76,3 +76,17 @@ test("a search that was asked before follows inputs that come and go", async () 
   expect(await find("contains:chair")).toEqual([large]);
   expect(await find("result:echo")).toContain(short);
 });
+
+test("an input is found when a long result has followed it between two searches", async () => {
+  const id = idIn(0, "long result");
+  const { invoker } = life.cluster.node(1);
+  expect(await find("input:wardrobe")).toEqual([]);
+  await life.send(id, "hold", "a wardrobe");
+  await invoker.whenRunning(id);
+  await life.cluster.node(1).host.flush();
+  invoker.finish(id, `delivered ${"z".repeat(70_000)}`);
+  await ask(id, "attach-invocation");
+
+  expect(await find("result:delivered")).toEqual([id]);
+  expect(await find("input:wardrobe")).toEqual([id]);
+});
