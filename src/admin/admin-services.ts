@@ -106,6 +106,8 @@ export interface AdminServices {
   /** Destinations and rules of outgoing events; loaded with the first use. */
   readonly events: () => Promise<EventDesk>;
   readonly board: Board;
+  /** Format that the cluster has released. */
+  readonly format: () => number;
   readonly tokens: TokenRegistry;
   /** Without it, nothing is recorded. */
   readonly audit?: Audit | undefined;

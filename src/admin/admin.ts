@@ -45,7 +45,7 @@ export type AdminOptions = Omit<
   | "pause"
   | "streams"
 > &
-  Pick<SharedListOptions, "documents" | "format"> & {
+  Pick<SharedListOptions, "documents"> & {
     /** Waits before a deployment that is not there yet is asked again. */
     readonly pause?: AdminServices["pause"];
     /** Without it, removed deployments are kept for calls for ever. */

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { type InvocationId, type InvocationResult, parseAwakeableId } from "#model";
+import { allows } from "#records/formats";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import type { Completed, InvocationView } from "../console/api-types.ts";
@@ -110,14 +111,17 @@ async function completeAwakeable(
   id: InvocationId,
   awakeable: string,
   result: InvocationResult,
-  services: Pick<AdminServices, "partitions" | "inspection">,
+  services: Pick<AdminServices, "partitions" | "inspection" | "format">,
 ): Promise<void> {
   const parsed = parseAwakeableId(awakeable);
   if (!parsed.ok) throw invalidField("awakeable", parsed.error);
   const { invocationId, index: signal } = parsed.value;
   if (invocationId !== id) throw invalidField("awakeable", "it belongs to another invocation");
+  // During an upgrade, a leader of the build before cannot be asked for steps.
+  const mayAsk = allows(services.format(), "given-results");
+  const steps = mayAsk ? await findSteps(services, { id, step: awakeable }) : [];
   // A second result would be recorded, and never reach the handler.
-  if ((await findSteps(services, { id, step: awakeable })).some(({ kind }) => kind === "signal")) {
+  if (steps.some(({ kind }) => kind === "signal")) {
     const message = `The awakeable '${awakeable}' has a result, which stays`;
     throw new AdminError("INVOCATION_CONFLICT", message);
   }
