@@ -1,5 +1,6 @@
 /** The journal of an invocation, and single payloads of it. */
 
+import { hash } from "node:crypto";
 import { type Step, StepReader, stepsIn } from "#journal";
 import { formatTime, type InvocationId, type InvocationStatus, type JournalEntry } from "#model";
 import type { InspectedPartition, PartitionState } from "#partition";
@@ -104,6 +105,14 @@ export interface StepsQuestion {
 
 export interface FoundStep extends Pick<Step, "index" | "kind" | "name"> {
   readonly isOpen: boolean;
+  /** Of a signal: `digestOf` what it has brought. */
+  readonly digest?: string | undefined;
+}
+
+/** The same for the same value, or the same message of a failure. */
+export function digestOf({ result, failure }: Partial<Pick<Step, "result" | "failure">>): string {
+  if (failure !== undefined) return `failure ${hash("sha256", failure.message)}`;
+  return hash("sha256", result ?? "");
 }
 
 /** The last few that match. */
@@ -120,7 +129,11 @@ export function findSteps(
         return index === wanted || name === wanted || target === wanted;
       })
       .slice(-FOUND_MAX)
-      .map(({ index, kind, name, endMs }) => ({ index, kind, name, isOpen: endMs === undefined }));
+      .map((step) => {
+        const { index, kind, name, endMs } = step;
+        const digest = kind === "signal" ? digestOf(step) : undefined;
+        return { index, kind, name, isOpen: endMs === undefined, digest };
+      });
   });
 }
 

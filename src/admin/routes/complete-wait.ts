@@ -4,6 +4,7 @@ import { allows } from "#records/formats";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import type { Completed, InvocationView } from "../console/api-types.ts";
+import { digestOf } from "../console/journal-view.ts";
 import { operationOutcome, outcomeOrThrow } from "../invocation-operation.ts";
 import { invocationIdOf } from "../path-parameters.ts";
 import { route } from "../route.ts";
@@ -120,8 +121,12 @@ async function completeAwakeable(
   // During an upgrade, a leader of the build before cannot be asked for steps.
   const mayAsk = allows(services.format(), "given-results");
   const steps = mayAsk ? await findSteps(services, { id, step: awakeable }) : [];
-  // A second result would be recorded, and never reach the handler.
-  if (steps.some(({ kind }) => kind === "signal")) {
+  const first = steps.find(({ kind }) => kind === "signal");
+  if (first !== undefined) {
+    // A client that has not heard the answer sends the same again.
+    const given = result.kind === "success" ? { result: result.value } : result;
+    if (first.digest === digestOf(given)) return;
+    // Another result would be recorded, and never reach the handler.
     const message = `The awakeable '${awakeable}' has a result, which stays`;
     throw new AdminError("INVOCATION_CONFLICT", message);
   }

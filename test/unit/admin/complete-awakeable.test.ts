@@ -44,3 +44,17 @@ test("an awakeable is resolved while its leader is of the build before", async (
   expect(await complete({ value: "yes" })).toMatchObject({ status: 200 });
   expect(entries).toHaveLength(1);
 });
+
+test.each([
+  [{ value: "yes" }, [{ value: "no" }, { failure: '"yes"' }]],
+  [{ failure: "late" }, [{ failure: "early" }, { value: "late" }]],
+])("%j may be sent again, and no other result", async (result, others) => {
+  const { entries, complete } = start(4);
+  await complete(result);
+
+  expect(await complete(result)).toMatchObject({ status: 200 });
+  for (const other of others) {
+    await expect(complete(other)).rejects.toMatchObject({ code: "INVOCATION_CONFLICT" });
+  }
+  expect(entries).toHaveLength(1);
+});
