@@ -79,7 +79,8 @@ tests:
       - alertname: StetEventsNotDelivered
         eval_time: 6m
         exp_alerts:
-          - exp_labels: { severity: warning, cluster_name: c, destination: gone, outcome: dead_letter }
+          - exp_labels:
+              { severity: warning, cluster_name: c, destination: gone, outcome: dead_letter }
             exp_annotations:
               summary: Events for gone have become dead letters
               description: stet events dead-letters list gone shows why
