@@ -94,6 +94,7 @@ describe("services", () => {
       ["idempotency_retention", "1d", "server"],
       ["inactivity_timeout", "0s", "transport"],
       ["abort_timeout", "10m", "server"],
+      ["about", "", "server"],
       ["retry_policy", expect.stringContaining("70 times, then pause"), "server"],
       ["state_sent_at_start", "all", "server"],
     ]);
