@@ -36,7 +36,6 @@ const ENTRY = {
   deployment: "DEPLOYMENT",
 };
 
-const { stage: _stage, ...SHOWN_OF_ENTRY } = ENTRY;
 /** Stages and statuses of SQL that are called otherwise everywhere else. */
 const STATES: Readonly<Record<string, string>> = {
   new: "queued",
@@ -45,7 +44,7 @@ const STATES: Readonly<Record<string, string>> = {
   suspended: "waiting",
 };
 
-/** One word for stage and status, as other commands have it. */
+/** The status in the word that other commands have for it. */
 function withState(entry: Row): Row {
   const { stage = "", status = "" } = entry;
   const word = `${stage === "inbox" || stage === "finished" ? status : stage}`;
@@ -119,16 +118,14 @@ function describeCommand(): Command {
       throw notFound(`There is no queue ${parameters[0]}`, advice);
     }
     run.report({ ...queue, entries }, () =>
-      [tableOf(run, QUEUE, [queue]), "", tableOf(run, SHOWN_OF_ENTRY, entries.map(withState))].join(
-        "\n",
-      ),
+      [tableOf(run, QUEUE, [queue]), "", tableOf(run, ENTRY, entries.map(withState))].join("\n"),
     );
   });
 }
 
 function tableOf(
   { table, times }: Run,
-  columns: Readonly<Record<string, string>>,
+  columns: typeof QUEUE | typeof ENTRY,
   rows: readonly Row[],
 ) {
   const names = Object.keys(columns);
