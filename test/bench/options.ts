@@ -38,11 +38,13 @@ Options:
   --scale              only the limits: many suspended invocations, timers, steps, completed calls
                        (default target: stet)
   --sql                only SQL: 20 statements over 100,000 retained invocations
+  --journals           only SQL over journals: time and CPU of 17 statements, as JSON and Arrow
   --console            only Stet: how soon pages of the console answer with a million invocations,
                        and what ten open ones cost
   --data FOLDER        with --sql: keeps what the servers store in this folder, and uses what an
                        earlier run has left there; for Stet alone, its default target, rows are
-                       written into the store at once, and not made by calls
+                       written into the store at once, and not made by calls. With --journals it
+                       only keeps the data
   --calls-per-second N with --sql: calls beside the statements (default: 1000)
   --scale-divisor N    makes the amounts of --scale, --sql and --console smaller by this factor, or
                        larger if it is below one (default: 1)
@@ -69,6 +71,7 @@ export interface Options {
     | "scale"
     | "nodes"
     | "sql"
+    | "journals"
     | "console"
     | "ways"
     | "encryption"
@@ -107,6 +110,7 @@ const DEFAULTS = {
   compare: COMPARE_DEFAULTS,
   scale: COMPARE_DEFAULTS,
   sql: COMPARE_DEFAULTS,
+  journals: COMPARE_DEFAULTS,
   profile: PROFILE_DEFAULTS,
   nodes: NODES_DEFAULTS,
   console: COMPARE_DEFAULTS,
@@ -122,7 +126,7 @@ export function parseOptions(parameters: readonly string[]): Options | "help" {
   if (values.help) return "help";
   const mode = pickMode(values);
   const fallback = DEFAULTS[mode];
-  const isAlone = !["compare", "profile", "sql"].includes(mode);
+  const isAlone = !["compare", "profile", "sql", "journals"].includes(mode);
   const targets = values.targets ?? (isAlone || values.data !== undefined ? "stet" : undefined);
   const only = values.only ?? (mode === "nodes" ? "counter" : undefined);
   return {
@@ -161,6 +165,7 @@ function parse(parameters: readonly string[]) {
         profile: { type: "boolean", default: false },
         scale: { type: "boolean", default: false },
         sql: { type: "boolean", default: false },
+        journals: { type: "boolean", default: false },
         data: { type: "string" },
         "calls-per-second": { type: "string", default: "1000" },
         console: { type: "boolean", default: false },
@@ -179,6 +184,7 @@ function pickMode(values: {
   readonly profile: boolean;
   readonly scale: boolean;
   readonly sql: boolean;
+  readonly journals: boolean;
   readonly console: boolean;
   readonly ways: boolean;
   readonly encryption: boolean;
@@ -190,6 +196,7 @@ function pickMode(values: {
   if (values.scale && values.nodes !== undefined) throw new UsageError("Choose --scale or --nodes");
   if (values.nodes !== undefined) return "nodes";
   if (values.sql) return "sql";
+  if (values.journals) return "journals";
   if (values.console) return "console";
   if (values.ways) return "ways";
   if (values.encryption) return "encryption";

@@ -15,6 +15,7 @@ import { runProfiles } from "./profile.ts";
 import { formatGoals, formatTable, writeResults } from "./report.ts";
 import { runScale } from "./scale.ts";
 import { findMissing } from "./servers.ts";
+import { runJournals } from "./sql/run-journals.ts";
 import { runSql } from "./sql/run-sql.ts";
 import { runWays } from "./ways.ts";
 
@@ -36,6 +37,7 @@ const RUNS = {
   profile: runProfiles,
   scale: runScale,
   sql: runSql,
+  journals: runJournals,
   console: runConsole,
   ways: runWays,
   encryption: runEncryption,

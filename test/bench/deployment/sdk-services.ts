@@ -1,9 +1,13 @@
 /** The services with the official SDK. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Context, ObjectContext, ObjectSharedContext } from "@restatedev/restate-sdk";
-import { handlers, object, service } from "@restatedev/restate-sdk";
+import { handlers, object, RestatePromise, service } from "@restatedev/restate-sdk";
 import { CALLS, COUNT_KEY, countArrival, SENDS_PER_CALL, SERVICES, STEPS } from "./services.ts";
 
 const DONE = "done";
+const STEPS_AT_ONCE = 20;
+/** So long that Stet writes each step to its store by itself. */
+const SLOW_MS = 200;
 
 const callee = service({
   name: SERVICES.callee,
@@ -34,6 +38,17 @@ const bench = service({
     },
     steps: (context: Context) => runSteps(context, STEPS),
     manySteps: (context: Context, steps: number) => runSteps(context, steps),
+    wideSteps: async (context: Context, steps: number) => {
+      const run = () => context.run("step", () => "step");
+      for (let i = 0; i < steps; i += STEPS_AT_ONCE) {
+        await RestatePromise.all(Array.from({ length: STEPS_AT_ONCE }, run));
+      }
+      return DONE;
+    },
+    slowSteps: async (context: Context) => {
+      for (let i = 0; i < STEPS; i += 1) await context.run("slow", () => sleep(SLOW_MS, "step"));
+      return DONE;
+    },
     calls: async (context: Context) => {
       for (let i = 0; i < CALLS; i += 1) await context.serviceClient(callee).echo();
       return DONE;

@@ -59,8 +59,6 @@ export function queriesOn({ service, object, key, ids }: Subjects): readonly Que
       LEFT JOIN sys_invocation i ON i.pinned_deployment_id = d.id GROUP BY d.id`,
     "one by id": `SELECT * FROM sys_invocation WHERE id = '${ids[0]}'`,
     "250 by id": `SELECT ${listed} FROM sys_invocation WHERE id IN (${idList})`,
-    "entries of all journals": "SELECT entry_type, count(*) AS n FROM sys_journal GROUP BY 1",
-    "one journal": `SELECT * FROM sys_journal WHERE id = '${ids[0]}'`,
     "state of a key": `SELECT key, value FROM state WHERE ${keyed}`,
     "promises of a key": `SELECT key, completed FROM sys_promise WHERE ${keyed}`,
     "waiting for a key": `SELECT id FROM sys_inbox WHERE ${keyed}`,
