@@ -17,6 +17,8 @@ export interface KeyValueRow {
 export interface ScanOptions {
   /** Most rows to return; for `iterate`, the total. */
   readonly limit?: number;
+  /** A page of `scan` may end before its limit once its values have so many bytes. */
+  readonly bytesMax?: number;
   /** From the end of the range to its start. */
   readonly reverse?: boolean;
   /** Leaves every `value` empty, which spares reading it. */

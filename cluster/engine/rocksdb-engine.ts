@@ -44,6 +44,9 @@ const PIECE_ROWS_MAX = 4_096;
 /** Rows that are read at once where some may be large, and their size from which it is one. */
 const FEW_ROWS_MAX = 8;
 const FEW_BYTES_MAX = 1024 * 1024;
+/** Rows that a page with `bytesMax` reads at once, if large values have so many bytes in all. */
+const CAREFUL_ROWS = 16;
+const CAREFUL_BYTES_MIN = 64 * 1024 * 1024;
 const BLOB_BYTES = "rocksdb.live-blob-file-size";
 /** Counters and durations, but none inside of locks: costs less than can be measured. */
 const STATISTICS_EXCEPT_DETAILED_TIMERS = 3;
@@ -54,6 +57,7 @@ interface NativeIterator extends AsyncIterable<KeyValueRow> {
   on(event: "data", listener: (row: KeyValueRow) => void): this;
   on(event: "close", listener: () => void): this;
   on(event: "error", listener: (error: Error) => void): this;
+  destroy(): void;
 }
 
 interface NativeWriteBatch {
@@ -188,13 +192,28 @@ class SessionReader implements KeyValueReader {
   scan(range: KeyRange, options: ScanOptions = {}): Promise<KeyValueRow[]> {
     const limit = Math.min(options.limit ?? SCAN_LIMIT_MAX, SCAN_LIMIT_MAX);
     if (limit <= 0 || isEmptyRange(range)) return Promise.resolve([]);
+    // One row of capacity above the limit makes the binding see the end without another read.
+    const capacity = Math.min(limit + 1, READ_AHEAD_ROWS_MAX);
+    const native = nativeRange(range, { ...options, limit }, capacity);
+    const { bytesMax } = options;
+    if (bytesMax === undefined || limit <= CAREFUL_ROWS) return this.#read(native);
+    // The binding reads rows by number, whatever their size. Few at a time cost more, so that is
+    // for stores with many large values.
+    return this.session.getProperty(BLOB_BYTES).then((bytes) => {
+      if (Number(bytes) <= CAREFUL_BYTES_MIN) return this.#read(native);
+      return this.#read({ ...native, capacity: CAREFUL_ROWS }, bytesMax);
+    });
+  }
+
+  #read(range: NativeRange, bytesMax = Number.POSITIVE_INFINITY): Promise<KeyValueRow[]> {
     return new Promise((resolve, reject) => {
       const rows: KeyValueRow[] = [];
-      // One row of capacity above the limit makes the binding see the end without another read.
-      const capacity = Math.min(limit + 1, READ_AHEAD_ROWS_MAX);
-      const iterator = this.session.iterator(nativeRange(range, { ...options, limit }, capacity));
+      let bytes = 0;
+      const iterator = this.session.iterator(range);
       iterator.on("data", (row) => {
         rows.push(row.value === null ? { key: row.key, value: EMPTY } : row);
+        bytes += row.value?.length ?? 0;
+        if (bytes >= bytesMax && rows.length % range.capacity === 0) iterator.destroy();
       });
       iterator.on("error", reject);
       iterator.on("close", () => resolve(rows));

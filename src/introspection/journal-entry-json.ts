@@ -1,43 +1,44 @@
 import { WireFormatError } from "#base/byte-reader";
 import { type EntryPrinter, printCommand } from "#journal";
 import {
-  commandTypeName,
+  COMMAND_TYPES,
   decodeNotification,
   entryTypeName,
   type Failure,
   isNotificationType,
+  type JournalEntry,
   NOTIFICATION_TYPES,
   type NotificationResult,
   type SignalId,
 } from "#model";
 import type { AttachTarget, CallRequest } from "#service-protocol";
 import type { CallTargets } from "./call-targets.ts";
+import { JsonWriter, type Literal, literalOf } from "./results/json-writer.ts";
 
 /** What an entry's JSON says that is not in its own bytes. */
 export interface EntryContext {
-  /** Invocation ids of callees, by the completion id of their notification. */
-  readonly calleeIds: ReadonlyMap<number, string>;
+  /** The entry behind it: the one behind a call names the callee. */
+  readonly next: Pick<JournalEntry, "type" | "body"> | undefined;
   readonly callTargets: CallTargets;
-  /** Only the form without payloads is wanted: the other may be left out. */
-  readonly isLite?: boolean;
+  /** With payloads. */
+  readonly isWhole: boolean;
 }
 
-/** A journal entry as two JSON values: complete, and without payloads. */
-export interface EntryValues {
-  readonly full: unknown;
-  readonly lite: unknown;
-}
+const writer = new JsonWriter(256 * 1024);
 
-/** The JSON values of a journal entry; undefined when its bytes cannot be understood. */
-export function journalEntryValues(
-  type: number,
-  body: Uint8Array,
+/** The JSON of a journal entry as UTF-8; undefined when its bytes cannot be understood. */
+export function journalEntryJson(
+  { type, body }: Pick<JournalEntry, "type" | "body">,
   context: EntryContext,
-): EntryValues | undefined {
+): Uint8Array | undefined {
   try {
-    return isNotificationType(type)
-      ? notificationValues(type, body, context)
-      : commandValues(type, body, context);
+    if (isNotificationType(type)) writeNotification(type, body, context.isWhole);
+    else {
+      const members = printCommand(type, body, printerOf(context));
+      if (members === undefined) return undefined;
+      writer.literal(headsOf(type).whole).value(members).ascii("}}");
+    }
+    return writer.take();
   } catch (error) {
     // Entries that another version wrote are shown by their bytes alone.
     if (error instanceof WireFormatError) return undefined;
@@ -45,76 +46,57 @@ export function journalEntryValues(
   }
 }
 
-/** The callee that a CallInvocationId notification names. */
-export function calleeOf(
-  type: number,
-  body: Uint8Array,
-): { readonly completionId: number; readonly invocationId: string } | undefined {
-  if (type !== NOTIFICATION_TYPES.callInvocationId) return undefined;
-  try {
-    const { id, result } = decodeNotification(body);
-    return id.kind === "completion" && result.kind === "invocation-id"
-      ? { completionId: id.completionId, invocationId: result.invocationId }
-      : undefined;
-  } catch (error) {
-    if (error instanceof WireFormatError) return undefined;
-    throw error;
-  }
+export function isCall(type: number): boolean {
+  return type === COMMAND_TYPES.call || type === COMMAND_TYPES.oneWayCall;
 }
 
-function notificationValues(
-  type: number,
-  body: Uint8Array,
-  { isLite }: EntryContext,
-): EntryValues | undefined {
+const heads = new Map<number, { readonly whole: Literal; readonly lite: Literal }>();
+
+/** How the JSON of all commands or completions of a type begins. */
+function headsOf(type: number) {
+  return heads.get(type) ?? makeHeads(type);
+}
+
+function makeHeads(type: number) {
+  const name = JSON.stringify(entryTypeName(type).split(": ")[1] ?? "");
+  const whole = isNotificationType(type)
+    ? `{"Notification":{"Completion":{${name}:{"completion_id":`
+    : `{"Command":{${name}:`;
+  const lite = `{"Notification":{"ty":{"Completion":${name}},"id":{"CompletionId":`;
+  const made = { whole: literalOf(whole), lite: literalOf(lite) };
+  heads.set(type, made);
+  return made;
+}
+
+function writeNotification(type: number, body: Uint8Array, isWhole: boolean): void {
   const { id, result } = decodeNotification(body);
   if (id.kind === "signal") {
     const { signal } = id;
     const key = typeof signal === "number" ? { SignalIndex: signal } : { SignalName: signal };
-    return {
-      full: {
-        Notification: { Signal: { id: signalId(id.signal), result: resultValue(result) } },
-      },
-      lite: {
-        Notification: { ty: "Signal", id: key, result: resultWord(result) },
-      },
-    };
+    const members = isWhole
+      ? { Signal: { id: signalId(signal), result: resultValue(result) } }
+      : { ty: "Signal", id: key, result: resultWord(result) };
+    writer.value({ Notification: members });
+  } else if (isWhole) {
+    writer.literal(headsOf(type).whole).number(id.completionId);
+    if (type !== NOTIFICATION_TYPES.sleep) writeCompletionContent(result);
+    writer.ascii("}}}}");
+  } else {
+    writer.literal(headsOf(type).lite).number(id.completionId);
+    writer.ascii('},"result":').string(resultWord(result)).ascii("}}");
   }
-  const name = entryTypeName(type).split(": ")[1] ?? "";
-  const { completionId } = id;
-  const content = isLite ? {} : { completion_id: completionId, ...completionContent(type, result) };
-  return {
-    full: { Notification: { Completion: { [name]: content } } },
-    lite: {
-      Notification: {
-        ty: { Completion: name },
-        id: { CompletionId: completionId },
-        result: resultWord(result),
-      },
-    },
-  };
 }
 
-function completionContent(type: number, result: NotificationResult): object {
-  if (type === NOTIFICATION_TYPES.sleep) return {};
-  if (result.kind === "invocation-id") return { invocation_id: result.invocationId };
-  if (result.kind === "state-keys") return { state_keys: result.keys };
-  return { result: resultValue(result) };
+function writeCompletionContent(result: NotificationResult): void {
+  if (result.kind === "success")
+    writer.ascii(',"result":{"Success":').value(result.value).ascii("}");
+  else if (result.kind === "invocation-id") {
+    writer.ascii(',"invocation_id":').string(result.invocationId);
+  } else if (result.kind === "state-keys") writer.ascii(',"state_keys":').value(result.keys);
+  else writer.ascii(',"result":').value(resultValue(result));
 }
 
-function commandValues(
-  type: number,
-  body: Uint8Array,
-  context: EntryContext,
-): EntryValues | undefined {
-  const lite = printCommand(type, body, printerOf(context, false));
-  if (lite === undefined) return undefined;
-  const full = context.isLite ? undefined : printCommand(type, body, printerOf(context, true));
-  const name = commandTypeName(type) as string;
-  return { full: { Command: { [name]: full } }, lite: { Command: { [name]: lite } } };
-}
-
-function printerOf(context: EntryContext, isWhole: boolean): EntryPrinter {
+function printerOf({ next, callTargets, isWhole }: EntryContext): EntryPrinter {
   return {
     whole: (make) => (isWhole ? make() : undefined),
     result: isWhole ? resultValue : resultWord,
@@ -122,19 +104,27 @@ function printerOf(context: EntryContext, isWhole: boolean): EntryPrinter {
     attached: attachTargetValue,
     callee: (request, idCompletion) => {
       const callee = {
-        invocation_id: context.calleeIds.get(idCompletion) ?? "",
-        invocation_target: targetValue(request, context.callTargets),
+        invocation_id: calleeIn(next, idCompletion),
+        invocation_target: targetValue(request, callTargets),
       };
       if (!isWhole) return callee;
-      return { request: { ...callee, ...requestValues(request, context.callTargets) } };
+      return { request: Object.assign(callee, requestValues(request, callTargets)) };
     },
   };
 }
 
+/** The invocation that an entry names as the result of a completion; empty if it does not. */
+function calleeIn(entry: EntryContext["next"], completionId: number): string {
+  if (entry?.type !== NOTIFICATION_TYPES.callInvocationId) return "";
+  const { id, result } = decodeNotification(entry.body);
+  const isNamed = id.kind === "completion" && id.completionId === completionId;
+  return isNamed && result.kind === "invocation-id" ? result.invocationId : "";
+}
+
 const NO_SPAN = {
   span_context: {
-    trace_id: Array.from({ length: 16 }, () => 0),
-    span_id: Array.from({ length: 8 }, () => 0),
+    trace_id: new Uint8Array(16),
+    span_id: new Uint8Array(8),
     trace_flags: 0,
     is_remote: false,
     trace_state: "",
@@ -146,7 +136,7 @@ function requestValues(request: CallRequest, callTargets: CallTargets): object {
   const { completionMs, journalMs } = retentionOf(request, callTargets);
   return {
     span_context: NO_SPAN,
-    parameter: [...request.parameter],
+    parameter: request.parameter,
     headers: request.headers.map(([name, value]) => ({ name, value })),
     idempotency_key: request.idempotencyKey ?? null,
     completion_retention_duration: durationValue(completionMs),
@@ -215,27 +205,31 @@ function signalId(signal: SignalId): unknown {
   return typeof signal === "number" ? { Index: signal } : { Name: signal };
 }
 
-/** What results are called, and what is said of them besides. */
-const RESULTS: {
-  readonly [Kind in NotificationResult["kind"]]: readonly [
-    word: string,
-    content?: (result: Extract<NotificationResult, { readonly kind: Kind }>) => unknown,
-  ];
-} = {
-  void: ["Void"],
-  success: ["Success", ({ value }) => [...value]],
-  failure: ["Failure", ({ failure }) => failureValue(failure)],
-  "state-keys": ["StateKeys", ({ keys }) => keys],
-  "invocation-id": ["InvocationId", ({ invocationId }) => invocationId],
+const RESULT_WORDS: Readonly<Record<NotificationResult["kind"], string>> = {
+  void: "Void",
+  success: "Success",
+  failure: "Failure",
+  "state-keys": "StateKeys",
+  "invocation-id": "InvocationId",
 };
 
-function resultValue(result: NotificationResult): unknown {
-  const [word, content] = RESULTS[result.kind];
-  return content === undefined ? word : { [word]: content(result as never) };
+function resultWord({ kind }: NotificationResult): string {
+  return RESULT_WORDS[kind];
 }
 
-function resultWord({ kind }: NotificationResult): string {
-  return RESULTS[kind][0];
+function resultValue(result: NotificationResult): unknown {
+  switch (result.kind) {
+    case "void":
+      return "Void";
+    case "success":
+      return { Success: result.value };
+    case "failure":
+      return { Failure: failureValue(result.failure) };
+    case "state-keys":
+      return { StateKeys: result.keys };
+    case "invocation-id":
+      return { InvocationId: result.invocationId };
+  }
 }
 
 function failureValue({ code, message, metadata }: Failure): unknown {

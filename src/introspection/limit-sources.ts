@@ -1,6 +1,6 @@
 /** What a token with limits sees of the tables: rows that are outside never reach a statement. */
 import { type Belongings, isWithin, type Limits, mayConcern } from "#access/limits";
-import type { InvocationId } from "#model";
+import { type InvocationId, invocationIdFromBytes } from "#model";
 import type { PartitionScanner, ScheduleFilter } from "#partition";
 import { limitSnapshot, type RuleBook } from "#schema";
 import type { TableSources } from "./table.ts";
@@ -34,7 +34,8 @@ function limitScanner(scanner: PartitionScanner, limits: Limits): PartitionScann
   ): AsyncIterable<readonly Row[]> => ofInvocations(pages, idOf, new Known(scanner, within));
   return {
     invocations: (filter) => filtered(scanner.invocations(filter), ({ target }) => within(target)),
-    journal: (filter) => byInvocation(scanner.journal(filter), (row) => row.invocationId),
+    journal: (filter) =>
+      byInvocation(scanner.journal(filter), ({ id }) => invocationIdFromBytes(id)),
     journalEvents: (filter) =>
       byInvocation(scanner.journalEvents(filter), (row) => row.invocationId),
     inbox: (filter) => byInvocation(scanner.inbox(filter), (row) => row.invocationId),
@@ -67,8 +68,9 @@ async function* ofInvocations<Row>(
   known: Known,
 ): AsyncGenerator<readonly Row[]> {
   for await (const page of pages) {
-    const shown = await known.among(new Set(page.map(idOf)));
-    yield page.filter((row) => shown.has(idOf(row)));
+    const ids = page.map(idOf);
+    const shown = await known.among(new Set(ids));
+    yield page.filter((_row, index) => shown.has(ids[index] as InvocationId));
   }
 }
 

@@ -16,7 +16,8 @@ export type ColumnType =
 
 /**
  * A value of a column, in a form that can be sent to another thread: timestamps are milliseconds
- * since the Unix epoch, durations milliseconds, 64-bit numbers may be bigint.
+ * since the Unix epoch, durations milliseconds, 64-bit numbers may be bigint, and text may be
+ * UTF-8.
  */
 export type Cell =
   | string
@@ -81,7 +82,7 @@ export interface Derivation {
 }
 
 /** A virtual table. */
-export interface Table<Row> {
+export interface Table<Row, Scanned = Row> {
   readonly name: string;
   /** What its rows are: words for users, without a final period. */
   readonly description: string;
@@ -105,14 +106,14 @@ export interface Table<Row> {
   readonly scan: (
     sources: TableSources,
     filter: ScanFilter,
-  ) => AsyncIterable<readonly Row[]> | Iterable<readonly Row[]>;
+  ) => AsyncIterable<readonly Scanned[]> | Iterable<readonly Scanned[]>;
 }
 
 /** A table with its row type forgotten; only its own functions look at its rows. */
 export type AnyTable = Table<never>;
 
 /** Defines a table. */
-export function table<Row>(definition: Table<Row>): AnyTable {
+export function table<Row, Scanned = Row>(definition: Table<Row, Scanned>): AnyTable {
   // Rows are only ever passed from `scan` to the `value` functions of the same table.
   return definition as unknown as AnyTable;
 }
@@ -132,16 +133,19 @@ export type ColumnLine<Row> = readonly [
   value?: ShownField<Row> | ((row: Row, facts: TableFacts) => Cell),
 ];
 
+/** The value of columns that are always null. */
+export const NO_VALUE = (): Cell => undefined;
+
 export function columnsOf<Row>(lines: readonly ColumnLine<Row>[]): readonly Column<Row>[] {
   return lines.map(([head, description, value]) => {
     const [type, name = ""] = head.split(" ") as [ColumnType, string];
-    const read = typeof value === "function" ? value : (row: Row) => fieldOf(row, value);
+    const read = typeof value === "function" ? value : fieldReader<Row>(value);
     return { name, type, description, value: read };
   });
 }
 
-function fieldOf<Row>(row: Row, name: ShownField<Row> | undefined): Cell {
-  return name === undefined ? undefined : (row[name] as Cell);
+function fieldReader<Row>(name: ShownField<Row> | undefined): (row: Row) => Cell {
+  return name === undefined ? NO_VALUE : (row) => row[name] as Cell;
 }
 
 /** Of all tables whose rows belong to a partition. */

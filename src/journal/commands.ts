@@ -54,7 +54,7 @@ interface Traits {
 
 interface Description<Command> extends Traits {
   readonly details: (command: Command) => StepDetails;
-  /** Members of the JSON in SQL, in the order of the original. */
+  /** Members of the JSON in SQL, in the order of the original; bytes are printed as numbers. */
   readonly json: (command: Command, print: EntryPrinter) => object;
 }
 
@@ -105,7 +105,7 @@ const COMMANDS: Descriptions = {
     details: ({ payload: result }) => ({ name: "", result }),
     json: ({ headers, payload }, { whole }) => ({
       headers: whole(() => headers.map(([name, value]) => ({ name, value }))),
-      payload: whole(() => [...payload]),
+      payload: whole(() => payload),
     }),
   },
   output: {
@@ -135,7 +135,7 @@ const COMMANDS: Descriptions = {
     kind: "set-state",
     needs: "writable-state",
     details: ({ key: name, value: input }) => ({ name, input }),
-    json: ({ key, value }, { whole }) => ({ key, value: whole(() => [...value]) }),
+    json: ({ key, value }, { whole }) => ({ key, value: whole(() => value) }),
   },
   clearState: {
     ...KEYED,
@@ -227,6 +227,13 @@ export function describeCommand(type: number, body: Uint8Array): StepDetails {
   return { name: nameOfCommand(body), ...(command && detailsOf(command, body)) };
 }
 
+/** The input, result or value in a command. @throws WireFormatError */
+export function payloadOfCommand(type: number, body: Uint8Array): Uint8Array | undefined {
+  const command = NAMES.get(type);
+  const details = command && detailsOf(command, body);
+  return details?.input ?? details?.result;
+}
+
 function detailsOf<Name extends CommandName>(name: Name, body: Uint8Array): StepDetails {
   return COMMANDS[name].details(READERS[name](body));
 }
@@ -241,7 +248,9 @@ export function printCommand(
   if (command === undefined) return undefined;
   const name = nameOfCommand(body);
   const isShort = COMMANDS[command].isNameShort === true && name !== "";
-  return { ...jsonOf(command, body, print), name: isShort ? name : print.whole(() => name) };
+  const members: { name?: string | undefined } = jsonOf(command, body, print);
+  members.name = isShort ? name : print.whole(() => name);
+  return members;
 }
 
 function jsonOf<Name extends CommandName>(

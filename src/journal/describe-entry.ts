@@ -9,7 +9,13 @@ import {
   isNotificationType,
   type JournalEntry,
 } from "#model";
-import { describeCommand, type StepDetails, type StepTarget, traitsOf } from "./commands.ts";
+import {
+  describeCommand,
+  payloadOfCommand,
+  type StepDetails,
+  type StepTarget,
+  traitsOf,
+} from "./commands.ts";
 import { nameOfSignal, outcomeOf } from "./outcome.ts";
 import type { StepKind } from "./step-kinds.ts";
 
@@ -51,6 +57,17 @@ export function describeEntry(
     return { ...NOTHING, kind, completionIds, ...describeCommand(type, body) };
   } catch (error) {
     if (error instanceof WireFormatError) return { ...NOTHING, kind };
+    throw error;
+  }
+}
+
+/** The input or else the result that `describeEntry` finds, at a fraction of its cost. */
+export function payloadOf({ type, body }: JournalEntry): Uint8Array | undefined {
+  try {
+    if (!isNotificationType(type)) return payloadOfCommand(type, body);
+    return outcomeOf(decodeNotification(body).result).result;
+  } catch (error) {
+    if (error instanceof WireFormatError) return undefined;
     throw error;
   }
 }

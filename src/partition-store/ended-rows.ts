@@ -47,7 +47,8 @@ export function hasEntries(row: Uint8Array): boolean {
   return statusEnd(row) < row.length;
 }
 
-function statusEnd(row: Uint8Array): number {
+/** Where the journal begins in the row of an invocation. */
+export function statusEnd(row: Uint8Array): number {
   const reader = new ByteReader(row);
   const length = reader.readVarint();
   return reader.position + length;

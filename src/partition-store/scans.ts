@@ -32,16 +32,16 @@ import type {
   Timer,
 } from "#state-machine";
 import { type NotedState, readChangedIds, readNotedState } from "./change-notes.ts";
-import { entriesIn, readJournals, statusIn } from "./ended-rows.ts";
+import { readJournals, statusIn } from "./ended-rows.ts";
 import { readFacts } from "./facts.ts";
 import { decodeInstance } from "./formats.ts";
+import { entriesOfRun, readStoredRuns, runOf, type StoredRun } from "./journal-runs.ts";
 import {
   concat,
   instancePrefix,
   invocationIdOfKey,
   invocationKey,
   keyAfter,
-  numberOfKey,
   prefixEnd,
   readInstanceKey,
   readTextKey,
@@ -52,6 +52,7 @@ import {
   tablePrefix,
   timeOfKey,
 } from "./keys.ts";
+import { readRange } from "./large-rows.ts";
 import { readFirstEntries, readPayloads, type StoredPayloads } from "./payload-rows.ts";
 import { readTimerKey, timerKey } from "./timer-keys.ts";
 
@@ -63,20 +64,12 @@ export interface StoredInvocation {
   readonly row: Uint8Array;
 }
 
-/** Rows that are read first, before it is known how large they are. */
-const FIRST_ROWS = 64;
-/** Bytes that are read at a time, if rows are as large as those before. */
-const PAGE_BYTES = 2 * 1024 * 1024;
-const JOURNAL_ROWS_MAX = 1_000;
+/** Large messages may follow many small ones. */
+const OUTBOX_ROWS_MAX = 64;
+/** Entries that are decrypted at a time. */
+const OPENED_ENTRIES = 2_000;
 /** Rows of a journal that are read at a time from its end. */
 const LATEST_CHUNKS = 4;
-
-/** Consecutive entries of a journal, from the index `first` on. */
-interface EntryRun {
-  readonly invocationId: InvocationId;
-  readonly first: number;
-  readonly entries: readonly JournalEntry[];
-}
 
 /** A row of a table that is named by a keyed instance. */
 export interface InstanceRow<V> {
@@ -185,55 +178,20 @@ export class PartitionTables {
     }
   }
 
-  /** Rows some of which may have megabytes: a page has few of them. */
   async *#largeRows(
-    from: Uint8Array,
+    start: Uint8Array,
     end: Uint8Array,
-    pageRowsMax = SCAN_LIMIT_MAX,
+    rowsMax = SCAN_LIMIT_MAX,
   ): AsyncIterable<KeyValueRow> {
-    for await (const rows of this.#largePages(from, end, pageRowsMax)) yield* rows;
+    for await (const rows of readRange(this.#reader, { start, end }, { rowsMax })) yield* rows;
   }
 
-  async *#largePages(
-    from: Uint8Array,
-    end: Uint8Array,
-    pageRowsMax: number,
-  ): AsyncIterable<readonly KeyValueRow[]> {
-    let start = from;
-    for (let limit = FIRST_ROWS; ; ) {
-      const rows = await this.#reader.scan({ start, end }, { limit });
-      yield rows;
-      const last = rows.at(-1);
-      if (last === undefined || rows.length < limit) return;
-      start = keyAfter(last.key);
-      const bytes = rows.reduce((sum, { value }) => sum + value.length, 0);
-      const rowsMax = Math.floor((PAGE_BYTES * rows.length) / Math.max(1, bytes));
-      limit = Math.max(1, Math.min(rowsMax, limit * 4, pageRowsMax));
-    }
-  }
-
-  /**
-   * As `journal`, for those who read much: many runs of entries at a time, each decoded when it is
-   * taken. Journals are in no order.
-   */
-  async *journalRuns(id?: InvocationId): AsyncIterable<Iterable<EntryRun>> {
-    for (const table of [TABLES.journal, TABLES.invocation]) {
-      const prefix = tablePrefix(this.#partitionId, table);
-      const start = id === undefined ? prefix : invocationKey(prefix, id);
-      for await (const rows of this.#largePages(start, prefixEnd(start), JOURNAL_ROWS_MAX)) {
-        yield this.#runsIn(rows, table === TABLES.invocation);
-      }
-    }
-  }
-
-  *#runsIn(rows: readonly KeyValueRow[], areStatuses: boolean): Iterable<EntryRun> {
+  /** As `journal`, for those who read much: pages of encoded entries. Journals are in no order. */
+  async *journalRuns(id?: InvocationId): AsyncIterable<readonly StoredRun[]> {
     const contents = this.#contents;
-    for (const { key, value } of rows) {
-      const stored = areStatuses ? entriesIn(value) : decode(journalChunkCodec, value).entries;
-      if (stored.length === 0) continue;
-      const entries = contents === undefined ? stored : stored.map((each) => contents.entry(each));
-      const first = areStatuses ? 0 : numberOfKey(key);
-      yield { invocationId: invocationIdOfKey(key), first, entries };
+    for await (const runs of readStoredRuns(this.#reader, this.#partitionId, id)) {
+      if (contents === undefined) yield runs;
+      else yield* openedRuns(runs, contents);
     }
   }
 
@@ -333,8 +291,7 @@ export class PartitionTables {
   async *outbox(from = 0): AsyncIterable<DeliveredMessage> {
     const prefix = tablePrefix(this.#partitionId, TABLES.outbox);
     const start = sequenceKey(prefix, from);
-    // Large messages may follow many small ones.
-    for await (const row of this.#largeRows(start, prefixEnd(prefix), FIRST_ROWS)) {
+    for await (const row of this.#largeRows(start, prefixEnd(prefix), OUTBOX_ROWS_MAX)) {
       yield { sequence: timeOfKey(row.key), message: decode(outboxMessageCodec, row.value) };
     }
   }
@@ -410,4 +367,18 @@ export class PartitionTables {
     const start = id === undefined ? prefix : invocationKey(prefix, id);
     return this.#reader.iterate({ start, end: prefixEnd(start) });
   }
+}
+
+function* openedRuns(runs: readonly StoredRun[], contents: ContentReader): Iterable<StoredRun[]> {
+  let page: StoredRun[] = [];
+  let count = 0;
+  for (const run of runs) {
+    const entries = entriesOfRun(run).map((entry) => contents.entry(entry));
+    page.push(runOf(run.id, run.first, entries));
+    count += run.count;
+    if (count < OPENED_ENTRIES) continue;
+    yield page;
+    [page, count] = [[], 0];
+  }
+  yield page;
 }

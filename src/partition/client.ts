@@ -10,6 +10,7 @@ import type {
   ScheduleStatus,
   SignalId,
 } from "#model";
+import type { StoredRun } from "#partition-store";
 import type {
   AuditBatch,
   ChangeLogRequest,
@@ -196,15 +197,6 @@ export interface InvocationRow {
   readonly attempt: InvokerStatus | undefined;
 }
 
-/** One journal entry as introspection sees it. */
-export interface JournalRow {
-  readonly invocationId: InvocationId;
-  readonly index: number;
-  readonly type: number;
-  readonly body: Uint8Array;
-  readonly appendedAtMs: number;
-}
-
 /** One journal event (TransientError, Paused, Suspended). */
 export interface JournalEventRow {
   readonly invocationId: InvocationId;
@@ -273,7 +265,8 @@ export interface ScheduleFilter {
 /** Reads partition tables for introspection, page by page, over all partitions. */
 export interface PartitionScanner {
   invocations(filter: ScanFilter): AsyncIterable<readonly InvocationRow[]>;
-  journal(filter: ScanFilter): AsyncIterable<readonly JournalRow[]>;
+  /** The runs of one journal follow each other, in their order. */
+  journal(filter: ScanFilter): AsyncIterable<readonly StoredRun[]>;
   journalEvents(filter: ScanFilter): AsyncIterable<readonly JournalEventRow[]>;
   state(filter: ScanFilter): AsyncIterable<readonly StateRow[]>;
   promises(filter: ScanFilter): AsyncIterable<readonly PromiseRow[]>;

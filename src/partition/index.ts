@@ -15,7 +15,6 @@ export type {
   InboxRow,
   InvocationRow,
   JournalEventRow,
-  JournalRow,
   LockRow,
   OperationRefusal,
   PartitionClient,

@@ -1,13 +1,17 @@
 import type { InvocationId, InvocationStatus, ScheduleStatus } from "#model";
 import { errorFingerprint, scheduleIdOf } from "#model";
-import { instancePartitionKey, type PartitionTables, splitInstance } from "#partition-store";
+import {
+  instancePartitionKey,
+  type PartitionTables,
+  type StoredRun,
+  splitInstance,
+} from "#partition-store";
 import type { JournalEvent } from "#state-machine";
 import { openAuditStore } from "./audit-store.ts";
 import type {
   InboxRow,
   InvocationRow,
   JournalEventRow,
-  JournalRow,
   LockRow,
   PartitionScanner,
   PromiseRow,
@@ -20,9 +24,6 @@ import { invocationRow } from "./invocation-row.ts";
 import type { PartitionHost, PartitionView } from "./partition-host.ts";
 
 const PAGE_ROWS = 500;
-/** Entries of journals cost less than other rows, unless they are large. */
-const JOURNAL_PAGE_ROWS = 2_000;
-const JOURNAL_PAGE_BYTES = 1024 * 1024;
 
 /**
  * Reads the tables of all partitions for introspection, each from its leader. Every scan first
@@ -105,29 +106,14 @@ function matches({ metadata }: InvocationStatus, { service, serviceKey }: ScanFi
   return serviceKey === undefined || target.key === serviceKey;
 }
 
-/** Entries of one journal follow each other, in their order. */
 async function* journalPages(
   host: PartitionHost,
   filter: ScanFilter,
-): AsyncIterable<readonly JournalRow[]> {
+): AsyncIterable<readonly StoredRun[]> {
   await host.flush();
-  let page: JournalRow[] = [];
-  let bytes = 0;
   for (const partitionId of partitionsOf(host, filter)) {
-    for await (const runs of host.view(partitionId).tables.journalRuns(filter.invocationId)) {
-      for (const { invocationId, first, entries } of runs) {
-        let index = first;
-        for (const { type, body, appendedAtMs } of entries) {
-          page.push({ invocationId, index: index++, type, body, appendedAtMs });
-          bytes += body.length;
-        }
-        if (page.length < JOURNAL_PAGE_ROWS && bytes < JOURNAL_PAGE_BYTES) continue;
-        yield page;
-        [page, bytes] = [[], 0];
-      }
-    }
+    yield* host.view(partitionId).tables.journalRuns(filter.invocationId);
   }
-  if (page.length > 0) yield page;
 }
 
 async function* eventRows(host: PartitionHost, filter: ScanFilter): AsyncIterable<JournalEventRow> {

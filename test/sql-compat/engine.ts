@@ -12,7 +12,7 @@ import {
 } from "../../src/introspection/queries/statement.ts";
 import { encodeArrow } from "../../src/introspection/results/result-arrow.ts";
 import { encodeJson } from "../../src/introspection/results/result-json.ts";
-import type { RowChunk } from "../../src/introspection/results/row-chunk.ts";
+import { chunksIn, type RowChunk } from "../../src/introspection/results/row-chunk.ts";
 import type { AnyTable } from "../../src/introspection/table.ts";
 import { type Answer, readColumns, rowsOf, withoutPrefix } from "./answer.ts";
 
@@ -60,7 +60,7 @@ export class EmptyEngine {
     for (;;) {
       const chunk = await this.#database.fetch(result);
       if (chunk === null || chunk.rowCount === 0) return;
-      yield chunk;
+      yield* chunksIn(chunk);
     }
   }
 

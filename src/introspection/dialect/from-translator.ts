@@ -67,7 +67,8 @@ export function translateTable(
       if (common !== undefined) return namedTable(common, reference.alias);
       const table = context.findTable(reference.names);
       const columns = new Set<string>();
-      const reading = { table: table.engineName, columns, equalities: [], rowsMax: undefined };
+      const demands = { equalities: [], ranges: [], rowsMax: undefined };
+      const reading = { table: table.engineName, columns, ...demands };
       context.reading.tables.push(reading);
       return namedTable(table, reference.alias, reading);
     }

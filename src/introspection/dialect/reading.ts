@@ -16,6 +16,8 @@ export interface TableReading {
   readonly columns: Set<string>;
   /** Rows that fail one of these are in no answer. */
   readonly equalities: Equality[];
+  /** Neither are rows outside of one of these. */
+  readonly ranges: NumberRange[];
   /** Rows after which reading may stop. */
   rowsMax: number | undefined;
 }
@@ -24,6 +26,13 @@ export interface TableReading {
 export interface Equality {
   readonly column: string;
   readonly values: readonly string[];
+}
+
+/** A column of whole numbers that has to be within two of them. */
+export interface NumberRange {
+  readonly column: string;
+  readonly min: number;
+  readonly max: number;
 }
 
 /**
@@ -37,7 +46,27 @@ export function noteEqualities(where: Expression | undefined, scope: Scope): voi
     const texts = values.flatMap((value) => (value.kind === "text" ? [value.value] : []));
     const isText = column?.type.kind === "text" && texts.length === values.length;
     if (isText) column.source?.table.equalities.push({ column: column.source.name, values: texts });
+    else noteRange(condition, scope);
   }
+}
+
+/** What `column OPERATOR number` leaves. */
+const RANGES = new Map<string, (value: number) => readonly [min: number, max: number]>([
+  ["=", (value) => [value, value]],
+  ["<", (value) => [-Infinity, value - 1]],
+  ["<=", (value) => [-Infinity, value]],
+  [">", (value) => [value + 1, Infinity]],
+  [">=", (value) => [value, Infinity]],
+]);
+
+function noteRange(condition: Expression, scope: Scope): void {
+  if (condition.kind !== "binary") return;
+  const column = ownColumn(condition.left, scope);
+  const value = wholeNumber(condition.right);
+  if (column?.type.kind !== "integer" || value === undefined) return;
+  const [min, max] = RANGES.get(condition.operator)?.(value) ?? [];
+  if (min === undefined || max === undefined) return;
+  column.source?.table.ranges.push({ column: column.source.name, min, max });
 }
 
 /** Conditions that all have to be met. */

@@ -31,6 +31,8 @@ const TRIAL_ROWS = 64;
  * column are copied at once, and a text that repeats is stored once.
  */
 export class ColumnBuffer {
+  /** Length of all texts and bytes so far. */
+  byteCount = 0;
   readonly #column: BufferedColumn;
   readonly #bytes: Uint8Array<ArrayBuffer>;
   readonly #view: DataView;
@@ -38,7 +40,6 @@ export class ColumnBuffer {
   readonly #numbers: ReadonlyMap<unknown, number>;
   readonly #texts: (string | undefined)[] = [];
   readonly #blobs: (Uint8Array | undefined)[] = [];
-  #hasValues = false;
 
   constructor(column: BufferedColumn) {
     this.#column = column;
@@ -49,14 +50,14 @@ export class ColumnBuffer {
 
   set(row: number, cell: Cell): void {
     if (cell === undefined || cell === null) return;
-    this.#hasValues = true;
     this.#valid[row >> 3] = (this.#valid[row >> 3] as number) | (1 << (row & 7));
     switch (this.#column.form) {
       case "text":
-        this.#texts[row] = typeof cell === "string" ? cell : `[${String(cell)}]`;
-        break;
       case "bytes":
-        this.#blobs[row] = cell as Uint8Array;
+        this.byteCount += (cell as string | Uint8Array).length ?? 0;
+        if (typeof cell === "string") this.#texts[row] = cell;
+        else if (cell instanceof Uint8Array) this.#blobs[row] = cell;
+        else this.#texts[row] = `[${String(cell)}]`;
         break;
       case "interval":
         // Months and days, which come first, stay 0.
@@ -82,9 +83,10 @@ export class ColumnBuffer {
 
   /** Moves the values of so many rows into a vector of the engine, and starts anew. */
   moveTo(vector: Vector, rowCount: number): void {
-    if (this.#column.form === "text") this.#moveTexts(vector, rowCount);
-    else if (this.#column.form === "bytes") this.#moveBlobs(vector);
-    else {
+    if (this.#column.form === "text" || this.#column.form === "bytes") {
+      this.#moveTexts(vector, rowCount);
+      this.#moveBlobs(vector);
+    } else {
       const byteCount = rowCount * WIDTHS[this.#column.form];
       duckdb.copy_data_to_vector(vector, 0, this.#bytes.buffer, 0, byteCount);
     }
@@ -93,7 +95,6 @@ export class ColumnBuffer {
     duckdb.copy_data_to_vector_validity(vector, 0, this.#valid.buffer, 0, validBytes);
     this.#valid.fill(0);
     this.#texts.length = 0;
-    this.#hasValues = false;
   }
 
   #setUint64(row: number, value: number | bigint): void {
@@ -114,7 +115,7 @@ export class ColumnBuffer {
   }
 
   #moveTexts(vector: Vector, rowCount: number): void {
-    if (!this.#hasValues) return;
+    if (this.#texts.length === 0) return;
     const first = new Map<string, number>();
     const repeated: [row: number, first: number][] = [];
     let foundCount = 0;

@@ -4,12 +4,16 @@ import duckdb from "@duckdb/node-bindings";
 import type { Cell } from "../table.ts";
 import { type BufferedColumn, CHUNK_ROWS, ColumnBuffer } from "./column-buffer.ts";
 
+/** Texts and bytes after which `append` moves rows into the table, whose memory is bounded. */
+const HELD_BYTES_MAX = 8 * 1024 * 1024;
+
 /** Appends rows to a table of the engine, some thousands at a time. */
 export class RowAppender {
   readonly #appender: DuckDBAppender;
   readonly #chunk: DuckDBDataChunk;
   readonly #buffers: readonly ColumnBuffer[];
   #rowCount = 0;
+  #flushedBytes = 0;
 
   /** @param columns all columns of the table, in their order */
   constructor(appender: DuckDBAppender, columns: readonly BufferedColumn[]) {
@@ -37,6 +41,10 @@ export class RowAppender {
       this.#rowCount += taken;
       if (this.#rowCount === CHUNK_ROWS) this.#appendChunk();
     }
+    const bytes = this.#buffers.reduce((sum, { byteCount }) => sum + byteCount, 0);
+    if (bytes - this.#flushedBytes < HELD_BYTES_MAX) return;
+    this.#flushedBytes = bytes;
+    this.flush();
   }
 
   endRow(): void {

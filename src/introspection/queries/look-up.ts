@@ -1,11 +1,15 @@
 import type { View } from "#access/view";
+import type { StoredRun } from "#partition/stored-runs";
+import { callTargetsOf } from "../call-targets.ts";
 import { TABLES } from "../catalogue.ts";
+import { JournalDecoder } from "../journal-decoder.ts";
 import { encodeRows } from "../results/encode-rows.ts";
 import type { RowChunk } from "../results/row-chunk.ts";
 import type { Cell, TableFacts, TableSources } from "../table.ts";
 import { sysJournal } from "../tables/sys-journal.ts";
 import { cellsOf, pagesOf } from "./pages.ts";
 import { planPointRead, selectRows } from "./point-read.ts";
+import type { TableScan } from "./scan-plan.ts";
 import { type PreparedStatement, prepareStatement } from "./statement.ts";
 import type { QueryFormat } from "./worker-protocol.ts";
 
@@ -34,6 +38,10 @@ const BYTES_MAX = 64 * 1024;
 const NAMES = /\b(?:id|canonical_id|service_key)"?\s*(?:=|in\b)/i;
 /** What no statement does that only names its rows. */
 const CALCULATES = /\b(?:join|group|order|union|with|count|explain|desc|describe|show)\b/i;
+/** The order of a journal, which needs no engine. */
+const BY_INDEX = /\border by (?:\w+\.)?"?index"?(?: desc)?/i;
+/** The JSON of an entry has up to four bytes for each one that is stored. */
+const JOURNAL_BYTES_MAX = BYTES_MAX / 4;
 
 /**
  * Answers a statement that names a few rows by their id or their key, here and now: to tell the
@@ -46,34 +54,64 @@ export async function lookUp(
   format: QueryFormat,
   { sources, facts, view }: LookUpOptions,
 ): Promise<LookedUp> {
-  if (sql.length > STATEMENT_LENGTH_MAX || !NAMES.test(sql) || CALCULATES.test(sql)) {
+  if (
+    sql.length > STATEMENT_LENGTH_MAX ||
+    !NAMES.test(sql) ||
+    CALCULATES.test(sql.replace(BY_INDEX, ""))
+  ) {
     return { statement: sql };
   }
   const statement = prepareStatement(sql, Date.now(), view);
   const read = planPointRead(statement);
   const table = TABLES.get(read?.scan.table ?? "");
-  // Entries of journals are read by the event loop, and decoded elsewhere.
-  if (read === undefined || table === undefined || table === sysJournal) return { statement };
+  if (read === undefined || table === undefined) return { statement };
+  const pages =
+    table === sysJournal
+      ? await readShortJournals(read.scan, sources)
+      : pagesOf(table, sources, read.scan.filters);
+  if (pages === undefined) return { statement };
   const columns = table.columns.filter(({ name }) => read.scan.columns.includes(name));
   const chunks: RowChunk[] = [];
   let left = read.rowsMax;
   let size = 0;
   let count = 0;
-  for await (const rows of pagesOf(table, sources, read.scan.filters)) {
+  for await (const rows of pages) {
     count += rows.length;
     if (count > ROWS_MAX) return { statement };
     const cells = cellsOf(columns, rows, facts);
     size += sizeOf(cells);
     if (size > BYTES_MAX) return { statement };
     const chunk = selectRows(read, cells, left);
-    if (chunk.rowCount > 0) chunks.push(chunk);
-    left -= chunk.rowCount;
+    if (chunk !== undefined) chunks.push(chunk);
+    left -= chunk?.[0]?.length ?? 0;
   }
   const pieces: Uint8Array[] = [];
   for await (const piece of encodeRows(each(chunks), statement.columns, format)) {
     pieces.push(piece);
   }
   return { statement, pieces };
+}
+
+/** Pages of rows; undefined if there is more to decode than the event loop should. */
+async function readShortJournals(
+  { filters, entries }: TableScan,
+  sources: TableSources,
+): Promise<readonly (readonly never[])[] | undefined> {
+  const [filter, ...others] = filters;
+  if (entries === undefined || filter === undefined || others.length > 0) return undefined;
+  const runs: StoredRun[] = [];
+  for await (const page of sources.scanner.journal(filter)) {
+    runs.push(...page);
+    const count = runs.reduce((sum, run) => sum + run.count, 0);
+    const bytes = runs.reduce((sum, { chunk }) => sum + chunk.length, 0);
+    if (count > ROWS_MAX || bytes > JOURNAL_BYTES_MAX) return undefined;
+  }
+  const decoder = new JournalDecoder(entries);
+  // They are rows of the table whose columns read them.
+  return [
+    ...decoder.decode(runs, callTargetsOf(sources.schema())),
+    ...decoder.finish(),
+  ] as never[][];
 }
 
 async function* each(chunks: readonly RowChunk[]): AsyncGenerator<RowChunk> {

@@ -1,8 +1,16 @@
 import type { ScanFilter } from "#partition";
-import type { AnyTable, Cell, Column, TableFacts, TableSources } from "../table.ts";
+import {
+  type AnyTable,
+  type Cell,
+  type Column,
+  NO_VALUE,
+  type TableFacts,
+  type TableSources,
+} from "../table.ts";
 
-const SMALL_PAGE_ROWS = 100;
+/** Scans that begin together: those of invocations have one row each, others may be large. */
 const POINT_READS_AT_ONCE = 100;
+const SCANS_AT_ONCE = 8;
 
 /** Rows of a table that pass one of several filters, some at a time. */
 export async function* pagesOf(
@@ -15,35 +23,58 @@ export async function* pagesOf(
     yield* table.scan(sources, first);
     return;
   }
-  // Each id is a scan of its own. Those of invocations ask for one row, and the store reads what is
-  // asked for at the same time at once.
-  const atOnce = table.mirrored === undefined ? 1 : POINT_READS_AT_ONCE;
-  let rows: never[] = [];
+  // Each id is a scan of its own, and the store reads what is asked for at the same time at once.
+  const atOnce = table.mirrored === undefined ? SCANS_AT_ONCE : POINT_READS_AT_ONCE;
   for (let start = 0; start < filters.length; start += atOnce) {
-    const found = filters.slice(start, start + atOnce).map(async (filter) => {
-      const own: never[] = [];
-      for await (const page of table.scan(sources, filter)) own.push(...page);
-      return own;
-    });
-    for (const own of await Promise.all(found)) rows.push(...own);
-    if (rows.length < SMALL_PAGE_ROWS) continue;
-    yield rows;
-    rows = [];
+    const some = filters.slice(start, start + atOnce);
+    yield* inTurn(some.map((filter) => pagesOf(table, sources, [filter])));
   }
-  if (rows.length > 0) yield rows;
+}
+
+/** The pages of one scan after those of the other. Scans of one page share a page. */
+async function* inTurn<Row>(
+  scans: readonly AsyncGenerator<readonly Row[]>[],
+): AsyncGenerator<readonly Row[]> {
+  try {
+    const firsts = await Promise.all(scans.map((scan) => scan.next()));
+    let rows: readonly Row[] = [];
+    for (const [index, scan] of scans.entries()) {
+      rows = rows.concat(firsts[index]?.value ?? []);
+      for await (const page of scan) {
+        yield rows;
+        rows = page;
+      }
+    }
+    yield rows;
+  } finally {
+    await Promise.all(scans.map((scan) => scan.return(undefined)));
+  }
 }
 
 /** The values of rows, by column. */
+export function valuesOf(
+  columns: readonly Column<never>[],
+  rows: readonly never[],
+  facts: TableFacts,
+): readonly Cell[][] {
+  return columns.map(({ value }) => {
+    const cells = new Array<Cell>(rows.length).fill(undefined);
+    if (value === NO_VALUE) return cells;
+    for (let at = 0; at < rows.length; at++) cells[at] = value(rows[at] as never, facts);
+    return cells;
+  });
+}
+
+/** As `valuesOf`, for another thread. */
 export function cellsOf(
   columns: readonly Column<never>[],
   rows: readonly never[],
   facts: TableFacts,
 ): readonly Cell[][] {
-  return columns.map(({ value, type }) =>
-    rows.map((row) => {
-      const cell = value(row, facts);
-      return type === "bytes" && cell !== undefined ? copyOf(cell as Uint8Array) : cell;
-    }),
+  return valuesOf(columns, rows, facts).map((cells, index) =>
+    columns[index]?.type === "bytes"
+      ? cells.map((cell) => cell && copyOf(cell as Uint8Array))
+      : cells,
   );
 }
 

@@ -10,8 +10,10 @@ import {
   wholeNumber,
 } from "../dialect/index.ts";
 import { toEngineValue } from "../results/engine-value.ts";
-import type { RowChunk } from "../results/row-chunk.ts";
+import type { ResultValue, RowChunk } from "../results/row-chunk.ts";
+import { utf8OrAbsent } from "../results/utf8-text.ts";
 import { type AnyTable, type Cell, type ColumnType, isWholeKey } from "../table.ts";
+import { sysJournal } from "../tables/sys-journal.ts";
 import type { TableScan } from "./scan-plan.ts";
 import type { PreparedStatement } from "./statement.ts";
 
@@ -26,8 +28,8 @@ export interface PointRead {
 }
 
 /**
- * Finds out whether a statement does nothing but read columns of rows that are named by an id, or
- * by service and key.
+ * Finds out whether a statement does nothing but read columns: of journals, or of rows that are
+ * named by an id, or by service and key.
  */
 export function planPointRead({
   query,
@@ -47,26 +49,37 @@ export function planPointRead({
   const table = TABLES.get(scan.table);
   if (table === undefined || table.derived !== undefined) return undefined;
   const items = itemsOf(body.items, table);
-  const equalities = reading.tables[0]?.equalities ?? [];
-  const isNamed = body.where !== undefined && conjuncts(body.where).length === equalities.length;
-  if (!isNamed || items === undefined || !areNamed(scan.filters, table)) return undefined;
-  const isOrdered = scan.filters.length <= 1 && isOrderOf(table, body, orderBy);
-  if (orderBy.length > 0 && !isOrdered) return undefined;
-  return readOf(table, scan, { items, equalities, rowsMax });
+  const { equalities = [], ranges = [] } = reading.tables[0] ?? {};
+  const isJournal = table === sysJournal;
+  // The decoder of journals keeps to these.
+  const indexes = ranges.filter(({ column }) => isJournal && column === "index");
+  if (conjuncts(body.where).length !== equalities.length + indexes.length) return undefined;
+  const isNamed = areNamed(scan.filters, table);
+  if (items === undefined || !(isNamed || isJournal)) return undefined;
+  const read = readOf(table, scan, { items, equalities, rowsMax });
+  if (orderBy.length === 0) return read;
+  const isOneJournal = isJournal && isNamed && scan.filters.length <= 1;
+  return isOneJournal ? inOrder(read, body, orderBy) : undefined;
 }
 
-/** True if the rows of one invocation are in this order anyway. */
-function isOrderOf(
-  { name }: AnyTable,
-  { items }: Select,
+/** Entries at the end of a journal that are held, to be answered from the last to the first. */
+const LAST_ENTRIES_MAX = 100_000;
+
+/** The read of one journal, if that can give its entries in this order. */
+function inOrder(
+  read: PointRead,
+  { items, where }: Select,
   [order, ...others]: Query["orderBy"],
-): boolean {
+): PointRead | undefined {
   const { expression, isDescending } = order ?? {};
   const isByIndex = expression?.kind === "column" && expression.names.at(-1) === "index";
   // An alias would come first.
   const isOther = items.some((item) => item.kind === "expression" && item.alias === "index");
-  const isPlainOrder = isByIndex && !isOther && isDescending !== true && others.length === 0;
-  return name === "sys_journal" && isPlainOrder;
+  if (!isByIndex || isOther || others.length > 0) return undefined;
+  if (isDescending !== true) return read;
+  const { scan, rowsMax: lastCount } = read;
+  if (conjuncts(where).length > 1 || lastCount > LAST_ENTRIES_MAX) return undefined;
+  return scan.entries && { ...read, scan: { ...scan, entries: { ...scan.entries, lastCount } } };
 }
 
 function readOf(
@@ -115,22 +128,30 @@ function itemsOf(items: readonly SelectItem[], table: AnyTable): readonly string
   return names;
 }
 
-/** The rows of a page that were asked for, in the values of the engine. */
+/** The rows of a page that were asked for; undefined if there are none. */
 export function selectRows(
   { places, conditions }: PointRead,
   columns: readonly (readonly Cell[])[],
   rowsMax: number,
-): RowChunk {
+): RowChunk | undefined {
+  const all = columns[0] ?? [];
+  const isKept = (row: number): boolean =>
+    conditions.every(({ place, values }) => values.has(textOf(columns[place]?.[row])));
   const rows: number[] = [];
-  for (let row = 0; row < (columns[0]?.length ?? 0) && rows.length < rowsMax; row++) {
-    if (conditions.every(({ place, values }) => values.has(columns[place]?.[row]))) rows.push(row);
+  for (let row = 0; row < all.length && rows.length < rowsMax; row++) {
+    if (isKept(row)) rows.push(row);
   }
-  return {
-    rowCount: rows.length,
-    getColumnVector(index) {
-      const { place, type } = places[index] ?? { place: -1, type: "text" };
-      const cells = columns[place] ?? [];
-      return { getItem: (row) => toEngineValue(cells[rows[row] ?? -1], type) };
-    },
-  };
+  if (rows.length === 0) return undefined;
+  return places.map(({ place, type }) => {
+    const cells = columns[place];
+    const isWhole = cells !== undefined && rows.length === all.length;
+    const kept = isWhole ? cells : rows.map((row) => cells?.[row]);
+    // Encoders take the other types as tables have them.
+    if (type !== "duration" && !type.endsWith("list")) return kept as readonly ResultValue[];
+    return kept.map((cell) => toEngineValue(cell, type));
+  });
+}
+
+function textOf(cell: Cell): Cell {
+  return cell instanceof Uint8Array ? utf8OrAbsent(cell) : cell;
 }

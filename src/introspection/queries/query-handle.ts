@@ -1,15 +1,18 @@
 import type { View } from "#access/view";
-import type { JournalRow } from "#partition";
+import type { StoredRun } from "#partition/stored-runs";
 import { callTargetsOf } from "../call-targets.ts";
 import { QueryError, sqlError, toQueryFailure } from "../query-error.ts";
 import type { AnyTable, TableFacts, TableSources } from "../table.ts";
-import { BODY_COLUMNS, sysJournal } from "../tables/sys-journal.ts";
+import { sysJournal } from "../tables/sys-journal.ts";
 import { packJournal } from "./journal-page.ts";
 import type { PageGate } from "./page-gate.ts";
 import { cellsOf, pagesOf } from "./pages.ts";
 import { type TableScan, tableNamed } from "./scan-plan.ts";
 import type { PreparedStatement } from "./statement.ts";
 import type { FromQuery, QueryFormat, ToWorker } from "./worker-protocol.ts";
+
+/** In the place of `rowsMax`: an entry of a journal costs far less than a row of another table. */
+const ENTRIES_MAX = 20_000_000;
 
 /** An answer that is made while it is consumed; leaving early cancels the query. */
 export interface QueryAnswer {
@@ -151,19 +154,22 @@ export class QueryHandle {
   }
 
   async #sendPages(scan: TableScan): Promise<void> {
-    const { sources, facts, queryId, rowsMax, gate } = this.#options;
+    const { sources, facts, queryId, gate } = this.#options;
     const asked = tableNamed(scan.table);
     const table = asked.derived?.source ?? asked;
     const isJournal = table === sysJournal;
     const columns = table.columns.filter(({ name }) => scan.columns.includes(name));
-    const isBodyNeeded = columns.some(({ name }) => BODY_COLUMNS.has(name));
+    const rowsMax = isJournal ? ENTRIES_MAX : this.#options.rowsMax;
     let rowCount = 0;
     const toMessage = (rows: readonly never[]): ToWorker => {
-      if (!isJournal) return { kind: "page", queryId, columns: cellsOf(columns, rows, facts) };
-      // Pages of this table come from `PartitionScanner.journal`.
-      const page = packJournal(rows as readonly JournalRow[], isBodyNeeded);
-      const callTargets = rowCount === rows.length ? callTargetsOf(sources.schema()) : undefined;
-      return { kind: "journal-page", queryId, page, callTargets };
+      if (!isJournal) {
+        rowCount += rows.length;
+        return { kind: "page", queryId, columns: cellsOf(columns, rows, facts) };
+      }
+      const runs: readonly StoredRun[] = rows;
+      const callTargets = rowCount === 0 ? callTargetsOf(sources.schema()) : undefined;
+      for (const { count } of runs) rowCount += count;
+      return { kind: "journal-page", queryId, page: packJournal(runs), callTargets };
     };
     const pages = pagesOf(table, sources, scan.filters);
     try {
@@ -171,12 +177,12 @@ export class QueryHandle {
         const taken = await gate.run(async () => {
           const { done, value: rows } = await pages.next();
           if (done === true || this.#isDone || this.#isCancelled) return undefined;
-          rowCount += rows.length;
           return { stored: rows.length === 0 ? undefined : this.#sendPage(toMessage(rows)) };
         });
         if (taken === undefined) return;
         await taken.stored;
-        if (scan.rowsMax !== undefined && rowCount >= scan.rowsMax) return;
+        // The entry behind a call names its callee.
+        if (scan.rowsMax !== undefined && rowCount >= scan.rowsMax + (isJournal ? 1 : 0)) return;
         if (rowCount > rowsMax) throw tooManyRows(asked, rowsMax);
       }
     } finally {

@@ -1,16 +1,16 @@
 import type { DuckDBResult } from "@duckdb/node-api";
 import type { View } from "#access/view";
-import type { CallTargets } from "../call-targets.ts";
 import type { ResultColumn } from "../dialect/index.ts";
-import { JournalDecoder } from "../journal-decoder.ts";
+import { JournalDecoder, type JournalRow } from "../journal-decoder.ts";
 import type { Mirror, MirrorProgress } from "../mirror/mirror.ts";
 import { selectFromMirror } from "../mirror/mirror-columns.ts";
 import { MIRROR_TABLE } from "../mirror/mirror-store.ts";
 import { QueryError, type QueryFailure, toQueryFailure } from "../query-error.ts";
 import { encodeRows } from "../results/encode-rows.ts";
-import type { RowChunk } from "../results/row-chunk.ts";
+import { chunksIn, type RowChunk } from "../results/row-chunk.ts";
 import { type AnyTable, type Cell, isWholeKey } from "../table.ts";
 import { unpackJournal } from "./journal-page.ts";
+import { valuesOf } from "./pages.ts";
 import { type PointRead, planPointRead, selectRows } from "./point-read.ts";
 import type { QueryDatabase, QueryDatabases } from "./query-database.ts";
 import { type TableScan, tableNamed } from "./scan-plan.ts";
@@ -61,7 +61,8 @@ export class QuerySession {
   #hasStarted = false;
   #interruptTimer: NodeJS.Timeout | undefined;
   #database: QueryDatabase | undefined;
-  #callTargets: CallTargets = {};
+  /** Resolves when the client has taken the last chunk. */
+  #taken: Promise<void> | undefined;
 
   constructor(queryId: number, { settings, databases, mirror, send, view }: Surroundings) {
     this.#view = view;
@@ -172,8 +173,9 @@ export class QuerySession {
     let left = read.rowsMax;
     for await (const cells of this.#cellsOf(read.scan)) {
       const rows = selectRows(read, cells, left);
-      if (rows.rowCount > 0) yield rows;
-      left -= rows.rowCount;
+      if (rows !== undefined) yield rows;
+      left -= rows?.[0]?.length ?? 0;
+      if (left === 0) return;
     }
   }
 
@@ -214,8 +216,12 @@ export class QuerySession {
   /** Values that the event loop reads, page by page and by column. */
   async *#cellsOf(scan: TableScan): AsyncGenerator<readonly Cell[][]> {
     const queryId = this.#queryId;
-    const { serverVersion } = this.#settings;
-    const decoder = new JournalDecoder(columnsOf(scan), { serverVersion }, () => this.#callTargets);
+    const facts = { serverVersion: this.#settings.serverVersion };
+    const decoder = scan.entries && new JournalDecoder(scan.entries);
+    const columns = columnsOf(scan);
+    function* decoded(pages: Iterable<readonly JournalRow[]> = []): Iterable<readonly Cell[][]> {
+      for (const rows of pages) yield valuesOf(columns, rows as readonly never[], facts);
+    }
     this.#send({ kind: "scan", queryId, scan });
     for (;;) {
       const message = await this.#nextScanMessage();
@@ -224,14 +230,9 @@ export class QuerySession {
       // The event loop reads the next page while this one is stored.
       this.#send({ kind: "page-taken", queryId });
       if (message.kind === "page") yield message.columns;
-      else {
-        this.#callTargets = message.callTargets ?? this.#callTargets;
-        const decoded = decoder.decode(unpackJournal(message.page));
-        if (decoded !== undefined) yield decoded;
-      }
+      else yield* decoded(decoder?.decode(unpackJournal(message.page), message.callTargets));
     }
-    const rest = decoder.finish();
-    if (rest !== undefined) yield rest;
+    yield* decoded(decoder?.finish());
   }
 
   async #nextScanMessage(): Promise<ScanMessage> {
@@ -253,15 +254,19 @@ export class QuerySession {
     const chunks = await begun(rows);
     this.#hasStarted = true;
     this.#send({ kind: "started", queryId: this.#queryId, contentType: CONTENT_TYPES[format] });
-    for await (const bytes of encodeRows(chunks, columns, format)) await this.#sendChunk(bytes);
+    for await (const bytes of encodeRows(chunks, columns, format)) {
+      // The next chunk is made while this one is on its way.
+      await this.#whenTaken();
+      this.#taken = new Promise<void>((resolve) => {
+        this.#wakeChunk = resolve;
+      });
+      this.#send({ kind: "chunk", queryId: this.#queryId, bytes });
+    }
+    await this.#whenTaken();
   }
 
-  async #sendChunk(bytes: Uint8Array): Promise<void> {
-    const taken = new Promise<void>((resolve) => {
-      this.#wakeChunk = resolve;
-    });
-    this.#send({ kind: "chunk", queryId: this.#queryId, bytes });
-    await taken;
+  async #whenTaken(): Promise<void> {
+    await this.#taken;
     if (this.#isCancelled) throw CANCELLED;
   }
 }
@@ -289,7 +294,7 @@ async function* chunksOf(database: QueryDatabase, result: DuckDBResult): AsyncGe
   for (;;) {
     const chunk = await database.fetch(result);
     if (chunk === null || chunk.rowCount === 0) return;
-    yield chunk;
+    yield* chunksIn(chunk);
   }
 }
 

@@ -3,7 +3,9 @@ import { parseInvocationId, queueNumberIn } from "#model";
 import type { ScanFilter } from "#partition";
 import { TABLES } from "../catalogue.ts";
 import type { Equality, TableReading } from "../dialect/index.ts";
+import type { WantedEntries } from "../journal-decoder.ts";
 import type { AnyTable, PushedColumns } from "../table.ts";
+import { sysJournal } from "../tables/sys-journal.ts";
 import { sysRules } from "../tables/sys-rules.ts";
 import { INFORMATION_TABLES, pausedQueues } from "./information-schema.ts";
 
@@ -18,6 +20,8 @@ export interface TableScan {
   readonly rowsMax: number | undefined;
   /** Numbers of the queues whose rows are wanted; undefined: all. */
   readonly queueNumbers: readonly bigint[] | undefined;
+  /** Set for the table of journals. */
+  readonly entries?: WantedEntries;
 }
 
 /** Point reads into which an `IN` list is split; a longer list is filtered by the engine. */
@@ -45,24 +49,36 @@ export function planScans(readings: readonly TableReading[]): readonly TableScan
 function planTable(readings: readonly TableReading[]): TableScan {
   // A table that is named twice is read once, so that what holds for one use must hold for all.
   const [first, ...others] = readings;
-  const { equalities, rowsMax } = first !== undefined && others.length === 0 ? first : ANY_ROW;
+  const demands = first !== undefined && others.length === 0 ? first : ANY_ROW;
+  const { equalities, rowsMax } = demands;
   const table = tableNamed(first?.table ?? "");
   const { name, columns, pushed, derived } = table;
   const rows = {
     filters: filtersOf(pushed, equalities),
     queueNumbers: queueNumbersOf(pushed, equalities),
+    ...(table === sysJournal && { entries: entriesOf(demands) }),
   };
   if (derived !== undefined) {
     const all = derived.source.columns.map((column) => column.name);
     return { table: name, columns: all, ...rows, rowsMax: undefined };
   }
   const wanted = columns.filter((column) => readings.some((each) => each.columns.has(column.name)));
-  const least = columns.find((column) => column.name === "id") ?? columns[0];
+  const cheapest = table === sysJournal ? "index" : "id";
+  const least = columns.find((column) => column.name === cheapest) ?? columns[0];
   const read = wanted.length === 0 && least !== undefined ? [least] : wanted;
   return { table: name, columns: read.map((column) => column.name), ...rows, rowsMax };
 }
 
-const ANY_ROW = { equalities: [], rowsMax: undefined } as const;
+const ANY_ROW = { equalities: [], ranges: [], rowsMax: undefined };
+
+function entriesOf({ equalities, ranges }: Omit<TableReading, "table" | "columns">): WantedEntries {
+  const indexes = ranges.filter(({ column }) => column === "index");
+  return {
+    indexMin: indexes.reduce((most, { min }) => Math.max(most, min), 0),
+    indexMax: indexes.reduce((least, { max }) => Math.min(least, max), Infinity),
+    types: equalities.find(({ column }) => column === "entry_type")?.values,
+  };
+}
 
 /** Numbers of the queues that rows have to be in. */
 function queueNumbersOf(

@@ -1,13 +1,11 @@
 /** Answers as an Arrow IPC stream, with the types of the original. */
 import type {
-  DuckDBBlobValue,
   DuckDBDateValue,
   DuckDBDecimalValue,
   DuckDBIntervalValue,
   DuckDBListValue,
   DuckDBTimestampTZValue,
   DuckDBTimeValue,
-  DuckDBValue,
 } from "@duckdb/node-api";
 import {
   Binary,
@@ -37,17 +35,17 @@ import {
   Utf8,
   Utf8View,
 } from "apache-arrow";
+import { writeUtf8 } from "#base/utf8";
 import type { ArrowType, ResultColumn } from "../dialect/index.ts";
 import { sqlError } from "../query-error.ts";
 import { microsOfInterval } from "./result-json.ts";
-import type { RowChunk } from "./row-chunk.ts";
+import { bytesIn, isBinary, isNull, type ResultValue, type RowChunk } from "./row-chunk.ts";
 
-/** Characters and bytes of values after which a batch is sent. */
-const BATCH_SIZE_MIN = 1_000_000;
 /** Texts up to this length stand in their view. */
 const VIEW_LENGTH_MAX = 12;
 const VIEW_SIZE = 16;
-const NO_BYTES = new Uint8Array(0);
+/** Of one unit of a string. */
+const UTF8_BYTES_MAX = 3;
 /** What every stream ends with. */
 const END_SIZE = 8;
 
@@ -61,12 +59,10 @@ export async function* encodeArrow(
   const headSize = empty.length - END_SIZE;
   yield empty.slice(0, headSize);
   for await (const chunk of chunks) {
-    for (const batch of batchesOf(chunk, columns.length)) {
-      const children = columns.map(({ type }, index) => encode(batch[index] ?? [], type));
-      const rows = make({ type: new Struct(schema.fields), length: batch[0]?.length, children });
-      // The writer would collect all batches: each gets a stream, without its head and its end.
-      yield streamOf(schema, [rows]).slice(headSize, -END_SIZE);
-    }
+    const children = columns.map(({ type }, index) => encode(chunk[index] ?? [], type));
+    const rows = make({ type: new Struct(schema.fields), length: chunk[0]?.length, children });
+    // The writer would collect all batches: each gets a stream, without its head and its end.
+    yield streamOf(schema, [rows]).subarray(headSize, -END_SIZE);
   }
   yield empty.slice(headSize);
 }
@@ -124,28 +120,6 @@ function itemOf({ item }: ArrowType): ArrowType {
   return item ?? { name: "Null", kind: "null", engine: "INTEGER" };
 }
 
-/** Values by column, of as many rows as are sent together. */
-function* batchesOf(chunk: RowChunk, count: number): Generator<readonly DuckDBValue[][]> {
-  const vectors = Array.from({ length: count }, (_none, index) => chunk.getColumnVector(index));
-  const emptyColumns = (): DuckDBValue[][] => vectors.map(() => []);
-  let columns = emptyColumns();
-  let size = 0;
-  for (let row = 0; row < chunk.rowCount; row++) {
-    for (const [index, vector] of vectors.entries()) {
-      const value = vector.getItem(row) ?? null;
-      if (typeof value === "string") size += value.length;
-      else if (value !== null && typeof value === "object" && "bytes" in value) {
-        size += value.bytes.length;
-      }
-      columns[index]?.push(value);
-    }
-    if (size < BATCH_SIZE_MIN && row < chunk.rowCount - 1) continue;
-    yield columns;
-    columns = emptyColumns();
-    size = 0;
-  }
-}
-
 /** The library knows by the type which buffers there have to be. */
 const make = makeData as (buffers: {
   readonly type: DataType;
@@ -153,27 +127,31 @@ const make = makeData as (buffers: {
 }) => Data;
 
 /** Puts values of one type into the layout of Arrow. */
-function encode(values: readonly DuckDBValue[], type: ArrowType): Data {
-  const nullCount = values.reduce<number>((sum, value) => (value === null ? sum + 1 : sum), 0);
-  const nullBitmap = nullCount === 0 ? undefined : bitsOf(values, (value) => value !== null);
+function encode(values: readonly ResultValue[], type: ArrowType): Data {
   const { length } = values;
+  const bits = new Uint8Array(Math.ceil(length / 8));
+  let nullCount = 0;
+  for (let index = 0; index < length; index++) {
+    if (isNull(values[index])) nullCount++;
+    else bits[index >> 3] = (bits[index >> 3] as number) | (1 << (index & 7));
+  }
+  const nullBitmap = nullCount === 0 ? undefined : bits;
   return make({ type: dataType(type), length, nullCount, nullBitmap, ...buffersOf(values, type) });
 }
 
-function buffersOf(values: readonly DuckDBValue[], type: ArrowType): object {
+function buffersOf(values: readonly ResultValue[], type: ArrowType): object {
   switch (type.kind) {
     case "null":
       return {};
     case "text":
-    case "json": {
-      const bytes = values.map((value) => (value === null ? NO_BYTES : Buffer.from(String(value))));
-      return type.name === "Utf8View" ? viewsOf(bytes) : joined(bytes, type);
+    case "json":
+    case "bytes": {
+      const { ends, data } = joined(values);
+      if (type.name === "Utf8View") {
+        return viewsOf(values.map((_value, index) => data.subarray(ends[index], ends[index + 1])));
+      }
+      return { data, valueOffsets: type.name.startsWith("Large") ? widened(ends) : ends };
     }
-    case "bytes":
-      return joined(
-        values.map((value) => (value as DuckDBBlobValue | null)?.bytes ?? NO_BYTES),
-        type,
-      );
     case "list": {
       const lists = values.map((value) => (value as DuckDBListValue | null)?.items ?? []);
       const valueOffsets = Int32Array.from(endsOf(lists));
@@ -186,8 +164,9 @@ function buffersOf(values: readonly DuckDBValue[], type: ArrowType): object {
 
 function bitsOf<Value>(values: readonly Value[], isSet: (value: Value) => boolean): Uint8Array {
   const bits = new Uint8Array(Math.ceil(values.length / 8));
-  for (const [index, value] of values.entries()) {
-    if (isSet(value)) bits[index >> 3] = (bits[index >> 3] ?? 0) | (1 << (index & 7));
+  for (let index = 0; index < values.length; index++) {
+    if (!isSet(values[index] as Value)) continue;
+    bits[index >> 3] = (bits[index >> 3] as number) | (1 << (index & 7));
   }
   return bits;
 }
@@ -199,12 +178,53 @@ function endsOf(values: readonly { readonly length: number }[]): readonly number
   return ends;
 }
 
-/** All values one after the other. */
-function joined(values: readonly Uint8Array[], type: ArrowType): object {
-  const ends = endsOf(values);
-  const isLarge = type.name.startsWith("Large");
-  const valueOffsets = isLarge ? BigInt64Array.from(ends, BigInt) : Int32Array.from(ends);
-  return { valueOffsets, data: Buffer.concat(values) };
+/** Texts or bytes one after the other; with where the first begins, and each of them ends. */
+function joined(values: readonly ResultValue[]): { ends: Int32Array; data: Uint8Array } {
+  const ends = new Int32Array(values.length + 1);
+  let room = 0;
+  for (const value of values) {
+    if (isBinary(value)) room += bytesIn(value).length;
+    else if (!isNull(value)) room += UTF8_BYTES_MAX * String(value).length;
+  }
+  const data = new Uint8Array(Buffer.allocUnsafeSlow(room).buffer);
+  for (let index = 0, start = 0, end = 0; index < values.length; index++) {
+    const value = values[index];
+    const before = start;
+    start = end;
+    if (isBinary(value)) {
+      data.set(bytesIn(value), start);
+      end += bytesIn(value).length;
+    } else if (typeof value === "string" && value === values[index - 1]) {
+      data.copyWithin(start, before, start);
+      end += start - before;
+    } else if (!isNull(value)) end = writeUtf8(String(value), data, start);
+    ends[index + 1] = end;
+  }
+  return { ends, data: data.subarray(0, ends[values.length]) };
+}
+
+/** Numbers that are not negative, with 64 bits each. */
+function widened(numbers: Int32Array): BigInt64Array {
+  const halves = new Int32Array(2 * numbers.length);
+  for (let index = 0; index < numbers.length; index++) halves[2 * index] = numbers[index] as number;
+  return new BigInt64Array(halves.buffer);
+}
+
+/** Whole numbers with 64 bits each; null is 0. */
+function longsOf(
+  values: readonly ResultValue[],
+  read: (value: never) => number | bigint,
+): BigInt64Array {
+  const view = new DataView(new ArrayBuffer(8 * values.length));
+  for (let index = 0; index < values.length; index++) {
+    const number = isNull(values[index]) ? 0 : read(values[index] as never);
+    if (typeof number === "bigint") view.setBigInt64(8 * index, number, true);
+    else {
+      view.setUint32(8 * index, number >>> 0, true);
+      view.setInt32(8 * index + 4, Math.floor(number / 2 ** 32), true);
+    }
+  }
+  return new BigInt64Array(view.buffer);
 }
 
 /** Short texts as they are; of long ones their beginning, and where the whole text is. */
@@ -229,13 +249,11 @@ function viewsOf(values: readonly Uint8Array[]): object {
 }
 
 /** Values of which each takes the same number of bits. */
-function numbersOf(values: readonly DuckDBValue[], type: ArrowType): ArrayBufferView {
+function numbersOf(values: readonly ResultValue[], type: ArrowType): ArrayBufferView {
   const { ofMicros } = UNITS[type.unit ?? "ms"];
-  const longs = (read: (value: never) => bigint): BigInt64Array =>
-    BigInt64Array.from(values, (value) => (value === null ? 0n : read(value as never)));
   const pairs = (read: (value: never) => readonly [bigint, bigint]): BigInt64Array =>
     BigInt64Array.from(
-      values.flatMap((value) => (value === null ? [0n, 0n] : read(value as never))),
+      values.flatMap((value) => (isNull(value) ? [0n, 0n] : read(value as never))),
     );
   switch (type.kind) {
     case "boolean":
@@ -248,9 +266,12 @@ function numbersOf(values: readonly DuckDBValue[], type: ArrowType): ArrayBuffer
       return Int32Array.from(values, (value) => (value as DuckDBDateValue | null)?.days ?? 0);
     case "time":
     case "timestamp":
-      return longs(({ micros }: DuckDBTimeValue | DuckDBTimestampTZValue) => ofMicros(micros));
+      // Timestamps of tables have milliseconds.
+      return longsOf(values, (value: DuckDBTimeValue | DuckDBTimestampTZValue | number) =>
+        typeof value === "number" ? Math.floor(value) : ofMicros(value.micros),
+      );
     case "duration":
-      return longs((value: DuckDBIntervalValue) => ofMicros(microsOfInterval(value)));
+      return longsOf(values, (value: DuckDBIntervalValue) => ofMicros(microsOfInterval(value)));
     case "decimal":
       return pairs((value: bigint | DuckDBDecimalValue) => {
         const whole = typeof value === "bigint" ? value : value.value;
@@ -264,17 +285,17 @@ function numbersOf(values: readonly DuckDBValue[], type: ArrowType): ArrayBuffer
   }
 }
 
-function integersOf(values: readonly DuckDBValue[], type: ArrowType): ArrayBufferView {
+function integersOf(values: readonly ResultValue[], type: ArrowType): ArrayBufferView {
   const { bits = 64, isSigned = true } = type;
   if (bits === 64) {
-    return BigInt64Array.from(values, (value) => {
-      const number = BigInt((value as number | bigint | null) ?? 0);
+    return longsOf(values, (number: number | bigint) => {
+      if (typeof number === "number") return number;
       const fitting = isSigned ? BigInt.asIntN(64, number) : BigInt.asUintN(64, number);
       if (fitting === number) return number;
       throw sqlError("QUERY_FAILED", `Arrow error: ${number} does not fit into 64 bits`);
     });
   }
-  const numbers = values.map(Number);
-  if (bits === 32) return Int32Array.from(numbers);
-  return bits === 16 ? Int16Array.from(numbers) : Int8Array.from(numbers);
+  const numbers = values.map((value) => (typeof value === "number" ? value : Number(value ?? 0)));
+  if (bits === 32) return new Int32Array(numbers);
+  return bits === 16 ? new Int16Array(numbers) : new Int8Array(numbers);
 }

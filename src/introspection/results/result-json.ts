@@ -5,11 +5,11 @@ import type {
   DuckDBListValue,
   DuckDBTimestampTZValue,
   DuckDBTimeValue,
-  DuckDBValue,
 } from "@duckdb/node-api";
 import { shortestFloat } from "#base/shortest-float";
 import type { ArrowType, ResultColumn } from "../dialect/index.ts";
-import type { RowChunk } from "./row-chunk.ts";
+import { JsonWriter, type Literal, literalOf } from "./json-writer.ts";
+import { bytesIn, isNull, type ResultValue, type RowChunk } from "./row-chunk.ts";
 
 const MICROS_PER_SECOND = 1_000_000n;
 const MICROS_PER_MINUTE = 60n * MICROS_PER_SECOND;
@@ -17,71 +17,127 @@ const MICROS_PER_HOUR = 60n * MICROS_PER_MINUTE;
 const MICROS_PER_DAY = 24n * MICROS_PER_HOUR;
 const DAYS_PER_MONTH = 30n;
 
-/** Characters of encoded rows that are collected before they are sent. */
-const PIECE_LENGTH_MIN = 64 * 1024;
+/** Bytes that are collected before they are sent: few at first, then more and more. */
+const FIRST_PIECE_BYTES = 64 * 1024;
+const PIECE_BYTES_MAX = 512 * 1024;
+/** Most answers fit. */
+const FIRST_BUFFER_BYTES = 4 * 1024;
 
-/** The whole answer, `{"rows":[…]}`, in pieces. */
+/** The whole answer, `{"rows":[…]}`, in pieces; nulls are left out. The caller owns each piece. */
 export async function* encodeJson(
   chunks: AsyncIterable<RowChunk>,
   columns: readonly ResultColumn[],
 ): AsyncGenerator<Uint8Array> {
-  const encoder = new TextEncoder();
-  let text = '{"rows":[';
-  let isFirst = true;
+  let writer = new JsonWriter(FIRST_BUFFER_BYTES).ascii('{"rows":[');
+  let pieceBytes = FIRST_PIECE_BYTES;
+  let start = "{";
+  const fields = columns.map((column) => new Field(column));
   for await (const chunk of chunks) {
-    if (!isFirst) text += ",";
+    const present = fields.filter((field, index) => field.begin(chunk[index] ?? []));
+    for (let row = 0, count = chunk[0]?.length ?? 0; row < count; row++) {
+      writeRow(writer.ascii(start), present, row);
+      start = ",{";
+      if (writer.length < pieceBytes) continue;
+      yield writer.take();
+      pieceBytes = Math.min(2 * pieceBytes, PIECE_BYTES_MAX);
+      writer = new JsonWriter(pieceBytes + FIRST_PIECE_BYTES);
+    }
+  }
+  yield writer.ascii("]}").take();
+}
+
+function writeRow(writer: JsonWriter, fields: readonly Field[], row: number): void {
+  let isFirst = true;
+  for (const field of fields) {
+    const value = field.values[row];
+    if (isNull(value)) continue;
+    field.write(isFirst ? writer : writer.ascii(","), value);
     isFirst = false;
-    for (const piece of encodeRows(chunk, columns)) {
-      text += piece;
-      if (text.length < PIECE_LENGTH_MIN) continue;
-      yield encoder.encode(text);
-      text = "";
-    }
   }
-  yield encoder.encode(`${text}]}`);
+  writer.ascii("}");
 }
 
-/**
- * Encodes the rows of a result chunk as JSON objects, comma-separated; nulls are left out.
- *
- * Values are taken from the engine row by row, and the text is handed over in pieces: a chunk may
- * have two thousand rows of a megabyte each.
- */
-function* encodeRows(chunk: RowChunk, columns: readonly ResultColumn[]): Generator<string> {
-  const vectors = columns.map((_column, index) => chunk.getColumnVector(index));
-  const keys = columns.map(({ name }) => `${JSON.stringify(name)}:`);
-  const encoders = columns.map(({ type }) => encoderOf(type));
-  let text = "";
-  for (let row = 0; row < chunk.rowCount; row++) {
-    let cells = "";
-    for (const [index, vector] of vectors.entries()) {
-      const value = vector.getItem(row);
-      if (value === null || value === undefined) continue;
-      cells += `${cells === "" ? "" : ","}${keys[index]}${encoders[index]?.(value as never)}`;
-    }
-    text += `${row === 0 ? "" : ","}{${cells}}`;
-    if (text.length < PIECE_LENGTH_MIN) continue;
-    yield text;
-    text = "";
+/** Writes the members of one column; a value that is the same as the last one is copied. */
+class Field {
+  readonly #key: Literal;
+  readonly #write: ValueWriter;
+  values: readonly ResultValue[] = [];
+  #last: ResultValue;
+  /** Where the last member is. */
+  #writer: JsonWriter | undefined;
+  #from = 0;
+  #to = 0;
+
+  constructor({ name, type }: ResultColumn) {
+    this.#key = literalOf(`${JSON.stringify(name)}:`);
+    this.#write = writerOf(type);
   }
-  if (text !== "") yield text;
+
+  /** Takes the values of the next rows; false if all are null. */
+  begin(values: readonly ResultValue[]): boolean {
+    this.values = values;
+    return !values.every(isNull);
+  }
+
+  write(writer: JsonWriter, value: ResultValue): void {
+    // Zero is equal to its negative, which is printed with a sign.
+    if (value === this.#last && value !== 0 && writer === this.#writer) {
+      writer.repeat(this.#from, this.#to);
+      return;
+    }
+    this.#from = writer.length;
+    this.#write(writer.literal(this.#key), value as never);
+    this.#to = writer.length;
+    this.#last = value;
+    this.#writer = writer;
+  }
 }
 
-/** Prints a value that is not null; the type says what the engine has. */
-type Encoder = (value: never) => string;
+/** Writes a value that is not null; the type says what the engine has. */
+type ValueWriter = (writer: JsonWriter, value: never) => void;
 
-function encoderOf(type: ArrowType): Encoder {
+function writerOf(type: ArrowType): ValueWriter {
   switch (type.kind) {
     case "text":
     case "json":
-      return JSON.stringify;
+      return (writer, text: string | Uint8Array) =>
+        text instanceof Uint8Array ? writer.utf8(text) : writer.value(text);
+    case "bytes":
+      return (writer, value: DuckDBBlobValue | Uint8Array) => writer.hex(bytesIn(value));
+    case "list": {
+      const write = writerOf(type.item ?? { ...type, kind: "null" });
+      return (writer, { items }: DuckDBListValue) => {
+        writer.ascii("[");
+        for (const item of items) {
+          if (item === null) writer.ascii("null");
+          else write(writer, item as never);
+          writer.ascii(",");
+        }
+        writer.close("]");
+      };
+    }
+    case "integer":
+      return (writer, value: number | bigint) =>
+        typeof value === "number" ? writer.number(value) : writer.ascii(String(value));
+    default: {
+      const print = printerOf(type);
+      return (writer, value) => writer.ascii(print(value));
+    }
+  }
+}
+
+/** Of values that are printed in ASCII. */
+function printerOf(type: ArrowType): (value: never) => string {
+  switch (type.kind) {
     case "float":
       return type.bits === 32 ? (value: number) => encodeFloat(shortestFloat(value)) : encodeFloat;
-    case "bytes":
-      return ({ bytes }: DuckDBBlobValue) => `"${Buffer.from(bytes).toString("hex")}"`;
     case "timestamp": {
       const end = type.zone === undefined ? "" : "Z";
-      return ({ micros }: DuckDBTimestampTZValue) => `"${formatTimestamp(micros)}${end}"`;
+      return (value: DuckDBTimestampTZValue | number) => {
+        const text =
+          typeof value === "number" ? formatMillis(value) : formatTimestamp(value.micros);
+        return `"${text}${end}"`;
+      };
     }
     case "date":
       return (value: DuckDBDateValue) => `"${value}"`;
@@ -91,12 +147,6 @@ function encoderOf(type: ArrowType): Encoder {
       return (value: DuckDBIntervalValue) => `"${formatDuration(microsOfInterval(value))}"`;
     case "interval":
       return (value: DuckDBIntervalValue) => `"${formatInterval(value)}"`;
-    case "list": {
-      const encode = type.item === undefined ? String : encoderOf(type.item);
-      const encodeItem = (item: DuckDBValue): string =>
-        item === null ? "null" : encode(item as never);
-      return ({ items }: DuckDBListValue) => `[${items.map(encodeItem).join(",")}]`;
-    }
     default:
       return String;
   }
@@ -119,11 +169,27 @@ function withPoint(digits: string): string {
 /** Prints microseconds since the Unix epoch: whole seconds without a fraction. */
 function formatTimestamp(micros: bigint): string {
   const fraction = ((micros % MICROS_PER_SECOND) + MICROS_PER_SECOND) % MICROS_PER_SECOND;
-  const seconds = Number((micros - fraction) / MICROS_PER_SECOND);
-  const text = new Date(seconds * 1_000).toISOString().slice(0, -".000Z".length);
-  if (fraction === 0n) return text;
-  const digits = String(fraction).padStart(6, "0");
-  return `${text}.${digits.endsWith("000") ? digits.slice(0, 3) : digits}`;
+  return formatSeconds(Number((micros - fraction) / MICROS_PER_SECOND), Number(fraction));
+}
+
+function formatMillis(timeMs: number): string {
+  const seconds = Math.floor(timeMs / 1_000);
+  return formatSeconds(seconds, (Math.floor(timeMs) - seconds * 1_000) * 1_000);
+}
+
+/** The minute that was printed last: `Date` takes a microsecond for it. */
+const printed = { minute: Number.NaN, text: "" };
+
+function formatSeconds(seconds: number, micros: number): string {
+  const minute = Math.floor(seconds / 60);
+  if (minute !== printed.minute) {
+    printed.text = new Date(minute * 60_000).toISOString().slice(0, -"00.000Z".length);
+    printed.minute = minute;
+  }
+  const text = printed.text + String(seconds - minute * 60).padStart(2, "0");
+  if (micros === 0) return text;
+  const isWhole = micros % 1_000 === 0;
+  return `${text}.${String(isWhole ? micros / 1_000 : micros).padStart(isWhole ? 3 : 6, "0")}`;
 }
 
 /** Prints a duration as ISO 8601 in seconds: `PT86400S`, `PT0.016S`, `P0D`. */

@@ -1,7 +1,44 @@
-import type { DuckDBValue } from "@duckdb/node-api";
+import type { DuckDBBlobValue, DuckDBDataChunk, DuckDBValue } from "@duckdb/node-api";
 
-/** Some rows of an answer: of the engine, or made without it. */
-export interface RowChunk {
-  readonly rowCount: number;
-  getColumnVector(index: number): { getItem(row: number): DuckDBValue | null };
+/**
+ * A value of the engine. What does not come from there may be cheaper: text as UTF-8, bytes as they
+ * are, a timestamp as milliseconds, a number in the place of a bigint, and undefined for null.
+ */
+export type ResultValue = DuckDBValue | Uint8Array | undefined;
+
+/** Some rows of an answer, by column: of the engine, or made without it. */
+export type RowChunk = readonly (readonly ResultValue[])[];
+
+/** Characters and bytes of values after which a chunk ends. */
+const CHUNK_SIZE = 1_000_000;
+
+/** The rows of the engine in pieces: it may have two thousand of a megabyte each. */
+export function* chunksIn(rows: DuckDBDataChunk): Iterable<RowChunk> {
+  const { rowCount, columnCount } = rows;
+  const vectors = Array.from({ length: columnCount }, (_none, at) => rows.getColumnVector(at));
+  for (let row = 0; row < rowCount; ) {
+    const columns = vectors.map((): ResultValue[] => []);
+    for (let size = 0; size < CHUNK_SIZE && row < rowCount; row++) {
+      for (let index = 0; index < columnCount; index++) {
+        const value = vectors[index]?.getItem(row);
+        if (typeof value === "string") size += value.length;
+        else if (isBinary(value)) size += bytesIn(value).length;
+        columns[index]?.push(value);
+      }
+    }
+    yield columns;
+  }
+}
+
+export function isBinary(value: ResultValue): value is Uint8Array | DuckDBBlobValue {
+  if (typeof value !== "object" || value === null) return false;
+  return value instanceof Uint8Array || "bytes" in value;
+}
+
+export function bytesIn(value: Uint8Array | DuckDBBlobValue): Uint8Array {
+  return value instanceof Uint8Array ? value : value.bytes;
+}
+
+export function isNull(value: ResultValue): value is null | undefined {
+  return value === null || value === undefined;
 }

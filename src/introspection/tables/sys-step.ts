@@ -1,15 +1,7 @@
-import { factsOfKind, type Step, StepReader } from "#journal";
-import { type InvocationId, parseAwakeableId, partitionKeyOf } from "#model";
-import type { PartitionScanner, ScanFilter } from "#partition";
+import { factsOfKind, type Step } from "#journal";
+import { parseAwakeableId, partitionKeyOf } from "#model";
+import { type StepRow, scanSteps } from "../step-rows.ts";
 import { columnsOf, PARTITION_KEY, table } from "../table.ts";
-
-interface StepRow {
-  readonly id: InvocationId;
-  readonly step: Step;
-  readonly failedAttempts: number;
-}
-
-const PAGE_ROWS = 1_000;
 
 export const sysStep = table<StepRow>({
   name: "sys_step",
@@ -61,59 +53,4 @@ function nameOf({ name, called }: Step): string | undefined {
 function statusOf({ endMs, failure }: Step): string {
   if (endMs === undefined) return "open";
   return failure === undefined ? "succeeded" : "failed";
-}
-
-/** A step is known when its journal has been read to the end: until then, pages may be empty. */
-async function* scanSteps(
-  scanner: PartitionScanner,
-  filter: ScanFilter,
-): AsyncIterable<readonly StepRow[]> {
-  const failures = await readFailures(scanner, filter);
-  let rows: StepRow[] = [];
-  let journal: { readonly id: InvocationId; readonly reader: StepReader } | undefined;
-  let steps: Step[] = [];
-  const endJournal = (): void => {
-    if (journal === undefined) return;
-    const { id, reader } = journal;
-    const failed = failures.get(id)?.map((command) => reader.placeOf(command));
-    const failedAt = failed && Map.groupBy(failed, (index) => index);
-    for (const step of steps) {
-      rows.push({ id, step, failedAttempts: failedAt?.get(step.index)?.length ?? 0 });
-    }
-    steps = [];
-  };
-  for await (const entries of scanner.journal(filter)) {
-    for (const entry of entries) {
-      const { invocationId: id } = entry;
-      if (id !== journal?.id) {
-        endJournal();
-        journal = { id, reader: new StepReader(id) };
-      }
-      const step = journal.reader.add(entry);
-      if (step?.index === journal.reader.length - 1) steps.push(step);
-    }
-    yield* pagesOf(rows);
-    rows = [];
-  }
-  endJournal();
-  yield* pagesOf(rows);
-}
-
-function* pagesOf(rows: readonly StepRow[]): Iterable<readonly StepRow[]> {
-  yield rows.slice(0, PAGE_ROWS);
-  for (let at = PAGE_ROWS; at < rows.length; at += PAGE_ROWS) yield rows.slice(at, at + PAGE_ROWS);
-}
-
-/** For each invocation, the commands at which its attempts failed. */
-async function readFailures(scanner: PartitionScanner, filter: ScanFilter) {
-  const failures = new Map<InvocationId, number[]>();
-  for await (const events of scanner.journalEvents({ ...filter, withRepeats: true })) {
-    for (const { invocationId, failedCommand } of events) {
-      if (failedCommand === undefined) continue;
-      const own = failures.get(invocationId) ?? [];
-      own.push(failedCommand);
-      failures.set(invocationId, own);
-    }
-  }
-  return failures;
 }

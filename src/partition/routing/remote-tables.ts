@@ -32,7 +32,12 @@ export class RemoteTables implements KeyValueReader {
 
   async scan(range: KeyRange, options: ScanOptions = {}): Promise<KeyValueRow[]> {
     const rows: KeyValueRow[] = [];
-    for await (const row of this.iterate(range, options)) rows.push(row);
+    let room = options.bytesMax ?? Number.POSITIVE_INFINITY;
+    for await (const row of this.iterate(range, options)) {
+      rows.push(row);
+      room -= row.value.length;
+      if (room <= 0) break;
+    }
     return rows;
   }
 

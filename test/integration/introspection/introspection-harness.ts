@@ -1,10 +1,15 @@
 import { createIntrospection, type Introspection, type IntrospectionOptions } from "#introspection";
-import type { DeploymentId, InvocationId, ScheduleStatus } from "#model";
+import {
+  type DeploymentId,
+  type InvocationId,
+  invocationIdToBytes,
+  type JournalEntry,
+  type ScheduleStatus,
+} from "#model";
 import type {
   InboxRow,
   InvocationRow,
   JournalEventRow,
-  JournalRow,
   LockRow,
   PartitionScanner,
   PromiseRow,
@@ -12,6 +17,7 @@ import type {
   ScheduleFilter,
   StateRow,
 } from "#partition";
+import { runOf, type StoredRun } from "#partition/stored-runs";
 import { SILENT_LOGGER } from "../admin/admin-harness.ts";
 import { EMPTY_RULES, snapshotOf } from "./schema-fixture.ts";
 
@@ -72,6 +78,11 @@ export function invocationRow(changes: Partial<InvocationRow> = {}): InvocationR
   };
 }
 
+export interface JournalRow extends JournalEntry {
+  readonly invocationId: InvocationId;
+  readonly index: number;
+}
+
 /** Rows in memory, served in small pages; remembers the filters that it was asked with. */
 export class FakeScanner implements PartitionScanner {
   readonly asked: { readonly table: string; readonly filter: ScanFilter }[] = [];
@@ -99,11 +110,12 @@ export class FakeScanner implements PartitionScanner {
     return this.#pages("invocations", filter, rows);
   }
 
-  journal(filter: ScanFilter): AsyncIterable<readonly JournalRow[]> {
+  journal(filter: ScanFilter): AsyncIterable<readonly StoredRun[]> {
     const rows = this.journalRows.filter(
       (row) => (filter.invocationId ?? row.invocationId) === row.invocationId,
     );
-    return this.#pages("journal", filter, rows);
+    const runs = rows.map((row) => runOf(invocationIdToBytes(row.invocationId), row.index, [row]));
+    return this.#pages("journal", filter, runs);
   }
 
   journalEvents(filter: ScanFilter): AsyncIterable<readonly JournalEventRow[]> {

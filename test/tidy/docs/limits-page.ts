@@ -151,6 +151,31 @@ const ADMIN: readonly Limit[] = [
     ["src/model/about-fields.ts", "ABOUT_FIELDS_MAX"],
     "the others are not shown",
   ],
+  [
+    "rows that a query reads without the index",
+    ["src/introspection/introspection.ts", "ROWS_MAX"],
+    "QUERY_FAILED",
+  ],
+  [
+    "entries that a query of `sys_journal` reads",
+    ["src/introspection/queries/query-handle.ts", "ENTRIES_MAX"],
+    "QUERY_FAILED",
+  ],
+  [
+    "failed attempts that `sys_step` reads",
+    ["src/introspection/step-rows.ts", "FAILURES_MAX"],
+    "QUERY_FAILED",
+  ],
+  [
+    "open steps of one journal in `sys_step`",
+    ["src/introspection/step-rows.ts", "OPEN_BYTES_MAX"],
+    "QUERY_FAILED",
+  ],
+  [
+    "the last entries of a journal, newest first",
+    ["src/introspection/journal-decoder.ts", "TAIL_BYTES_MAX"],
+    "QUERY_FAILED",
+  ],
   ["memory of all queries", "admin.query-engine.memory-size", "QUERY_FAILED"],
   [
     "words and values in a SQL statement",

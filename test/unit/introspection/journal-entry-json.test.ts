@@ -14,7 +14,7 @@ import {
   nameOfCommand,
 } from "#model";
 import type { CallTargets } from "../../../src/introspection/call-targets.ts";
-import { calleeOf, journalEntryValues } from "../../../src/introspection/journal-entry-json.ts";
+import { journalEntryJson } from "../../../src/introspection/journal-entry-json.ts";
 
 interface RecordedEntry {
   readonly id: string;
@@ -63,24 +63,20 @@ function typeOf(entry: RecordedEntry): number {
   return TYPES.get(entry.entry_type) ?? 0;
 }
 
-const calleeIds = new Map<number, string>();
-for (const entry of RECORDED) {
-  const callee = calleeOf(typeOf(entry), bodyOf(entry));
-  if (callee !== undefined) calleeIds.set(callee.completionId, callee.invocationId);
+function entryOf(entry: RecordedEntry) {
+  return { type: typeOf(entry), body: bodyOf(entry) };
+}
+
+function jsonOf(entry: RecordedEntry, isWhole: boolean): string {
+  const behind = RECORDED.find(({ id, index }) => id === entry.id && index === entry.index + 1);
+  const context = { next: behind && entryOf(behind), callTargets: CALL_TARGETS, isWhole };
+  return Buffer.from(journalEntryJson(entryOf(entry), context) ?? []).toString();
 }
 
 describe("JSON of journal entries", () => {
-  test.each(RECORDED)("is the recorded one: $entry_type at $index", (entry) => {
-    const context = { calleeIds, callTargets: CALL_TARGETS };
-    const values = journalEntryValues(typeOf(entry), bodyOf(entry), context);
-    expect(values?.full).toEqual(JSON.parse(entry.entry_json));
-    expect(values?.lite).toEqual(JSON.parse(entry.entry_lite_json));
-  });
-
-  test.each(RECORDED)("keeps the order of the recorded members: $entry_type at $index", (entry) => {
-    const context = { calleeIds, callTargets: CALL_TARGETS };
-    const values = journalEntryValues(typeOf(entry), bodyOf(entry), context);
-    expect(JSON.stringify(values?.full)).toBe(entry.entry_json);
+  test.each(RECORDED)("is the recorded one, to the letter: $entry_type at $index", (entry) => {
+    expect(jsonOf(entry, true)).toBe(entry.entry_json);
+    expect(JSON.parse(jsonOf(entry, false))).toEqual(JSON.parse(entry.entry_lite_json));
   });
 
   test("names are those of the recording, and notifications have none", () => {
@@ -92,8 +88,9 @@ describe("JSON of journal entries", () => {
   });
 
   test("is absent for bytes that cannot be understood", () => {
-    const context = { calleeIds, callTargets: CALL_TARGETS };
-    expect(journalEntryValues(COMMAND_TYPES.call, Uint8Array.of(0xff), context)).toBeUndefined();
-    expect(journalEntryValues(0x7abc, new Uint8Array(), context)).toBeUndefined();
+    const context = { next: undefined, callTargets: CALL_TARGETS, isWhole: true };
+    const damaged = { type: COMMAND_TYPES.call, body: Uint8Array.of(0xff) };
+    expect(journalEntryJson(damaged, context)).toBeUndefined();
+    expect(journalEntryJson({ type: 0x7abc, body: new Uint8Array() }, context)).toBeUndefined();
   });
 });

@@ -13,7 +13,7 @@ const plan = (sql: string) =>
 
 test.each([
   ["SELECT id FROM sys_journal LIMIT 5 OFFSET 2", [["sys_journal", "id", 0, 7]]],
-  ["SELECT count(*) FROM sys_journal LIMIT 5", [["sys_journal", "id", 0, undefined]]],
+  ["SELECT count(*) FROM sys_journal LIMIT 5", [["sys_journal", "index", 0, undefined]]],
   [
     "SELECT name FROM sys_journal WHERE index = 1 LIMIT 5",
     [["sys_journal", "index name", 0, undefined]],

@@ -213,8 +213,10 @@ test("a walk through large rows holds few of them at a time, and misses none", a
 
   for await (const { key } of snapshot.iterate(range("k", "l"))) seen.push(`${text(key)}`);
 
+  const page = await engine.scan(range("k", "l"), { bytesMax: valueBytes });
   await snapshot.release();
   await engine.close();
+  expect(page.map(({ key }) => text(key))).toEqual(names.slice(0, 4_080));
   const reads = scan.mock.settledResults.map(({ value: rows }) =>
     (rows as KeyValueRow[]).reduce((sum, { value }) => sum + value.length, 0),
   );

@@ -1,0 +1,228 @@
+import { writeUtf8 } from "#base/utf8";
+
+const encoder = new TextEncoder();
+
+/** Longer texts are left to the runtime, whose calls cost more and whose loops cost less. */
+const SHORT_LENGTH_MAX = 200;
+/** Bytes of a value for which room is made at a time. */
+const STEP_BYTES = 64 * 1024;
+const [QUOTE, BACKSLASH, COMMA, ZERO] = [0x22, 0x5c, 0x2c, 0x30];
+/** How control characters are written in a string. */
+const ESCAPES = Array.from({ length: 0x20 }, (_none, code) =>
+  JSON.stringify(String.fromCharCode(code)).slice(1, -1),
+);
+const ESCAPE_BYTES_MAX = 6;
+/** For each byte, the characters that stand for it, as one little-endian number. */
+const HEX = wordsOf((byte) => byte.toString(16).padStart(2, "0"));
+const IN_STRING = wordsOf((byte) => String.fromCharCode(byte).replace(/["\\]/, "\\$&"));
+const LISTED = wordsOf((byte) => `${byte},`);
+
+function wordsOf(print: (byte: number) => string): Uint32Array {
+  return Uint32Array.from({ length: 256 }, (_none, byte) =>
+    Buffer.from(print(byte).padEnd(4, "\0"), "latin1").readUint32LE(),
+  );
+}
+
+/** A text that is written often: four bytes at a time cost less than a call that copies them. */
+export interface Literal {
+  readonly words: readonly number[];
+  readonly length: number;
+}
+
+export function literalOf(text: string): Literal {
+  const bytes = Buffer.from(`${text}\0\0\0`);
+  const words = Array.from({ length: bytes.length >> 2 }, (_none, at) => bytes.readInt32LE(4 * at));
+  return { words, length: bytes.length - 3 };
+}
+
+/** Writes JSON as UTF-8, the same as `JSON.stringify` would, without strings on the way. */
+export class JsonWriter {
+  readonly #bufferBytes: number;
+  #bytes = new Uint8Array(0);
+  #view = new DataView(this.#bytes.buffer);
+  /** What is before belongs to earlier results. */
+  #start = 0;
+  #end = 0;
+
+  constructor(bufferBytes: number) {
+    this.#bufferBytes = bufferBytes;
+  }
+
+  get length(): number {
+    return this.#end - this.#start;
+  }
+
+  /** What was written since the last result. It shares its memory with others. */
+  take(): Uint8Array {
+    const result = this.#bytes.subarray(this.#start, this.#end);
+    this.#start = this.#end;
+    // The memory of a huge result goes with it.
+    if (result.length > this.#bufferBytes) this.#renew(0);
+    return result;
+  }
+
+  /** Writes ASCII as it is. */
+  ascii(text: string): this {
+    const bytes = this.#reserve(text.length);
+    let end = this.#end;
+    for (let at = 0; at < text.length; at++) bytes[end++] = text.charCodeAt(at);
+    this.#end = end;
+    return this;
+  }
+
+  #raw(value: Uint8Array): this {
+    this.#reserve(value.length).set(value, this.#end);
+    this.#end += value.length;
+    return this;
+  }
+
+  literal({ words, length }: Literal): this {
+    this.#reserve(length + 3);
+    const view = this.#view;
+    const end = this.#end;
+    for (let at = 0; at < words.length; at++)
+      view.setInt32(end + 4 * at, words[at] as number, true);
+    this.#end += length;
+    return this;
+  }
+
+  /** Writes once more what was written between two lengths. */
+  repeat(from: number, to: number): this {
+    this.#reserve(to - from + 3);
+    const view = this.#view;
+    const last = this.#start + to;
+    const shift = this.#end - this.#start - from;
+    for (let at = this.#start + from; at < last; at += 4) {
+      view.setInt32(at + shift, view.getInt32(at, true), true);
+    }
+    this.#end += to - from;
+    return this;
+  }
+
+  number(value: number): this {
+    if (value >>> 0 !== value) return this.ascii(String(value));
+    const bytes = this.#reserve(10);
+    let end = this.#end + 1;
+    for (let bound = 10; bound <= value; bound *= 10) end++;
+    for (let at = end, rest = value; at > this.#end; rest = (rest / 10) >>> 0) {
+      bytes[--at] = ZERO + (rest % 10);
+    }
+    this.#end = end;
+    return this;
+  }
+
+  string(text: string): this {
+    if (text.length <= SHORT_LENGTH_MAX && this.#plainString(text)) return this;
+    return this.#raw(encoder.encode(JSON.stringify(text)));
+  }
+
+  /** Writes valid UTF-8 as a string. */
+  utf8(text: Uint8Array): this {
+    this.ascii('"');
+    for (let at = 0, length = text.length; at < length; ) {
+      const last = Math.min(length, at + STEP_BYTES);
+      this.#reserve((last - at) * ESCAPE_BYTES_MAX);
+      const view = this.#view;
+      let end = this.#end;
+      for (; at < last; at++) {
+        const byte = text[at] as number;
+        const written = IN_STRING[byte] as number;
+        view.setUint16(end, written, true);
+        end += written > 0xff ? 2 : 1;
+        if (byte < 0x20) end = this.#escape(byte, end - 1);
+      }
+      this.#end = end;
+    }
+    return this.ascii('"');
+  }
+
+  /** Writes bytes as a string of hexadecimal digits. */
+  hex(value: Uint8Array): this {
+    this.ascii('"').#reserve(2 * value.length);
+    const view = this.#view;
+    let end = this.#end;
+    for (let at = 0; at < value.length; at++, end += 2) {
+      view.setUint16(end, HEX[value[at] as number] as number, true);
+    }
+    this.#end = end;
+    return this.ascii('"');
+  }
+
+  /** Writes plain data; bytes become a list of numbers. */
+  value(value: unknown): this {
+    if (typeof value === "string") return this.string(value);
+    if (typeof value === "number") return this.number(value);
+    if (typeof value !== "object" || value === null) return this.ascii(String(value));
+    if (value instanceof Uint8Array) return this.#numbers(value);
+    if (Array.isArray(value)) {
+      this.ascii("[");
+      for (const item of value) this.value(item).ascii(",");
+      return this.close("]");
+    }
+    this.ascii("{");
+    for (const key in value) {
+      const member = (value as Record<string, unknown>)[key];
+      if (member !== undefined) this.string(key).ascii(":").value(member).ascii(",");
+    }
+    return this.close("}");
+  }
+
+  /** Writes a control character at a place; returns where it ends. */
+  #escape(code: number, at: number): number {
+    return writeUtf8(ESCAPES[code] as string, this.#bytes, at);
+  }
+
+  #numbers(value: Uint8Array): this {
+    this.ascii("[").#reserve(4 * value.length);
+    const view = this.#view;
+    let end = this.#end;
+    for (let at = 0; at < value.length; at++) {
+      const byte = value[at] as number;
+      view.setUint32(end, LISTED[byte] as number, true);
+      end += byte < 10 ? 2 : byte < 100 ? 3 : 4;
+    }
+    this.#end = end;
+    return this.close("]");
+  }
+
+  /** Ends a list or an object, in the place of its last comma. */
+  close(bracket: string): this {
+    if (this.#bytes[this.#end - 1] === COMMA) this.#end--;
+    return this.ascii(bracket);
+  }
+
+  /** False, with nothing written, if a character is not ASCII or needs an escape. */
+  #plainString(text: string): boolean {
+    const bytes = this.#reserve(text.length + 2);
+    let end = this.#end;
+    bytes[end++] = QUOTE;
+    for (let at = 0; at < text.length; at++) {
+      const code = text.charCodeAt(at);
+      if (code < 0x20 || code >= 0x80) return false;
+      if (code === QUOTE || code === BACKSLASH) return false;
+      bytes[end++] = code;
+    }
+    bytes[end++] = QUOTE;
+    this.#end = end;
+    return true;
+  }
+
+  #reserve(count: number): Uint8Array {
+    if (this.#end + count > this.#bytes.length) {
+      this.#renew(2 * this.length + count + this.#bufferBytes);
+    }
+    return this.#bytes;
+  }
+
+  /** Moves what is being written into other memory. */
+  #renew(size: number): void {
+    const { length } = this;
+    // Not zeroed, and not from the pool: a result may move to another thread with its memory.
+    const bytes = new Uint8Array(Buffer.allocUnsafeSlow(size).buffer);
+    bytes.set(this.#bytes.subarray(this.#start, this.#end));
+    this.#bytes = bytes;
+    this.#view = new DataView(bytes.buffer);
+    this.#start = 0;
+    this.#end = length;
+  }
+}
