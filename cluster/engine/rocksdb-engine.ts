@@ -41,9 +41,11 @@ const READ_AHEAD_ROWS_MAX = 1024;
 /** Bytes that a walk through a snapshot holds at most, but for one row that is larger. */
 const PIECE_BYTES_MAX = 32 * 1024 * 1024;
 const PIECE_ROWS_MAX = 4_096;
-/** Rows that are read at once where some may be large, and their size from which it is one. */
+/** Rows that are read at once where some may be large. */
 const FEW_ROWS_MAX = 8;
-const FEW_BYTES_MAX = 1024 * 1024;
+/** Such a walk passes its rows on after so many reads, or bytes: each new start costs a seek. */
+const FEW_READS_MAX = 128;
+const FEW_BYTES_MAX = 4 * 1024 * 1024;
 /** Rows that a page with `bytesMax` reads at once, if large values have so many bytes in all. */
 const CAREFUL_ROWS = 16;
 const CAREFUL_BYTES_MIN = 64 * 1024 * 1024;
@@ -196,16 +198,17 @@ class SessionReader implements KeyValueReader {
     const capacity = Math.min(limit + 1, READ_AHEAD_ROWS_MAX);
     const native = nativeRange(range, { ...options, limit }, capacity);
     const { bytesMax } = options;
-    if (bytesMax === undefined || limit <= CAREFUL_ROWS) return this.#read(native);
+    if (bytesMax === undefined || limit <= CAREFUL_ROWS) return this.collect(native);
     // The binding reads rows by number, whatever their size. Few at a time cost more, so that is
     // for stores with many large values.
     return this.session.getProperty(BLOB_BYTES).then((bytes) => {
-      if (Number(bytes) <= CAREFUL_BYTES_MIN) return this.#read(native);
-      return this.#read({ ...native, capacity: CAREFUL_ROWS }, bytesMax);
+      if (Number(bytes) <= CAREFUL_BYTES_MIN) return this.collect(native);
+      return this.collect({ ...native, capacity: CAREFUL_ROWS }, bytesMax);
     });
   }
 
-  #read(range: NativeRange, bytesMax = Number.POSITIVE_INFINITY): Promise<KeyValueRow[]> {
+  /** Starts no further read once the values have `bytesMax`. */
+  protected collect(range: NativeRange, bytesMax = Infinity): Promise<KeyValueRow[]> {
     return new Promise((resolve, reject) => {
       const rows: KeyValueRow[] = [];
       let bytes = 0;
@@ -264,19 +267,20 @@ class RocksDbSnapshot extends SessionReader implements KeyValueSnapshot {
     }
   }
 
-  /** Reads one row after large ones, and up to eight after small ones. */
+  /** Reads one row at a time after large ones, and eight after small ones. */
   async *#iterateFew({ start, end }: KeyRange): AsyncGenerator<KeyValueRow> {
     let next = start;
-    for (let limit = 1; ; ) {
-      const rows = await this.scan({ start: next, end }, { limit });
+    for (let capacity = 1; ; ) {
+      const limit = capacity * FEW_READS_MAX;
+      const range = nativeRange({ start: next, end }, { limit }, capacity);
+      const rows = await this.collect(range, FEW_BYTES_MAX);
       yield* rows;
       const last = rows.at(-1);
-      if (last === undefined || rows.length < limit) return;
+      if (last === undefined) return;
       // The key that follows.
       next = new Uint8Array(last.key.length + 1);
       next.set(last.key);
-      const bytes = rows.reduce((sum, { value }) => sum + value.length, 0);
-      limit = bytes > FEW_BYTES_MAX ? 1 : Math.min(2 * limit, FEW_ROWS_MAX);
+      capacity = rows.length <= FEW_ROWS_MAX ? 1 : FEW_ROWS_MAX;
     }
   }
 

@@ -208,7 +208,7 @@ test("a walk through large rows holds few of them at a time, and misses none", a
   }
   await engine.flush();
   const snapshot = engine.snapshot();
-  const scan = vi.spyOn(snapshot, "scan");
+  const collect = vi.spyOn(snapshot as unknown as { collect(): unknown }, "collect");
   const seen: string[] = [];
 
   for await (const { key } of snapshot.iterate(range("k", "l"))) seen.push(`${text(key)}`);
@@ -217,7 +217,7 @@ test("a walk through large rows holds few of them at a time, and misses none", a
   await snapshot.release();
   await engine.close();
   expect(page.map(({ key }) => text(key))).toEqual(names.slice(0, 4_080));
-  const reads = scan.mock.settledResults.map(({ value: rows }) =>
+  const reads = collect.mock.settledResults.map(({ value: rows }) =>
     (rows as KeyValueRow[]).reduce((sum, { value }) => sum + value.length, 0),
   );
   expect(seen).toEqual(names);
