@@ -1,10 +1,11 @@
 /** Streams of bytes as parts in the store. */
-import { createHash } from "node:crypto";
+import { subtle } from "node:crypto";
 import type { ObjectStore } from "../snapshots/index.ts";
 import { damaged, getObject, type Part, sha256Of } from "./backup-format.ts";
 
 /** Parts that are on their way to the store, or from it, for one stream. */
 const PARTS_AT_ONCE = 4;
+const POOLED_BYTES_MIN = 128 * 1024;
 
 export interface PartWriterOptions {
   readonly store: ObjectStore;
@@ -20,12 +21,9 @@ export interface PartWriterOptions {
 export class PartWriter {
   readonly #options: PartWriterOptions;
   readonly #known = new Map<string, Part>();
-  readonly #parts: Part[] = [];
-  readonly #writing: Promise<unknown>[] = [];
+  readonly #parts: Promise<Part>[] = [];
   #pieces: Uint8Array[] = [];
   #bytes = 0;
-  // Computed piece by piece, so that a whole part never holds up the event loop.
-  #hash = createHash("sha256");
 
   constructor(options: PartWriterOptions) {
     this.#options = options;
@@ -40,32 +38,39 @@ export class PartWriter {
   add(piece: Uint8Array): void {
     this.#pieces.push(piece);
     this.#bytes += piece.length;
-    this.#hash.update(piece);
   }
 
   /** Resolves when there is room for another part. */
   async endPart(): Promise<void> {
-    const { store, prefix, inlineBytesMax } = this.#options;
-    const [pieces, bytes, sha256] = [this.#pieces, this.#bytes, this.#hash.digest("hex")];
-    [this.#pieces, this.#bytes, this.#hash] = [[], 0, createHash("sha256")];
-    const known = this.#known.get(sha256);
-    if (bytes === 0) return;
-    if (known !== undefined || bytes <= inlineBytesMax) {
-      this.#parts.push(known ?? { base64: Buffer.concat(pieces).toString("base64") });
-      return;
-    }
-    const key = prefix + sha256;
-    this.#parts.push({ key, bytes, sha256 });
-    this.#writing.push(started(store.put(key, Buffer.concat(pieces), { sha256 })));
-    if (this.#writing.length >= PARTS_AT_ONCE) await this.#writing.shift();
+    if (this.#bytes === 0) return;
+    this.#parts.push(started(this.#write(Buffer.concat(this.#pieces))));
+    [this.#pieces, this.#bytes] = [[], 0];
+    await this.#parts.at(-PARTS_AT_ONCE);
   }
 
   /** Resolves when all parts are durable. */
   async finish(): Promise<Part[]> {
     await this.endPart();
-    await Promise.all(this.#writing);
-    return this.#parts;
+    return Promise.all(this.#parts);
   }
+
+  async #write(bytes: Buffer): Promise<Part> {
+    const { store, prefix, inlineBytesMax } = this.#options;
+    if (bytes.length <= inlineBytesMax) return { base64: bytes.toString("base64") };
+    const sha256 = await checksumOf(bytes);
+    const known = this.#known.get(sha256);
+    if (known !== undefined) return known;
+    const key = prefix + sha256;
+    await store.put(key, bytes, { sha256 });
+    return { key, bytes: bytes.length, sha256 };
+  }
+}
+
+/** Large parts are hashed in the thread pool: on other cores, and without holding up calls. */
+async function checksumOf(bytes: Uint8Array): Promise<string> {
+  if (bytes.length < POOLED_BYTES_MIN) return sha256Of(bytes);
+  const digest = await subtle.digest("SHA-256", bytes as Uint8Array<ArrayBuffer>);
+  return Buffer.from(digest).toString("hex");
 }
 
 /** Writes bytes as one part. */
@@ -81,7 +86,8 @@ export async function readPart(store: ObjectStore, part: Part): Promise<Uint8Arr
   if (!("key" in part)) return Buffer.from(part.base64, "base64");
   const object = await getObject(store, part.key, part.bytes);
   if (object === undefined) throw damaged(part.key, "it is missing");
-  if (sha256Of(object.bytes) !== part.sha256) throw damaged(part.key, "its checksum is wrong");
+  const sha256 = await checksumOf(object.bytes);
+  if (sha256 !== part.sha256) throw damaged(part.key, "its checksum is wrong");
   return object.bytes;
 }
 
