@@ -83,19 +83,13 @@ async function compareRates(run: Run, servers: readonly [Server, Server], turns:
 
 /** Medians over the turns that have begun during a backup, and over as many without one. */
 async function compareLatencies(run: Run, server: Server, rounds: number) {
-  const ask = async (service: string, body = "{}") => {
-    const url = `http://127.0.0.1:${server.adminPort}/stet/cluster/backups.${service}`;
-    const headers = { "content-type": "application/json" };
-    const answer = await fetch(url, { method: "POST", headers, body });
-    if (!answer.ok) throw new Error(await answer.text());
-    return answer.json();
-  };
-  const status = async () => (await ask("status")) as BackupStatus;
+  const admin = `http://127.0.0.1:${server.adminPort}`;
+  const status = () => backupStatus(admin);
   const [usual, during] = [[], []] as [number[], number[]];
   for (let round = 0; round < rounds; round++) {
     do usual.push((await run(server, TURN_MS)).p99Ms);
     while (usual.length <= during.length);
-    await ask("create", '{"isFull":true}');
+    await askBackups(admin, "create", { isFull: true });
     for (let turn = 0; (await status()).running !== undefined; turn++) {
       if (turn < TURNS_PER_ROUND) during.push((await run(server, TURN_MS)).p99Ms);
       else await sleep(200);
@@ -104,4 +98,18 @@ async function compareLatencies(run: Run, server: Server, rounds: number) {
   const median = (all: number[]) => all.toSorted((a, b) => a - b)[all.length >> 1] ?? 0;
   const { last } = await status();
   return [(median(during) / median(usual)).toFixed(2), ((last?.bytes ?? 0) / 1e6).toFixed(0)];
+}
+
+export async function askBackups(admin: string, service: string, request = {}): Promise<unknown> {
+  const answer = await fetch(`${admin}/stet/cluster/backups.${service}`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify(request),
+  });
+  if (!answer.ok) throw new Error(await answer.text());
+  return answer.json();
+}
+
+export async function backupStatus(admin: string): Promise<BackupStatus> {
+  return (await askBackups(admin, "status")) as BackupStatus;
 }

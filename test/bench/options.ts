@@ -53,6 +53,8 @@ Options:
   --encryption         only Stet: CPU time per call with and without a master key
   --tracing            only Stet: CPU time per call without traces, and with 1 % of them exported
   --backups            only Stet: calls without and with the archive of the log, and during backups
+  --restore            only Stet: a backup of 10 GB and its restore, beside a plain copy; needs 30
+                       GB of disk, and takes --data and --scale-divisor
   --help               print this text
 
 Environment:
@@ -76,7 +78,8 @@ export interface Options {
     | "ways"
     | "encryption"
     | "tracing"
-    | "backups";
+    | "backups"
+    | "restore";
   readonly workloads: readonly string[];
   readonly targets: readonly Target[];
   readonly deployments: readonly DeploymentKind[];
@@ -118,6 +121,7 @@ const DEFAULTS = {
   encryption: COMPARE_DEFAULTS,
   tracing: COMPARE_DEFAULTS,
   backups: COMPARE_DEFAULTS,
+  restore: COMPARE_DEFAULTS,
 } as const;
 
 /** @throws UsageError with a sentence for the user */
@@ -172,6 +176,7 @@ function parse(parameters: readonly string[]) {
         ways: { type: "boolean", default: false },
         encryption: { type: "boolean", default: false },
         backups: { type: "boolean", default: false },
+        restore: { type: "boolean", default: false },
         tracing: { type: "boolean", default: false },
         "scale-divisor": { type: "string", default: "1" },
         help: { type: "boolean", default: false },
@@ -190,6 +195,7 @@ function pickMode(values: {
   readonly encryption: boolean;
   readonly tracing: boolean;
   readonly backups: boolean;
+  readonly restore: boolean;
   readonly nodes?: string;
 }): Options["mode"] {
   if (values.profile && values.scale) throw new UsageError("Choose --profile or --scale");
@@ -202,6 +208,7 @@ function pickMode(values: {
   if (values.encryption) return "encryption";
   if (values.tracing) return "tracing";
   if (values.backups) return "backups";
+  if (values.restore) return "restore";
   if (values.profile) return "profile";
   return values.scale ? "scale" : "compare";
 }

@@ -48,8 +48,16 @@ export function machineCpuMs(): number {
 
 /** Resident memory of a process in bytes. */
 export function residentBytes(pid: number): number {
-  const text = readFileSync(`/proc/${pid}/status`, "utf8");
-  return Number(/^VmRSS:\s+(\d+) kB/m.exec(text)?.[1] ?? 0) * 1024;
+  return statusBytes(pid, /^VmRSS:\s+(\d+) kB/m);
+}
+
+/** The most that it has had. */
+export function peakBytes(pid: number): number {
+  return statusBytes(pid, /^VmHWM:\s+(\d+) kB/m);
+}
+
+function statusBytes(pid: number, line: RegExp): number {
+  return Number(line.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1] ?? 0) * 1024;
 }
 
 /** Bytes that the files of a folder take on the disk. */

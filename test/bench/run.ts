@@ -13,6 +13,7 @@ import { HELP, parseOptions } from "./options.ts";
 import { runEncryption, runTracing } from "./paired.ts";
 import { runProfiles } from "./profile.ts";
 import { formatGoals, formatTable, writeResults } from "./report.ts";
+import { runRestore } from "./restore.ts";
 import { runScale } from "./scale.ts";
 import { findMissing } from "./servers.ts";
 import { runJournals } from "./sql/run-journals.ts";
@@ -43,6 +44,7 @@ const RUNS = {
   encryption: runEncryption,
   tracing: runTracing,
   backups: runBackups,
+  restore: runRestore,
 };
 
 async function main(): Promise<number> {
