@@ -51,6 +51,13 @@ export interface ClusterSeed {
   readonly partitions: readonly PartitionSeed[];
 }
 
+/** How a node gets a seed into its engine. */
+export interface SeedSource {
+  find(): Promise<ClusterSeed>;
+  /** Replaces the tables of a partition by its image, durably. No state machine runs yet. */
+  write(engine: KeyValueEngine, partition: PartitionSeed, partitionCount: number): Promise<void>;
+}
+
 export interface ClusterLogOptions {
   /** Bytes of one segment file; default 64 MiB. */
   readonly segmentBytes?: number;
@@ -125,7 +132,7 @@ export interface ClusterOptions {
    * What a cluster that is created here starts with. Asked for once, by a node without a cluster;
    * a node that finds a cluster to join does not start then.
    */
-  seed?(): Promise<ClusterSeed>;
+  readonly seed?: SeedSource;
   /** The open engine, which the caller closes after the cluster; or a factory by directory. */
   readonly engine: KeyValueEngine | ((directory: string) => Promise<KeyValueEngine>);
   readonly clock: Clock;

@@ -15,6 +15,7 @@ export type {
   ClusterTiming,
   NodePlatform,
   PartitionSeed,
+  SeedSource,
   StartedParts,
   StartPhase,
   StorageState,

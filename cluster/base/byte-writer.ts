@@ -62,6 +62,11 @@ export class ByteWriter {
     return this.#position - this.#start;
   }
 
+  /** What was written since the last `finish`, without a copy: valid until the next write. */
+  get written(): Uint8Array {
+    return this.#bytes.subarray(this.#start, this.#position);
+  }
+
   /**
    * Drops what was written beyond `length` bytes since the last `finish`: a value that is refused
    * halfway leaves its beginning here. Call this before each message of a writer that is reused.
@@ -199,7 +204,7 @@ export class ByteWriter {
    * memory, so that one which is kept keeps up to 64 KiB: for what is dropped soon.
    */
   finishShared(): Uint8Array {
-    const result = this.#bytes.subarray(this.#start, this.#position);
+    const result = this.written;
     const isOrdinary = this.#bytes.length === CHUNK_BYTES;
     if (!isOrdinary || CHUNK_BYTES - this.#position < CHUNK_REST_MIN) {
       this.#bytes = new Uint8Array(CHUNK_BYTES);
@@ -215,7 +220,7 @@ export class ByteWriter {
    * @param nextBytes size of the other buffer, which grows as needed
    */
   detach(nextBytes: number): Uint8Array {
-    const result = this.#bytes.subarray(this.#start, this.#position);
+    const result = this.written;
     this.#bytes = new Uint8Array(nextBytes);
     this.#start = 0;
     this.#position = 0;

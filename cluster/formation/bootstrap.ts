@@ -1,6 +1,7 @@
 import { ClusterError } from "#base/cluster-error";
 import { UNHEARD_CONDITIONS } from "#base/conditions";
 import { decodeJson, encodeJson } from "#base/json-bytes";
+import type { KeyValueEngine } from "#engine";
 import type { NodeTransport } from "#transport";
 import type { ClusterOptions } from "../cluster-options.ts";
 import { ClusterSearch } from "../membership/cluster-search.ts";
@@ -98,6 +99,7 @@ export class Bootstrap {
   readonly #options: ClusterOptions;
   readonly #directory: DataDirectory;
   readonly #transport: NodeTransport;
+  readonly #engine: KeyValueEngine;
   readonly #staging: Promise<StagedSeed | undefined>;
   /** Known once it is staged, which takes minutes. */
   #seed: StagedSeed | undefined;
@@ -113,12 +115,14 @@ export class Bootstrap {
     directory: DataDirectory,
     parts: {
       readonly transport: NodeTransport;
+      readonly engine: KeyValueEngine;
       readonly seed: Promise<StagedSeed | undefined>;
     },
   ) {
     this.#options = options;
     this.#directory = directory;
     this.#transport = parts.transport;
+    this.#engine = parts.engine;
     this.#staging = parts.seed;
     const { nodeName, directoryId } = directory.identity;
     this.#choice = new FounderChoice({
@@ -199,7 +203,7 @@ export class Bootstrap {
       reply = await this.#search.run();
     }
     this.#assertWanted();
-    if (reply !== undefined && this.#seed !== undefined) this.#giveUpSeed(reply, this.#seed);
+    if (reply !== undefined && this.#seed !== undefined) await this.#giveUpSeed(reply, this.#seed);
     const result = reply === undefined ? this.#create() : this.#join(reply);
     const { member } = result;
     this.#directory.setMember(member);
@@ -215,7 +219,7 @@ export class Bootstrap {
   }
 
   /** Of nodes that are all told to restore the same cluster, one does and the others join it. */
-  #giveUpSeed({ seedOrigin }: JoinReply, { origin }: StagedSeed): void {
+  async #giveUpSeed({ seedOrigin }: JoinReply, { origin }: StagedSeed): Promise<void> {
     if (seedOrigin === undefined || seedOrigin !== origin) {
       throw new ClusterError(
         "CONFLICT",
@@ -223,7 +227,7 @@ export class Bootstrap {
           "to restore another in its place, or take worker.snapshots.restore away to join it",
       );
     }
-    discardSeed(this.#options, this.#directory);
+    await discardSeed({ directory: this.#directory, engine: this.#engine });
     this.#seed = undefined;
   }
 

@@ -1,23 +1,24 @@
 /** Starting a new cluster from images of the partitions of another one. */
 
 import { ClusterError } from "#base/cluster-error";
+import { type KeyValueEngine, WriteBatch } from "#engine";
 import type { ClusterOptions, ClusterSeed, PartitionSeed } from "../cluster-options.ts";
-import { createLogDisk } from "../log-store/log-disk.ts";
 import type { DataDirectory } from "../membership/data-directory.ts";
 import { machineOf } from "../membership/machines.ts";
 import type { NodeRecord } from "../membership/nodes-document.ts";
 import { mayHoldReplicas } from "../membership/nodes-document.ts";
 import type { Metadata } from "../metadata/metadata.ts";
-import { SnapshotStaging } from "../multiraft/snapshot-staging.ts";
 import { planInitialTable } from "../placement/initial-placement.ts";
 import {
   encodePartitionTable,
   PARTITION_TABLE_DOCUMENT,
 } from "../placement/partition-table-codec.ts";
-import { groupOf } from "../placement/replica-keeper.ts";
 import type { Replication } from "../placement/replication.ts";
 
-/** A seed whose images are completely and durably in the data directory. */
+/**
+ * A seed whose images are completely and durably in the engine. Earlier builds have left them among
+ * the received snapshots, where a replica finds them when it starts.
+ */
 export interface StagedSeed {
   /** Undefined if an earlier build has staged it. */
   readonly origin?: string;
@@ -29,9 +30,17 @@ export interface StagedSeed {
 /** Document that says what the cluster has started from; there is none if it was nothing. */
 const ORIGIN_DOCUMENT = "cluster/seed-origin";
 const SEED_NAME = ".cluster-seed";
+/** The engine may have rows of images, which count for nothing yet. */
+const BEGUN = "begun\n";
 const FINISHED = "finished\n";
 /** Images of a partition that are tried one after the other: more than operators keep. */
 const REPLACEMENTS_MAX = 300;
+
+/** Where a seed is staged. */
+export interface SeedPlace {
+  readonly directory: DataDirectory;
+  readonly engine: KeyValueEngine;
+}
 
 /**
  * Gets ready what the cluster that is created here starts with. Once this node has a cluster, that
@@ -42,37 +51,39 @@ const REPLACEMENTS_MAX = 300;
  */
 export async function stageSeed(
   options: ClusterOptions,
-  directory: DataDirectory,
+  place: SeedPlace,
   findOrigins: () => Promise<readonly string[]>,
 ): Promise<StagedSeed | undefined> {
-  const known = directory.readText(SEED_NAME);
-  const staged =
-    known === undefined || known === FINISHED ? undefined : (JSON.parse(known) as StagedSeed);
-  if (directory.identity.nodeId !== 0) {
-    if (staged === undefined && options.seed !== undefined) {
+  const known = place.directory.readText(SEED_NAME) ?? FINISHED;
+  if (place.directory.identity.nodeId !== 0) {
+    if (known !== FINISHED) return JSON.parse(known) as StagedSeed;
+    if (options.seed !== undefined) {
       options.logger.info("Nothing is restored: this node belongs to a cluster already");
     }
-    return staged;
+    return undefined;
   }
-  if (staged === undefined && options.seed === undefined) return undefined;
-  const staging = discardSeed(options, directory);
-  const seed = await options.seed?.().catch(async (error: unknown) => {
+  if (known !== FINISHED) await discardSeed(place);
+  const source = options.seed;
+  if (source === undefined) return undefined;
+  const seed = await source.find().catch(async (error: unknown) => {
     // Settings outlive their restore: the place has more backups by now, or none.
     if ((await findOrigins()).length === 0) throw error;
     options.logger.warn("Nothing is restored: this node joins the restored cluster", { error });
     return undefined;
   });
   if (seed === undefined || (await findOrigins()).includes(seed.origin)) return undefined;
-  return stageImages(seed, staging, directory);
+  const { partitionCount } = seed;
+  const write = (partition: PartitionSeed) => source.write(place.engine, partition, partitionCount);
+  return stageImages(seed, place.directory, write);
 }
 
-/** Removes what was staged, on a node that belongs to no cluster yet. */
-export function discardSeed(options: ClusterOptions, directory: DataDirectory): SnapshotStaging {
-  const disk = options.platform?.snapshotDisk ?? createLogDisk(directory.snapshotPath);
-  const staging = new SnapshotStaging(disk, options.logger);
-  staging.discardAll();
-  if (directory.readText(SEED_NAME) !== undefined) directory.writeText(SEED_NAME, FINISHED);
-  return staging;
+/** Removes what was staged, on a node that belongs to no cluster yet: all keys of the product. */
+export async function discardSeed({ directory, engine }: SeedPlace): Promise<void> {
+  const batch = new WriteBatch();
+  batch.deleteRange(Uint8Array.of(0), Uint8Array.of(0xff));
+  await engine.write(batch);
+  await engine.flush();
+  finishSeed(directory);
 }
 
 /** What the cluster has started from, as far as this node knows. */
@@ -83,11 +94,12 @@ export async function seedOriginOf(metadata: Metadata): Promise<string | undefin
 
 async function stageImages(
   seed: ClusterSeed,
-  staging: SnapshotStaging,
   directory: DataDirectory,
+  write: (partition: PartitionSeed) => Promise<void>,
 ): Promise<StagedSeed> {
+  directory.writeText(SEED_NAME, BEGUN);
   const partitions: PartitionSeed[] = [];
-  for (const partition of seed.partitions) partitions.push(await stageImage(staging, partition));
+  for (const partition of seed.partitions) partitions.push(await stageImage(partition, write));
   const staged: StagedSeed = {
     origin: seed.origin,
     partitionCount: seed.partitionCount,
@@ -105,13 +117,15 @@ async function stageImages(
   return staged;
 }
 
-/** Writes an image to disk: the one that was asked for, or what has replaced it meanwhile. */
-async function stageImage(staging: SnapshotStaging, wanted: PartitionSeed): Promise<PartitionSeed> {
+/** Writes an image: the one that was asked for, or what has replaced it meanwhile. */
+async function stageImage(
+  wanted: PartitionSeed,
+  write: (partition: PartitionSeed) => Promise<void>,
+): Promise<PartitionSeed> {
   let partition = wanted;
   for (let tries = 0; ; tries++) {
-    const { partitionId, index } = partition;
     try {
-      await staging.stage({ group: groupOf(partitionId), index }, partition.chunks());
+      await write(partition);
       return partition;
     } catch (error) {
       const next = tries < REPLACEMENTS_MAX ? await partition.replacement?.(error) : undefined;

@@ -248,13 +248,12 @@ export class MultiRaft implements ReplicaHost {
   }
 
   /**
-   * Lets the log of a new group begin behind an image, which is staged here and is taken over when
-   * the replica starts; resolves when that is durable.
+   * Lets the log of a new group begin behind an image that its state machine has; resolves when
+   * that is durable.
    */
   beginBehind(replica: Replica, { index, term }: LogPosition): Promise<void> {
     const { store } = this;
-    const { log, group } = replica;
-    assert(this.#staging.find(group, index) !== undefined, "the image of the group is here");
+    const { log } = replica;
     store.reset(log, { index, term }, log.confStateAt(0));
     return this.#written(replica, store.append(log, [], { term, vote: 0, commit: index }));
   }

@@ -43,11 +43,6 @@ export class SnapshotStaging {
     }
   }
 
-  /** Removes everything: to be called where no group exists yet. */
-  discardAll(): void {
-    for (const { name } of this.#disk.list()) this.#disk.removeNow(name);
-  }
-
   find(group: number, index: number): StagedSnapshot | undefined {
     return this.#staged().find((staged) => staged.group === group && staged.index === index);
   }

@@ -45,10 +45,10 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     });
     cleanup.push(() => transport.close());
     // Others hear meanwhile that this node is about to create the cluster.
-    const staging = stageSeed(options, directory, () =>
+    const staging = stageSeed(options, { directory, engine }, () =>
       findSeedOrigins(transport, otherSeeds(options)),
     );
-    const bootstrap = new Bootstrap(options, directory, { transport, seed: staging });
+    const bootstrap = new Bootstrap(options, directory, { transport, engine, seed: staging });
     transport.register(PROVISION_SERVICE, (payload) => bootstrap.provision(payload));
     transport.register(INTRODUCE_SERVICE, async (payload, fromNode) => {
       const seedOrigin = await node?.seedOrigin();

@@ -17,7 +17,7 @@ export interface ReplicaKeeperOptions {
   readonly logger: Logger;
   /** True when the directory held groups before this start, so that rows may be left over. */
   readonly hasHistory: boolean;
-  /** Where the log of a new group starts: behind an image that is staged here. */
+  /** Where the log of a new group starts: behind an image that is in the engine. */
   seedOf?(partitionId: number): { readonly index: number; readonly term: number } | undefined;
   createStateMachine(partitionId: number, log: PartitionLog): Promise<StateMachine>;
   /** Deletes everything that a state machine of the partition has stored. */
@@ -159,11 +159,12 @@ export class ReplicaKeeper {
     }
     const isNew = !store.has(group);
     const isFounder = initialVoters.includes(replicaId);
-    if (isNew && (hasHistory || !isFounder)) await this.#options.dropStateMachine(partitionId);
+    const seed = isNew && isFounder ? this.#options.seedOf?.(partitionId) : undefined;
+    const mayHaveOldTables = isNew && seed === undefined && (hasHistory || !isFounder);
+    if (mayHaveOldTables) await this.#options.dropStateMachine(partitionId);
     if (this.#isClosed) return;
     const voters = isFounder ? initialVoters : [];
     const replica = multiRaft.addReplica(group, replicaId, { ...EMPTY_CONF_STATE, voters });
-    const seed = isNew && isFounder ? this.#options.seedOf?.(partitionId) : undefined;
     if (seed !== undefined) await multiRaft.beginBehind(replica, seed);
     const machine = await this.#createMachine(replica);
     if (this.#isClosed) return;

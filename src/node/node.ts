@@ -235,7 +235,7 @@ class StetNode {
     const restore = this.#restore;
     const cluster = await joinCluster(this.#options, {
       ...this.#partitions.machines,
-      ...(restore === undefined ? {} : { seed: () => restore.seed() }),
+      ...(restore === undefined ? {} : { seed: restore }),
       advertisedAddress,
       isStarting: () => !this.#isServing,
       describeProgram: () => this.#status.describeBackups(),

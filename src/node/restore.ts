@@ -1,9 +1,12 @@
 /** What a cluster starts with that this node creates: a backup, or snapshots. */
 import { join } from "node:path";
-import type { ClusterSeed } from "#cluster";
+import type { ClusterSeed, PartitionSeed, SeedSource } from "#cluster";
+import type { KeyValueEngine } from "#engine";
 import { hasCode, ServerError } from "#errors";
+import { restoreImage } from "#partition/backup/restore-image";
 import { verifyImage } from "#partition-store";
 import { backupSeed, chooseRestorePoint, type RestorePoint } from "../backups/index.ts";
+import { partitionIn } from "../resize/transfer.ts";
 import { findLatest, isStillWorking, type ObjectStore, readSeed } from "../snapshots/index.ts";
 import { scratchFolderOf } from "./join-cluster.ts";
 import { openStore } from "./object-stores.ts";
@@ -14,7 +17,7 @@ import type { NodeSnapshotsOptions } from "./snapshots.ts";
 /** Among the temporary files of the node; other nodes may have the same base folder. */
 const SPOOL_FOLDER = "spool";
 
-export class NodeRestore {
+export class NodeRestore implements SeedSource {
   readonly #options: NodeSnapshotsOptions;
   readonly #stores: ObjectStore[] = [];
 
@@ -23,7 +26,7 @@ export class NodeRestore {
   }
 
   /** The images are read later, from stores that stay open until `close`. */
-  async seed(): Promise<ClusterSeed> {
+  async find(): Promise<ClusterSeed> {
     const { restoreBackup: name, restoreAtMs: atMs } = this.#options.configuration.snapshots;
     const backups = this.#open("backup");
     if (name !== undefined || atMs !== undefined) {
@@ -38,6 +41,11 @@ export class NodeRestore {
     }
     const point = await this.#newerBackup(backups ?? snapshots, snapshots);
     return point === undefined ? this.#fromSnapshots(snapshots) : this.#fromBackup(point);
+  }
+
+  write(engine: KeyValueEngine, partition: PartitionSeed, partitionCount: number): Promise<void> {
+    const target = partitionIn({ engine, partitionCount }, partition.partitionId);
+    return restoreImage(target, { index: partition.index, chunks: partition.chunks() });
   }
 
   close(): void {

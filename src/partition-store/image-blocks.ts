@@ -35,8 +35,9 @@ export async function* readBlocks(chunks: AsyncIterable<Uint8Array>): AsyncGener
       const end = BLOCK_HEAD_BYTES + new DataView(joined.buffer, joined.byteOffset).getUint32(1);
       if (length >= end) yield readBlock(joined.subarray(0, end));
       const isWhole = length >= end;
-      parts = [isWhole ? joined.subarray(end) : joined];
       length = isWhole ? length - end : length;
+      // Without a rest, the next chunk is not copied.
+      parts = length === 0 ? [] : [isWhole ? joined.subarray(end) : joined];
       needed = isWhole ? BLOCK_HEAD_BYTES : end;
     }
   }

@@ -12,7 +12,7 @@ import { ByteWriter } from "#base/byte-writer";
 import { decode, encode } from "#base/wire-codec";
 import type { KeyValueEngine, KeyValueSnapshot } from "#engine";
 import { type Facts, factsCodec, INITIAL_FACTS } from "./facts.ts";
-import { BLOCKS, blockOf, readBlocks } from "./image-blocks.ts";
+import { BLOCKS, type Block, blockOf, readBlocks } from "./image-blocks.ts";
 import { partitionRange, TABLES, tablePrefix } from "./keys.ts";
 import { sequenceAfterLoss } from "./set-backs.ts";
 
@@ -82,7 +82,8 @@ export class PartitionImage {
       const key = row.key.subarray(PARTITION_BYTES);
       const endsPart = startsPart(key, key.length + row.value.length) && rowCount > 0;
       if (endsPart || writer.length >= BLOCK_BYTES) {
-        yield { bytes: blockOf(ROWS, writer.finish()), endsPart };
+        yield { bytes: blockOf(ROWS, writer.written), endsPart };
+        writer.cutTo(0);
       }
       writer.writeBytes(key);
       writer.writeBytes(row.value);
@@ -107,13 +108,13 @@ export async function* verifyImage(
   chunks: AsyncIterable<Uint8Array>,
   index: number,
 ): AsyncGenerator<Uint8Array> {
-  for await (const { bytes } of readRows(chunks, index)) yield bytes;
+  for await (const { bytes } of readRows(readBlocks(chunks), index)) yield bytes;
 }
 
 /** Reads a whole image, and counts its rows. @throws WireFormatError as `readRows` */
 export async function countRows(chunks: AsyncIterable<Uint8Array>, index: number): Promise<number> {
   let count = 0;
-  for await (const { rows } of readRows(chunks, index)) count += rows.length;
+  for await (const { rows } of readRows(readBlocks(chunks), index)) count += rows.length;
   return count;
 }
 
@@ -123,12 +124,12 @@ export async function countRows(chunks: AsyncIterable<Uint8Array>, index: number
  * @throws WireFormatError when the image is damaged, ends early, or is of another index
  */
 export async function* readRows(
-  chunks: AsyncIterable<Uint8Array>,
+  blocks: AsyncIterable<Block>,
   index: number,
 ): AsyncGenerator<ReadBlock> {
   let rowCount = 0;
   let last = 0;
-  for await (const { kind, body, bytes } of readBlocks(chunks)) {
+  for await (const { kind, body, bytes } of blocks) {
     const reader = new ByteReader(body);
     if ((last === 0) !== (kind === HEAD) || last === END) {
       throw new WireFormatError("The blocks of a partition image are out of order");

@@ -2,6 +2,7 @@ import { assert } from "#base/assert";
 import { decode } from "#base/wire-codec";
 import { type KeyValueEngine, WriteBatch } from "#engine";
 import { factsCodec } from "./facts.ts";
+import type { Block } from "./image-blocks.ts";
 import { concat, partitionRange, scopesKey, TABLES } from "./keys.ts";
 import { putMarker, readMarker } from "./marker.ts";
 import { readRows } from "./partition-image.ts";
@@ -20,22 +21,25 @@ const BATCH_BYTES = 1024 * 1024;
 export async function restorePartition(
   engine: KeyValueEngine,
   partitionId: number,
-  image: { readonly chunks: AsyncIterable<Uint8Array>; readonly index: number },
+  image: { readonly blocks: AsyncIterable<Block>; readonly index: number },
 ): Promise<void> {
   const { start, end } = partitionRange(partitionId);
   const { replicaId, setBacks = [] } = (await readMarker(engine, partitionId)) ?? {};
   const partition = start.subarray(0, 2);
   let batch = new WriteBatch();
   putMarker(batch, partitionId, { isRestoring: true, replicaId, setBacks });
-  batch.deleteRange(start, end);
   batch.delete(scopesKey(partitionId));
   await engine.write(batch);
   batch = new WriteBatch();
+  // The engine moves files that overlap no other one, instead of merging them. Rows in the order of
+  // their keys make such files, unless a removed range or the marker gets in between.
+  const before = await engine.scan({ start, end }, { limit: 1, keysOnly: true });
+  if (before.length > 0) batch.deleteRange(start, end);
   let facts: Uint8Array | undefined;
   // The next batch is read while the engine writes this one.
-  let writing = Promise.resolve();
+  let writing: Promise<void> | undefined;
   try {
-    for await (const { rows } of readRows(image.chunks, image.index)) {
+    for await (const { rows } of readRows(image.blocks, image.index)) {
       if (batch.bytes >= BATCH_BYTES) {
         await writing;
         [writing, batch] = [engine.write(batch), new WriteBatch()];
@@ -49,6 +53,11 @@ export async function restorePartition(
     }
   } finally {
     await writing;
+  }
+  if (writing !== undefined) {
+    await engine.write(batch);
+    await engine.flush();
+    batch = new WriteBatch();
   }
   const index = facts === undefined ? 0 : decode(factsCodec, facts).appliedIndex;
   const expected = `an image of record ${image.index} holds the state after it, not after ${index}`;

@@ -146,7 +146,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "an image leaves out what was there before",
     file: "src/partition-store/restore-partition.ts",
-    from: "  batch.deleteRange(start, end);\n",
+    from: "  if (before.length > 0) batch.deleteRange(start, end);\n",
     to: "",
   },
   {

@@ -50,14 +50,14 @@ export async function restoreImage(
     const first: Block | undefined = (await blocks.next()).value;
     const hasRecords = first?.kind === BLOCKS.base;
     const image = async function* () {
-      if (first !== undefined && !hasRecords) yield first.bytes;
+      if (first !== undefined && !hasRecords) yield first;
       for (let next = await blocks.next(); !next.done; next = await blocks.next()) {
-        yield next.value.bytes;
+        yield next.value;
         if (hasRecords && next.value.kind === BLOCKS.end) return;
       }
     };
     const imageIndex = hasRecords ? new ByteReader(first.body).readVarint() : index;
-    await restorePartition(engine, partitionId, { chunks: image(), index: imageIndex });
+    await restorePartition(engine, partitionId, { blocks: image(), index: imageIndex });
     if (hasRecords) await replay(target, blocks, index);
   } finally {
     await blocks.return(undefined);

@@ -57,7 +57,7 @@ test("nodes that share a base-dir and restore at the same time each get the whol
     const { configuration } = loadConfiguration({ environment, hostName: "", readFile: () => "" });
     const world = { openObjectStore: () => store };
     const options = { configuration, world, logger: new FakeLogger(), clock: { nowMs: () => 0 } };
-    return new NodeRestore(options as unknown as NodeSnapshotsOptions).seed();
+    return new NodeRestore(options as unknown as NodeSnapshotsOptions).find();
   };
   const [first, second] = [await seedOf("first"), await seedOf("second")];
 

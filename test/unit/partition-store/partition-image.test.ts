@@ -11,6 +11,7 @@ import {
   partitionDigest,
   partitionRange,
   preparePartition,
+  readBlocks,
   restorePartition,
   wipePartition,
 } from "#partition-store";
@@ -79,7 +80,10 @@ describe("an image of a partition", () => {
         expect(index).toBe(partition.store.appliedIndex);
 
         const engine = new MemoryEngine();
-        await restorePartition(engine, PARTITION_ID, { chunks: recut(blocks, size), index });
+        await restorePartition(engine, PARTITION_ID, {
+          blocks: readBlocks(recut(blocks, size)),
+          index,
+        });
         expect(await digestOf(engine)).toBe(await digestOf(partition.engine));
         const restored = await TestPartition.open(CRAMPED, engine);
         expect(restored.store.appliedIndex).toBe(index);
@@ -92,7 +96,10 @@ describe("an image of a partition", () => {
   test("is durable when it is restored, as the log will start behind it", async () => {
     const { index, blocks } = await imageOf((await filled()).engine);
     const engine = new WatchedEngine();
-    await restorePartition(engine, PARTITION_ID, { chunks: recut(blocks, 70_000), index });
+    await restorePartition(engine, PARTITION_ID, {
+      blocks: readBlocks(recut(blocks, 70_000)),
+      index,
+    });
     expect(engine.steps.at(-1)).toBe("flush");
   });
 
@@ -102,7 +109,7 @@ describe("an image of a partition", () => {
     for (let i = 0; i < 90; i++) await other.apply(invoke(local(`other${i}`)));
     await other.flush();
     const chunks = recut(blocks, 1_000);
-    await restorePartition(other.engine, PARTITION_ID, { chunks, index });
+    await restorePartition(other.engine, PARTITION_ID, { blocks: readBlocks(chunks), index });
     expect(await rowCount(other.engine)).toBe(await rowCount((await filled()).engine));
   });
 
@@ -114,7 +121,10 @@ describe("an image of a partition", () => {
     for (let i = 0; i < 10; i++) await partition.apply(invoke(local(`later${i}`)));
     await partition.flush();
     const copy = new MemoryEngine();
-    await restorePartition(copy, PARTITION_ID, { chunks: image.chunks(), index: image.index });
+    await restorePartition(copy, PARTITION_ID, {
+      blocks: readBlocks(image.chunks()),
+      index: image.index,
+    });
     await image.close();
     expect(await digestOf(copy)).toBe(before);
     expect(await digestOf(engine)).not.toBe(before);
@@ -123,7 +133,7 @@ describe("an image of a partition", () => {
   test("of an empty partition can be restored", async () => {
     const { index, blocks } = await imageOf(new MemoryEngine());
     const engine = (await filled()).engine;
-    await restorePartition(engine, PARTITION_ID, { chunks: recut(blocks, 100), index });
+    await restorePartition(engine, PARTITION_ID, { blocks: readBlocks(recut(blocks, 100)), index });
     expect(index).toBe(0);
     expect(await rowCount(engine)).toBe(0);
   });
@@ -138,7 +148,7 @@ describe("an image of a partition", () => {
 describe("a damaged image", () => {
   async function refused(chunks: AsyncIterable<Uint8Array>, index: number): Promise<string> {
     const engine = (await filled()).engine;
-    const restored = restorePartition(engine, PARTITION_ID, { chunks, index });
+    const restored = restorePartition(engine, PARTITION_ID, { blocks: readBlocks(chunks), index });
     return restored.then(
       () => "restored",
       (error: unknown) => (error as Error).name,
@@ -179,11 +189,16 @@ describe("a restore that is interrupted", () => {
     const engine = (await filled()).engine;
     for (let kept = 0; kept < blocks.length; kept++) {
       const chunks = recut(blocks.slice(0, kept), 70_000);
-      await expect(restorePartition(engine, PARTITION_ID, { chunks, index })).rejects.toThrow();
+      await expect(
+        restorePartition(engine, PARTITION_ID, { blocks: readBlocks(chunks), index }),
+      ).rejects.toThrow();
       expect(await preparePartition(engine, PARTITION_ID, undefined)).toBe(true);
       expect((await TestPartition.open(CRAMPED, engine)).store.appliedIndex).toBe(0);
     }
-    await restorePartition(engine, PARTITION_ID, { chunks: recut(blocks, 70_000), index });
+    await restorePartition(engine, PARTITION_ID, {
+      blocks: readBlocks(recut(blocks, 70_000)),
+      index,
+    });
     expect(await digestOf(engine)).toBe(await digestOf(source));
     expect(await preparePartition(engine, PARTITION_ID, undefined)).toBe(false);
   });
@@ -197,7 +212,10 @@ describe("a restore that is interrupted", () => {
     const { index, blocks } = await imageOf(partition.engine);
     // What a crash leaves is some first batches of those that were written.
     const engine = new BatchedEngine();
-    await restorePartition(engine, PARTITION_ID, { chunks: recut(blocks, 9_000), index });
+    await restorePartition(engine, PARTITION_ID, {
+      blocks: readBlocks(recut(blocks, 9_000)),
+      index,
+    });
     for (let count = 1; count < engine.batches.length; count++) {
       const crashed = new MemoryEngine();
       for (const batch of engine.batches.slice(0, count)) await crashed.write(batch);

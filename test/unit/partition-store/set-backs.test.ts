@@ -8,6 +8,7 @@ import {
   imageAfterLoss,
   PartitionImage,
   preparePartition,
+  readBlocks,
   restorePartition,
 } from "#partition-store";
 import { sequenceAfterLoss } from "../../../src/partition-store/set-backs.ts";
@@ -101,7 +102,7 @@ describe("a replica that goes on alone", () => {
     await preparePartition(other, PARTITION_ID, REPLICA);
     const { store } = await TestPartition.open(ROOMY, other);
     await store.noteSetBack(6, NOW_MS);
-    await restorePartition(other, PARTITION_ID, { chunks: image.chunks(), index: 5 });
+    await restorePartition(other, PARTITION_ID, { blocks: readBlocks(image.chunks()), index: 5 });
     await image.close();
     const restored = await TestPartition.open(ROOMY, other);
     const [inLog, behind] = send(7, restored.store);
@@ -123,7 +124,7 @@ describe("a partition that is restored from an image", () => {
     const image = await PartitionImage.take(engine, PARTITION_ID);
     const chunks = imageAfterLoss(image.chunks(), timeMs);
     const copy = new MemoryEngine();
-    await restorePartition(copy, PARTITION_ID, { chunks, index: image.index });
+    await restorePartition(copy, PARTITION_ID, { blocks: readBlocks(chunks), index: image.index });
     await image.close();
     return TestPartition.open(ROOMY, copy);
   }
@@ -149,7 +150,7 @@ describe("a partition that is restored from an image", () => {
   test("goes on above all others where no image was left", async () => {
     const copy = new MemoryEngine();
     const chunks = emptyImageAfterLoss(1, NOW_MS);
-    await restorePartition(copy, PARTITION_ID, { chunks, index: 1 });
+    await restorePartition(copy, PARTITION_ID, { blocks: readBlocks(chunks), index: 1 });
     const { store } = await TestPartition.open(ROOMY, copy);
     expect(store.appliedIndex).toBe(1);
     expect(send(2, store)[0]).toBeGreaterThan(1_000_000);

@@ -3,7 +3,7 @@ import type { ClusterSeed } from "#cluster";
 import { MemoryEngine } from "#engine";
 import { PARTITION_ID, ROOMY, START_MS, TestPartition } from "#fixtures/partition";
 import { type InvocationId, partitionKeyOf } from "#model";
-import { PartitionImage, restorePartition } from "#partition-store";
+import { PartitionImage, readBlocks, restorePartition } from "#partition-store";
 import { equalPartitionOf } from "#partitioning";
 import type { Command } from "#state-machine";
 import { type ResizeOptions, resizeSeed } from "../../../src/resize/resize-seed.ts";
@@ -32,7 +32,11 @@ export class PlainCluster {
     for (let partitionId = 0; partitionId < seed.partitionCount; partitionId++) {
       const engine = new MemoryEngine();
       const image = seed.partitions[partitionId];
-      if (image) await restorePartition(engine, PARTITION_ID, { ...image, chunks: image.chunks() });
+      if (image)
+        await restorePartition(engine, PARTITION_ID, {
+          ...image,
+          blocks: readBlocks(image.chunks()),
+        });
       const isLocal = (id: InvocationId) =>
         equalPartitionOf(partitionKeyOf(id), seed.partitionCount) === partitionId;
       const partition = await TestPartition.open(ROOMY, engine, isLocal);

@@ -1,7 +1,9 @@
+import { buffer } from "node:stream/consumers";
 import type {
   CommittedEntry,
   LeadershipChange,
   PartitionLog,
+  PartitionSeed,
   SnapshotSource,
   StateMachine,
 } from "#cluster";
@@ -40,6 +42,12 @@ export class CountingMachine implements StateMachine {
   static async drop(engine: KeyValueEngine, partitionId: number): Promise<void> {
     const batch = new WriteBatch();
     batch.delete(keyOf(partitionId));
+    await engine.write(batch);
+  }
+
+  static async plant(engine: KeyValueEngine, seed: PartitionSeed): Promise<void> {
+    const batch = new WriteBatch();
+    batch.put(keyOf(seed.partitionId), await buffer(seed.chunks()));
     await engine.write(batch);
   }
 

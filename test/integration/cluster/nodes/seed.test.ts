@@ -1,7 +1,8 @@
 // A new cluster that starts with images of the partitions of another one.
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type Conditions, UNHEARD_CONDITIONS } from "#base/conditions";
-import type { ClusterOptions, ClusterSeed } from "#cluster";
+import type { ClusterOptions, ClusterSeed, PartitionSeed, SeedSource } from "#cluster";
+import { CountingMachine } from "./counting-machine.ts";
 import { NodeHarness, type TestNode, until } from "./node-harness.ts";
 
 let harness: NodeHarness;
@@ -20,28 +21,41 @@ function imageOf(records: readonly string[], appliedIndex: number): Uint8Array {
   return text.encode(JSON.stringify({ records, appliedIndex }));
 }
 
-/** Two of three partitions have an image. */
-function seed(onChunk: (partitionId: number) => void = () => undefined): ClusterSeed {
-  const partition = (partitionId: number, index: number, term: number) => ({
+function partition(partitionId: number, index: number, term: number): PartitionSeed {
+  return {
     partitionId,
     index,
     term,
     async *chunks() {
-      onChunk(partitionId);
       yield imageOf([`seeded ${partitionId}`], index);
+    },
+  };
+}
+
+/** Two of three partitions have an image. */
+function seed(onChunk: (partitionId: number) => void = () => undefined): ClusterSeed {
+  const watched = (each: PartitionSeed) => ({
+    ...each,
+    chunks: () => {
+      onChunk(each.partitionId);
+      return each.chunks();
     },
   });
   return {
     origin: "lost cluster",
     partitionCount: 3,
     documents: [{ name: "schema/registry", contents: text.encode("services") }],
-    partitions: [partition(0, 500, 7), partition(2, 9, 3)],
+    partitions: [partition(0, 500, 7), partition(2, 9, 3)].map(watched),
   };
+}
+
+function from(find: () => ClusterSeed | Promise<ClusterSeed>): SeedSource {
+  return { find: async () => find(), write: CountingMachine.plant };
 }
 
 async function startSeeded(): Promise<TestNode> {
   const [node] = harness.add("n1") as [TestNode];
-  await node.start({ autoProvision: true, seed: async () => seed() });
+  await node.start({ autoProvision: true, seed: from(seed) });
   await until(() => [0, 1, 2].every((id) => harness.leaderOf(id) === node));
   return node;
 }
@@ -66,7 +80,7 @@ test("a restart replays what came behind the images, and reads no seed again", a
   await harness.write(0, "new");
   await node.stop();
 
-  await node.start({ seed: () => Promise.reject(new Error("not asked again")) });
+  await node.start({ seed: from(() => Promise.reject(new Error("not asked again"))) });
 
   await until(() => node.machines.get(0)?.leadership.isLeader);
   expect(node.machines.get(0)?.records).toEqual(["seeded 0", "new"]);
@@ -76,7 +90,7 @@ test("a start that was interrupted after the images were staged goes on with the
   const [node] = harness.add("n1") as [TestNode];
   node.failNext = () => true;
   await expect(
-    node.start({ autoProvision: true, seed: async () => seed(), partitionCount: 5 }),
+    node.start({ autoProvision: true, seed: from(seed), partitionCount: 5 }),
   ).rejects.toThrow("No state machine this time");
   node.failNext = undefined;
 
@@ -85,6 +99,7 @@ test("a start that was interrupted after the images were staged goes on with the
   await until(() => [0, 1, 2].every((id) => harness.leaderOf(id) === node));
   expect(node.running.table.count).toBe(3);
   expect(node.machines.get(0)?.records).toEqual(["seeded 0"]);
+  expect(node.machines.get(2)?.records).toEqual(["seeded 2"]);
 });
 
 test("an image that breaks off starts nothing, and the next start begins anew", async () => {
@@ -92,21 +107,34 @@ test("an image that breaks off starts nothing, and the next start begins anew", 
   const broken = seed((partitionId) => {
     if (partitionId === 2) throw new Error("The store is gone");
   });
-  await expect(node.start({ autoProvision: true, seed: async () => broken })).rejects.toThrow(
+  await expect(node.start({ autoProvision: true, seed: from(() => broken) })).rejects.toThrow(
     "The store is gone",
   );
 
-  await node.start({ autoProvision: true, seed: async () => seed() });
+  await node.start({ autoProvision: true, seed: from(seed) });
 
   await until(() => harness.leaderOf(2) === node);
   expect(node.machines.get(2)?.records).toEqual(["seeded 2"]);
+});
+
+test("what has arrived of a seed that broke off is gone when the node starts without it", async () => {
+  const [node] = harness.add("n1") as [TestNode];
+  const broken = seed((partitionId) => {
+    if (partitionId === 2) throw new Error("The store is gone");
+  });
+  await expect(node.start({ autoProvision: true, seed: from(() => broken) })).rejects.toThrow();
+
+  await node.start({ autoProvision: true });
+
+  await harness.write(0, "new");
+  expect(node.machines.get(0)?.records).toEqual(["new"]);
 });
 
 test("nodes that are all to start from the same seed make one cluster of it", async () => {
   const nodes = harness.add("n1", "n2", "n3");
 
   await Promise.all(
-    nodes.map((node) => node.start({ autoProvision: undefined, seed: async () => seed() })),
+    nodes.map((node) => node.start({ autoProvision: undefined, seed: from(seed) })),
   );
 
   await until(() => harness.leaderOf(0) !== undefined);
@@ -116,12 +144,26 @@ test("nodes that are all to start from the same seed make one cluster of it", as
   expect(nodes.map(({ nodeId }) => nodeId).sort()).toEqual([1, 2, 3]);
 });
 
+test("a node that was too late with its images keeps nothing of them", async () => {
+  const [first, second] = harness.add("n1", "n2") as [TestNode, TestNode];
+  const write: SeedSource["write"] = async (engine, image) => {
+    await CountingMachine.plant(engine, image);
+    if (first.cluster !== undefined) return;
+    await first.start({ autoProvision: true, seedAddresses: [], seed: from(seed) });
+  };
+
+  await second.start({ seed: { ...from(seed), write } });
+
+  const keys = { start: Uint8Array.of(0), end: Uint8Array.of(0xff) };
+  expect([second.nodeId, await second.engine.scan(keys)]).toEqual([2, []]);
+});
+
 test("a node that comes later does not read the images again", async () => {
   const first = await startSeeded();
   const [second] = harness.add("n2") as [TestNode];
 
   const read: number[] = [];
-  await second.start({ seed: async () => seed((partitionId) => read.push(partitionId)) });
+  await second.start({ seed: from(() => seed((partitionId) => read.push(partitionId))) });
 
   expect(read).toEqual([]);
   const { clusterFingerprint } = second.running.membership;
@@ -130,13 +172,13 @@ test("a node that comes later does not read the images again", async () => {
 
 test.each<[string, Partial<ClusterOptions>]>([
   ["was created empty", {}],
-  ["has started from another seed", { seed: async () => ({ ...seed(), origin: "another" }) }],
+  ["has started from another seed", { seed: from(() => ({ ...seed(), origin: "another" })) }],
 ])("a node does not give up its seed for a cluster that %s", async (_, options) => {
   const [first] = harness.add("n1") as [TestNode];
   await first.start({ autoProvision: true, ...options });
   const [second] = harness.add("n2") as [TestNode];
 
-  await expect(second.start({ seed: async () => seed() })).rejects.toMatchObject({
+  await expect(second.start({ seed: from(seed) })).rejects.toMatchObject({
     code: "CONFLICT",
   });
 
@@ -161,7 +203,7 @@ test("other nodes wait for one that still reads the images", async () => {
   };
 
   await Promise.all([
-    second.start({ autoProvision: undefined, seed: slow }),
+    second.start({ autoProvision: undefined, seed: from(slow) }),
     first.start({ autoProvision: undefined, conditions, timing: { initializationMs: 20_000 } }),
   ]);
 
@@ -172,11 +214,11 @@ test("other nodes wait for one that still reads the images", async () => {
 test("images of an attempt that came to nothing give way to those that are asked for now", async () => {
   const [first, second] = harness.add("n1", "n2") as [TestNode, TestNode];
   await first.start({ autoProvision: true });
-  await expect(second.start({ seed: async () => seed() })).rejects.toThrow();
+  await expect(second.start({ seed: from(seed) })).rejects.toThrow();
   await first.stop();
-  const other = { ...seed(), partitions: [{ ...seed().partitions[0], index: 700 }] };
+  const other = { ...seed(), partitions: [partition(0, 700, 7)] };
 
-  await second.start({ autoProvision: true, seed: async () => other as ClusterSeed });
+  await second.start({ autoProvision: true, seed: from(() => other) });
 
   await until(() => [0, 1, 2].every((id) => harness.leaderOf(id) === second));
   expect(second.machines.get(2)?.records).toEqual([]);
