@@ -57,7 +57,7 @@ export class PartWriter {
   async #write(bytes: Buffer): Promise<Part> {
     const { store, prefix, inlineBytesMax } = this.#options;
     if (bytes.length <= inlineBytesMax) return { base64: bytes.toString("base64") };
-    const sha256 = await checksumOf(bytes);
+    const sha256 = await checksumOf(bytes, store);
     const known = this.#known.get(sha256);
     if (known !== undefined) return known;
     const key = prefix + sha256;
@@ -67,8 +67,8 @@ export class PartWriter {
 }
 
 /** Large parts are hashed in the thread pool: on other cores, and without holding up calls. */
-async function checksumOf(bytes: Uint8Array): Promise<string> {
-  if (bytes.length < POOLED_BYTES_MIN) return sha256Of(bytes);
+async function checksumOf(bytes: Uint8Array, { isSimulated }: ObjectStore): Promise<string> {
+  if (bytes.length < POOLED_BYTES_MIN || isSimulated) return sha256Of(bytes);
   const digest = await subtle.digest("SHA-256", bytes as Uint8Array<ArrayBuffer>);
   return Buffer.from(digest).toString("hex");
 }
@@ -86,7 +86,7 @@ export async function readPart(store: ObjectStore, part: Part): Promise<Uint8Arr
   if (!("key" in part)) return Buffer.from(part.base64, "base64");
   const object = await getObject(store, part.key, part.bytes);
   if (object === undefined) throw damaged(part.key, "it is missing");
-  const sha256 = await checksumOf(object.bytes);
+  const sha256 = await checksumOf(object.bytes, store);
   if (sha256 !== part.sha256) throw damaged(part.key, "its checksum is wrong");
   return object.bytes;
 }

@@ -3,12 +3,14 @@ import type { ObjectEntry, ObjectStore, PutOptions, StoredObject } from "./objec
 /** The objects below one folder of another store, which stays open when this is closed. */
 export class FolderStore implements ObjectStore {
   readonly location: string;
+  readonly isSimulated: boolean;
   readonly #store: ObjectStore;
   readonly #prefix: string;
 
   /** @param folder such as `a/b`, without slashes around */
   constructor(store: ObjectStore, folder: string) {
     this.#store = store;
+    this.isSimulated = store.isSimulated === true;
     this.#prefix = `${folder}/`;
     this.location = `${store.location.replace(/\/$/, "")}/${folder}`;
   }

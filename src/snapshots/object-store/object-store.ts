@@ -25,6 +25,8 @@ export interface PutOptions {
 export interface ObjectStore {
   /** Where it is, for people; without secrets. */
   readonly location: string;
+  /** Runs under virtual time, which does not wait for work in other threads. */
+  readonly isSimulated?: boolean;
   /**
    * Writes an object as a whole; resolves with its version when it is durable.
    *

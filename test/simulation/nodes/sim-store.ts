@@ -29,6 +29,7 @@ export function remoteStore(
     });
   return {
     location: store.location,
+    isSimulated: true,
     put: (key, bytes, options) => ask(() => store.put(key, bytes, options)),
     get: (key, bytesMax) => ask(() => store.get(key, bytesMax)),
     list: (prefix) => ask(() => store.list(prefix)),

@@ -1,3 +1,4 @@
+import { createHash, randomBytes } from "node:crypto";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,6 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { KEY_DOCUMENT, KeyCopy } from "../../../src/backups/key-copy.ts";
 import { partBounds } from "../../../src/backups/part-bounds.ts";
 import { PartSpool } from "../../../src/backups/part-spool.ts";
+import { readPart, writePart } from "../../../src/backups/parts.ts";
 import { KEY_DOCUMENT_NAME } from "../../../src/sealing/key-book.ts";
 import { MemoryStore } from "../snapshots/memory-store.ts";
 
@@ -65,3 +67,19 @@ test("the store has the keys of the cluster, whatever a node knew, and after a r
   expect([await save(3, 3), await save(1, 3), await save(2, 2)]).toEqual(["v3", "v3", "v2"]);
   expect([KEY_DOCUMENT, store.keys()]).toEqual([KEY_DOCUMENT_NAME, ["keys.json"]]);
 });
+
+test.each([2_000, 2_000_000])(
+  "a part of %i bytes is named and checked by its SHA-256",
+  async (size) => {
+    const store = new MemoryStore();
+    const bytes = randomBytes(size);
+    const sha256 = createHash("sha256").update(bytes).digest("hex");
+
+    const part = await writePart({ store, prefix: "p/", inlineBytesMax: 0 }, bytes);
+
+    expect(part).toEqual({ key: `p/${sha256}`, bytes: size, sha256 });
+    expect(bytes.equals(await readPart(store, part))).toBe(true);
+    await store.put(`p/${sha256}`, randomBytes(size));
+    await expect(readPart(store, part)).rejects.toMatchObject({ code: "BACKUP_DAMAGED" });
+  },
+);
