@@ -8,7 +8,7 @@ import type { AdminServices } from "../admin-services.ts";
 import { findEntries } from "../routes/audit-search.ts";
 import type { ComingTimers, TimersQuestion } from "./coming-timers.ts";
 import { ask } from "./inspectors.ts";
-import type { Change, Outlook } from "./overview-types.ts";
+import type { Change, FailingSchedule, Outlook } from "./overview-types.ts";
 import {
   changesOfDeployments,
   changesOfOperations,
@@ -29,6 +29,9 @@ const AUDIT_ENTRIES = 200;
 const SHARE = 0.005;
 const KEPT_MS_MIN = 1_000;
 const KEPT_MS_MAX = 30_000;
+/** Failing schedules are news, and cheap to find unless there are thousands. */
+const FAILING_KEPT_MS = 2_000;
+const KEPT_MS_PER_SCHEDULE = 3;
 /** A partition without a leader must not hold up the rest. */
 const PATIENCE_MS = 2_000;
 
@@ -43,11 +46,15 @@ interface Audited {
   readonly entries: readonly AuditRow[];
 }
 
+/** Undefined if the schedules could not be read. */
+type Failing = readonly FailingSchedule[] | undefined;
+
 export class OutlookDesk {
   #audited: Audited = { last: 0, entries: [] };
   #document: SchemaSnapshot["document"];
   #settings: readonly Change[] = [];
   #kept: { readonly gathered: Promise<Gathered>; untilMs: number } | undefined;
+  #failing: { readonly found: Promise<Failing>; untilMs: number } | undefined;
 
   constructor({ document }: SchemaSnapshot) {
     this.#document = document;
@@ -64,7 +71,11 @@ export class OutlookDesk {
   /** @param services as the client may use them; one with limits is told of its schedules only */
   async answer(services: AdminServices, { limits, seesAudit }: View): Promise<Outlook> {
     if (limits !== undefined) return (await this.#gather(services, true)).outlook;
-    const { outlook, entries } = await this.#share(services);
+    const [{ outlook: kept, entries }, failing] = await Promise.all([
+      this.#share(services),
+      this.#findFailing(services),
+    ]);
+    const outlook = { ...kept, failing_schedules: failing ?? kept.failing_schedules };
     if (!seesAudit) return outlook;
     return { ...outlook, changes: latest(withAudit(outlook.changes, entries), outlook.as_of) };
   }
@@ -79,6 +90,18 @@ export class OutlookDesk {
     const kept = { gathered, untilMs: Number.POSITIVE_INFINITY };
     this.#kept = kept;
     return gathered;
+  }
+
+  #findFailing(services: AdminServices): Promise<Failing> {
+    const startMs = services.clock.nowMs();
+    if (this.#failing !== undefined && startMs < this.#failing.untilMs) return this.#failing.found;
+    const found = inTime(readSchedules(services)).then((all) => {
+      kept.untilMs += (all?.length ?? SCHEDULES_MAX) * KEPT_MS_PER_SCHEDULE;
+      return all && findFailing(all);
+    });
+    const kept = { found, untilMs: startMs + FAILING_KEPT_MS };
+    this.#failing = kept;
+    return found;
   }
 
   async #gather(services: AdminServices, isLimited: boolean): Promise<Gathered> {

@@ -93,6 +93,27 @@ test("the audit log names who made a change, and adds other actions", () => {
   ]);
 });
 
+test("a schedule that begins to fail is told within seconds, while the rest is kept", async () => {
+  let [nowMs, failuresInRow] = [SPAN.fromMs, 0];
+  const services = {
+    auditStore: { segments: async () => [] },
+    clock: { nowMs: () => nowMs },
+    registry: { view: () => ({ document: { deployments: [], removed: [] } }) },
+    rules: { view: () => ({ rules: [] }) },
+    operations: { list: async () => [] },
+    inspection: { allPartitionIds: [] },
+    schedules: () => [[scheduleOf({ failuresInRow, createdAtMs: 0 })]],
+  } as unknown as AdminServices;
+  const desk = new OutlookDesk(services.registry.view());
+  const failing = async () => (await desk.answer(services, WHOLE_VIEW)).failing_schedules.length;
+
+  expect(await failing()).toBe(0);
+  failuresInRow = 1;
+  expect(await failing()).toBe(0);
+  nowMs += 3_000;
+  expect(await failing()).toBe(1);
+});
+
 test("reads in the audit log do not push changes out, and no entry is read twice", async () => {
   const time = "2026-01-01T12:00:00.000Z";
   const log: string[] = [];
