@@ -8,7 +8,7 @@ export interface WantedEntries {
   /** Number of the entry before the oldest one that is wanted. */
   readonly after?: number;
   readonly sinceMs: number;
-  readonly access?: AuditRow["access"];
+  readonly access?: AuditRow["access"] | undefined;
   readonly result?: AuditRow["result"] | undefined;
   readonly text?: string | undefined;
 }

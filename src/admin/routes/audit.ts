@@ -21,6 +21,7 @@ const listAudit = route({
     before: queryNumber(1).optional().describe("The next_before of the page before"),
     since: z.string().optional().describe("Time of the oldest entry that is wanted, in ISO 8601"),
     result: z.enum(["done", "refused", "failed", "unknown"]).optional(),
+    access: z.enum(["change", "read-payloads"]).optional().describe("What the operation needs"),
     text: z.string().max(200).optional().describe("Part of a name, target, address or operation"),
   }),
   replies: { 200: "Entries, and next_before unless these are the last" },

@@ -17,10 +17,11 @@ const RESULTS = ["done", "refused", "failed", "unknown"];
 interface AuditFilterProps {
   readonly text: string;
   readonly result: string;
+  readonly access: string;
   readonly period: string;
 }
 
-export function AuditFilter({ text, result, period }: AuditFilterProps) {
+export function AuditFilter({ text, result, access, period }: AuditFilterProps) {
   const field = useRef<HTMLInputElement>(null);
   useEffect(() => {
     if (field.current !== null && document.activeElement !== field.current) {
@@ -46,6 +47,16 @@ export function AuditFilter({ text, result, period }: AuditFilterProps) {
         autocomplete="off"
         spellcheck={false}
         placeholder="A name, address, operation or invocation id"
+      />
+      <Choice
+        label="Kind"
+        value={access === "all" ? "" : access}
+        all="changes and reads"
+        choices={[
+          ["change", "changes"],
+          ["read-payloads", "reads of payloads"],
+        ]}
+        choose={(value) => show({ access: value || "all", at: undefined }, false)}
       />
       <Choice
         label="Result"

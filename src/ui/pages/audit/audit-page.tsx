@@ -4,7 +4,7 @@ import type { AuditRow } from "../../../audit/audit-row.ts";
 import { listAudit } from "../../api/audit.ts";
 import { place, show } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { oneLine } from "../../model/format.ts";
+import { oneLine, shortenIds } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
 import { PageHead } from "../../parts/page-head.tsx";
 import { Rows } from "../../parts/rows.tsx";
@@ -23,8 +23,10 @@ export function AuditPage() {
   const [text, result, period, at] = ["text", "result", "since", "at"].map(
     (name) => query.get(name) ?? "",
   ) as [string, string, string, string];
-  const wanted = { text, result, since: period };
-  const name = `${text}\n${result}\n${period}`;
+  // Open consoles read payloads all the time, which would push every change off the page.
+  const access = query.get("access") ?? (text === "" && result === "" ? "change" : "all");
+  const wanted = { text, result, access, since: period };
+  const name = JSON.stringify(wanted);
   const { state } = useResource(
     name,
     (signal) => listAudit(wanted, { signal }),
@@ -42,7 +44,7 @@ export function AuditPage() {
   const rows = [...newest, ...older.value.filter(({ number }) => number < last)];
   const before = next.value === undefined ? value?.next_before : next.value;
   const chosen = rows.findIndex(({ number }) => String(number) === at);
-  const isFiltered = text !== "" || result !== "" || period !== "";
+  const isFiltered = text !== "" || result !== "" || period !== "" || access !== "change";
   return (
     <>
       {value === undefined || isFiltered ? (
@@ -50,9 +52,9 @@ export function AuditPage() {
           <SaveView />
         </PageHead>
       ) : (
-        <PageHead {...describe(newest)} />
+        <PageHead {...describe(newest, typeof before === "number")} />
       )}
-      <AuditFilter text={text} result={result} period={period} />
+      <AuditFilter text={text} result={result} access={access} period={period} />
       <Problem problem={problem} {...(value === undefined ? { waitsFor: "entries" } : {})} />
       {value !== undefined && rows.length === 0 && isFiltered && (
         <p class="sheet empty">
@@ -91,19 +93,24 @@ export function AuditPage() {
   );
 }
 
-function describe(rows: readonly AuditRow[]): Sentence & { readonly lead?: string } {
+function describe(
+  rows: readonly AuditRow[],
+  hasOlder: boolean,
+): Sentence & { readonly lead?: string } {
   const refused = rows.find(({ result }) => result === "refused");
   const change = rows.find(({ access, result }) => access === "change" && result === "done");
   const said = change ?? refused;
   if (said === undefined) {
-    const lead =
-      rows.length > 0
-        ? "The latest entries are reads of payloads."
-        : "Stet begins to record them when the cluster has tokens, or with audit.enable.";
-    return { strong: "No change is on record", rest: ".", tone: "plain", lead };
+    const lead = "Stet records changes when the cluster has tokens, or with audit.enable.";
+    return {
+      strong: `No ${hasOlder ? "recent " : ""}change is on record`,
+      rest: ".",
+      tone: "plain",
+      lead,
+    };
   }
   const what = said === refused ? "refusal" : "change";
-  const target = said.target === undefined ? "" : ` ${oneLine(said.target, 80)}`;
+  const target = said.target === undefined ? "" : ` ${oneLine(shortenIds(said.target), 80)}`;
   const strong = `Last ${what}: ${nameOf(said)}`;
   return { strong, rest: `${target}, by ${oneLine(who(said), 60)}.`, tone: "plain" };
 }
