@@ -46,3 +46,24 @@ export function layOutMap(
   }
   return nodes;
 }
+
+export type Spot = Omit<MapNode, "id">;
+
+/** Where a line crosses each column from a caller to a service: beside the boxes, not behind. */
+export function wayBetween(
+  from: Spot,
+  to: Spot,
+  nodes: ReadonlyMap<string, Spot>,
+): readonly Spot[] {
+  const columns = Map.groupBy(nodes.values(), ({ column }) => column);
+  const room = 0.5 / Math.max(3, ...[...columns.values()].map(({ length }) => length));
+  const way = [from];
+  for (let column = from.column + 1; column < to.column; column++) {
+    const { height: last } = way.at(-1) ?? from;
+    const straight = last + (to.height - last) / (to.column - column + 1);
+    const box = columns.get(column)?.find(({ height }) => Math.abs(height - straight) < room);
+    const beside = box && box.height + (straight > box.height ? room : -room);
+    way.push({ column, height: beside ?? straight });
+  }
+  return [...way, to];
+}

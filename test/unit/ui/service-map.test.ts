@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { layOutMap } from "../../../src/ui/model/service-map.ts";
+import { layOutMap, wayBetween } from "../../../src/ui/model/service-map.ts";
 
 /** Routes such as `>A A>B`; one without a caller comes from clients. */
 function routesOf(text: string) {
@@ -27,4 +27,21 @@ test("the order of routes does not move a service, and lines do not cross needle
 
   expect(layOutMap(routes.toReversed())).toEqual(map);
   expect(["Z", "Y"].map((id) => map.get(id)?.height)).toEqual([0.25, 0.75]);
+});
+
+test("a line passes beside the services between its ends", () => {
+  const map = layOutMap(routesOf(">A A>B B>C >C"));
+  const [from, to] = [
+    { column: 0, height: 0.5 },
+    { column: 3, height: 0.5 },
+  ];
+
+  const way = wayBetween(from, to, map);
+
+  expect(way.map(({ column, height }) => `${column} ${height.toFixed(2)}`)).toEqual([
+    "0 0.50",
+    "1 0.33",
+    "2 0.33",
+    "3 0.50",
+  ]);
 });

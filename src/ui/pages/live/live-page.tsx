@@ -13,6 +13,7 @@ import { Mark } from "../../parts/mark.tsx";
 import { Problem } from "../../parts/sentence.tsx";
 import { Target } from "../../parts/target.tsx";
 import { Time } from "../../parts/time.tsx";
+import { About } from "../invocations/about.tsx";
 import { Indexing } from "../now/indexing.tsx";
 import { ServiceMap } from "./service-map.tsx";
 
@@ -21,7 +22,7 @@ const ARRIVALS_SHOWN = 40;
 /** Calls as they arrive, and the way they take through the services. */
 export function LivePage() {
   const { value, problem } = useResource("traffic", getTraffic, livePause).state.value;
-  if (value === undefined) return <Problem problem={problem} waitsFor="the traffic" />;
+  if (value === undefined) return <Problem problem={problem} waitsFor="the traffic" isPage />;
   const { routes, indexing } = value;
   const calls = sum(routes.map((route) => route.calls));
   const blocked = routes.filter((route) => route.blocked > 0);
@@ -58,7 +59,8 @@ function Arrivals({ service }: { readonly service: string | null }) {
   const words = service === null ? "" : printWord("service", [service]);
   const { value, problem } = useResource<InvocationList>(
     words,
-    (signal, known) => listInvocations({ show: words, limit: ARRIVALS_SHOWN }, signal, known),
+    (signal, known) =>
+      listInvocations({ show: words, limit: ARRIVALS_SHOWN, about: true }, signal, known),
     livePause,
   ).state.value;
   const held = useSignal<InvocationList | undefined>(undefined);
@@ -80,14 +82,16 @@ function Arrivals({ service }: { readonly service: string | null }) {
           {held.value === undefined ? "Pause" : "Continue"}
         </button>
       </header>
-      <Problem problem={problem} />
+      <Problem problem={problem} {...(rows === undefined && { waitsFor: "the calls" })} />
       {rows?.length === 0 && <p class="empty">Waiting for a call…</p>}
       <ol>
         {rows?.map((row) => (
           <li key={row.id}>
             <a href={to(["invocations", row.id])} title={oneLine(row.sentence)}>
               <Mark state={row.state} />
-              <Target of={row} />
+              <span class="users">
+                <Target of={row} /> <About of={row} />
+              </span>
               <span class="soft">
                 {row.ended_at === null ? row.state : formatDuration(row.took_ms ?? 0)}
               </span>

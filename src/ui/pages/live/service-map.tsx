@@ -1,8 +1,15 @@
 import type { TrafficRoute } from "../../../admin/console/overview-types.ts";
 import { to } from "../../frame/place.ts";
 import { formatCount, oneLine } from "../../model/format.ts";
-import { layOutMap, type MapNode, sourceOf } from "../../model/service-map.ts";
+import {
+  layOutMap,
+  type MapNode,
+  type Spot,
+  sourceOf,
+  wayBetween,
+} from "../../model/service-map.ts";
 import { sum } from "../../model/troubles.ts";
+import { isNarrow } from "../../parts/screen.ts";
 
 interface ServiceMapProps {
   readonly routes: readonly TrafficRoute[];
@@ -11,9 +18,10 @@ interface ServiceMapProps {
 
 /** Pixels that a column and a row need at least. */
 const COLUMN = 190;
+const COLUMN_NARROW = 86;
 const ROW = 84;
 /** Part of a column that its boxes take. */
-const BOX = 0.66;
+const BOX = 0.7;
 const SOURCES: Readonly<Record<string, string>> = {
   "/ingress": "Clients",
   "/subscription": "Subscriptions",
@@ -28,24 +36,17 @@ export function ServiceMap({ routes, chosen }: ServiceMapProps) {
   const top = Math.max(10, ...routes.map(({ calls }) => calls));
   return (
     <section class="sheet map" aria-label="Map of services">
-      <div style={{ minWidth: `${(100 / width) * COLUMN}px`, minHeight: `${rows * ROW}px` }}>
+      <div
+        style={{
+          minWidth: `${(100 / width) * (isNarrow.value ? COLUMN_NARROW : COLUMN)}px`,
+          minHeight: `${rows * ROW}px`,
+        }}
+      >
         <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
-          {routes.map((route) => {
+          {routes.toSorted(byUrgency).map((route) => {
             const [from, end] = [nodes.get(sourceOf(route)), nodes.get(route.to)];
             if (from === undefined || end === undefined || from === end) return null;
-            const [x1, x2] = [(from.column + BOX) * width, end.column * width];
-            const [y1, y2] = [from.height * 100, end.height * 100];
-            const bend = Math.min(Math.abs(x2 - x1) / 2, width * (1 - BOX));
-            // A line that would pass behind a box goes around it.
-            const isHidden = [...nodes.values()].some(({ column, height }) => {
-              const part = (column - from.column) / (end.column - from.column);
-              return (
-                part > 0 && part < 1 && Math.abs(y1 + (y2 - y1) * part - height * 100) < 20 / rows
-              );
-            });
-            const lift = isHidden ? 62 / rows : 0;
-            const curve = [x1 + bend, y1 - lift, x2 - bend, y2 - lift, x2, y2];
-            const d = `M${x1} ${y1}C${curve.join(" ")}`;
+            const d = pathOf(wayBetween(from, end, nodes), width);
             const way = `${nameOf(from)} → ${nameOf(end)}`;
             const { calls, blocked } = route;
             const isAside = chosen !== null && chosen !== from.id && chosen !== end.id;
@@ -70,6 +71,25 @@ export function ServiceMap({ routes, chosen }: ServiceMapProps) {
   );
 }
 
+/** What is blocked is drawn last, on top. */
+function byUrgency(left: TrafficRoute, right: TrafficRoute): number {
+  const rankOf = ({ blocked, calls }: TrafficRoute) => (blocked > 0 ? 2 : Math.sign(calls));
+  return rankOf(left) - rankOf(right);
+}
+
+/** Curves between columns, and straight lines across them. */
+function pathOf(way: readonly Spot[], width: number): string {
+  const bend = (width * (1 - BOX)) / 2;
+  const parts = way.map(({ column, height }, index) => {
+    const [left, right, y] = [column * width, (column + BOX) * width, height * 100];
+    const last = way[index - 1];
+    if (last === undefined) return `M${right} ${y}`;
+    const curve = [(last.column + BOX) * width + bend, last.height * 100, left - bend, y, left, y];
+    return `C${curve.join(" ")}${index < way.length - 1 ? `H${right}` : ""}`;
+  });
+  return parts.join("");
+}
+
 function nameOf({ id }: MapNode): string {
   return SOURCES[id] ?? oneLine(id);
 }
@@ -91,7 +111,8 @@ function Box({ node, width, routes, chosen }: ServiceMapProps & { node: MapNode;
     >
       <b>{nameOf(node)}</b>
       <span class="soft">
-        {formatCount(total("calls"))} / min{failed > 0 && `, ${formatCount(failed)} failed`}
+        {total("calls") === 0 ? "idle" : `${formatCount(total("calls"))} / min`}
+        {failed > 0 && `, ${formatCount(failed)} failed`}
       </span>
       {blocked > 0 && <span class="toned">{formatCount(blocked)} blocked</span>}
     </a>
