@@ -31,8 +31,15 @@ export function changeInvocation(id: string, change: Change): Promise<unknown> {
  * @param deployment its id, or `latest`
  */
 export async function moveTo(deployment: string, { id, state }: InvocationView): Promise<unknown> {
-  if (state !== "paused") await changeInvocation(id, "pause");
-  return request(["invocations", id, "resume"], { method: "PATCH", query: { deployment } });
+  const move = () =>
+    request(["invocations", id, "resume"], { method: "PATCH", query: { deployment } });
+  if (state === "paused") return move();
+  await changeInvocation(id, "pause");
+  return move().catch(async (error: unknown) => {
+    // A move that is refused must not leave the run paused.
+    await changeInvocation(id, "resume");
+    throw error;
+  });
 }
 
 /** Resolves with the id of the new invocation. */

@@ -26,6 +26,11 @@ export function isPointless(error: unknown): boolean {
   return error instanceof Refusal && error.status === 400;
 }
 
+/** The role of the person may not see this. */
+export function isForbidden(error: unknown): boolean {
+  return error instanceof Refusal && error.status === 403;
+}
+
 export interface RequestOptions {
   readonly method?: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly json?: unknown;

@@ -1,36 +1,67 @@
 /** Objects and workflows: state, lock, promises. */
-import type { ObjectList, ObjectView, StateWritten } from "../../admin/console/api-types.ts";
+import type {
+  ListedObject,
+  ObjectList,
+  ObjectView,
+  StateWritten,
+} from "../../admin/console/api-types.ts";
 import { request, requestLive } from "./client.ts";
 
 const PREVIEW_BYTES = 4_000;
 /** Enough for values that are to be written back as they are. */
 const WHOLE_BYTES = 1_000_000;
 
-/** @param known to wait for another one */
-export function listObjects(
-  service: string,
-  query: { readonly prefix?: string | undefined; readonly after?: string | undefined },
-  signal?: AbortSignal,
-  known?: ObjectList,
-): Promise<ObjectList> {
-  const options = { query, ...(signal ? { signal } : {}) };
-  return requestLive(["stet", "objects", service], options, known);
+/** The first keys of a service. */
+export interface KeyList {
+  readonly objects: readonly ListedObject[];
+  readonly hasMore: boolean;
+  readonly first: ObjectList;
+  readonly pageCount: number;
 }
 
-export function getObject(
+interface KeySearch {
+  readonly prefix: string;
+  readonly wanted: number;
+  /** To wait for a change. */
+  readonly known: KeyList | undefined;
+}
+
+/** A busy node answers short or empty pages, so this reads on until it has enough. */
+export async function readKeys(
   service: string,
-  key: string,
+  { prefix, wanted, known }: KeySearch,
+  signal: AbortSignal,
+): Promise<KeyList> {
+  const read = (after?: string, last?: ObjectList) => {
+    const query = { prefix: prefix || undefined, after };
+    return requestLive<ObjectList>(["stet", "objects", service], { query, signal }, last);
+  };
+  const first = await read(undefined, known?.pageCount === 1 ? known.first : undefined);
+  let { objects, next_page: next } = first;
+  let pageCount = 1;
+  for (; next !== null && objects.length < wanted && pageCount * 2 < wanted; pageCount++) {
+    const page = await read(next);
+    objects = [...objects, ...page.objects];
+    next = page.next_page;
+  }
+  return { objects, hasMore: next !== null, first, pageCount };
+}
+
+/** The same key is another object in each scope. */
+export type ObjectName = Pick<ObjectView, "service" | "key" | "scope">;
+
+export function getObject(
+  { service, key, scope }: ObjectName,
   signal?: AbortSignal,
   preview = PREVIEW_BYTES,
-  scope: string | null = null,
 ): Promise<ObjectView> {
   const query = { preview: String(preview), scope: scope ?? undefined };
   return request(["stet", "objects", service, key], { query, ...(signal ? { signal } : {}) });
 }
 
 /** With values as long as they may be to be written back. */
-export function getWholeObject(service: string, key: string): Promise<ObjectView> {
-  return getObject(service, key, undefined, WHOLE_BYTES);
+export function getWholeObject(name: ObjectName): Promise<ObjectView> {
+  return getObject(name, undefined, WHOLE_BYTES);
 }
 
 /**
@@ -41,11 +72,11 @@ export function getWholeObject(service: string, key: string): Promise<ObjectView
  * @throws Refusal; Error if the state is too large to be written from here
  */
 export async function changeState(
-  { service, key, version }: ObjectView,
+  { service, key, scope, version }: ObjectView,
   name: string,
   value: string | null,
 ): Promise<boolean> {
-  const whole = await getWholeObject(service, key);
+  const whole = await getWholeObject({ service, key, scope });
   if (whole.has_more_state || whole.state.some(({ is_whole }) => !is_whole)) {
     throw new Error("This state is too large to change here. Use a handler, or the API.");
   }
@@ -54,7 +85,7 @@ export async function changeState(
   );
   if (value === null) state.delete(name);
   else state.set(name, value);
-  const json = { object_key: key, version, new_state: Object.fromEntries(state) };
+  const json = { object_key: key, scope, version, new_state: Object.fromEntries(state) };
   const options = { method: "POST", json, query: { wait: "5s" } } as const;
   const path = ["services", service, "state"];
   return (await request<StateWritten | undefined>(path, options)) !== undefined;

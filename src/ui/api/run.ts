@@ -20,6 +20,8 @@ export interface Journal {
   /** Where the next steps begin; null if these are all. */
   readonly next: number | null;
   readonly attempts: readonly FailedAttempt[];
+  /** The role of the person sees no payloads, and so no steps. */
+  readonly isHidden?: true;
 }
 
 const STEPS_MAX = 5_000;

@@ -28,7 +28,9 @@ export function useAge(source: Source): void {
 }
 
 export function Age() {
-  const heard = sources.value[0]?.value;
+  const all = sources.value.flatMap((source) => source.value ?? []);
+  const that = (is: Heard["is"]) => all.find((each) => each.is === is);
+  const heard = that("stale") ?? that("live") ?? all[0];
   if (heard === undefined) return <span class="age" />;
   const is = silentSince.value === undefined ? heard.is : "stale";
   const age = formatAge(Math.max(1_000, now.value - heard.atMs));

@@ -85,11 +85,15 @@ function PageLink({ page: { name, title }, isCurrent }: { page: Page; isCurrent:
     <a
       href={to(name === "" ? [] : [name])}
       aria-current={isCurrent ? "page" : undefined}
-      ref={(link) => {
-        if (isCurrent) link?.scrollIntoView({ block: "nearest", inline: "nearest" });
-      }}
+      ref={isCurrent ? keepInView : null}
     >
       {title}
     </a>
   );
+}
+
+/** Narrow bars scroll. Asking a wide one would lay out the whole page too early. */
+function keepInView(link: HTMLElement | null): void {
+  if (matchMedia("(max-width: 1200px)").matches)
+    link?.scrollIntoView({ inline: "center", block: "nearest" });
 }

@@ -29,6 +29,15 @@ export function to(
   return url.pathname + url.search;
 }
 
+/** The page of an object or workflow. */
+export function toObject(of: {
+  service: string;
+  key: string | null;
+  scope: string | null;
+}): string {
+  return to(["objects", of.service, of.key ?? ""], { scope: of.scope ?? undefined });
+}
+
 /** Opens a view; `replace` leaves no step for the way back. */
 export function go(href: string, { replace = false } = {}): void {
   if (replace) history.replaceState(history.state, "", href);

@@ -11,10 +11,11 @@ const problem = signal<unknown>(takeProblem());
 export function SignIn() {
   const providers = useResource("providers", listProviders).state.value.value ?? [];
   return (
-    <>
+    <div class="sheet detail sign-in">
+      <h1>Sign in to Stet</h1>
       {providers.length > 0 && <Providers providers={providers} />}
       <Form class="form" action="Sign in" send={(text) => signInWithToken(text("token"))}>
-        <p class="sentence">
+        <p class="soft">
           {providers.length > 0 ? "Or use a token." : "This console needs a token."} An
           administrator creates one with <code>stet access create</code>.
         </p>
@@ -22,7 +23,7 @@ export function SignIn() {
           Token <input name="token" type="password" autocomplete="current-password" required />
         </label>
       </Form>
-    </>
+    </div>
   );
 }
 
@@ -33,7 +34,6 @@ function Providers({
 }) {
   return (
     <div class="form">
-      <p class="sentence">Sign in to use this console.</p>
       <div class="buttons">
         {providers.map(({ name, title }) => (
           <button

@@ -92,12 +92,13 @@ function piecesOf(
     folded.add(gap);
     restMs = othersMs;
   }
-  const room = Math.max(1, width - folded.size * FOLD_PIXELS);
+  const foldPixels = Math.min(FOLD_PIXELS, Math.max(0, 0.6 * width) / Math.max(1, folded.size));
+  const room = Math.max(1, width - folded.size * foldPixels);
   let x = 0;
   return gaps.map((gap) => {
     const isFolded = folded.has(gap);
     const part = (gap.endMs - gap.startMs) / Math.max(1e-6, restMs);
-    const piece = { ...gap, isFolded, x, width: isFolded ? FOLD_PIXELS : room * part };
+    const piece = { ...gap, isFolded, x, width: isFolded ? foldPixels : room * part };
     x += piece.width;
     return piece;
   });

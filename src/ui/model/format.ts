@@ -9,11 +9,20 @@ export function formatAge(ms: number): string {
   return formatElapsed(ms < 1_000 ? ms : ms - (ms % 1_000));
 }
 
-const plainNumber = new Intl.NumberFormat("en");
-
-/** `1,204,118` */
+/** `1,204,118`. The first use of `Intl` would cost a page more time than all its numbers. */
 export function formatCount(count: number): string {
-  return plainNumber.format(count);
+  const [whole = "", ...part] = String(Number(count.toFixed(3))).split(".");
+  return [whole.replace(/\B(?=(?:\d{3})+$)/g, ","), ...part].join(".");
+}
+
+const MONTHS = "JanFebMarAprMayJunJulAugSepOctNovDec";
+
+/** `27 Dec, 15:07:36.120`, of a time that is already shifted to its zone. */
+export function formatMoment(atMs: number, withDay: boolean, withMilliseconds: boolean): string {
+  const date = new Date(atMs);
+  const time = date.toJSON()?.slice(-13, withMilliseconds ? -1 : -5) ?? "";
+  const month = MONTHS.slice(3 * date.getUTCMonth()).slice(0, 3);
+  return withDay && time !== "" ? `${date.getUTCDate()} ${month}, ${time}` : time;
 }
 
 /** `1.2 %`, of a part from 0 to 1; never 0 or 100 unless it is. */
@@ -41,7 +50,7 @@ export function shortId(id: string): string {
   return bare.length <= 12 ? bare : `${bare.slice(0, 4)}…${bare.slice(-4)}`;
 }
 
-const LONG_IDS = /\b((?:sign|inv)_1[\w-]{4})[\w-]{16,}([\w-]{4})/g;
+const LONG_IDS = /\b((?:sign|inv|sub|dp)_1[\w-]{4})[\w-]{12,}([\w-]{4})/g;
 
 /** A sentence of the server without the middle of ids, which is not read. */
 export function shortenIds(sentence: string): string {

@@ -1,3 +1,6 @@
+import type { ListedInvocation } from "../../admin/console/list-types.ts";
+import { shortId } from "./format.ts";
+
 /** A value, and the name that it has in its object; empty if it has none. */
 export interface Pair {
   readonly name: string;
@@ -23,4 +26,19 @@ export function pairsOf(text: string): readonly Pair[] {
     }
   }
   return pairs;
+}
+
+/** As people know a run: by its first business field, its key, or the beginning of its input. */
+export function nameOfRun({
+  about: [field] = [],
+  key,
+  input,
+  id,
+  state,
+}: ListedInvocation): string {
+  if (field !== undefined) return `${field.name} ${field.value}`;
+  // All runs of a queue have the same key.
+  if (key !== null && state !== "queued") return key;
+  const [first] = input ? pairsOf(input) : [];
+  return first === undefined ? shortId(id) : `${first.name} ${first.value}`.trim();
 }

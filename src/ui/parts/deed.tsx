@@ -1,5 +1,6 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
+import { takeFocus } from "../frame/focus.ts";
 import { Refused } from "./refused.tsx";
 
 interface DeedProps {
@@ -44,12 +45,7 @@ export function Deed({ name, warning, obstacle, isGrave, run }: DeedProps) {
         }}
       >
         {warning}
-        <button
-          type="button"
-          class="grave"
-          ref={(button) => button?.focus()}
-          onClick={() => void go()}
-        >
+        <button type="button" class="grave" ref={takeFocus} onClick={() => void go()}>
           {name}
         </button>
         <button

@@ -18,11 +18,20 @@ interface FormProps {
 export function Form(props: FormProps) {
   const { action, isReady = true, others, send, children } = props;
   const problem = useSignal<unknown>(undefined);
+  const isSending = useSignal(false);
   return (
     <form
       class={props.class}
+      aria-busy={isSending.value}
+      onKeyDown={(event) => {
+        const isCommand = event.key === "Enter" && (event.ctrlKey || event.metaKey);
+        if (isCommand && isReady) event.currentTarget.requestSubmit();
+      }}
       onSubmit={async (event) => {
         event.preventDefault();
+        // A double click must not start two runs.
+        if (isSending.value) return;
+        isSending.value = true;
         problem.value = undefined;
         const written = new FormData(event.currentTarget, event.submitter);
         try {
@@ -30,11 +39,18 @@ export function Form(props: FormProps) {
         } catch (error) {
           problem.value = error;
         }
+        isSending.value = false;
       }}
     >
       {children}
       <div class="buttons">
-        <button type="submit" class="main" disabled={!isReady}>
+        <button
+          type="submit"
+          class="main"
+          title="Ctrl+Enter"
+          disabled={!isReady}
+          onClick={ignoreSecondClick}
+        >
           {action}
         </button>
         {others}
@@ -42,4 +58,9 @@ export function Form(props: FormProps) {
       </div>
     </form>
   );
+}
+
+/** The answer to the first half of a double click may come before the second half. */
+function ignoreSecondClick(event: MouseEvent): void {
+  if (event.detail > 1) event.preventDefault();
 }

@@ -9,8 +9,10 @@ import type { Payload } from "../model/step.ts";
 const TREE_CHARACTERS_MAX = 256_000;
 const ITEMS_FIRST = 100;
 const OPEN_DEPTH = 2;
-/** What is shorter is open one level deeper. */
+/** What is shorter is open at any depth. */
 const SHORT_CHARACTERS = 80;
+/** What is shorter stays on one line. */
+const LINE_CHARACTERS = 40;
 
 interface PayloadViewProps {
   readonly payload: Payload;
@@ -81,9 +83,18 @@ function Value({ json, depth }: { readonly json: string; readonly depth: number 
     : splitObject(json);
   const [open, close] = isList ? "[]" : "{}";
   if (entries.length === 0) return <>{`${open}${close}`}</>;
+  const print = ([name, inner]: readonly [string, string]) => (
+    <>
+      {!isList && <span class="name">{visible(name)}: </span>}
+      <Value json={inner} depth={depth + 1} />
+    </>
+  );
+  if (json.length < LINE_CHARACTERS && (depth > 0 || isList)) {
+    return <>{[open, entries.map((entry, at) => [at > 0 && ", ", print(entry)]), close]}</>;
+  }
   const shown = entries.slice(0, count.value);
   return (
-    <details open={depth < OPEN_DEPTH || (depth === OPEN_DEPTH && json.length < SHORT_CHARACTERS)}>
+    <details open={depth < OPEN_DEPTH || json.length < SHORT_CHARACTERS}>
       <summary>
         {open}
         <span class="folded">
@@ -92,11 +103,8 @@ function Value({ json, depth }: { readonly json: string; readonly depth: number 
         </span>
       </summary>
       <ul>
-        {shown.map(([name, inner]) => (
-          <li key={name}>
-            {!isList && <span class="name">{visible(name)}: </span>}
-            <Value json={inner} depth={depth + 1} />
-          </li>
+        {shown.map((entry) => (
+          <li key={entry[0]}>{print(entry)}</li>
         ))}
         {shown.length < entries.length && (
           <li>

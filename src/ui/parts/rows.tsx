@@ -21,6 +21,7 @@ export interface RowsProps<T> {
   /** Pixels, if its style gives it another height. */
   readonly headHeight?: number;
   readonly class?: string;
+  readonly style?: Readonly<Record<string, string>>;
   /** Pixels, if rows may be wider than what can be seen. */
   readonly width?: number;
   /** Row that is chosen; -1 if none is. */
@@ -65,22 +66,7 @@ export function Rows<T>(props: RowsProps<T>) {
     const bottom = above + height + (head === undefined ? 0 : headHeight) - element.clientHeight;
     if (bottom > element.scrollTop) element.scrollTop = bottom;
   }, [chosen]);
-  const move = (by: number) => () => {
-    const index = Math.min(count - 1, Math.max(0, chosen + by));
-    if (count > 0) choose(at(index), index);
-  };
-  const page = Math.max(1, Math.floor(room.value / height) - 2);
-  useKeys([
-    { key: "j", or: "ArrowDown", does: "next row", run: move(1) },
-    { key: "k", or: "ArrowUp", does: "row before", run: move(-1) },
-    { key: "PageDown", does: "a page down", run: move(page) },
-    { key: "PageUp", does: "a page up", run: move(-page) },
-    { key: "Home", does: "first row", run: move(-count) },
-    { key: "End", does: "last row", run: move(count) },
-    ...(open === undefined
-      ? []
-      : [{ key: "Enter", does: "open the row", run: () => chosen >= 0 && open(at(chosen)) }]),
-  ]);
+  useRowKeys(props, Math.max(1, Math.floor(room.value / height) - 2));
   const whole = count * height + (head === undefined ? 2 : headHeight + 2);
   return (
     <div
@@ -90,7 +76,11 @@ export function Rows<T>(props: RowsProps<T>) {
       aria-label={label}
       aria-rowcount={count}
       tabIndex={0}
-      style={{ height: `${whole}px`, minHeight: `${Math.min(whole, HEIGHT_MIN)}px` }}
+      style={{
+        ...props.style,
+        height: `${whole}px`,
+        minHeight: `var(--least, ${Math.min(whole, HEIGHT_MIN)}px)`,
+      }}
       onScroll={(event) => {
         const { scrollTop } = event.currentTarget;
         batch(() => {
@@ -125,4 +115,25 @@ export function Rows<T>(props: RowsProps<T>) {
       </div>
     </div>
   );
+}
+
+/** @param page rows that PageUp and PageDown move */
+function useRowKeys<T>({ rows, chosen, choose, open }: RowsProps<T>, page: number): void {
+  const count = rows.length;
+  const at = (index: number): T => rows[index] as T;
+  const move = (by: number) => () => {
+    const index = Math.min(count - 1, Math.max(0, chosen + by));
+    if (count > 0) choose(at(index), index);
+  };
+  useKeys([
+    { key: "j", or: "ArrowDown", does: "next row", run: move(1) },
+    { key: "k", or: "ArrowUp", does: "row before", run: move(-1) },
+    { key: "PageDown", does: "a page down", run: move(page) },
+    { key: "PageUp", does: "a page up", run: move(-page) },
+    { key: "Home", does: "first row", run: move(-count) },
+    { key: "End", does: "last row", run: move(count) },
+    ...(open === undefined
+      ? []
+      : [{ key: "Enter", does: "open the row", run: () => chosen >= 0 && open(at(chosen)) }]),
+  ]);
 }

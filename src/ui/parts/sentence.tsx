@@ -75,10 +75,12 @@ interface ProblemProps {
   readonly problem: string | undefined;
   /** What is on its way, if nothing is shown yet. */
   readonly waitsFor?: string;
+  /** It is all of the page, whose outline is shown meanwhile. */
+  readonly isPage?: boolean;
 }
 
 /** Why something is not shown, or not fresh. */
-export function Problem({ problem, waitsFor }: ProblemProps) {
+export function Problem({ problem, waitsFor, isPage }: ProblemProps) {
   // The page says it above everything else.
   const isSaid = problem === SILENCE && silentSince.value !== undefined;
   if (problem !== undefined && !isSaid) {
@@ -88,5 +90,6 @@ export function Problem({ problem, waitsFor }: ProblemProps) {
       </p>
     );
   }
-  return waitsFor === undefined ? null : <p class="soft late">Reading {waitsFor}…</p>;
+  if (waitsFor === undefined) return null;
+  return <p class={`soft late ${isPage ? "outline" : ""}`}>Reading {waitsFor}…</p>;
 }

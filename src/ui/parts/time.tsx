@@ -1,6 +1,6 @@
 import { signal } from "@preact/signals";
 import { zone } from "../frame/theme.ts";
-import { formatAge } from "../model/format.ts";
+import { formatAge, formatMoment } from "../model/format.ts";
 
 /** The time, once a second while the page is visible. */
 export const now = signal(Date.now());
@@ -9,26 +9,13 @@ setInterval(() => {
 }, 1_000);
 
 const DAY_MS = 86_400_000;
-const formats = new Map<string, Intl.DateTimeFormat>();
 
 /** `15:07:36`, with the day if it is not today. */
 export function formatTime(at: number | string, withMilliseconds = false): string {
   const time = typeof at === "string" ? Date.parse(at) : at;
   const isRecent = Math.abs(Date.now() - time) < DAY_MS / 2;
-  const name = `${zone.value} ${isRecent} ${withMilliseconds}`;
-  let format = formats.get(name);
-  if (format === undefined) {
-    format = new Intl.DateTimeFormat("en-GB", {
-      ...(isRecent ? {} : { day: "numeric", month: "short" }),
-      hour: "2-digit",
-      minute: "2-digit",
-      second: "2-digit",
-      ...(withMilliseconds ? { fractionalSecondDigits: 3 } : {}),
-      ...(zone.value === "utc" ? { timeZone: "UTC" } : {}),
-    });
-    formats.set(name, format);
-  }
-  return format.format(time);
+  const shiftMs = zone.value === "utc" ? 0 : new Date(time).getTimezoneOffset() * 60_000;
+  return formatMoment(time - shiftMs, !isRecent, withMilliseconds);
 }
 
 /** `15:07`; `withDay` adds the day if it is not today. */

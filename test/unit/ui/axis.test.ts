@@ -22,6 +22,12 @@ test("idle time that is unfolded has its true length", () => {
   expect(axis.x(50)).toBe(3);
 });
 
+test("folds stay within a narrow lane", () => {
+  const stretches = [work(0, 5), wait(5, 9_000), work(9_000, 9_005), wait(9_005, 60_000)];
+
+  expect(layOut(stretches, { ...options, width: 56 }).x(60_000)).toBeCloseTo(56);
+});
+
 test("a short pause is not folded", () => {
   expect(layOut([work(0, 100), work(150, 300)], options).folds).toEqual([]);
 });

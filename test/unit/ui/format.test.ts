@@ -3,7 +3,9 @@ import {
   bothEnds,
   fitTarget,
   formatBytes,
+  formatCount,
   formatDuration,
+  formatMoment,
   oneLine,
   shortenIds,
   shortId,
@@ -75,4 +77,14 @@ test.each([
 ])("a row shows some of each part of a target", (target, text) => {
   const { service, key, handler } = fitTarget(target, 40);
   expect([service, ...(key === null ? [] : [key]), handler].join("/")).toBe(text);
+});
+
+test("counts and moments are written as Intl writes them", () => {
+  for (const count of [0, 7, 999, 1_000, 1_204_118, 0.4, 1_234.5678, -12_345]) {
+    expect(formatCount(count)).toBe(new Intl.NumberFormat("en").format(count));
+  }
+  const atMs = Date.parse("2026-12-07T03:04:05.060Z");
+  expect(formatMoment(atMs, true, false)).toBe("7 Dec, 03:04:05");
+  expect(formatMoment(atMs, false, true)).toBe("03:04:05.060");
+  expect(formatMoment(Number.NaN, true, true)).toBe("");
 });

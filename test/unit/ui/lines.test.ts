@@ -113,6 +113,14 @@ test("the steps of a call unfold below it, with ids of their own", () => {
   expect(lines.map(({ id }) => id)).toEqual(["0", "1", "3", "5", "inv_2.0", "inv_2.1", "7"]);
 });
 
+test("runs that wait for each other unfold once", () => {
+  const inner = linesOf({ ...known, runId: "inv_2", depth: 1, steps: steps.slice(3, 4) });
+
+  const lines = unfoldCalls(linesOf(known), new Map([["inv_2", inner]]));
+
+  expect(lines.map(({ id }) => id)).toEqual(["0", "1", "3", "5", "inv_2.5", "7"]);
+});
+
 test("equal failures in a row are counted, the newest first", () => {
   const groups = groupAttempts([failed(0, "a", 1), failed(9, "a", 1), failed(10, "b", 1)]);
 

@@ -20,7 +20,7 @@ const EVERY_MS = 2_000;
 export function ClusterPage() {
   const { state } = useResource("cluster", getCluster, () => EVERY_MS);
   const { value, problem } = state.value;
-  if (value === undefined) return <Problem problem={problem} waitsFor="the cluster" />;
+  if (value === undefined) return <Problem problem={problem} waitsFor="the cluster" isPage />;
   return (
     <>
       <PageHead {...describeCluster(value)} />

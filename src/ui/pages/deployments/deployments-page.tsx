@@ -49,7 +49,7 @@ export function DeploymentsPage() {
   const { state, refresh } = useResource("deployments", load, () => EVERY_MS);
   const { state: summary } = useResource("summary", getSummary, livePause);
   const { value: loaded, problem } = state.value;
-  if (loaded === undefined) return <Problem problem={problem} waitsFor="deployments" />;
+  if (loaded === undefined) return <Problem problem={problem} waitsFor="deployments" isPage />;
   const { deployments: uses, indexing } = summary.value.value ?? {};
   // While the index is built, only some runs are counted.
   const value: Used = { ...loaded, uses: indexing === null ? uses : undefined };

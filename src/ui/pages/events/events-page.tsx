@@ -44,7 +44,7 @@ export function EventsPage() {
   const counts = useResource("summary", getSummary, livePause).state.value;
   const summary = counts.value;
   if (value === undefined || summary === undefined) {
-    return <Problem problem={problem ?? counts.problem} waitsFor="destinations" />;
+    return <Problem problem={problem ?? counts.problem} waitsFor="destinations" isPage />;
   }
   // Until then dead letters are not counted, and the page would say that all is well.
   if (summary.indexing !== null) return <Indexing indexing={summary.indexing} />;

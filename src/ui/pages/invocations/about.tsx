@@ -1,6 +1,7 @@
 import { Fragment } from "preact";
-import { findText, type Pattern } from "#filter-words";
+import { findText, type Pattern, printWord } from "#filter-words";
 import type { About as AboutRow } from "../../../admin/console/list-types.ts";
+import { to } from "../../frame/place.ts";
 import { oneLine } from "../../model/format.ts";
 import { type Pair, pairsOf } from "../../model/payload-pairs.ts";
 
@@ -49,4 +50,28 @@ export function About({ of, searched = [] }: { readonly of: Partial<AboutRow> } 
   const others = own.filter((pair) => pair !== hit);
   const pairs = hit === undefined || hit === own[0] ? own : others.toSpliced(1, 0, hit);
   return <Pairs pairs={pairs} searched={searched} />;
+}
+
+/** Business fields as tags, each of which finds the other runs with its value. */
+export function Fields({
+  about,
+  searched,
+}: { readonly about: AboutRow["about"] | undefined } & Searched) {
+  return (
+    <div class="about-tags">
+      {about?.map(({ name, value }) => (
+        <a
+          class="tag users"
+          key={name}
+          title="Find all runs with this value"
+          href={to(["invocations"], { show: printWord("contains", [value.replace(/…$/, "")]) })}
+        >
+          {oneLine(name)}{" "}
+          <b>
+            <Marked text={oneLine(value)} searched={searched} />
+          </b>
+        </a>
+      ))}
+    </div>
+  );
 }

@@ -54,7 +54,7 @@ export function ChangeMany({ selection, onClose }: ChangeManyProps) {
     });
   const [, name = "", meaning = ""] = VERBS.find(([each]) => each === verb.value) ?? [];
   return (
-    <section class="notice change-many" aria-label="Change many runs">
+    <section class="sheet detail change-many" aria-label="Change many runs">
       <div class="buttons">
         <select
           ref={first}

@@ -1,5 +1,5 @@
 import { useSignal } from "@preact/signals";
-import { useEffect, useMemo } from "preact/hooks";
+import { useEffect, useLayoutEffect, useMemo } from "preact/hooks";
 import type { InvocationList } from "../../../admin/console/list-types.ts";
 import { flip } from "../../frame/flip.ts";
 import { useKeys } from "../../frame/keys.ts";
@@ -59,10 +59,11 @@ function InvocationListPage() {
     picked.value = new Set();
     isChanging.value = false;
   }, [filter]);
-  // A search is for one run more often than not.
-  useEffect(() => {
-    if (searched.length > 0 && at === null && !isNarrow.value && rows[0]) show({ at: rows[0].id });
-  }, [rows.length > 0]);
+  // A search is for one run more often than not. Until all are indexed, the first may be another.
+  const first = answer?.indexing === null ? rows[0] : undefined;
+  useLayoutEffect(() => {
+    if (searched.length > 0 && at === null && !isNarrow.value && first) show({ at: first.id });
+  }, [filter, first === undefined]);
   const ids = [...picked.value];
   const leave = (): void => {
     if (!isChanging.value && ids.length === 0) show({ at: undefined });

@@ -13,7 +13,7 @@ import { Target } from "../../parts/target.tsx";
 import { now, Time } from "../../parts/time.tsx";
 import { CompleteWait } from "../run/complete-wait.tsx";
 import { RunActions } from "../run/run-actions.tsx";
-import { Marked, type Searched } from "./about.tsx";
+import { Fields, Marked, type Searched } from "./about.tsx";
 
 interface RunPreviewProps {
   readonly id: string;
@@ -75,21 +75,7 @@ export function RunPreview({ id, row, searched, seesPayloads }: RunPreviewProps)
           </span>
         </p>
       )}
-      <p class="fields">
-        {row?.about?.map(({ name, value }) => (
-          <a
-            class="tag users"
-            key={name}
-            title="Find all runs with this value"
-            href={to(["invocations"], { show: printWord("contains", [value.replace(/…$/, "")]) })}
-          >
-            {oneLine(name)}{" "}
-            <b>
-              <Marked text={oneLine(value)} searched={searched} />
-            </b>
-          </a>
-        ))}
-      </p>
+      <Fields about={row?.about} searched={searched} />
       <Problem problem={problem} {...(run === undefined && { waitsFor: "the run" })} />
       {glimpse && run && (
         <div data-state={run.state}>

@@ -22,7 +22,7 @@ export function LimitsPage() {
   const add = () => show({ rule: undefined, new: "yes" });
   useKeys([{ key: "n", does: "add a rule", run: add }]);
   const { value, problem } = state.value;
-  if (value === undefined) return <Problem problem={problem} waitsFor="limits" />;
+  if (value === undefined) return <Problem problem={problem} waitsFor="limits" isPage />;
   const { query } = place.value;
   const { rules, usages, queues } = value;
   const named = rules.find(({ pattern }) => pattern === query.get("rule"));

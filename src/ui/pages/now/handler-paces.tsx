@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import { printWord, UNFINISHED } from "#filter-words";
 import type { HandlerSummary, Summary } from "../../../admin/console/list-types.ts";
 import { to } from "../../frame/place.ts";
@@ -21,30 +22,21 @@ export function HandlerPaces({ summary }: { readonly summary: Summary }) {
   const shown = handlers
     .slice(0, SHOWN)
     .sort((a, b) => a.service.localeCompare(b.service) || a.handler.localeCompare(b.handler));
-  const top = Math.max(...shown.map(openOf), 10);
+  const top = mostOpen(shown);
   return (
     <section>
       <h2 class="caption">Handlers, last {isDay ? "24 hours" : "hour"}</h2>
-      <div class="sheet">
-        <table class="paces">
-          <thead>
-            <tr>
-              <th>Handler</th>
-              <th>In progress</th>
-              <th>Per minute, last hour</th>
-              <th class="number">Completed</th>
-              <th class="number">Failed</th>
-              <th>Median to 95 %, from 1 ms to 1 min</th>
-              <th class="number">Usual</th>
-            </tr>
-          </thead>
-          <tbody>
-            {shown.map((each) => (
-              <Row key={`${each.service}/${each.handler}`} of={each} top={top} isDay={isDay} />
-            ))}
-          </tbody>
-        </table>
-      </div>
+      <PaceTable>
+        <tbody>
+          {shown.map((each) => (
+            <PaceRow key={`${each.service}/${each.handler}`} of={each} top={top} isDay={isDay}>
+              <a href={to(["services", each.service], { steps: each.handler })}>
+                <b>{oneLine(each.service)}</b> <span class="soft">/ {oneLine(each.handler)}</span>
+              </a>
+            </PaceRow>
+          ))}
+        </tbody>
+      </PaceTable>
       {handlers.length > SHOWN && (
         <a class="more" href={to(["services"])}>
           All handlers
@@ -54,7 +46,43 @@ export function HandlerPaces({ summary }: { readonly summary: Summary }) {
   );
 }
 
-function Row({ of, top, isDay }: { of: HandlerSummary; top: number; isDay: boolean }) {
+/** The number of runs in progress that fills a bar. */
+export function mostOpen(handlers: readonly HandlerSummary[]): number {
+  return Math.max(...handlers.map(openOf), 10);
+}
+
+export function PaceTable({ children }: { readonly children: ComponentChildren }) {
+  return (
+    <div class="sheet pace-sheet">
+      <table class="paces">
+        <thead>
+          <tr>
+            <th>Handler</th>
+            <th>In progress</th>
+            <th>Per minute, last hour</th>
+            <th class="number">Completed</th>
+            <th class="number">Failed</th>
+            <th>Median to 95 %, from 1 ms to 1 min</th>
+            <th class="number">Usual</th>
+            <th class="number">95 %</th>
+          </tr>
+        </thead>
+        {children}
+      </table>
+    </div>
+  );
+}
+
+interface PaceRowProps {
+  readonly of: HandlerSummary;
+  readonly top: number;
+  readonly isDay: boolean;
+  readonly isChosen?: boolean;
+  /** Its name. */
+  readonly children: ComponentChildren;
+}
+
+export function PaceRow({ of, top, isDay, isChosen, children }: PaceRowProps) {
   const { service, handler, counts, per_minute } = of;
   const { ended, failed, median_ms, p95_ms } = isDay ? of.last_day : of.last_hour;
   const words = `${printWord("service", [service])} ${printWord("handler", [handler])}`;
@@ -62,15 +90,11 @@ function Row({ of, top, isDay }: { of: HandlerSummary; top: number; isDay: boole
   const states = UNFINISHED.filter((state) => (counts[state] ?? 0) > 0);
   const said = states.map((state) => `${formatCount(counts[state] ?? 0)} ${state}`).join(", ");
   // The current minute is not over, and must not look like a drop.
-  const minutes = per_minute.with(-1, Math.max(...per_minute.slice(-2)));
+  const minutes = [...per_minute.slice(0, -1), Math.max(...per_minute.slice(-2))];
   const rate = of.last_5_minutes.ended / 5;
   return (
-    <tr>
-      <td class="users">
-        <a href={runsLink(words)}>
-          <b>{oneLine(service)}</b> <span class="soft">/ {oneLine(handler)}</span>
-        </a>
-      </td>
+    <tr aria-current={isChosen}>
+      <td class="users">{children}</td>
       <td>
         {open > 0 && (
           <a class="load" href={runsLink(`unfinished ${words}`)} title={said}>
@@ -91,7 +115,7 @@ function Row({ of, top, isDay }: { of: HandlerSummary; top: number; isDay: boole
           </span>
         )}
       </td>
-      <td class="number">{ended > 0 && formatCount(ended)}</td>
+      <td class="number">{ended > 0 && <a href={runsLink(words)}>{formatCount(ended)}</a>}</td>
       <td class="number">
         {failed > 0 && (
           <a class="tone-failed" href={runsLink(`failed,cancelled,killed ${words}`)}>
@@ -106,7 +130,8 @@ function Row({ of, top, isDay }: { of: HandlerSummary; top: number; isDay: boole
           </div>
         )}
       </td>
-      <td class="number soft">{median_ms !== null && formatDuration(median_ms)}</td>
+      <td class="number">{median_ms !== null && formatDuration(median_ms)}</td>
+      <td class="number soft">{p95_ms !== null && formatDuration(p95_ms)}</td>
     </tr>
   );
 }

@@ -4,7 +4,7 @@ import { getOutlook, getSummary } from "../../api/summary.ts";
 import { livePause } from "../../frame/neighbours.ts";
 import { place, to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { oneLine } from "../../model/format.ts";
+import { oneLine, shortenIds } from "../../model/format.ts";
 import { headlineOf, listTroubles } from "../../model/troubles.ts";
 import { Problem, Spoken } from "../../parts/sentence.tsx";
 import { formatMinute } from "../../parts/time.tsx";
@@ -26,14 +26,7 @@ export function NowPage() {
   const cluster = useResource("cluster", getCluster, () => EVERY_MS).state.value.value;
   const { state, refresh } = useResource("outlook", getOutlook, () => EVERY_MS);
   const outlook = state.value.value;
-  if (value === undefined) {
-    return (
-      <>
-        <Problem problem={problem} waitsFor="the summary" />
-        {problem === undefined && <div class="sheet outline late" />}
-      </>
-    );
-  }
+  if (value === undefined) return <Problem problem={problem} waitsFor="the summary" isPage />;
   const { handlers, indexing } = value;
   const { query } = place.value;
   const operation = query.get("operation");
@@ -93,7 +86,7 @@ function ClusterLine({ cluster }: { readonly cluster: ClusterView }) {
   const { strong, rest, tone } = describeCluster(cluster);
   return (
     <a class={`soft small tone-${tone}`} href={to(["cluster"])}>
-      {strong}
+      {/cluster/.test(strong) ? strong : `Cluster: ${strong}`}
       {rest}
     </a>
   );
@@ -110,7 +103,7 @@ function Changes({ outlook }: { readonly outlook: Outlook | undefined }) {
             <time class="soft" title={at}>
               {formatMinute(at)}
             </time>
-            <span class="users">{oneLine(text)}</span>
+            <span class="users">{oneLine(shortenIds(text))}</span>
             <span class="soft users">{oneLine(by ?? "")}</span>
           </li>
         ))}

@@ -1,5 +1,5 @@
 import { useSignal } from "@preact/signals";
-import type { Cause, ListedInvocation } from "../../../admin/console/list-types.ts";
+import type { Cause } from "../../../admin/console/list-types.ts";
 import type { Change } from "../../../admin/console/overview-types.ts";
 import { listInvocations } from "../../api/invocations.ts";
 import { markKnown } from "../../api/summary.ts";
@@ -7,8 +7,8 @@ import { flip } from "../../frame/flip.ts";
 import { takeFocus } from "../../frame/focus.ts";
 import { show, to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { counted, formatAge, formatCount, oneLine, shortId, visible } from "../../model/format.ts";
-import { pairsOf } from "../../model/payload-pairs.ts";
+import { counted, formatAge, formatCount, oneLine, visible } from "../../model/format.ts";
+import { nameOfRun } from "../../model/payload-pairs.ts";
 import { changeBefore, describeTrend, isCause, type Trouble } from "../../model/troubles.ts";
 import { Deed } from "../../parts/deed.tsx";
 import { Refused } from "../../parts/refused.tsx";
@@ -119,15 +119,6 @@ export function TroublePanel({ trouble, changes, onMark }: TroublePanelProps) {
   );
 }
 
-/** As people know a run: by its first business field, its key, or the beginning of its input. */
-function nameOf({ about: [field] = [], key, input, id, state }: ListedInvocation): string {
-  if (field !== undefined) return `${field.name} ${field.value}`;
-  // All runs of a queue have the same key.
-  if (key !== null && state !== "queued") return key;
-  const [first] = input ? pairsOf(input) : [];
-  return first === undefined ? shortId(id) : `${first.name} ${first.value}`.trim();
-}
-
 function Affected({ cause: { show: words, count } }: { readonly cause: Cause }) {
   const load = (signal: AbortSignal) =>
     listInvocations({ show: words, limit: AFFECTED_SHOWN, about: true }, signal);
@@ -137,7 +128,7 @@ function Affected({ cause: { show: words, count } }: { readonly cause: Cause }) 
     <dd class="users">
       {rows.map((row) => (
         <a key={row.id} class="tag" href={to(["invocations", row.id])}>
-          {oneLine(nameOf(row), 32)}
+          {oneLine(nameOfRun(row), 32)}
         </a>
       ))}
       {list !== undefined && count > rows.length && (

@@ -1,5 +1,6 @@
 import { printWord } from "#filter-words";
 import type { ObjectView } from "../../../admin/console/api-types.ts";
+import type { ObjectName } from "../../api/objects.ts";
 import { to } from "../../frame/place.ts";
 import { formatCount, oneLine } from "../../model/format.ts";
 import { Mark } from "../../parts/mark.tsx";
@@ -13,10 +14,17 @@ interface KeyLineProps {
   readonly own?: string;
 }
 
+/** Filter words for the runs of an object. */
+export function wordsFor({ service, key, scope }: ObjectName): string {
+  const words = `${printWord("service", [service])} ${printWord("key", [key])}`;
+  return scope === null ? words : `${words} ${printWord("scope", [scope])}`;
+}
+
 /** Who holds a key, and who waits for it. */
-export function KeyLine({ object: { service, key, holder, queue, waiting }, own }: KeyLineProps) {
+export function KeyLine({ object, own }: KeyLineProps) {
+  const { holder, queue, waiting } = object;
   const shown = queue.slice(0, SHOWN);
-  const show = `queued ${printWord("service", [service])} ${printWord("key", [key])}`;
+  const show = `queued ${wordsFor(object)}`;
   const link = ({ id, handler }: { readonly id: string; readonly handler: string }) =>
     id === own ? <b>this run</b> : <a href={to(["invocations", id])}>{oneLine(handler, 80)}</a>;
   return (
@@ -31,6 +39,7 @@ export function KeyLine({ object: { service, key, holder, queue, waiting }, own 
         <li key={queued.kind === "invocation" ? queued.id : index}>
           <Mark state="queued" />{" "}
           {queued.kind === "invocation" ? link(queued) : "a change of the state"}
+          <span class="soft"> {index === 0 ? "is next" : `is number ${index + 1}`}</span>
         </li>
       ))}
       {waiting > shown.length && (

@@ -1,59 +1,124 @@
-import { printWord } from "#filter-words";
 import type { ObjectView } from "../../../admin/console/api-types.ts";
 import type { InvocationList } from "../../../admin/console/list-types.ts";
 import { listInvocations } from "../../api/invocations.ts";
-import { getObject } from "../../api/objects.ts";
+import { getObject, type ObjectName } from "../../api/objects.ts";
 import { useKeys } from "../../frame/keys.ts";
 import { livePause } from "../../frame/neighbours.ts";
-import { goBack, to } from "../../frame/place.ts";
+import { goBack, to, toObject } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { bothEnds, counted, oneLine, visible } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
+import { Card } from "../../parts/card.tsx";
 import { Mark } from "../../parts/mark.tsx";
 import { Problem, SentenceLine } from "../../parts/sentence.tsx";
 import { InvocationTable } from "../invocations/invocation-table.tsx";
-import { KeyLine } from "./key-line.tsx";
+import { KeyLine, wordsFor } from "./key-line.tsx";
 import { StateTable } from "./state-table.tsx";
 
 const EVERY_MS = 2_000;
 const RUNS_SHOWN = 20;
 const TITLE_CHARACTERS = 100;
 
-interface ObjectPageProps {
-  readonly service: string;
-  /** Its key; `key` belongs to the renderer. */
-  readonly name: string;
+interface ObjectProps {
+  readonly name: ObjectName;
+}
+
+function useObject(name: ObjectName) {
+  return useResource(
+    toObject(name),
+    (signal) => getObject(name, signal),
+    () => EVERY_MS,
+  );
 }
 
 /** One object or workflow: what is in it, who holds it, who waits, and what ran. */
-export function ObjectPage({ service, name }: ObjectPageProps) {
-  const { state, refresh } = useResource(
-    `${service}/${name}`,
-    (signal) => getObject(service, name, signal),
-    () => EVERY_MS,
-  );
-  useKeys([{ key: "Escape", does: "back", run: () => goBack(to(["objects", service])) }]);
+export function ObjectPage({ name }: ObjectProps) {
+  const { state, refresh } = useObject(name);
+  const list = to(["objects", name.service]);
+  useKeys([{ key: "Escape", does: "back", run: () => goBack(list) }]);
   const { value, problem } = state.value;
-  const words = `${printWord("service", [service])} ${printWord("key", [name])}`;
-  if (value === undefined) return <Problem problem={problem} waitsFor="the object" />;
+  if (value === undefined) return <Problem problem={problem} waitsFor="the object" isPage />;
   return (
     <>
-      <h1 class="users" title={visible(name)}>
-        <a href={to(["objects", service])}>{oneLine(service)}</a> <span class="soft">/</span>{" "}
-        {bothEnds(oneLine(name), TITLE_CHARACTERS) || "(empty)"}
-      </h1>
-      <SentenceLine {...describe(value)} />
+      <header class="run-head">
+        <p class="small soft">
+          <a href={to(["objects"])}>Objects</a> › <a href={list}>{oneLine(name.service)}</a>
+        </p>
+        <h1>
+          <Title name={name} />
+        </h1>
+        <SentenceLine {...describe(value)} />
+        <div class="tools">
+          <a
+            class="button"
+            href={to(["services", name.service], { key: name.key, scope: name.scope ?? "" })}
+          >
+            Call a handler
+          </a>
+        </div>
+      </header>
       <Problem problem={problem} />
-      {value.queue.length > 0 && (
+      <div class="split object">
+        <div>
+          <LastRuns words={wordsFor(name)} />
+        </div>
+        <div>
+          {value.holder !== null && (
+            <Card title="In line">
+              <KeyLine object={value} />
+            </Card>
+          )}
+          <Card title="State">
+            <StateTable object={value} onChange={refresh} />
+          </Card>
+          {value.promises.length > 0 && (
+            <Card title="Promises">
+              <Promises {...value} />
+            </Card>
+          )}
+        </div>
+      </div>
+    </>
+  );
+}
+
+/** The selected object, beside the list of keys. */
+export function ObjectPanel({ name }: ObjectProps) {
+  const { state, refresh } = useObject(name);
+  const { value, problem } = state.value;
+  return (
+    <aside class="sheet detail preview" aria-label="Selected object" aria-busy={!value && !problem}>
+      <header>
+        <h2>
+          <Title name={name} />
+        </h2>
+        <a class="button" href={toObject(name)}>
+          Open <kbd>Enter</kbd>
+        </a>
+      </header>
+      <Problem problem={problem} {...(value === undefined && { waitsFor: "the object" })} />
+      {value !== undefined && (
         <>
-          <h2>In line</h2>
-          <KeyLine object={value} />
+          <SentenceLine {...describe(value)} />
+          {value.holder !== null && <KeyLine object={value} />}
+          {value.promises.length > 0 && <h3 class="caption">Promises</h3>}
+          <Promises {...value} />
+          <h3 class="caption">State</h3>
+          <StateTable object={value} onChange={refresh} />
         </>
       )}
-      {value.promises.length > 0 && <Promises {...value} />}
-      <StateTable object={value} onChange={refresh} />
-      <LastRuns words={words} />
-    </>
+    </aside>
+  );
+}
+
+function Title({ name: { service, key, scope } }: ObjectProps) {
+  return (
+    <span class="target users" title={visible(key)}>
+      <b>{oneLine(service)}</b>
+      <i>/</i>
+      {bothEnds(oneLine(key), TITLE_CHARACTERS) || "(empty)"}{" "}
+      {scope !== null && <span class="tag">scope {oneLine(scope)}</span>}
+    </span>
   );
 }
 
@@ -83,25 +148,20 @@ const PROMISE_MARKS = { open: "waiting", resolved: "succeeded", rejected: "faile
 
 function Promises({ promises }: ObjectView) {
   return (
-    <>
-      <h2>Promises</h2>
-      <div class="wide">
-        <table class="table">
-          <tbody>
-            {promises.map(({ name, state, value, failure, waiting }) => (
-              <tr key={name}>
-                <td class="users">
-                  <Mark state={PROMISE_MARKS[state]} /> <b>{visible(name)}</b>
-                </td>
-                <td>{state}</td>
-                <td class="mono users">{oneLine(failure?.message ?? value ?? "")}</td>
-                <td class="soft">{waiting > 0 && `${counted(waiting, "run")} wait for it`}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      </div>
-    </>
+    <dl class="state-then">
+      {promises.map(({ name, state, value, failure, waiting }) => (
+        <div key={name}>
+          <dt class="users">
+            <Mark state={PROMISE_MARKS[state]} /> <b>{visible(name)}</b>{" "}
+            <span class="small soft">
+              {state}
+              {waiting > 0 && `, ${counted(waiting, "run waits", "runs wait")} for it`}
+            </span>
+          </dt>
+          <dd class="mono users">{oneLine(failure?.message ?? value ?? "")}</dd>
+        </div>
+      ))}
+    </dl>
   );
 }
 
@@ -112,14 +172,21 @@ function LastRuns({ words }: { readonly words: string }) {
       listInvocations({ show: words, limit: RUNS_SHOWN, about: true }, signal, known),
     livePause,
   );
-  const rows = state.value.value?.invocations ?? [];
-  if (rows.length === 0) return null;
+  const { value, problem } = state.value;
+  const rows = value?.invocations ?? [];
   return (
-    <>
-      <h2>
-        <a href={to(["invocations"], { show: words })}>Runs of this key</a>
+    <section>
+      <h2 class="caption">
+        <a class="ink" href={to(["invocations"], { show: words })}>
+          Runs of this key
+        </a>
       </h2>
-      <InvocationTable rows={rows} hasMore={false} readOn={async () => undefined} />
-    </>
+      <Problem problem={problem} />
+      {rows.length > 0 ? (
+        <InvocationTable rows={rows} hasMore={false} readOn={async () => undefined} />
+      ) : (
+        <p class="sheet empty">{value?.indexing === null ? "None is kept." : "Reading them…"}</p>
+      )}
+    </section>
   );
 }

@@ -1,41 +1,47 @@
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import type { ListedObject, ObjectList } from "../../../admin/console/api-types.ts";
-import { listObjects } from "../../api/objects.ts";
+import type { ListedObject } from "../../../admin/console/api-types.ts";
+import { type KeyList, readKeys } from "../../api/objects.ts";
 import { listServices } from "../../api/services.ts";
+import { moveFocus } from "../../frame/focus.ts";
+import { useKeys } from "../../frame/keys.ts";
 import { livePause } from "../../frame/neighbours.ts";
-import { go, place, show, to } from "../../frame/place.ts";
+import { go, place, show, to, toObject } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { counted, formatBytes, oneLine } from "../../model/format.ts";
+import { counted, formatBytes, formatCount, oneLine } from "../../model/format.ts";
+import { sum } from "../../model/troubles.ts";
 import { Mark } from "../../parts/mark.tsx";
+import { PageHead, Teach } from "../../parts/page-head.tsx";
 import { Rows } from "../../parts/rows.tsx";
+import { isNarrow } from "../../parts/screen.ts";
 import { Problem } from "../../parts/sentence.tsx";
-import { ObjectPage } from "./object-page.tsx";
+import { ObjectPage, ObjectPanel } from "./object-page.tsx";
+
+const ROW = 34;
+const KEYS = 100;
+const MS_PER_PAGE = 2_000;
 
 export function ObjectsPage() {
-  const [, service, key] = place.value.path;
-  if (service !== undefined && key !== undefined)
-    return <ObjectPage service={service} name={key} />;
-  return <KeyedServices service={service} />;
+  const { path, query } = place.value;
+  const [, service, key] = path;
+  if (service === undefined || key === undefined) return <KeyedServices service={service} />;
+  const name = { service, key, scope: query.get("scope") };
+  return <ObjectPage key={toObject(name)} name={name} />;
 }
 
 function KeyedServices({ service }: { readonly service: string | undefined }) {
-  const { state } = useResource("services", listServices);
+  const { state } = useResource("services", listServices, () => 15_000);
   const { value, problem } = state.value;
-  if (value === undefined) return <Problem problem={problem} waitsFor="services" />;
-  const keyed = value.filter(({ ty }) => ty !== "Service");
-  const chosen = service ?? keyed[0]?.name;
+  if (value === undefined) return <Problem problem={problem} waitsFor="services" isPage />;
+  const names = value.filter(({ ty }) => ty !== "Service").map(({ name }) => name);
+  const chosen = service ?? names[0];
+  if (chosen !== undefined) return <Keys key={chosen} service={chosen} names={names} />;
   return (
     <>
-      <h1 class="hidden">Objects</h1>
-      {chosen === undefined ? (
-        <p class="sentence">No service here has keys: only objects and workflows do.</p>
-      ) : (
-        <>
-          <Tabs names={keyed.map(({ name }) => name)} chosen={chosen} />
-          <Keys service={chosen} />
-        </>
-      )}
+      <PageHead strong="No service has keys yet" rest="." tone="plain" />
+      <Teach command="stet deployments register http://localhost:9080">
+        Objects and workflows keep a state for each key. Register a deployment that has one:
+      </Teach>
     </>
   );
 }
@@ -46,7 +52,7 @@ const TABS_MAX = 12;
 function Tabs({ names, chosen }: { readonly names: readonly string[]; readonly chosen: string }) {
   if (names.length > TABS_MAX) {
     return (
-      <p>
+      <p class="tabs">
         <select
           aria-label="Service"
           value={chosen}
@@ -77,108 +83,149 @@ function Tabs({ names, chosen }: { readonly names: readonly string[]; readonly c
   );
 }
 
-function Keys({ service }: { readonly service: string }) {
+function Keys({ service, names }: { readonly service: string; readonly names: readonly string[] }) {
   const prefix = place.value.query.get("prefix") ?? "";
-  const { state } = useResource(
+  const wanted = useSignal(KEYS);
+  const { state, refresh } = useResource<KeyList>(
     `${service}\n${prefix}`,
-    (signal, known: ObjectList | undefined) =>
-      listObjects(service, { prefix: prefix || undefined }, signal, known),
-    livePause,
+    (signal, known) => readKeys(service, { prefix, wanted: wanted.peek(), known }, signal),
+    ({ pageCount }) => (pageCount === 1 ? livePause() : pageCount * MS_PER_PAGE),
   );
-  const more = useSignal<readonly ListedObject[]>([]);
-  const next = useSignal<string | null | undefined>(undefined);
-  useEffect(() => {
-    more.value = [];
-    next.value = undefined;
-  }, [service, prefix]);
   const { value, problem } = state.value;
-  const objects = [...(value?.objects ?? []), ...more.value];
-  const after = next.value === undefined ? value?.next_page : next.value;
-  const chosen = objects.findIndex(({ key }) => key === place.value.query.get("at"));
+  const objects = value?.objects ?? [];
+  const hasMore = value?.hasMore === true;
+  const at = place.value.query.get("at");
+  const named = objects.findIndex((each) => idOf(each) === at);
+  // A telephone has no room beside the list.
+  const chosen = isNarrow.value
+    ? -1
+    : named >= 0
+      ? named
+      : objects.indexOf(busiestOf(objects) as ListedObject);
+  const object = objects[chosen];
+  const open = (each: ListedObject) => go(toObject({ service, ...each }));
+  // Keys come in no order: the one that is shown stays when others arrive.
+  useEffect(() => {
+    if (object !== undefined && named < 0) show({ at: idOf(object) });
+  }, [object === undefined, named]);
+  useKeys([{ key: "s", does: "find a key", run: () => moveFocus("#prefix") }]);
+  const readOn = (): void => {
+    wanted.value += KEYS;
+    refresh();
+  };
   return (
     <>
+      <PageHead {...describe(service, value && objects, hasMore)}>
+        {hasMore && (
+          <button type="button" onClick={readOn}>
+            More keys
+          </button>
+        )}
+      </PageHead>
       <form
-        class="filter"
+        class="sheet ask keys-ask"
         role="search"
         onSubmit={(event) => {
           event.preventDefault();
           const typed = String(new FormData(event.currentTarget).get("prefix"));
-          show({ prefix: typed }, false);
+          show({ prefix: typed, at: undefined }, false);
+          event.currentTarget.querySelector("input")?.blur();
         }}
       >
-        <label for="prefix">Key begins with</label>
+        <Tabs names={names} chosen={service} />
         <input
           id="prefix"
           name="prefix"
-          class="mono"
-          type="text"
+          key={prefix}
+          aria-label="Key begins with"
           autocomplete="off"
-          placeholder="the beginning of a key"
+          placeholder="Key begins with …"
           defaultValue={prefix}
         />
       </form>
       <Problem problem={problem} {...(value === undefined ? { waitsFor: "keys" } : {})} />
-      {value !== undefined && objects.length === 0 && (
-        <p class="sentence">
-          {prefix === "" ? "No key of it has state, or runs." : "No key begins with this."}
+      {value !== undefined && objects.length === 0 && !hasMore && (
+        <p class="sheet empty">
+          {prefix === "" ? "No key has a state or a run now." : "No key begins with this."}{" "}
+          <a href={to(["services", service], { key: prefix })}>Call a handler</a>
         </p>
       )}
       {objects.length > 0 && (
-        <Rows
-          label="Keys"
-          class="keyed"
-          rows={objects}
-          height={26}
-          chosen={chosen}
-          choose={({ key }) => show({ at: key })}
-          open={({ key }) => go(to(["objects", service, key]))}
-          head={
-            <>
-              <span>key</span>
-              <span>runs</span>
-              <span class="number">state</span>
-            </>
-          }
-          row={(object) => <KeyRow service={service} object={object} />}
-        />
-      )}
-      {typeof after === "string" && (
-        <p>
-          <button
-            type="button"
-            onClick={async () => {
-              const page = await listObjects(service, { prefix: prefix || undefined, after });
-              more.value = [...more.value, ...page.objects];
-              next.value = page.next_page;
-            }}
-          >
-            More keys
-          </button>
-        </p>
+        <div class="split fills object-list">
+          <Rows
+            label="Keys"
+            class="keyed"
+            rows={objects}
+            height={ROW}
+            headHeight={ROW}
+            chosen={chosen}
+            choose={(each) => (isNarrow.value ? open(each) : show({ at: idOf(each) }))}
+            open={open}
+            head={
+              <>
+                <span>Key</span>
+                <span>Runs</span>
+                <span class="number">State</span>
+              </>
+            }
+            row={(each) => <KeyRow service={service} object={each} />}
+          />
+          {object !== undefined && <ObjectPanel key={idOf(object)} name={{ service, ...object }} />}
+        </div>
       )}
     </>
   );
 }
 
+/** Scopes have no slashes. */
+function idOf({ key, scope }: ListedObject): string {
+  return `${scope ?? ""}/${key}`;
+}
+
+/** With the longest line, or else the first. */
+function busiestOf(objects: readonly ListedObject[]): ListedObject | undefined {
+  return objects.toSorted((left, right) => right.waiting - left.waiting)[0];
+}
+
+function describe(service: string, objects: readonly ListedObject[] | undefined, hasMore: boolean) {
+  const name = oneLine(service, 80);
+  if (objects === undefined) return { strong: name, rest: "", tone: "plain", lead: "…" } as const;
+  const held = objects.filter(({ holder }) => holder !== null).length;
+  const longest = busiestOf(objects);
+  const some = held === 0 ? "No key is" : counted(held, "key is", "keys are");
+  const bytes = formatBytes(sum(objects.map(({ state_bytes }) => state_bytes)));
+  return {
+    strong: `${hasMore ? "The first " : ""}${counted(objects.length, "key")} of ${name}`,
+    rest: longest?.waiting
+      ? `; ${counted(longest.waiting, "run waits", "runs wait")} for ${oneLine(longest.key, 40)}.`
+      : ".",
+    tone: "plain",
+    lead: `${bytes} of state. ${some} held by a run.`,
+  } as const;
+}
+
 function KeyRow({ service, object }: { readonly service: string; readonly object: ListedObject }) {
-  const { key, holder, waiting, state_keys, state_bytes } = object;
+  const { key, scope, holder, waiting, state_keys, state_bytes } = object;
   return (
     <>
       <span>
-        <a class="users" href={to(["objects", service, key])} tabIndex={-1}>
-          {oneLine(key) || "(empty)"}
+        <a class="ink users" href={toObject({ service, key, scope })} tabIndex={-1}>
+          <b>{oneLine(key) || "(empty)"}</b>
         </a>
+        {scope !== null && <span class="soft users"> in {oneLine(scope)}</span>}
       </span>
       <span>
-        {holder !== null && (
-          <>
-            <Mark state="running" /> <a href={to(["invocations", holder])}>one runs</a>
-            {waiting > 0 && `, ${waiting} wait`}
-          </>
+        {holder === null ? (
+          <span class="soft">free</span>
+        ) : (
+          <a class="ink" href={to(["invocations", holder])} tabIndex={-1}>
+            <Mark state="running" /> held
+            {waiting > 0 && <b>, {formatCount(waiting)} waiting</b>}
+          </a>
         )}
       </span>
-      <span class="number">
-        {state_keys > 0 && `${counted(state_keys, "value")}, ${formatBytes(state_bytes)}`}
+      <span class="number soft">
+        {state_keys > 0 ? `${counted(state_keys, "value")}, ${formatBytes(state_bytes)}` : "none"}
       </span>
     </>
   );

@@ -4,7 +4,7 @@ import type { ObjectView, StateValue } from "../../../admin/console/api-types.ts
 import { addressOf } from "../../api/client.ts";
 import { changeState } from "../../api/objects.ts";
 import { flip } from "../../frame/flip.ts";
-import { formatBytes, visible } from "../../model/format.ts";
+import { counted, formatBytes, visible } from "../../model/format.ts";
 import { Deed } from "../../parts/deed.tsx";
 import { JsonEditor } from "../../parts/json-editor.tsx";
 import { PayloadView } from "../../parts/payload.tsx";
@@ -26,12 +26,16 @@ export function StateTable({ object, onChange }: StateTableProps) {
   };
   return (
     <>
-      <h2>
-        State {state.length > 0 && <span class="soft">{formatBytes(state_bytes)}</span>}{" "}
-        <button type="button" class="plain" onClick={() => flip(adds)}>
+      <p class="heading">
+        <span class="soft">
+          {state.length === 0
+            ? "Nothing is stored under this key."
+            : `${counted(state.length, "value")}, ${formatBytes(state_bytes)}`}
+        </span>
+        <button type="button" onClick={() => flip(adds)}>
           Add a value
         </button>
-      </h2>
+      </p>
       {adds.value && (
         <JsonEditor
           label="New values"
@@ -57,7 +61,6 @@ export function StateTable({ object, onChange }: StateTableProps) {
           The change waits in line for the key. It is written then, unless the state has changed.
         </p>
       )}
-      {state.length === 0 && <p class="soft">Nothing is stored under this key.</p>}
       <dl class="state">
         {state.map((value) => (
           <Value key={value.name} value={value} object={object} hear={hear} />
@@ -89,7 +92,6 @@ function Value({ value, object, hear }: ValueProps) {
         <span class="buttons">
           <button
             type="button"
-            class="plain"
             disabled={!canChange}
             title={!canChange ? "Only short JSON values can be changed here" : undefined}
             onClick={() => {
@@ -111,7 +113,7 @@ function Value({ value, object, hear }: ValueProps) {
         {seen === undefined ? (
           <PayloadView
             payload={{ text, byteCount: bytes, isWhole: is_whole }}
-            file={{ href: addressOf(path), name: "state" }}
+            file={{ href: addressOf(path, { scope: object.scope ?? undefined }), name: "state" }}
           />
         ) : (
           <ValueEditor

@@ -32,7 +32,7 @@ export function ValueEditor({ object, name, onSaved }: ValueEditorProps) {
       onSaved(await changeState(seen.value, name, value));
     } catch (error) {
       if (!(error instanceof Refusal) || error.status !== STATE_CHANGED) throw error;
-      seen.value = await getWholeObject(object.service, object.key);
+      seen.value = await getWholeObject(object);
       hasChanged.value = true;
     }
   };

@@ -13,6 +13,8 @@ import { Rows } from "../../parts/rows.tsx";
 import { Problem, SentenceLine } from "../../parts/sentence.tsx";
 import { formatTime } from "../../parts/time.tsx";
 
+import { PairValues } from "./pair-values.tsx";
+
 interface CompareTableProps {
   readonly run: InvocationView;
   readonly steps: readonly Step[];
@@ -20,7 +22,14 @@ interface CompareTableProps {
   readonly other: string;
 }
 
+/** In place of an id: no run was found to compare with. */
+export const NO_OTHER = "none";
+const EVERY_MS = 3_000;
+/** Characters that are kept before a difference, which a narrow cell has to show. */
+const LEAD_IN = 16;
+
 async function load(id: string, signal: AbortSignal) {
+  if (id === NO_OTHER) return null;
   const [run, journal] = await Promise.all([
     getInvocation(id, signal),
     getWholeJournal(id, signal),
@@ -30,48 +39,66 @@ async function load(id: string, signal: AbortSignal) {
 
 /** A run beside another one: where do they begin to differ? */
 export function CompareTable({ run, steps, other }: CompareTableProps) {
-  const { state } = useResource(other, (signal) => load(other, signal));
+  const { state } = useResource(
+    other,
+    (signal) => load(other, signal),
+    (found) => (found?.run.ended_at === null ? EVERY_MS : undefined),
+  );
   const { value, problem } = state.value;
   const pairs = useMemo(
-    () => (value === undefined ? [] : compareSteps(steps, value.journal.steps)),
+    () => (value ? compareSteps(steps, value.journal.steps) : []),
     [steps, value],
   );
   if (value === undefined) return <Problem problem={problem} waitsFor="the other run" />;
+  const alone = (
+    <button type="button" title="Esc" onClick={() => show({ with: undefined, pair: undefined })}>
+      This run alone
+    </button>
+  );
+  if (value === null || value.journal.steps.length === 0) {
+    const why = value ? "The steps of the other run are not kept" : "No other run has succeeded";
+    return (
+      <p class="sheet empty">
+        {why}, so there is nothing to compare. {alone}
+      </p>
+    );
+  }
   const first = pairs.findIndex(({ isSame }) => !isSame);
   const chosen = Number(place.value.query.get("pair") ?? first);
   const mostMs = pairs.reduce((most, each) => Math.max(most, took(each.left), took(each.right)), 1);
-  const { strong, rest, tone } = describe(pairs[first]);
+  const { strong, rest, tone } = describe(pairs[first], steps);
+  const pair = pairs[chosen];
   return (
     <>
       <div class="heading compared-head">
         <SentenceLine strong={strong} rest={rest + describeTimes(pairs)} tone={tone} />
-        <button type="button" onClick={() => show({ with: undefined, pair: undefined })}>
-          This run alone
-        </button>
+        {alone}
       </div>
       <Rows
         label="Both runs"
         class="compared"
         rows={pairs}
-        height={32}
+        height={34}
+        headHeight={34}
         chosen={chosen}
         choose={(_, index) => show({ pair: String(index) })}
         head={
           <>
-            <span>step</span>
+            <span>Step</span>
             <span>
-              <Mark state={run.state} /> this run
+              <Mark state={run.state} /> This run
             </span>
             <span class="number">{tookAll(run)}</span>
             <span>
               <Mark state={value.run.state} />{" "}
-              <a href={to(["invocations", other])}>the run of {formatTime(value.run.created_at)}</a>
+              <a href={to(["invocations", other])}>The run of {formatTime(value.run.created_at)}</a>
             </span>
             <span class="number">{tookAll(value.run)}</span>
           </>
         }
         row={(pair) => <PairRow pair={pair} mostMs={mostMs} />}
       />
+      {pair !== undefined && <PairValues pair={pair} ids={[run.id, other]} />}
     </>
   );
 }
@@ -101,10 +128,16 @@ function nameOf({ kind, name }: Pick<Step, "kind" | "name">): string {
   return name === "" ? `the ${kind}` : `${kind} “${oneLine(shortenIds(name), 60)}”`;
 }
 
-function describe(pair: StepPair | undefined) {
+function describe(pair: StepPair | undefined, steps: readonly Step[]) {
   const tone = "plain" as const;
   if (pair === undefined) {
-    return { strong: "No difference", rest: ": both did the same.", tone };
+    const isCut = steps.some((each) =>
+      [each.input, each.result].some((it) => it?.isWhole === false),
+    );
+    const rest = isCut
+      ? " in the steps, or in how their values begin. Select a step to compare all of a value."
+      : ": both did the same.";
+    return { strong: "No difference", rest, tone };
   }
   const { left, right } = pair;
   const step = nameOf(left ?? right ?? { kind: "", name: "" });
@@ -146,7 +179,7 @@ function Side({ step, other, isSame, mostMs }: SideProps) {
         <span class="soft">not there</span>
       ) : (
         <span class={`mono users ${isSame ? "soft" : ""}`}>
-          {same}
+          {differs !== "" && same.length > 2 * LEAD_IN ? `…${same.slice(-LEAD_IN)}` : same}
           {differs !== "" && <mark>{differs}</mark>}
           {sameAgain}
         </span>

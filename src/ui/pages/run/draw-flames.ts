@@ -3,7 +3,7 @@ import { type Flame, isWork } from "../../model/flames.ts";
 import { oneLine } from "../../model/format.ts";
 import { paint } from "../../parts/canvas.ts";
 
-export const ROW_PIXELS = 22;
+export const ROW_PIXELS = 32;
 const LETTER_PIXELS = 6.5;
 const LABELLED_PIXELS = 28;
 
@@ -20,14 +20,14 @@ export function drawFlames(
   { axis, chosen, critical }: Drawing,
 ): void {
   paint(canvas, (context, { ink, paper, waiting, running, failed }, { fontFamily }) => {
-    context.font = `12px ${fontFamily}`;
+    context.font = `13px ${fontFamily}`;
     context.textBaseline = "middle";
     for (const flame of flames) {
       const { step, startMs, endMs, row } = flame;
       const left = axis.x(startMs);
       const width = Math.max(2, axis.x(endMs) - left - 1);
-      const top = row * ROW_PIXELS + 1;
-      const height = ROW_PIXELS - 2;
+      const top = row * ROW_PIXELS + 3;
+      const height = ROW_PIXELS - 6;
       const isCritical = critical.has(flame);
       const isSolid = (isWork(step) && isCritical) || step.failure !== undefined;
       context.fillStyle = step.failure === undefined ? running : failed;
@@ -41,7 +41,8 @@ export function drawFlames(
       }
       if (width < LABELLED_PIXELS) continue;
       context.fillStyle = isSolid ? paper : ink;
-      const text = oneLine(step.name || step.kind, Math.floor((width - 8) / LETTER_PIXELS));
+      const [name, room] = [step.name || step.kind, Math.floor((width - 8) / LETTER_PIXELS)];
+      const text = name.length > room ? `${oneLine(name, room - 1)}…` : oneLine(name);
       context.fillText(text, left + 5, top + height / 2 + 1, width - 8);
     }
   });

@@ -3,7 +3,7 @@ import { useEffect } from "preact/hooks";
 import { ENDED } from "#filter-words";
 import type { ChangeEvents, InvocationView } from "../../../admin/console/api-types.ts";
 import { followChanges } from "../../api/changes.ts";
-import { isPointless } from "../../api/client.ts";
+import { isForbidden, isPointless } from "../../api/client.ts";
 import {
   findExample,
   getInvocation,
@@ -31,6 +31,12 @@ const NOTHING: FollowedRun = {
   problem: undefined,
 };
 const RETRY_MS = 2_000;
+const HIDDEN: Journal = { steps: [], length: 0, next: null, attempts: [], isHidden: true };
+
+function hideRefused(error: unknown): Journal {
+  if (isForbidden(error)) return HIDDEN;
+  throw error;
+}
 
 /** Loads a run and goes on with it, step by step, until it has ended. */
 export function useRun(id: string): Signal<FollowedRun> {
@@ -83,14 +89,15 @@ class RunFollower {
     try {
       const [run, journal] = await Promise.all([
         getInvocation(this.#id, signal),
-        getWholeJournal(this.#id, signal),
+        this.#journal === HIDDEN ? HIDDEN : getWholeJournal(this.#id, signal).catch(hideRefused),
       ]);
       isOver = ENDED.includes(run.state);
       this.#journal = journal;
       this.#tries = run.tries;
       this.#usual = run.usual === undefined ? {} : { usual: run.usual };
       this.#tell({ run, journal, problem: undefined });
-      if (!isOver) await this.#loadExample(run);
+      // A page can do without it.
+      if (!isOver && journal !== HIDDEN) void this.#loadExample(run);
     } catch (error) {
       this.#tell({ problem: (error as Error).message });
       if (!isPointless(error)) this.#again(follows);
@@ -98,7 +105,7 @@ class RunFollower {
     }
     if (isOver || signal.aborted) return;
     // A stream would keep a connection for itself.
-    if (follows && !isCrowded()) this.#follow();
+    if (follows && !isCrowded() && this.#journal !== HIDDEN) this.#follow();
     else this.#again(follows);
   }
 
@@ -112,11 +119,12 @@ class RunFollower {
     const id = await findExample(run, signal).catch(() => undefined);
     if (id === undefined || signal.aborted) return;
     if (id === "later") {
+      clearTimeout(this.#exampleTimer);
       this.#exampleTimer = setTimeout(() => void this.#loadExample(run), RETRY_MS);
       return;
     }
-    const { steps } = await getJournal(id, 0, signal);
-    this.#tell({ example: { id, steps } });
+    const journal = await getJournal(id, 0, signal).catch(() => undefined);
+    if (journal !== undefined) this.#tell({ example: { id, steps: journal.steps } });
   }
 
   #follow(): void {

@@ -46,7 +46,8 @@ export function linesOf(known: Known): Line[] {
   const place = { runId, depth };
   const idOf = (id: string) => (depth === 0 ? id : `${runId}.${id}`);
   const attemptsAt = Map.groupBy(attempts, ({ step_index }) => step_index);
-  const places = new Set(steps.map(({ index }) => index));
+  const waitsAt = Map.groupBy(waits, ({ step_index }) => step_index);
+  const places = new Set(waits.length === 0 ? [] : steps.map(({ index }) => index));
   const happened = steps.map((step): Line => {
     const failed = attemptsAt.get(step.index) ?? NONE;
     return {
@@ -57,7 +58,7 @@ export function linesOf(known: Known): Line[] {
       name: step.name,
       state: stateOf(step, failed.length),
       step,
-      wait: waits.find(({ step_index }) => step_index === step.index),
+      wait: waitsAt.get(step.index)?.[0],
       attempts: failed,
       usualMs: undefined,
     };
@@ -138,10 +139,15 @@ export function unfoldCalls(
   unfolded: ReadonlyMap<string, readonly Line[]>,
 ): readonly Line[] {
   if (unfolded.size === 0) return lines;
-  return lines.flatMap((line) => {
-    const inner = unfolded.get(line.step?.calledId ?? "");
-    return inner === undefined ? [line] : [line, ...unfoldCalls(inner, unfolded)];
-  });
+  // Once for each run: two that wait for each other would have no end.
+  const left = new Map(unfolded);
+  const unfold = (line: Line): readonly Line[] => {
+    const id = line.step?.calledId ?? "";
+    const inner = left.get(id) ?? [];
+    left.delete(id);
+    return [line, ...inner.flatMap(unfold)];
+  };
+  return lines.flatMap(unfold);
 }
 
 /** What is awaited, in a few words. */

@@ -2,44 +2,57 @@
 import type { ComponentChildren } from "preact";
 import { printWord } from "#filter-words";
 import type { InvocationView, PathStep, TimingView } from "../../../admin/console/api-types.ts";
-import type { InvocationList } from "../../../admin/console/list-types.ts";
+import type { InvocationList, ListedInvocation } from "../../../admin/console/list-types.ts";
 import { listInvocations } from "../../api/invocations.ts";
 import { getObject } from "../../api/objects.ts";
-import { getOutcome } from "../../api/run.ts";
+import { getOutcome, type Journal } from "../../api/run.ts";
 import { go, place, to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { formatCount, formatDuration, oneLine, visible } from "../../model/format.ts";
+import { nameOfRun } from "../../model/payload-pairs.ts";
 import { printBytes, type Step } from "../../model/step.ts";
 import { isSlow, wordsOf } from "../../model/usual.ts";
+import { Card } from "../../parts/card.tsx";
 import { Mark } from "../../parts/mark.tsx";
 import { Meter } from "../../parts/meter.tsx";
 import { PayloadView } from "../../parts/payload.tsx";
 import { Problem } from "../../parts/sentence.tsx";
+import { StateCountList } from "../../parts/state-counts.tsx";
 import { formatTime } from "../../parts/time.tsx";
 import { KeyLine } from "../objects/key-line.tsx";
-import { Card } from "./card.tsx";
 import { PromiseCard, StateCard } from "./state-card.tsx";
 import { WholePayload } from "./step-payload.tsx";
 
-const LAST_RUNS = 8;
+const LAST_RUNS = 10;
+const LAST_RUNS_EVERY_MS = 15_000;
 const PATH_STEPS_MAX = 10;
 const EVERY_MS = 2_000;
 
 interface RunCardsProps {
   readonly run: InvocationView;
-  readonly steps: readonly Step[];
+  readonly journal: Journal;
   readonly timing: TimingView | undefined;
   readonly atMs: number | undefined;
   /** Comes first. */
   readonly children?: ComponentChildren;
 }
 
-export function RunCards({ run, steps, timing, atMs, children }: RunCardsProps) {
-  const [input] = steps;
-  const isInLine = (run.behind ?? 0) > 0 || run.waiting_for[0]?.kind === "lock";
+export function RunCards({ run, journal, timing, atMs, children }: RunCardsProps) {
   return (
     <div class="run-cards">
       {children}
+      {!journal.isHidden && <PayloadCards run={run} journal={journal} atMs={atMs} />}
+      {timing?.path.some(({ index }) => index !== null) && <PathCard path={timing.path} />}
+      <LastRuns run={run} />
+    </div>
+  );
+}
+
+function PayloadCards({ run, journal: { steps }, atMs }: Omit<RunCardsProps, "timing">) {
+  const [input] = steps;
+  const isInLine = (run.behind ?? 0) > 0 || run.waiting_for[0]?.kind === "lock";
+  return (
+    <>
       {isInLine && <LineCard run={run} />}
       <Card title="Input">
         {input === undefined ? (
@@ -66,9 +79,7 @@ export function RunCards({ run, steps, timing, atMs, children }: RunCardsProps) 
       )}
       {run.key !== null && <StateCard run={run} atMs={atMs} />}
       <PromiseCard steps={steps} atMs={atMs} />
-      {timing?.path.some(({ index }) => index !== null) && <PathCard path={timing.path} />}
-      <LastRuns run={run} />
-    </div>
+    </>
   );
 }
 
@@ -106,7 +117,7 @@ function KeptResult({ id }: { readonly id: string }) {
 function LineCard({ run: { id, service, key, scope } }: { readonly run: InvocationView }) {
   const { value, problem } = useResource(
     id,
-    (signal) => getObject(service, key ?? "", signal, 0, scope),
+    (signal) => getObject({ service, key: key ?? "", scope }, signal, 0),
     () => EVERY_MS,
   ).state.value;
   return (
@@ -162,13 +173,13 @@ function LastRuns({ run }: { readonly run: InvocationView }) {
   const show = `${printWord("service", [run.service])} ${printWord("handler", [run.handler])}`;
   const { value, problem } = useResource<InvocationList>(
     `${run.id} ${run.ended_at}`,
-    (signal) => listInvocations({ show, limit: LAST_RUNS }, signal),
-    ({ indexing }) => (indexing === null ? undefined : EVERY_MS),
+    (signal) => listInvocations({ show, limit: LAST_RUNS, about: true }, signal),
+    ({ indexing }) => (indexing === null ? LAST_RUNS_EVERY_MS : EVERY_MS),
   ).state.value;
   const rows = value?.invocations ?? [];
   const mostMs = Math.max(
     1,
-    ...rows.map((row) => (row.ended_at === null ? 0 : (row.took_ms ?? 0))),
+    ...rows.map((row) => (row.state === "succeeded" ? (row.took_ms ?? 0) : 0)),
   );
   const title = (
     <a class="ink users" href={to(["invocations"], { show })}>
@@ -178,24 +189,45 @@ function LastRuns({ run }: { readonly run: InvocationView }) {
   return (
     <Card title={title}>
       {value === undefined && <Problem problem={problem} waitsFor="them" />}
+      {value !== undefined && <StateCountList counts={value.states} words={show} />}
       <ol class="timed">
-        {rows.map(({ id, state, key, created_at, ended_at, took_ms }) => (
-          <li key={id} aria-current={id === run.id}>
-            <a class="ink users" href={to(["invocations", id])}>
-              <Mark state={state} /> {formatTime(created_at)} {oneLine(key ?? "", 60)}
-            </a>
-            <Meter part={ended_at === null ? 0 : (took_ms ?? 0) / mostMs} state={state} />
-            <span>{ended_at === null || took_ms === null ? state : formatDuration(took_ms)}</span>
-            {id === run.id ? (
-              <span class="small soft">this run</span>
-            ) : (
-              <a class="small" href={to(place.value.path, { with: id })}>
-                compare
-              </a>
-            )}
-          </li>
+        {rows.map((row) => (
+          <LastRun key={row.id} row={row} isOwn={row.id === run.id} mostMs={mostMs} />
         ))}
       </ol>
     </Card>
+  );
+}
+
+interface LastRunProps {
+  readonly row: ListedInvocation;
+  readonly isOwn: boolean;
+  readonly mostMs: number;
+}
+
+function LastRun({ row, isOwn, mostMs }: LastRunProps) {
+  const { id, state, created_at, ended_at, took_ms, error } = row;
+  return (
+    <li aria-current={isOwn}>
+      <a class="ink users" href={to(["invocations", id])}>
+        <Mark state={state} /> <span class="small soft">{formatTime(created_at)}</span>{" "}
+        {oneLine(nameOfRun(row), 60)}
+      </a>
+      {state === "succeeded" ? (
+        <Meter part={(took_ms ?? 0) / mostMs} state={state} />
+      ) : (
+        <span class="small toned users" data-state={state}>
+          {oneLine(error ?? state)}
+        </span>
+      )}
+      <span>{ended_at !== null && took_ms !== null && formatDuration(took_ms)}</span>
+      {isOwn ? (
+        <span class="small soft">this run</span>
+      ) : (
+        <a class="small" href={to(place.value.path, { with: id })}>
+          compare
+        </a>
+      )}
+    </li>
   );
 }

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import type { InvocationView, TraceView } from "../../../admin/console/api-types.ts";
 import type { Journal } from "../../api/run.ts";
-import { place, show, to } from "../../frame/place.ts";
+import { place, show, to, toObject } from "../../frame/place.ts";
 import { formatDuration, oneLine, shortId, visible } from "../../model/format.ts";
 import { Time } from "../../parts/time.tsx";
 import { Attempts } from "./attempts.tsx";
@@ -23,7 +23,7 @@ interface RunFactsProps {
 
 /** What is known of the run as a whole, while no step is chosen. */
 export function RunFacts({ run, journal: { steps, attempts } }: RunFactsProps) {
-  const { service, key, deployment, waiting_for: waits } = run;
+  const { key, deployment, waiting_for: waits } = run;
   const [wait] = waits;
   const [input] = steps;
   if (place.value.query.has("again") && input !== undefined && obstacleOf(run) === undefined) {
@@ -59,30 +59,30 @@ export function RunFacts({ run, journal: { steps, attempts } }: RunFactsProps) {
       {attempts.length > 0 && <Attempts attempts={attempts} />}
       {failing && <StepDeeds key={failing.index} run={run} step={failing} steps={steps} />}
       <dl class="pairs">
-        <Fact name="accepted">
+        <Fact name="Accepted">
           <Time at={run.created_at} />
         </Fact>
         {run.ended_at !== null && (
-          <Fact name="ended">
+          <Fact name="Ended">
             <Time at={run.ended_at} />
           </Fact>
         )}
-        {run.usual && <Fact name="usually takes">{formatDuration(run.usual.median_ms)}</Fact>}
-        {run.came_by !== null && <Fact name="came by">{visible(run.came_by)}</Fact>}
+        {run.usual && <Fact name="Usually takes">{formatDuration(run.usual.median_ms)}</Fact>}
+        {run.came_by !== null && <Fact name="Came by">{visible(run.came_by)}</Fact>}
         {run.expires_at !== null && (
-          <Fact name="kept until">
+          <Fact name="Kept until">
             <Time at={run.expires_at} />
           </Fact>
         )}
         {key !== null && (
-          <Fact name="object">
-            <a class="users" href={to(["objects", service, key])} title={visible(key)}>
+          <Fact name="Object">
+            <a class="users" href={toObject(run)} title={visible(key)}>
               {oneLine(key, KEY_CHARACTERS) || "(empty)"}
             </a>
           </Fact>
         )}
         {deployment !== null && (
-          <Fact name="runs on">
+          <Fact name="Runs on">
             <a class="mono" href={to(["deployments", deployment])}>
               {shortId(deployment)}
             </a>
@@ -90,14 +90,14 @@ export function RunFacts({ run, journal: { steps, attempts } }: RunFactsProps) {
           </Fact>
         )}
         {run.restarted_from !== null && (
-          <Fact name="restart of">
+          <Fact name="Restart of">
             <a class="mono" href={to(["invocations", run.restarted_from])}>
               {shortId(run.restarted_from)}
             </a>
           </Fact>
         )}
         {run.idempotency_key !== null && (
-          <Fact name="idempotency key">
+          <Fact name="Idempotency key">
             <span class="mono users">{visible(run.idempotency_key)}</span>
           </Fact>
         )}
@@ -109,7 +109,7 @@ export function RunFacts({ run, journal: { steps, attempts } }: RunFactsProps) {
 
 function TraceFact({ trace: { id, url } }: { readonly trace: TraceView }) {
   return (
-    <Fact name="trace">
+    <Fact name="Trace">
       {url === null ? (
         <span class="mono users">{id}</span>
       ) : (

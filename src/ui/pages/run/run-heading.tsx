@@ -1,16 +1,22 @@
 import type { InvocationView, TimingView } from "../../../admin/console/api-types.ts";
+import type { InvocationList } from "../../../admin/console/list-types.ts";
+import { listInvocations } from "../../api/invocations.ts";
 import { place, to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
 import { bothEnds } from "../../model/format.ts";
 import { printTarget } from "../../model/read-steps.ts";
 import { toneOf } from "../../model/sentence.ts";
 import { Mark } from "../../parts/mark.tsx";
 import { SentenceParts } from "../../parts/sentence.tsx";
 import { Target } from "../../parts/target.tsx";
+import { Fields } from "../invocations/about.tsx";
 import { CopyAs } from "./copy-as.tsx";
 import { RunActions } from "./run-actions.tsx";
 
 /** Of a key in the title. */
 const KEY_CHARACTERS = 60;
+const NEW_MS = 60_000;
+const AGAIN_MS = 1_000;
 
 interface HeadingProps {
   readonly run: InvocationView;
@@ -21,6 +27,15 @@ export function RunHeading({ run, timing }: HeadingProps) {
   const { id, called_by: caller } = run;
   const isFlames = place.value.query.has("flames");
   const why = timing?.sentence ?? [];
+  const list = useResource<InvocationList>(
+    id,
+    (signal) => listInvocations({ show: `id:${id}`, limit: 1, about: true }, signal),
+    ({ invocations, indexing }) => {
+      // A run may be newer than the index.
+      const mayCome = indexing !== null || Date.now() < Date.parse(run.created_at) + NEW_MS;
+      return invocations.length === 0 && mayCome ? AGAIN_MS : undefined;
+    },
+  ).state.value.value;
   return (
     <header class="run-head">
       <p class="small soft">
@@ -43,6 +58,7 @@ export function RunHeading({ run, timing }: HeadingProps) {
           room={Infinity}
         />
       </h1>
+      <Fields about={list?.invocations[0]?.about} />
       <SentenceParts
         parts={why.length === 0 ? run.sentence : [...run.sentence, { text: " " }, ...why]}
         tone={toneOf(run.state)}

@@ -11,9 +11,10 @@ import { formatCount } from "../../model/format.ts";
 import type { Step } from "../../model/step.ts";
 import { findUsual } from "../../model/usual.ts";
 import { Problem } from "../../parts/sentence.tsx";
-import { CompareTable } from "./compare-table.tsx";
+import { CompareTable, NO_OTHER } from "./compare-table.tsx";
 import { Flames } from "./flames.tsx";
 import { type FollowedRun, useRun } from "./follow-run.ts";
+import { HandlerContext } from "./handler-context.tsx";
 import { foldRepeats, type Line, lineAsOf, linesOf, unfoldCalls } from "./lines.ts";
 import { NewerCode } from "./newer-code.tsx";
 import { PlainRun } from "./plain-run.tsx";
@@ -24,7 +25,7 @@ import { RunHeading } from "./run-heading.tsx";
 import { useOfRun } from "./run-resource.ts";
 import { StepPanel } from "./step-panel.tsx";
 import { StepTable } from "./step-table.tsx";
-import { Strip } from "./strip.tsx";
+import { type Shown, Strip } from "./strip.tsx";
 import { type Travel, useTravel } from "./time-line.tsx";
 import { useUnfoldedCalls } from "./unfolded-calls.ts";
 
@@ -37,7 +38,7 @@ const FEW_LINES_MAX = 7;
 export function RunPage({ id }: { readonly id: string }) {
   const { run, journal, example, problem } = useRun(id).value;
   if (run === undefined || journal === undefined) {
-    return <Problem problem={problem} waitsFor="the run" />;
+    return <Problem problem={problem} waitsFor="the run" isPage />;
   }
   if (place.value.query.has("plain")) return <PlainRun run={run} journal={journal} />;
   return (
@@ -55,6 +56,7 @@ function Run({ run, journal, example }: Omit<StepsProps, "usual" | "travel">) {
   const { steps, next } = journal;
   const other = query.get("with");
   useRunKeys(run);
+  const hasNoSteps = run.step_count === 0 || journal.isHidden;
   const canMove = run.ended_at === null && run.deployment !== null && run.state !== "queued";
   return (
     <>
@@ -63,18 +65,24 @@ function Run({ run, journal, example }: Omit<StepsProps, "usual" | "travel">) {
       {next !== null && (
         <p class="notice">The first {formatCount(steps.length)} steps are shown.</p>
       )}
+      {journal.isHidden && (
+        <p class="notice">
+          Your role sees no payloads: steps, input, result and state are left out.
+        </p>
+      )}
       <div class="run-body">
-        {run.step_count === 0 ? null : query.has("flames") ? (
+        {hasNoSteps ? null : query.has("flames") ? (
           <Flames run={run} steps={steps} />
         ) : other !== null ? (
           <CompareTable run={run} steps={steps} other={other} />
         ) : (
           <Steps {...{ run, journal, example, travel }} usual={timing?.usual} />
         )}
-        <RunCards run={run} steps={steps} timing={timing} atMs={travel.atMs}>
-          {run.step_count === 0 && <RunFacts run={run} journal={journal} />}
+        <RunCards run={run} journal={journal} timing={timing} atMs={travel.atMs}>
+          {hasNoSteps && <RunFacts run={run} journal={journal} />}
         </RunCards>
       </div>
+      {steps.length < STRIP_STEPS_MIN && <HandlerContext run={run} />}
     </>
   );
 }
@@ -89,7 +97,7 @@ interface StepsProps {
 
 function Steps({ run, journal, example, usual, travel }: StepsProps) {
   const { steps, attempts } = journal;
-  const shown = useSignal({ from: 0, to: 0 });
+  const shown = useSignal<Shown>({ from: undefined, to: undefined });
   const unfolds = useSignal(false);
   const { query } = place.value;
   const onlyFailed = query.get("failed") !== null;
@@ -105,7 +113,8 @@ function Steps({ run, journal, example, usual, travel }: StepsProps) {
     const all = unfoldCalls(own, calls.unfolded.value);
     return isFolded ? foldRepeats(all) : all;
   }, [own, isFolded, calls.unfolded.value]);
-  const chosen = lines.findIndex(({ id }) => id === query.get("step"));
+  const named = query.get("step");
+  const chosen = named === null ? -1 : lines.findIndex(({ id }) => id === named);
   const choose = (index: number): void => show({ step: lines[index]?.id });
   useKeys([
     {
@@ -135,12 +144,7 @@ function Steps({ run, journal, example, usual, travel }: StepsProps) {
   return (
     <>
       {steps.length >= STRIP_STEPS_MIN && (
-        <Strip
-          steps={steps}
-          from={lines[shown.value.from]?.step?.startMs}
-          to={lines[Math.min(shown.value.to, lines.length) - 1]?.step?.endMs}
-          onPick={(step) => choose(lineOf(lines, step))}
-        />
+        <Strip steps={steps} shown={shown} onPick={(step) => choose(lineOf(lines, step))} />
       )}
       {(onlyFailed || words !== "") && (
         <p class="soft">
@@ -160,7 +164,7 @@ function Steps({ run, journal, example, usual, travel }: StepsProps) {
           usual={usual}
           travel={travel}
           onShown={(from, end) => {
-            shown.value = { from, to: end };
+            shown.value = { from: lines[from]?.step?.startMs, to: lines[end - 1]?.step?.endMs };
           }}
         />
         {line === undefined ? (
@@ -210,7 +214,8 @@ function useRunKeys(run: InvocationView): void {
 /** Puts the run beside the one that it is a restart of, or the last one that succeeded. */
 async function compare(run: InvocationView): Promise<void> {
   const found = run.restarted_from ?? (await findExample(run, new AbortController().signal));
-  if (found !== undefined && found !== "later") show({ with: found, step: undefined }, false);
+  const other = found === undefined || found === "later" ? NO_OTHER : found;
+  show({ with: other, step: undefined, flames: undefined }, false);
 }
 
 /** What came next last time; signals come from others. */
@@ -220,7 +225,7 @@ function followingIn(example: FollowedRun["example"], count: number): readonly S
 
 /** First from what is chosen on the page, then from the run. */
 function leave(): void {
-  const chosen = ["step", "at", "again"];
+  const chosen = ["step", "at", "again", "with", "pair"];
   if (!chosen.some((name) => place.peek().query.has(name))) goBack(to(["invocations"]));
   else show(Object.fromEntries(chosen.map((name) => [name, undefined])));
 }

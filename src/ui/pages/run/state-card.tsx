@@ -1,14 +1,14 @@
 /** State and promises, as they were before a run or at some moment of it. */
 import type { InvocationView, PastValue } from "../../../admin/console/api-types.ts";
 import { getStateHistory } from "../../api/run.ts";
-import { to } from "../../frame/place.ts";
+import { to, toObject } from "../../frame/place.ts";
 import { formatBytes, oneLine, shortenIds, visible } from "../../model/format.ts";
 import { stateAsOf, stepAsOf, type ValueThen } from "../../model/moments.ts";
 import type { Step } from "../../model/step.ts";
+import { Card } from "../../parts/card.tsx";
 import { Mark } from "../../parts/mark.tsx";
 import { Problem } from "../../parts/sentence.tsx";
 import { formatTime } from "../../parts/time.tsx";
-import { Card } from "./card.tsx";
 import { useOfRun } from "./run-resource.ts";
 
 /** Those that the run changes come first. */
@@ -38,7 +38,7 @@ export function StateCard({ run, atMs }: AsOfProps) {
   const title = (
     <>
       State {hasBegun ? when : "now"}, of{" "}
-      <a class="users" href={to(["objects", run.service, run.key ?? ""])}>
+      <a class="users" href={toObject(run)}>
         {oneLine(run.key ?? "", 40)}
       </a>
     </>

@@ -1,7 +1,7 @@
 /** Running again from a step, and results that are entered by hand. */
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { isJson, layOutJson, readJsonText } from "#base/json-text";
+import { layOutJson, readJsonText } from "#base/json-text";
 import type { InvocationView, RerunBody } from "../../../admin/console/api-types.ts";
 import { completeWait, rerunInvocation } from "../../api/calls.ts";
 import { getPayload } from "../../api/run.ts";
@@ -9,7 +9,8 @@ import { takeFocus } from "../../frame/focus.ts";
 import { go, to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { counted, oneLine } from "../../model/format.ts";
-import { printBytes, type Step } from "../../model/step.ts";
+import { readInput } from "../../model/input.ts";
+import type { Step } from "../../model/step.ts";
 import { Form } from "../../parts/form.tsx";
 import { Problem } from "../../parts/sentence.tsx";
 import { ResultForm } from "./complete-wait.tsx";
@@ -89,6 +90,7 @@ export function RunAgain({ run, step, steps, others }: FormProps) {
       <p class="users">
         {repeated(steps, step.index)}
         {step.index > 1 && " Earlier steps keep their results, also with another input."}
+        {input === null && " The input stays the same: it is too long to edit here, or no JSON."}
       </p>
       {input !== null && (
         <label>
@@ -132,8 +134,8 @@ function useEditable(id: string, step: Step | undefined) {
     const byteCount = step?.result?.byteCount ?? 0;
     if (step === undefined || byteCount === 0) return "";
     if (byteCount > EDITED_BYTES_MAX) return null;
-    const text = printBytes(await getPayload(id, step.index, "result"));
-    return isJson(text) ? layOutJson(text, 2) : null;
+    const { text } = readInput(await getPayload(id, step.index, "result"));
+    return text ? layOutJson(text, 2) : null;
   };
   return useResource(`${id} ${step?.index}`, load).state.value;
 }

@@ -7,7 +7,7 @@ import { type Payload, printBytes, type Step } from "../../model/step.ts";
 import { PayloadView } from "../../parts/payload.tsx";
 
 /** Longer values are loaded on request. */
-const LOADED_BYTES = 256_000;
+export const LOADED_BYTES = 256_000;
 
 interface StepPayloadProps {
   readonly id: string;

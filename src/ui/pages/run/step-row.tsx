@@ -3,9 +3,11 @@ import { moveFocus } from "../../frame/focus.ts";
 import { to } from "../../frame/place.ts";
 import type { Axis, Stretch } from "../../model/axis.ts";
 import { fitTarget, formatDuration, oneLine, shortenIds } from "../../model/format.ts";
+import { pairsOf } from "../../model/payload-pairs.ts";
 import { printTarget } from "../../model/read-steps.ts";
 import { findUsual, isSlow } from "../../model/usual.ts";
 import { Mark } from "../../parts/mark.tsx";
+import { Pairs } from "../invocations/about.tsx";
 import { type Line, lineAsOf } from "./lines.ts";
 
 const BAR_PIXELS_MIN = 3;
@@ -58,7 +60,7 @@ export function StepRow(props: StepRowProps) {
           </button>
         )}
       </span>
-      <span class="result mono users">
+      <span class="result users">
         <Result line={then} lastTime={lastTime} />
       </span>
       <span class="lane">
@@ -128,7 +130,9 @@ function Result({ line, lastTime }: Pick<StepRowProps, "line" | "lastTime">) {
   }
   const value = step?.result ?? step?.input;
   if (value === undefined) return null;
-  return <>{value.text === "" && !value.isWhole ? "a long value" : oneLine(value.text)}</>;
+  if (value.text === "") return value.isWhole ? null : <span class="soft">a long value</span>;
+  if (!value.text.startsWith('{"')) return <span class="mono">{oneLine(value.text)}</span>;
+  return <Pairs pairs={pairsOf(value.text)} />;
 }
 
 function tookOf({ step, usualMs }: Line, stretch: Stretch | undefined): string {

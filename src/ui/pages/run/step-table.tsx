@@ -13,7 +13,8 @@ import { TimeHandle, type Travel } from "./time-line.tsx";
 import { TimeMarks } from "./time-marks.tsx";
 
 /** Rows of long runs are lower. */
-const ROOMY_LINES_MAX = 16;
+const ROOMY_LINES_MAX = 12;
+const MEASURED_LINES = 100;
 
 interface StepTableProps {
   readonly run: InvocationView;
@@ -61,12 +62,12 @@ export function StepTable(props: StepTableProps) {
           </>
         )}
       </span>
-      <span class="result">result</span>
+      <span class="result">Result</span>
       <span class="lane" ref={lane}>
         <TimeMarks axis={axis} />
         <TimeHandle travel={travel} axis={axis} x={lineX} />
       </span>
-      <span class="number">took</span>
+      <span class="number">Took</span>
     </>
   );
   const shared = { axis, unfold, nowMs, atMs, lineX };
@@ -75,7 +76,9 @@ export function StepTable(props: StepTableProps) {
       label="Steps"
       class={`run-steps ${atMs === undefined ? "" : "travels"}`}
       rows={lines}
-      height={lines.length > ROOMY_LINES_MAX ? 26 : 32}
+      height={lines.length > ROOMY_LINES_MAX ? 28 : 36}
+      headHeight={34}
+      style={{ "--names": `${namePixels(lines)}px` }}
       head={head}
       chosen={chosen}
       choose={(_, index) => choose(index)}
@@ -92,6 +95,14 @@ export function StepTable(props: StepTableProps) {
       }}
     />
   );
+}
+
+/** About as much as the first names need: results get the rest. */
+function namePixels(lines: readonly Line[]): number {
+  const widths = lines.slice(0, MEASURED_LINES).map(({ name, depth, step }) => {
+    return 7.5 * name.length + 16 * depth + (step?.calledId === undefined ? 0 : 40);
+  });
+  return Math.round(80 + Math.min(280, Math.max(130, ...widths)));
 }
 
 function openCalled({ step }: Line): void {

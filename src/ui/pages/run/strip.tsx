@@ -1,22 +1,30 @@
+import type { ReadonlySignal } from "@preact/signals";
+import { useMemo } from "preact/hooks";
 import { LANES, stepAt } from "../../model/lanes.ts";
 import type { Step } from "../../model/step.ts";
 import { paint, useCanvas } from "../../parts/canvas.ts";
 
 /** Thin steps are hard to hit. */
 const REACH_PIXELS = 4;
+const BLOCK_PIXELS = 3;
+
+export type Shown = Readonly<Record<"from" | "to", number | undefined>>;
 
 interface StripProps {
   readonly steps: readonly Step[];
-  /** What the rows below show. */
-  readonly from: number | undefined;
-  readonly to: number | undefined;
+  /** What the rows below show. Scrolling them renders only the strip again. */
+  readonly shown: ReadonlySignal<Shown>;
   readonly onPick: (step: Step) => void;
 }
 
 /** Every step over time, however many there are. */
-export function Strip({ steps, from, to, onPick }: StripProps) {
+export function Strip({ steps, shown, onPick }: StripProps) {
+  const { from, to } = shown.value;
   const startMs = steps[0]?.startMs ?? 0;
-  const endMs = steps.reduce((last, step) => Math.max(last, step.endMs ?? step.startMs), startMs);
+  const endMs = useMemo(
+    () => steps.reduce((last, step) => Math.max(last, step.endMs ?? step.startMs), startMs),
+    [steps],
+  );
   const lengthMs = Math.max(1, endMs - startMs);
   const canvas = useCanvas((element) => drawSteps(element, steps, { startMs, lengthMs }), [steps]);
   const left = (100 * ((from ?? startMs) - startMs)) / lengthMs;
@@ -48,13 +56,26 @@ function drawSteps(
 ): void {
   const { clientWidth, clientHeight } = canvas;
   const laneHeight = clientHeight / LANES;
+  const pixelOf = (atMs: number) => Math.floor((clientWidth * (atMs - startMs)) / lengthMs);
   paint(canvas, (context, { running, waiting, failed }) => {
-    for (const [index, step] of steps.entries()) {
-      const x = (clientWidth * (step.startMs - startMs)) / lengthMs;
-      const tookMs = (step.endMs ?? startMs + lengthMs) - step.startMs;
-      context.fillStyle = step.failure === undefined ? (step.works ? running : waiting) : failed;
-      const width = Math.max(1, (clientWidth * tookMs) / lengthMs);
-      context.fillRect(x, (index % LANES) * laneHeight + 1, width, laneHeight - 2);
+    // Thousands of steps share a pixel with the one before them in their lane: it is drawn once.
+    const drawnTo = new Array<number>(LANES).fill(0);
+    for (const [colour, isIt] of [
+      [waiting, (step: Step) => !step.works],
+      [running, (step: Step) => step.works],
+      [failed, (step: Step) => step.failure !== undefined],
+    ] as const) {
+      context.fillStyle = colour;
+      drawnTo.fill(0);
+      steps.forEach((step, index) => {
+        if (!isIt(step)) return;
+        const lane = index % LANES;
+        const right = pixelOf(step.endMs ?? startMs + lengthMs) + BLOCK_PIXELS;
+        const left = Math.max(pixelOf(step.startMs), drawnTo[lane] ?? 0);
+        if (right - left < BLOCK_PIXELS) return;
+        context.fillRect(left, lane * laneHeight + 1, right - left, laneHeight - 2);
+        drawnTo[lane] = right;
+      });
     }
   });
 }

@@ -1,5 +1,4 @@
 import { useSignal } from "@preact/signals";
-import { useMemo } from "preact/hooks";
 import type { Journal } from "../../api/run.ts";
 import { useKeys } from "../../frame/keys.ts";
 import { place, show } from "../../frame/place.ts";
@@ -11,7 +10,8 @@ import { formatTime } from "../../parts/time.tsx";
 export interface Travel {
   /** Undefined: the present. */
   readonly atMs: number | undefined;
-  readonly moments: readonly number[];
+  /** Just before its first step, and the end of its last one. */
+  readonly endsMs: readonly [number, number];
   /** While the line is dragged; the address gets the moment at the end. */
   drag(atMs: number): void;
   go(atMs: number | undefined): void;
@@ -23,18 +23,17 @@ export function useTravel({ steps, attempts }: Journal): Travel {
   const dragged = useSignal<number | undefined>(undefined);
   const named = Date.parse(place.value.query.get("at") ?? "");
   const atMs = dragged.value ?? (Number.isNaN(named) ? undefined : named);
-  const moments = useMemo(() => {
-    return momentsOf(
-      steps,
-      attempts.map(({ at }) => Date.parse(at)),
-    );
-  }, [steps, attempts]);
+  const endsMs = [
+    (steps[0]?.startMs ?? 1) - 1,
+    steps.at(-1)?.endMs ?? steps.at(-1)?.startMs ?? 0,
+  ] as const;
   const go = (toMs: number | undefined, more = {}): void => {
     dragged.value = undefined;
     show({ at: toMs === undefined ? toMs : new Date(toMs).toISOString(), ...more });
   };
   const move = (direction: -1 | 1): void => {
-    const toMs = nextMoment(moments, atMs, direction);
+    const failures = attempts.map(({ at }) => Date.parse(at));
+    const toMs = nextMoment(momentsOf(steps, failures), atMs, direction);
     const step = steps.findLast(({ startMs }) => toMs !== undefined && startMs <= toMs);
     go(toMs, { step: step && String(step.index) });
   };
@@ -45,7 +44,7 @@ export function useTravel({ steps, attempts }: Journal): Travel {
   const drag = (toMs: number): void => {
     dragged.value = toMs;
   };
-  return { atMs, moments, drag, go, move };
+  return { atMs, endsMs, drag, go, move };
 }
 
 interface HandleProps {
@@ -57,8 +56,8 @@ interface HandleProps {
 
 /** The handle of the line; all of the lane's head takes the pointer. */
 export function TimeHandle({ travel, axis, x }: HandleProps) {
-  const { atMs, moments, drag, go, move } = travel;
-  const [first = 0, last = 0] = [moments[0], moments.at(-1)];
+  const { atMs, endsMs, drag, go, move } = travel;
+  const [first, last] = endsMs;
   const momentAt = ({ clientX, currentTarget }: PointerEvent): number => {
     const pixels = clientX - (currentTarget as Element).getBoundingClientRect().left;
     return Math.round(axis.at(pixels)) - (pixels < 0 ? 1 : 0);
@@ -91,6 +90,7 @@ export function TimeHandle({ travel, axis, x }: HandleProps) {
         const toMs = momentAt(event);
         go(toMs >= axis.at(Number.POSITIVE_INFINITY) && toMs >= last ? undefined : toMs);
       }}
+      onPointerCancel={() => go(atMs)}
       onKeyDown={(event) => {
         if (keys[event.key] === undefined) return;
         event.preventDefault();

@@ -12,7 +12,7 @@ export function TimeMarks({ axis }: { readonly axis: Axis }) {
       ))}
       {axis.folds.map(({ x, width, durationMs }) => (
         <i key={x} class="fold" style={{ left: `${x}px`, width: `${width}px` }}>
-          {formatDuration(durationMs)}
+          {width > 44 && formatDuration(durationMs)}
         </i>
       ))}
     </>

@@ -2,6 +2,7 @@ import { useSignal } from "@preact/signals";
 import { readJsonText } from "#base/json-text";
 import { putSchedule } from "../../api/schedules.ts";
 import { listServices } from "../../api/services.ts";
+import { takeFocus } from "../../frame/focus.ts";
 import { go, place, to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { Form } from "../../parts/form.tsx";
@@ -9,7 +10,7 @@ import { Form } from "../../parts/form.tsx";
 const EXAMPLES = { cron: "0 3 * * *", every: "15m" } as const;
 
 /** The few things that a schedule needs; everything else can be edited once it is there. */
-export function NewSchedule() {
+export function NewSchedule({ onCreate }: { readonly onCreate: () => void }) {
   const { state } = useResource("services", listServices);
   const kind = useSignal<"cron" | "every">("cron");
   const handlers = (state.value.value ?? []).flatMap(({ name, ty, handlers: all }) =>
@@ -25,14 +26,20 @@ export function NewSchedule() {
       ...(input === "" ? {} : { json: readJsonText(input) }),
     };
     await putSchedule(name, definition, 0);
+    onCreate();
     go(to(["schedules", name]));
   };
   return (
     <Form class="form" action="Create" send={create}>
-      <h1>New schedule</h1>
       <label>
         Name
-        <input name="name" required autocomplete="off" placeholder="nightly report" />
+        <input
+          ref={takeFocus}
+          name="name"
+          required
+          autocomplete="off"
+          placeholder="nightly report"
+        />
       </label>
       <label>
         Calls

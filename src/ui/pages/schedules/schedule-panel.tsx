@@ -10,7 +10,7 @@ import {
 import { flip } from "../../frame/flip.ts";
 import { go, to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { counted, oneLine, visible } from "../../model/format.ts";
+import { counted, oneLine, shortenIds, visible } from "../../model/format.ts";
 import { Deed } from "../../parts/deed.tsx";
 import { JsonEditor } from "../../parts/json-editor.tsx";
 import { Mark } from "../../parts/mark.tsx";
@@ -140,7 +140,7 @@ function Row({ due, until, outcome, invocation_id: id, reason }: RowProps) {
       <span class="users" title={visible(reason ?? "")}>
         <Mark state={MARKS[outcome] ?? outcome} />{" "}
         {typeof id === "string" ? <a href={to(["invocations", id])}>{outcome}</a> : outcome}{" "}
-        <span class="soft">{oneLine(reason ?? "")}</span>
+        <span class="soft">{oneLine(shortenIds(reason ?? ""))}</span>
       </span>
       <Time at={due} />
       {until !== undefined && [" to ", <Time key="until" at={until} />]}

@@ -19,7 +19,7 @@ const RESULTS_SHOWN = 10;
 /** When handlers are called by themselves, and what came of it. */
 export function SchedulesPage() {
   const [, name] = place.value.path;
-  return name === "new" ? <NewSchedule /> : <ScheduleList name={name} />;
+  return <ScheduleList name={name} />;
 }
 
 function everyMs({ length }: readonly Schedule[]): number {
@@ -29,7 +29,7 @@ function everyMs({ length }: readonly Schedule[]): number {
 function ScheduleList({ name }: { readonly name: string | undefined }) {
   const { state, refresh } = useResource("schedules", listSchedules, everyMs);
   const { value, problem } = state.value;
-  if (value === undefined) return <Problem problem={problem} waitsFor="schedules" />;
+  if (value === undefined) return <Problem problem={problem} waitsFor="schedules" isPage />;
   // A telephone has room for the list, or for one schedule.
   const shown = name ?? (isNarrow.value ? undefined : (value.find(isTroubled) ?? value[0])?.name);
   const isListed = value.length > 0 && !(isNarrow.value && shown !== undefined);
@@ -41,7 +41,7 @@ function ScheduleList({ name }: { readonly name: string | undefined }) {
         </a>
       </PageHead>
       <Problem problem={problem} />
-      {value.length === 0 && (
+      {value.length === 0 && shown === undefined && (
         <Teach command="stet schedules create nightly --call Reports/build --cron '0 3 * * *'">
           A schedule calls a handler at the times of your choice:
         </Teach>
@@ -60,7 +60,14 @@ function ScheduleList({ name }: { readonly name: string | undefined }) {
         )}
         {shown !== undefined && (
           <aside class="sheet detail" aria-label="Schedule">
-            <SchedulePanel key={shown} name={shown} onChange={refresh} />
+            {shown === "new" ? (
+              <>
+                <h2>New schedule</h2>
+                <NewSchedule onCreate={refresh} />
+              </>
+            ) : (
+              <SchedulePanel key={shown} name={shown} onChange={refresh} />
+            )}
           </aside>
         )}
       </div>

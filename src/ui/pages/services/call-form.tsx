@@ -18,7 +18,9 @@ import { Problem } from "../../parts/sentence.tsx";
  */
 export function CallForm({ service }: { readonly service: Service }) {
   const { query } = place.value;
-  const handler = useSignal(query.get("handler") ?? service.handlers[0]?.name ?? "");
+  const handler = useSignal(
+    query.get("handler") ?? query.get("steps") ?? service.handlers[0]?.name ?? "",
+  );
   const schema = service.handlers.find(({ name }) => name === handler.value)?.input_json_schema;
   const again = query.get("again");
   const { state: earlier } = useResource(again ?? "", async (): Promise<Input> => {
@@ -43,7 +45,6 @@ export function CallForm({ service }: { readonly service: Service }) {
   };
   return (
     <Form class="form" action="Call" isReady={given !== undefined} send={call}>
-      <h2>Call a handler</h2>
       <div class="fields">
         <label>
           Handler

@@ -4,6 +4,7 @@ import { to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { counted, formatCount, formatDuration, oneLine } from "../../model/format.ts";
 import { wordsOf } from "../../model/usual.ts";
+import { Card } from "../../parts/card.tsx";
 import { Meter } from "../../parts/meter.tsx";
 import { Problem } from "../../parts/sentence.tsx";
 
@@ -24,14 +25,13 @@ export function StepTimes({ service, handler }: HandlerStepsProps) {
     ({ sampled }) => (sampled === 0 ? SOON_MS : EVERY_MS),
   ).state.value;
   return (
-    <section class="sheet detail step-times" aria-label="Where the time goes">
-      <h2 class="users">Where the time of {oneLine(handler, 60)} goes</h2>
+    <Card title={`Where the time of ${oneLine(handler, 60)} goes`}>
       {value === undefined ? (
         <Problem problem={problem} waitsFor="its steps" />
       ) : (
         <Steps {...value} />
       )}
-    </section>
+    </Card>
   );
 }
 
@@ -55,12 +55,12 @@ function Steps({ sampled, median_ms, steps }: HandlerSteps) {
         </span>
       </p>
       <div class="wide">
-        <table class="table">
+        <table class="table step-times">
           <thead>
             <tr>
-              <th>step</th>
-              <th colSpan={2}>part of the time</th>
-              {["usually", "95 %", "times per run", "failed tries"].map((name) => (
+              <th>Step</th>
+              <th colSpan={2}>Part of the time</th>
+              {["Usual", "95 %", "Times per run", "Failed tries"].map((name) => (
                 <th key={name} class="number">
                   {name}
                 </th>

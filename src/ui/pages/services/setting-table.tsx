@@ -2,6 +2,7 @@ import { useSignal } from "@preact/signals";
 import type { ServiceSetting } from "../../../admin/console/api-types.ts";
 import { changeSetting, getSettings } from "../../api/services.ts";
 import { flip } from "../../frame/flip.ts";
+import { takeFocus } from "../../frame/focus.ts";
 import { useResource } from "../../frame/resource.ts";
 import { visible } from "../../model/format.ts";
 import { Deed } from "../../parts/deed.tsx";
@@ -22,7 +23,6 @@ export function SettingTable({ service }: { readonly service: string }) {
   const { value, problem } = state.value;
   return (
     <>
-      <h2>Settings</h2>
       <Problem problem={problem} />
       <div class="wide">
         <table class="table settings">
@@ -130,7 +130,7 @@ function ValueField({ name, value, save }: ValueFieldProps) {
         placeholder={example}
         defaultValue={value}
         autocomplete="off"
-        ref={(field) => field?.focus()}
+        ref={takeFocus}
       />
     </Form>
   );

@@ -25,7 +25,7 @@ const MARKS = {
 export function SubscriptionsPage() {
   const { state, refresh } = useResource("subscriptions", listSubscriptions, () => EVERY_MS);
   const { value, problem } = state.value;
-  if (value === undefined) return <Problem problem={problem} waitsFor="subscriptions" />;
+  if (value === undefined) return <Problem problem={problem} waitsFor="subscriptions" isPage />;
   return (
     <>
       <PageHead {...describe(value)} lead="Each record of a source becomes exactly one call." />

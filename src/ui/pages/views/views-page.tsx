@@ -23,7 +23,7 @@ export function ViewsPage() {
     if (link !== undefined) go(to([]) + link, { replace: true });
   }, [link]);
   if (views === undefined || link !== undefined) {
-    return <Problem problem={problem} waitsFor="views" />;
+    return <Problem problem={problem} waitsFor="views" isPage />;
   }
   const count = views.length === 0 ? "No saved view yet" : counted(views.length, "saved view");
   return (

@@ -5,7 +5,7 @@ interface CardProps {
   readonly children: ComponentChildren;
 }
 
-/** One of the sheets below the steps. */
+/** A sheet with a caption above it. */
 export function Card({ title, children }: CardProps) {
   return (
     <section>
