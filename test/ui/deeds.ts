@@ -157,7 +157,7 @@ export const DEEDS: readonly Deed[] = [
     async run(page, { runs }, ui) {
       for (const path of ["", `invocations/${runs.asleep}`]) {
         await page.goto(ui + path);
-        await page.locator("main .sentence").first().waitFor();
+        await page.locator("main h1").first().waitFor();
         await page.context().setOffline(true);
         await page.getByText("This node does not answer").waitFor();
         await page.context().setOffline(false);
@@ -188,7 +188,7 @@ export const DEEDS: readonly Deed[] = [
       const options = { method: "POST", headers, body: "1" };
       const answer = await fetch(`${ingress}/Orders/steps/send`, options);
       const { invocationId } = (await answer.json()) as { readonly invocationId: string };
-      await others[5]?.getByTitle(invocationId).waitFor();
+      await others[5]?.locator(`[role=row] a[href$="${invocationId}"]`).waitFor();
       await Promise.all(others.map((other) => other.close()));
     },
   },
@@ -284,6 +284,9 @@ export const DEEDS: readonly Deed[] = [
       server.close();
     },
   },
+];
+
+export const LAST_DEEDS: readonly Deed[] = [
   {
     does: "removes a deployment, and sees who has lost it",
     async run(page, { admin, runs }, ui) {
@@ -301,6 +304,32 @@ export const DEEDS: readonly Deed[] = [
       await says(page, "lost their deployment");
       await page.goto(`${ui}schedules`);
       await says(page, /1 more failed the last time/);
+    },
+  },
+  {
+    does: "opens a run as a reader, who sees no payloads",
+    refusal: 403,
+    async run(page, { admin, runs }, ui) {
+      const create = async (role: string, token?: string): Promise<string> => {
+        const headers = {
+          "content-type": "application/json",
+          ...(token && { authorization: `Bearer ${token}` }),
+        };
+        const body = JSON.stringify({ name: role, roles: [role] });
+        const answer = await fetch(`${admin}/stet/access/tokens`, {
+          method: "POST",
+          headers,
+          body,
+        });
+        return ((await answer.json()) as { readonly token: string }).token;
+      };
+      await page.goto("about:blank");
+      const token = await create("reader", await create("admin"));
+      await page.setExtraHTTPHeaders({ authorization: `Bearer ${token}` });
+      await page.goto(`${ui}invocations/${runs.slow}`);
+      await says(page, "Your role sees no payloads");
+      await says(page, "The longest part was");
+      await says(page, "this run");
     },
   },
 ];

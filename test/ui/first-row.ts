@@ -2,14 +2,26 @@
 import type { Visitor } from "./visitor.ts";
 
 const GOAL_MS = 300;
-const TIMES = 3;
+const TIMES = 5;
 
-/** Median of the main thread's CPU time, from the address to the first row, with cold caches. */
+/**
+ * Says so two frames after the first row is there: by then the strip of all steps is drawn. Waiting
+ * with a locator would run Playwright's own scripts on the thread that is measured.
+ */
+const REPORTER = `new MutationObserver((_, observer) => {
+  const row = document.querySelector(".run-steps .row + .row");
+  if (!row?.textContent.includes("fetch page 0")) return;
+  observer.disconnect();
+  const later = requestAnimationFrame;
+  later(() => later(() => setTimeout(() => console.log("drawn"))));
+}).observe(document, { childList: true, subtree: true });`;
+
+/** Median of the main thread's CPU time, from the address to the drawn steps, with cold caches. */
 export async function measureFirstRow(visitor: Visitor, run: string): Promise<string> {
   const found: number[] = [];
   for (let time = 0; time < TIMES; time += 1) found.push(await measureOnce(visitor, run));
   const medianMs = found.toSorted((left, right) => left - right)[Math.floor(TIMES / 2)] ?? 0;
-  return `${Math.round(medianMs)} ms of CPU to the first of 10,000 steps (goal: ${GOAL_MS})`;
+  return `${Math.round(medianMs)} ms of CPU to show a run of 10,000 steps (goal: ${GOAL_MS})`;
 }
 
 async function measureOnce(visitor: Visitor, run: string): Promise<number> {
@@ -22,9 +34,11 @@ async function measureOnce(visitor: Visitor, run: string): Promise<number> {
     const { metrics } = await session.send("Performance.getMetrics");
     return 1_000 * (metrics.find(({ name }) => name === "TaskDuration")?.value ?? Number.NaN);
   };
+  await page.addInitScript(REPORTER);
   const beforeMs = await readMs();
-  await page.goto(new URL(`invocations/${run}`, page.url()).href, { waitUntil: "commit" });
-  await page.getByText("fetch page 0", { exact: true }).first().waitFor();
+  const drawn = page.waitForEvent("console", (message) => message.text() === "drawn");
+  const address = new URL(`invocations/${run}`, page.url()).href;
+  await Promise.all([drawn, page.goto(address, { waitUntil: "commit" })]);
   const afterMs = await readMs();
   await page.close();
   return afterMs - beforeMs;

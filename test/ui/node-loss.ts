@@ -16,7 +16,7 @@ export async function watchNodeLoss(): Promise<readonly string[]> {
     const page = await visitor.open("invocations", "three nodes");
     const lists = async (what: string, node: number): Promise<void> => {
       const id = await send(node, "Orders/check", { id: "o-1", lines: [1] });
-      await wanted(what, page.getByTitle(id).waitFor());
+      await wanted(what, page.locator(`[role=row] a[href$="${id}"]`).waitFor());
     };
     for (const node of nodes.keys()) await lists(`a run of node ${node + 1} is listed`, node);
     await first?.end("SIGKILL");

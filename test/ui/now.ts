@@ -18,7 +18,7 @@ export const NOW_VIEWS: readonly View[] = [
       "o-230",
       "nightly report",
       "earlier: Deployment",
-      "1 thing to look at",
+      "to look at; 1 node up",
     ],
   },
   {
@@ -90,7 +90,7 @@ export async function watchFirstStart(
     const headers = { "content-type": "application/json" };
     const body = JSON.stringify({ uri });
     await fetch(`${node.admin}/deployments`, { method: "POST", headers, body });
-    await look("first-call", ["Send this call", "5 services", "curl"]);
+    await look("first-call", ["Send this call", "6 services", "curl"]);
     await page.getByRole("button", { name: "Send this call" }).click();
     await page.getByRole("region", { name: "In progress" }).waitFor();
   } finally {

@@ -1,4 +1,5 @@
 /** The page of one run: why it is slow, how it was, and how it is repaired. */
+import assert from "node:assert/strict";
 import type { Page } from "playwright-core";
 import { type Deed, press, says } from "./deeds.ts";
 import { changedSignup, serveShop } from "./sample/services.ts";
@@ -11,7 +12,14 @@ export function runViewsOf({ runs }: Shop): readonly View[] {
     {
       name: "run-slow",
       path: slow,
-      says: ["The longest part was", "usually", "2 tries failed", "read by this run"],
+      says: [
+        "The longest part was",
+        "usually",
+        "2 tries failed",
+        "read by this run",
+        "item sofa-3-seater",
+        "order 88115",
+      ],
     },
     {
       name: "run-earlier",
@@ -23,7 +31,7 @@ export function runViewsOf({ runs }: Shop): readonly View[] {
     {
       name: "run-times",
       path: `${slow}?with=${runs.usual}`,
-      says: ["They differ first", "The times differ most at"],
+      says: ["They differ first", "The times differ most at", '"order": 88112'],
     },
     {
       name: "run-holder",
@@ -38,8 +46,8 @@ export function runViewsOf({ runs }: Shop): readonly View[] {
   ];
 }
 
-async function post(url: string, json: unknown): Promise<{ readonly invocationId: string }> {
-  const headers = { "content-type": "application/json" };
+async function post<T = { readonly invocationId: string }>(url: string, json: unknown): Promise<T> {
+  const headers = { "content-type": "application/json", accept: "application/json" };
   const answer = await fetch(url, { method: "POST", headers, body: JSON.stringify(json) });
   return answer.json() as never;
 }
@@ -80,6 +88,37 @@ export const RUN_DEEDS: readonly Deed[] = [
       await page.getByLabel(VALUE).fill('{"label": "by hand"}');
       await press(page, "Run again with it");
       await resultCard(page).getByText("by hand").waitFor();
+    },
+  },
+  {
+    does: "starts one run by a double click",
+    async run(page, { admin, ingress }, ui) {
+      const { invocationId } = await post(`${ingress}/Payments/charge/send`, "o-twice");
+      await page.goto(`${ui}invocations/${invocationId}`);
+      await press(page, "Run again…");
+      await page.getByRole("button", { name: "Run again", exact: true }).dblclick();
+      await says(page, "Restart of");
+      await says(page, "Finished");
+      const query = `SELECT id FROM sys_invocation WHERE restarted_from = '${invocationId}'`;
+      const { rows } = await post<{ rows: unknown[] }>(`${admin}/query`, { query });
+      assert.equal(rows.length, 1);
+    },
+  },
+  {
+    does: "changes the state of the key in its scope, and not of the one without",
+    async run(page, { ingress }, ui) {
+      const reserve = (amount: number) =>
+        post<number>(`${ingress}/restate/scope/north/call/Inventory/lamp/reserve`, amount);
+      await reserve(40);
+      await page.goto(`${ui}objects/Inventory?prefix=lamp`);
+      await page.getByRole("row", { name: "lamp in north" }).getByText("free").click();
+      const panel = page.getByLabel("Selected object").filter({ hasText: "scope north" });
+      await panel.getByRole("button", { name: "Change" }).nth(1).click();
+      await page.getByLabel("New value of left").fill("7");
+      await press(page, "Compare, then save");
+      await press(page, "Save");
+      await page.getByRole("button", { name: "Save" }).waitFor({ state: "detached" });
+      assert.equal(await reserve(0), 7);
     },
   },
   {

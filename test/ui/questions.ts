@@ -71,7 +71,7 @@ export const QUESTIONS: readonly Question[] = [
   {
     asks: "Which deployment runs what, and may the old one go?",
     press: (page) => find(page, "Deployments"),
-    answer: ["Takes new calls of 5 services", "Payments"],
+    answer: ["Takes new calls of 6 services", "Payments"],
   },
   {
     asks: "Is the cluster healthy, and what if this node stops?",

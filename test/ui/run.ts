@@ -4,7 +4,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { explainUsage, readFlags, UsageError } from "#fixtures/usage-error";
-import { DEEDS, type Deed } from "./deeds.ts";
+import { DEEDS, type Deed, LAST_DEEDS } from "./deeds.ts";
 import { measureFirstRow } from "./first-row.ts";
 import { NIGHT_DEEDS, NIGHT_VIEWS } from "./night-pages.ts";
 import { watchNodeLoss } from "./node-loss.ts";
@@ -55,6 +55,8 @@ const OPTIONS = {
   stay: { type: "boolean", default: false },
   help: { type: "boolean", default: false },
 } as const;
+/** The last ones leave the shop without deployments, and then closed to strangers. */
+const SHOP_DEEDS = [...NOW_DEEDS, ...SLIPS, ...DEEDS, ...RUN_DEEDS, ...LAST_DEEDS];
 /** Of the longest run, unless it is looked at: 5,000 take a while. */
 const FEW_STEPS = 40;
 
@@ -124,11 +126,7 @@ function shopChecks(shop: Shop, choice: Choice): readonly Check[] {
     ...ifWanted("planted flaws", (visitor) => visitor.lookAtPlantedFlaws()),
     ...ifWanted("first row", (visitor) => measureFirstRow(visitor, shop.runs.long).then(print)),
     ...QUESTIONS.flatMap((each) => ifWanted(each.asks, (visitor) => visitor.ask(each, shop))),
-    ...pageChecks(
-      shop,
-      { views: viewsOf(shop), deeds: [...NOW_DEEDS, ...SLIPS, ...DEEDS, ...RUN_DEEDS] },
-      choice,
-    ),
+    ...pageChecks(shop, { views: viewsOf(shop), deeds: SHOP_DEEDS }, choice),
     ...ifWanted("three nodes", async ({ problems }) => problems.push(...(await watchNodeLoss()))),
     ...ifWanted("sign in", async ({ problems }) => problems.push(...(await watchSignIn(PICTURES)))),
     ...ifWanted("first start", async ({ problems }) =>

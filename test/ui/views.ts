@@ -58,8 +58,8 @@ export function viewsOf(shop: Shop): readonly View[] {
     },
     {
       name: "sql",
-      path: `sql?q=${encode("SELECT id, target, status, created_at FROM sys_invocation")}`,
-      says: ["rows in", "sys_journal", runs.waiting],
+      path: `sql?q=${encode("SELECT id, target, status, created_at FROM sys_invocation ORDER BY created_at")}`,
+      says: ["rows in", "sys_journal", runs.paid],
     },
     {
       name: "run-call",
@@ -89,14 +89,22 @@ export function viewsOf(shop: Shop): readonly View[] {
       says: ["in line behind recount", "which sleeps"],
     },
     ...runViewsOf(shop),
-    { name: "objects", path: "objects/Inventory", says: ["sofa", "lamp", "5 wait"] },
+    {
+      name: "objects",
+      path: "objects/Inventory",
+      says: ["sofa", "lamp", "5 runs wait for sofa", "Add a value"],
+    },
     {
       name: "object",
       path: "objects/Inventory/lamp",
       says: ["left", "prepaid", "Runs of this key"],
     },
     { name: "object-held", path: "objects/Inventory/sofa", says: ["recount holds it", "In line"] },
-    { name: "services", path: "services", says: ["Payments", "Inventory", "object, revision 1"] },
+    {
+      name: "services",
+      path: "services",
+      says: ["Payments", "Inventory", "Object, revision 1", "The slowest handler is"],
+    },
     { name: "service", path: "services/Inventory", says: ["reserve", "journal retention"] },
     {
       name: "schedules",
@@ -117,7 +125,7 @@ export function viewsOf(shop: Shop): readonly View[] {
     {
       name: "cluster",
       path: "cluster",
-      says: ["1 thing to look at", "Copies of the 12 partitions"],
+      says: ["to look at", "A schedule has paused", "Copies of the 12 partitions"],
     },
     {
       name: "audit",
@@ -126,6 +134,11 @@ export function viewsOf(shop: Shop): readonly View[] {
       keys: ["j", "j"],
     },
     { name: "audit-some", path: "audit?text=deployment&result=done", says: ["create deployment"] },
-    { name: "find", path: "sql", says: ["Find", "Payments"], keys: ["/", "P", "a", "y"] },
+    {
+      name: "find",
+      path: "sql",
+      says: ["Statements only read", "Payments", "“Pay” in runs"],
+      keys: ["/", "P", "a", "y"],
+    },
   ];
 }

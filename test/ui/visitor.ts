@@ -113,6 +113,8 @@ export class Visitor {
       }
       const texts = width === 360 ? view.says.slice(0, 1) : view.says;
       await Promise.all(texts.map((text) => waitForText(page, text).catch(note)));
+      // Pictures show the page, and not what it says while it loads.
+      await page.locator(".late").first().waitFor({ state: "detached" });
       if ((await page.title()) === "owned") this.problems.push(`${name}: a text became code`);
       await this.#takePictures(page, name, pictures);
       await this.#search(page, name, ["findOverflow", "findInvisibleFocus"]);

@@ -13,6 +13,7 @@ let failures = 0;
 
 export const customers = restate.object({
   name: "Customers",
+  metadata: { "stet.about": "order, item=lines[0].item" },
   handlers: {
     order: async (context: restate.ObjectContext, { order, lines }: Order): Promise<object> => {
       const open = (await context.get<number[]>("open")) ?? [];

@@ -38,7 +38,10 @@ export async function startThreeNodes(
       }),
     ),
   );
-  await Promise.all(nodes.map((node) => node.whenReady()));
+  await Promise.all(nodes.map((node) => node.whenReady())).catch(async (error: unknown) => {
+    await Promise.all(nodes.map((node) => node.dispose()));
+    throw error;
+  });
   return nodes;
 }
 

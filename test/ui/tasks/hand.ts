@@ -3,8 +3,8 @@ import type { Locator, Page } from "playwright-core";
 import { waitForText } from "../visitor.ts";
 
 const TABS_MAX = 250;
-/** The first page may learn of a failing schedule after half a minute. */
-const PATIENCE_MS = 60_000;
+/** A queue counts as a cause after ten seconds. */
+const PATIENCE_MS = 30_000;
 
 /** A step is a click, a key, a text that is typed, or tabbing to a control. */
 export class Hand {
