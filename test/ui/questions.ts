@@ -57,7 +57,7 @@ export const QUESTIONS: readonly Question[] = [
       await page.keyboard.press("j");
       await page.keyboard.press("j");
       await page.keyboard.press("ArrowRight");
-      await page.getByText("write ledger").waitFor();
+      await page.getByRole("grid").getByText("write ledger").waitFor();
       await page.keyboard.press("Enter");
       await page.getByText("called by").waitFor();
     },
