@@ -14,12 +14,19 @@ interface Search {
 /** For the index, if it is being built. */
 const PATIENCE_MS = 2_000;
 
-/** Invocations that the server itself looks for; `isWhole` if no other one matches. */
+interface Found extends Pick<InvocationList, "invocations"> {
+  /** The index is built, so none is missing between them. */
+  readonly isIndexed: boolean;
+  /** No other one matches. */
+  readonly isWhole: boolean;
+}
+
+/** Invocations that the server itself looks for. */
 export async function findRuns(
   { introspection }: Pick<AdminServices, "introspection">,
   { names, others, sort, limit }: Search,
-): Promise<Pick<InvocationList, "invocations"> & { readonly isWhole: boolean }> {
-  if (introspection === undefined) return { invocations: [], isWhole: false };
+): Promise<Found> {
+  if (introspection === undefined) return { invocations: [], isIndexed: false, isWhole: false };
   const named = Object.entries(names).map(([field, name]): Condition => {
     return { field: field as TextField, values: [{ parts: [name] }] };
   });
@@ -27,5 +34,6 @@ export async function findRuns(
   const page = { sort, limit, after: undefined, patienceMs: PATIENCE_MS };
   const answer = await introspection.ask({ kind: "list", terms, ...page });
   const { invocations, indexing, next_page } = decodeJson<InvocationList>(answer);
-  return { invocations, isWhole: indexing === null && next_page === null };
+  const isIndexed = indexing === null;
+  return { invocations, isIndexed, isWhole: isIndexed && next_page === null };
 }

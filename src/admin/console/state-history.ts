@@ -41,10 +41,14 @@ export interface Sightings {
 
 const NAMES_MAX = 1_000;
 const CHANGES_MAX = 10_000;
-/** Steps of others that are read, and bytes of values in an answer; beyond, little is shown. */
-const STEPS_MAX = 100_000;
-const SHOWN_BYTES_MAX = 4 * 1024 * 1024;
+const NAMES_LENGTH_MAX = 1024 * 1024;
+/** Of the journals of others, before the invocation and again after it. */
+const STEPS_MAX = 50_000;
+const READ_BYTES_MAX = 16 * 1024 * 1024;
+/** Of the values before, and again of the changes; beyond, little of each is shown. */
+const SHOWN_BYTES_MAX = 2 * 1024 * 1024;
 const LITTLE_BYTES = 120;
+const NEVER = Number.MAX_SAFE_INTEGER;
 
 /** Undefined if there is no such invocation. */
 export async function viewStateHistory(
@@ -61,57 +65,109 @@ export async function viewStateHistory(
   });
   if (own === undefined) return undefined;
   const { status, values, steps } = own;
-  const { others, isWhole } = await readOthers(partition, question, status);
-  const [startMs, endMs] = [startedAtOf(status) ?? nowMs, endOf(status) ?? nowMs];
-  const when = ({ atMs, isOfEarlier }: (typeof others)[number]) => {
-    // The key changes hands within a millisecond.
-    if (atMs < startMs || (atMs === startMs && isOfEarlier)) return "earlier";
-    return isShared(status) && atMs <= endMs ? "during" : "later";
-  };
-  const { earlier = [], during = [], later = [] } = Object.groupBy(others, when);
-  const seen = [...sightingsIn(id, steps ?? []), ...during].sort(byTime);
+  const [startMs, endMs] = [startedAtOf(status) ?? NEVER, endOf(status) ?? NEVER];
+  const { before, after, isWhole } = await readOthers(partition, question, { startMs, endMs });
+  // The key changes hands within a millisecond, and others write while a shared handler runs.
+  const isEarlier = ({ atMs }: Sighting) => atMs <= startMs;
+  const isDuring = ({ atMs }: Sighting) => isShared(status) && atMs <= endMs;
+  const earlier = before.filter(isEarlier);
+  const since = [...before.filter((each) => !isEarlier(each)), ...after];
+  const later = since.filter((each) => !isDuring(each));
+  const seen = [...sightingsIn(id, steps ?? []), ...since.filter(isDuring)].sort(byTime);
   const isKnown = question.hasAllLater && isWhole && steps !== undefined;
   const sightings = { earlier, during: seen, later, now: isKnown ? values : undefined };
   const names = new Set(
     [...seen, ...earlier.toReversed(), ...later].flatMap(({ name }) => name ?? []),
   );
   const all = [...new Set([...names, ...values.keys()])];
+  const shown = all.filter(counting(NAMES_MAX)).sort();
   const writes = seen.filter(({ isWrite }) => isWrite);
+  // The latest first, since values are cut short when the answer is full.
+  const latestFirst = shownWrites(writes, shown).toReversed();
   const show = showing(previewBytes);
+  const changes = latestFirst.map(({ invocation, index, atMs, name, value }): StateChange => {
+    return { invocation, index, at: formatTime(atMs), name: name ?? null, value: show(value) };
+  });
   return {
     as_of: formatTime(nowMs),
-    before: valuesBefore(id, all.slice(0, NAMES_MAX).sort(), sightings, show),
-    changes: writes.slice(0, CHANGES_MAX).map(({ invocation, index, atMs, name, value }) => {
-      const change = { invocation, index, at: formatTime(atMs), name: name ?? null };
-      return { ...change, value: show(value) } satisfies StateChange;
-    }),
-    is_cut: all.length > NAMES_MAX || writes.length > CHANGES_MAX,
+    before: valuesBefore(id, shown, sightings, showing(previewBytes)),
+    changes: changes.reverse(),
+    is_cut: all.length > shown.length || writes.length > changes.length,
   };
 }
 
+/** An invocation that has held the key. */
+interface Holder {
+  readonly id: InvocationId;
+  readonly startMs: number;
+  readonly endMs: number;
+}
+
+/**
+ * Reads the journals of others, from the nearest one outwards. Each direction ends at the first
+ * journal that is missing or beyond the bounds: it may have overwritten what farther ones say.
+ */
 async function readOthers(
   partition: InspectedPartition,
   { id, others: ids }: HistoryQuestion,
-  own: InvocationStatus,
+  own: Omit<Holder, "id">,
 ) {
-  const others: (Sighting & { readonly isOfEarlier: boolean })[] = [];
-  const ownEndMs = endOf(own) ?? Number.POSITIVE_INFINITY;
-  let [stepCount, isWhole] = [0, true];
-  for (const other of ids) {
-    if (other === id) continue;
-    const { status, steps } = await partition.read((state) => {
-      const found = state.invocation(other);
-      const isRead = found !== undefined && !isShared(found) && stepCount < STEPS_MAX;
-      return { status: found, steps: isRead ? ownSteps(state, other)?.steps : undefined };
-    });
+  const holders = await findHolders(partition, new Set(ids.filter((other) => other !== id)));
+  const read = async (nearestFirst: readonly Holder[]) => {
+    const seen: Sighting[][] = [];
+    let [stepCount, byteCount] = [0, 0];
+    for (const holder of nearestFirst) {
+      if (stepCount >= STEPS_MAX || byteCount >= READ_BYTES_MAX) return { seen, gap: holder };
+      const steps = await partition.read((state) => ownSteps(state, holder.id)?.steps);
+      if (steps === undefined) return { seen, gap: holder };
+      stepCount += steps.length;
+      for (const step of steps) byteCount += bytesOf(step);
+      seen.push(sightingsIn(holder.id, steps));
+    }
+    return { seen, gap: undefined };
+  };
+  const isOfEarlier = ({ startMs }: Holder) => startMs < own.endMs;
+  const back = await read(holders.filter(isOfEarlier).reverse());
+  const forth = await read(holders.filter((holder) => !isOfEarlier(holder)));
+  const isWhole = forth.gap === undefined && (back.gap?.endMs ?? 0) <= own.startMs;
+  return { before: back.seen.reverse().flat(), after: forth.seen.flat(), isWhole };
+}
+
+/** In the order in which they held it. */
+async function findHolders(partition: InspectedPartition, ids: ReadonlySet<InvocationId>) {
+  const holders: Holder[] = [];
+  for (const id of ids) {
+    const status = await partition.read((state) => state.invocation(id));
     // Shared handlers write nothing, and may read what was there when their attempt began.
     if (status === undefined || isShared(status)) continue;
-    const isOfEarlier = (startedAtOf(status) ?? ownEndMs) < ownEndMs;
-    if (steps === undefined && !isOfEarlier) isWhole = false;
-    stepCount += steps?.length ?? 0;
-    for (const each of sightingsIn(other, steps ?? [])) others.push({ ...each, isOfEarlier });
+    const startMs = startedAtOf(status);
+    if (startMs !== undefined) holders.push({ id, startMs, endMs: endOf(status) ?? NEVER });
   }
-  return { others: others.sort(byTime), isWhole };
+  return holders.sort((left, right) => left.startMs - right.startMs || left.endMs - right.endMs);
+}
+
+function bytesOf({ name, input, result }: Step): number {
+  return name.length + (input?.length ?? 0) + (result?.length ?? 0);
+}
+
+/**
+ * The first writes, and in any case the last one of each name: otherwise the state would seem to
+ * end with a value that was overwritten.
+ */
+function shownWrites(writes: readonly Sighting[], names: readonly string[]): readonly Sighting[] {
+  const lastOf = firstOf(writes.toReversed());
+  const last = new Set(names.map(lastOf));
+  const isFirst = counting(CHANGES_MAX);
+  return writes.filter((write) => isFirst(write.name ?? "") || last.has(write));
+}
+
+/** Says of each further name whether an answer has room for it. */
+function counting(countMax: number): (name: string) => boolean {
+  let [count, length] = [0, 0];
+  return (name) => {
+    length += name.length;
+    return ++count <= countMax && length <= NAMES_LENGTH_MAX;
+  };
 }
 
 function byTime(left: Sighting, right: Sighting): number {

@@ -47,7 +47,11 @@ export const viewStateHistory = route({
         limit: NEIGHBOURS_MAX,
       });
     const [earlier, later] = await Promise.all([around("until"), around("since")]);
-    const others = [...earlier.invocations.toReversed(), ...later.invocations]
+    // A part of the index may lack the invocation that wrote last.
+    const others = [
+      ...(earlier.isIndexed ? earlier.invocations.toReversed() : []),
+      ...later.invocations,
+    ]
       .filter((other) => other.scope === scope && other.started_at !== null)
       .map((other) => other.id as InvocationId);
     const hasAllLater = later.isWhole || started_at === null;

@@ -2,14 +2,16 @@ import type { Command } from "commander";
 import type { PastValue, StateHistory } from "#console/api-types";
 import { adminCommand, runs } from "../../command.ts";
 import { findInvocation, SUBJECT } from "../invocations/describe-invocation.ts";
+import { listPage } from "../invocations/list-page.ts";
 
-const PREVIEW_BYTES = 1024 * 1024;
+/** Of each value, for tables and for JSON. */
+const PREVIEW_BYTES = { table: 1_000, json: 1024 * 1024 } as const;
 const SOURCES: Readonly<Record<PastValue["source"], string>> = {
   read: "read by it",
   earlier: "left by",
   later: "read later by",
   now: "as it is now",
-  unknown: "no kept journal has seen it",
+  unknown: "not in the journals that were read",
 };
 
 export function stateBeforeCommand(): Command {
@@ -19,7 +21,9 @@ export function stateBeforeCommand(): Command {
   ).argument("<id>", SUBJECT);
   return runs(command, async (run) => {
     const { id } = await findInvocation(run);
-    const query = { preview: PREVIEW_BYTES };
+    // The index names the other invocations of the key.
+    await listPage(run, { limit: 1 });
+    const query = { preview: PREVIEW_BYTES[run.options.json === true ? "json" : "table"] };
     const history = await run.client.call<StateHistory>(`/stet/invocations/${id}/state`, { query });
     const { before, changes } = history;
     const rows = before.map(({ name, value, source, invocation }) => {
@@ -38,7 +42,9 @@ export function stateBeforeCommand(): Command {
     );
     if (history.is_cut) run.note("There are more values or changes than are shown");
     if (before.some(({ source }) => source !== "read" && source !== "unknown")) {
-      run.note("Values that it has not read miss changes by operators and forgotten invocations");
+      run.note(
+        "Only values that it has read are certain: changes by operators are in no journal",
+      );
     }
   });
 }
