@@ -6,12 +6,33 @@ const TEXT_WIDTH_MIN = 24;
 const WORD_WIDTH_MAX = 44;
 const INDENT = "    ";
 const PLAIN = /^[ -~]*$/;
-const WIDE = /[\p{sc=Han}\p{sc=Hira}\p{sc=Kana}\p{sc=Hang}\p{Emoji_Presentation}\uff01-\uff60]/gu;
+/** Letters and punctuation of East Asia, and emoji. */
+const WIDE = /[\p{sc=Han}\p{sc=Hang}\u3000-\u33ff\uff01-\uff60]|\p{Emoji_Presentation}|\ufe0f/u;
+const INVISIBLE = /^[\p{M}\p{Cf}]+$/u;
+/** Only these make one character of several code points. */
+const JOINING = /[\p{M}\p{Cf}\p{Emoji_Modifier}\p{Regional_Indicator}\u1100-\u11ff]/u;
+/** Segmenting takes more than linear time. */
+const PIECE = /.{1,500}/gsu;
+
+let segmenter: Intl.Segmenter | undefined;
+
+/** What a reader sees as one character each. */
+function charactersOf(text: string): readonly string[] {
+  if (!JOINING.test(text)) return [...text];
+  segmenter ??= new Intl.Segmenter();
+  const pieces = text.match(PIECE) ?? [];
+  return pieces.flatMap((piece) => [...(segmenter?.segment(piece) ?? [])].map((it) => it.segment));
+}
 
 /** Columns that a text takes in a terminal. */
 export function widthOf(text: string): number {
   if (PLAIN.test(text)) return text.length;
-  return [...text.replace(/\p{M}/gu, "")].length + (text.match(WIDE)?.length ?? 0);
+  return charactersOf(text).reduce((sum, character) => sum + columnsOf(character), 0);
+}
+
+function columnsOf(character: string): number {
+  if (INVISIBLE.test(character)) return 0;
+  return WIDE.test(character) ? 2 : 1;
 }
 
 export function pad(text: string, width: number, isRight = false): string {
@@ -32,11 +53,11 @@ export function wrap(text: string, width: number): string[] {
     if (line !== "") lines.push(line);
     line = "";
     let taken = 0;
-    for (const character of word) {
-      taken += widthOf(character);
+    for (const character of charactersOf(word)) {
+      taken += columnsOf(character);
       if (taken > width && line !== "") {
         lines.push(line);
-        [line, taken] = ["", widthOf(character)];
+        [line, taken] = ["", columnsOf(character)];
       }
       line += character;
     }

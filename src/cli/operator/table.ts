@@ -1,11 +1,13 @@
 import process from "node:process";
-import { fitTable, needOf, pad, printRecords, shareWidth, wrap } from "./fit-table.ts";
+import { fitTable, needOf, pad, printRecords, shareWidth, widthOf, wrap } from "./fit-table.ts";
 import { showControls } from "./terminal.ts";
 
 /** A value of a cell; nothing is shown as a dash. */
 export type Cell = string | number | boolean | undefined;
 
 const GAP = "  ";
+/** A wider cell sticks out, so that one large value does not pad all other rows. */
+const ALIGNED_WIDTH_MAX = 200;
 
 /** Files and programs get a line for each row, however long. */
 function terminalWidth(): number {
@@ -19,32 +21,29 @@ export function renderTable(
   widthMax = terminalWidth(),
 ): string {
   // A row is a line, whatever users have written.
-  const texts = rows.map((row) =>
-    headers.map((_, column) => textOf(row[column]).replace(/\s*\n\s*/g, " ")),
-  );
-  const columns = headers.map((header, column) => ({
-    // Not as parameters of one call: there may be a million.
-    width: texts.reduce(
-      (width, row) => Math.max(width, (row[column] as string).length),
-      header.length,
-    ),
-    isNumeric:
+  const texts = rows.map((row) => headers.map((_, column) => oneLine(textOf(row[column]))));
+  const lines = [headers.map(oneLine), ...texts];
+  const isRight = headers.map(
+    (_, column) =>
       rows.some((row) => typeof row[column] === "number") &&
       rows.every((row) => row[column] === undefined || typeof row[column] === "number"),
-  }));
-  if (Number.isFinite(widthMax)) {
-    const lines = [headers, ...texts].map((row) => row.map(printable));
-    return fitTable({ lines, isRight: columns.map((it) => it.isNumeric), gap: GAP }, widthMax);
-  }
-  const line = (cells: readonly string[]) =>
-    cells
-      .map((cell, column) => {
-        const { width, isNumeric } = columns[column] as (typeof columns)[number];
-        return isNumeric ? cell.padStart(width) : cell.padEnd(width);
-      })
-      .join(GAP)
-      .trimEnd();
-  return [line(headers), ...texts.map(line)].join("\n");
+  );
+  if (Number.isFinite(widthMax)) return fitTable({ lines, isRight, gap: GAP }, widthMax);
+  const widths = headers.map((_, column) =>
+    // Not as parameters of one call: there may be a million.
+    lines.reduce((most, line) => {
+      const width = widthOf(line[column] ?? "");
+      return width > ALIGNED_WIDTH_MAX ? most : Math.max(most, width);
+    }, 0),
+  );
+  const padded = (cell: string, at: number) => pad(cell, widths[at] ?? 0, isRight[at]);
+  return lines.map((line) => line.map(padded).join(GAP).trimEnd()).join("\n");
+}
+
+function oneLine(text: string): string {
+  if (!text.includes("\n")) return printable(text);
+  const lines = text.split("\n").map((line) => line.trim());
+  return printable(lines.filter((line) => line !== "").join(" "));
 }
 
 /** The same with lines around the cells, which may have several lines of text. */

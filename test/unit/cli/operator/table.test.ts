@@ -102,3 +102,21 @@ test.each([renderTable, renderBorderedTable])(
     );
   },
 );
+
+test.each([
+  ["コーヒー、「茶」", 16],
+  ["ｶﾀｶﾅ", 4],
+  ["e\u0301\u200b", 1],
+  ["👩‍👩‍👧🇩🇪👍🏽❤️", 8],
+])("%s takes %i columns", (text, width) => {
+  expect(widthOf(text)).toBe(width);
+});
+
+test("in a pipe, columns line up as a terminal shows them, and a huge cell pads no others", () => {
+  const huge = "x".repeat(1_000);
+  const rows = ["銀行", "a\u001b", huge].map((key) => [key, "b"]);
+
+  const lines = renderTable(["KEY", "V"], rows, Number.POSITIVE_INFINITY).split("\n");
+
+  expect(lines).toEqual(["KEY      V", "銀行     b", "a\\u001b  b", `${huge}  b`]);
+});
