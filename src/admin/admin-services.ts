@@ -6,7 +6,7 @@ import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import type { ServiceName } from "#base/service-table";
-import type { NamedCall } from "#calls/named-call";
+import type { NamedCall, PayloadRules } from "#calls/named-call";
 import type { ChangeFeed } from "#change-feed/change-feed";
 import type { NodeCallOptions } from "#cluster";
 import type { ContractDesk } from "#contracts";
@@ -122,6 +122,7 @@ export interface AdminServices {
   readonly subscriptions: SubscriptionDesk;
   readonly partitions: PartitionClient;
   readonly sendCall: SendCall;
+  readonly payloadRules: PayloadRules;
   readonly inspection: PartitionInspection;
   readonly changes: Pick<ClusterChanges, "subscribe">;
   /** Loads the change feed. */

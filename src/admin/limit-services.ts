@@ -100,6 +100,7 @@ function withoutIds(reader: ChangeReader): ChangeReader {
 /** What questions name, whichever they are. */
 interface Named {
   readonly id?: InvocationId;
+  readonly ids?: readonly InvocationId[];
   readonly service?: string;
   readonly key?: string;
   readonly scope?: string | null;
@@ -116,7 +117,7 @@ function limitInspection(
     partitionOf: (id) => inspection.partitionOf(id),
     partitionOfKey: (key) => inspection.partitionOfKey(key),
     async inspect(asked) {
-      const { id, service = "", key, scope } = asked.request as Named;
+      const { id, ids = [], service = "", key, scope } = asked.request as Named;
       switch (asked.name as keyof Questions) {
         case "console.invocation":
         case "console.journal":
@@ -126,6 +127,13 @@ function limitInspection(
         case "console.payload": {
           const known = id && (await partitions.progress({ invocationId: id, known: undefined }));
           return known && inspection.inspect(asked);
+        }
+        case "console.payloads": {
+          const found = await Promise.all(
+            ids.map((invocationId) => partitions.progress({ invocationId, known: undefined })),
+          );
+          const request = { ...(asked.request as Named), ids: ids.filter((_, at) => found[at]) };
+          return inspection.inspect({ ...asked, request });
         }
         case "console.object":
         case "console.state-value":

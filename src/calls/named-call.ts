@@ -11,3 +11,18 @@ export interface NamedCall {
   /** When it is to run; undefined: at once. */
   readonly startMs: number | undefined;
 }
+
+/** The rules of the ingress, for payloads that get into a journal without a call. */
+export interface PayloadRules {
+  /** @throws ServerError `PAYLOAD_TOO_LARGE` */
+  checkSize(payload: Uint8Array): void;
+  /**
+   * Returns the content type of an input: the given one, or else the one that the handler takes.
+   *
+   * @throws ServerError if the handler is unknown, or a call with this input would be refused
+   */
+  checkInput(
+    call: Pick<NamedCall, "service" | "handler" | "payload">,
+    contentType: string | undefined,
+  ): string | undefined;
+}

@@ -1,13 +1,14 @@
 /** Calls of handlers by others than the ports of the ingress, such as the console. */
 
-import { HandlerCache } from "#calls/handler-cache";
-import type { NamedCall } from "#calls/named-call";
+import { HandlerCache, type HandlerEntry } from "#calls/handler-cache";
+import type { NamedCall, PayloadRules } from "#calls/named-call";
 import { ServerError } from "#errors";
 import type { InvocationId } from "#model";
 import type { SchemaView } from "#schema";
 import { admitCall, type Entrance, prepareCall } from "./enter-call.ts";
 import { inputTypeOf } from "./grpc/payload-form.ts";
-import { findTraceParent, recordHeaders } from "./http/header-fields.ts";
+import { findHeader, findTraceParent, recordHeaders } from "./http/header-fields.ts";
+import { validateInput } from "./http/input-rules.ts";
 import { handlerNotFound, IngressError, serviceNotFound } from "./ingress-error.ts";
 
 /** A call that is durable. */
@@ -22,20 +23,58 @@ export type SendCall = (call: NamedCall) => Promise<SentCall>;
 
 /** What sending takes. */
 export interface CallerOptions extends Entrance {
+  readonly requestBytesMax: number;
   schema(): SchemaView;
 }
 
-/** Sends calls under the same rules as the ports do. */
-export function createCaller(options: CallerOptions): SendCall {
+/** Sends calls, and checks payloads, under the same rules as the ports do. */
+export function createCaller(options: CallerOptions): {
+  readonly sendCall: SendCall;
+  readonly payloadRules: PayloadRules;
+} {
   const handlers = new HandlerCache(() => options.schema());
-  return async (call) => {
+  const checkSize = ({ length }: Uint8Array): void => {
+    if (length <= options.requestBytesMax) return;
+    const limit = `${options.requestBytesMax}, which is ingress.request-size-limit`;
+    throw new ServerError("PAYLOAD_TOO_LARGE", `It has ${length} bytes; the limit is ${limit}`);
+  };
+  const checkInput: PayloadRules["checkInput"] = (call, givenType) => {
+    checkSize(call.payload);
     try {
-      return await send(call, handlers, options);
+      const entry = findEntry(call, handlers);
+      const contentType = givenType ?? contentTypeOf(call.payload, entry);
+      const bodyIsEmpty = call.payload.length === 0;
+      validateInput(entry.resolved.inputRules, { contentType, bodyIsEmpty });
+      return contentType;
     } catch (error) {
-      if (!(error instanceof IngressError)) throw error;
-      throw new ServerError(error.code, error.message, { cause: error });
+      return refuse(error);
     }
   };
+  const sendCall: SendCall = async (call) => {
+    checkSize(call.payload);
+    return send(call, handlers, options).catch(refuse);
+  };
+  return { sendCall, payloadRules: { checkSize, checkInput } };
+}
+
+function refuse(error: unknown): never {
+  if (!(error instanceof IngressError)) throw error;
+  throw new ServerError(error.code, error.message, { cause: error });
+}
+
+function findEntry(
+  { service, handler }: Pick<NamedCall, "service" | "handler">,
+  handlers: HandlerCache,
+): HandlerEntry {
+  const found = handlers.service(service);
+  if (found === undefined) throw serviceNotFound(service);
+  const entry = handlers.handler(found, handler);
+  if (entry === undefined) throw handlerNotFound(service, handler);
+  return entry;
+}
+
+function contentTypeOf(payload: Uint8Array, entry: HandlerEntry): string | undefined {
+  return payload.length === 0 ? undefined : inputTypeOf(entry);
 }
 
 async function send(
@@ -43,13 +82,10 @@ async function send(
   handlers: HandlerCache,
   entrance: Entrance,
 ): Promise<SentCall> {
-  const { service, payload } = call;
-  const found = handlers.service(service);
-  if (found === undefined) throw serviceNotFound(service);
-  const entry = handlers.handler(found, call.handler);
-  if (entry === undefined) throw handlerNotFound(service, call.handler);
+  const entry = findEntry(call, handlers);
   const admitted = admitCall({ ...call, entry }, entrance);
-  const contentType = payload.length === 0 ? undefined : inputTypeOf(entry);
+  const givenType = findHeader(call.headers.flat(), "content-type");
+  const contentType = givenType ?? contentTypeOf(call.payload, entry);
   const typed = contentType === undefined ? [] : ["content-type", contentType];
   const send = prepareCall(
     admitted,

@@ -230,7 +230,8 @@ export async function openAdmin(
     auditStore: audit.store,
     tokens: access.tokens,
     partitions: host,
-    sendCall: createCaller({
+    ...createCaller({
+      requestBytesMax: configuration.ingress.requestBytesMax,
       tracer: options.tracer,
       features: flowFeatures(configuration),
       schema: () => registry.view(),

@@ -64,6 +64,7 @@ export type PartitionRequest =
       readonly from: number;
       readonly deployment: DeploymentChoice;
       readonly input?: Uint8Array | undefined;
+      readonly inputType?: string | undefined;
       readonly given?: GivenResult | undefined;
     }
   | { readonly kind: "purge-invocation"; readonly invocationId: InvocationId }

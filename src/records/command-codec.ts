@@ -195,6 +195,7 @@ const commandCodec: Codec<Command> = union<Command>({
     retention: field(6, retentionCodec),
     input: optional(7, bytes),
     given: optional(8, givenResultCodec),
+    inputType: optional(9, string),
   }),
   "purge-invocation": variant(13, operation),
   "purge-journal": variant(14, operation),

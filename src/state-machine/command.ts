@@ -175,6 +175,8 @@ export type Command =
       readonly retention: Retention;
       /** In place of the payload that it had. */
       readonly input?: Uint8Array | undefined;
+      /** Content type of that input. */
+      readonly inputType?: string | undefined;
       /** In place of what a step of the prefix got, if it got anything. */
       readonly given?: GivenResult | undefined;
     })

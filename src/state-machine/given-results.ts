@@ -6,12 +6,13 @@ import {
   encodeCompletion,
   encodeInput,
   encodeSignal,
+  type Header,
   isNotificationType,
   type JournalEntry,
   NOTIFICATION_TYPES,
   resultCompletionOf,
 } from "#model";
-import type { GivenResult } from "./command.ts";
+import type { CommandOf, GivenResult } from "./command.ts";
 import { readNotificationHead } from "./notification-head.ts";
 
 /** Commands whose result can be replaced, with the type of its notification. */
@@ -20,14 +21,26 @@ const RESULT_TYPES: ReadonlyMap<number, number> = new Map([
   [COMMAND_TYPES.call, NOTIFICATION_TYPES.call],
 ]);
 
+const PAYLOAD_HEADERS = /^content-(?:type|length|encoding)$/i;
+
 /** The journal with another payload as its input. */
 export function withInput(
   entries: readonly JournalEntry[],
-  payload: Uint8Array | undefined,
+  { input, inputType }: Pick<CommandOf<"restart-invocation">, "input" | "inputType">,
 ): readonly JournalEntry[] {
   const [first] = entries;
-  if (payload === undefined || first === undefined) return entries;
-  return entries.with(0, { ...first, body: encodeInput(decodeInput(first.body).headers, payload) });
+  if (input === undefined || first === undefined) return entries;
+  const headers = headersForNewInput(decodeInput(first.body).headers, inputType);
+  return entries.with(0, { ...first, body: encodeInput(headers, input) });
+}
+
+/** The headers of a call, without those that describe its old payload. */
+export function headersForNewInput(
+  headers: readonly Header[],
+  contentType: string | undefined,
+): readonly Header[] {
+  const kept = headers.filter(([name]) => !PAYLOAD_HEADERS.test(name));
+  return contentType === undefined ? kept : [...kept, ["content-type", contentType]];
 }
 
 /** The journal in which a step has this result; undefined if it is no run, call or signal. */

@@ -49,6 +49,7 @@ export type { Effect, JournalEvent } from "./effect.ts";
 export { compareCodePoints } from "./entries/state.ts";
 export type { EventRule } from "./event-rules.ts";
 export { eventRulesOf } from "./event-rules.ts";
+export { headersForNewInput } from "./given-results.ts";
 export { LimitQueue } from "./limit-queue.ts";
 export { limitPaths, matchingRule } from "./limits.ts";
 export { nextRow, segmentsWith } from "./note-change.ts";

@@ -451,7 +451,17 @@ export interface RerunBody extends Pick<CompleteBody, "value" | "failure"> {
   readonly step?: number | string;
   /** Any JSON; left out: the same input. */
   readonly input?: unknown;
+  readonly input_base64?: string;
+  /** Of the new input; left out: what the handler takes. */
+  readonly content_type?: string;
   readonly deployment?: string;
+}
+
+/** `GET /stet/payloads`: in base64; what is empty or no longer kept is left out. */
+export interface PayloadPage {
+  readonly payloads: Readonly<Record<string, Partial<Record<"input" | "result", string>>>>;
+  /** Ids for which the answer had no room. */
+  readonly left: readonly string[];
 }
 
 /** The new invocation. */

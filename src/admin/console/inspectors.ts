@@ -24,6 +24,7 @@ import {
 } from "./object-view.ts";
 import { type HistoryQuestion, viewStateHistory } from "./state-history.ts";
 import { readTimeSpent } from "./time-spent.ts";
+import { type PayloadsQuestion, readWholePayloads } from "./whole-payloads.ts";
 
 /** What is asked, by name. Nodes of different versions ask each other: fields are only added. */
 export interface Questions {
@@ -33,6 +34,7 @@ export interface Questions {
   readonly "console.about": AboutQuestion;
   readonly "console.journal": JournalQuestion;
   readonly "console.payload": PayloadQuestion;
+  readonly "console.payloads": PayloadsQuestion;
   readonly "console.steps": StepsQuestion;
   readonly "console.times": { readonly id: InvocationId };
   readonly "console.sampled-times": { readonly ids: readonly InvocationId[] };
@@ -57,6 +59,7 @@ const ANSWERS: Answers = {
   "console.about": readAboutLines,
   "console.journal": viewJournal,
   "console.payload": readPayload,
+  "console.payloads": readWholePayloads,
   "console.steps": findSteps,
   "console.times": (partition, { id }, moment) => readTimeSpent(partition, { ids: [id] }, moment),
   "console.sampled-times": readTimeSpent,

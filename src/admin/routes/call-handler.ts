@@ -30,7 +30,7 @@ export const callHandler = route({
   }),
   keeps: ["input"],
   replies: { 202: "The id of the invocation" },
-  errors: [400, 404, 422, 503],
+  errors: [400, 404, 413, 422, 503],
 
   async handle({ body }, { sendCall, clock }) {
     const { invocationId: id, isNew: is_new } = await sendCall({
@@ -65,7 +65,8 @@ interface GivenInput {
   readonly input_base64?: string | undefined;
 }
 
-function payloadOf({ input, input_base64: encoded }: GivenInput): Uint8Array {
+/** @throws AdminError if it has both */
+export function payloadOf({ input, input_base64: encoded }: GivenInput): Uint8Array {
   if (input !== undefined && encoded !== undefined) {
     throw new AdminError("INVALID_ARGUMENT", "Give 'input' or 'input_base64', and not both");
   }

@@ -34,11 +34,11 @@ export const completeWait = route({
   }),
   keeps: ["value"],
   replies: { 200: "What was completed" },
-  errors: [400, 404, 409, 422, 503],
+  errors: [400, 404, 409, 413, 422, 503],
 
   async handle({ params, body }, services) {
     const id = invocationIdOf(params["invocation_id"]);
-    const result = resultOf(body);
+    const result = resultOf(body, services);
     const view = await findView(id, services);
     if (view.ended_at !== null) {
       throw new AdminError("INVOCATION_ALREADY_COMPLETED", `The invocation '${id}' has ended`);

@@ -6,7 +6,7 @@ import { viewSettings } from "./services.ts";
 import { viewInvocation } from "./view-invocation.ts";
 import { journalRoutes } from "./view-journal.ts";
 import { objectRoutes } from "./view-objects.ts";
-import { viewResult } from "./view-result.ts";
+import { viewPayloads, viewResult } from "./view-result.ts";
 import { viewStateHistory } from "./view-state-history.ts";
 import { timingRoutes } from "./view-timing.ts";
 import { watchChanges } from "./watch-changes.ts";
@@ -15,6 +15,7 @@ import { watchChanges } from "./watch-changes.ts";
 export const consoleRoutes: readonly Route[] = [
   viewInvocation,
   viewResult,
+  viewPayloads,
   ...journalRoutes,
   ...timingRoutes,
   viewStateHistory,

@@ -23,14 +23,19 @@ interface WrittenResult {
   readonly failure?: string | undefined;
 }
 
-/** @throws AdminError unless it says exactly one of both */
-export function resultOf({ value, failure }: WrittenResult): InvocationResult {
+/** @throws AdminError unless it says exactly one of both, ServerError if that is too large */
+export function resultOf(
+  { value, failure }: WrittenResult,
+  { payloadRules }: Pick<AdminServices, "payloadRules">,
+): InvocationResult {
   if ((value === undefined) === (failure === undefined)) {
     const fault = value === undefined ? "" : ", not both";
     throw new AdminError("INVALID_ARGUMENT", `Give a 'value' or a 'failure'${fault}`);
   }
+  const payload = Buffer.from(failure ?? printJson(value));
+  payloadRules.checkSize(payload);
   if (failure !== undefined) return { kind: "failure", failure: failureOf(REJECTED_CODE, failure) };
-  return { kind: "success", value: Buffer.from(printJson(value)) };
+  return { kind: "success", value: payload };
 }
 
 /** Steps with a name, or the one at a place of the journal. */

@@ -1,7 +1,15 @@
-import type { InvocationOutcome } from "../console/api-types.ts";
+import { z } from "zod";
+import { decodeJson } from "#base/json-bytes";
+import { invalidField } from "../admin-error.ts";
+import type { InvocationOutcome, PayloadPage } from "../console/api-types.ts";
+import { ask } from "../console/inspectors.ts";
+import type { PayloadsAnswer } from "../console/whole-payloads.ts";
 import { invocationIdOf } from "../path-parameters.ts";
 import { route } from "../route.ts";
 import { unknownInvocation } from "./view-invocation.ts";
+
+const IDS_MAX = 100;
+const PAGE_BYTES = 4 * 1024 * 1024;
 
 export const viewResult = route({
   method: "GET",
@@ -26,6 +34,41 @@ export const viewResult = route({
       result.kind === "success"
         ? { value_base64: Buffer.from(result.value).toString("base64") }
         : { failure: { code: result.failure.code, message: result.failure.message } };
+    return { status: 200, json };
+  },
+});
+
+export const viewPayloads = route({
+  method: "GET",
+  path: "/stet/payloads",
+  operationId: "view_payloads",
+  access: "read-payloads",
+  subject: "invocations",
+  keepsLimits: true,
+  summary: "Get the whole inputs and results of several invocations",
+  tag: "invocation",
+  query: z.object({ ids: z.string().describe(`Up to ${IDS_MAX}, with commas between them`) }),
+  replies: { 200: "Payloads in base64 by id, and the ids to ask for again" },
+  errors: [400, 503],
+
+  async handle({ query }, { inspection }) {
+    const all = [...new Set(query.ids.split(","))].map((id) => invocationIdOf(id));
+    if (all.length > IDS_MAX) throw invalidField("ids", `name at most ${IDS_MAX}`);
+    const [payloads, left] = [{}, [] as string[]];
+    let bytesMax = PAGE_BYTES;
+    for (const [partitionId, ids] of Map.groupBy(all, (id) => inspection.partitionOf(id))) {
+      if (bytesMax <= 0) {
+        left.push(...ids);
+        continue;
+      }
+      const answer = await ask(inspection, "console.payloads", { partitionId, ids, bytesMax });
+      if (answer === undefined) continue;
+      const found = decodeJson<PayloadsAnswer>(answer);
+      Object.assign(payloads, found.payloads);
+      left.push(...found.left);
+      bytesMax -= found.bytes;
+    }
+    const json: PayloadPage = { payloads, left };
     return { status: 200, json };
   },
 });

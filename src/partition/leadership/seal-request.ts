@@ -1,9 +1,12 @@
 import { decodeInput, type InvocationRequest, instanceOf, stateVersion } from "#model";
 import type { PartitionStore } from "#partition-store";
 import type { Sealing } from "#sealing";
+import { headersForNewInput } from "#state-machine";
 import type { LoggedRequest } from "../rpc/build-command.ts";
 
 type RequestOf<Kind> = Extract<LoggedRequest, { readonly kind: Kind }>;
+
+const NO_INPUT = { input: undefined, inputType: undefined };
 
 /**
  * The same request with its contents sealed, as they go into a record.
@@ -67,7 +70,7 @@ function sealGiven(
   store: Pick<PartitionStore, "readStored">,
 ): LoggedRequest | Promise<LoggedRequest> {
   const { invocationId, given } = request;
-  const input = request.kind === "restart-invocation" ? request.input : undefined;
+  const { input, inputType } = request.kind === "restart-invocation" ? request : NO_INPUT;
   if (given === undefined && input === undefined) return request;
   const found = store.readStored((stored) => {
     const status = stored.invocation(invocationId);
@@ -82,7 +85,10 @@ function sealGiven(
     return {
       ...request,
       given: given && { ...given, result: sealer.result(given.result) },
-      ...(input && { input: sealer.input(headers, input) }),
+      ...(input && {
+        input: sealer.input(headersForNewInput(headers, inputType), input),
+        inputType: undefined,
+      }),
     };
   };
   return found instanceof Promise ? found.then(seal) : seal(found);

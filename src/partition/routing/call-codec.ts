@@ -128,6 +128,7 @@ const requestCodec: Codec<PartitionRequest> = union<PartitionRequest>({
     deployment: field(3, deploymentChoiceCodec),
     input: optional(4, bytes),
     given: optional(5, givenResultCodec),
+    inputType: optional(6, string),
   }),
   "purge-invocation": variant(10, target),
   "purge-journal": variant(11, target),

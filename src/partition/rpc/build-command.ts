@@ -144,7 +144,7 @@ function buildRestart(
   context: BuildContext,
   status: InvocationStatus,
 ): BuiltCommand {
-  const { invocationId, from, deployment, input, given } = request;
+  const { invocationId, from, deployment, input, inputType, given } = request;
   const { schema, clock, random } = context;
   const pinChange: PinChange | undefined =
     from === 0 && deployment.kind === "latest"
@@ -162,6 +162,7 @@ function buildRestart(
     pinChange,
     retention,
     input,
+    inputType,
     given,
     ...origin,
   });

@@ -54,7 +54,7 @@ function restartCompleted(
   command: CommandOf<"restart-invocation">,
   status: CompletedStatus,
 ): PartitionReply {
-  const { invocationId, newInvocationId, from, pinChange, input, given } = command;
+  const { invocationId, newInvocationId, from, pinChange, given } = command;
   const { metadata, pin } = status;
   if (metadata.target.serviceType === "workflow") {
     return { kind: "refused", reason: { kind: "unsupported-restart" } };
@@ -65,7 +65,7 @@ function restartCompleted(
   if (from > 0 && (pin === undefined || pin.protocolVersion < PREFIX_PROTOCOL_VERSION_MIN)) {
     return { kind: "refused", reason: { kind: "unsupported-restart" } };
   }
-  const recorded = withInput(turn.state.journal(invocationId).entries, input);
+  const recorded = withInput(turn.state.journal(invocationId).entries, command);
   const entries = given === undefined ? recorded : withResult(recorded, given);
   if (entries === undefined) return { kind: "refused", reason: { kind: "index-out-of-range" } };
   const prefix = cutJournal(entries, from);

@@ -31,7 +31,11 @@ function resumeByOperator(turn: Turn, command: CommandOf<"resume-invocation">): 
   const { invocationId: id, pinChange, given } = command;
   const status = turn.state.invocation(id);
   if (status === undefined) return { kind: "not-found" };
-  if (given !== undefined && "journal" in status) return resumeWithResult(turn, id, status, given);
+  if (given !== undefined && "journal" in status) {
+    const pin = changedPin(status.pin, pinChange);
+    if ("refusal" in pin) return pin.refusal;
+    return resumeWithResult(turn, id, { ...status, pin: pin.pin }, given);
+  }
   switch (status.kind) {
     case "paused":
     case "suspended": {
@@ -70,7 +74,7 @@ function resumeByOperator(turn: Turn, command: CommandOf<"resume-invocation">): 
 
 /**
  * Records the result of a `run` step that has none, and goes on with a new attempt. A live attempt
- * is aborted, since it would not expect the result.
+ * is aborted, since it would not expect the result; so it may move to another deployment, too.
  */
 function resumeWithResult(
   turn: Turn,

@@ -248,6 +248,7 @@ export async function startAdmin(
     format: () => 4,
     events: () => Promise.reject(new Error("No events are sent here")),
     partitions,
+    payloadRules: { checkSize: () => undefined, checkInput: () => undefined },
     sendCall: async () => Promise.reject(new Error("Nothing is called here")),
     inspection: {
       allPartitionIds: [0],

@@ -30,6 +30,7 @@ function start(format: number) {
     format: () => format,
     inspection: { partitionOf: () => 0, inspect },
     partitions: { request },
+    payloadRules: { checkSize: () => undefined },
   } as unknown as AdminServices;
   const complete = (result: object) => {
     const asked = { params: { invocation_id: ID }, body: { awakeable: AWAKEABLE, ...result } };

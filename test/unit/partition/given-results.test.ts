@@ -27,7 +27,10 @@ test("a new input is sealed, with the headers of the old one", async () => {
   const cluster = await FakeCluster.start();
   cluster.sealing = new Sealing(ringOf(createKeyBook("master", 0)), true);
   const { host } = cluster.node(1);
-  const headers = [["x-user", "ada"]] as const;
+  const headers = [
+    ["x-user", "ada"],
+    ["content-length", "99"],
+  ] as const;
   const call = request(invocationId, { target: target({ handler: "echo" }), headers });
   await host.request(invocationId, {
     kind: "append-invocation",
@@ -36,12 +39,19 @@ test("a new input is sealed, with the headers of the old one", async () => {
     fresh: false,
   });
 
-  const reply = await host.request(invocationId, { ...restart, input: bytes("secret") });
+  const reply = await host.request(invocationId, {
+    ...restart,
+    input: bytes("secret"),
+    inputType: "text/plain",
+  });
 
   const id = reply.kind === "restarted" ? reply.newInvocationId : invocationId;
   const stored = await host.processor(0)?.store.readStored((state) => state.journal(id).entries[0]);
   const opened = stored && cluster.sealing.opener.entry(stored);
   await cluster.close();
   expect(sealedKindOf(decodeInput(stored?.body ?? bytes("")).payload)).toBeDefined();
-  expect(decodeInput(opened?.body ?? bytes(""))).toEqual({ headers, payload: bytes("secret") });
+  expect(decodeInput(opened?.body ?? bytes(""))).toEqual({
+    headers: [headers[0], ["content-type", "text/plain"]],
+    payload: bytes("secret"),
+  });
 });

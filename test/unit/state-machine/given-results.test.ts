@@ -8,6 +8,7 @@ import {
   invoke,
   KEPT,
   local,
+  OTHER_DEPLOYMENT,
   output,
   PIN,
   run,
@@ -15,7 +16,7 @@ import {
 } from "#fixtures/partition-commands";
 import { assertPartitionInvariants } from "#fixtures/partition-invariants";
 import { describeEntry } from "#journal";
-import type { InvocationId } from "#model";
+import { decodeInput, type InvocationId } from "#model";
 
 const [id, fresh] = [local("old"), local("fresh")];
 const asked = { invocationId: id, requestId: { epoch: 1, sequence: 1 } } as const;
@@ -56,6 +57,21 @@ describe("a step without a result", () => {
       await assertPartitionInvariants(partition);
     },
   );
+
+  test.each([
+    [7, [{ kind: "done" }], 6, OTHER_DEPLOYMENT],
+    [4, [{ kind: "refused" }], 5, expect.not.stringMatching(OTHER_DEPLOYMENT)],
+  ])("gets it only if it can move to a deployment of version %i", async (max, ...expected) => {
+    const partition = await atStep();
+    const range = { minProtocolVersion: 4, maxProtocolVersion: max, lenient: false };
+    const pinChange = { kind: "move", deploymentId: OTHER_DEPLOYMENT, ...range } as const;
+
+    const effects = await partition.apply({ ...resume, pinChange, given: given(4) });
+
+    const status = await partition.invocation(id);
+    const { journal, pin } = status?.kind === "invoked" ? status : {};
+    expect([repliesOf(effects), journal?.length, pin?.deploymentId]).toMatchObject(expected);
+  });
 
   test("keeps it when the attempt before brings its own", async () => {
     const partition = await atStep();
@@ -109,6 +125,19 @@ describe("a restart", () => {
     expect(await payloadsOf(partition, fresh)).toEqual(["new", ...results]);
     expect(await payloadsOf(partition, id)).toEqual(old);
     await assertPartitionInvariants(partition);
+  });
+
+  test("keeps the headers, but for those that describe the old input", async () => {
+    const partition = await TestPartition.open();
+    const old = { "content-length": "2", "content-type": "text/xml", "x-user": "ada" };
+    await partition.apply(invoke(id, { headers: Object.entries(old) }));
+    await partition.attempt(id, PIN, output(), END);
+
+    await partition.apply({ ...restart, from: 0, input: bytes("new"), inputType: "text/plain" });
+
+    const [first] = await partition.store.read((state) => state.journal(fresh).entries);
+    const { headers } = decodeInput(first?.body ?? bytes(""));
+    expect(Object.fromEntries(headers)).toEqual({ "content-type": "text/plain", "x-user": "ada" });
   });
 
   test.each([0, 2, 4])("refuses a result for entry %i", async (index) => {

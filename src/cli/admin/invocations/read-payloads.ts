@@ -1,32 +1,27 @@
 /** Inputs and results of invocations, for commands that print them. */
+import type { PayloadPage } from "#console/api-types";
 import type { Run } from "../../command.ts";
-import {
-  EXIT_FORBIDDEN,
-  EXIT_NOT_FOUND,
-  type OperatorError,
-} from "../../operator/operator-error.ts";
+import { EXIT_FORBIDDEN, type OperatorError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
-import { payloadFields, readOutcome, resultOf } from "../calls/payloads.ts";
+import { payloadFields } from "../calls/payloads.ts";
 
 type Payloads = readonly (readonly [name: string, bytes: Buffer])[];
 
-/** Each takes two requests. */
-const ROWS_MAX = 1_000;
 const BYTES_MAX = 64 * 1024 * 1024;
-const AT_ONCE = 8;
+const AT_ONCE = 100;
 
 /** Those that it has, and that are still kept. */
 export async function readPayloads(client: AdminClient, id: string): Promise<Payloads> {
-  const orNothing = (error: OperatorError) => {
-    if (error.exitCode !== EXIT_NOT_FOUND) throw error;
-    return Buffer.alloc(0);
-  };
-  const payloads = {
-    // The handler gets its input as the result of its first step.
-    input: await client.fetch(`/stet/invocations/${id}/journal/0/result`).catch(orNothing),
-    result: await readOutcome(client, id).then(resultOf, orNothing),
-  };
-  return Object.entries(payloads).filter(([, bytes]) => bytes.length > 0);
+  return payloadsIn(await readPage(client, [id]), id);
+}
+
+function readPage(client: AdminClient, ids: readonly string[]): Promise<PayloadPage> {
+  return client.call("/stet/payloads", { query: { ids: ids.join() } });
+}
+
+function payloadsIn({ payloads }: PayloadPage, id: string): Payloads {
+  const encoded = Object.entries(payloads[id] ?? {});
+  return encoded.map(([name, text]) => [name, Buffer.from(text, "base64")]);
 }
 
 /**
@@ -38,26 +33,27 @@ export async function withPayloads<Row extends { readonly id: string }>(
   rows: readonly Row[],
 ): Promise<readonly Row[]> {
   if (options.json !== true || options.payloads === false) return rows;
-  const filled: Row[] = [];
+  const found = new Map<string, Payloads>();
+  const wanted = rows.map(({ id }) => id);
   let byteCount = 0;
-  const fill = async (row: Row): Promise<Row> => {
-    const payloads = await readPayloads(client, row.id);
-    for (const [, bytes] of payloads) byteCount += bytes.length;
-    return Object.assign(
-      { ...row },
-      ...payloads.map(([name, bytes]) => payloadFields(name, bytes)),
-    );
-  };
   try {
-    while (filled.length < Math.min(rows.length, ROWS_MAX) && byteCount < BYTES_MAX) {
-      // The first one tells whether the role may.
-      const end = Math.min(ROWS_MAX, filled.length === 0 ? 1 : filled.length + AT_ONCE);
-      filled.push(...(await Promise.all(rows.slice(filled.length, end).map(fill))));
+    while (wanted.length > 0 && byteCount < BYTES_MAX) {
+      const page = await readPage(client, wanted.splice(0, AT_ONCE));
+      wanted.unshift(...page.left);
+      for (const id of Object.keys(page.payloads)) {
+        const payloads = payloadsIn(page, id);
+        found.set(id, payloads);
+        for (const [, bytes] of payloads) byteCount += bytes.length;
+      }
     }
+    if (wanted.length > 0) note(`Payloads exceed 64 MiB: ${wanted.length} rows come without`);
   } catch (error) {
-    if ((error as OperatorError).exitCode !== EXIT_FORBIDDEN) throw error;
-    return rows;
+    // Nodes of an earlier release cannot answer this, and the rows are still of use.
+    const { exitCode, message } = error as OperatorError;
+    if (exitCode !== EXIT_FORBIDDEN) note(`Inputs and results are missing: ${message}`);
   }
-  if (filled.length < rows.length) note(`Only the first ${filled.length} have input and result`);
-  return [...filled, ...rows.slice(filled.length)];
+  return rows.map((row) => {
+    const fields = (found.get(row.id) ?? []).map(([name, bytes]) => payloadFields(name, bytes));
+    return Object.assign({ ...row }, ...fields);
+  });
 }
