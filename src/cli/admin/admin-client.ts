@@ -4,7 +4,9 @@ import type { InvocationList } from "#console/list-types";
 import { type ErrorCode, findErrorDefinition } from "#errors";
 import {
   EXIT_FORBIDDEN,
+  EXIT_NETWORK,
   EXIT_NOT_FOUND,
+  EXIT_SERVER,
   type ExitCode,
   OperatorError,
   reasonOf,
@@ -273,9 +275,6 @@ async function readAll(answer: IncomingMessage, onChunk: (chunk: Buffer) => void
   }
   return Buffer.concat(chunks);
 }
-
-const EXIT_NETWORK = 5;
-const EXIT_SERVER = 8;
 
 /** What says that a node is not there, or not at work. */
 const SILENCE: ReadonlySet<string> = new Set(["NODE_UNREACHABLE", "CALL_TIMED_OUT"]);

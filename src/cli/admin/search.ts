@@ -6,6 +6,7 @@ import { parseCount } from "../operator/operator-values.ts";
 import { listPage } from "./invocations/list-page.ts";
 import { printAbout, shorten } from "./invocations/print-about.ts";
 import { withPayloads } from "./invocations/read-payloads.ts";
+import { findExplained, stateOfStatus } from "./invocations/reasons.ts";
 import { addressOf, readDeployments, readServices } from "./registry.ts";
 import { isOneOf, literal } from "./sql-text.ts";
 
@@ -13,6 +14,7 @@ interface Found {
   readonly kind: string;
   readonly id: string;
   readonly what: string;
+  readonly state?: string;
 }
 
 const COLUMNS = ["id", "target", "idempotency_key", "last_failure", "completion_failure"];
@@ -51,20 +53,26 @@ export function searchCommand(): Command {
     const placed = deployments
       .map((each): Found => ({ kind: "deployment", id: each.id, what: addressOf(each) }))
       .filter(({ id, what }) => id.includes(text) || what.includes(text));
+    const unlisted = invocations.map(({ id }) => id).filter((id) => !listed.has(id));
+    const explained = await findExplained(unlisted, run);
     const called = invocations.map(({ id, target, status }): Found => {
-      const { state, about, found: match } = listed.get(id) ?? {};
-      const facts = state && { state, about, match };
+      const { about, found: match } = listed.get(id) ?? {};
+      const { state = stateOfStatus(status) } = listed.get(id) ?? explained.get(id) ?? {};
+      const facts = { state, about, match };
       return { kind: "invocation", id, what: `${target}, ${status}`, ...facts };
     });
     const found = [...named, ...placed, ...(await withPayloads(run, called))];
-    const cellsOf = ({ kind, id, what }: Found) => {
+    const cellsOf = ({ kind, id, what, state }: Found) => {
       const row = listed.get(id);
-      if (row === undefined) return [kind, id, what];
+      // JSON keeps the status of SQL there.
+      const shown = state === undefined ? what : what.replace(/[\w-]+$/, state);
+      if (row === undefined) return [kind, id, shown];
       const match = row.found ? `${row.found.in}: ${shorten(row.found.text)}` : (row.error ?? "");
-      return [kind, id, what.replace(/[\w-]+$/, row.state), printAbout(row), match];
+      return [kind, id, shown, printAbout(row), match];
     };
     const headers = ["KIND", "ID", "WHAT", ...(listed.size === 0 ? [] : ["ABOUT", "FOUND IN"])];
     run.report({ found }, () => run.table(headers, found.map(cellsOf)));
+    if (found.length === 0) run.note(`Nothing has "${text}"`);
   });
 }
 

@@ -9,8 +9,12 @@ export type ExitCode = 0 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8;
 
 /** Nothing is there. */
 export const EXIT_NOT_FOUND = 4;
+/** The node does not answer. */
+export const EXIT_NETWORK = 5;
 /** The caller may not do this. */
 export const EXIT_FORBIDDEN = 6;
+/** The node has failed to do it. */
+export const EXIT_SERVER = 8;
 
 /** What is special about one failure. */
 export interface OperatorErrorOptions {
@@ -38,6 +42,12 @@ export class OperatorError extends Error {
     this.exitCode = exitCode;
     this.advice = advice;
   }
+}
+
+/** The node cannot be reached, or cannot answer now: the same request may work later. */
+export function isTemporary(error: unknown): boolean {
+  const { code, exitCode } = error as Partial<OperatorError>;
+  return exitCode === EXIT_NETWORK || exitCode === EXIT_SERVER || code === "TOO_MANY_REQUESTS";
 }
 
 /** The arguments or options of the command are not valid. */

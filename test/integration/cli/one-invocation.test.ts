@@ -1,7 +1,9 @@
 // Commands that look into one invocation and repair it, against a node with handlers of the SDK.
 import { once } from "node:events";
+import { readFile, writeFile } from "node:fs/promises";
 import { createServer, type Http2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
@@ -37,6 +39,14 @@ const shop = restate.service({
       const tax = await context.run("tax", () => done.push("tax") && 1);
       return `${count * each + tax} for ${context.request().headers.get("x-user")}`;
     },
+    describe: async (context: restate.Context, input: unknown) => {
+      const { headers } = context.request();
+      return [input, headers.get("content-type"), headers.get("content-length") ?? null];
+    },
+    bytes: restate.handlers.handler(
+      { input: restate.serde.binary, output: restate.serde.binary },
+      async (_context: restate.Context, input: Uint8Array) => input,
+    ),
     flaky: (context: restate.Context) =>
       context.run("shake", () => (++flakyTries < 3 ? Promise.reject(new Error("not yet")) : "ok")),
     ask: async (context: restate.Context) => {
@@ -66,7 +76,12 @@ beforeAll(async () => {
   deployment = createServer(restate.createEndpointHandler({ services, logger: () => {} }));
   await once(deployment.listen(0, "127.0.0.1"), "listening");
   uri = `http://127.0.0.1:${(deployment.address() as AddressInfo).port}`;
-  node = await NodeProcess.start({ settings: { DEFAULT_RETRY_POLICY__INITIAL_INTERVAL: "20ms" } });
+  node = await NodeProcess.start({
+    settings: {
+      DEFAULT_RETRY_POLICY__INITIAL_INTERVAL: "20ms",
+      INGRESS__REQUEST_SIZE_LIMIT: "64KiB",
+    },
+  });
   expect(await stet(`deployments register ${uri} --yes`)).toMatchObject({ exitCode: 0 });
 }, 120_000);
 
@@ -124,6 +139,7 @@ describe("rerun", () => {
     ["--step nothing", 'there is no step "nothing"'],
     ["--step 0 --result 1", "runs, calls and signals take a result, but this is input"],
     ["--result 1", "Name the step"],
+    ["--content-type text/xml", "describes a new input"],
   ])("%s is refused", async (options, why) => {
     const { exitCode, noted } = await stet(`invocations rerun ${id} ${options} --yes`);
 
@@ -135,6 +151,52 @@ describe("rerun", () => {
 
     expect(report).toMatchObject({ calls: 1, failures: 0 });
   });
+});
+
+describe("inputs follow the rules of the ingress", () => {
+  const LARGE = `"${"x".repeat(64 * 1024)}"`;
+  let id: string;
+  beforeAll(async () => {
+    ({ id } = await json("call Shop/describe -H content-length:0"));
+  });
+
+  test("a rerun describes its new input in the headers", async () => {
+    const again = await json(`invocations rerun ${id} --input 12 --yes`);
+
+    expect(await resultOf(again.id)).toEqual([12, "application/json", null]);
+  });
+
+  test.each([
+    ["call Shop/describe LARGE", "PAYLOAD_TOO_LARGE"],
+    ["call Shop/describe 1 -H Content-Type:text/xml", "INPUT_REFUSED"],
+    ["invocations rerun ID --input LARGE", "PAYLOAD_TOO_LARGE"],
+    ["invocations rerun ID --input 1 --content-type text/xml", "INPUT_REFUSED"],
+    ["resolve ID LARGE", "PAYLOAD_TOO_LARGE"],
+  ])("%s is refused with %s", async (words, code) => {
+    const { noted } = await stet(`${words.replace("ID", id).replace("LARGE", LARGE)} --yes`);
+
+    expect(noted).toContain(code);
+  });
+
+  test("JSON is read as editors save it, and other files go there and back unchanged", async () => {
+    const [file, output] = [join(node.folder, "input"), join(node.folder, "output")];
+    await writeFile(file, Buffer.from('\ufeff"é"\r\n', "utf16le"));
+
+    const called = await json(`call Shop/describe --file ${file}`);
+    await json(`call Shop/bytes --file ${file} --output ${output}`);
+
+    expect(called).toMatchObject({ result: ["é", "application/json", null] });
+    expect(await readFile(output)).toEqual(await readFile(file));
+  });
+});
+
+test("a list gets the payloads of all its rows with one request", async () => {
+  for (const owner of ["1", "2", "3"]) await json(`call Basket/listed/name ${owner}`);
+
+  const { printed, noted } = await stet("invocations list --all --key listed --json --verbose");
+
+  expect(JSON.parse(printed).invocations).toMatchObject([3, 2, 1].map((input) => ({ input })));
+  expect(noted.match(/payloads|result/g)).toEqual(["payloads"]);
 });
 
 test("a failing step gets its result, once", async () => {

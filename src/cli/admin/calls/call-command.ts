@@ -1,14 +1,21 @@
 import { randomUUID } from "node:crypto";
+import { writeFile } from "node:fs/promises";
 import type { Command } from "commander";
 import type { CallBody, Called, InvocationOutcome } from "#console/api-types";
 import { adminCommand, type Run, runs } from "../../command.ts";
-import { OperatorError, usageError } from "../../operator/operator-error.ts";
-import { readInput } from "../../read-input.ts";
+import {
+  describeFailure,
+  isTemporary,
+  OperatorError,
+  usageError,
+} from "../../operator/operator-error.ts";
 import { readService } from "../registry.ts";
-import { payloadFields, printPayload, readOutcome, resultOf, typedJson } from "./payloads.ts";
+import { givenInput } from "./given-payloads.ts";
+import { payloadFields, printPayload, readOutcome, resultOf } from "./payloads.ts";
 
 interface CallOptions {
   readonly file?: string;
+  readonly output?: string;
   readonly send?: true;
   readonly delay?: string;
   readonly idempotencyKey?: string;
@@ -18,12 +25,15 @@ interface CallOptions {
 
 const FIRST_LOOK_MS = 10;
 const LOOK_MS_MAX = 1_000;
+/** The node may be restarting. */
+const SILENCE_MS_MAX = 60_000;
 
 export function callCommand(): Command {
   const command = adminCommand("call", "call a handler, and print its result")
     .argument("<target>", "Service/handler, or Object/key/handler")
     .argument("[input]", "JSON")
-    .option("--file <path>", "take the input from a file, as it is; - is the standard input")
+    .option("--file <path>", "take the input from a file; - is the standard input")
+    .option("-o, --output <path>", "write the result to a file, byte for byte")
     .option("--send", "print the id of the invocation, and do not wait for its result")
     .option("--delay <duration>", "let it start later, such as 10m; implies --send")
     .option("--idempotency-key <key>", "calls with the same key run once")
@@ -31,6 +41,8 @@ export function callCommand(): Command {
     .option("-H, --header <name:value>", "header for the handler; repeatable", add);
   return runs<CallOptions>(command, async (run) => {
     const isSent = run.options.send === true || run.options.delay !== undefined;
+    const { output } = run.options;
+    if (isSent && output !== undefined) throw usageError("--output needs a call that waits");
     const body = await bodyOf(run, isSent);
     const called = await run.client.call<Called>("/stet/invocations", { method: "POST", body });
     const { id } = called;
@@ -45,6 +57,12 @@ export function callCommand(): Command {
       });
     }
     const value = resultOf(outcome);
+    if (output !== undefined) {
+      await writeFile(output, value).catch(({ message }: Error) => {
+        throw usageError(`${id} has succeeded, but its result cannot be written: ${message}`);
+      });
+      return void run.report({ ...called, output }, `Wrote ${value.length} bytes to ${output}`);
+    }
     return void run.report({ ...called, ...payloadFields("result", value) }, printPayload(value));
   });
 }
@@ -61,31 +79,41 @@ async function bodyOf(run: Run<CallOptions>, isSent: boolean): Promise<CallBody>
   if (service === undefined || handler === undefined) {
     throw usageError(`"${target}" names no handler: write Service/handler or Object/key/handler`);
   }
-  if (input !== undefined && file !== undefined) throw usageError("Give an input or --file");
-  const given = input === undefined ? undefined : typedJson("The input", input);
+  const headers = Object.fromEntries(header.map(headerOf));
   const { handlers } = await readService(run.client, service);
-  const isWorkflowRun = handlers.some(({ name, ty }) => name === handler && ty === "Workflow");
+  const found = handlers.find(({ name }) => name === handler);
+  const given = await givenInput({ text: input, file }, found, headers["content-type"]);
+  const isWorkflowRun = found?.ty === "Workflow";
   // Without a key, the result may be forgotten before it is read.
   const ownKey = idempotencyKey ?? (isSent || isWorkflowRun ? undefined : randomUUID());
-  const fields = {
-    ...{ key, scope, delay, idempotency_key: ownKey, input: given },
-    input_base64: file === undefined ? file : (await readInput(file)).toString("base64"),
-  };
+  const fields = { key, scope, delay, idempotency_key: ownKey, ...given };
   const present = Object.entries(fields).filter(([, value]) => value !== undefined);
-  const headers = Object.fromEntries(header.map(headerOf));
   return { service, handler, headers, ...Object.fromEntries(present) };
 }
 
 function headerOf(text: string): [string, string] {
   const [, name, value = ""] = /^([^:]+):(.*)$/s.exec(text) ?? [];
   if (name === undefined) throw usageError(`"${text}" is no header: write it as name:value`);
-  return [name.trim(), value.trim()];
+  return [name.trim().toLowerCase(), value.trim()];
 }
 
 async function whenEnded(run: Run, id: string): Promise<InvocationOutcome> {
-  let isTold = false;
+  const { client, environment } = run;
+  let [isTold, heardMs] = [false, environment.monotonicMs()];
+  const look = async (): Promise<InvocationOutcome> => {
+    try {
+      const outcome = await readOutcome(client, id);
+      heardMs = environment.monotonicMs();
+      return outcome;
+    } catch (error) {
+      if (isTemporary(error) && environment.monotonicMs() - heardMs < SILENCE_MS_MAX) return {};
+      const { message, exitCode } = describeFailure(error);
+      const advice = `The call was accepted: "stet invocations describe ${id} --payloads" shows it`;
+      throw new OperatorError((error as OperatorError).code, message, { exitCode, advice });
+    }
+  };
   for (let pauseMs = FIRST_LOOK_MS; ; pauseMs = Math.min(2 * pauseMs, LOOK_MS_MAX)) {
-    const outcome = await readOutcome(run.client, id);
+    const outcome = await look();
     if (outcome.value_base64 !== undefined || outcome.failure !== undefined) return outcome;
     if (pauseMs === LOOK_MS_MAX && !isTold) {
       run.note(
@@ -93,6 +121,6 @@ async function whenEnded(run: Run, id: string): Promise<InvocationOutcome> {
       );
       isTold = true;
     }
-    await run.environment.pause(pauseMs);
+    await environment.pause(pauseMs);
   }
 }

@@ -1,13 +1,16 @@
 /** `stet resolve` and `stet reject`: give an invocation what it waits for. */
 import type { Command } from "commander";
-import type { CompleteBody, Completed } from "#console/api-types";
+import type { CompleteBody, Completed, InvocationView } from "#console/api-types";
 import { parseAwakeableId } from "#model";
 import { changingCommand, type Run, runs } from "../../command.ts";
 import { notFound, usageError } from "../../operator/operator-error.ts";
-import { literal } from "../sql-text.ts";
-import { stepOf, typedJson } from "./payloads.ts";
+import { printTarget } from "../invocations/print-about.ts";
+import { isOneOf, literal } from "../sql-text.ts";
+import { givenValue } from "./given-payloads.ts";
+import { stepOf } from "./payloads.ts";
 
-type CompleteRun = Run<{ readonly scope?: string; readonly step?: string }>;
+type CompleteOptions = Readonly<Partial<Record<"scope" | "step" | "file", string>>>;
+type CompleteRun = Run<CompleteOptions>;
 
 const WHAT = "Workflow/key/promise, the id of an awakeable, or of an invocation that waits for one";
 
@@ -15,9 +18,12 @@ export function resolveCommand(): Command {
   const command = completingCommand(
     "resolve",
     "give a promise, an awakeable or a failing step its value",
-  ).argument("<value>", "JSON; null if there is none");
-  return runs(command, (run) => {
-    return complete(run, "Resolve", { value: typedJson("The value", run.parameters[1] ?? "") });
+  )
+    .argument("[value]", "JSON; write null if the handler expects none")
+    .option("--file <path>", "take the value from a file; - is the standard input");
+  return runs<CompleteOptions>(command, async (run) => {
+    const value = await givenValue({ text: run.parameters[1], file: run.options.file });
+    return complete(run, "Resolve", { value });
   });
 }
 
@@ -43,11 +49,16 @@ async function complete(run: CompleteRun, verb: string, result: CompleteBody): P
   const [what = ""] = run.parameters;
   const { id, ...named } = await find(run, what);
   const body = { ...named, ...result };
-  const { step } = run.options;
-  const subject = step === undefined ? what : `Step "${step}"`;
+  const view = await run.client.call<InvocationView>(`/stet/invocations/${id}`);
+  const { promise } = named;
+  const isAwaited = view.waiting_for.some((wait) => "promise" in wait && wait.promise === promise);
+  if (promise !== undefined && !isAwaited) {
+    run.note(`The workflow does not wait for "${promise}" at the moment: check the name`);
+  }
   const plan = () =>
-    subject === id ? `This is for what ${id} waits for` : `${subject} belongs to ${id}`;
-  if (!(await run.agreeTo({ id, ...body }, plan, `${verb} it? This cannot be undone.`))) return;
+    `${printTarget(view)} (${id}): ${view.sentence.map(({ text }) => text).join("")}`;
+  const question = `${verb} ${nameOf(named)}? This cannot be undone.`;
+  if (!(await run.agreeTo({ id, ...body }, plan, question))) return;
   const path = `/stet/invocations/${id}/complete`;
   const { completed } = await run.client.call<Completed>(path, { method: "POST", body });
   const [kind, name] = Object.entries(completed)[0] ?? [];
@@ -55,23 +66,37 @@ async function complete(run: CompleteRun, verb: string, result: CompleteBody): P
   run.report({ id, completed }, `The ${kind} ${name} is ${done}`);
 }
 
+function nameOf({ step, promise, awakeable }: CompleteBody): string {
+  if (step !== undefined) return `the step ${JSON.stringify(step)}`;
+  if (promise !== undefined) return `the promise "${promise}"`;
+  return awakeable === undefined ? "what it waits for" : `the awakeable ${awakeable}`;
+}
+
 async function find(run: CompleteRun, what: string): Promise<CompleteBody & { id: string }> {
   const { scope, step } = run.options;
   if (/^inv_\w+$/.test(what))
     return { id: what, ...(step !== undefined && { step: stepOf(step) }) };
   if (step !== undefined) throw usageError(`--step needs the id of an invocation, not "${what}"`);
-  const [, service, key = "", promise = ""] = /^([^/]+)\/(.+)\/([^/]+)$/s.exec(what) ?? [];
-  if (service === undefined) {
+  const [service = "", ...parts] = what.split("/");
+  if (parts.length < 2) {
     const parsed = parseAwakeableId(what);
     if (!parsed.ok) throw usageError(`"${what}" is not ${WHAT}`);
     return { id: parsed.value.invocationId, awakeable: what };
   }
-  const [row] = await run.client.rows<{ readonly id: string }>(
-    `SELECT id FROM sys_invocation WHERE target_service_name = ${literal(service)} ` +
-      `AND target_service_key = ${literal(key)} AND status <> 'completed' ` +
+  // Keys and names of promises may have slashes themselves.
+  const keys = parts.slice(1).map((_, at) => parts.slice(0, at + 1).join("/"));
+  const [row] = await run.client.rows<{ readonly id: string; readonly key: string }>(
+    "SELECT id, target_service_key AS key FROM sys_invocation " +
+      `WHERE target_service_name = ${literal(service)} ` +
+      `AND ${isOneOf("target_service_key", keys)} AND status <> 'completed' ` +
       `AND scope ${scope === undefined ? "IS NULL" : `= ${literal(scope)}`} ` +
-      "ORDER BY created_at LIMIT 1",
+      "ORDER BY target_service_key DESC, created_at LIMIT 1",
   );
-  if (row !== undefined) return { id: row.id, promise };
-  throw notFound(`Nothing of ${service}/${key} is under way`, undefined, "INVOCATION_NOT_FOUND");
+  if (row !== undefined) return { id: row.id, promise: parts.join("/").slice(row.key.length + 1) };
+  const text = `The workflow ${service}/${keys.at(-1)} has not started, or has ended`;
+  throw notFound(
+    text,
+    `"stet invocations list ${service}" shows those under way`,
+    "INVOCATION_NOT_FOUND",
+  );
 }

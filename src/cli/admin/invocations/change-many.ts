@@ -11,6 +11,7 @@ import { type Choice, wordsFor } from "./chosen-invocations.ts";
 import { countByCause } from "./count-causes.ts";
 import { describeOperation, followOperation, OPERATIONS_PATH } from "./follow-operation.ts";
 import { listPage } from "./list-page.ts";
+import { printTarget } from "./print-about.ts";
 import { countOf, questionOf, type Verb } from "./verb.ts";
 
 /** Says what would happen, asks, and stays until the server is done. */
@@ -57,9 +58,7 @@ function describePreview(
   run: Run<ChangeOptions>,
   { matching, examples, refusals }: OperationPreview,
 ): string {
-  const rows = examples.map(({ id, service, key, handler }) => {
-    return [id, [service, key, handler].filter((part) => part !== null).join("/")];
-  });
+  const rows = examples.map((example) => [example.id, printTarget(example)]);
   const rest = matching - examples.length;
   return [
     run.table(["ID", "TARGET"], rows),

@@ -5,6 +5,7 @@ import { notFound, type OperatorError, usageError } from "../../operator/operato
 import type { AdminClient } from "../admin-client.ts";
 import { conditionOfQuery, joinWords, meaningsOfQuery } from "./invocation-filter.ts";
 import { listPage } from "./list-page.ts";
+import { printTarget } from "./print-about.ts";
 import type { Verb } from "./verb.ts";
 
 /** What the arguments of a command name. */
@@ -65,9 +66,7 @@ async function findByWords(
     const rest = Math.min(PAGE_MAX, limit - found.length);
     const query = { show, sort: "oldest", after, limit: rest };
     const page = await listPage(run, query);
-    for (const { id, service, key, handler } of page.invocations) {
-      found.push({ id, target: [service, key, handler].filter((part) => part !== null).join("/") });
-    }
+    for (const row of page.invocations) found.push({ id: row.id, target: printTarget(row) });
     after = page.next_page ?? undefined;
   } while (after !== undefined && found.length < limit);
   return found;

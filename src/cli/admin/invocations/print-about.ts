@@ -2,7 +2,11 @@ import type { ListedInvocation } from "../../../admin/console/list-types.ts";
 
 const CHARACTERS_MAX = 80;
 
-export function printTarget({ service, key, handler }: ListedInvocation): string {
+export function printTarget({
+  service,
+  key,
+  handler,
+}: Pick<ListedInvocation, "service" | "key" | "handler">): string {
   return [service, key, handler].filter((part) => part !== null).join("/");
 }
 

@@ -78,7 +78,8 @@ export function stateOfStatus(status: string): string {
   return others.length === 0 ? state : status;
 }
 
-async function findExplained(
+/** The state and the reason of each invocation that is still known, by id. */
+export async function findExplained(
   ids: readonly string[],
   run: Pick<Run, "client" | "environment">,
 ): Promise<ReadonlyMap<string, Explained>> {

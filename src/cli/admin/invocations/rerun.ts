@@ -1,12 +1,16 @@
 import type { Command } from "commander";
 import type { Rerun, RerunBody } from "#console/api-types";
 import { changingCommand, runs } from "../../command.ts";
-import { usageError } from "../../operator/operator-error.ts";
+import { OperatorError, usageError } from "../../operator/operator-error.ts";
+import { givenInput } from "../calls/given-payloads.ts";
 import { stepOf, typedJson } from "../calls/payloads.ts";
+import { readService } from "../registry.ts";
 import { findInvocation, SUBJECT } from "./describe-invocation.ts";
 
 interface RerunOptions {
   readonly input?: string;
+  readonly file?: string;
+  readonly contentType?: string;
   readonly step?: string;
   readonly result?: string;
   readonly fail?: string;
@@ -20,13 +24,24 @@ export function rerunCommand(): Command {
   )
     .argument("<id>", SUBJECT)
     .option("--input <json>", "in place of the input that it had")
+    .option("--file <path>", "take that input from a file; - is the standard input")
+    .option("--content-type <type>", "of that input (default: what the handler takes)")
     .option("--step <step>", "name or number of the first step to run again; earlier ones are kept")
     .option("--result <json>", "that step does not run, but gets this result")
     .option("--fail <message>", "that step does not run, but fails")
     .option("--deployment <id>", "where it runs: keep, latest or an id (default: latest)");
   return runs<RerunOptions>(command, async (run) => {
-    const body = bodyOf(run.options);
-    const { id, target } = await findInvocation(run);
+    const { input: text, file, contentType } = run.options;
+    const steps = bodyOf(run.options);
+    const { id, target, status, ...names } = await findInvocation(run);
+    if (status !== "completed") {
+      const advice = 'Wait for its end, or end it with "stet invocations cancel"';
+      throw new OperatorError("INVOCATION_CONFLICT", `${id} has not ended`, { advice });
+    }
+    const service =
+      file === undefined ? undefined : await readService(run.client, names.target_service_name);
+    const handler = service?.handlers.find(({ name }) => name === names.target_handler_name);
+    const body = { ...steps, ...(await givenInput({ text, file }, handler, contentType)) };
     const plan = () => `${target} runs again as a new invocation. ${describe(run.options)}`;
     if (!(await run.agreeTo({ id, ...body }, plan, `Run ${id} again?`))) return;
     const path = `/stet/invocations/${id}/rerun`;
@@ -35,13 +50,13 @@ export function rerunCommand(): Command {
   });
 }
 
-function bodyOf({ input, step, result, fail, deployment }: RerunOptions): RerunBody {
+function bodyOf({ contentType, step, result, fail, deployment }: RerunOptions): RerunBody {
   if (result !== undefined && fail !== undefined) throw usageError("Give --result or --fail");
   if (step === undefined && (result ?? fail) !== undefined) {
     throw usageError("Name the step that gets it, with --step");
   }
   return {
-    ...(input !== undefined && { input: typedJson("--input", input) }),
+    ...(contentType !== undefined && { content_type: contentType }),
     ...(step !== undefined && { step: stepOf(step) }),
     ...(result !== undefined && { value: typedJson("--result", result) }),
     ...(fail !== undefined && { failure: fail }),
@@ -49,7 +64,12 @@ function bodyOf({ input, step, result, fail, deployment }: RerunOptions): RerunB
   };
 }
 
-function describe({ step, result, fail }: RerunOptions): string {
+function describe(options: RerunOptions): string {
+  const input = (options.input ?? options.file) === undefined ? "the same" : "the new";
+  return `It gets ${input} input. ${describeSteps(options)}`;
+}
+
+function describeSteps({ step, result, fail }: RerunOptions): string {
   if (step === undefined) return "All of its steps run again.";
   return (result ?? fail) === undefined
     ? `Step "${step}" and those after it run again.`

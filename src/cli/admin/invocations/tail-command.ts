@@ -4,7 +4,7 @@ import { printJson } from "#base/json-text";
 import { parseFilter } from "#filter-words";
 import type { ListedInvocation } from "../../../admin/console/list-types.ts";
 import { adminCommand, type Run, runs } from "../../command.ts";
-import { type OperatorError, usageError } from "../../operator/operator-error.ts";
+import { isTemporary, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { joinWords, meaningsOfQuery } from "./invocation-filter.ts";
 import { listPage } from "./list-page.ts";
@@ -16,7 +16,9 @@ interface TailOptions {
   readonly payloads: boolean;
 }
 
+/** Between two looks: after news, and at most while there is none, or no answer. */
 const LOOK_MS = 500;
+const PAUSES_MS_MAX = { news: LOOK_MS, quiet: 3_000, failed: 15_000 } as const;
 const FIRST_PAGE = 50;
 const PAGE = 500;
 /** Changes that one look prints; nobody reads more. */
@@ -24,8 +26,6 @@ const LOOK_ROWS_MAX = 2_000;
 /** Partitions are not of one moment: a change may come after a later one. */
 const LATE_MS = 2_000;
 const PRINTED_MAX = 20_000;
-/** Exit codes of a node that cannot be reached, or cannot answer now. */
-const TEMPORARY: ReadonlySet<number> = new Set([5, 8]);
 const STATE_WIDTH = "succeeded".length;
 
 export function tailCommand(): Command {
@@ -38,10 +38,17 @@ export function tailCommand(): Command {
     const tail = new Tail(run, await filterOf(run));
     await tail.begin(lines);
     run.note("Waiting for invocations; Ctrl-C ends");
-    const interruption = run.environment.awaitInterrupt();
-    const pause = () => Promise.race([interruption.happened, run.environment.pause(LOOK_MS)]);
+    const { environment } = run;
+    const interruption = environment.awaitInterrupt();
+    let pauseMs = LOOK_MS;
+    const pause = () => Promise.race([interruption.happened, environment.pause(pauseMs)]);
     try {
-      while ((await pause()) !== "interrupted") await tail.look();
+      while ((await pause()) !== "interrupted") {
+        const startMs = environment.monotonicMs();
+        const longerMs = Math.min(2 * pauseMs, PAUSES_MS_MAX[await tail.look()]);
+        // A node that answers slowly gets as much time for other work.
+        pauseMs = Math.max(longerMs, environment.monotonicMs() - startMs);
+      }
     } finally {
       interruption.forget();
     }
@@ -88,16 +95,21 @@ class Tail {
     this.#takeNews(await this.#failing());
   }
 
-  async look(): Promise<void> {
+  async look(): Promise<keyof typeof PAUSES_MS_MAX> {
     try {
-      const changed = await this.#changed();
-      await this.#print(this.#takeNews([...changed.toReversed(), ...(await this.#failing())]));
+      const [changed, failing] = [await this.#changed(), await this.#failing()];
+      // Not before both are there, or the next look would skip what this one could not print.
+      this.#seenMs = Math.max(this.#seenMs, ...changed.map((row) => Date.parse(row.modified_at)));
+      if (this.#isCutOff) this.#run.note("The node answers again");
       this.#isCutOff = false;
+      const news = this.#takeNews([...changed.toReversed(), ...failing]);
+      await this.#print(news);
+      return news.length === 0 ? "quiet" : "news";
     } catch (error) {
-      const { exitCode, message } = error as OperatorError;
-      if (!TEMPORARY.has(exitCode)) throw error;
-      if (!this.#isCutOff) this.#run.note(`${message}. Trying again`);
+      if (!isTemporary(error)) throw error;
+      if (!this.#isCutOff) this.#run.note(`${(error as Error).message}. Trying again`);
       this.#isCutOff = true;
+      return "failed";
     }
   }
 
@@ -116,7 +128,6 @@ class Tail {
       if (isBehind) this.#run.note("Some were skipped, since so many change: add filter words");
       break;
     }
-    this.#seenMs = Math.max(this.#seenMs, ...rows.map((row) => Date.parse(row.modified_at)));
     return rows;
   }
 

@@ -2,18 +2,21 @@ import type { Command } from "commander";
 import { layOutJson, printJson } from "#base/json-text";
 import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../../command.ts";
 import { describeFailure, notFound, usageError } from "../../operator/operator-error.ts";
-import { printPayload, typedJson } from "../calls/payloads.ts";
+import { typedJson } from "../calls/payloads.ts";
 import { editText } from "../editor.ts";
 import { patchJson } from "./patch-json.ts";
+import { setValueCommand } from "./set-value.ts";
 import { stateBeforeCommand } from "./state-before.ts";
 import {
   fromJson,
+  readOne,
   readStates,
-  requireState,
   type StateChange,
   type StoredState,
+  targetOf,
   toJson,
   type ValueFormat,
+  WHEN,
   writeState,
 } from "./stored-state.ts";
 
@@ -29,13 +32,12 @@ const WRITTEN_TOGETHER = 32;
 const PROGRESS_EVERY = 1_024;
 /** Keys that are named in the end; more are counted. */
 const NAMED_MAX = 20;
-const WHEN = "Stet changes it as soon as no call runs for the key.";
 
 export function stateCommands(): Command {
   return commandGroup("state", "state of objects and workflows: show and change it", [
     getCommand(),
     stateBeforeCommand(),
-    setCommand(),
+    setValueCommand(),
     editCommand(),
     patchCommand(),
     clearCommand(),
@@ -61,28 +63,6 @@ function getCommand(): Command {
     run.report(state, () =>
       run.options.plain === true ? layOutJson(printJson(state)) : run.table(["KEY", "VALUE"], rows),
     );
-  });
-}
-
-function setCommand(): Command {
-  const command = withForce(changingCommand("set", "change one value of the state"))
-    .argument("<object>", "Object/key")
-    .argument("<name>", "name of the value")
-    .argument("<value>", "JSON");
-  return runs<StateOptions>(command, async (run) => {
-    const [object = "", name = "", typed = ""] = run.parameters;
-    const { service, key } = targetOf({ parameters: [object] });
-    const value = typedJson("The value", typed);
-    const before = await readOne({ client: run.client, parameters: [object] });
-    const old = before.get(name);
-    const was = old === undefined ? "not set" : printPayload(Buffer.from(old));
-    const change = { service, key, name, value };
-    const question = `Make it ${value.text}? ${WHEN}`;
-    if (!(await run.agreeTo(change, () => `${name} of ${object} is ${was}`, question))) return;
-    const after = new Map(before).set(name, Buffer.from(layOutJson(value.text)));
-    const force = run.options.force === true;
-    await writeState(run.client, { service, key, before, after, force });
-    run.report(change, `${name} of ${object} is ${value.text} now`);
   });
 }
 
@@ -125,23 +105,6 @@ function patched(state: string, patch: string): string {
 
 function withForce(command: Command): Command {
   return command.option("-f, --force", "also if a call has changed the state meanwhile");
-}
-
-/** As two words, or as one, which is how objects are shown. */
-function targetOf({ parameters }: Pick<Run, "parameters">) {
-  const [first = "", second] = parameters;
-  if (second !== undefined) return { service: first, key: second };
-  const [, service = "", key] = /^([^/]+)\/(.+)$/s.exec(first) ?? [];
-  if (key === undefined) throw usageError(`Name its key as well, such as ${first}/ada`);
-  return { service, key };
-}
-
-async function readOne(run: Pick<Run, "client" | "parameters">): Promise<StoredState> {
-  const { client } = run;
-  const { service, key } = targetOf(run);
-  return requireState(client, service)
-    .then(() => readStates(client, service, key))
-    .then((states) => states.get(key) ?? new Map());
 }
 
 async function change(run: Run<StateOptions>, before: StoredState, after: StoredState): Promise<0> {

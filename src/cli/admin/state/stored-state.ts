@@ -1,8 +1,10 @@
 /** State of objects and workflows, as commands read and write it. */
+import { isUtf8 } from "node:buffer";
 import { setTimeout as sleep } from "node:timers/promises";
 import { decodeText } from "#base/decode-text";
 import { type JsonText, layOutJson, readJsonText, splitObject } from "#base/json-text";
 import { stateVersion } from "#model";
+import type { Run } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
 import { readService } from "../registry.ts";
@@ -39,10 +41,27 @@ export async function readStates(
 }
 
 /** Refuses services that have no state, or are not there. */
-export async function requireState(client: AdminClient, name: string): Promise<void> {
+async function requireState(client: AdminClient, name: string): Promise<void> {
   const { ty } = await readService(client, name);
   if (ty !== "Service") return;
   throw usageError(`${name} is a service: only virtual objects and workflows have state`);
+}
+
+/** As two words, or as one, which is how objects are shown. */
+export function targetOf({ parameters }: Pick<Run, "parameters">) {
+  const [first = "", second] = parameters;
+  if (second !== undefined) return { service: first, key: second };
+  const [, service = "", key] = /^([^/]+)\/(.+)$/s.exec(first) ?? [];
+  if (key === undefined) throw usageError(`Name its key as well, such as ${first}/ada`);
+  return { service, key };
+}
+
+export async function readOne(run: Pick<Run, "client" | "parameters">): Promise<StoredState> {
+  const { client } = run;
+  const { service, key } = targetOf(run);
+  return requireState(client, service)
+    .then(() => readStates(client, service, key))
+    .then((states) => states.get(key) ?? new Map());
 }
 
 /** How values are shown and typed. */
@@ -110,6 +129,9 @@ export interface StateChange {
   readonly force: boolean;
 }
 
+export const WHEN = "Stet changes it as soon as no call runs for the key.";
+/** A byte takes up to four characters in a list, so larger values are sent as text. */
+const LISTED_BYTES_MAX = 64 * 1024;
 const WAIT_MS_MAX = 60_000;
 /** What is left of the time of a request for the answer to arrive. */
 const ANSWER_MS = 1_000;
@@ -132,13 +154,18 @@ export async function writeState(client: AdminClient, change: StateChange): Prom
       body: {
         version: force ? null : stateVersion(before),
         object_key: key,
-        new_state: Object.fromEntries([...after].map(([name, value]) => [name, [...value]])),
+        new_state: Object.fromEntries([...after].map(([name, value]) => [name, sent(value)])),
       },
     },
   );
   if (written !== undefined || (await isWritten(client, change))) return;
   const text = `The state of ${service}/${key} is not written yet: a call for this key is running`;
   throw new OperatorError("STATE_CHANGE_WAITS", text);
+}
+
+function sent(value: Uint8Array): string | number[] {
+  const isText = value.length > LISTED_BYTES_MAX && isUtf8(value);
+  return isText ? Buffer.from(value).toString() : [...value];
 }
 
 /** A leader that takes over, and a server of an earlier version, say only that they accept it. */

@@ -38,8 +38,10 @@ export const NO_BODY = Symbol("no body");
 export class Refusal {
   readonly status: number;
   readonly message: string;
+  readonly code: string;
 
-  constructor(status: number, message: string) {
+  constructor(status: number, message: string, code = "") {
+    this.code = code;
     this.status = status;
     this.message = message;
   }
@@ -56,8 +58,8 @@ export async function startAdmin(answers: Answers): Promise<FakeAdmin> {
     const found = Object.entries(answers).find(([start]) => key.startsWith(start))?.[1];
     const given = typeof found === "function" ? await found(body) : found;
     const answer = given ?? new Refusal(404, `nothing at ${key}`);
-    const status = answer instanceof Refusal ? answer.status : 200;
-    response.writeHead(status, { "content-type": "application/json" });
+    const { status = 200, code = "" } = answer instanceof Refusal ? answer : {};
+    response.writeHead(status, { "content-type": "application/json", "stet-error": code });
     if (answer === NO_BODY) response.end();
     else response.end(printJson(Array.isArray(answer) ? { rows: answer } : answer));
   });

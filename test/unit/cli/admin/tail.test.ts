@@ -44,13 +44,34 @@ test("tail prints each state of an invocation once, also after the node was away
   expect([noted, exitCode]).toEqual([expect.stringContaining("Trying again"), 6]);
 });
 
-test.each([
-  [{ order: 1 }, { input: { order: 1 }, result: "done" }],
-  [new Refusal(403, "no payloads"), {}],
-])("its JSON has whole payloads, or none", async (input, payloads) => {
+test("it asks less often while nothing happens or the node fails, until there is news", async () => {
+  const times = <T>(count: number, answer: T) => Array.from({ length: count }, () => answer);
+  const changed = [
+    ...times(5, page()),
+    page(row("a", "running", 1)),
+    ...times(6, new Refusal(503, "it starts")),
+    page(),
+  ];
   const admin = await startAdmin({
-    "GET /stet/invocations/a/journal/0/result": input,
-    "GET /stet/invocations/a/result": { value_base64: btoa('"done"') },
+    "GET /services/Orders": { ty: "Service" },
+    [`${LIST}&`]: () => changed.shift() ?? END,
+    [LIST]: page(),
+  });
+
+  const { pausesMs } = await admin.run("tail Orders");
+  admin.close();
+
+  expect(pausesMs.map((ms) => ms / 1_000)).toEqual([0.5, 1, 2, 3, 3, 0.5, 1, 2, 4, 8, 15, 15, 3]);
+});
+
+const WHOLE = { payloads: { a: { input: btoa('{"order":1}'), result: btoa('"done"') } }, left: [] };
+
+test.each([
+  [WHOLE, { input: { order: 1 }, result: "done" }],
+  [new Refusal(403, "no payloads"), {}],
+])("its JSON has whole payloads, or none", async (answer, payloads) => {
+  const admin = await startAdmin({
+    "GET /stet/payloads?ids=a": answer,
     "GET /stet/invocations?": page(row("a", "succeeded", 1)),
   });
 

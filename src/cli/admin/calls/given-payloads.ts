@@ -1,0 +1,60 @@
+/** Inputs and values that a command takes as an argument, or from a file. */
+import { decodeText } from "#base/decode-text";
+import type { JsonText } from "#base/json-text";
+import { OperatorError, usageError } from "../../operator/operator-error.ts";
+import { readInput } from "../../read-input.ts";
+import type { HandlerReply } from "../registry.ts";
+import { typedJson } from "./payloads.ts";
+
+/** In base64, this just fits into a request of the admin API. */
+const FILE_BYTES_MAX = 23 * 1024 * 1024;
+
+interface Given {
+  readonly text: string | undefined;
+  readonly file: string | undefined;
+}
+
+/** @throws OperatorError unless exactly one of both is given, and is JSON */
+export async function givenValue({ text, file }: Given): Promise<JsonText> {
+  if (file === undefined && text !== undefined) return typedJson("The value", text);
+  if (file === undefined || text !== undefined) throw usageError("Give either a value or --file");
+  return typedJson(nameOf(file), textIn(file, await readBounded(file)));
+}
+
+/**
+ * The fields of a request for the input of a handler. If the handler takes JSON, a file is checked
+ * and sent as UTF-8, whatever encoding its editor chose; other files are sent as they are.
+ */
+export async function givenInput(
+  { text, file }: Given,
+  handler: HandlerReply | undefined,
+  contentType = handler?.input_description ?? "",
+): Promise<{ readonly input?: JsonText; readonly input_base64?: string }> {
+  if (text !== undefined && file !== undefined) throw usageError("Give either an input or --file");
+  if (file === undefined) return text === undefined ? {} : { input: typedJson("The input", text) };
+  const bytes = await readBounded(file);
+  const isJson = bytes.length > 0 && /^JSON |[/+]json(?:;|$)/i.test(contentType);
+  if (!isJson) return { input_base64: bytes.toString("base64") };
+  const json = textIn(file, bytes);
+  typedJson(nameOf(file), json);
+  return { input_base64: Buffer.from(json).toString("base64") };
+}
+
+async function readBounded(file: string): Promise<Buffer> {
+  const bytes = await readInput(file);
+  if (bytes.length <= FILE_BYTES_MAX) return bytes;
+  const text = `${nameOf(file)} has ${bytes.length} bytes; commands send at most 23 MiB`;
+  throw new OperatorError("PAYLOAD_TOO_LARGE", text, { advice: "Send it to the ingress instead" });
+}
+
+function textIn(file: string, bytes: Buffer): string {
+  try {
+    return decodeText(bytes);
+  } catch (error) {
+    throw usageError(`${nameOf(file)} cannot be read as JSON: ${(error as Error).message}`);
+  }
+}
+
+function nameOf(file: string): string {
+  return file === "-" ? "The standard input" : `"${file}"`;
+}

@@ -1,0 +1,49 @@
+/** `stet state set`: changes one value, and leaves the others as calls have written them. */
+import type { Command } from "commander";
+import { layOutJson } from "#base/json-text";
+import { changingCommand, runs } from "../../command.ts";
+import type { OperatorError } from "../../operator/operator-error.ts";
+import { givenValue } from "../calls/given-payloads.ts";
+import { printPayload } from "../calls/payloads.ts";
+import { shorten } from "../invocations/print-about.ts";
+import { readOne, type StoredState, targetOf, WHEN, writeState } from "./stored-state.ts";
+
+/** The admin API writes whole states, and refuses if a call has changed any value meanwhile. */
+const TRIES_MAX = 10;
+
+export function setValueCommand(): Command {
+  const command = changingCommand("set", "change one value of the state")
+    .argument("<object>", "Object/key")
+    .argument("<name>", "name of the value")
+    .argument("[value]", "JSON")
+    .option("--file <path>", "take the value from a file; - is the standard input")
+    .option("-f, --force", "also if a call has changed this value meanwhile");
+  return runs<{ readonly file?: string; readonly force?: true }>(command, async (run) => {
+    const { client, options } = run;
+    const [object = "", name = "", text] = run.parameters;
+    const target = targetOf({ parameters: [object] });
+    const value = await givenValue({ text, file: options.file });
+    const compact = layOutJson(value.text);
+    const read = () => readOne({ client, parameters: [object] });
+    const printOld = (state: StoredState) => {
+      const old = state.get(name);
+      return old === undefined ? "not set" : printPayload(Buffer.from(old));
+    };
+    let before = await read();
+    const was = printOld(before);
+    const change = { ...target, name, value };
+    const plan = () => `${name} of ${object} is ${shorten(was)}`;
+    if (!(await run.agreeTo(change, plan, `Make it ${shorten(compact)}? ${WHEN}`))) return;
+    for (let tries = 1; ; tries++) {
+      try {
+        const after = new Map(before).set(name, Buffer.from(compact));
+        await writeState(client, { ...target, before, after, force: false });
+        return void run.report(change, `${name} of ${object} is ${shorten(compact)} now`);
+      } catch (error) {
+        if ((error as OperatorError).code !== "STATE_CHANGED" || tries === TRIES_MAX) throw error;
+        before = await read();
+        if (printOld(before) !== was && options.force !== true) throw error;
+      }
+    }
+  });
+}
