@@ -106,6 +106,7 @@ const RESULTS: Every<NotificationResult["kind"]> = {
   "invocation-id": true,
   "state-keys": true,
 };
+const BY_HAND = ["input", "result of resume-invocation", "result of restart-invocation"];
 /** Results that never leave an invocation. */
 const INNER_RESULTS: ReadonlySet<string> = new Set(["invocation-id", "state-keys"]);
 
@@ -134,6 +135,7 @@ function requirements(): string[] {
     ...every("entry", ENTRIES),
     ...every("message", MESSAGES),
     ...every("pin change", PIN_CHANGES),
+    ...BY_HAND.map((what) => `by hand ${what}`),
     ...every("timer", TIMERS),
     ...every("status", STATUSES),
     ...every("invoked by", INVOKED_BY),
@@ -161,6 +163,8 @@ function seeCommand(command: Command, see: See): void {
     case "resume-invocation":
     case "restart-invocation":
       see("pin change", command.pinChange.kind);
+      if (command.given !== undefined) see("by hand", `result of ${command.kind}`);
+      if ("input" in command && command.input !== undefined) see("by hand", "input");
       return;
     default:
   }

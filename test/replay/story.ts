@@ -35,6 +35,7 @@ import { COMMAND_TYPES, NOTIFICATION_TYPES, SCHEDULE_RESULT } from "#model";
 import { type OutboxMessage, receiverOf } from "#state-machine";
 import { changeFeed } from "./change-feed-story.ts";
 import { events } from "./event-story.ts";
+import { repairs } from "./repair-story.ts";
 import { audit, subscriptions } from "./side-chapters.ts";
 
 /** Partition that messages come from. */
@@ -77,6 +78,7 @@ export async function liveStory(partition: TestPartition): Promise<void> {
     signals,
     operators,
     restarts,
+    repairs,
     retention,
     limits,
     pages,

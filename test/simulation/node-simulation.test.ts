@@ -23,6 +23,7 @@ describe("random runs of whole nodes", () => {
     expect(sum(({ requests }) => requests)).toBeGreaterThan(20);
     expect(sum(({ replays }) => replays)).toBeGreaterThan(5);
     expect(sum(({ leaderships }) => leaderships)).toBeGreaterThan(5);
+    expect(sum(({ entered }) => entered)).toBeGreaterThan(0);
     process.stdout.write(`${reports.length} runs of whole nodes\n`);
   }, 300_000);
 

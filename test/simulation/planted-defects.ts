@@ -335,4 +335,10 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     from: "index > store.appliedIndex && index <= upTo",
     to: "index > store.appliedIndex && index < upTo",
   },
+  {
+    name: "a restart keeps the old result of a step that was given another one",
+    file: "src/state-machine/given-results.ts",
+    from: "entries.with(place, entry)",
+    to: "entries",
+  },
 ];

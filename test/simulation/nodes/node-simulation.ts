@@ -19,6 +19,8 @@ export interface NodeReport {
   readonly attempts: number;
   readonly replays: number;
   readonly timers: number;
+  /** Results and reruns by hand. */
+  readonly entered: number;
   readonly leaderships: number;
   readonly digestChecks: number;
   /** Snapshots that replicas took over. */
@@ -36,6 +38,8 @@ export interface NodeSimulationOptions {
   readonly threads?: number;
 }
 
+/** Seeds in which operators also enter inputs and results by hand. */
+const REPAIRS_ONE_IN = 3;
 const START_MS = 60_000;
 const DAY_MS = 86_400_000;
 const CLIENTS_SETTLE_MS = 150_000;
@@ -114,22 +118,16 @@ export class NodeSimulation {
     await this.#world.settle(this.#cluster.offer("Ledger"), START_MS);
     const keys = Array.from({ length: this.#random.between(1, 8) }, (_, i) => `key-${i}`);
     const thinkMsMax = this.#random.pick([50, 500, 2_000]);
-    for (let i = this.#random.between(2, this.#isLong ? 6 : 4); i > 0; i--) {
-      const client = new SimClient(
-        {
-          world: this.#world,
-          ledger: this.#ledger,
-          keys,
-          flows: this.#flows,
-          known: this.#known,
-          thinkMsMax,
-          servers: () => this.#cluster.servers,
-        },
-        `c${i}`,
-      );
+    const addClient = (name: string): SimClient => {
+      const client = new SimClient({ ...this.#lastEnvironment(), keys, thinkMsMax }, name);
       this.#clients.push(client);
-      this.#watch(client.run(this.#random.between(3, this.#isLong ? 20 : 8)));
+      return client;
+    };
+    for (let i = this.#random.between(2, this.#isLong ? 6 : 4); i > 0; i--) {
+      this.#watch(addClient(`c${i}`).run(this.#random.between(3, this.#isLong ? 20 : 8)));
     }
+    if (this.#seed % REPAIRS_ONE_IN !== 1) return;
+    for (const name of ["r1", "r2"]) this.#watch(addClient(name).repair(this.#isLong ? 6 : 3));
   }
 
   #check(): void {
@@ -242,6 +240,7 @@ export class NodeSimulation {
       invocations,
       attempts: this.#deployment.attemptCount,
       replays: this.#ledger.replays,
+      entered: this.#ledger.enteredCount,
       timers: this.#ledger.timersFired,
       leaderships: this.#cluster.leadershipCount,
       digestChecks: this.#cluster.digestChecks,

@@ -122,7 +122,8 @@ export class SimAttempt implements HandlerRunner {
     await this.#command(COMMAND_TYPES.run, body);
     if (!this.#completions.has(id)) {
       await this.#step();
-      const value = encodeValue(effect());
+      const made = effect();
+      const value = encodeValue(made instanceof Promise ? await made : made);
       this.#send(
         CONTROL_TYPES.proposeRunCompletion,
         restate.ProposeRunCompletionMessage.encode({ resultCompletionId: id, value }).finish(),
@@ -131,6 +132,14 @@ export class SimAttempt implements HandlerRunner {
     const value = plainValueOf(await this.await({ kind: "completion", id }));
     this.ledger.noteRunResult(`${this.invocationId}/${id}`, value);
     return value;
+  }
+
+  /** Ends the attempt with an error that is retried. */
+  fail(): never {
+    const fields = { code: 500, message: "simulated" };
+    this.#send(CONTROL_TYPES.error, restate.ErrorMessage.encode(fields).finish());
+    this.#finish();
+    throw new AttemptOver();
   }
 
   /** Sleeps, and says when it was due. */
@@ -334,12 +343,7 @@ export class SimAttempt implements HandlerRunner {
     const { random, faults } = this.deployment;
     if (faults.thinkMsMax > 0) await this.deployment.pause(random.nextBelow(faults.thinkMsMax));
     if (this.#isOver) throw new AttemptOver();
-    if (faults.failOneIn > 0 && random.oneIn(faults.failOneIn)) {
-      const fields = { code: 500, message: "simulated" };
-      this.#send(CONTROL_TYPES.error, restate.ErrorMessage.encode(fields).finish());
-      this.#finish();
-      throw new AttemptOver();
-    }
+    if (faults.failOneIn > 0 && random.oneIn(faults.failOneIn)) this.fail();
     if (faults.cutOneIn > 0 && random.oneIn(faults.cutOneIn)) {
       this.#isOver = true;
       this.#connection.cut();

@@ -105,6 +105,17 @@ export class SimCaller {
     return answer.status === 200 && answer.body.length > 0 ? jsonOf(answer) : undefined;
   }
 
+  /** Lets an operator enter an input or a result; returns the answer, unless it is a refusal. */
+  async enter<T>(
+    id: InvocationId,
+    how: "complete" | "rerun",
+    json: object,
+  ): Promise<T | undefined> {
+    const path = `/stet/invocations/${id}/${how}`;
+    const answer = await this.#request({ port: "admin", method: "POST", path, json });
+    return answer.status === 200 ? (jsonOf(answer) as T) : undefined;
+  }
+
   /** Registers the deployment under one of its addresses, anew if it is known there. */
   async register(host: string): Promise<void> {
     const json = { uri: `http://${host}:9080`, force: true };

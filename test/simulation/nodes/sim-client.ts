@@ -5,6 +5,7 @@ import { decodeValue } from "./sim-attempt.ts";
 import { type CallOutcome, type SimCall, SimCaller, UnknownOutcome } from "./sim-caller.ts";
 import type { AppendInput, AppendOutput, ProgramStep } from "./sim-handlers.ts";
 import type { SimLedger } from "./sim-ledger.ts";
+import { SimRepairs } from "./sim-repairs.ts";
 import type { SimServer } from "./sim-server.ts";
 
 /** What clients work with. */
@@ -48,16 +49,22 @@ export class SimClient {
   }
 
   /** Carries out so many operations; ends when the last is answered. */
-  async run(operations: number): Promise<void> {
+  async run(operations: number, operate = () => this.#operate()): Promise<void> {
     for (let i = 0; i < operations && !this.isLast; i++) {
       await this.#caller.pause(this.#random.nextBelow(this.#environment.thinkMsMax));
       try {
-        await this.#operate();
+        await operate();
       } catch (error) {
         if (!(error instanceof UnknownOutcome)) throw error;
       }
     }
     this.#isDone = true;
+  }
+
+  /** The same as an operator who only repairs invocations by hand. */
+  repair(count: number): Promise<void> {
+    const repairs = new SimRepairs(this.#environment, this.#caller, this.#random);
+    return this.run(count, () => repairs.repair(this.#nextName()));
   }
 
   async #operate(): Promise<void> {

@@ -8,6 +8,9 @@ export type ProgramStep =
   | { readonly kind: "send"; readonly key: string; readonly delayMs: number }
   | { readonly kind: "sleep"; readonly durationMs: number }
   | { readonly kind: "run" }
+  /** A run that takes its time, and then fails until a moment. */
+  | { readonly kind: "stuck"; readonly takesMs: number; readonly untilMs: number }
+  | { readonly kind: "say"; readonly text: string }
   | { readonly kind: "awakeable"; readonly delayMs: number }
   | { readonly kind: "race"; readonly key: string; readonly durationMs: number }
   | { readonly kind: "child"; readonly program: readonly ProgramStep[] };
@@ -79,6 +82,14 @@ async function runStep(attempt: SimAttempt, step: ProgramStep, name: string): Pr
       return attempt.value(await attempt.sleep(step.durationMs));
     case "run":
       return attempt.run("draw", () => attempt.deployment.random.nextBelow(1e9));
+    case "stuck":
+      return attempt.run("stuck", async () => {
+        await attempt.deployment.pause(step.takesMs);
+        if (attempt.ledger.nowMs() < step.untilMs) attempt.fail();
+        return attempt.deployment.random.nextBelow(1e9);
+      });
+    case "say":
+      return step.text;
     case "awakeable":
       return awaitAwakeable(attempt, step.delayMs, name);
     case "race": {

@@ -37,6 +37,8 @@ export class SimLedger {
   clockAheadMs = 0;
   timersFired = 0;
   replays = 0;
+  /** Results and reruns by hand that nodes have accepted. */
+  enteredCount = 0;
   readonly appends = new Map<string, Append>();
   readonly #world: SimWorld;
   readonly #runResults = new Map<string, string>();

@@ -1,0 +1,50 @@
+/** The chapter of the story in which operators enter inputs and results. */
+import type { TestPartition } from "#fixtures/partition";
+import {
+  bytes,
+  END,
+  invoke,
+  KEPT,
+  local,
+  OTHER_DEPLOYMENT,
+  output,
+  PIN,
+  requestId,
+  run,
+} from "#fixtures/partition-commands";
+import { failureOf } from "#model";
+
+const SUCCESS = { kind: "success", value: bytes("by hand") } as const;
+const FAILURE = { kind: "failure", failure: failureOf(500, "by hand") } as const;
+const KEEP = { kind: "keep" } as const;
+const MOVE = {
+  kind: "move",
+  deploymentId: OTHER_DEPLOYMENT,
+  minProtocolVersion: 5,
+  maxProtocolVersion: 7,
+  lenient: false,
+} as const;
+
+export async function repairs(partition: TestPartition): Promise<void> {
+  const id = local("repaired");
+  const of = { invocationId: id, requestId: requestId(41) } as const;
+  const resume = { kind: "resume-invocation", ...of, pinChange: KEEP } as const;
+  await partition.apply(invoke(id));
+  await partition.attempt(id, PIN, run(1));
+  await partition.apply({ ...resume, given: { index: 1, result: SUCCESS } });
+  await partition.apply({ ...resume, given: { index: 1, result: FAILURE } });
+  await partition.attempt(id, run(2));
+  await partition.apply({ kind: "pause-invocation", ...of });
+  await partition.apply({ ...resume, pinChange: MOVE, given: { index: 3, result: FAILURE } });
+  await partition.attempt(id, output(), END);
+  const restart = { kind: "restart-invocation", ...of, pinChange: KEEP, retention: KEPT } as const;
+  const edits = {
+    "other-input": { from: 0, input: bytes("<new/>"), inputType: "text/xml" },
+    "other-result": { from: 3, given: { index: 3, result: SUCCESS } },
+    "no-such-step": { from: 1, given: { index: 2, result: SUCCESS } },
+  };
+  for (const [name, edit] of Object.entries(edits)) {
+    await partition.apply({ ...restart, newInvocationId: local(name), ...edit });
+  }
+  await partition.attempt(local("other-result"), output(), END);
+}
