@@ -264,7 +264,7 @@ function createRun<O>(command: Command, environment: OperatorEnvironment): Run<O
     agreeTo: async (plan, text, question) => {
       if (options.dryRun === true) speaker.report({ ...plan, dry_run: true }, text);
       else {
-        show(text());
+        if (options.quiet === undefined || options.yes !== true) show(text());
         await speaker.confirm(question);
       }
       return options.dryRun !== true;

@@ -4,6 +4,7 @@ import type { Cause, KnownNote, Summary } from "#console/list-types";
 import type { FailingSchedule, Outlook } from "#console/overview-types";
 import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../command.ts";
 import { notFound } from "../operator/operator-error.ts";
+import { askIndex } from "./invocations/list-page.ts";
 
 /** A cause, or a schedule that fails. */
 interface Line {
@@ -86,10 +87,10 @@ function unmarkCommand(): Command {
   });
 }
 
-async function readCauses({ client }: Run) {
+async function readCauses(run: Run) {
   const [summary, outlook] = await Promise.all([
-    client.call<Summary>("/stet/summary"),
-    client.call<Outlook>("/stet/outlook"),
+    askIndex<Summary>(run, "/stet/summary"),
+    run.client.call<Outlook>("/stet/outlook"),
   ]);
   const lines = [...summary.causes.map(lineOf), ...outlook.failing_schedules.map(scheduleLineOf)];
   return { summary, outlook, lines };

@@ -10,6 +10,9 @@ export const GENERAL_OPTIONS: ReadonlySet<string> = new Set([
   ...["--table-style", "--verbose", "--quiet", "--watch", "--interval"],
 ]);
 
+/** Descriptions wrap if so many columns are left for them. */
+const WRAPPED_WIDTH_MIN = 20;
+
 /** The first commands by topic; the first topic has all that are not named. */
 const TOPICS: Readonly<Record<string, string>> = {
   "Calls and their state:": "",
@@ -32,7 +35,7 @@ export function layOutHelp(program: Command, print: (text: string) => void): voi
     command.helpGroup(named?.[0] ?? Object.keys(TOPICS)[0] ?? "");
   }
   const configure = (command: Command): void => {
-    command.configureHelp({ formatHelp, groupItems });
+    command.configureHelp({ formatHelp, groupItems, minWidthToWrap: WRAPPED_WIDTH_MIN });
     command.configureOutput({ writeOut: (text) => print(text.replace(/\n$/, "")) });
     for (const each of command.commands) configure(each);
   };

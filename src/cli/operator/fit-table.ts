@@ -4,6 +4,8 @@
 const TEXT_WIDTH_MIN = 24;
 /** Longer words are broken; ids are shorter. */
 const WORD_WIDTH_MAX = 44;
+/** What an empty cell shows. */
+export const NOTHING = "-";
 const INDENT = "    ";
 const PLAIN = /^[ -~]*$/;
 /** Letters and punctuation of East Asia, and emoji. */
@@ -95,9 +97,25 @@ interface Table {
   readonly gap: string;
 }
 
+/** A table that is too wide does without the columns in which no row has anything. */
+export function fitTable(table: Table, width: number): string {
+  const { lines, gap } = table;
+  const [, ...rows] = lines;
+  const whole = needsOf(table).reduce((sum, { most }) => sum + most + gap.length, -gap.length);
+  const isUsed = table.isRight.map((_, at) => at === 0 || rows.some((row) => row[at] !== NOTHING));
+  if (whole <= width || rows.length === 0) return fitColumns(table, width);
+  const used = <T>(cells: readonly T[]) => cells.filter((_, at) => isUsed[at]);
+  return fitColumns({ lines: lines.map(used), isRight: used(table.isRight), gap }, width);
+}
+
+function needsOf({ lines, isRight }: Table): readonly Need[] {
+  return isRight.map((_, column) => needOf(lines.map((line) => line[column] ?? "")));
+}
+
 /** Columns that find no room go to a second line of each row; if that is too little, all do. */
-export function fitTable({ lines, isRight, gap }: Table, width: number): string {
-  const needs = isRight.map((_, column) => needOf(lines.map((line) => line[column] ?? "")));
+function fitColumns(table: Table, width: number): string {
+  const { lines, isRight, gap } = table;
+  const needs = needsOf(table);
   const band = (from: number, to: number, indent: string) => {
     const room = width - indent.length - gap.length * (to - from - 1);
     const widths = shareWidth(needs.slice(from, to), room);
@@ -110,6 +128,7 @@ export function fitTable({ lines, isRight, gap }: Table, width: number): string 
     if (bands.length < tried.length) continue;
     const drawn = lines.flatMap((line) =>
       bands.flatMap(({ from, widths, indent }) => {
+        if (from > 0 && line.slice(from).every((cell) => cell === NOTHING)) return [];
         const cells = widths.map((each, at) => wrap(line[from + at] ?? "", each));
         const padded = (row: number) =>
           widths.map((each, at) => pad(cells[at]?.[row] ?? "", each, isRight[from + at]));

@@ -1,5 +1,5 @@
 import process from "node:process";
-import { fitTable, needOf, pad, printRecords, shareWidth, widthOf, wrap } from "./fit-table.ts";
+import { fitTable, NOTHING, needOf, pad, printRecords, shareWidth, widthOf, wrap } from "./fit-table.ts";
 import { showControls } from "./terminal.ts";
 
 /** A value of a cell; nothing is shown as a dash. */
@@ -83,7 +83,7 @@ function printable(text: string): string {
 }
 
 function textOf(cell: Cell): string {
-  if (cell === undefined || cell === "") return "-";
+  if (cell === undefined || cell === "") return NOTHING;
   if (typeof cell === "boolean") return cell ? "yes" : "no";
   return String(cell);
 }

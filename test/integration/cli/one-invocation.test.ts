@@ -201,7 +201,7 @@ test("a list gets the payloads of all its rows with one request", async () => {
 
 test("a failing step gets its result, once", async () => {
   const { id } = await json("call Bank/refund --send");
-  await eventually(() => json(`resolve ${id} "r-1" --step 1 --yes`));
+  await eventually(() => json('resolve Bank/refund "r-1" --step 1 --yes'));
 
   expect(await resultOf(id)).toBe("refunded: r-1");
   expect((await stet(`resolve ${id} "r-2" --step 1 --yes`)).noted).toContain("has ended");

@@ -3,7 +3,8 @@ import type { Command } from "commander";
 import type { CompleteBody, Completed, InvocationView } from "#console/api-types";
 import { parseAwakeableId } from "#model";
 import { changingCommand, type Run, runs } from "../../command.ts";
-import { notFound, usageError } from "../../operator/operator-error.ts";
+import { notFound, OperatorError, usageError } from "../../operator/operator-error.ts";
+import { conditionOfQuery } from "../invocations/invocation-filter.ts";
 import { printTarget } from "../invocations/print-about.ts";
 import { isOneOf, literal } from "../sql-text.ts";
 import { givenValue } from "./given-payloads.ts";
@@ -12,7 +13,7 @@ import { stepOf } from "./payloads.ts";
 type CompleteOptions = Readonly<Partial<Record<"scope" | "step" | "file", string>>>;
 type CompleteRun = Run<CompleteOptions>;
 
-const WHAT = "Workflow/key/promise, the id of an awakeable, or of an invocation that waits for one";
+const WHAT = "Workflow/key/promise, the id of an awakeable, or the id or target of an invocation";
 
 export function resolveCommand(): Command {
   const command = completingCommand(
@@ -72,13 +73,28 @@ function nameOf({ step, promise, awakeable }: CompleteBody): string {
   return awakeable === undefined ? "what it waits for" : `the awakeable ${awakeable}`;
 }
 
+/** @throws OperatorError unless exactly one invocation of a target is under way */
+async function findOnly({ client }: Run, target: string): Promise<string> {
+  const [only, other] = await client.rows<{ readonly id: string }>(
+    `SELECT id FROM sys_invocation WHERE ${conditionOfQuery(target)} ` +
+      "AND status <> 'completed' LIMIT 2",
+  );
+  if (only === undefined) {
+    throw notFound(`Nothing of ${target} is under way`, undefined, "INVOCATION_NOT_FOUND");
+  }
+  if (other === undefined) return only.id;
+  const advice = `"stet invocations list ${target}" shows their ids`;
+  const text = `Several invocations of ${target} are under way: name one by its id`;
+  throw new OperatorError("USAGE", text, { exitCode: 2, advice });
+}
+
 async function find(run: CompleteRun, what: string): Promise<CompleteBody & { id: string }> {
   const { scope, step } = run.options;
-  if (/^inv_\w+$/.test(what))
-    return { id: what, ...(step !== undefined && { step: stepOf(step) }) };
-  if (step !== undefined) throw usageError(`--step needs the id of an invocation, not "${what}"`);
   const [service = "", ...parts] = what.split("/");
-  if (parts.length < 2) {
+  const named = step === undefined ? {} : { step: stepOf(step) };
+  if (/^inv_\w+$/.test(what)) return { id: what, ...named };
+  if (parts.length === 1 || step !== undefined) return { id: await findOnly(run, what), ...named };
+  if (parts.length === 0) {
     const parsed = parseAwakeableId(what);
     if (!parsed.ok) throw usageError(`"${what}" is not ${WHAT}`);
     return { id: parsed.value.invocationId, awakeable: what };

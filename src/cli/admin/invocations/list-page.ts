@@ -5,17 +5,25 @@ import type { AdminRequest } from "../admin-client.ts";
 /** Between two looks at an index that is being built. */
 const PAUSE_MS = 500;
 
+type Asker = Pick<Run, "client" | "environment">;
+type Query = NonNullable<AdminRequest["query"]>;
+
+export function listPage(run: Asker, query: Query): Promise<InvocationList> {
+  return askIndex(run, "/stet/invocations", query);
+}
+
 /**
- * Asks for a page of invocations. The server finds them by an index, which it builds at the first
- * question after a start: until it is there, a page has only a part of them.
+ * Asks for what the server finds by an index, which it builds at the first question after a start:
+ * until it is there, an answer covers only a part of the invocations.
  */
-export async function listPage(
-  { client, environment }: Pick<Run, "client" | "environment">,
-  query: NonNullable<AdminRequest["query"]>,
-): Promise<InvocationList> {
+export async function askIndex<T extends Pick<InvocationList, "indexing">>(
+  { client, environment }: Asker,
+  path: string,
+  query: Query = {},
+): Promise<T> {
   const { terminal, pause } = environment;
   for (;;) {
-    const page = await client.call<InvocationList>("/stet/invocations", { query });
+    const page = await client.call<T>(path, { query });
     const { indexing } = page;
     terminal.status(indexing ? `The node builds its index: ${percentOf(indexing.part)}` : "");
     if (!indexing) return page;

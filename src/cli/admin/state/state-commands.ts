@@ -1,8 +1,8 @@
 import type { Command } from "commander";
-import { layOutJson, printJson } from "#base/json-text";
+import { isJson, layOutJson, printJson } from "#base/json-text";
 import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../../command.ts";
 import { describeFailure, notFound, usageError } from "../../operator/operator-error.ts";
-import { typedJson } from "../calls/payloads.ts";
+import { printPayload, typedJson } from "../calls/payloads.ts";
 import { editText } from "../editor.ts";
 import { patchJson } from "./patch-json.ts";
 import { setValueCommand } from "./set-value.ts";
@@ -57,12 +57,21 @@ function getCommand(): Command {
     "print JSON and nothing else",
   );
   return runs<StateOptions>(command, async (run) => {
-    const state = toJson(await readOne(run), run.options);
-    const rows = rowsOf(state);
-    if (rows.length === 0) run.note("This key has no state");
-    run.report(state, () =>
-      run.options.plain === true ? layOutJson(printJson(state)) : run.table(["KEY", "VALUE"], rows),
-    );
+    const { options } = run;
+    const stored = await readOne(run);
+    if (stored.size === 0) run.note("This key has no state");
+    if (options.json === true || options.plain === true) {
+      const state = toJson(stored, options);
+      return void run.report(state, () => layOutJson(printJson(state)));
+    }
+    // One value that is no JSON does not hide the others.
+    const rows = [...stored].flatMap(([name, value]) => {
+      const bytes = Buffer.from(value);
+      const isShown = options.binary === true || isJson(bytes.toString());
+      return isShown ? rowsOf(toJson(new Map([[name, value]]), options)) : [[name, printPayload(bytes)]];
+    });
+    rows.sort(([left = ""], [right = ""]) => (left < right ? -1 : 1));
+    run.show(run.table(["KEY", "VALUE"], rows));
   });
 }
 

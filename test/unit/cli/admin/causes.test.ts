@@ -13,8 +13,10 @@ let admin: FakeAdmin;
 afterEach(() => admin.close());
 
 async function run(words: string) {
+  // The first question after a start finds no index.
+  const early = [{ sentence: "Still counting.", indexing: { part: 0 }, causes: [] }];
   admin = await startAdmin({
-    "GET /stet/summary": { sentence: "300 keep failing.", causes: CAUSES },
+    "GET /stet/summary": () => early.shift() ?? { sentence: "300 keep failing.", causes: CAUSES },
     "GET /stet/outlook": {
       failing_schedules: [REPORT],
       changes: [{ at: since, text: "New code" }],

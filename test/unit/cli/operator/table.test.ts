@@ -120,3 +120,18 @@ test("in a pipe, columns line up as a terminal shows them, and a huge cell pads 
 
   expect(lines).toEqual(["KEY      V", "銀行     b", "a\\u001b  b", `${huge}  b`]);
 });
+
+test("a table that is too wide leaves out empty columns, and empty second lines", () => {
+  const rows = [
+    ["Payments/refund", undefined, 3, ID],
+    ["Payments/charge", undefined, 0, undefined],
+  ];
+
+  expect(renderTable(["HANDLER", "PAUSED", "FAILING", "OLDEST"], rows, 60).split("\n")).toEqual([
+    "HANDLER          FAILING",
+    "    OLDEST",
+    "Payments/refund        3",
+    `    ${ID}`,
+    "Payments/charge        0",
+  ]);
+});

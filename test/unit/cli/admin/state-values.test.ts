@@ -1,4 +1,4 @@
-// `state set` while calls change the same object.
+// `state set` while calls change the same object, and `state get` of odd values.
 import { expect, test } from "vitest";
 import { Refusal, startAdmin } from "./fake-admin.ts";
 
@@ -27,4 +27,16 @@ test.each([
   const new_state = { size: [...Buffer.from("3")], seen: [...Buffer.from("2")] };
   const written = exitCode === 0 ? [{ body: { new_state, version: expect.any(String) } }] : [];
   expect([ended.exitCode, again]).toMatchObject([exitCode, written]);
+});
+
+test("a value that is no JSON is shown beside the others", async () => {
+  const admin = await startAdmin({
+    "GET /services/Basket": { ty: "VirtualObject" },
+    SELECT: [...rowsOf({ size: 1 }), { service_key: "7", key: "raw", value: "00ff01" }],
+  });
+
+  const { printed } = await admin.run("state get Basket/7");
+  admin.close();
+
+  expect(printed.split("\n")).toEqual(["KEY   VALUE", "raw   base64:AP8B", "size  1"]);
 });
