@@ -1,5 +1,14 @@
 import process from "node:process";
-import { fitTable, NOTHING, needOf, pad, printRecords, shareWidth, widthOf, wrap } from "./fit-table.ts";
+import {
+  fitTable,
+  NOTHING,
+  needOf,
+  pad,
+  printRecords,
+  shareWidth,
+  widthOf,
+  wrap,
+} from "./fit-table.ts";
 import { showControls } from "./terminal.ts";
 
 /** A value of a cell; nothing is shown as a dash. */

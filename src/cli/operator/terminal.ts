@@ -54,6 +54,11 @@ export function processTerminal(): Terminal {
       const lines = createInterface({ input: process.stdin, output: process.stderr });
       try {
         return await lines.question(question);
+      } catch (error) {
+        // Ctrl-D or Ctrl-C.
+        if ((error as Error).name !== "AbortError") throw error;
+        process.stderr.write("\n");
+        return "";
       } finally {
         lines.close();
       }

@@ -42,9 +42,7 @@ export function stateBeforeCommand(): Command {
     );
     if (history.is_cut) run.note("There are more values or changes than are shown");
     if (before.some(({ source }) => source !== "read" && source !== "unknown")) {
-      run.note(
-        "Only values that it has read are certain: changes by operators are in no journal",
-      );
+      run.note("Only values that it has read are certain: changes by operators are in no journal");
     }
   });
 }

@@ -68,7 +68,9 @@ function getCommand(): Command {
     const rows = [...stored].flatMap(([name, value]) => {
       const bytes = Buffer.from(value);
       const isShown = options.binary === true || isJson(bytes.toString());
-      return isShown ? rowsOf(toJson(new Map([[name, value]]), options)) : [[name, printPayload(bytes)]];
+      return isShown
+        ? rowsOf(toJson(new Map([[name, value]]), options))
+        : [[name, printPayload(bytes)]];
     });
     rows.sort(([left = ""], [right = ""]) => (left < right ? -1 : 1));
     run.show(run.table(["KEY", "VALUE"], rows));
