@@ -58,6 +58,8 @@ export interface QueryReply {
   readonly chunks: AsyncIterable<Uint8Array>;
   /** All of them together, if they are there. */
   readonly whole?: Uint8Array;
+  /** Frees the memory of a chunk that has been sent. */
+  readonly release?: (chunk: Uint8Array) => void;
 }
 
 /** Runs SQL over the state of the cluster; implemented by introspection. */

@@ -149,7 +149,9 @@ export async function sendStream(
     for await (const chunk of stream.chunks) {
       if (client.aborted) return;
       // Both versions of the stream share this method, but not their overloads.
-      const isRoomLeft = (response as ServerResponse).write(chunk);
+      const isRoomLeft = (response as ServerResponse).write(chunk, (error) => {
+        if (!error) stream.release?.(chunk);
+      });
       if (isRoomLeft) continue;
       await new Promise<void>((resolve) => {
         goOn = resolve;

@@ -52,6 +52,8 @@ export interface ReplyStream {
   readonly chunks: AsyncIterable<Uint8Array>;
   /** All of them together, if they are there: sent at once. */
   readonly whole?: Uint8Array;
+  /** Frees the memory of a chunk that has been sent. */
+  readonly release?: (chunk: Uint8Array) => void;
 }
 
 /** A route as data: routing, validation and the API description come from it. */

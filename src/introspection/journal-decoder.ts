@@ -3,17 +3,20 @@ import { entriesOfRun, type StoredRun } from "#partition/stored-runs";
 import type { CallTargets } from "./call-targets.ts";
 import { isCall } from "./journal-entry-json.ts";
 import { sqlError } from "./query-error.ts";
+import { JsonWriter } from "./results/json-writer.ts";
 
 /** What the entries of a journal have in common; each is calculated when a column needs it. */
 class Journal {
   readonly idBytes: Uint8Array;
   readonly callTargets: CallTargets;
+  readonly writer: JsonWriter;
   #id: ReturnType<typeof invocationIdFromBytes> | undefined;
   #partitionKey: bigint | undefined;
 
-  constructor(idBytes: Uint8Array, callTargets: CallTargets) {
+  constructor(idBytes: Uint8Array, callTargets: CallTargets, writer: JsonWriter) {
     this.idBytes = idBytes;
     this.callTargets = callTargets;
+    this.writer = writer;
   }
 
   get id() {
@@ -49,11 +52,14 @@ export interface WantedEntries {
 /** Rows, and bytes of their entries, that are handed on together. */
 const ROWS_MAX = 2_048;
 const BYTES_MAX = 512 * 1024;
+const FIRST_JSON_BYTES = 4 * 1024;
 /** Bytes of the last entries, which wait until the end of the journal is known. */
 const TAIL_BYTES_MAX = 256 * 1024 * 1024;
 
 /** Makes rows of stored journals. It runs in the query thread, to spare the event loop. */
 export class JournalDecoder {
+  /** Has the memory of the JSON of rows. */
+  readonly writer = new JsonWriter(FIRST_JSON_BYTES);
   #wanted: WantedEntries;
   #callTargets: CallTargets = {};
   #journal: Journal | undefined;
@@ -105,7 +111,7 @@ export class JournalDecoder {
     const { indexMin, indexMax, types } = this.#wanted;
     const known = this.#journal;
     const isSame = run.first > 0 && known?.idBytes.every((byte, at) => byte === run.id[at]);
-    const journal = known && isSame ? known : new Journal(run.id, this.#callTargets);
+    const journal = known && isSame ? known : new Journal(run.id, this.#callTargets, this.writer);
     this.#journal = journal;
     const entries = entriesOfRun(run);
     const before = this.#rows.at(-1);

@@ -13,7 +13,7 @@ import {
 } from "#model";
 import type { AttachTarget, CallRequest } from "#service-protocol";
 import type { CallTargets } from "./call-targets.ts";
-import { JsonWriter, type Literal, literalOf } from "./results/json-writer.ts";
+import { type JsonWriter, type Literal, literalOf } from "./results/json-writer.ts";
 
 /** What an entry's JSON says that is not in its own bytes. */
 export interface EntryContext {
@@ -22,17 +22,18 @@ export interface EntryContext {
   readonly callTargets: CallTargets;
   /** With payloads. */
   readonly isWhole: boolean;
+  /** Has the memory of the result. */
+  readonly writer: JsonWriter;
 }
-
-const writer = new JsonWriter(256 * 1024);
 
 /** The JSON of a journal entry as UTF-8; undefined when its bytes cannot be understood. */
 export function journalEntryJson(
   { type, body }: Pick<JournalEntry, "type" | "body">,
   context: EntryContext,
 ): Uint8Array | undefined {
+  const { writer } = context;
   try {
-    if (isNotificationType(type)) writeNotification(type, body, context.isWhole);
+    if (isNotificationType(type)) writeNotification(type, body, context);
     else {
       const members = printCommand(type, body, printerOf(context));
       if (members === undefined) return undefined;
@@ -68,7 +69,8 @@ function makeHeads(type: number) {
   return made;
 }
 
-function writeNotification(type: number, body: Uint8Array, isWhole: boolean): void {
+function writeNotification(type: number, body: Uint8Array, context: EntryContext): void {
+  const { writer, isWhole } = context;
   const { id, result } = decodeNotification(body);
   if (id.kind === "signal") {
     const { signal } = id;
@@ -79,7 +81,7 @@ function writeNotification(type: number, body: Uint8Array, isWhole: boolean): vo
     writer.value({ Notification: members });
   } else if (isWhole) {
     writer.literal(headsOf(type).whole).number(id.completionId);
-    if (type !== NOTIFICATION_TYPES.sleep) writeCompletionContent(result);
+    if (type !== NOTIFICATION_TYPES.sleep) writeCompletionContent(writer, result);
     writer.ascii("}}}}");
   } else {
     writer.literal(headsOf(type).lite).number(id.completionId);
@@ -87,7 +89,7 @@ function writeNotification(type: number, body: Uint8Array, isWhole: boolean): vo
   }
 }
 
-function writeCompletionContent(result: NotificationResult): void {
+function writeCompletionContent(writer: JsonWriter, result: NotificationResult): void {
   if (result.kind === "success")
     writer.ascii(',"result":{"Success":').value(result.value).ascii("}");
   else if (result.kind === "invocation-id") {

@@ -2,6 +2,7 @@ import type { View } from "#access/view";
 import type { StoredRun } from "#partition/stored-runs";
 import { callTargetsOf } from "../call-targets.ts";
 import { QueryError, sqlError, toQueryFailure } from "../query-error.ts";
+import { release } from "../results/release.ts";
 import type { AnyTable, TableFacts, TableSources } from "../table.ts";
 import { sysJournal } from "../tables/sys-journal.ts";
 import { packJournal } from "./journal-page.ts";
@@ -20,6 +21,8 @@ export interface QueryAnswer {
   readonly chunks: AsyncIterable<Uint8Array>;
   /** All of them together, if they are there. */
   readonly whole?: Uint8Array;
+  /** Frees the memory of a chunk that has been sent. */
+  readonly release?: (chunk: Uint8Array) => void;
 }
 
 /** What a query needs of its surroundings. */
@@ -60,7 +63,7 @@ export class QueryHandle {
     const { queryId, post, view } = this.#options;
     post({ kind: "query", queryId, statement, format, view });
     const contentType = await this.#started.promise;
-    return { contentType, chunks: this.#read() };
+    return { contentType, chunks: this.#read(), release };
   }
 
   /** Takes a message of the query thread. */

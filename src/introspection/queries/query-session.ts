@@ -171,7 +171,7 @@ export class QuerySession {
   /** Rows as the stores have them. */
   async *#readPoints(read: PointRead): AsyncGenerator<RowChunk> {
     let left = read.rowsMax;
-    for await (const cells of this.#cellsOf(read.scan)) {
+    for await (const cells of this.#cellsOf(read.scan, "once")) {
       const rows = selectRows(read, cells, left);
       if (rows !== undefined) yield rows;
       left -= rows?.[0]?.length ?? 0;
@@ -206,21 +206,28 @@ export class QuerySession {
     const { derived } = tableNamed(scan.table);
     const name = derived === undefined ? scan.table : `source of ${scan.table}`;
     const filler = await database.createTable(name, columnsOf(scan));
-    for await (const cells of this.#cellsOf(scan)) filler.append(cells);
+    for await (const cells of this.#cellsOf(scan, "kept")) filler.append(cells);
     filler.finish();
     if (derived !== undefined) {
       await database.createView(scan.table, derived.select(`"${name}"`));
     }
   }
 
-  /** Values that the event loop reads, page by page and by column. */
-  async *#cellsOf(scan: TableScan): AsyncGenerator<readonly Cell[][]> {
+  /**
+   * Values that the event loop reads, page by page and by column.
+   *
+   * @param use "once" if the caller is done with a page when it asks for the next one
+   */
+  async *#cellsOf(scan: TableScan, use: "once" | "kept"): AsyncGenerator<readonly Cell[][]> {
     const queryId = this.#queryId;
     const facts = { serverVersion: this.#settings.serverVersion };
     const decoder = scan.entries && new JournalDecoder(scan.entries);
     const columns = columnsOf(scan);
     function* decoded(pages: Iterable<readonly JournalRow[]> = []): Iterable<readonly Cell[][]> {
-      for (const rows of pages) yield valuesOf(columns, rows as readonly never[], facts);
+      for (const rows of pages) {
+        if (use === "once") decoder?.writer.rewind();
+        yield valuesOf(columns, rows as readonly never[], facts);
+      }
     }
     this.#send({ kind: "scan", queryId, scan });
     for (;;) {

@@ -6,6 +6,7 @@ const encoder = new TextEncoder();
 const SHORT_LENGTH_MAX = 200;
 /** Bytes of a value for which room is made at a time. */
 const STEP_BYTES = 64 * 1024;
+const SPARE_BYTES_MAX = 1024 * 1024;
 const [QUOTE, BACKSLASH, COMMA, ZERO] = [0x22, 0x5c, 0x2c, 0x30];
 /** How control characters are written in a string. */
 const ESCAPES = Array.from({ length: 0x20 }, (_none, code) =>
@@ -37,15 +38,16 @@ export function literalOf(text: string): Literal {
 
 /** Writes JSON as UTF-8, the same as `JSON.stringify` would, without strings on the way. */
 export class JsonWriter {
-  readonly #bufferBytes: number;
+  /** Room that the next buffer has beyond what is needed. */
+  #spareBytes: number;
   #bytes = new Uint8Array(0);
   #view = new DataView(this.#bytes.buffer);
   /** What is before belongs to earlier results. */
   #start = 0;
   #end = 0;
 
-  constructor(bufferBytes: number) {
-    this.#bufferBytes = bufferBytes;
+  constructor(firstBytes: number) {
+    this.#spareBytes = firstBytes;
   }
 
   get length(): number {
@@ -56,9 +58,13 @@ export class JsonWriter {
   take(): Uint8Array {
     const result = this.#bytes.subarray(this.#start, this.#end);
     this.#start = this.#end;
-    // The memory of a huge result goes with it.
-    if (result.length > this.#bufferBytes) this.#renew(0);
     return result;
+  }
+
+  /** Uses the memory of earlier results again; nothing may read those any more. */
+  rewind(): void {
+    this.#start = 0;
+    this.#end = 0;
   }
 
   /** Writes ASCII as it is. */
@@ -209,7 +215,8 @@ export class JsonWriter {
 
   #reserve(count: number): Uint8Array {
     if (this.#end + count > this.#bytes.length) {
-      this.#renew(2 * this.length + count + this.#bufferBytes);
+      this.#renew(2 * this.length + count + this.#spareBytes);
+      this.#spareBytes = Math.min(4 * this.#spareBytes, SPARE_BYTES_MAX);
     }
     return this.#bytes;
   }

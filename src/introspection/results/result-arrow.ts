@@ -38,11 +38,13 @@ import {
 import { writeUtf8 } from "#base/utf8";
 import type { ArrowType, ResultColumn } from "../dialect/index.ts";
 import { sqlError } from "../query-error.ts";
+import { release } from "./release.ts";
 import { microsOfInterval } from "./result-json.ts";
 import { bytesIn, isBinary, isNull, type ResultValue, type RowChunk } from "./row-chunk.ts";
 
 /** Texts up to this length stand in their view. */
 const VIEW_LENGTH_MAX = 12;
+const RELEASED_BYTES_MIN = 8 * 1024;
 const VIEW_SIZE = 16;
 /** Of one unit of a string. */
 const UTF8_BYTES_MAX = 3;
@@ -62,7 +64,9 @@ export async function* encodeArrow(
     const children = columns.map(({ type }, index) => encode(chunk[index] ?? [], type));
     const rows = make({ type: new Struct(schema.fields), length: chunk[0]?.length, children });
     // The writer would collect all batches: each gets a stream, without its head and its end.
-    yield streamOf(schema, [rows]).subarray(headSize, -END_SIZE);
+    const batch = streamOf(schema, [rows]).subarray(headSize, -END_SIZE);
+    for (const { values } of children) if (values?.byteLength > RELEASED_BYTES_MIN) release(values);
+    yield batch;
   }
   yield empty.slice(headSize);
 }

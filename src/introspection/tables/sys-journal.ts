@@ -47,7 +47,8 @@ export const sysJournal = table<JournalRow, StoredRun>({
 });
 
 function jsonOf({ entry, next, journal }: JournalRow, isWhole: boolean): Uint8Array | undefined {
-  return journalEntryJson(entry, { next, callTargets: journal.callTargets, isWhole });
+  const { callTargets, writer } = journal;
+  return journalEntryJson(entry, { next, callTargets, isWhole, writer });
 }
 
 function textOrAbsent(bytes: Uint8Array | undefined): Uint8Array | undefined {

@@ -15,6 +15,7 @@ import {
 } from "#model";
 import type { CallTargets } from "../../../src/introspection/call-targets.ts";
 import { journalEntryJson } from "../../../src/introspection/journal-entry-json.ts";
+import { JsonWriter } from "../../../src/introspection/results/json-writer.ts";
 
 interface RecordedEntry {
   readonly id: string;
@@ -55,6 +56,8 @@ const CALL_TARGETS: CallTargets = {
   Wf: { type: "workflow", handlers: { run: { type: "workflow", ...RETENTION } } },
 };
 
+const writer = new JsonWriter(1_024);
+
 function bodyOf(entry: RecordedEntry): Uint8Array {
   return Uint8Array.from(Buffer.from(entry.raw ?? "", "hex"));
 }
@@ -69,7 +72,7 @@ function entryOf(entry: RecordedEntry) {
 
 function jsonOf(entry: RecordedEntry, isWhole: boolean): string {
   const behind = RECORDED.find(({ id, index }) => id === entry.id && index === entry.index + 1);
-  const context = { next: behind && entryOf(behind), callTargets: CALL_TARGETS, isWhole };
+  const context = { next: behind && entryOf(behind), callTargets: CALL_TARGETS, isWhole, writer };
   return Buffer.from(journalEntryJson(entryOf(entry), context) ?? []).toString();
 }
 
@@ -88,7 +91,7 @@ describe("JSON of journal entries", () => {
   });
 
   test("is absent for bytes that cannot be understood", () => {
-    const context = { next: undefined, callTargets: CALL_TARGETS, isWhole: true };
+    const context = { next: undefined, callTargets: CALL_TARGETS, isWhole: true, writer };
     const damaged = { type: COMMAND_TYPES.call, body: Uint8Array.of(0xff) };
     expect(journalEntryJson(damaged, context)).toBeUndefined();
     expect(journalEntryJson({ type: 0x7abc, body: new Uint8Array() }, context)).toBeUndefined();
