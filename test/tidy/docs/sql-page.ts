@@ -27,6 +27,11 @@ free memory builds the index in advance; otherwise the first query does. Queries
 built, and \`stet sql\` shows the progress. After a restart or a crash, the node resumes from the
 saved part. It deletes the index of fewer invocations after a week without queries.
 
+Journals have no index. Name an invocation in queries of \`sys_journal\` and \`sys_step\` where you
+can: reading all journals takes some seconds for each million entries, which is longer than in
+Restate. Conditions on \`index\` and \`entry_type\` of \`sys_journal\` spare the decoding of other
+entries.
+
 Once the index is ready, a query may take up to a minute. \`stet\` waits as long as the node works
 on it, unless you set \`--request-timeout\`.
 
