@@ -53,7 +53,7 @@ export const NOW_DEEDS: readonly Deed[] = [
     does: "sees a call arrive in the live view, and how old the page is when the node is away",
     async run(page, { ingress }, ui) {
       await page.goto(`${ui}live`);
-      await page.getByRole("link", { name: /^Inventory \d/ }).click();
+      await page.getByRole("link", { name: /^Inventory (\d|idle)/ }).click();
       await page.getByText("Latest calls to Inventory").waitFor();
       await fetch(`${ingress}/Inventory/stool/reserve`, {
         method: "POST",

@@ -46,7 +46,7 @@ interface Audited {
   readonly entries: readonly AuditRow[];
 }
 
-/** Undefined if the schedules could not be read. */
+/** Undefined if the schedules could never be read. */
 type Failing = readonly FailingSchedule[] | undefined;
 
 export class OutlookDesk {
@@ -95,9 +95,11 @@ export class OutlookDesk {
   #findFailing(services: AdminServices): Promise<Failing> {
     const startMs = services.clock.nowMs();
     if (this.#failing !== undefined && startMs < this.#failing.untilMs) return this.#failing.found;
+    const last = this.#failing?.found;
     const found = inTime(readSchedules(services)).then((all) => {
-      kept.untilMs += (all?.length ?? SCHEDULES_MAX) * KEPT_MS_PER_SCHEDULE;
-      return all && findFailing(all);
+      kept.untilMs += all === undefined ? 2 * PATIENCE_MS : all.length * KEPT_MS_PER_SCHEDULE;
+      // A schedule has not recovered only because the node is too busy to read it.
+      return all === undefined ? last : findFailing(all);
     });
     const kept = { found, untilMs: startMs + FAILING_KEPT_MS };
     this.#failing = kept;

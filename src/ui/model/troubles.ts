@@ -57,7 +57,9 @@ export function headlineOf(
   const loud = troubles.filter((each) => !isQuiet(each));
   const of = (state: string) => loud.filter(isCause).filter((cause) => cause.state === state);
   const total = (state: string) => sum(of(state).map(({ count }) => count));
-  const failed = sum(of("failed").flatMap(({ history }) => history));
+  // Once there is news, the count has to agree with the chart, which has causes that are over too.
+  const unknown = troubles.filter(isCause).filter((each) => each.state === "failed" && !each.known);
+  const failed = of("failed").length === 0 ? 0 : sum(unknown.flatMap(({ history }) => history));
   const keys = of("queued").length;
   const reasons = of("failing").length;
   const clauses = (

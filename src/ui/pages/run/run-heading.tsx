@@ -1,11 +1,12 @@
-import type { InvocationView, TimingView } from "../../../admin/console/api-types.ts";
+import type { InvocationView, SentencePart, TimingView } from "../../../admin/console/api-types.ts";
 import type { InvocationList } from "../../../admin/console/list-types.ts";
 import { listInvocations } from "../../api/invocations.ts";
 import { place, to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { bothEnds } from "../../model/format.ts";
+import { bothEnds, formatDuration } from "../../model/format.ts";
 import { printTarget } from "../../model/read-steps.ts";
 import { toneOf } from "../../model/sentence.ts";
+import type { Step } from "../../model/step.ts";
 import { Mark } from "../../parts/mark.tsx";
 import { SentenceParts } from "../../parts/sentence.tsx";
 import { Target } from "../../parts/target.tsx";
@@ -21,12 +22,13 @@ const AGAIN_MS = 1_000;
 interface HeadingProps {
   readonly run: InvocationView;
   readonly timing: TimingView | undefined;
+  readonly steps: readonly Step[];
 }
 
-export function RunHeading({ run, timing }: HeadingProps) {
+export function RunHeading({ run, timing, steps }: HeadingProps) {
   const { id, called_by: caller } = run;
   const isFlames = place.value.query.has("flames");
-  const why = timing?.sentence ?? [];
+  const why = [...describeWait(run, steps.at(-1)), ...(timing?.sentence ?? [])];
   const list = useResource<InvocationList>(
     id,
     (signal) => listInvocations({ show: `id:${id}`, limit: 1, about: true }, signal),
@@ -79,4 +81,17 @@ export function RunHeading({ run, timing }: HeadingProps) {
       </div>
     </header>
   );
+}
+
+/** A journal does not say since when a signal is awaited: at the latest since its last step. */
+function describeWait(run: InvocationView, last: Step | undefined): readonly SentencePart[] {
+  const [wait] = run.waiting_for;
+  const isSignal = wait?.kind === "awakeable" || wait?.kind === "signal";
+  if (!isSignal || wait.since !== null || last?.endMs === undefined) return [];
+  const ran = formatDuration(last.endMs - Date.parse(run.started_at ?? run.created_at));
+  return [
+    { text: "It has waited " },
+    { text: "", is: "since", at: new Date(last.endMs).toISOString() },
+    { text: `, after it ran for ${ran}. ` },
+  ];
 }

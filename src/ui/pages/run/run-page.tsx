@@ -60,7 +60,7 @@ function Run({ run, journal, example }: Omit<StepsProps, "usual" | "travel">) {
   const canMove = run.ended_at === null && run.deployment !== null && run.state !== "queued";
   return (
     <>
-      <RunHeading run={run} timing={timing} />
+      <RunHeading run={run} timing={timing} steps={steps} />
       {canMove && !run.missing_code && <NewerCode run={run} />}
       {next !== null && (
         <p class="notice">The first {formatCount(steps.length)} steps are shown.</p>

@@ -52,7 +52,7 @@ export function StepTable(props: StepTableProps) {
       <span class="number">#</span>
       <span class="moment">
         {atMs === undefined ? (
-          "Drag the line to see how it was then"
+          "Drag the line back in time"
         ) : (
           <>
             As of <b>{formatTime(atMs, true)}</b>{" "}

@@ -58,24 +58,21 @@ function drawSteps(
   const laneHeight = clientHeight / LANES;
   const pixelOf = (atMs: number) => Math.floor((clientWidth * (atMs - startMs)) / lengthMs);
   paint(canvas, (context, { running, waiting, failed }) => {
-    // Thousands of steps share a pixel with the one before them in their lane: it is drawn once.
-    const drawnTo = new Array<number>(LANES).fill(0);
-    for (const [colour, isIt] of [
-      [waiting, (step: Step) => !step.works],
-      [running, (step: Step) => step.works],
-      [failed, (step: Step) => step.failure !== undefined],
-    ] as const) {
-      context.fillStyle = colour;
-      drawnTo.fill(0);
-      steps.forEach((step, index) => {
-        if (!isIt(step)) return;
-        const lane = index % LANES;
-        const right = pixelOf(step.endMs ?? startMs + lengthMs) + BLOCK_PIXELS;
-        const left = Math.max(pixelOf(step.startMs), drawnTo[lane] ?? 0);
-        if (right - left < BLOCK_PIXELS) return;
-        context.fillRect(left, lane * laneHeight + 1, right - left, laneHeight - 2);
-        drawnTo[lane] = right;
-      });
+    const colours = [waiting, running, failed];
+    // Thousands of steps share their pixels with the one before them: these are drawn once.
+    const drawnTo = new Int32Array(LANES * colours.length);
+    let drawn = -1;
+    for (let index = 0; index < steps.length; index++) {
+      const step = steps[index] as Step;
+      const lane = index % LANES;
+      const colour = step.failure === undefined ? Number(step.works) : 2;
+      const right = pixelOf(step.endMs ?? startMs + lengthMs) + BLOCK_PIXELS;
+      const left = Math.max(pixelOf(step.startMs), drawnTo[colour * LANES + lane] ?? 0);
+      if (right - left < BLOCK_PIXELS) continue;
+      if (colour !== drawn) context.fillStyle = colours[colour] ?? "";
+      drawn = colour;
+      context.fillRect(left, lane * laneHeight + 1, right - left, laneHeight - 2);
+      drawnTo[colour * LANES + lane] = right;
     }
   });
 }

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { WHOLE_VIEW } from "#access/view";
 import type { AuditRow } from "#audit/audit-row";
 import type { ScheduleStatus } from "#model";
@@ -111,6 +111,11 @@ test("a schedule that begins to fail is told within seconds, while the rest is k
   failuresInRow = 1;
   expect(await failing()).toBe(0);
   nowMs += 3_000;
+  expect(await failing()).toBe(1);
+  nowMs += 3_000;
+  vi.spyOn(services, "schedules").mockImplementation(() => {
+    throw new Error("no leader");
+  });
   expect(await failing()).toBe(1);
 });
 
