@@ -300,6 +300,7 @@ export const LAST_DEEDS: readonly Deed[] = [
       }
       await page.goto(`${ui}invocations/${runs.asleep}`);
       await says(page, "Its deployment was removed: it can only go on if");
+      await says(page, "this run");
       await page.goto(ui);
       await says(page, "lost their deployment");
       await page.goto(`${ui}schedules`);

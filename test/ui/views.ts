@@ -37,7 +37,13 @@ export function viewsOf(shop: Shop): readonly View[] {
     {
       name: "run-waiting",
       path: `invocations/${runs.waiting}`,
-      says: ["Orders/ship", "Waiting for awakeable sign_1", "It has waited", "print papers", "last time"],
+      says: [
+        "Orders/ship",
+        "Waiting for awakeable sign_1",
+        "It has waited",
+        "print papers",
+        "last time",
+      ],
     },
     {
       name: "run-failing",

@@ -42,7 +42,11 @@ test.each<[StateCounts, Cause[], string]>([
   ],
   [{ queued: 5, waiting: 1 }, [cause("queued", 5)], "5 runs are queued for 1 key. | 1 is waiting."],
   [{}, [cause("failed", 90, { history: [1, 2] })], "3 runs failed in the last hour. | "],
-  [{}, [cause("failed", 2), cause("failed", 4, { trend: "over" })], "6 runs failed in the last hour. | "],
+  [
+    {},
+    [cause("failed", 2), cause("failed", 4, { trend: "over" })],
+    "6 runs failed in the last hour. | ",
+  ],
 ])("the headline of %j", (counts, causes, sentence) => {
   expect(said(counts, causes)).toBe(sentence);
 });

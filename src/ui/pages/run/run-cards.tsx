@@ -50,7 +50,9 @@ export function RunCards({ run, journal, timing, atMs, children }: RunCardsProps
 
 function PayloadCards({ run, journal: { steps }, atMs }: Omit<RunCardsProps, "timing">) {
   const [input] = steps;
-  const isInLine = (run.behind ?? 0) > 0 || run.waiting_for[0]?.kind === "lock";
+  // The node tells nothing of the objects of a service that is no longer registered.
+  const isGone = run.missing_code?.elsewhere === null;
+  const isInLine = !isGone && ((run.behind ?? 0) > 0 || run.waiting_for[0]?.kind === "lock");
   return (
     <>
       {isInLine && <LineCard run={run} />}
