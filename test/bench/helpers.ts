@@ -61,7 +61,7 @@ export class Deployment {
     this.port = port;
   }
 
-  static async start(kind: DeploymentKind, port: number): Promise<Deployment> {
+  static async start(kind: DeploymentKind | "shop", port: number): Promise<Deployment> {
     const child = fork(join(import.meta.dirname, "deployment", `${kind}.ts`), [String(port)]);
     await nextMessage<DeploymentReport>(child);
     return new Deployment(child, port);

@@ -13,6 +13,7 @@ const SCALE_PARTS = [
   "schedules",
   "operations",
 ] as const;
+const CONSOLE_PARTS = ["index", "requests", "pages", "consoles", "calls"] as const;
 const WORKLOAD_NAMES = [...WORKLOADS.map(({ name }) => name), TIMERS];
 
 export const HELP = `Usage: node test/bench/run.ts [options]
@@ -23,6 +24,7 @@ logs to disk. Prints a table and writes everything to .bench/results-<time>.json
 Options:
   --only NAME,…        workloads: ${WORKLOAD_NAMES.join(", ")} (default: all)
                        with --scale: ${SCALE_PARTS.join(", ")}
+                       with --console: ${CONSOLE_PARTS.join(", ")}
   --targets NAME,…     oracle, stet (default: both)
   --deployment NAME,…  light, sdk (default: both)
   --clients N,…        clients of the closed loops (default: 1,32,128)
@@ -43,8 +45,8 @@ Options:
                        and what ten open ones cost
   --data FOLDER        with --sql: keeps what the servers store in this folder, and uses what an
                        earlier run has left there; for Stet alone, its default target, rows are
-                       written into the store at once, and not made by calls. With --journals it
-                       only keeps the data
+                       written into the store at once, and not made by calls. With --journals
+                       and --console it only keeps the data
   --calls-per-second N with --sql: calls beside the statements (default: 1000)
   --scale-divisor N    makes the amounts of --scale, --sql and --console smaller by this factor, or
                        larger if it is below one (default: 1)
@@ -93,6 +95,7 @@ export interface Options {
   readonly baseline: string | undefined;
   readonly isProfiled: boolean;
   readonly scaleParts: readonly (typeof SCALE_PARTS)[number][];
+  readonly consoleParts: readonly (typeof CONSOLE_PARTS)[number][];
   /** Folder with the data of a server that was filled before. */
   readonly data: string | undefined;
   /** Beside statements of SQL. */
@@ -135,7 +138,7 @@ export function parseOptions(parameters: readonly string[]): Options | "help" {
   const only = values.only ?? (mode === "nodes" ? "counter" : undefined);
   return {
     mode,
-    workloads: mode === "scale" || mode === "sql" ? [] : list("only", only, WORKLOAD_NAMES),
+    workloads: ["scale", "sql", "console"].includes(mode) ? [] : list("only", only, WORKLOAD_NAMES),
     targets: mode === "profile" ? ["stet"] : list("targets", targets, ["oracle", "stet"]),
     deployments: list("deployment", values.deployment ?? fallback.deployment, ["light", "sdk"]),
     clients: (values.clients ?? fallback.clients).split(",").map((text) => number("clients", text)),
@@ -148,6 +151,7 @@ export function parseOptions(parameters: readonly string[]): Options | "help" {
     data: values.data,
     callsPerSecond: number("calls-per-second", values["calls-per-second"]),
     scaleParts: mode === "scale" ? list("only", values.only, SCALE_PARTS) : [],
+    consoleParts: mode === "console" ? list("only", values.only, CONSOLE_PARTS) : [],
     scaleDivisor: number("scale-divisor", values["scale-divisor"]),
   };
 }

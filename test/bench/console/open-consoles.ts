@@ -1,53 +1,63 @@
 /** Open pages as the server sees them: what they ask, without browsers that need the machine. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { LIVE_MS } from "../../../src/ui/frame/live-pace.ts";
+import type { Asked, View } from "./views.ts";
 
-interface Asked {
-  readonly path: string;
-  /** Milliseconds between questions; without, the next answer is waited for. */
-  readonly everyMs?: number;
+/** Whether the node is there. */
+const HEALTH: Asked = { path: "health", every: 5_000 };
+const NOT_MODIFIED = 304;
+
+interface Known {
+  readonly etag?: string | null;
+  readonly signal?: AbortSignal;
 }
 
-const SUMMARY: Asked = { path: "stet/summary" };
-const SERVICES: Asked = { path: "services", everyMs: 15_000 };
-/** Whether the node is there. */
-const HEALTH: Asked = { path: "health", everyMs: 5_000 };
+/** Sends a request as a page does, and reads the answer. */
+export async function ask(admin: string, { path, sql, every }: Asked, known: Known = {}) {
+  const { etag = null, signal = null } = known;
+  const url = new URL(path, admin);
+  if (every === "live") url.searchParams.set("wait", etag === null ? "300ms" : "30s");
+  const headers = {
+    "content-type": "application/json",
+    accept: "application/json",
+    ...(every === "live" && etag !== null && { "if-none-match": etag }),
+  };
+  const post = sql !== undefined && { method: "POST", body: JSON.stringify({ query: sql }) };
+  const response = await fetch(url, { headers, signal, ...post });
+  const text = await response.text();
+  if (!response.ok && response.status !== NOT_MODIFIED) throw new Error(`${path}: ${text}`);
+  return { etag: response.headers.get("etag"), text };
+}
 
-/** Of each kind of page, what it goes on asking. */
-const PAGES: readonly (readonly Asked[])[] = [
-  [SUMMARY, { path: "stet/cluster", everyMs: 5_000 }, { path: "stet/outlook", everyMs: 5_000 }],
-  [{ path: "stet/invocations?limit=200" }],
-  [{ path: "stet/invocations?limit=200&show=failed+service:Shop7+error:declined" }],
-  [{ path: "stet/invocations?limit=200&sort=longest" }],
-  [SUMMARY, SERVICES],
-  [SUMMARY, SERVICES, { path: "deployments", everyMs: 15_000 }],
-  [{ path: "stet/traffic" }, { path: "stet/invocations?limit=40" }],
-];
-
-/** Keeps pages of all kinds open; the function closes them, and returns how often they heard. */
-export function openConsoles(admin: string, count: number): () => number {
+/** Keeps pages open; the function closes them, and returns how many new answers each got. */
+export function openConsoles(admin: string, views: readonly View[]): () => readonly number[] {
   const closing = new AbortController();
-  let answerCount = 0;
-  const keep = async ({ path, everyMs }: Asked): Promise<void> => {
-    const { signal } = closing;
-    let etag: string | null = null;
-    while (!signal.aborted) {
-      const url = new URL(path, admin);
-      if (everyMs === undefined) url.searchParams.set("wait", etag === null ? "300ms" : "30s");
-      const headers: Record<string, string> = etag === null ? {} : { "if-none-match": etag };
-      const response = await fetch(url, { headers, signal });
-      await response.arrayBuffer();
-      if (response.ok) answerCount += 1;
-      etag = response.headers.get("etag");
-      await sleep(everyMs ?? LIVE_MS, undefined, { signal });
+  const { signal } = closing;
+  const keep = async (asked: Asked, onNews: () => void): Promise<void> => {
+    const { every } = asked;
+    for (let etag: string | null = null; ; ) {
+      const answer = await ask(admin, asked, { etag, signal });
+      if (every === undefined) return;
+      if (every === "live" && answer.text !== "") onNews();
+      etag = answer.etag;
+      await sleep(every === "live" ? LIVE_MS : every, undefined, { signal });
     }
   };
-  for (let page = 0; page < count; page++) {
-    const asked = [HEALTH, ...(PAGES[page % PAGES.length] ?? [])];
-    for (const each of asked) keep(each).catch(() => undefined);
+  const counts = views.map(() => 0);
+  let failure: unknown;
+  for (const [index, { asks }] of views.entries()) {
+    for (const asked of [HEALTH, ...asks]) {
+      const onNews = (): void => {
+        if (asked === asks[0]) counts[index] = (counts[index] ?? 0) + 1;
+      };
+      keep(asked, onNews).catch((error) => {
+        if (!signal.aborted) failure = error;
+      });
+    }
   }
   return () => {
     closing.abort();
-    return answerCount;
+    if (failure !== undefined) throw failure;
+    return counts;
   };
 }

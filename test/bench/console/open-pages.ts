@@ -1,30 +1,7 @@
 /** Pages of the console in a browser, as people have them open. */
-import { type Browser, chromium, type Page } from "playwright-core";
+import { type Browser, chromium } from "playwright-core";
 import { findChromium } from "../../fixtures/chromium.ts";
-
-/** A page, and what is there when it has an answer. */
-export interface View {
-  readonly name: string;
-  /** Below `/ui/`. */
-  readonly path: string;
-  readonly answer: string;
-}
-
-export const VIEWS: readonly View[] = [
-  { name: "Now", path: "", answer: ".river" },
-  { name: "Live", path: "live", answer: ".arrivals li" },
-  { name: "Invocations", path: "invocations", answer: ".runs .row" },
-  {
-    name: "Invocations that failed",
-    path: "invocations?show=failed%20service:Shop7%20error:declined",
-    answer: ".runs .row",
-  },
-  { name: "search for a number", path: "invocations?show=7000042", answer: ".runs .row mark" },
-  { name: "search for what all have", path: "invocations?show=Street", answer: ".runs .row mark" },
-  { name: "longest first", path: "invocations?sort=longest", answer: ".runs .row" },
-  { name: "Services", path: "services", answer: ".item" },
-  { name: "Deployments", path: "deployments", answer: ".cards .sheet" },
-];
+import type { View } from "./views.ts";
 
 const TIMEOUT_MS = 120_000;
 
@@ -43,7 +20,7 @@ export class Pages {
   }
 
   /** Opens a view in a window of its own, and returns how long it takes to answer. */
-  async open({ path, answer }: View): Promise<{ readonly page: Page; readonly tookMs: number }> {
+  async open({ path, answer }: Pick<View, "path" | "answer">) {
     const page = await this.#browser.newPage({ viewport: { width: 1440, height: 900 } });
     const startMs = performance.now();
     await page.goto(this.#ui + path, { waitUntil: "commit" });

@@ -1,156 +1,215 @@
 /** What the console costs a server that keeps many invocations, and how soon its pages answer. */
-import { readdirSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { cpSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Summary } from "../../../src/admin/console/list-types.ts";
-import { SERVICES } from "../deployment/services.ts";
 import { Deployment, Generator } from "../helpers.ts";
 import type { Options } from "../options.ts";
+import { directoryBytes } from "../process-usage.ts";
 import { align, median, writeResults } from "../report.ts";
-import { Server } from "../servers.ts";
-import { openConsoles } from "./open-consoles.ts";
-import { Pages, VIEWS, type View } from "./open-pages.ts";
-import { storeInvocations } from "./stored-invocations.ts";
+import { Server, type ServerOptions } from "../servers.ts";
+import { call, PLAIN } from "../sql/rows.ts";
+import { fillNode, type Subjects } from "./fill-node.ts";
+import { ask, openConsoles } from "./open-consoles.ts";
+import { Pages } from "./open-pages.ts";
+import { inputOf } from "./stored-invocations.ts";
+import { LIVE_VIEW, nowView, type View, viewsOf } from "./views.ts";
 
 const INVOCATIONS = 1_000_000;
 const CONSOLES = 10;
-const ROUNDS = 3;
 const SETTLE_MS = 5_000;
 const MEASURE_MS = 15_000;
-/** Clients that call a hundred times a second each. */
-const CALLERS = 10;
-const CALL_EVERY_MS = 10;
-const DEPLOYMENT_PORT_OFFSET = 8;
+/** Ten clients that call a hundred times a second each. */
+const PACED = { requests: PLAIN, clients: 10, everyMs: 10, durationMs: MEASURE_MS };
+const FLAT_OUT = { requests: PLAIN, clients: 64, durationMs: 5_000 };
+const DEPLOYMENT_PORT_OFFSET = 7;
+const MIB = 1024 * 1024;
 
-type Figure = readonly [what: string, value: string];
+interface Parties {
+  readonly place: ServerOptions;
+  readonly generator: Generator;
+  readonly subjects: Subjects;
+  readonly rounds: number;
+  note(what: string, value: string): void;
+}
 
 /** Fills a server, opens its console; returns what failed. */
 export async function runConsole(options: Options, directory: string): Promise<readonly string[]> {
-  const { portBase } = options;
+  const { portBase, consoleParts, rounds } = options;
   const count = Math.ceil(INVOCATIONS / options.scaleDivisor);
   const generator = await Generator.start();
-  const deployment = await Deployment.start("light", portBase + DEPLOYMENT_PORT_OFFSET);
-  const folder = join(directory, "stet");
-  const figures: Figure[] = [];
+  const light = await Deployment.start("light", portBase + DEPLOYMENT_PORT_OFFSET);
+  const shop = await Deployment.start("shop", portBase + DEPLOYMENT_PORT_OFFSET + 1);
+  const figures: (readonly [what: string, value: string])[] = [];
   const note = (what: string, value: string): void => {
     figures.push([what, value]);
     console.error(`${what}  ${value}`);
   };
-  let server: Server | undefined;
-  let pages: Pages | undefined;
   try {
-    server = await Server.start({ target: "stet", directory: folder, portBase });
-    await server.register(deployment.port);
-    const partitionCount = await countPartitions(server);
-    await server.stop();
-    const store = { directory: findStore(folder), partitionCount, count, nowMs: Date.now() };
-    await storeInvocations(store);
-    server = await Server.start({ target: "stet", directory: folder, portBase, keepsData: true });
-    pages = await Pages.start(`http://127.0.0.1:${server.adminPort}/ui/`);
-    await measurePages({ server, pages, note });
-    await server.stop();
-    server = await Server.start({ target: "stet", directory: folder, portBase, keepsData: true });
-    const [now] = VIEWS;
-    const { tookMs } = await pages.open(now as View);
-    note("first page after a restart", milliseconds(tookMs));
-    await pages.close();
-    await measureCost({ server, pages, generator, note });
+    const folder = join(options.data ?? directory, "console");
+    const filled = { target: "stet", directory: folder, portBase } as const;
+    const subjects = await fillNode(filled, { count, ports: [light.port, shop.port] });
+    const parties = { place: { ...filled, keepsData: true }, generator, subjects, rounds, note };
+    for (const part of consoleParts) {
+      // The calls of these parts must not stay in the data that is kept.
+      const isCopied = part === "consoles" || part === "calls";
+      const place = { ...parties.place, directory: isCopied ? join(directory, part) : folder };
+      if (isCopied) cpSync(folder, place.directory, { recursive: true });
+      await PARTS[part]({ ...parties, place });
+    }
   } finally {
-    await pages?.close();
-    await server?.stop();
-    deployment.stop();
-    generator.stop();
+    for (const each of [light, shop, generator]) each.stop();
   }
   console.log(align([[`${count} invocations`, ""], ...figures]));
   console.log(`\nWritten to ${writeResults("console", { count, figures })}`);
   return [];
 }
 
-interface Parties {
-  readonly server: Server;
-  readonly pages: Pages;
-  readonly note: (what: string, value: string) => void;
-}
+const PARTS = {
+  index: measureIndex,
+  requests: measureRequests,
+  pages: measurePages,
+  consoles: measureConsoles,
+  calls: measureCalls,
+};
 
-async function measurePages({ server, pages, note }: Parties): Promise<void> {
-  const [now] = VIEWS;
-  if (now === undefined) return;
-  const startMs = performance.now();
-  const first = await pages.open(now);
-  note("first page, nothing is indexed", milliseconds(first.tookMs));
-  while ((await summaryOf(server)).indexing !== null) await sleep(200);
-  note("index built after", `${((performance.now() - startMs) / 1_000).toFixed(1)} s`);
-  await first.page.close();
-  for (const view of VIEWS) {
-    const tookMs: number[] = [];
-    const cpuMs: number[] = [];
-    for (let round = 0; round < ROUNDS; round++) {
-      const before = server.cpuMs;
-      const opened = await pages.open(view);
-      tookMs.push(opened.tookMs);
-      cpuMs.push(server.cpuMs - before);
-      await opened.page.close();
-    }
-    const cpu = `${median(cpuMs)} ms of CPU`;
-    note(`page ${view.name}`, `${milliseconds(median(tookMs))}, ${cpu}`);
+async function withServer(place: ServerOptions, use: (server: Server) => Promise<void>) {
+  const server = await Server.start(place);
+  try {
+    await use(server);
+  } finally {
+    await server.stop();
   }
 }
 
-/** CPU of the server with and without consoles, at rest and while it is called. */
-async function measureCost(parties: Parties & { readonly generator: Generator }): Promise<void> {
-  const { server, generator, note } = parties;
-  const rest = async (): Promise<number> => {
-    await sleep(SETTLE_MS);
-    const before = server.cpuMs;
-    await sleep(MEASURE_MS);
-    return ((server.cpuMs - before) * 1_000) / MEASURE_MS;
-  };
-  const serve = async (): Promise<number> => {
-    const { serverCpuMs, seconds, answers, p99Ms } = await generator.run({
-      ports: [server.ingressPort],
-      serverPids: [server.pid],
-      clients: CALLERS,
-      everyMs: CALL_EVERY_MS,
-      requests: { kind: "call", path: `/${SERVICES.bench}/plain`, body: "null" },
-      warmupMs: SETTLE_MS,
-      durationMs: MEASURE_MS,
+function adminOf({ adminPort }: Server): string {
+  return `http://127.0.0.1:${adminPort}/`;
+}
+
+function indexIn({ directory }: ServerOptions): string {
+  return join(directory, "data", "bench", "sql");
+}
+
+async function untilIndexed(server: Server): Promise<void> {
+  for (;;) {
+    const { text } = await ask(adminOf(server), { path: "stet/summary?wait=1s" });
+    if ((JSON.parse(text) as Summary).indexing === null) return;
+  }
+}
+
+async function timed(server: Server, work: () => Promise<unknown>): Promise<string> {
+  const [startMs, cpuMs] = [performance.now(), server.cpuMs];
+  await work();
+  return `${(performance.now() - startMs).toFixed(0)} ms (${server.cpuMs - cpuMs} of CPU)`;
+}
+
+function askAll(server: Server, { asks }: View): Promise<unknown> {
+  return Promise.all(asks.map((asked) => ask(adminOf(server), asked)));
+}
+
+/** How soon the first page has something, and everything: without an index, and after a restart. */
+async function measureIndex({ place, subjects, note }: Parties): Promise<void> {
+  rmSync(indexIn(place), { recursive: true, force: true });
+  for (const when of ["without an index", "after a restart"]) {
+    await withServer(place, async (server) => {
+      note(`${when}: healthy`, `${server.startMs} ms`);
+      note("  then the first page", await timed(server, () => askAll(server, nowView(subjects))));
+      note("  then all runs in it", await timed(server, () => untilIndexed(server)));
+      note("  memory", `${(server.residentBytes / MIB).toFixed(0)} MiB`);
     });
-    note("  calls", `${(answers / seconds).toFixed(0)} per second, p99 ${p99Ms.toFixed(1)} ms`);
-    return serverCpuMs / seconds;
+  }
+  note("index on disk", `${(directoryBytes(indexIn(place)) / MIB).toFixed(0)} MiB`);
+}
+
+/** All requests of each page at once: the first time since the start, and again after a call. */
+function measureRequests({ place, subjects, generator, note }: Parties): Promise<void> {
+  return withServer(place, async (server) => {
+    await untilIndexed(server);
+    await sleep(SETTLE_MS);
+    for (const view of viewsOf(subjects)) {
+      const first = await timed(server, () => askAll(server, view));
+      await call(server, generator, { ...FLAT_OUT, clients: 1, total: 1 });
+      note(view.name, `${first}, again ${await timed(server, () => askAll(server, view))}`);
+    }
+    note("memory", `${(server.residentBytes / MIB).toFixed(0)} MiB`);
+  });
+}
+
+/** Each page the first time since the start, from its address to its answer. */
+function measurePages({ place, subjects, note }: Parties): Promise<void> {
+  return withServer(place, async (server) => {
+    await untilIndexed(server);
+    const pages = await Pages.start(`${adminOf(server)}ui/`);
+    try {
+      // A browser takes longer for its first window.
+      await (await pages.open({ path: "views", answer: "main h1" })).page.close();
+      for (const view of viewsOf(subjects)) {
+        const { page, tookMs } = await pages.open(view);
+        await page.close();
+        note(`in Chromium: ${view.name}`, `${tookMs.toFixed(0)} ms`);
+      }
+    } finally {
+      await pages.close();
+    }
+  });
+}
+
+/** CPU of the server with and without consoles, at rest and while it is called. */
+function measureConsoles({ place, subjects, generator, note }: Parties): Promise<void> {
+  const ten = (view: View) => Array.from({ length: CONSOLES }, () => view);
+  const kinds = {
+    "first pages": ten(nowView(subjects)),
+    "live views": ten(LIVE_VIEW),
+    "different pages": viewsOf(subjects).slice(0, CONSOLES),
   };
-  const compare = async (when: string, measure: () => Promise<number>): Promise<void> => {
-    const before = await measure();
-    const close = openConsoles(`http://127.0.0.1:${server.adminPort}/`, CONSOLES);
-    const during = await measure();
-    const answerCount = close();
-    const after = await measure();
-    const cost = during - (before + after) / 2;
-    const parts = [before, during, after].map((each) => each.toFixed(0)).join(", ");
-    note(`${CONSOLES} consoles ${when}`, `${cost.toFixed(0)} ms of CPU per second (${parts})`);
-    note("  new answers", `${answerCount} in ${(SETTLE_MS + MEASURE_MS) / 1_000} s`);
+  return withServer(place, async (server) => {
+    await untilIndexed(server);
+    const loads = {
+      "at rest": (durationMs: number) => sleep(durationMs),
+      "beside calls": (durationMs: number) => call(server, generator, { ...PACED, durationMs }),
+    };
+    for (const [when, load] of Object.entries(loads)) {
+      const measure = async (): Promise<number> => {
+        await load(SETTLE_MS);
+        const before = server.cpuMs;
+        await load(MEASURE_MS);
+        return ((server.cpuMs - before) * 1_000) / MEASURE_MS;
+      };
+      await load(SETTLE_MS);
+      let before = await measure();
+      for (const [kind, views] of Object.entries(kinds)) {
+        const close = openConsoles(adminOf(server), views);
+        const during = await measure();
+        const [answerCount] = close();
+        const after = await measure();
+        const parts = [before, during, after].map((each) => each.toFixed(0)).join(", ");
+        const cost = `${(during - (before + after) / 2).toFixed(0)} ms of CPU per second`;
+        note(`${CONSOLES} ${kind} ${when}`, `${cost} (${parts}), ${answerCount} answers in 20 s`);
+        before = after;
+      }
+    }
+  });
+}
+
+/** What it costs calls with an order as their input that the index follows them. */
+async function measureCalls({ place, generator, rounds, note }: Parties): Promise<void> {
+  const job = { ...FLAT_OUT, requests: { ...PLAIN, body: inputOf(0).toString() } };
+  const measure = async (server: Server, what: string): Promise<void> => {
+    const results = [];
+    for (let round = 0; round <= rounds; round++) results.push(await call(server, generator, job));
+    const warm = results.slice(1);
+    const rate = median(warm.map(({ answers, seconds }) => answers / seconds));
+    const cpuUs = median(warm.map(({ answers, serverCpuMs }) => (1_000 * serverCpuMs) / answers));
+    note(`calls ${what}`, `${rate.toFixed(0)} per second, ${cpuUs.toFixed(0)} µs of CPU each`);
   };
-  await compare("at rest", rest);
-  await compare("beside calls", serve);
-}
-
-async function summaryOf(server: Server): Promise<Summary> {
-  const answer = await fetch(`http://127.0.0.1:${server.adminPort}/stet/summary`);
-  return (await answer.json()) as Summary;
-}
-
-async function countPartitions(server: Server): Promise<number> {
-  const answer = await fetch(`http://127.0.0.1:${server.adminPort}/stet/cluster`);
-  return ((await answer.json()) as { readonly partitions: readonly unknown[] }).partitions.length;
-}
-
-/** The folder of the engine below that of a server. */
-function findStore(folder: string): string {
-  const names = readdirSync(folder, { recursive: true, encoding: "utf8" });
-  const found = names.find((name) => name.endsWith("/CURRENT"));
-  if (found === undefined) throw new Error(`There is no store in ${folder}`);
-  return join(folder, dirname(found));
-}
-
-function milliseconds(value: number): string {
-  return `${value.toFixed(0)} ms`;
+  for (const isSearched of [true, false]) {
+    const environment = { ADMIN__DISABLE_PAYLOAD_SEARCH: `${!isSearched}` };
+    await withServer({ ...place, environment }, async (server) => {
+      await untilIndexed(server);
+      await measure(server, `with the index, ${isSearched ? "with" : "without"} payloads`);
+    });
+  }
+  // A busy node begins no index by itself.
+  rmSync(indexIn(place), { recursive: true, force: true });
+  await withServer(place, (server) => measure(server, "without an index"));
 }

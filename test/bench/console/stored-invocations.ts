@@ -1,5 +1,5 @@
 /** Fills the store of a node that does not run with invocations, as its partitions would have. */
-import { encode } from "#base/wire-codec";
+import { bool, bytes, encode, field, message } from "#base/wire-codec";
 import { openRocksDbEngine, WriteBatch } from "#engine";
 import {
   COMMAND_TYPES,
@@ -7,11 +7,13 @@ import {
   encodeInput,
   failureOf,
   type InvocationStatus,
+  instanceOf,
+  type JournalEntry,
 } from "#model";
-import { encodeEndedRow } from "#partition-store";
-import { equalPartitionOfHalves } from "#partitioning";
+import { encodeEndedRow, instancePartitionKey } from "#partition-store";
+import { equalPartitionOf, equalPartitionOfHalves } from "#partitioning";
 import { journalChunkCodec, statusCodec } from "#records/row-codec";
-import { concat, TABLES, tablePrefix } from "../../../src/partition-store/keys.ts";
+import { concat, instancePrefix, TABLES, tablePrefix } from "../../../src/partition-store/keys.ts";
 
 /** What is stored, and where. */
 export interface StoredOptions {
@@ -19,8 +21,10 @@ export interface StoredOptions {
   readonly directory: string;
   readonly partitionCount: number;
   readonly count: number;
-  /** Time of the newest; the others are spread over the week before. */
+  /** Time of the newest. */
   readonly nowMs: number;
+  /** The others are spread over this time before it; a week if absent. */
+  readonly spanMs?: number;
   readonly onProgress?: (count: number) => void;
 }
 
@@ -30,19 +34,22 @@ export const STORED_SUBJECTS = { service: "Shop0", object: "Shop1", key: "custom
 const WEEK_MS = 7 * 24 * 3_600_000;
 const DAY_MS = 24 * 3_600_000;
 const BATCH_ROWS = 5_000;
-const SERVICES = 20;
-const HANDLERS = ["create", "update", "cancel", "notify", "settle"] as const;
+/** Those with an odd number are objects. */
+export const SHOPS = 20;
+export const HANDLERS = ["create", "update", "cancel", "notify", "settle"] as const;
+const CUSTOMERS = 100_000;
 const ERRORS = [
   "card was declined by the bank",
   "the address is not known to the carrier",
   "stock is lower than the order",
 ] as const;
-const RESULT = new TextEncoder().encode('{"order":4711,"state":"accepted","total":1299}');
+const outputCodec = message({ value: field(14, message({ content: field(1, bytes) })) });
+const instanceCodec = message({ hasRows: field(2, bool) });
 const DEPLOYMENT = "dp_11g9KeTt9QRX0yEDfSfm1Kp" as DeploymentId;
 
 /** One in 66 has not ended, and one in 50 of the others has failed. */
 export async function storeInvocations(options: StoredOptions): Promise<void> {
-  const { directory, partitionCount, count, nowMs, onProgress } = options;
+  const { directory, partitionCount, count, nowMs, spanMs = WEEK_MS, onProgress } = options;
   const engine = await openRocksDbEngine(directory);
   const id = new Uint8Array(24);
   const view = new DataView(id.buffer);
@@ -55,13 +62,13 @@ export async function storeInvocations(options: StoredOptions): Promise<void> {
         view.getUint32(4),
         partitionCount,
       );
-      const createdAtMs = Math.floor(nowMs - (WEEK_MS * (count - stored)) / count);
+      const createdAtMs = Math.floor(nowMs - (spanMs * (count - stored)) / count);
       const key = new Uint8Array(27);
       key.set(tablePrefix(partitionId, TABLES.invocation));
       key.set(id, 3);
       const status = statusOf(stored, createdAtMs);
-      const body = encodeInput([], inputOf(stored));
-      const entries = [{ type: COMMAND_TYPES.input, body, appendedAtMs: createdAtMs }];
+      const entries = journalOf(stored, status);
+      putState(batch, status, partitionCount);
       // Those that took long have their journal in rows of its own.
       if (status.kind === "completed" && stored % 4 > 0) {
         batch.put(key, encodeEndedRow(status, entries));
@@ -78,8 +85,31 @@ export async function storeInvocations(options: StoredOptions): Promise<void> {
   await engine.close();
 }
 
+function journalOf(index: number, status: InvocationStatus): readonly JournalEntry[] {
+  const body = encodeInput([], inputOf(index));
+  const input = { type: COMMAND_TYPES.input, body, appendedAtMs: status.metadata.createdAtMs };
+  if (status.kind !== "completed") return [input];
+  const output = encode(outputCodec, { value: { content: resultOf(index) } });
+  return [input, { type: COMMAND_TYPES.output, body: output, appendedAtMs: status.completedAtMs }];
+}
+
+/** Each object that was called has a state. */
+function putState(batch: WriteBatch, { metadata }: InvocationStatus, partitionCount: number): void {
+  if (metadata.target.key === undefined) return;
+  const instance = instanceOf(metadata.target);
+  const partitionId = equalPartitionOf(instancePartitionKey(instance), partitionCount);
+  const keyIn = (table: number) => instancePrefix(tablePrefix(partitionId, table), instance);
+  batch.put(keyIn(TABLES.instance), encode(instanceCodec, { hasRows: true }));
+  batch.put(concat(keyIn(TABLES.state), Buffer.from("orders")), Buffer.from("1"));
+}
+
+function resultOf(index: number): Uint8Array {
+  const receipt = mixed(index + 1).toString(36);
+  return Buffer.from(JSON.stringify({ receipt, state: "accepted", total: index % 18_000 }));
+}
+
 /** An order of some 300 bytes; its number is 7,000,000 more than its place. */
-function inputOf(index: number): Uint8Array {
+export function inputOf(index: number): Buffer {
   const word = (place: number) => mixed(index * 8 + place).toString(36);
   const items = [1, 2].map((place) => {
     return { sku: `item-${mixed(index + place) % 5_000}`, count: place, price: index % 9_000 };
@@ -99,7 +129,7 @@ function mixed(place: number): number {
 }
 
 function statusOf(index: number, createdAtMs: number): InvocationStatus {
-  const service = index % SERVICES;
+  const service = index % SHOPS;
   const isObject = service % 2 === 1;
   const runningAtMs = createdAtMs + 2;
   const metadata = {
@@ -108,7 +138,7 @@ function statusOf(index: number, createdAtMs: number): InvocationStatus {
       handlerType: isObject ? "exclusive" : "shared",
       service: `Shop${service}`,
       handler: HANDLERS[(index >> 3) % HANDLERS.length] ?? "create",
-      key: isObject ? `customer-${mixed(index) % 100_000}` : undefined,
+      key: isObject ? `customer-${mixed(index) % CUSTOMERS}` : undefined,
       scope: undefined,
     },
     idempotencyKey: undefined,
@@ -125,8 +155,8 @@ function statusOf(index: number, createdAtMs: number): InvocationStatus {
   const pin = { deploymentId: DEPLOYMENT, protocolVersion: 6 };
   if (index % 66 === 65) {
     const journal = {
-      length: 3,
-      commandCount: 2,
+      length: 1,
+      commandCount: 1,
       outputIndex: undefined,
       eventCount: 0,
       lastEvent: undefined,
@@ -144,9 +174,9 @@ function statusOf(index: number, createdAtMs: number): InvocationStatus {
     completedAtMs,
     result: hasFailed
       ? { kind: "failure", failure: failureOf(500, ERRORS[index % ERRORS.length] ?? "") }
-      : { kind: "success", value: RESULT },
+      : { kind: "success", value: resultOf(index) },
     pin,
-    journalLength: 3,
+    journalLength: 2,
     commandCount: 2,
     eventCount: 0,
     inboxedAtMs: undefined,
