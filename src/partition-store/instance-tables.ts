@@ -149,8 +149,8 @@ export class InstanceTables {
     return this.#instances.get(instance)?.hasInbox === false;
   }
 
-  inbox(instance: string): ReadonlyMap<number, InboxItem> {
-    return this.#hasNoInbox(instance) ? EMPTY_INBOX : this.#inboxes.items(instance);
+  inbox(instance: string, countMax?: number): ReadonlyMap<number, InboxItem> {
+    return this.#hasNoInbox(instance) ? EMPTY_INBOX : this.#inboxes.items(instance, countMax);
   }
 
   inboxHead(instance: string): QueuedItem | undefined {

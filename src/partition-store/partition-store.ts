@@ -392,8 +392,8 @@ export class PartitionStore implements PartitionState {
     return this.#instances.isLoaded(instance);
   }
 
-  inbox(instance: string): ReadonlyMap<number, InboxItem> {
-    return this.#instances.inbox(instance);
+  inbox(instance: string, countMax?: number): ReadonlyMap<number, InboxItem> {
+    return this.#instances.inbox(instance, countMax);
   }
 
   inboxHead(instance: string): QueuedItem | undefined {

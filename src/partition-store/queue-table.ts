@@ -83,14 +83,14 @@ export class QueueTable<V> {
     return head;
   }
 
-  /** All items in their order; throws `MissSignal` if one is not in memory. */
-  items(name: string): ReadonlyMap<number, V> {
+  /** All items in their order, or the first ones; throws `MissSignal` if one is not in memory. */
+  items(name: string, countMax = Number.POSITIVE_INFINITY): ReadonlyMap<number, V> {
     const queue = this.#queue(name);
-    if (!isWhole(queue)) this.#miss(name);
     const items = new Map<number, V>();
     for (const { sequence, item, isRemoved } of queue.front) {
-      if (!isRemoved) items.set(sequence, item);
+      if (!isRemoved && items.set(sequence, item).size >= countMax) return items;
     }
+    if (!isWhole(queue)) this.#miss(name);
     return items;
   }
 

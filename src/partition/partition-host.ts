@@ -359,7 +359,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     this.#inspectors.set(name, inspector);
   }
 
-  async inspect(request: InspectionRequest): Promise<Uint8Array | undefined> {
+  async inspect(request: InspectionRequest & Patience): Promise<Uint8Array | undefined> {
     const { answer } = await this.#router.ask(INSPECTION, request);
     return answer;
   }

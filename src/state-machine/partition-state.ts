@@ -137,8 +137,8 @@ export interface PartitionState {
   /** Owner of an object key. */
   lock(instance: string): InvocationId | undefined;
   setLock(instance: string, owner: InvocationId | undefined): void;
-  /** Waiting items by sequence. */
-  inbox(instance: string): ReadonlyMap<number, InboxItem>;
+  /** Waiting items by sequence: all of them, or the first ones. */
+  inbox(instance: string, countMax?: number): ReadonlyMap<number, InboxItem>;
   inboxHead(instance: string): QueuedItem | undefined;
   addInboxItem(instance: string, sequence: number, item: InboxItem): void;
   removeInboxItem(instance: string, sequence: number): void;

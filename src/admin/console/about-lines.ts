@@ -23,7 +23,11 @@ export interface AboutQuestion {
   readonly searched: Readonly<Record<"input" | "result", readonly Pattern[]>>;
 }
 
-export type AboutLines = Readonly<Record<InvocationId, About>>;
+export interface AboutLines {
+  readonly lines: Readonly<Record<InvocationId, About>>;
+  /** Size of the payloads that were read for them. */
+  readonly readBytes: number;
+}
 
 /** Fields are looked for in inputs up to this size. */
 const PARSED_BYTES_MAX = 256 * 1024;
@@ -58,7 +62,7 @@ export async function readAboutLines(
     if (readBytes > READ_BYTES_MAX) break;
     if (paths.length > 0 && input.length > QUICK_BYTES_MAX) await nextTurn();
   }
-  return lines;
+  return { lines, readBytes };
 }
 
 /** The fields of a handler, then those of its service; an operator's replace the latter. */

@@ -3,7 +3,7 @@ import { decodeJson } from "#base/json-bytes";
 import type { Pattern, Term } from "#filter-words";
 import type { InvocationId } from "#model";
 import type { PartitionInspection } from "#partition";
-import type { AboutLines } from "./about-lines.ts";
+import type { AboutLines, AboutQuestion } from "./about-lines.ts";
 import type { ListSources } from "./describe-listed.ts";
 import { ask } from "./inspectors.ts";
 import type { About, InvocationList, ListedInvocation } from "./list-types.ts";
@@ -12,6 +12,10 @@ import type { About, InvocationList, ListedInvocation } from "./list-types.ts";
 const KNOWN_MAX = 2_000;
 /** Contents whose key is destroyed are gone from lists after this time. */
 const KNOWN_MS = 60_000;
+/** Payloads that are read for one answer; the rows below get their lines with the next one. */
+const READ_BYTES_MAX = 32 * 1024 * 1024;
+const FIRST_ROWS = 12;
+const GROWTH = 16;
 
 interface Known {
   readonly lines: Map<string, About>;
@@ -31,22 +35,43 @@ export async function addAbout(
   const nameOf = ({ id, created_at, ended_at, step_count }: ListedInvocation) =>
     `${id} ${created_at} ${ended_at === null ? "" : `${ended_at} ${step_count}`} ${asked}`;
   const missing = list.invocations.filter((row) => !known.has(nameOf(row)));
-  // The index has read them from ids of invocations.
-  const idOf = ({ id }: ListedInvocation) => id as InvocationId;
-  const byPartition = Map.groupBy(missing, (row) => inspection.partitionOf(idOf(row)));
-  const reads = [...byPartition].map(async ([partitionId, rows]) => {
-    const question = { partitionId, ids: rows.map(idOf), searched };
-    const answer = await ask(inspection, "console.about", question);
-    const lines = decodeJson<AboutLines>(answer ?? new Uint8Array());
+  // From the top of the list, in rounds that grow as long as payloads are small.
+  let [start, count, readBytes] = [0, FIRST_ROWS, 0];
+  while (start < missing.length && readBytes < READ_BYTES_MAX) {
+    const rows = missing.slice(start, start + count);
+    const read = await readLines(inspection, { ids: rows.map(idOf), searched });
     for (const row of rows) {
-      const line = lines[idOf(row)];
+      const line = read.lines[idOf(row)];
       if (line !== undefined) known.set(nameOf(row), line);
     }
+    start += count;
+    readBytes += read.readBytes;
+    count = Math.min(count * GROWTH, Math.ceil(((READ_BYTES_MAX - readBytes) * start) / readBytes));
+  }
+  const invocations = list.invocations.map((row) => ({ ...row, ...known.get(nameOf(row)) }));
+  return { ...list, invocations };
+}
+
+/** The index has read it from the id of an invocation. */
+function idOf({ id }: ListedInvocation): InvocationId {
+  return id as InvocationId;
+}
+
+async function readLines(
+  inspection: PartitionInspection,
+  { ids, searched }: AboutQuestion,
+): Promise<AboutLines> {
+  const all = { lines: {}, readBytes: 0 };
+  const byPartition = Map.groupBy(ids, (id) => inspection.partitionOf(id));
+  const reads = [...byPartition].map(async ([partitionId, own]) => {
+    const answer = await ask(inspection, "console.about", { partitionId, ids: own, searched });
+    const { lines, readBytes } = decodeJson<AboutLines>(answer ?? new Uint8Array());
+    Object.assign(all.lines, lines);
+    all.readBytes += readBytes;
   });
   // Where a leader is missing, or has an earlier version, rows do without.
   await Promise.allSettled(reads);
-  const invocations = list.invocations.map((row) => ({ ...row, ...known.get(nameOf(row)) }));
-  return { ...list, invocations };
+  return all;
 }
 
 function knownOf(inspection: PartitionInspection, nowMs: number): Map<string, About> {

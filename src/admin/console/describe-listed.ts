@@ -107,7 +107,7 @@ async function inspect(
   return found;
 }
 
-function describeRow(row: ListedInvocation, { nowMs, schema }: Moment): string {
+function describeRow(row: ListedInvocation, { nowMs, schema }: Omit<Moment, "queues">): string {
   const { error, step, ended_at, state } = row;
   const failure =
     error === null ? null : { code: 0, message: error, stack: null, step_index: null, step };

@@ -13,6 +13,7 @@ import {
 import { findFullLimit, findPause, type PartitionState } from "#partition";
 import type { WaitingFor } from "./api-types.ts";
 import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
+import { type KeyQueue, positionIn } from "./key-queue.ts";
 
 /** All that is missing, and whether one of it is enough. */
 export interface Waits {
@@ -26,6 +27,8 @@ export interface Inspected {
   readonly status: InvocationStatus;
   readonly state: PartitionState;
   readonly attemptOf: AttemptOf;
+  /** Those that wait for its key. */
+  readonly keyQueue: KeyQueue;
 }
 
 /** From this version of the protocol on, handlers say what they await. */
@@ -73,8 +76,7 @@ function queueOf(inspected: Inspected, status: InboxedStatus): object {
   }
   const instance = instanceOf(metadata.target);
   const owner = state.lock(instance);
-  let position = 1;
-  for (const sequence of state.inbox(instance).keys()) if (sequence < queue.sequence) position++;
+  const position = positionIn(inspected.keyQueue, queue.sequence);
   const holder = owner === undefined ? undefined : linkTo(state, owner, { attemptOf });
   return { kind: "lock", holder: holder ?? null, position };
 }

@@ -15,6 +15,7 @@ import {
   type StepsQuestion,
   viewJournal,
 } from "./journal-view.ts";
+import { KeyQueues } from "./key-queue.ts";
 import { listObjects, type ObjectsQuestion } from "./object-list.ts";
 import {
   type ObjectQuestion,
@@ -23,7 +24,7 @@ import {
   viewObject,
 } from "./object-view.ts";
 import { type HistoryQuestion, viewStateHistory } from "./state-history.ts";
-import { readTimeSpent } from "./time-spent.ts";
+import { readTimeSpent, type TimesQuestion } from "./time-spent.ts";
 import { type PayloadsQuestion, readWholePayloads } from "./whole-payloads.ts";
 
 /** What is asked, by name. Nodes of different versions ask each other: fields are only added. */
@@ -37,7 +38,7 @@ export interface Questions {
   readonly "console.payloads": PayloadsQuestion;
   readonly "console.steps": StepsQuestion;
   readonly "console.times": { readonly id: InvocationId };
-  readonly "console.sampled-times": { readonly ids: readonly InvocationId[] };
+  readonly "console.sampled-times": TimesQuestion;
   readonly "console.state-history": HistoryQuestion;
   readonly "console.objects": ObjectsQuestion;
   readonly "console.object": ObjectQuestion;
@@ -76,16 +77,30 @@ export function createInspectors(
   traceOf?: Moment["traceOf"],
 ): ReadonlyMap<string, Inspector> {
   const answers = Object.entries(ANSWERS) as [string, Answers[keyof Answers]][];
+  const queues = new KeyQueues(clock);
   return new Map(
     answers.map(([name, answer]) => [
       name,
       async (partition, question) => {
-        const moment = { nowMs: Math.floor(clock.nowMs()), schema: schema(), traceOf };
+        const moment = { nowMs: Math.floor(clock.nowMs()), schema: schema(), queues, traceOf };
         return answer(partition, question as never, moment);
       },
     ]),
   );
 }
+
+/**
+ * How long a leader is waited for, where the answer only adds to another one. Leaders of earlier
+ * releases refuse questions that they do not know as if they did not lead.
+ */
+const PATIENCE_MS: Readonly<Partial<Record<keyof Questions, number>>> = {
+  "console.about": 0,
+  "console.timers": 0,
+  "console.sampled-times": 0,
+  "console.lines": 1_000,
+  "console.times": 2_000,
+  "console.state-history": 2_000,
+};
 
 /** Asks the leader of a partition; undefined if there is nothing. */
 export function ask<Name extends keyof Questions>(
@@ -93,5 +108,10 @@ export function ask<Name extends keyof Questions>(
   name: Name,
   { partitionId, ...question }: Questions[Name] & { readonly partitionId: number },
 ): Promise<Uint8Array | undefined> {
-  return inspection.inspect({ partitionId, name, request: question });
+  return inspection.inspect({
+    partitionId,
+    name,
+    request: question,
+    patienceMs: PATIENCE_MS[name],
+  });
 }

@@ -17,8 +17,9 @@ import type { InspectedPartition, PartitionState } from "#partition";
 import type { SchemaSnapshot } from "#schema";
 import type { FailureView, InvocationView, MissingCode, TraceView } from "./api-types.ts";
 import { describeInvocation } from "./describe-invocation.ts";
-import { findWaits } from "./find-waits.ts";
+import { findWaits, type Inspected } from "./find-waits.ts";
 import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
+import { type KeyQueues, NO_QUEUE } from "./key-queue.ts";
 import { findMissingCode } from "./missing-code.ts";
 import { plain } from "./sentence-parts.ts";
 
@@ -26,6 +27,7 @@ import { plain } from "./sentence-parts.ts";
 export interface Moment {
   readonly nowMs: number;
   readonly schema: SchemaSnapshot;
+  readonly queues: KeyQueues;
   readonly traceOf?:
     | ((id: InvocationId, metadata: InvocationMetadata) => TraceView | undefined)
     | undefined;
@@ -39,15 +41,19 @@ export async function viewInvocation(
 ): Promise<InvocationView | undefined> {
   const { nowMs } = moment;
   const attemptOf: AttemptOf = (each) => partition.attemptOf(each);
-  const isPaused = await partition.read((state) => state.invocation(id)?.kind === "paused");
-  const reason = isPaused ? await reasonOfPause(partition, id) : undefined;
+  const before = await partition.read((state) => state.invocation(id));
+  const reason = before?.kind === "paused" ? await reasonOfPause(partition, id) : undefined;
+  const target = before?.kind === "completed" ? undefined : before?.metadata.target;
+  const keyQueue =
+    target?.key === undefined ? NO_QUEUE : await moment.queues.read(partition, instanceOf(target));
+  const known = { attemptOf, keyQueue, ...moment };
   return partition.read((state) => {
-    const view = factsOf(state, id, { attemptOf, ...moment });
+    const view = factsOf(state, id, known);
     if (view === undefined) return undefined;
     const facts = view.state === "paused" ? { ...view, failure: reason ?? null } : view;
     const [wait] = facts.waiting_for;
     const holderId = wait?.kind === "lock" ? (wait.holder?.id as InvocationId) : undefined;
-    const holder = holderId && factsOf(state, holderId, { attemptOf, ...moment });
+    const holder = holderId && factsOf(state, holderId, known);
     const isCounted = (facts.tries ?? 0) >= eventCountOf(state, id);
     // A node counts from its own start on; the page has all failed attempts.
     const described = isCounted ? facts : { ...facts, tries: null };
@@ -66,16 +72,17 @@ function eventCountOf(state: PartitionState, id: InvocationId): number {
 }
 
 type Facts = Omit<InvocationView, "sentence">;
+type Known = Moment & Pick<Inspected, "attemptOf" | "keyQueue">;
 
 function factsOf(
   state: PartitionState,
   id: InvocationId,
-  { attemptOf, nowMs, schema, traceOf }: Moment & { readonly attemptOf: AttemptOf },
+  { attemptOf, keyQueue, nowMs, schema, traceOf }: Known,
 ): Facts | undefined {
   const status = state.invocation(id);
   if (status === undefined) return undefined;
   const attempt = status.kind === "invoked" ? attemptOf(id) : undefined;
-  const { waitingFor, needs } = findWaits({ id, status, state, attemptOf });
+  const { waitingFor, needs } = findWaits({ id, status, state, attemptOf, keyQueue });
   const { metadata } = status;
   const { invokedBy, restartedFrom } = metadata;
   const target = targetOf(metadata.target);
@@ -90,7 +97,7 @@ function factsOf(
     service_type,
     waiting_for: waitingFor,
     needs,
-    behind: countBehind(state, id, status),
+    behind: holdsKey(state, id, status) ? keyQueue.length : 0,
     ...timesOf(status),
     ...attemptFacts(attempt),
     failure: failureIn(status, attempt, () => stepsIn(id, state.journal(id).entries)),
@@ -127,12 +134,10 @@ export function startedAtOf(status: InvocationStatus): number | undefined {
   return (started && "runningAtMs" in started && started.runningAtMs) || undefined;
 }
 
-/** How many wait for the key that it holds. */
-function countBehind(state: PartitionState, id: InvocationId, status: InvocationStatus): number {
+function holdsKey(state: PartitionState, id: InvocationId, status: InvocationStatus): boolean {
   const { target } = status.metadata;
-  if (status.kind === "completed" || target.key === undefined) return 0;
-  const instance = instanceOf(target);
-  return state.lock(instance) === id ? state.inbox(instance).size : 0;
+  if (status.kind === "completed" || target.key === undefined) return false;
+  return state.lock(instanceOf(target)) === id;
 }
 
 function timesOf(status: InvocationStatus) {

@@ -2,6 +2,8 @@
 import type { InspectedPartition } from "#partition";
 import { splitInstance } from "#partition";
 import type { ListedObject } from "./api-types.ts";
+import type { Moment } from "./invocation-view.ts";
+import type { KeyQueues } from "./key-queue.ts";
 
 export interface ObjectsQuestion {
   readonly service: string;
@@ -28,6 +30,7 @@ const STATE_BYTES_MAX = 16 * 1024 * 1024;
 export async function listObjects(
   partition: InspectedPartition,
   { service, prefix, scope, after, limit }: ObjectsQuestion,
+  { queues }: Moment,
 ): Promise<ObjectsAnswer> {
   const tables = await partition.tables();
   const objects: ListedObject[] = [];
@@ -42,7 +45,7 @@ export async function listObjects(
     const named = splitInstance(instance);
     if (named.service !== service || !named.key.startsWith(prefix)) continue;
     if (scope !== null && named.scope !== scope) continue;
-    const object = await lineOf(partition, instance);
+    const object = await lineOf(partition, instance, queues);
     if (object !== undefined) objects.push(object);
     bytes += object?.state_bytes ?? 0;
   }
@@ -50,10 +53,12 @@ export async function listObjects(
 }
 
 /** Undefined for one that is gone by now. */
-function lineOf(
+async function lineOf(
   partition: InspectedPartition,
   instance: string,
+  queues: KeyQueues,
 ): Promise<ListedObject | undefined> {
+  const { length: waiting } = await queues.read(partition, instance);
   return partition.read((state) => {
     const values = state.stateValues(instance);
     const holder = state.lock(instance) ?? null;
@@ -63,7 +68,6 @@ function lineOf(
     let bytes = 0;
     for (const [name, value] of values) bytes += name.length + value.length;
     const { key, scope = null } = splitInstance(instance);
-    const waiting = state.inbox(instance).size;
     return { key, scope, state_keys: values.size, state_bytes: bytes, holder, waiting };
   });
 }

@@ -43,17 +43,17 @@ function isMissing(
 }
 
 /** An object that was never used is an empty one. */
-export function viewObject(
+export async function viewObject(
   partition: InspectedPartition,
   { service, key, scope, previewBytes }: ObjectQuestion,
-  { nowMs, schema }: Moment,
+  { nowMs, schema, queues }: Moment,
 ): Promise<ObjectView> {
   const attemptOf: AttemptOf = (id) => partition.attemptOf(id);
+  const instance = instanceOf({ service, key, scope: scope ?? undefined });
+  const { length: waiting } = await queues.read(partition, instance);
   return partition.read((state) => {
-    const instance = instanceOf({ service, key, scope: scope ?? undefined });
     const values = state.stateValues(instance);
     const owner = state.lock(instance);
-    const inbox = state.inbox(instance);
     return {
       as_of: formatTime(nowMs),
       service,
@@ -66,7 +66,7 @@ export function viewObject(
       holder: (owner && linkTo(state, owner, { attemptOf })) ?? null,
       has_lost_holder:
         owner !== undefined && isMissing(state.invocation(owner), attemptOf(owner), schema),
-      waiting: inbox.size,
+      waiting,
       queue: queueOf(state, instance, attemptOf),
       promises: promisesOf(state, instance, previewBytes),
     };
@@ -104,8 +104,7 @@ function queueOf(
   attemptOf: AttemptOf,
 ): readonly QueuedView[] {
   const queue: QueuedView[] = [];
-  for (const item of state.inbox(instance).values()) {
-    if (queue.length === QUEUE_MAX) break;
+  for (const item of state.inbox(instance, QUEUE_MAX).values()) {
     if (item.kind === "mutation") queue.push({ kind: "state-change" });
     else {
       const link = linkTo(state, item.invocationId, { attemptOf });

@@ -37,10 +37,19 @@ export interface TimeSpent {
   readonly hasEnded: boolean;
   /** From its first attempt to its end, or to the last thing that it did. */
   readonly tookMs: number;
+  /** Of the payloads in its journal. */
+  readonly bytes: number;
   /** In the order in which they first happened. */
   readonly groups: readonly StepGroup[];
 }
 
+export interface TimesQuestion {
+  readonly ids: readonly InvocationId[];
+  /** Once journals of this size are read, the other invocations are left out. */
+  readonly bytesMax?: number;
+}
+
+const NAME_CHARACTERS_MAX = 200;
 /** Of an invocation; the shorter ones are left out. */
 const GROUPS_MAX = 200;
 const TIMED_KINDS: ReadonlySet<string> = new Set([
@@ -55,11 +64,12 @@ const TIMED_KINDS: ReadonlySet<string> = new Set([
 /** Without those that are unknown, have not begun, or have no journal any more. */
 export async function readTimeSpent(
   partition: InspectedPartition,
-  { ids }: { readonly ids: readonly InvocationId[] },
+  { ids, bytesMax = Number.POSITIVE_INFINITY }: TimesQuestion,
   { nowMs }: Moment,
 ): Promise<readonly TimeSpent[]> {
   const found: TimeSpent[] = [];
   for (const id of ids) {
+    if (bytesOf(found) >= bytesMax) break;
     const read = await partition.read((state) => ownSteps(state, id));
     if (read === undefined || startedAtOf(read.status) === undefined) continue;
     const attempts = await failedAttempts(partition, id, read.status);
@@ -67,6 +77,10 @@ export async function readTimeSpent(
     found.push(timeSpentBy(id, { ...read, failedAt, nowMs }));
   }
   return found;
+}
+
+export function bytesOf(runs: readonly TimeSpent[]): number {
+  return runs.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
 interface Recorded {
@@ -92,12 +106,17 @@ export function timeSpentBy(id: InvocationId, recorded: Recorded): TimeSpent {
   const kept = new Set(groups.toSorted((a, b) => b.totalMs - a.totalMs).slice(0, GROUPS_MAX));
   return {
     ...{ id, service: target.service, handler: target.handler, hasEnded, tookMs },
+    bytes: steps.reduce((sum, step) => sum + sizeOf(step), 0),
     groups: [
       ...outside("queue", startMs - Math.max(createdAtMs, executionTimeMs), 0),
       ...groups.filter((group) => kept.has(group)),
       ...outside("between", tookMs - inSteps, failedAt.length - triedInSteps),
     ],
   };
+}
+
+function sizeOf({ name, input, result }: Step): number {
+  return name.length + (input?.length ?? 0) + (result?.length ?? 0);
 }
 
 function outside(kind: SpentOn, totalMs: number, failedTries: number): readonly StepGroup[] {
@@ -129,7 +148,8 @@ function isAtWork(kind: string): boolean {
 /** Without what differs from one invocation to the next. */
 function nameOf({ kind, name, called }: Step): string {
   if (called?.target) return `${called.target.service} / ${called.target.handler}`;
-  return kind === "signal" && parseAwakeableId(name).ok ? "" : name;
+  if (kind === "signal" && parseAwakeableId(name).ok) return "";
+  return name.slice(0, NAME_CHARACTERS_MAX).toWellFormed();
 }
 
 function groupSteps(timed: readonly Timed[], failuresAt: (index: number) => number): StepGroup[] {

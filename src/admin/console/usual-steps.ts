@@ -6,7 +6,7 @@ import type { AdminServices } from "../admin-services.ts";
 import type { HandlerSteps, UsualStep } from "./api-types.ts";
 import { findRuns } from "./find-runs.ts";
 import { ask } from "./inspectors.ts";
-import type { TimeSpent } from "./time-spent.ts";
+import { bytesOf, type TimeSpent } from "./time-spent.ts";
 
 export interface NamedHandler {
   readonly service: string;
@@ -16,6 +16,8 @@ export interface NamedHandler {
 const SAMPLE_MAX = 100;
 /** Steps of a sample; of long invocations, fewer are read. */
 const SAMPLE_STEPS_MAX = 30_000;
+/** Payloads in its journals; it ends with the invocation that reaches this. */
+const SAMPLE_BYTES_MAX = 16 * 1024 * 1024;
 const STEPS_MAX = 200;
 /** Every open page of a handler's invocations asks: they share a sample for this long. */
 const KEPT_MS = 5_000;
@@ -61,13 +63,22 @@ async function readSample(
     return hasRoom ? [id as InvocationId] : [];
   });
   const { inspection } = services;
-  const asked = [...Map.groupBy(ids, (id) => inspection.partitionOf(id))].map(
-    async ([partitionId, own]) => {
-      const answer = await ask(inspection, "console.sampled-times", { partitionId, ids: own });
-      return answer === undefined ? [] : decodeJson<readonly TimeSpent[]>(answer);
-    },
-  );
-  return (await Promise.all(asked)).flat();
+  const sample: TimeSpent[] = [];
+  let failure: unknown;
+  for (const [partitionId, own] of Map.groupBy(ids, (id) => inspection.partitionOf(id))) {
+    const bytesMax = SAMPLE_BYTES_MAX - bytesOf(sample);
+    if (bytesMax <= 0) break;
+    try {
+      const question = { partitionId, ids: own, bytesMax };
+      const answer = await ask(inspection, "console.sampled-times", question);
+      if (answer !== undefined) sample.push(...decodeJson<readonly TimeSpent[]>(answer));
+    } catch (error) {
+      failure = error;
+    }
+  }
+  // The runs of the other partitions are a sample as well.
+  if (sample.length === 0 && failure !== undefined) throw failure;
+  return sample;
 }
 
 /** The steps of a sample; those that cost the most time come first. */

@@ -31,6 +31,11 @@ export interface InspectionRequest extends Asked {
   readonly request: unknown;
 }
 
+export interface Patience {
+  /** How long the node waits for a leader that answers, if not as long as for calls; not sent. */
+  readonly patienceMs?: number | undefined;
+}
+
 /** Puts questions to leaders, wherever they are. */
 export interface PartitionInspection {
   readonly allPartitionIds: readonly number[];
@@ -39,7 +44,7 @@ export interface PartitionInspection {
   partitionOf(id: InvocationId): number;
   partitionOfKey(partitionKey: bigint): number;
   /** Resolves with undefined if there is nothing; rejects like other requests to partitions. */
-  inspect(request: InspectionRequest): Promise<Uint8Array | undefined>;
+  inspect(request: InspectionRequest & Patience): Promise<Uint8Array | undefined>;
 }
 
 /** Rejects with `PARTITION_NOT_LEADER` also while the node is not ready to answer. */

@@ -23,6 +23,8 @@ export interface LeaderTask<T> {
   onRepeated(): void;
   /** A leader may have taken it before. */
   readonly isRepeated?: boolean;
+  /** How long it is tried while no node takes it; with 0, each node is asked once. */
+  readonly patienceMs?: number | undefined;
   /** Gives it up: `run` then rejects with `REQUEST_ABORTED`. */
   readonly signal?: AbortSignal | undefined;
   /** The same, once a leader has taken it. */
@@ -76,18 +78,18 @@ export class LeaderRoute {
    */
   async run<T>(task: LeaderTask<T>): Promise<T> {
     const { clock, directory, observer } = this.#options;
-    const { partitionId } = task;
+    const { partitionId, patienceMs = LEADER_WAIT_MS } = task;
     let lostAtMs: number | undefined;
     const tried = new Set<number>();
-    let giveUpAtMs = clock.monotonicMs() + LEADER_WAIT_MS;
+    let giveUpAtMs = clock.monotonicMs() + patienceMs;
     let delayMs = RETRY_DELAY_MS;
     let isDoubtful = task.isRepeated === true;
     for (;;) {
       if (task.signal?.aborted === true) throw aborted();
       const node = directory.candidate(partitionId, tried);
       if (node === undefined) {
-        if (this.#options.isClosed() || clock.monotonicMs() > giveUpAtMs) {
-          throw unavailable(partitionId);
+        if (this.#options.isClosed() || clock.monotonicMs() >= giveUpAtMs) {
+          throw unavailable(task);
         }
         observer.onRerouted("no_leader");
         lostAtMs ??= clock.monotonicMs();
@@ -122,7 +124,7 @@ export class LeaderRoute {
       observer.onRerouted("not_leader");
       lostAtMs ??= clock.monotonicMs();
       if (clock.monotonicMs() - startedAtMs < TAKEN_MS) continue;
-      giveUpAtMs = clock.monotonicMs() + LEADER_WAIT_MS;
+      giveUpAtMs = clock.monotonicMs() + patienceMs;
       delayMs = RETRY_DELAY_MS;
       tried.clear();
     }
@@ -210,8 +212,10 @@ function doubtful(partitionId: number, refusal: ServerError): ServerError {
   return new ServerError("PARTITION_UNAVAILABLE", text, { details: { partitionId } });
 }
 
-function unavailable(partitionId: number): ServerError {
-  return new ServerError("PARTITION_UNAVAILABLE", `Partition ${partitionId} has no leader`, {
-    details: { partitionId },
-  });
+function unavailable({ partitionId, patienceMs }: Omit<LeaderTask<unknown>, "codec">): ServerError {
+  // A leader that does not know a question says that it does not lead.
+  const other =
+    patienceMs === undefined ? "" : ", or one of an earlier release that cannot answer this";
+  const text = `Partition ${partitionId} has no leader${other}`;
+  return new ServerError("PARTITION_UNAVAILABLE", text, { details: { partitionId } });
 }

@@ -6,6 +6,7 @@ import { partitionReplyCodec } from "#records/reply-codec";
 import type { CommandOf } from "#state-machine";
 import type { Caller } from "../caller.ts";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
+import type { Patience } from "../inspection/inspectors.ts";
 import type { Asked, AskedNode, LeaderQuestion } from "../inspection/leader-question.ts";
 import { ROWS, type RowsRequest } from "../inspection/rows-question.ts";
 import type { DeliveryOutcome, Handover } from "../leadership/outbox-shuffle.ts";
@@ -158,7 +159,7 @@ export class PartitionRouter {
   /** Puts a question to the leader of a partition, wherever it is. */
   ask<Request extends Asked, Answer>(
     question: LeaderQuestion<Request, Answer>,
-    request: Request,
+    request: Request & Patience,
     signal: AbortSignal = new AbortController().signal,
   ): Promise<Answer> {
     const { node, peers } = this.#options;
@@ -170,6 +171,7 @@ export class PartitionRouter {
         question.find(request, { node, processor, askedBy: peers.nodeId, signal }),
       payload: () => encode(question.request, request),
       onRepeated: () => undefined,
+      patienceMs: request.patienceMs,
       signal,
     });
   }
