@@ -15,6 +15,13 @@ export const adminSection = z
           "--production and a certificate of stet access.",
       ),
     "disable-web-ui": toggle().default(false).describe("Do not serve the console."),
+    "disable-payload-search": toggle()
+      .default(false)
+      .describe(
+        "Keep inputs and results out of this node's index, which otherwise has the first 4 KiB " +
+          "of each on disk. Searches then look at ids, keys and errors only. The node builds its " +
+          "index again after a change.",
+      ),
     "deployment-routing-headers": list(text())
       .default([])
       .describe(

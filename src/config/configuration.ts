@@ -45,6 +45,7 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
       requiresTls: values.admin["require-tls"] ?? false,
       certificateRoles: values.admin["certificate-roles"],
       webUiEnabled: !values.admin["disable-web-ui"],
+      searchesPayloads: !values.admin["disable-payload-search"],
       deploymentRoutingHeaders: values.admin["deployment-routing-headers"],
       queryMemoryBytesMax: values.admin["query-engine"]["memory-size"],
     },

@@ -65,6 +65,8 @@ export interface MirrorSource {
   readonly lookMs?: number;
   /** Rows that a copy in memory may have, where contents are encrypted. */
   readonly memoryRowsMax?: number;
+  /** False keeps inputs and results out of the copy, as encryption does. */
+  readonly searchesPayloads?: boolean;
 }
 
 /** What introspection is built from. */
@@ -364,6 +366,7 @@ class WorkerIntrospection implements Introspection {
         folder: this.#options.mirror?.folder,
         isSecret: this.#options.isSecret === true,
         memoryRowsMax: this.#options.mirror?.memoryRowsMax ?? MEMORY_ROWS_MAX,
+        searchesPayloads: this.#options.mirror?.searchesPayloads !== false,
         isFirst: this.#threadCount++ === 0,
       },
       onMessage: (message) => this.#accept(message),

@@ -3,6 +3,8 @@
  * its key; all others share one for each service and partition key, and for each scope and limit
  * key.
  */
+import { allocateShared } from "#base/shared-bytes";
+import { utf8Length, writeUtf8 } from "#base/utf8";
 import type { InvocationId } from "./ids.ts";
 import type { InvocationTarget } from "./invocation-target.ts";
 import { xxh3 } from "./xxh3.ts";
@@ -14,7 +16,6 @@ export interface Queued {
   readonly limitKey: string | undefined;
 }
 
-const encoder = new TextEncoder();
 /** Digits of the id of an invocation before and after its partition key. */
 const ID_PREFIX = "inv_1".length;
 const ID_KEY_END = ID_PREFIX + 11;
@@ -35,8 +36,11 @@ export function lockNameOf({ target }: Pick<Queued, "target">): string | undefin
 /** A number that the queue shares with no other. */
 export function queueNumberOf(queued: Queued): bigint {
   const { id, target, limitKey = "" } = queued;
-  const place = [id.slice(ID_PREFIX, ID_KEY_END), target.service, lockNameOf(queued) ?? ""];
-  return xxh3(encoder.encode([...place, target.scope ?? "", limitKey].join("\0")));
+  const place = `${id.slice(ID_PREFIX, ID_KEY_END)}\0${target.service}`;
+  const name = `${place}\0${lockNameOf(queued) ?? ""}\0${target.scope ?? ""}\0${limitKey}`;
+  const bytes = allocateShared(utf8Length(name));
+  writeUtf8(name, bytes, 0);
+  return xxh3(bytes);
 }
 
 export function queueIdOf(queued: Queued): string {

@@ -163,6 +163,7 @@ export async function openIntrospection(
         : {
             feed: host.feed,
             folder: join(dirname(directory), isSecret ? "sql-encrypted" : "sql"),
+            searchesPayloads: configuration.admin.searchesPayloads,
             isLarge: async () => {
               if (process.availableMemory() < INDEX_BYTES_FREE) return false;
               const { properties } = await cluster.engine.statistics([ROW_COUNT]);

@@ -165,9 +165,11 @@ export interface InvocationList {
   readonly states: StateCounts;
   /**
    * Whether `contains:` looks at inputs and results: not for roles that see no payloads, nor where
-   * contents are encrypted. Missing while the index is built.
+   * contents are encrypted or the search is turned off. Missing while the index is built.
    */
   readonly searches_payloads?: boolean;
+  /** A sentence that says why `contains:` has not looked at them. */
+  readonly search_notice?: string;
   /** When those that match were accepted; null with `after`. */
   readonly over_time: OverTime | null;
 }

@@ -32,6 +32,11 @@ export interface LiveClient {
   readonly signal: AbortSignal;
 }
 
+/** An answer with old counts says when newer ones can be had; clients are not told. */
+interface Perishable {
+  readonly renew_in_ms?: number;
+}
+
 interface Made extends LiveAnswer {
   /** Later ones know more. */
   readonly order: number;
@@ -245,7 +250,7 @@ export class LiveAnswers {
   async #make({ answer, ageMsMax = AGE_MS_MAX }: LiveQuestion, isRenewal: boolean): Promise<Made> {
     const order = ++this.#lastOrder;
     const changeCount = this.#changeCount;
-    const json = await answer(isRenewal);
+    const { renew_in_ms = ageMsMax, ...json }: Perishable = await answer(isRenewal);
     const text = JSON.stringify(json);
     const digest = createHash("sha1").update(text.replace(AS_OF, "")).digest("base64url");
     return {
@@ -253,7 +258,7 @@ export class LiveAnswers {
       bytes: Buffer.from(text),
       order,
       changeCount,
-      staleAtMs: performance.now() + ageMsMax,
+      staleAtMs: performance.now() + Math.min(ageMsMax, renew_in_ms),
       isWhole: !("indexing" in json) || json.indexing === null,
     };
   }

@@ -18,6 +18,10 @@ const LIMIT_DEFAULT = 100;
 const LIMIT_MAX = 500;
 /** Calls leave "the last minute" also when no others come. */
 const TRAFFIC_AGE_MS_MAX = 10_000;
+const ROLE_NOTICE = {
+  search_notice:
+    "Only ids, keys and errors were searched: your role does not see inputs and results.",
+};
 const about = {
   method: "GET",
   access: "read",
@@ -118,6 +122,7 @@ const listInvocations = route({
     if (!filter.ok) throw invalidField("show", filter.problem);
     const question = { kind: "list", terms: filter.terms, sort, after, limit } as const;
     const mayRead = viewOf(request.identity).seesPayloads;
+    const notice = filter.terms.some(({ field }) => field === "contains") && ROLE_NOTICE;
     const hasAbout = mayRead && request.query.about === "true";
     const answer = async (isRenewal: boolean) => {
       const list = await ask<InvocationList>(services, {
@@ -125,7 +130,7 @@ const listInvocations = route({
         ...haste(request.query.wait, isRenewal),
       });
       const described = await describeList(list, services);
-      if (!mayRead) return { ...described, searches_payloads: false };
+      if (!mayRead) return { ...described, searches_payloads: false, ...notice };
       return hasAbout ? addAbout(described, filter.terms, services) : described;
     };
     // Clients that see no payloads never share an answer with those that do.

@@ -87,11 +87,7 @@ async function searchPayloads(run: Run, text: string, limit: number) {
     after = page.next_page ?? undefined;
     if (after !== undefined && found.size < limit) continue;
     if (after !== undefined) run.note(`${page.count} invocations have it: add --limit to see more`);
-    if (page.searches_payloads === false) {
-      run.note(
-        "Inputs and results were not searched: they are encrypted, or the role does not see them",
-      );
-    }
+    if (page.search_notice !== undefined) run.note(page.search_notice);
     return found;
   }
 }

@@ -2,14 +2,17 @@ import { createHash } from "node:crypto";
 import type { Cause, StateCounts } from "#console/list-types";
 import { printWord, type State } from "#filter-words";
 import { quote } from "../engine/query-engine.ts";
-import { IS_UNFINISHED } from "./conditions.ts";
 import { DIFFERS } from "./problem.ts";
-import { type Row, type RowSource, textOrNull, timeBefore, timeOf } from "./row-source.ts";
+import { type Row, type RowSource, readByState, textOrNull, timeAt, timeOf } from "./row-source.ts";
 import { MINUTE_MS, type Steps, spread } from "./timeline.ts";
 
 const CAUSES_MAX = 200;
 const IDS_MAX = 3;
 const DAY_MS = 24 * 3_600_000;
+/** A replica that is behind may still add failures of this time. */
+const FRESH_MS = 5 * MINUTE_MS;
+/** The states in which an invocation may hold its key, the most likely first. */
+const HOLDING = ["running", "waiting", "failing", "queued", "paused"] as const;
 const FINGERPRINT_CHARACTERS = 12;
 /** Most urgent first. */
 const ORDER = ["failing", "paused", "waiting", "queued", "failed"] as const;
@@ -44,40 +47,102 @@ export async function findCauses(
     removed.length === 0
       ? "false"
       : `coalesce(deployment IN (${removed.map(quote).join()}), false)`;
-  const failing = !hasAny(["failing", "paused", "failed"])
-    ? []
-    : await source.read(`
-      SELECT * FROM (SELECT state, service, handler, step, problem, ${grouped},
-        CASE WHEN min(error) = max(error) THEN min(error) END AS error,
-        CASE WHEN bool_and(${isRemoved}) THEN max(deployment) END AS deployment FROM (
-        ${rows("coalesce(last_start_at, modified_at)")} WHERE state IN ('failing', 'paused')
-        UNION ALL
-        ${rows("completed_at")} WHERE state = 'failed' AND completed_at > ${timeBefore(DAY_MS)})
-      GROUP BY ALL) ORDER BY state = 'failed', count DESC LIMIT ${CAUSES_MAX}`);
+  const byError = (last: string, where: string) => `
+    SELECT state, service, handler, step, problem, ${grouped},
+      CASE WHEN min(error) = max(error) THEN min(error) END AS error,
+      CASE WHEN bool_and(${isRemoved}) THEN max(deployment) END AS deployment
+    FROM (${rows(last)} WHERE ${where}) GROUP BY ALL ORDER BY count DESC LIMIT ${CAUSES_MAX}`;
+  const failing = await readByState(
+    source,
+    { name: "causes", states: (["failing", "paused"] as const).filter((state) => hasAny([state])) },
+    (isInState) => byError("coalesce(last_start_at, modified_at)", isInState),
+  );
+  const failed = await readFailed(source, hour, (where) => byError("completed_at", where));
   const queued = !hasAny(["queued"])
     ? []
-    : await source.read(`
-    SELECT 'queued' AS state, waiting.*, holder.handler, holder.id AS holder
-    FROM (SELECT target_service_name AS service, target_service_key AS service_key, ${grouped}
-      FROM (SELECT *, coalesce(inboxed_at, created_at) AS last, last AS since
-        FROM ${source.table} WHERE status = 'pending' AND target_service_key IS NOT NULL)
-      GROUP BY ALL ORDER BY count DESC LIMIT ${CAUSES_MAX}) AS waiting
-    LEFT JOIN (SELECT target_service_name AS service, target_service_key AS service_key,
-        any_value(target_handler_name) AS handler, any_value(id) AS id FROM ${source.table}
-      WHERE ${IS_UNFINISHED} AND holds_key GROUP BY ALL) AS holder USING (service, service_key)`);
+    : await source.readAfter(
+        "queued",
+        "queues",
+        `SELECT 'queued' AS state, target_service_name AS service,
+          target_service_key AS service_key, ${grouped}
+        FROM (SELECT *, coalesce(inboxed_at, created_at) AS last, last AS since
+          FROM ${source.table} WHERE status = 'pending' AND target_service_key IS NOT NULL)
+        GROUP BY ALL ORDER BY count DESC LIMIT ${CAUSES_MAX}`,
+      );
   // While its attempt goes on, its code is there.
   const stranded =
     removed.length === 0 || !hasAny(["waiting"])
       ? []
-      : await source.read(`
+      : await source.readAfter(
+          "waiting",
+          "stranded",
+          `
     SELECT state, service, handler, deployment, ${grouped}
     FROM (${rows("modified_at")} WHERE status = 'suspended'
       AND ${isRemoved})
-    GROUP BY ALL ORDER BY count DESC LIMIT ${CAUSES_MAX}`);
-  return [...failing, ...stranded, ...queued]
+    GROUP BY ALL ORDER BY count DESC LIMIT ${CAUSES_MAX}`,
+        );
+  return [...failing, ...failed, ...stranded, ...(await withHolders(source, queued, counts))]
     .map((row) => causeOf(row, hour))
     .sort((left, right) => urgencyOf(left) - urgencyOf(right) || right.count - left.count)
     .slice(0, CAUSES_MAX);
+}
+
+/** The failures of a day are many, and seldom change: only the last minutes are read each time. */
+async function readFailed(
+  source: RowSource,
+  hour: Steps,
+  sqlOf: (where: string) => string,
+): Promise<readonly Row[]> {
+  const nowMs = (hour.first + hour.length - 1) * MINUTE_MS;
+  const [from, fresh] = [timeAt(nowMs - DAY_MS), timeAt(nowMs - FRESH_MS)];
+  const since = (time: string) => `state = 'failed' AND completed_at > ${time}`;
+  const earlier = sqlOf(`${since(from)} AND completed_at <= ${fresh}`);
+  const rows = [
+    ...(await source.readAfter("no longer failed", "failed earlier", earlier)),
+    ...(await source.readAfter("failed", "failed lately", sqlOf(since(fresh)))),
+  ];
+  const byCause = Map.groupBy(rows, ({ service, handler, step, problem }) =>
+    JSON.stringify([service, handler, step, problem]),
+  );
+  return [...byCause.values()].map((parts) => parts.reduce(joinFailed));
+}
+
+function joinFailed(earlier: Row, later: Row): Row {
+  const both = (name: string) => [...itemsOf(later[name]), ...itemsOf(earlier[name])];
+  const same = (name: string) => (earlier[name] === later[name] ? later[name] : null);
+  return {
+    ...earlier,
+    count: Number(earlier["count"]) + Number(later["count"]),
+    last: later["last"],
+    ids: { items: both("ids").slice(0, IDS_MAX) },
+    minutes: { items: both("minutes") },
+    arrivals: { items: both("arrivals") },
+    error: same("error"),
+    deployment: earlier["deployment"] && later["deployment"],
+  };
+}
+
+/** Adds to each queue the invocation that holds its key. */
+async function withHolders(
+  source: RowSource,
+  queues: readonly Row[],
+  counts: StateCounts,
+): Promise<readonly Row[]> {
+  const nameOf = ({ service, service_key }: Row) => `${service}/${service_key}`;
+  const holders = new Map<string, Row>();
+  for (const state of HOLDING) {
+    const lacking = queues.filter((queue) => !holders.has(nameOf(queue)));
+    if (lacking.length === 0 || counts[state] === undefined) continue;
+    const keys = lacking.map((queue) => quote(String(queue["service_key"]))).sort();
+    const sql = `
+      SELECT target_service_name AS service, target_service_key AS service_key,
+        target_handler_name AS handler, id AS holder FROM ${source.table}
+      WHERE state = '${state}' AND holds_key AND target_service_key IN (${keys.join()})`;
+    const rows = await source.readAfter(state, `holders ${state}`, sql);
+    for (const row of rows) holders.set(nameOf(row), row);
+  }
+  return queues.map((queue) => ({ ...queue, ...holders.get(nameOf(queue)) }));
 }
 
 function urgencyOf({ state }: Cause): number {

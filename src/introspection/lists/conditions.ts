@@ -6,8 +6,10 @@ import {
   UNFINISHED,
   type Wait,
 } from "#filter-words";
+import { invocationIdToBytes, parseInvocationId } from "#model";
 import { AWAITED } from "#partition/feed/mirror-source";
 import { quote } from "../engine/query-engine.ts";
+import { keyOf } from "../mirror/mirror-store.ts";
 import { timeBefore } from "./row-source.ts";
 
 /** Columns of the mirror in which a text is looked for; it has to be the whole value. */
@@ -92,9 +94,7 @@ function matches(field: TextField, pattern: Pattern): readonly string[] {
   const mayBeId = field === "contains" && PART_OF_ID.test(parts.join(""));
   return [
     ...exact.map((column) =>
-      parts.length === 1
-        ? `${column} = ${quote(whole)}`
-        : `${column} LIKE ${quote(like)} ESCAPE '\\'`,
+      parts.length === 1 ? equals(column, whole) : `${column} LIKE ${quote(like)} ESCAPE '\\'`,
     ),
     ...(CONTAINED[field] ?? []).map((column) => containsSql(column, pattern)),
     // Of these characters, only the underscore means something to LIKE: it finds itself, too.
@@ -108,16 +108,35 @@ function matches(field: TextField, pattern: Pattern): readonly string[] {
   ];
 }
 
-/** The condition that a column has a text in it, whatever its case. */
-export function containsSql(column: string, pattern: Pattern): string {
+/** Ids take ten times as long to read as the numbers that stand for them. */
+function equals(column: string, text: string): string {
+  const id = column === "id" ? parseInvocationId(text) : undefined;
+  if (id?.ok === true)
+    return `row_key = ${keyOf(invocationIdToBytes(id.value))}::UBIGINT AND id = ${quote(text)}`;
+  return `${column} = ${quote(text)}`;
+}
+
+/** The condition that a column has a text in it. */
+export function containsAsTyped(column: string, pattern: Pattern): string {
+  const [whole = "", ...others] = pattern.parts;
+  if (others.length === 0) return `contains(${column}, ${quote(whole)})`;
+  const like = likeOf(pattern);
+  return `${column} LIKE ${quote(`%${like}%`)}${escapeFor(like)}`;
+}
+
+/** The engine takes ten times as long for ILIKE, or with an escape character. */
+function escapeFor(like: string): string {
+  return like.includes("\\") ? " ESCAPE '\\'" : "";
+}
+
+/** The same, whatever its case. */
+function containsSql(column: string, pattern: Pattern): string {
   const [whole = "", ...others] = pattern.parts;
   if (others.length > 0) {
-    // The engine takes ten times as long for ILIKE, or with an escape character.
     const like = likeOf(pattern);
-    const escaped = like.includes("\\") ? " ESCAPE '\\'" : "";
-    return `lower(${column}) LIKE lower(${quote(`%${like}%`)})${escaped}`;
+    return `lower(${column}) LIKE lower(${quote(`%${like}%`)})${escapeFor(like)}`;
   }
-  const asTyped = `contains(${column}, ${quote(whole)})`;
+  const asTyped = containsAsTyped(column, pattern);
   if (whole.toLowerCase() === whole.toUpperCase()) return asTyped;
   // Changing the case takes several times as long as looking.
   const inAnyCase = `contains(lower(${column}), lower(${quote(whole)}))`;

@@ -1,8 +1,7 @@
-import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Limits } from "#access/limits";
 import type { Indexing } from "#console/list-types";
-import { isPayloadField, type Question, type Term, type UsualQuestion } from "#filter-words";
+import type { Question, UsualQuestion } from "#filter-words";
 import { formatTime } from "#model";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import type { QueryEngine } from "../engine/query-engine.ts";
@@ -11,13 +10,14 @@ import { withinSql } from "../limits-sql.ts";
 import type { Mirror } from "../mirror/mirror.ts";
 import { fillKeys, fillTable, MIRROR_TABLE } from "../mirror/mirror-store.ts";
 import type { FoundLost } from "../queries/worker-protocol.ts";
-import { QueryError } from "../query-error.ts";
 import type { TableFacts } from "../table.ts";
 import { LOST } from "./conditions.ts";
 import { groupInvocations } from "./group-invocations.ts";
+import { KeptRows } from "./kept-rows.ts";
 import { listIds, listInvocations } from "./list-invocations.ts";
+import { type NotSearched, refuseUnsearched, searchFacts } from "./not-searched.ts";
 import { PayloadSearch } from "./payload-search.ts";
-import type { Row, RowSource } from "./row-source.ts";
+import type { RowSource } from "./row-source.ts";
 import { summarize } from "./summarize.ts";
 import { findTraffic } from "./traffic.ts";
 import { UsualRuns } from "./usual-runs.ts";
@@ -27,6 +27,8 @@ export interface InvocationListsOptions {
   readonly engine: () => Promise<QueryEngine>;
   readonly mirror: Mirror;
   readonly facts: TableFacts;
+  /** Set if the mirror has no inputs and results. */
+  readonly notSearched: NotSearched | undefined;
 }
 
 /** An index that takes longer than this is not waited for; that of a small store is there soon. */
@@ -36,27 +38,12 @@ const PATIENCE_MS_MIN = 100;
 /** Programs may ask for a summary in a loop: that takes this part of a core. */
 const SUMMARY_SHARE = 0.1;
 const SUMMARY_MS_MIN = 1_000;
-/** Each slow statement of answers that are renewed may take this part of a core. */
-const RECALL_SHARE = 0.002;
-const RECALLED_MAX = 200;
 const IN_FLIGHT = "in_flight";
 
 /** JSON, and whether everything is counted in it. */
 interface Answer {
   readonly bytes: Uint8Array;
   readonly isWhole: boolean;
-}
-
-/** Rows of a slow statement. */
-interface Recalled {
-  readonly rows: readonly Row[];
-  readonly untilMs: number;
-}
-
-interface RecalledStatement {
-  readonly name: string;
-  readonly sql: string;
-  readonly isRenewal: boolean;
 }
 
 /** What comes with a question. */
@@ -85,7 +72,7 @@ export class InvocationLists {
   readonly #usualRuns: UsualRuns;
   #connection: Promise<EngineConnection> | undefined;
   #search: PayloadSearch | undefined;
-  readonly #recalled = new Map<string, Recalled>();
+  #kept: KeptRows | undefined;
   #summary: { readonly bytes: Uint8Array; readonly untilMs: number } | undefined;
 
   constructor(options: InvocationListsOptions) {
@@ -96,6 +83,7 @@ export class InvocationLists {
   /** Resolves with JSON. */
   async answer(question: Question, facts: QuestionFacts): Promise<Uint8Array> {
     if (question.kind === "usual") return this.#encode(await this.#usualRuns.answer(question));
+    refuseUnsearched("terms" in question ? question.terms : [], this.#options.notSearched);
     // Questions that come together share one look at what has changed.
     const isFresh = this.#options.mirror.refresh().catch(() => false);
     return this.#turns.run(async () => {
@@ -130,19 +118,29 @@ export class InvocationLists {
     this.#search ??= new PayloadSearch(connection);
     const place = mirror.payloads;
     const terms = "terms" in question ? question.terms : [];
-    if (place === undefined) refuseExclusions(terms);
+    const read = (sql: string) => connection.readRows(sql);
+    this.#kept ??= new KeptRows(read);
+    const kept = this.#kept;
+    const own = (name: string) => `${name} ${JSON.stringify(limits)}`;
+    let renewAtMs = Number.POSITIVE_INFINITY;
     const source: RowSource = {
       table: tableWithin(MIRROR_TABLE, limits),
       isWhole: true,
       found: place && (await this.#search.find(terms, place)),
-      read: (sql) => connection.readRows(sql),
-      recall: (name, sql) => {
-        const named = limits === undefined ? name : `${name} ${JSON.stringify(limits)}`;
-        return this.#recall(connection, { name: named, sql, isRenewal });
+      read,
+      readAfter: (change, name, sql) => kept.whileSame(own(name), sql, mirror.markOf(change)),
+      recall: async (name, sql) => {
+        const mark = mirror.markOf("any");
+        const old = isRenewal ? kept.recall(own(name)) : undefined;
+        if (old === undefined) return kept.read(own(name), sql, mark);
+        if (old.mark !== mark) renewAtMs = Math.min(renewAtMs, old.untilMs);
+        return old.rows;
       },
     };
-    const searches = question.kind === "list" && { searches_payloads: place !== undefined };
-    const answer = { ...(await find(source, question)), ...searches };
+    const searches = question.kind === "list" && searchFacts(terms, this.#options.notSearched);
+    const found = await find(source, question);
+    const renew_in_ms = Math.max(0, Math.ceil(renewAtMs - performance.now()));
+    const answer = { ...found, ...searches, ...(Number.isFinite(renew_in_ms) && { renew_in_ms }) };
     const isSearched = lost === undefined || lost.part === 1;
     const invocations = mirror.progress.rows;
     return this.#print(answer, isSearched ? null : { part: lost.part, invocations });
@@ -161,26 +159,12 @@ export class InvocationLists {
       table: tableWithin(IN_FLIGHT, limits),
       isWhole: false,
       read,
+      readAfter: (_change, _name, sql) => read(sql),
       recall: (_, sql) => read(sql),
     };
     const answer = await find(source, question);
     const { part, rows: invocations } = mirror.progress;
     return this.#print(answer, { part, invocations });
-  }
-
-  async #recall(
-    connection: EngineConnection,
-    { name, sql, isRenewal }: RecalledStatement,
-  ): Promise<readonly Row[]> {
-    const known = this.#recalled.get(name);
-    if (isRenewal && known !== undefined && performance.now() < known.untilMs) return known.rows;
-    const before = process.threadCpuUsage();
-    const rows = await connection.readRows(sql);
-    const { user, system } = process.threadCpuUsage(before);
-    if (this.#recalled.size >= RECALLED_MAX) this.#recalled.clear();
-    const untilMs = performance.now() + (user + system) / 1_000 / RECALL_SHARE;
-    this.#recalled.set(name, { rows, untilMs });
-    return rows;
   }
 
   #print(answer: object, indexing: Indexing | null): Answer {
@@ -200,17 +184,6 @@ export class InvocationLists {
     // While a leader is missing, what was known before is better than nothing.
     return isReady || mirror.progress.state === "ready";
   }
-}
-
-/** Without payloads, `-input:keep` would match all, and commands cancel and purge what matches. */
-function refuseExclusions(terms: readonly Term[]): void {
-  const term = terms.find(({ field, isNot }) => isNot && isPayloadField(field));
-  if (term === undefined) return;
-  throw new QueryError(
-    "QUERY_INVALID",
-    `"-${term.field}:" cannot exclude invocations, because inputs and results are encrypted ` +
-      "and not searched. Use other words, such as -key: or -error:",
-  );
 }
 
 function tableWithin(table: string, limits: Limits | undefined): string {

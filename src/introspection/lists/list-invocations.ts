@@ -1,9 +1,9 @@
-import type { IdPage, InvocationList, OverTime, StateCounts } from "#console/list-types";
+import type { IdPage, InvocationList, OverTime } from "#console/list-types";
 import type { IdsQuestion, ListQuestion, Sort, Term } from "#filter-words";
 import { QueryError } from "../query-error.ts";
 import { conditionOn } from "./conditions.ts";
 import { factsSql, lineOf } from "./invocation-line.ts";
-import { type Row, type RowSource, timeOf } from "./row-source.ts";
+import { type Row, type RowSource, timeAt, timeOf } from "./row-source.ts";
 
 type Order = readonly [value: string, order: "ASC" | "DESC"];
 /** What a list is ordered by, and which end comes first. */
@@ -27,52 +27,96 @@ const CURSOR = /^(-?\d{1,19})\.(\d{1,20})(?:\.(\d{1,15}))?$/;
 /** Invocations that match, page by page, each in one line. */
 export async function listInvocations(
   source: RowSource,
-  { terms, sort, after, limit }: ListQuestion,
-): Promise<Omit<InvocationList, "as_of" | "indexing" | "searches_payloads">> {
-  const where = conditionOn(terms, source.found);
+  question: ListQuestion,
+): Promise<Omit<InvocationList, "as_of" | "indexing">> {
+  const { terms, sort, after, limit } = question;
   const atMs = momentOf(after);
-  const [value, order] = orderOf(sort, atMs);
-  const behind = after === undefined ? "true" : conditionBehind(sort, after);
-  const rows = await source.read(`
-    SELECT ${factsSql()}, ${value} AS place, row_key::VARCHAR AS name
-    FROM ${source.table} WHERE ${where} AND ${behind}
-    ORDER BY ${TIMES[sort] ?? value} ${order} NULLS LAST, row_key LIMIT ${limit + 1}`);
+  const { count, states, over_time } = await countMatches(source, terms);
+  const read = (bound: string) => readPage(source, question, { atMs, bound });
+  // A search would otherwise compare all rows with all that it has found.
+  const isBounded = sort === "newest" && after === undefined && hasSearch(source);
+  const bound = isBounded ? boundOfNewest(over_time, limit + 1) : undefined;
+  const newest = bound === undefined ? [] : await read(bound);
+  const rows = newest.length > limit ? newest : await read("true");
   const shown = rows.slice(0, limit);
   const last = rows.length > limit ? shown.at(-1) : undefined;
-  const name = JSON.stringify(terms);
-  const { counts, states } = await countByState(source, terms);
   const [all = {}] = await source.read(`SELECT count(*) AS total FROM ${source.table}`);
   return {
     invocations: shown.map((row) => lineOf(row)),
     next_page: last === undefined ? null : nextPage(last, sort === "longest" ? atMs : undefined),
-    count: Number(counts["count"]),
+    count,
     total: Number(all["total"]),
     states,
-    over_time: after === undefined ? await countOverTime(source, { name, where, counts }) : null,
+    over_time: after === undefined ? over_time : null,
   };
 }
 
+function hasSearch({ found }: RowSource): boolean {
+  return found !== undefined && found.size > 0;
+}
+
+/** One row more than the page has. */
+function readPage(
+  source: RowSource,
+  { terms, sort, after, limit }: ListQuestion,
+  { atMs, bound }: { readonly atMs: number; readonly bound: string },
+): Promise<readonly Row[]> {
+  const [value, order] = orderOf(sort, atMs);
+  const behind = after === undefined ? "true" : conditionBehind(sort, after);
+  const first = (where: string) => `FROM ${source.table} WHERE ${where} AND ${bound}
+    ORDER BY ${TIMES[sort] ?? value} ${order} NULLS LAST, row_key LIMIT ${limit + 1}`;
+  const matching = first(`${conditionOn(terms, source.found)} AND ${behind}`);
+  // Behind a join, the engine would read all columns of all rows before it sorts them.
+  const rows = hasSearch(source) ? first(`row_key IN (SELECT row_key ${matching})`) : matching;
+  return source.read(`SELECT ${factsSql()}, ${value} AS place, row_key::VARCHAR AS name ${rows}`);
+}
+
+/** A condition that leaves the last bars, which had this many when they were counted. */
+function boundOfNewest(bars: OverTime | null, count: number): string | undefined {
+  if (bars === null) return undefined;
+  let sum = 0;
+  const bar = bars.counts.findLastIndex((each) => {
+    sum += each;
+    return sum >= count;
+  });
+  if (bar < 0) return undefined;
+  return `created_at >= ${timeAt(Date.parse(bars.from) + bar * bars.step_ms)}`;
+}
+
 /** Counts all states, also those that the words leave out: pages offer them. */
-async function countByState(
+async function countMatches(
   source: RowSource,
   terms: readonly Term[],
-): Promise<{ readonly counts: Row; readonly states: StateCounts }> {
+): Promise<Pick<InvocationList, "count" | "states" | "over_time">> {
   const { state: ofState = [], other = [] } = Object.groupBy(terms, ({ field }) =>
     field === "state" ? "state" : "other",
   );
   const rows = await source.recall(
     `count ${JSON.stringify(terms)}`,
     `
-    SELECT state::VARCHAR AS name, ${conditionOn(ofState)} AS is_shown, count(*) AS count,
-      epoch_ms(min(created_at)) AS first, epoch_ms(max(created_at)) AS last
-    FROM ${source.table} WHERE ${conditionOn(other, source.found)} GROUP BY state ORDER BY state`,
+    WITH matches AS MATERIALIZED (
+      SELECT state, epoch_us(created_at) AS us FROM ${source.table}
+      WHERE ${conditionOn(other, source.found)}),
+    span AS (
+      SELECT min(us) AS first,
+        greatest(${BAR_MS_MIN}, (max(us) - min(us)) // ${BARS_MAX * 1_000} + 1) AS step_ms
+      FROM matches WHERE ${conditionOn(ofState)})
+    SELECT state::VARCHAR AS name, bar, count, first // 1000 AS first, step_ms FROM (
+      SELECT state, count(*) AS count,
+        CASE WHEN ${conditionOn(ofState)} THEN (us - first) // (step_ms * 1000) END AS bar
+      FROM matches, span GROUP BY ALL), span ORDER BY name`,
   );
-  const shown = rows.filter((row) => row["is_shown"] === true);
-  const all = (name: string) => shown.map((row) => Number(row[name]));
-  const count = all("count").reduce((sum, each) => sum + each, 0);
-  const span = count > 0 && { first: Math.min(...all("first")), last: Math.max(...all("last")) };
-  const states = Object.fromEntries(rows.map((row) => [row["name"], Number(row["count"])]));
-  return { counts: { count, ...span }, states };
+  const states: Record<string, number> = {};
+  const bars: number[] = [];
+  for (const { name, bar, count } of rows) {
+    states[String(name)] = (states[String(name)] ?? 0) + Number(count);
+    if (bar !== null) bars[Number(bar)] = (bars[Number(bar)] ?? 0) + Number(count);
+  }
+  const counts = Array.from(bars, (count) => count ?? 0);
+  const [{ first, step_ms } = {}] = rows;
+  const over_time = { from: timeOf(first) ?? "", step_ms: Number(step_ms), counts };
+  const count = counts.reduce((sum, each) => sum + each, 0);
+  return { count, states, over_time: count === 0 ? null : over_time };
 }
 
 /** Ids of those that match, the oldest first: a page of thousands costs no more than a list. */
@@ -121,28 +165,4 @@ function conditionBehind(sort: Sort, after: string): string {
     column === undefined ? [value, place] : [column, `make_timestamptz(${place})`];
   const sign = order === "DESC" ? "<" : ">";
   return `(${left} ${sign} ${right} OR (${left} = ${right} AND row_key > ${rowKey}::UBIGINT))`;
-}
-
-interface CountedRows {
-  readonly name: string;
-  readonly where: string;
-  readonly counts: Row;
-}
-
-async function countOverTime(
-  source: RowSource,
-  { name, where, counts: span }: CountedRows,
-): Promise<OverTime | null> {
-  if (span["first"] === null || span["first"] === undefined) return null;
-  const first = Number(span["first"]);
-  const stepMs = Math.max(BAR_MS_MIN, Math.ceil((Number(span["last"]) - first + 1) / BARS_MAX));
-  const rows = await source.recall(
-    `bars ${first} ${stepMs} ${name}`,
-    `
-    SELECT (epoch_ms(created_at) - ${first}) // ${stepMs} AS bar, count(*) AS count
-    FROM ${source.table} WHERE ${where} GROUP BY 1`,
-  );
-  const counts = new Array<number>(1 + Math.floor((Number(span["last"]) - first) / stepMs)).fill(0);
-  for (const { bar, count } of rows) counts[Number(bar)] = Number(count);
-  return { from: timeOf(first) ?? "", step_ms: stepMs, counts };
 }

@@ -1,9 +1,8 @@
 import { isPayloadField, type Pattern, type PayloadField, type Term } from "#filter-words";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { MIRROR_TABLE } from "../mirror/mirror-store.ts";
-import { PAYLOAD_TABLE, type PayloadPlace } from "../mirror/payload-table.ts";
-import { requiredBits } from "../mirror/text-signature.ts";
-import { conditionOn, containsSql, type FoundKeys } from "./conditions.ts";
+import { inOneCase, PAYLOAD_TABLE, type PayloadPlace } from "../mirror/payload-table.ts";
+import { conditionOn, containsAsTyped, type FoundKeys } from "./conditions.ts";
 
 /** Searches that are kept: a filter has at most as many words. */
 const SEARCHES_MAX = 50;
@@ -92,14 +91,9 @@ export class PayloadSearch {
   }
 }
 
-/** Looks at the texts of only those rows that have the bits; the engine would reorder an AND. */
 function conditionOf(field: PayloadField, patterns: readonly Pattern[]): string {
-  const each = patterns.map((pattern) => {
-    const bits = [...requiredBits(pattern.parts)].flatMap((word, index) =>
-      word === 0 ? [] : [`(bits_${index} & ${word}::UINTEGER) = ${word}::UINTEGER`],
-    );
-    const texts = COLUMNS[field].map((column) => containsSql(column, pattern));
-    return `CASE WHEN ${bits.join(" AND ") || "true"} THEN ${texts.join(" OR ")} END`;
-  });
-  return each.map((condition) => `(${condition})`).join(" OR ");
+  const lowered = patterns.map(({ parts }) => ({ parts: parts.map(inOneCase) }));
+  return lowered
+    .flatMap((pattern) => COLUMNS[field].map((column) => containsAsTyped(column, pattern)))
+    .join(" OR ");
 }

@@ -1,5 +1,6 @@
-import type { Term } from "#filter-words";
+import type { State, Term } from "#filter-words";
 import { formatTime } from "#model";
+import type { StateChange } from "../mirror/state-marks.ts";
 
 /** A row with values that JavaScript has itself. */
 export type Row = Readonly<Record<string, unknown>>;
@@ -14,12 +15,33 @@ export interface RowSource {
   readonly found?: ReadonlyMap<Term, string> | undefined;
   read(sql: string): Promise<readonly Row[]>;
   /**
+   * As `read`, for a statement whose rows only such a change can alter; it is not run again before.
+   *
+   * @param name the same for statements that replace each other
+   */
+  readAfter(change: StateChange, name: string, sql: string): Promise<readonly Row[]>;
+  /**
    * As `read`, for what costs much and changes little: answers that are asked for again and again
    * get rows that are some seconds old.
    *
    * @param name the same for statements that differ in times only
    */
   recall(name: string, sql: string): Promise<readonly Row[]>;
+}
+
+/** Rows of a statement for each of some states, read again for those states that have changed. */
+export async function readByState(
+  source: RowSource,
+  { name, states }: { readonly name: string; readonly states: readonly State[] },
+  sqlOf: (isInState: string, state: State) => string,
+): Promise<readonly Row[]> {
+  const rows: (readonly Row[])[] = [];
+  for (const state of states) {
+    rows.push(
+      await source.readAfter(state, `${name} ${state}`, sqlOf(`state = '${state}'`, state)),
+    );
+  }
+  return rows.flat();
 }
 
 /** A moment, as a constant: with `now()` the engine would not skip what lies elsewhere. */

@@ -8,7 +8,7 @@ import type {
 import { STATES, type State, UNFINISHED } from "#filter-words";
 import { findCauses } from "./causes.ts";
 import { IS_UNFINISHED } from "./conditions.ts";
-import { type Row, type RowSource, timeBefore } from "./row-source.ts";
+import { type Row, type RowSource, readByState, timeBefore } from "./row-source.ts";
 import { MINUTE_MS, readDue, readEnded, readMinutes, spread, stepsUntil } from "./timeline.ts";
 
 const HANDLERS_MAX = 500;
@@ -27,9 +27,13 @@ export async function summarize(
   removed: readonly string[] = [],
 ): Promise<Omit<Summary, "as_of" | "indexing">> {
   const handler = "target_service_name AS service, target_handler_name AS handler, state";
-  const open = await source.read(`
+  const open = await readByState(
+    source,
+    { name: "open", states: UNFINISHED },
+    (isInState) => `
     SELECT ${handler}, pinned_deployment_id AS deployment, count(*) AS count
-    FROM ${source.table} WHERE ${IS_UNFINISHED} GROUP BY ALL`);
+    FROM ${source.table} WHERE ${isInState} GROUP BY ALL`,
+  );
   const ended = await source.recall(
     "ended",
     `
@@ -96,12 +100,12 @@ function weightOf({ counts, last_day }: HandlerSummary): number {
 type Paces = ReadonlyMap<string, Pace>;
 
 async function readPaces(source: RowSource): Promise<Readonly<Record<Window, Paces>>> {
-  const took = "epoch_ms(completed_at) - epoch_ms(coalesce(running_at, created_at))";
+  const took = "(epoch_us(completed_at) - epoch_us(coalesce(running_at, created_at))) // 1000";
   const read = async (window: Window): Promise<Paces> => {
     const statement = `
       SELECT target_service_name AS service, target_handler_name AS handler, count(*) AS ended,
         count(*) FILTER (completion_result = 'failure') AS failed,
-        approx_quantile(${took}, [0.5, 0.95]) AS took
+        reservoir_quantile(${took}, [0.5, 0.95], 2000) AS took
       FROM ${source.table} WHERE completed_at > ${timeBefore(WINDOWS[window])} GROUP BY ALL`;
     const isShort = window === "last_5_minutes";
     const rows = await (isShort ? source.read(statement) : source.recall(window, statement));

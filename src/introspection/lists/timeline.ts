@@ -1,7 +1,7 @@
 /** What has ended and what is due, in steps that begin at round times, so that bars stay put. */
 import type { Due, Ended, OverTime } from "#console/list-types";
 import { formatTime } from "#model";
-import { type Row, type RowSource, timeAt } from "./row-source.ts";
+import { type Row, type RowSource, readByState, timeAt } from "./row-source.ts";
 
 export const MINUTE_MS = 60_000;
 /** Of the past. */
@@ -55,8 +55,8 @@ export async function readEnded(source: RowSource, minutes: readonly Row[], hour
   const day = stepsUntil((hour.first + hour.length - 1) * MINUTE_MS, HALF_HOURS, HALF_HOUR_MS);
   const recalled = await source.recall(
     "half hours",
-    `SELECT ${COUNTS}, epoch_ms(completed_at) // ${HALF_HOUR_MS} AS step FROM ${source.table}
-    WHERE completed_at >= ${timeAt(day.first * HALF_HOUR_MS)} GROUP BY ALL`,
+    `SELECT ${COUNTS}, epoch_us(completed_at) // ${HALF_HOUR_MS * 1_000} AS step
+    FROM ${source.table} WHERE completed_at >= ${timeAt(day.first * HALF_HOUR_MS)} GROUP BY ALL`,
   );
   // The minutes cover the last two half hours, and are newer.
   const fresh = day.first + day.length - 2;
@@ -86,12 +86,16 @@ export async function readDue(source: RowSource, nowMs: number, hasAny: boolean)
   const at = "CASE state WHEN 'scheduled' THEN scheduled_start_at ELSE next_retry_at END";
   const rows = !hasAny
     ? []
-    : await source.read(`
+    : await readByState(
+        source,
+        { name: "due", states: ["scheduled", "failing"] },
+        (isInState) => `
     SELECT state, target_service_name AS service, target_handler_name AS handler,
       count(*) AS count, epoch_ms(${at}) // ${MINUTE_MS} AS step
-    FROM ${source.table} WHERE state IN ('scheduled', 'failing')
+    FROM ${source.table} WHERE ${isInState}
       AND ${at} < ${timeAt((steps.first + steps.length) * MINUTE_MS)}
-    GROUP BY ALL ORDER BY count DESC, step, service, handler`);
+    GROUP BY ALL ORDER BY count DESC, step, service, handler`,
+      );
   const { scheduled = [], failing = [] } = Object.groupBy(rows, ({ state }) => String(state));
   const [most] = scheduled;
   return {

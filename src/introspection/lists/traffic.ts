@@ -1,6 +1,6 @@
 import type { Traffic, TrafficRoute } from "#console/overview-types";
-import { IS_UNFINISHED } from "./conditions.ts";
-import { type Row, type RowSource, textOrNull, timeBefore } from "./row-source.ts";
+import { UNFINISHED } from "#filter-words";
+import { type Row, type RowSource, readByState, textOrNull, timeBefore } from "./row-source.ts";
 import { countsOf } from "./summarize.ts";
 
 const ROUTES_MAX = 300;
@@ -14,11 +14,15 @@ const ROUTE = `CASE invoked_by WHEN 'restart_as_new' THEN 'ingress' ELSE invoked
 
 /** Who calls which service, how often, and where calls are stuck. */
 export async function findTraffic(source: RowSource): Promise<Pick<Traffic, "routes">> {
-  const open = await source.read(`
+  const isOld = `modified_at < ${timeBefore(QUEUED_MS_MAX)}`;
+  const open = await readByState(
+    source,
+    { name: "routes", states: UNFINISHED },
+    (isInState, state) => `
     SELECT ${ROUTE}, state, count(*) AS count,
-      count(*) FILTER (state IN ('failing', 'paused')
-        OR (state = 'queued' AND modified_at < ${timeBefore(QUEUED_MS_MAX)})) AS blocked
-    FROM ${source.table} WHERE ${IS_UNFINISHED} GROUP BY ALL`);
+      count(*) FILTER (${state === "queued" ? isOld : "state IN ('failing', 'paused')"}) AS blocked
+    FROM ${source.table} WHERE ${isInState} GROUP BY ALL`,
+  );
   const recent = await source.read(`
     SELECT ${ROUTE}, count(*) AS calls, count(*) FILTER (state = 'failed') AS failed
     FROM ${source.table} WHERE created_at > ${timeBefore(MINUTE_MS)} GROUP BY ALL`);

@@ -1,3 +1,4 @@
+import type { State } from "#filter-words";
 import {
   inputIn,
   type NotedState,
@@ -15,6 +16,7 @@ import { PAYLOAD_COLUMNS, PayloadTable, type PayloadWriter, payloadKey } from ".
 import type { PendingRow, TakenChanges } from "./pending-changes.ts";
 import { RowAppender } from "./row-appender.ts";
 import { withShownErrors } from "./shown-errors.ts";
+import { StateMarks } from "./state-marks.ts";
 
 /** The mirror, in any statement. */
 export const MIRROR_TABLE = `${MIRROR}.invocation`;
@@ -30,7 +32,10 @@ const OWN_COLUMNS = [
   { name: "payload_key", form: "uint64", sqlType: "UBIGINT", words: [] },
 ] as const;
 const COLUMNS = [...OWN_COLUMNS, ...MIRROR_COLUMNS];
-const DESCRIBED = COLUMNS.map(({ name, sqlType }) => `"${name}" ${sqlType}`).join(", ");
+/** Ids are random: compressing them saves little, and makes every list unpack all of them. */
+const DESCRIBED = COLUMNS.map(({ name, sqlType }) => {
+  return `"${name}" ${sqlType}${name === "id" ? " USING COMPRESSION uncompressed" : ""}`;
+}).join(", ");
 const KEYS = [{ form: "uint64", words: [] }] as const;
 const GONE = [
   { form: "uint64", words: [] },
@@ -49,12 +54,15 @@ const GROUPS_MAX = 8;
 export class MirrorStore {
   readonly #connection: EngineConnection;
   readonly #facts: TableFacts;
+  readonly #keepsPayloads: boolean;
   readonly payloads: PayloadTable;
+  readonly marks = new StateMarks();
   /** The last batch of payloads before partitions were read; undefined while none are. */
   #beforeReading: number | undefined;
 
   /** @param connection for this store alone; the database is attached */
-  constructor(connection: EngineConnection, facts: TableFacts) {
+  constructor(connection: EngineConnection, facts: TableFacts, keepsPayloads: boolean) {
+    this.#keepsPayloads = keepsPayloads;
     this.#connection = connection;
     this.#facts = facts;
     this.payloads = new PayloadTable(connection);
@@ -199,6 +207,7 @@ export class MirrorStore {
     });
     this.#beforeReading = undefined;
     this.payloads.publish(Symbol());
+    this.marks.publishAll();
     for (const name of ["found", "recent", "touched", "stale"]) {
       await this.#connection.run(`DROP TABLE ${MIRROR}.${name}`);
     }
@@ -247,7 +256,8 @@ export class MirrorStore {
 
   /** A literal that is another one whenever rows would look different. */
   #format(): string {
-    return quote(`${FORMAT}, ${this.#facts.serverVersion}: ${DESCRIBED}; ${PAYLOAD_COLUMNS}`);
+    const payloads = this.#keepsPayloads ? PAYLOAD_COLUMNS : "";
+    return quote(`${FORMAT}, ${this.#facts.serverVersion}: ${DESCRIBED}; ${payloads}`);
   }
 
   /** Together with the rows, so that no file ever says more of itself than it has. */
@@ -265,6 +275,7 @@ export class MirrorStore {
       await change();
       await this.#connection.run("COMMIT");
       this.payloads.publish();
+      this.marks.publish();
     } catch (error) {
       await this.#connection.run("ROLLBACK").catch(() => undefined);
       throw error;
@@ -283,9 +294,13 @@ export class MirrorStore {
     gone.close();
     const isKnown = isTimed && rows.every(({ beforeMs }) => beforeMs > 0);
     const time = isKnown ? " AND old.created_at = gone.created_at" : "";
-    await this.#connection.run(
-      `DELETE FROM ${table} AS old USING gone WHERE old.row_key = gone.row_key${time}`,
+    const isGone = `old.row_key = gone.row_key${time}`;
+    const states = await this.#connection.read(
+      `SELECT DISTINCT state::VARCHAR FROM ${table} AS old JOIN gone ON ${isGone}`,
     );
+    // The mirror stores no other words.
+    for (const [state] of states) this.marks.noteRemoved(state as State);
+    await this.#connection.run(`DELETE FROM ${table} AS old USING gone WHERE ${isGone}`);
   }
 
   async #append(table: string, rows: readonly PendingRow[]): Promise<void> {
@@ -294,6 +309,7 @@ export class MirrorStore {
     const dropped: bigint[] = [];
     for (const { change, beforeMs, withInput } of rows) {
       const added = change.kind === "removed" ? undefined : addRow(appender, change, this.#facts);
+      if (added !== undefined) this.marks.noteAdded(added.state);
       const input = added?.keepsInput && withInput ? inputIn(withInput) : undefined;
       if (added !== undefined) payloads?.add(added.key, input, added.result);
       const isSame = added?.createdAtMs === beforeMs;
@@ -306,9 +322,8 @@ export class MirrorStore {
     if (payloads !== undefined) await this.payloads.drop(dropped);
   }
 
-  /** Where contents are encrypted, the mirror has no payloads. */
   async #openPayloads(): Promise<PayloadWriter | undefined> {
-    return this.#facts.showError === undefined ? this.payloads.open() : undefined;
+    return this.#keepsPayloads ? this.payloads.open() : undefined;
   }
 
   async #openAppender(table: string): Promise<RowAppender> {
@@ -353,15 +368,14 @@ function addRow(appender: RowAppender, change: RowChange, facts: TableFacts) {
   appender.set(1, change.partitionId);
   appender.set(2, change.awaits);
   appender.set(3, key);
-  for (const [index, { value }] of MIRROR_COLUMNS.entries()) {
-    appender.set(index + OWN_COLUMNS.length, value(row, facts));
-  }
+  let column = OWN_COLUMNS.length;
+  for (const { value } of MIRROR_COLUMNS) appender.set(column++, value(row, facts));
   appender.endRow();
-  return { key, result, keepsInput, createdAtMs };
+  return { key, result, keepsInput, createdAtMs, state: known.state };
 }
 
 /** A number for an id; two invocations that were created in one millisecond never share one. */
-function keyOf(id: Uint8Array): bigint {
+export function keyOf(id: Uint8Array): bigint {
   const view = new DataView(id.buffer, id.byteOffset, ID_BYTES);
   return view.getBigUint64(PARTITION_KEY_BYTES) ^ view.getBigUint64(PARTITION_KEY_BYTES + 8);
 }

@@ -16,6 +16,7 @@ import { MirrorStore } from "./mirror-store.ts";
 import type { PayloadPlace } from "./payload-table.ts";
 import { PendingChanges } from "./pending-changes.ts";
 import { hideError, type ShowError } from "./shown-errors.ts";
+import type { StateChange } from "./state-marks.ts";
 
 /** What a mirror is made from. */
 export interface MirrorOptions {
@@ -28,6 +29,8 @@ export interface MirrorOptions {
    * rows it is a file, and leaves them out.
    */
   readonly memoryRowsMax?: number | undefined;
+  /** Whether it has inputs and results; never where contents are encrypted. */
+  readonly keepsPayloads: boolean;
   send(message: FromMirror): void;
   /** Told when the engine begins and ends to work for the mirror. */
   onBusy(isBusy: boolean): void;
@@ -123,7 +126,12 @@ export class Mirror {
 
   /** How far the table of payloads is; undefined if there is none to search. */
   get payloads(): PayloadPlace | undefined {
-    return this.#options.memoryRowsMax === undefined ? this.#store?.payloads.place : undefined;
+    return this.#options.keepsPayloads ? this.#store?.payloads.place : undefined;
+  }
+
+  /** The same as long as no such change has reached the mirror. */
+  markOf(change: StateChange): symbol {
+    return this.#store?.marks.of(change) ?? Symbol();
   }
 
   /** Takes a message of the event loop. */
@@ -239,7 +247,7 @@ export class Mirror {
     if (!this.#isFile) {
       await connection.run(`ATTACH ':memory:' AS ${MIRROR} (COMPRESS)`);
       const showError = (failure: Failure) => this.#openError?.(failure) ?? failure;
-      const store = new MirrorStore(connection, { ...facts, showError });
+      const store = new MirrorStore(connection, { ...facts, showError }, false);
       await store.create();
       return store;
     }
@@ -253,10 +261,11 @@ export class Mirror {
   async #open(connection: EngineConnection, path: string): Promise<MirrorStore> {
     // The file is a cache: what was merged since it was written may be lost.
     await connection.run(`ATTACH ${quote(path)} AS ${MIRROR} (RECOVERY_MODE no_wal_writes)`);
-    const { facts, memoryRowsMax } = this.#options;
+    const { facts, memoryRowsMax, keepsPayloads } = this.#options;
     return new MirrorStore(
       connection,
       memoryRowsMax === undefined ? facts : { ...facts, showError: hideError },
+      keepsPayloads,
     );
   }
 
@@ -288,7 +297,9 @@ export class Mirror {
     if (this.#complete.size === 0) this.progress = { state: "building", part: 0, rows: 0 };
     await store.beginReading();
     this.#found = await store.openFound();
-    const stored = directory === undefined ? undefined : await openStoredInvocations(directory);
+    const wanted = { withInputs: this.#options.keepsPayloads };
+    const stored =
+      directory === undefined ? undefined : await openStoredInvocations(directory, wanted);
     const result: ReadResult = { keptIds: new Set(), states: new Map() };
     try {
       for (const [index, partitionId] of [...partitionIds].entries()) {
@@ -336,17 +347,23 @@ export class Mirror {
     if (state !== undefined) reach(result, new Map([[partitionId, state]]));
   }
 
-  async #readStored(rows: AsyncIterable<StoredRow>, partitionId: number): Promise<void> {
+  async #readStored(pages: AsyncIterable<readonly StoredRow[]>, partitionId: number) {
     let count = 0;
-    for await (const row of rows) {
-      this.#found?.add({ kind: "found", partitionId, beforeMs: 0, attempt: EMPTY, ...row });
-      if (++count % TURN_ROWS > 0) continue;
-      if (this.#isClosed) throw new Error(CLOSED);
-      this.progress = { ...this.progress, rows: this.progress.rows + TURN_ROWS };
-      this.#requireMemoryFor(this.progress.rows);
-      await new Promise<void>((resolve) => setImmediate(resolve));
-      await this.#others;
+    for await (const page of pages) {
+      for (const { id, status, awaits } of page) {
+        const kind = "found";
+        this.#found?.add({ kind, id, status, awaits, partitionId, beforeMs: 0, attempt: EMPTY });
+        if (++count % TURN_ROWS === 0) await this.#endTurn();
+      }
     }
+  }
+
+  async #endTurn(): Promise<void> {
+    if (this.#isClosed) throw new Error(CLOSED);
+    this.progress = { ...this.progress, rows: this.progress.rows + TURN_ROWS };
+    this.#requireMemoryFor(this.progress.rows);
+    await new Promise<void>((resolve) => setImmediate(resolve));
+    await this.#others;
   }
 
   /**

@@ -2,23 +2,20 @@ import { sealedKindOf, searchedText } from "#model";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { MIRROR } from "./mirror-paths.ts";
 import { RowAppender } from "./row-appender.ts";
-import { addToSignature, SIGNATURE_WORDS } from "./text-signature.ts";
 
-/** The beginnings of inputs and results, for searches; joined by `payload_key`. */
+/** The beginnings of inputs and results in lower case, for searches; joined by `payload_key`. */
 export const PAYLOAD_TABLE = `${MIRROR}.payload`;
 /** Keys whose rows are removed before the file is written. */
 const DROPPED = `${MIRROR}.dropped`;
 
+/** The engine would choose the same, after trying all others. */
+const TEXT = "VARCHAR USING COMPRESSION fsst";
 const COLUMNS = [
   { name: "payload_key", form: "uint64", sqlType: "UBIGINT", words: [] },
   { name: "batch", form: "uint64", sqlType: "UBIGINT", words: [] },
-  { name: "input", form: "text", sqlType: "VARCHAR", words: [] },
-  { name: "result", form: "text", sqlType: "VARCHAR", words: [] },
-  ...Array.from({ length: SIGNATURE_WORDS }, (_, index) => {
-    return { name: `bits_${index}`, form: "uint32", sqlType: "UINTEGER", words: [] } as const;
-  }),
+  { name: "input", form: "text", sqlType: TEXT, words: [] },
+  { name: "result", form: "text", sqlType: TEXT, words: [] },
 ] as const;
-const FIRST_BITS = COLUMNS.length - SIGNATURE_WORDS;
 export const PAYLOAD_COLUMNS = COLUMNS.map(({ name, sqlType }) => `${name} ${sqlType}`).join(", ");
 /** Texts that wait in memory for the table. */
 const UNFLUSHED_CHARACTERS_MAX = 8 * 1024 * 1024;
@@ -43,6 +40,11 @@ export interface PayloadWriter {
  */
 export function payloadKey(rowKey: bigint, createdAtMs: number, keepsInput: boolean): bigint {
   return rowKey ^ BigInt(Math.floor(createdAtMs) * 2 + (keepsInput ? 0 : 1));
+}
+
+/** A text as the table has it. The lower case of Σ and İ is not always what people type. */
+export function inOneCase(text: string): string {
+  return text.toLowerCase().replaceAll("ς", "σ").replaceAll("i\u0307", "i");
 }
 
 /**
@@ -82,23 +84,19 @@ export class PayloadTable {
   async open(): Promise<PayloadWriter> {
     const batch = ++this.#lastBatch;
     const rows = new RowAppender(await this.#connection.appendTo("payload", MIRROR), COLUMNS);
-    const bits = new Uint32Array(SIGNATURE_WORDS);
     let unflushed = 0;
     const setText = (column: number, payload: Uint8Array | undefined): number => {
       if (payload === undefined || sealedKindOf(payload) !== undefined) return 0;
-      const text = searchedText(payload);
-      addToSignature(bits, text);
+      const text = inOneCase(searchedText(payload));
       if (text !== "") rows.set(column, text);
       return text.length;
     };
     return {
       add: (key, input, result) => {
-        bits.fill(0);
         const length = setText(2, input) + setText(3, result);
         if (length === 0) return;
         rows.set(0, key);
         rows.set(1, batch);
-        for (let at = 0; at < SIGNATURE_WORDS; at++) rows.set(FIRST_BITS + at, bits[at]);
         rows.endRow();
         this.characterCount += length;
         unflushed += length;

@@ -28,6 +28,7 @@ stepBack();
 Atomics.store(settings.hasLoaded, 0, 1);
 
 const { folder, serverVersion, isSecret } = settings;
+const notSearched = isSecret ? "encrypted" : settings.searchesPayloads ? undefined : "disabled";
 const paths = folder === undefined ? [] : mirrorPaths(folder);
 const mirror =
   folder === undefined
@@ -37,11 +38,13 @@ const mirror =
         paths,
         facts: { serverVersion },
         memoryRowsMax: isSecret ? settings.memoryRowsMax : undefined,
+        keepsPayloads: notSearched === undefined,
         send,
         onBusy: (isBusy) => count(isBusy ? 1 : -1),
       });
 const lists =
-  mirror && new InvocationLists({ engine: openEngine, mirror, facts: { serverVersion } });
+  mirror &&
+  new InvocationLists({ engine: openEngine, mirror, facts: { serverVersion }, notSearched });
 let engine: Promise<QueryEngine> | undefined;
 
 /** Where calls and statements want the same core, calls have it. */

@@ -102,6 +102,8 @@ export interface WorkerSettings {
   readonly isSecret: boolean;
   /** Rows of a mirror in memory, which it is then. */
   readonly memoryRowsMax: number;
+  /** False if an operator wants no inputs and results in the mirror. */
+  readonly searchesPayloads: boolean;
   /** No thread of this process has had the folder before. */
   readonly isFirst: boolean;
   /** One shared number: what was asked and has not ended. The thread counts down. */

@@ -190,9 +190,12 @@ export class InvocationFeed implements InvocationFollower {
   async tellAll(partitionId: number): Promise<void> {
     await this.#options.flush();
     const { writer } = this.#teller;
-    for await (const row of readStoredRows(this.#options.tables(partitionId))) {
-      writer.add({ kind: "found", partitionId, beforeMs: 0, attempt: EMPTY, ...row });
-      this.#handOverLarge();
+    const pages = readStoredRows(this.#options.tables(partitionId), { withInputs: true });
+    for await (const page of pages) {
+      for (const row of page) {
+        writer.add({ kind: "found", partitionId, beforeMs: 0, attempt: EMPTY, ...row });
+        this.#handOverLarge();
+      }
     }
     this.#handOver();
   }

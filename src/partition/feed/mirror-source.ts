@@ -8,7 +8,7 @@ import type { InvocationRow } from "../client.ts";
 import { invocationRow } from "../invocation-row.ts";
 import { AWAITED } from "./awaited.ts";
 import type { RowChange } from "./change-buffer.ts";
-import { readSomeRows, readStoredRows, type StoredRow } from "./stored-rows.ts";
+import { readSomeRows, readStoredRows, type StoredRow, type Wanted } from "./stored-rows.ts";
 
 export { hasEntries as hasInput } from "#partition-store";
 export { type RowChange, readChanges } from "./change-buffer.ts";
@@ -34,11 +34,11 @@ export function readInvocation(
   });
 }
 
-/** The invocations in a store that another process writes, as they are now. */
+/** The invocations in a store that another process writes, as they are now, in pages. */
 export interface StoredInvocations {
-  of(partitionId: number): AsyncIterable<StoredRow>;
+  of(partitionId: number): AsyncIterable<readonly StoredRow[]>;
   /** Those of some ids that there are. */
-  some(partitionId: number, ids: readonly Uint8Array[]): AsyncIterable<StoredRow>;
+  some(partitionId: number, ids: readonly Uint8Array[]): AsyncIterable<readonly StoredRow[]>;
   /** What a copy may say of itself that has all rows; undefined if it could not go on later. */
   stateOf(partitionId: number): Promise<NotedState | undefined>;
   /** Ids of the invocations that have changed since; undefined if that is not known for certain. */
@@ -47,12 +47,15 @@ export interface StoredInvocations {
 }
 
 /** Opens the store in a folder a second time, to read it. */
-export async function openStoredInvocations(directory: string): Promise<StoredInvocations> {
+export async function openStoredInvocations(
+  directory: string,
+  wanted: Wanted,
+): Promise<StoredInvocations> {
   const reader = await openRocksDbReader(directory);
   const tables = (partitionId: number) => new PartitionTables(reader, partitionId);
   return {
-    of: (partitionId) => readStoredRows(tables(partitionId)),
-    some: (partitionId, ids) => readSomeRows(tables(partitionId), ids),
+    of: (partitionId) => readStoredRows(tables(partitionId), wanted),
+    some: (partitionId, ids) => readSomeRows(tables(partitionId), ids, wanted),
     stateOf: (partitionId) => tables(partitionId).notedState(),
     changedSince: (partitionId, state) => tables(partitionId).changedSince(state),
     close: () => reader.close(),

@@ -8,7 +8,7 @@ import {
 } from "#partition-store";
 import { isSuspended, statusCodec } from "#records/row-codec";
 import { AwaitedSearch } from "./awaited.ts";
-import { encodeToldRow, WHOLE_ROW_BYTES_MAX } from "./told-rows.ts";
+import { encodeToldRow, WHOLE_ROW_BYTES_MAX, withInput } from "./told-rows.ts";
 
 /** An invocation as a copy gets it, with its input and what it waits for. */
 export interface StoredRow extends Omit<StoredInvocation, "row"> {
@@ -16,51 +16,81 @@ export interface StoredRow extends Omit<StoredInvocation, "row"> {
   readonly awaits: number;
 }
 
-/** Rows whose journals are read at a time. */
-const PAGE_ROWS = 64;
+/** What a copy needs besides statuses. */
+export interface Wanted {
+  readonly withInputs: boolean;
+}
+
+type Page = readonly StoredRow[];
+
+/** Rows whose journals are read at a time, unless they have these bytes before. */
+const PAGE_ROWS = 1_000;
+const PAGE_BYTES = 1024 * 1024;
+const JOURNALS_AT_ONCE = 64;
 /** Rows that are read at a time by their ids. */
 const SOME_ROWS = 256;
 
-/** All invocations of a partition, with what they wait for. */
-export async function* readStoredRows(tables: PartitionTables): AsyncIterable<StoredRow> {
-  let page: StoredInvocation[] = [];
-  const read = () => complete(tables, page);
-  for await (const row of tables.storedInvocations()) {
-    page.push(row);
-    if (page.length < PAGE_ROWS) continue;
-    yield* await read();
-    page = [];
+/** All invocations of a partition, with what they wait for; reads a page ahead of its caller. */
+export async function* readStoredRows(
+  tables: PartitionTables,
+  wanted: Wanted,
+): AsyncIterable<Page> {
+  let [page, bytes]: [StoredInvocation[], number] = [[], 0];
+  let ahead: Promise<Page> = Promise.resolve([]);
+  try {
+    for await (const stored of tables.storedInvocations()) {
+      bytes += stored.row.length;
+      if (page.push(stored) < PAGE_ROWS && bytes < PAGE_BYTES) continue;
+      const before = await ahead;
+      ahead = complete(tables, page, wanted);
+      // It is awaited in its turn, and may fail before.
+      ahead.catch(() => undefined);
+      [page, bytes] = [[], 0];
+      yield before;
+    }
+    yield await ahead;
+    yield await complete(tables, page, wanted);
+  } finally {
+    // A caller that stops early closes the store.
+    await ahead.catch(() => undefined);
   }
-  yield* await read();
 }
 
 /** As `readStoredRows`, those of some ids that there are. */
 export async function* readSomeRows(
   tables: PartitionTables,
   ids: readonly Uint8Array[],
-): AsyncIterable<StoredRow> {
+  wanted: Wanted,
+): AsyncIterable<Page> {
   for (let start = 0; start < ids.length; start += SOME_ROWS) {
     const rows = await tables.someInvocations(ids.slice(start, start + SOME_ROWS));
-    yield* await complete(tables, rows);
+    yield await complete(tables, rows, wanted);
   }
 }
 
 async function complete(
   tables: PartitionTables,
   rows: readonly StoredInvocation[],
-): Promise<readonly StoredRow[]> {
-  const apart = new Map(rows.filter(({ row }) => !hasEntries(row)).map(({ id, row }) => [id, row]));
+  { withInputs }: Wanted,
+): Promise<Page> {
+  const lacking = withInputs ? rows.filter(({ row }) => !hasEntries(row)) : [];
+  const apart = new Map(lacking.map(({ id, row }) => [id, row]));
   for await (const [id, input] of tables.firstEntries([...apart.keys()])) {
-    apart.set(id, encodeToldRow(decode(statusCodec, apart.get(id) as Uint8Array), input));
+    apart.set(id, withInput(apart.get(id) as Uint8Array, input));
   }
-  return Promise.all(
-    rows.map(async ({ id, status: stored, row }) => {
-      const status = isSuspended(stored) ? decode(statusCodec, stored) : undefined;
-      const awaits =
-        status?.kind === "suspended" ? await readAwaited(tables, id, status.awaiting) : 0;
-      return { id, status: shortened(apart.get(id) ?? row), awaits };
-    }),
-  );
+  const awaits = new Map<Uint8Array, number>();
+  const suspended = rows.filter(({ status }) => isSuspended(status));
+  for (let start = 0; start < suspended.length; start += JOURNALS_AT_ONCE) {
+    const reads = suspended.slice(start, start + JOURNALS_AT_ONCE).map(async (row) => {
+      const status = decode(statusCodec, row.status);
+      if (status.kind !== "suspended") return;
+      awaits.set(row.id, await readAwaited(tables, row.id, status.awaiting));
+    });
+    await Promise.all(reads);
+  }
+  return rows.map(({ id, row }) => {
+    return { id, status: shortened(apart.get(id) ?? row), awaits: awaits.get(id) ?? 0 };
+  });
 }
 
 function shortened(row: Uint8Array): Uint8Array {

@@ -5,7 +5,7 @@
 import { decode, encodeShared } from "#base/wire-codec";
 import { decodeInput, encodeInput, type InvocationStatus, type JournalEntry } from "#model";
 import { encodeEndedRow, entriesIn, keepsJournal } from "#partition-store";
-import { statusCodec } from "#records/row-codec";
+import { journalChunkCodec, statusCodec } from "#records/row-codec";
 
 /** Of each input and each result, a search looks at so many bytes. */
 export const SEARCHED_BYTES_MAX = 4 * 1024;
@@ -18,6 +18,11 @@ export function encodeToldRow(status: InvocationStatus, input: JournalEntry | un
   // Whatever follows the status counts as the input, even an empty journal.
   if (input === undefined) return encodeShared(statusCodec, short);
   return encodeEndedRow(short, [shortInput(input)]);
+}
+
+/** A stored status with its input behind it; the status is not decoded for that. */
+export function withInput(status: Uint8Array, input: JournalEntry): Uint8Array {
+  return Buffer.concat([status, encodeShared(journalChunkCodec, { entries: [shortInput(input)] })]);
 }
 
 function withShortResult(status: InvocationStatus): InvocationStatus {

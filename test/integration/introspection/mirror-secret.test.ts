@@ -1,9 +1,10 @@
 // Where contents are encrypted, no text of an error is written to the disk for queries.
-import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DuckDBInstance } from "@duckdb/node-api";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { decodeJson } from "#base/json-bytes";
 import { idIn } from "#fixtures/partition-cluster";
 import { rowsOf } from "./introspection-harness.ts";
 import { idsFound, MirroredCluster } from "./mirrored-cluster.ts";
@@ -53,11 +54,40 @@ test("no copy has inputs or results, which may be older than the keys", async ()
   expect(rows.getRows()).toEqual([]);
 });
 
-test("words that leave out by payloads are refused, as they would leave out nothing", async () => {
+test("a node whose search is turned off drops the texts that it had, and says why", async () => {
+  const place = join(folder, "turned off");
+  const hasText = () =>
+    readdirSync(place).some((name) => readFileSync(join(place, name)).includes("passport 77"));
+  await life.send(idIn(0, "private"), "hold", "passport 77");
+  const before = life.open(1, true, place);
+  expect(await idsFound(before, "contains:passport")).toEqual([idIn(0, "private")]);
+  await before.close();
+  expect(hasText()).toBe(true);
+
+  const after = life.open(1, true, place, { searchesPayloads: false });
+  expect(await idsFound(after, "contains:passport")).toEqual([]);
+  await expect(idsFound(after, "input:passport")).rejects.toThrow("admin.disable-payload-search");
+  const terms = [{ field: "contains", values: [{ parts: ["passport"] }], isNot: false }] as const;
+  const page = { sort: "newest", limit: 1, after: undefined } as const;
+  expect(decodeJson(await after.ask({ kind: "list", terms, ...page }))).toMatchObject({
+    searches_payloads: false,
+    search_notice: expect.stringContaining("admin.disable-payload-search"),
+  });
+  await after.close();
+  expect(hasText()).toBe(false);
+});
+
+test("words that need payloads are refused, as they would find or leave out nothing", async () => {
   await life.send(idIn(0, "spared"), "hold", "keep this one");
   const secret = life.open(1, true, join(folder, "negated"), { memoryRowsMax: 1_000_000 });
 
-  for (const words of ["-input:keep", "-result:keep", "running -contains:keep"]) {
+  for (const words of [
+    "input:keep",
+    "result:keep",
+    "-input:keep",
+    "-result:keep",
+    "running -contains:keep",
+  ]) {
     await expect(idsFound(secret, words)).rejects.toThrow("inputs and results are encrypted");
   }
   expect(await idsFound(secret, "running -keep")).toContain(idIn(0, "spared"));

@@ -60,7 +60,7 @@ export class MirroredCluster {
     nodeId: number,
     hasMirror: boolean,
     folder = join(this.#folder, `${this.#opened.length}`),
-    more: Pick<MirrorSource, "isLarge" | "lookMs" | "memoryRowsMax"> = {},
+    more: Pick<MirrorSource, "isLarge" | "lookMs" | "memoryRowsMax" | "searchesPayloads"> = {},
   ): Introspection {
     const { host } = this.cluster.node(nodeId);
     const opened = createIntrospection({

@@ -9,7 +9,7 @@ const INPUTS = {
   ended: '{"order":4711,"item":"Sofa-3-Seater"}',
   held: '{"order":14711,"name":"M\\u00fcller","city":"東京都港区"}',
   long: `{"note":"${"x".repeat(3_000)} near-end ${"y".repeat(70_000)} beyond"}`,
-  odd: "100% it's a_b\\c",
+  odd: "100% it's a_b\\c İzmir ΟΔΟΣΤΡΩΜΑ",
 } as const;
 type Name = keyof typeof INPUTS;
 const NAMES = Object.keys(INPUTS) as Name[];
@@ -40,6 +40,7 @@ test.each<[string, Name[]]>([
   ["contains:4711 -contains:sofa", ["held"]],
   ["contains:sofa,müller", ["ended", "held"]],
   ["input:MÜLLER", ["held"]],
+  ["input:izmir input:ΟΔΟΣ", ["odd"]],
   ["input:京都港", ["held"]],
   ["input:order*seater", ["ended"]],
   ["input:seater*order", []],

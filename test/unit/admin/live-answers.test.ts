@@ -46,6 +46,17 @@ test("all who wait get the next answer, which is made once, after a change", asy
   expect(madeCount).toBe(2);
 });
 
+test("an answer with old counts is made again without a further change", async () => {
+  const answer = async () => (madeCount++ === 0 ? { value: 1, renew_in_ms: 5 } : { value: 2 });
+  const old = await live.answer({ name: "old", answer }, true);
+  const next = await live.next({ name: "old", answer }, clientOf(old.etag));
+
+  expect([old, next].map((each) => Buffer.from(each?.bytes ?? "").toString())).toEqual([
+    '{"value":1}',
+    '{"value":2}',
+  ]);
+});
+
 test("who comes later gets what others have, until something changes", async () => {
   const first = await live.answer(question, true);
   value = 2;

@@ -13,7 +13,8 @@ test.each<[readonly Row[], boolean, string]>([
   const answers = [open];
   const read = async () => answers.shift() ?? [];
 
-  const summary = await summarize({ table: "runs", isWhole, read, recall: async () => [] });
+  const source = { table: "runs", isWhole, read, readAfter: read, recall: async () => [] };
+  const summary = await summarize(source);
 
   expect(summary.sentence).toBe(sentence);
 });

@@ -61,6 +61,7 @@ export async function listByWords(run: Run<ListOptions>, limit: number): Promise
     ),
   );
   if (invocations.length === 0 && show.endsWith(" unfinished")) run.note(NONE_UNDER_WAY);
+  if (page?.search_notice !== undefined) run.note(page.search_notice);
   if (next_page !== null) run.note(`These are ${invocations.length} of ${count}: add --limit`);
   return 0;
 }

@@ -1,0 +1,85 @@
+// Answers that read only a part of the index again stay true.
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { decodeJson } from "#base/json-bytes";
+import type { InvocationList, Summary } from "#console/list-types";
+import { idIn } from "#fixtures/partition-cluster";
+import { objectTarget, request } from "#fixtures/partition-commands";
+import type { Introspection } from "#introspection";
+import type { InvocationId } from "#model";
+import { idsFound, MirroredCluster } from "./mirrored-cluster.ts";
+
+let life: MirroredCluster;
+let index: Introspection;
+
+beforeAll(async () => {
+  life = await MirroredCluster.start();
+  index = life.open(1, true);
+  await idsFound(index, "");
+});
+
+afterAll(() => life.close());
+
+const change = (id: InvocationId, kind: "kill-invocation" | "purge-invocation") =>
+  life.cluster.node(1).host.request(id, { kind, invocationId: id });
+
+async function causesOf(service: string): Promise<Summary["causes"]> {
+  const answer = await index.ask({ kind: "summary", isRenewal: true });
+  return decodeJson<Summary>(answer).causes.filter((cause) => cause.service === service);
+}
+
+async function kill(id: InvocationId): Promise<void> {
+  await life.send(id, "hold", "a parcel");
+  await life.cluster.node(1).invoker.whenRunning(id);
+  await change(id, "kill-invocation");
+}
+
+test("a cause has its earlier and its latest failures, as long as they are kept", async () => {
+  const [early, late] = [idIn(0, "early"), idIn(1, "late")];
+  life.cluster.wallAheadMs = -20 * 60_000;
+  await kill(early);
+  life.cluster.wallAheadMs = 0;
+  await life.cluster.node(1).host.flush();
+  // The index reads partitions anew, as after a restart.
+  index = life.open(1, true);
+  await idsFound(index, "");
+  const failed = async () => (await causesOf("Service")).filter(({ state }) => state === "failed");
+  const [first] = await failed();
+  expect(first).toMatchObject({ count: 1, ids: [early] });
+
+  await kill(late);
+  const [both] = await failed();
+  expect(both).toMatchObject({ count: 2, ids: [late, early], since: first?.since });
+  expect(Date.parse(both?.last_at ?? "") - Date.parse(both?.first_at ?? "")).toBeGreaterThan(6e5);
+  expect(both?.history.filter((count) => count > 0)).toEqual([1, 1]);
+
+  await change(early, "purge-invocation");
+  expect(await failed()).toMatchObject([{ count: 1, ids: [late] }]);
+});
+
+test("a queue follows those that join it, and the one that holds its key", async () => {
+  const ids = ["first", "second", "third"].map((name) => idIn(0, name));
+  const [first, second] = ids as [InvocationId, InvocationId];
+  const target = { ...objectTarget("k"), service: "Queue", handler: "hold" };
+  const queue = async () => (await causesOf("Queue")).filter(({ state }) => state === "queued");
+  for (const [waiting, id] of ids.entries()) {
+    const asked = { kind: "append-invocation", mode: "send", fresh: true } as const;
+    await life.cluster.node(1).host.request(id, { ...asked, request: request(id, { target }) });
+    expect(await queue()).toMatchObject(waiting === 0 ? [] : [{ count: waiting, held_by: first }]);
+  }
+
+  await change(first, "kill-invocation");
+  expect(await queue()).toMatchObject([{ count: 1, held_by: second }]);
+});
+
+test("the first page of a search has its newest matches", async () => {
+  for (const place of [0, 1, 2, 3]) {
+    life.cluster.wallAheadMs += 60_000;
+    await life.send(idIn(0, `box ${place}`), "hold", "a BOX");
+  }
+  const terms = [{ field: "input", values: [{ parts: ["box"] }], isNot: false }] as const;
+  const page = { sort: "newest", limit: 2, after: undefined } as const;
+  const list = decodeJson<InvocationList>(await index.ask({ kind: "list", terms, ...page }));
+
+  expect(list.invocations.map(({ id }) => id)).toEqual([idIn(0, "box 3"), idIn(0, "box 2")]);
+  expect(list).toMatchObject({ count: 4, next_page: expect.any(String) });
+});
