@@ -39,7 +39,12 @@ import { InvocationFeed } from "./feed/invocation-feed.ts";
 import { WatchDesk } from "./feed/watch-desk.ts";
 import { FlushSchedule } from "./flush-schedule.ts";
 import type { InvocationProgress, ProgressRequest } from "./following/progress.ts";
-import type { InspectionRequest, Inspector, PartitionInspection } from "./inspection/inspectors.ts";
+import type {
+  InspectionRequest,
+  Inspector,
+  PartitionInspection,
+  Patience,
+} from "./inspection/inspectors.ts";
 import { ATTEMPTS, INSPECTION, PROGRESS, SCOPES, WATCH } from "./inspection/leader-questions.ts";
 import { askBusyHandlers, registerBusyHandlers } from "./leadership/busy-handlers.ts";
 import { KnownRules } from "./leadership/known-rules.ts";

@@ -10,13 +10,26 @@ const TICKS_PER_SECOND = 100;
 const BLOCK_BYTES = 512;
 const UTIME = 11;
 const STIME = 12;
+const NICE = 16;
 
 /** CPU time of a process with all its threads, user and system, in milliseconds. */
 export function cpuMs(pid: number): number {
-  const text = readFileSync(`/proc/${pid}/stat`, "utf8");
+  return readStat(`/proc/${pid}/stat`).cpuMs;
+}
+
+/** CPU time of the thread that has stepped back furthest; in Stet, that is the query thread. */
+export function nicestThreadCpuMs(pid: number): number {
+  const folder = `/proc/${pid}/task`;
+  const threads = readdirSync(folder).map((id) => readStat(join(folder, id, "stat")));
+  return threads.reduce((nicest, each) => (each.nice > nicest.nice ? each : nicest)).cpuMs;
+}
+
+function readStat(path: string): { readonly cpuMs: number; readonly nice: number } {
+  const text = readFileSync(path, "utf8");
   // The name, in parentheses, may contain anything.
   const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
-  return ((Number(fields[UTIME]) + Number(fields[STIME])) * 1000) / TICKS_PER_SECOND;
+  const ticks = Number(fields[UTIME]) + Number(fields[STIME]);
+  return { cpuMs: (ticks * 1000) / TICKS_PER_SECOND, nice: Number(fields[NICE]) };
 }
 
 /** CPU time of several processes together, in milliseconds. */

@@ -32,9 +32,12 @@ export interface LiveClient {
   readonly signal: AbortSignal;
 }
 
-/** An answer with old counts says when newer ones can be had; clients are not told. */
-interface Perishable {
+/** What the index adds to an answer that is asked again and again; clients are not told. */
+interface Pace {
+  /** If it has old counts: when newer ones can be had. */
   readonly renew_in_ms?: number;
+  /** For other answers, and for changes that the index takes in whether pages are open or not. */
+  readonly waited_ms?: number;
 }
 
 interface Made extends LiveAnswer {
@@ -42,6 +45,7 @@ interface Made extends LiveAnswer {
   readonly order: number;
   /** Number of changes that were heard of when it was begun. */
   readonly changeCount: number;
+  readonly costMs: number;
   readonly staleAtMs: number;
   /** False while it says how far something is. */
   readonly isWhole: boolean;
@@ -239,10 +243,8 @@ export class LiveAnswers {
   }
 
   async #renew(topic: Topic, question: LiveQuestion, isRenewal: boolean): Promise<Made> {
-    const startMs = performance.now();
     const made = await this.#make(question, isRenewal);
-    const tookMs = performance.now() - startMs;
-    if (isRenewal) topic.costsMs = [...topic.costsMs.slice(1 - COSTS), tookMs];
+    if (isRenewal) topic.costsMs = [...topic.costsMs.slice(1 - COSTS), made.costMs];
     keepNewest(topic, made);
     return made;
   }
@@ -250,7 +252,8 @@ export class LiveAnswers {
   async #make({ answer, ageMsMax = AGE_MS_MAX }: LiveQuestion, isRenewal: boolean): Promise<Made> {
     const order = ++this.#lastOrder;
     const changeCount = this.#changeCount;
-    const { renew_in_ms = ageMsMax, ...json }: Perishable = await answer(isRenewal);
+    const startMs = performance.now();
+    const { renew_in_ms = ageMsMax, waited_ms = 0, ...json }: Pace = await answer(isRenewal);
     const text = JSON.stringify(json);
     const digest = createHash("sha1").update(text.replace(AS_OF, "")).digest("base64url");
     return {
@@ -258,6 +261,7 @@ export class LiveAnswers {
       bytes: Buffer.from(text),
       order,
       changeCount,
+      costMs: Math.max(0, performance.now() - startMs - waited_ms),
       staleAtMs: performance.now() + Math.min(ageMsMax, renew_in_ms),
       isWhole: !("indexing" in json) || json.indexing === null,
     };

@@ -115,6 +115,7 @@ export class InvocationLists {
       mirror.giveWay(answer);
       return answer;
     }
+    const waited_ms = performance.timeOrigin + performance.now() - askedAtMs;
     this.#search ??= new PayloadSearch(connection);
     const place = mirror.payloads;
     const terms = "terms" in question ? question.terms : [];
@@ -140,7 +141,8 @@ export class InvocationLists {
     const searches = question.kind === "list" && searchFacts(terms, this.#options.notSearched);
     const found = await find(source, question);
     const renew_in_ms = Math.max(0, Math.ceil(renewAtMs - performance.now()));
-    const answer = { ...found, ...searches, ...(Number.isFinite(renew_in_ms) && { renew_in_ms }) };
+    const pace = isRenewal && { waited_ms, ...(Number.isFinite(renew_in_ms) && { renew_in_ms }) };
+    const answer = { ...found, ...searches, ...pace };
     const isSearched = lost === undefined || lost.part === 1;
     const invocations = mirror.progress.rows;
     return this.#print(answer, isSearched ? null : { part: lost.part, invocations });

@@ -67,7 +67,8 @@ function readPage(
     ORDER BY ${TIMES[sort] ?? value} ${order} NULLS LAST, row_key LIMIT ${limit + 1}`;
   const matching = first(`${conditionOn(terms, source.found)} AND ${behind}`);
   // Behind a join, the engine would read all columns of all rows before it sorts them.
-  const rows = hasSearch(source) ? first(`row_key IN (SELECT row_key ${matching})`) : matching;
+  const narrowed = first(`payload_key IN (SELECT payload_key ${matching})`);
+  const rows = hasSearch(source) ? narrowed : matching;
   return source.read(`SELECT ${factsSql()}, ${value} AS place, row_key::VARCHAR AS name ${rows}`);
 }
 

@@ -13,6 +13,8 @@ import { MINUTE_MS, readDue, readEnded, readMinutes, spread, stepsUntil } from "
 
 const HANDLERS_MAX = 500;
 const DEPLOYMENTS_MAX = 200;
+/** With more in five minutes, the pace of these is not worked out for every answer. */
+const BUSY_RUNS = 20_000;
 const WINDOWS = {
   last_5_minutes: 5 * MINUTE_MS,
   last_hour: 60 * MINUTE_MS,
@@ -43,10 +45,11 @@ export async function summarize(
   const counted = [...open, ...ended];
   const total = countsOf(counted);
   const byHandler = Map.groupBy(counted, ({ service, handler }) => nameOf(service, handler));
-  const paces = await readPaces(source);
   const nowMs = Date.now();
   const hour = stepsUntil(nowMs);
   const minutes = await readMinutes(source, hour);
+  const lately = spread(minutes, hour).slice(-5);
+  const paces = await readPaces(source, lately.reduce((sum, count) => sum + count) > BUSY_RUNS);
   const minutesOf = Map.groupBy(minutes, ({ service, handler }) => nameOf(service, handler));
   const handlers = [...byHandler].map(([name, rows]): HandlerSummary => {
     return {
@@ -99,7 +102,7 @@ function weightOf({ counts, last_day }: HandlerSummary): number {
 
 type Paces = ReadonlyMap<string, Pace>;
 
-async function readPaces(source: RowSource): Promise<Readonly<Record<Window, Paces>>> {
+async function readPaces(source: RowSource, isBusy: boolean): Promise<Readonly<Record<Window, Paces>>> {
   const took = "(epoch_us(completed_at) - epoch_us(coalesce(running_at, created_at))) // 1000";
   const read = async (window: Window): Promise<Paces> => {
     const statement = `
@@ -107,7 +110,7 @@ async function readPaces(source: RowSource): Promise<Readonly<Record<Window, Pac
         count(*) FILTER (completion_result = 'failure') AS failed,
         reservoir_quantile(${took}, [0.5, 0.95], 2000) AS took
       FROM ${source.table} WHERE completed_at > ${timeBefore(WINDOWS[window])} GROUP BY ALL`;
-    const isShort = window === "last_5_minutes";
+    const isShort = window === "last_5_minutes" && !isBusy;
     const rows = await (isShort ? source.read(statement) : source.recall(window, statement));
     return new Map(
       rows.map((row) => [nameOf(row["service"], row["handler"]), paceOf(row, window)]),

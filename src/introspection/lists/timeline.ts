@@ -8,7 +8,7 @@ export const MINUTE_MS = 60_000;
 export const MINUTES = 60;
 const MINUTES_AHEAD = 30;
 /** These are counted for every answer; earlier ones no longer change. */
-const FRESH_MINUTES = 5;
+const FRESH_MINUTES = 2;
 const HALF_HOUR_MS = 30 * MINUTE_MS;
 const HALF_HOURS = 48;
 
@@ -43,7 +43,7 @@ export async function readMinutes(source: RowSource, { first, length }: Steps): 
       epoch_ms(completed_at) // ${MINUTE_MS} AS step
     FROM ${source.table} WHERE completed_at >= ${timeAt(minute * MINUTE_MS)} GROUP BY ALL`;
   const fresh = first + length - FRESH_MINUTES;
-  const earlier = await source.recall("minutes", since(first));
+  const earlier = await source.recall(`minutes from ${first}`, since(first));
   return [
     ...earlier.filter(({ step }) => Number(step) >= first && Number(step) < fresh),
     ...(await source.read(since(fresh))),

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Summary } from "../../../src/admin/console/list-types.ts";
 import { Deployment, Generator } from "../helpers.ts";
 import type { Options } from "../options.ts";
-import { directoryBytes } from "../process-usage.ts";
+import { directoryBytes, nicestThreadCpuMs } from "../process-usage.ts";
 import { align, median, writeResults } from "../report.ts";
 import { Server, type ServerOptions } from "../servers.ts";
 import { call, PLAIN } from "../sql/rows.ts";
@@ -18,7 +18,7 @@ import { LIVE_VIEW, nowView, type View, viewsOf } from "./views.ts";
 const INVOCATIONS = 1_000_000;
 const CONSOLES = 10;
 const SETTLE_MS = 5_000;
-const MEASURE_MS = 15_000;
+const MEASURE_MS = 12_000;
 /** Ten clients that call a hundred times a second each. */
 const PACED = { requests: PLAIN, clients: 10, everyMs: 10, durationMs: MEASURE_MS };
 const FLAT_OUT = { requests: PLAIN, clients: 64, durationMs: 5_000 };
@@ -169,24 +169,23 @@ function measureConsoles({ place, subjects, generator, note }: Parties): Promise
       "beside calls": (durationMs: number) => call(server, generator, { ...PACED, durationMs }),
     };
     for (const [when, load] of Object.entries(loads)) {
-      const measure = async (): Promise<number> => {
+      const measure = async (): Promise<readonly number[]> => {
+        const used = () => [server.cpuMs, nicestThreadCpuMs(server.pid)];
         await load(SETTLE_MS);
-        const before = server.cpuMs;
+        const before = used();
         await load(MEASURE_MS);
-        return ((server.cpuMs - before) * 1_000) / MEASURE_MS;
+        return used().map((ms, index) => ((ms - (before[index] ?? 0)) * 1_000) / MEASURE_MS);
       };
+      const print = ([all = 0, thread = 0]: readonly number[]) =>
+        `${all.toFixed(0)} ms of CPU per second, ${thread.toFixed(0)} of them in the query thread`;
       await load(SETTLE_MS);
-      let before = await measure();
+      note(`no console ${when}`, print(await measure()));
       for (const [kind, views] of Object.entries(kinds)) {
         const close = openConsoles(adminOf(server), views);
         const during = await measure();
-        const [answerCount] = close();
-        const after = await measure();
-        const parts = [before, during, after].map((each) => each.toFixed(0)).join(", ");
-        const cost = `${(during - (before + after) / 2).toFixed(0)} ms of CPU per second`;
-        note(`${CONSOLES} ${kind} ${when}`, `${cost} (${parts}), ${answerCount} answers in 20 s`);
-        before = after;
+        note(`${CONSOLES} ${kind} ${when}`, `${print(during)}; ${close()[0]} answers each`);
       }
+      note(`no console ${when}`, print(await measure()));
     }
   });
 }
@@ -205,7 +204,8 @@ async function measureCalls({ place, generator, rounds, note }: Parties): Promis
   for (const isSearched of [true, false]) {
     const environment = { ADMIN__DISABLE_PAYLOAD_SEARCH: `${!isSearched}` };
     await withServer({ ...place, environment }, async (server) => {
-      await untilIndexed(server);
+      const built = await timed(server, () => untilIndexed(server));
+      if (!isSearched) note("index without payloads", built);
       await measure(server, `with the index, ${isSearched ? "with" : "without"} payloads`);
     });
   }

@@ -10,7 +10,7 @@ const thread = new QueryThread({
     queryTimeoutMs: 1,
     folder: undefined,
     searchesPayloads: true,
-  isFirst: true,
+    isFirst: true,
     isSecret: false,
     memoryRowsMax: 0,
   },

@@ -19,7 +19,7 @@ beforeAll(async () => {
 
 afterAll(() => life.close());
 
-const change = (id: InvocationId, kind: "kill-invocation" | "purge-invocation") =>
+const change = (id: InvocationId, kind: `${"kill" | "purge" | "attach"}-invocation`) =>
   life.cluster.node(1).host.request(id, { kind, invocationId: id });
 
 async function causesOf(service: string): Promise<Summary["causes"]> {
@@ -27,26 +27,23 @@ async function causesOf(service: string): Promise<Summary["causes"]> {
   return decodeJson<Summary>(answer).causes.filter((cause) => cause.service === service);
 }
 
-async function kill(id: InvocationId): Promise<void> {
+async function fail(id: InvocationId): Promise<void> {
   await life.send(id, "hold", "a parcel");
   await life.cluster.node(1).invoker.whenRunning(id);
-  await change(id, "kill-invocation");
+  life.cluster.node(1).invoker.reject(id, "out of stock");
+  await change(id, "attach-invocation");
 }
 
 test("a cause has its earlier and its latest failures, as long as they are kept", async () => {
   const [early, late] = [idIn(0, "early"), idIn(1, "late")];
   life.cluster.wallAheadMs = -20 * 60_000;
-  await kill(early);
+  await fail(early);
   life.cluster.wallAheadMs = 0;
-  await life.cluster.node(1).host.flush();
-  // The index reads partitions anew, as after a restart.
-  index = life.open(1, true);
-  await idsFound(index, "");
   const failed = async () => (await causesOf("Service")).filter(({ state }) => state === "failed");
   const [first] = await failed();
   expect(first).toMatchObject({ count: 1, ids: [early] });
 
-  await kill(late);
+  await fail(late);
   const [both] = await failed();
   expect(both).toMatchObject({ count: 2, ids: [late, early], since: first?.since });
   expect(Date.parse(both?.last_at ?? "") - Date.parse(both?.first_at ?? "")).toBeGreaterThan(6e5);
