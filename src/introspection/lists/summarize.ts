@@ -102,7 +102,10 @@ function weightOf({ counts, last_day }: HandlerSummary): number {
 
 type Paces = ReadonlyMap<string, Pace>;
 
-async function readPaces(source: RowSource, isBusy: boolean): Promise<Readonly<Record<Window, Paces>>> {
+async function readPaces(
+  source: RowSource,
+  isBusy: boolean,
+): Promise<Readonly<Record<Window, Paces>>> {
   const took = "(epoch_us(completed_at) - epoch_us(coalesce(running_at, created_at))) // 1000";
   const read = async (window: Window): Promise<Paces> => {
     const statement = `
