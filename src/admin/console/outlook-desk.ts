@@ -30,7 +30,7 @@ const SHARE = 0.005;
 const KEPT_MS_MIN = 1_000;
 const KEPT_MS_MAX = 30_000;
 /** Failing schedules are news, and cheap to find unless there are thousands. */
-const FAILING_KEPT_MS = 2_000;
+const FAILING_KEPT_MS = 4_000;
 const KEPT_MS_PER_SCHEDULE = 3;
 /** A partition without a leader must not hold up the rest. */
 const PATIENCE_MS = 2_000;

@@ -1,3 +1,4 @@
+import { useRef } from "preact/hooks";
 import type { Outlook } from "../../../admin/console/overview-types.ts";
 import { type ClusterView, getCluster } from "../../api/cluster.ts";
 import { getOutlook, getSummary } from "../../api/summary.ts";
@@ -26,12 +27,11 @@ export function NowPage() {
   const cluster = useResource("cluster", getCluster, () => EVERY_MS).state.value.value;
   const { state, refresh } = useResource("outlook", getOutlook, () => EVERY_MS);
   const outlook = state.value.value;
+  const as_of = useNodeTime([value?.as_of, outlook?.as_of]);
   if (value === undefined) return <Problem problem={problem} waitsFor="the summary" isPage />;
   const { handlers, indexing } = value;
   const { query } = place.value;
   const operation = query.get("operation");
-  // A summary stays the same while nothing happens, and queues grow old meanwhile.
-  const as_of = [value.as_of, outlook?.as_of ?? ""].sort()[1] ?? "";
   const troubles = listTroubles({ causes: value.causes, as_of }, outlook?.failing_schedules ?? []);
   const chosen = troubles.find(({ fingerprint }) => fingerprint === query.get("cause"));
   const shown = chosen ?? troubles[0];
@@ -80,6 +80,18 @@ export function NowPage() {
       {shown === undefined && <Changes outlook={outlook} />}
     </div>
   );
+}
+
+/**
+ * The time at the node, whatever the clock of the browser says. Answers stay the same while nothing
+ * happens, and queues grow old meanwhile.
+ */
+function useNodeTime(stamps: readonly (string | undefined)[]): string {
+  const aheadMs = useRef(Number.NEGATIVE_INFINITY);
+  const nowMs = Date.now();
+  const seen = stamps.flatMap((stamp) => (stamp === undefined ? [] : Date.parse(stamp) - nowMs));
+  aheadMs.current = Math.max(aheadMs.current, ...seen);
+  return new Date(nowMs + aheadMs.current).toJSON() ?? "";
 }
 
 function ClusterLine({ cluster }: { readonly cluster: ClusterView }) {

@@ -110,9 +110,9 @@ test("a schedule that begins to fail is told within seconds, while the rest is k
   expect(await failing()).toBe(0);
   failuresInRow = 1;
   expect(await failing()).toBe(0);
-  nowMs += 3_000;
+  nowMs += 5_000;
   expect(await failing()).toBe(1);
-  nowMs += 3_000;
+  nowMs += 5_000;
   vi.spyOn(services, "schedules").mockImplementation(() => {
     throw new Error("no leader");
   });
