@@ -108,12 +108,9 @@ function InvocationListPage() {
       {problem === undefined && <StateBar words={words} answer={answer} />}
       <Indexing indexing={answer?.indexing ?? null} />
       <Problem problem={problem} {...(answer === undefined ? { waitsFor: "runs" } : {})} />
-      {answer?.searches_payloads === false &&
+      {answer?.search_notice !== undefined &&
         words.some(({ term }) => term?.field === "contains") && (
-          <p class="notice">
-            Only ids, keys and errors were searched: inputs and results are encrypted, or your role
-            does not see them.
-          </p>
+          <p class="notice">{answer.search_notice}</p>
         )}
       {operation !== null && <OperationLine key={operation} id={operation} />}
       {isChanging.value && (

@@ -86,7 +86,10 @@ function describe(services: readonly Service[], summary: Summary | undefined) {
     rest: slow
       ? `. The slowest handler is ${slow}, usually ${formatDuration(usualOf(slowest))}.`
       : ".",
-    lead: `${handlers} completed ${ended} in the last ${isDay ? "24 hours" : "hour"}.`,
+    lead:
+      summary?.indexing === null
+        ? `${handlers} completed ${ended} in the last ${isDay ? "24 hours" : "hour"}.`
+        : `${handlers}. Their runs are being counted…`,
   };
 }
 
