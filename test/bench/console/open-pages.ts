@@ -3,7 +3,7 @@ import { type Browser, chromium } from "playwright-core";
 import { findChromium } from "../../fixtures/chromium.ts";
 import type { View } from "./views.ts";
 
-const TIMEOUT_MS = 120_000;
+const TIMEOUT_MS = 20_000;
 
 export class Pages {
   readonly #browser: Browser;

@@ -67,7 +67,7 @@ export const LIVE_VIEW: View = {
 };
 
 export function viewsOf(subjects: Subjects): readonly View[] {
-  const objects = { answer: "main h1" };
+  const objects = { answer: "text=/customer-\\d+/" };
   return [
     nowView(subjects),
     LIVE_VIEW,
@@ -75,17 +75,17 @@ export function viewsOf(subjects: Subjects): readonly View[] {
     runs("Runs that failed", "failed service:Shop7 error:declined"),
     runs("Runs, longest first", "", { sort: "longest" }),
     runs("search for a common word", "contains:Street"),
-    { name: "Services", path: "services", answer: ".item", asks: [SUMMARY, SERVICES] },
+    { name: "Services", path: "services", answer: "text=Shop19", asks: [SUMMARY, SERVICES] },
     {
       name: "Deployments",
       path: "deployments",
-      answer: ".cards .sheet",
+      answer: "text=Shop19",
       asks: [SUMMARY, SERVICES, { path: "deployments", every: 15_000 }],
     },
     {
       name: "Limits",
       path: "limits",
-      answer: "main table",
+      answer: `text=${BUSY_KEY}`,
       asks: [{ path: "query", sql: QUEUES, every: 5_000 }, { path: "stet/vqueues" }],
     },
     { name: "Objects", path: "objects/Shop1", ...objects, asks: [live("stet/objects/Shop1")] },
@@ -98,7 +98,7 @@ export function viewsOf(subjects: Subjects): readonly View[] {
     {
       name: "an object with a queue",
       path: `objects/Shop1/${BUSY_KEY}`,
-      ...objects,
+      answer: "main h1",
       asks: [
         { path: `stet/objects/Shop1/${BUSY_KEY}` },
         live(list(`service:Shop1 key:${BUSY_KEY}`, "about=true&limit=10")),
