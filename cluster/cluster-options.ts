@@ -135,6 +135,8 @@ export interface ClusterOptions {
   readonly seed?: SeedSource;
   /** The open engine, which the caller closes after the cluster; or a factory by directory. */
   readonly engine: KeyValueEngine | ((directory: string) => Promise<KeyValueEngine>);
+  /** Deletes the files of an engine of that factory, before it is opened. */
+  removeEngine?(directory: string): void;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly random: Random;

@@ -66,6 +66,8 @@ export interface KeyValueEngine extends KeyValueReader {
   write(batch: WriteBatch): Promise<void>;
   /** Makes every batch written so far durable. */
   flush(): Promise<void>;
+  /** Frees the disk space of deleted rows now. Rewrites all files, so it is for a small rest. */
+  compact?(): Promise<void>;
   /** What the engine reports about itself, with those of `properties` that it knows. */
   statistics(properties: readonly string[]): Promise<EngineStatistics>;
   /** Waits for running operations, then closes; open snapshots and iterators are a defect. */

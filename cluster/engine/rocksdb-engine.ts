@@ -90,6 +90,7 @@ interface NativeSession {
   read(options: { readonly capacity: number; readonly autoDestroy: true }): NativeReadBatch;
   write(options: { readonly capacity: number; readonly autoDestroy: true }): NativeWriteBatch;
   flush(): Promise<void>;
+  compact(): Promise<void>;
   getProperty(name: string): Promise<string | undefined>;
   /** Bytes of the rows of a range in files, without those in memory. */
   approximateSize(start: Uint8Array, end: Uint8Array): Promise<number>;
@@ -351,6 +352,10 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
     await this.#running;
     this.#refuseAfterFailure();
     await this.session.flush();
+  }
+
+  compact(): Promise<void> {
+    return this.session.compact();
   }
 
   async statistics(names: readonly string[]): Promise<EngineStatistics> {

@@ -23,7 +23,7 @@ import type { NodeRegistration } from "../membership/register-node.ts";
 import { addressesBehind, isUnknownName } from "../membership/shared-name.ts";
 import type { ProvisionReply } from "../operators/replies.ts";
 import { SINGLE_COPY, weaknessOfReplication } from "../placement/replication.ts";
-import { discardSeed, type StagedSeed } from "./cluster-seed.ts";
+import { assertWanted, discardSeed, type StagedSeed } from "./cluster-seed.ts";
 
 /** Roles of a node that does everything. */
 const ALL_ROLES: readonly string[] = Object.freeze([
@@ -202,7 +202,7 @@ export class Bootstrap {
       this.#search = this.#createSearch(seeds);
       reply = await this.#search.run();
     }
-    this.#assertWanted();
+    assertWanted(this.#options);
     if (reply !== undefined && this.#seed !== undefined) await this.#giveUpSeed(reply, this.#seed);
     const result = reply === undefined ? this.#create() : this.#join(reply);
     const { member } = result;
@@ -229,11 +229,6 @@ export class Bootstrap {
     }
     await discardSeed({ directory: this.#directory, engine: this.#engine });
     this.#seed = undefined;
-  }
-
-  #assertWanted(): void {
-    if (this.#options.signal?.aborted !== true) return;
-    throw new ClusterError("CLUSTER_CLOSED", "The node was stopped before it had a cluster");
   }
 
   #createSearch(seedAddresses: readonly string[]): ClusterSearch {

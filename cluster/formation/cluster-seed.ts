@@ -62,7 +62,7 @@ export async function stageSeed(
     }
     return undefined;
   }
-  if (known !== FINISHED) await discardSeed(place);
+  if (hasAbandonedSeed(place.directory)) await discardSeed(place);
   const source = options.seed;
   if (source === undefined) return undefined;
   const seed = await source.find().catch(async (error: unknown) => {
@@ -73,8 +73,30 @@ export async function stageSeed(
   });
   if (seed === undefined || (await findOrigins()).includes(seed.origin)) return undefined;
   const { partitionCount } = seed;
-  const write = (partition: PartitionSeed) => source.write(place.engine, partition, partitionCount);
-  return stageImages(seed, place.directory, write);
+  return stageImages(seed, place.directory, (partition) => {
+    const chunks = () => whileWanted(partition.chunks(), options);
+    return source.write(place.engine, { ...partition, chunks }, partitionCount);
+  });
+}
+
+/** True if the engine has nothing but the images of an earlier start that created no cluster. */
+export function hasAbandonedSeed(directory: DataDirectory): boolean {
+  return (
+    directory.identity.nodeId === 0 && (directory.readText(SEED_NAME) ?? FINISHED) !== FINISHED
+  );
+}
+
+/** @throws ClusterError `CLUSTER_CLOSED` if the node has been told to stop */
+export function assertWanted({ signal }: Pick<ClusterOptions, "signal">): void {
+  if (signal?.aborted !== true) return;
+  throw new ClusterError("CLUSTER_CLOSED", "The node was stopped before it had a cluster");
+}
+
+async function* whileWanted(chunks: AsyncIterable<Uint8Array>, options: ClusterOptions) {
+  for await (const chunk of chunks) {
+    assertWanted(options);
+    yield chunk;
+  }
 }
 
 /** Removes what was staged, on a node that belongs to no cluster yet: all keys of the product. */
@@ -83,6 +105,8 @@ export async function discardSeed({ directory, engine }: SeedPlace): Promise<voi
   batch.deleteRange(Uint8Array.of(0), Uint8Array.of(0xff));
   await engine.write(batch);
   await engine.flush();
+  // A node that joins instead needs the space for its copies.
+  await engine.compact?.();
   finishSeed(directory);
 }
 

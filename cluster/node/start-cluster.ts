@@ -5,7 +5,7 @@ import type { KeyValueEngine } from "#engine";
 import type { NodeTransport, NodeTransportOptions } from "#transport";
 import type { Cluster, ClusterOptions } from "../cluster-options.ts";
 import { Bootstrap, otherSeeds } from "../formation/bootstrap.ts";
-import { stageSeed } from "../formation/cluster-seed.ts";
+import { hasAbandonedSeed, stageSeed } from "../formation/cluster-seed.ts";
 import { DataDirectory } from "../membership/data-directory.ts";
 import { openDirectoryFiles } from "../membership/directory-files.ts";
 import {
@@ -121,10 +121,13 @@ async function createGrpcTransport(options: NodeTransportOptions): Promise<NodeT
 }
 
 async function openEngine(
-  { engine }: ClusterOptions,
+  { engine, removeEngine }: ClusterOptions,
   directory: DataDirectory,
 ): Promise<KeyValueEngine> {
-  return typeof engine === "function" ? engine(directory.enginePath) : engine;
+  if (typeof engine !== "function") return engine;
+  // Those images may have filled the disk, and then the engine cannot be opened to delete them.
+  if (hasAbandonedSeed(directory)) removeEngine?.(directory.enginePath);
+  return engine(directory.enginePath);
 }
 
 function notProvisioned({ nodeName }: ClusterOptions): ClusterError {

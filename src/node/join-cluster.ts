@@ -86,6 +86,7 @@ function openCluster(options: NodeOptions, parts: ClusterParts): Promise<Cluster
         },
       });
     },
+    removeEngine: (directory) => world.scratch?.remove(directory),
     security: linkSecurity(options),
     clock: world.clock,
     scheduler: world.scheduler,

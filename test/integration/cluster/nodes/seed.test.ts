@@ -1,7 +1,11 @@
 // A new cluster that starts with images of the partitions of another one.
+import { randomBytes } from "node:crypto";
+import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
+import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type Conditions, UNHEARD_CONDITIONS } from "#base/conditions";
 import type { ClusterOptions, ClusterSeed, PartitionSeed, SeedSource } from "#cluster";
+import { openRocksDbEngine, WriteBatch } from "#engine";
 import { CountingMachine } from "./counting-machine.ts";
 import { NodeHarness, type TestNode, until } from "./node-harness.ts";
 
@@ -130,6 +134,27 @@ test("what has arrived of a seed that broke off is gone when the node starts wit
   expect(node.machines.get(0)?.records).toEqual(["new"]);
 });
 
+test("images that made no cluster are deleted before the engine opens, and no others", async () => {
+  const [node] = harness.add("n1") as [TestNode];
+  const hadFiles: boolean[] = [];
+  const options: Partial<ClusterOptions> = {
+    autoProvision: true,
+    engine: (directory) => {
+      hadFiles.push(existsSync(directory));
+      return openRocksDbEngine(directory);
+    },
+    removeEngine: (directory) => rmSync(directory, { recursive: true }),
+  };
+  const write = () => Promise.reject(new Error("No space left on device"));
+  await expect(node.start({ ...options, seed: { ...from(seed), write } })).rejects.toThrow("space");
+  node.failNext = () => true;
+  await expect(node.start({ ...options, seed: from(seed) })).rejects.toThrow("No state machine");
+
+  await expect(node.start(options)).rejects.toThrow("No state machine");
+
+  expect(hadFiles).toEqual([false, false, true]);
+});
+
 test("nodes that are all to start from the same seed make one cluster of it", async () => {
   const nodes = harness.add("n1", "n2", "n3");
 
@@ -156,6 +181,50 @@ test("a node that was too late with its images keeps nothing of them", async () 
 
   const keys = { start: Uint8Array.of(0), end: Uint8Array.of(0xff) };
   expect([second.nodeId, await second.engine.scan(keys)]).toEqual([2, []]);
+});
+
+test("images that are given up leave the disk, where the node needs room for its copies", async () => {
+  const [first, second] = harness.add("n1", "n2") as [TestNode, TestNode];
+  const write: SeedSource["write"] = async (engine, { partitionId }) => {
+    const batch = new WriteBatch();
+    // Small values and large ones are in different files.
+    for (let i = 0; i < 40; i++) {
+      batch.put(Uint8Array.of(0, partitionId, i), randomBytes(i % 2 === 0 ? 20_000 : 40_000));
+    }
+    await engine.write(batch);
+    await engine.flush();
+    if (first.cluster !== undefined) return;
+    await first.start({ autoProvision: true, seedAddresses: [], seed: from(seed) });
+  };
+
+  // With fewer files, the engine happens to merge them by itself.
+  const partitions = [0, 1, 2, 3, 4].map((id) => partition(id, 9, 3));
+  const find = async () => ({ ...seed(), partitionCount: partitions.length, partitions });
+
+  await second.start({ engine: openRocksDbEngine, seed: { find, write } });
+
+  const folder = join(second.directory, "db");
+  const sizes = readdirSync(folder)
+    .filter((name) => /\.(sst|blob)$/.test(name))
+    .map((name) => statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0);
+  expect(second.nodeId).toBe(2);
+  expect(Math.max(0, ...sizes)).toBeLessThan(20_000);
+});
+
+test("a node that is stopped while it reads an image reads no further", async () => {
+  const [node] = harness.add("n1") as [TestNode];
+  const stopping = new AbortController();
+  const read: number[] = [];
+  const watched = seed((partitionId) => {
+    read.push(partitionId);
+    stopping.abort();
+  });
+
+  await expect(
+    node.start({ autoProvision: true, signal: stopping.signal, seed: from(() => watched) }),
+  ).rejects.toMatchObject({ code: "CLUSTER_CLOSED" });
+
+  expect(read).toEqual([0]);
 });
 
 test("a node that comes later does not read the images again", async () => {
