@@ -36,6 +36,27 @@ const valueSchema = z
   })
   .describe("Bytes as numbers, or a string taken as UTF-8");
 
+/** A record drops the name `__proto__`, so such names pass it with one more underscore. */
+const PROTO_NAME = /^_{2,}proto__$/;
+
+const stateSchema = z
+  .preprocess(escapeNames, z.record(z.string(), valueSchema))
+  .transform((state) =>
+    Object.entries(state).map(([name, value]) => {
+      return [PROTO_NAME.test(name) ? name.slice(1) : name, value] as const;
+    }),
+  );
+
+function escapeNames(state: unknown): unknown {
+  if (typeof state !== "object" || state === null || Array.isArray(state)) return state;
+  return Object.fromEntries(
+    Object.entries(state).map(([name, value]) => [
+      PROTO_NAME.test(name) ? `_${name}` : name,
+      value,
+    ]),
+  );
+}
+
 export const modifyState = route({
   method: "POST",
   path: "/services/{service}/state",
@@ -47,7 +68,7 @@ export const modifyState = route({
   tag: "service",
   body: z.object({
     object_key: z.string().describe("Key of the object or workflow"),
-    new_state: z.record(z.string(), valueSchema).describe("The complete new state"),
+    new_state: stateSchema.nonoptional().describe("The complete new state"),
     version: z.string().nullish().describe("Hash of the state that is expected"),
     scope: z.string().nullish(),
   }),
@@ -67,7 +88,7 @@ export const modifyState = route({
     { registry, partitions, clock },
   ) {
     const service = params["service"] ?? "";
-    const state = Object.entries(body.new_state);
+    const state = body.new_state;
     const type = registry.view().serviceType(service);
     // Clearing what a removed service left behind stays possible.
     if (type === undefined && state.length > 0) throw serviceNotFound(service);

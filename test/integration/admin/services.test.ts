@@ -217,6 +217,16 @@ describe("state", () => {
     ]);
   });
 
+  test("keeps values of any name", async () => {
+    const names = ["__proto__", "___proto__", "_proto__", "constructor"];
+    const body = { object_key: "k1", new_state: Object.fromEntries(names.map((it) => [it, it])) };
+
+    await admin.call("POST", "/services/Ob/state", body);
+
+    const state = names.map((name) => [name, new TextEncoder().encode(name)]);
+    expect(admin.partitions.requests).toMatchObject([{ state }]);
+  });
+
   test.each([
     ["written", "done", 0, 202, null],
     ["skipped", "state-changed", 0, 409, "STATE_CHANGED"],
