@@ -110,7 +110,9 @@ export class InvocationLists {
     if (lost !== undefined) await fillKeys(connection, LOST, lost.ids);
     const isRenewable = "isRenewal" in question || "patienceMs" in question;
     const { isRenewal = false, patienceMs } = isRenewable ? question : {};
-    if (!(await this.#isReady(isFresh, leftOf(patienceMs, askedAtMs)))) {
+    const isCaughtUp = await this.#isCaughtUp(isFresh, leftOf(patienceMs, askedAtMs));
+    // While a leader is missing, what was known before is better than nothing.
+    if (!isCaughtUp && mirror.progress.state !== "ready") {
       const answer = this.#answerInFlight(connection, question, limits);
       mirror.giveWay(answer);
       return answer;
@@ -123,7 +125,8 @@ export class InvocationLists {
     this.#kept ??= new KeptRows(read);
     const kept = this.#kept;
     const own = (name: string) => `${name} ${JSON.stringify(limits)}`;
-    let renewAtMs = Number.POSITIVE_INFINITY;
+    // Old rows must not pass for current ones until the next change.
+    let renewAtMs = isCaughtUp ? Number.POSITIVE_INFINITY : performance.now() + PATIENCE_MS;
     const source: RowSource = {
       table: tableWithin(MIRROR_TABLE, limits),
       isWhole: true,
@@ -178,13 +181,10 @@ export class InvocationLists {
     return this.#encoder.encode(JSON.stringify(answer));
   }
 
-  /** False while the mirror lacks rows. */
-  async #isReady(isFresh: Promise<boolean>, patienceMs: number): Promise<boolean> {
-    const { mirror } = this.#options;
-    const isBuilt = mirror.progress.state === "ready";
-    const isReady = await Promise.race([isFresh, sleep(isBuilt ? PATIENCE_MS : patienceMs, false)]);
-    // While a leader is missing, what was known before is better than nothing.
-    return isReady || mirror.progress.state === "ready";
+  /** False if the mirror does not get all that was applied in time. */
+  #isCaughtUp(isFresh: Promise<boolean>, patienceMs: number): Promise<boolean> {
+    const isBuilt = this.#options.mirror.progress.state === "ready";
+    return Promise.race([isFresh, sleep(isBuilt ? PATIENCE_MS : patienceMs, false)]);
   }
 }
 

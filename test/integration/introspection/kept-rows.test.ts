@@ -1,5 +1,5 @@
 // Answers that read only a part of the index again stay true.
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { decodeJson } from "#base/json-bytes";
 import type { InvocationList, Summary } from "#console/list-types";
 import { idIn } from "#fixtures/partition-cluster";
@@ -79,4 +79,13 @@ test("the first page of a search has its newest matches", async () => {
 
   expect(list.invocations.map(({ id }) => id)).toEqual([idIn(0, "box 3"), idIn(0, "box 2")]);
   expect(list).toMatchObject({ count: 4, next_page: expect.any(String) });
+});
+
+test("an answer from an index that could not catch up asks to be renewed", async () => {
+  const catchUp = vi.spyOn(life.cluster.node(1).host.feed, "catchUp").mockResolvedValue(false);
+  onTestFinished(() => catchUp.mockRestore());
+
+  const answer = await index.ask({ kind: "traffic", isRenewal: true });
+
+  expect(decodeJson(answer)).toMatchObject({ indexing: null, renew_in_ms: expect.any(Number) });
 });
