@@ -3,9 +3,9 @@ import type { DeploymentChoice } from "#partition";
 import { AdminError, invalidField, textError } from "./admin-error.ts";
 
 /** Parses the invocation id of a path; 400 as JSON. */
-export function invocationIdOf(text: string | undefined): InvocationId {
+export function invocationIdOf(text: string | undefined, field = "invocation_id"): InvocationId {
   const parsed = parseInvocationId(text ?? "");
-  if (!parsed.ok) throw invalidField("invocation_id", parsed.error);
+  if (!parsed.ok) throw invalidField(field, parsed.error);
   return parsed.value;
 }
 

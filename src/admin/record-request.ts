@@ -34,7 +34,10 @@ export async function answerRecorded(
   const access = isDryRun(body) || isDryRun(query) ? "read" : route.operation.access;
   const operation = { ...route.operation, access };
   const { connection, requestId } = credentials;
-  const target = [credentials.target, namesIn(body)].filter(Boolean).join("/") || undefined;
+  // Other members of a query may be words of a search, which can quote payloads.
+  const { ids } = (query ?? {}) as { readonly ids?: unknown };
+  const names = [credentials.target, namesIn(ids), namesIn(body)];
+  const target = names.filter(Boolean).join("/") || undefined;
   const event = { operation, identity, target, address: connection.remoteAddress, requestId };
   return audit.record(event, handle, (outcome) =>
     "error" in outcome

@@ -209,6 +209,7 @@ describe("a token for one service", () => {
     ["GET", "/stet/invocations/{id}"],
     ["GET", "/stet/invocations/{id}/journal"],
     ["GET", "/stet/invocations/{id}/journal/0/input"],
+    ["GET", "/stet/payloads?ids={id}"],
     ["GET", "/stet/changes?invocation={id}"],
     ["PATCH", "/invocations/{id}/cancel"],
     ["PATCH", "/invocations/{id}/purge-journal"],
@@ -223,6 +224,28 @@ describe("a token for one service", () => {
     };
     expect(await statusFor("Shop")).not.toBe(403);
     expect([403, 404]).toContain(await statusFor("Bank"));
+  });
+
+  test("gets whole payloads of that service alone, and the audit log names them", async () => {
+    const { Shop = "", Bank = "" } = ids;
+    const mine = btoa('"mine"');
+
+    const own = await ask("GET", `/stet/payloads?ids=${Shop}`, { as });
+    const both = await ask("GET", `/stet/payloads?ids=${Shop},${Bank}`, { as });
+
+    const payloads = { [Shop]: { input: mine, result: mine } };
+    expect(await own.json()).toEqual({ payloads, left: [] });
+    expect([both.status, await both.text()]).toEqual([403, expect.not.stringContaining(mine)]);
+    expect(await (await ask("GET", "/stet/payloads?ids=x", { as })).text()).toContain("'ids'");
+    const query = "SELECT target, result FROM sys_audit WHERE operation = 'view_payloads'";
+    await eventually(async () => {
+      expect(await rowsOf(query, "admin")).toEqual(
+        expect.arrayContaining([
+          { target: Shop, result: "done" },
+          { target: `${Shop} ${Bank}`, result: "refused" },
+        ]),
+      );
+    });
   });
 
   test("sees nothing else in lists, counts and SQL", async () => {

@@ -51,7 +51,7 @@ export const replay = route({
     const check = {
       ...{ ...target, discovered, count: body.sample, isUnfinished: body.unfinished },
       services: body.services ?? known,
-      ids: body.invocations?.map(invocationIdOf),
+      ids: body.invocations?.map((id) => invocationIdOf(id)),
     };
     return { status: 200, json: await checkReplay(services, check, request) };
   },

@@ -47,12 +47,17 @@ export const viewPayloads = route({
   keepsLimits: true,
   summary: "Get the whole inputs and results of several invocations",
   tag: "invocation",
-  query: z.object({ ids: z.string().describe(`Up to ${IDS_MAX}, with commas between them`) }),
+  query: z.object({
+    ids: z
+      .string()
+      .transform((text) => [...new Set(text.split(","))])
+      .describe(`Up to ${IDS_MAX}, with commas between them`),
+  }),
   replies: { 200: "Payloads in base64 by id, and the ids to ask for again" },
   errors: [400, 503],
 
   async handle({ query }, { inspection }) {
-    const all = [...new Set(query.ids.split(","))].map((id) => invocationIdOf(id));
+    const all = query.ids.map((id) => invocationIdOf(id, "ids"));
     if (all.length > IDS_MAX) throw invalidField("ids", `name at most ${IDS_MAX}`);
     const [payloads, left] = [{}, [] as string[]];
     let bytesMax = PAGE_BYTES;
