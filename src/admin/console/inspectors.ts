@@ -99,6 +99,7 @@ const PATIENCE_MS: Readonly<Partial<Record<keyof Questions, number>>> = {
   "console.sampled-times": 0,
   "console.lines": 1_000,
   "console.times": 2_000,
+  "console.payloads": 2_000,
   "console.state-history": 2_000,
   "console.payloads": 2_000,
 };

@@ -70,6 +70,14 @@ test("lists and samples do without a leader that does not know the question", as
   expect(cluster.waiting).not.toContain(1);
 });
 
+test("whole payloads are soon refused there, since lists of commands wait for them", async () => {
+  const inspect = vi.spyOn(cluster.node(1).host, "inspect").mockResolvedValue(undefined);
+
+  await ask(cluster.node(1).host, "console.payloads", { partitionId: 1, ids: [], bytesMax: 1 });
+
+  expect(inspect.mock.calls).toMatchObject([[{ patienceMs: 2_000 }]]);
+});
+
 test("of large payloads, a sample has few, and a list reads those at its top first", async () => {
   const { list, services } = await listOf([0, 2], 60, MIB);
 
