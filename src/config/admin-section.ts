@@ -19,8 +19,8 @@ export const adminSection = z
       .default(false)
       .describe(
         "Keep inputs and results out of this node's index, which otherwise has the first 4 KiB " +
-          "of each on disk. Searches then look at ids, keys and errors only. The node builds its " +
-          "index again after a change.",
+          "of each on disk. Searches then look at ids, keys and errors only. After a change, the " +
+          "node deletes its old index when it starts, and builds a new one.",
       ),
     "deployment-routing-headers": list(text())
       .default([])

@@ -132,6 +132,22 @@ const ROWS_MANY = 200_000;
  */
 const INDEX_BYTES_FREE = 1024 ** 3;
 
+const INDEX_FOLDERS = {
+  whole: "sql",
+  withoutPayloads: "sql-without-payloads",
+  encrypted: "sql-encrypted",
+} as const;
+
+/**
+ * Returns the folder of the index, and removes those of earlier settings. They may have contents
+ * that must no longer be on disk, and the first query may never come.
+ */
+function keepOnlyIndex(parent: string, kind: keyof typeof INDEX_FOLDERS): string {
+  const others = Object.values(INDEX_FOLDERS).filter((name) => name !== INDEX_FOLDERS[kind]);
+  for (const name of others) rmSync(join(parent, name), { recursive: true, force: true });
+  return join(parent, INDEX_FOLDERS[kind]);
+}
+
 /** Makes what answers SQL. */
 export async function openIntrospection(
   options: NodeOptions,
@@ -142,9 +158,9 @@ export async function openIntrospection(
   const isSecret = encrypts(options);
   // Simulated nodes have no files.
   const { directory } = host.feed;
-  const plainFolder = directory && join(dirname(directory), "sql");
-  // What the node has copied before it got a master key.
-  if (isSecret && plainFolder) rmSync(plainFolder, { recursive: true, force: true });
+  const { searchesPayloads } = configuration.admin;
+  const kind = isSecret ? "encrypted" : searchesPayloads ? "whole" : "withoutPayloads";
+  const folder = directory && keepOnlyIndex(dirname(directory), kind);
   const introspection = createIntrospection({
     scanner: createScanner(host),
     schema: () => registry.view(),
@@ -158,12 +174,12 @@ export async function openIntrospection(
     keys: () => keys?.secrets,
     mirror:
       // A node without an admin port gets no queries.
-      directory === undefined || configuration.admin.listener.listenMode === "none"
+      folder === undefined || configuration.admin.listener.listenMode === "none"
         ? undefined
         : {
             feed: host.feed,
-            folder: join(dirname(directory), isSecret ? "sql-encrypted" : "sql"),
-            searchesPayloads: configuration.admin.searchesPayloads,
+            folder,
+            searchesPayloads,
             isLarge: async () => {
               if (process.availableMemory() < INDEX_BYTES_FREE) return false;
               const { properties } = await cluster.engine.statistics([ROW_COUNT]);

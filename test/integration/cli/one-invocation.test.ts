@@ -1,6 +1,6 @@
 // Commands that look into one invocation and repair it, against a node with handlers of the SDK.
 import { once } from "node:events";
-import { readFile, writeFile } from "node:fs/promises";
+import { readdir, readFile, writeFile } from "node:fs/promises";
 import { createServer, type Http2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -282,3 +282,19 @@ test("SQL has steps with their attempts, and payloads as text", async () => {
   ]);
   expect(payloads).toEqual([2, 3].map((index) => ({ index, payload_utf8: '"ok"' })));
 });
+
+// The last test: it restarts the node.
+test("with search turned off, the index with payloads is gone before any query", async () => {
+  const indexFiles = async () =>
+    (await readdir(node.folder, { recursive: true })).filter((name) => /sql.*\.db$/.test(name));
+  await json("call Basket/secret/name 4711");
+  expect((await stet("search 4711")).printed).toContain("Basket/secret");
+  await node.end();
+  expect(await indexFiles()).not.toEqual([]);
+
+  node.spawn({ ADMIN__DISABLE_PAYLOAD_SEARCH: "true" });
+  await node.whenReady();
+
+  expect(await indexFiles()).toEqual([]);
+  expect((await stet("search 4711")).noted).toContain("admin.disable-payload-search");
+}, 120_000);
