@@ -1,12 +1,41 @@
-import { readFile } from "node:fs/promises";
+import { createReadStream } from "node:fs";
 import process from "node:process";
-import { buffer } from "node:stream/consumers";
-import { usageError } from "./operator/operator-error.ts";
+import { OperatorError, usageError } from "./operator/operator-error.ts";
 
-/** Reads a file that the caller names, or the standard input for `-`. @throws OperatorError */
-export function readInput(path: string): Promise<Buffer> {
-  const contents = path === "-" ? buffer(process.stdin) : readFile(path);
-  return contents.catch((error: Error) => {
-    throw usageError(`Cannot read "${path}": ${error.message}`);
-  });
+const MIB = 1024 * 1024;
+
+export interface InputLimit {
+  readonly mibMax: number;
+  readonly advice: string;
+}
+
+/** More than any request or message to a node may have. */
+const ANY_FILE: InputLimit = { mibMax: 128, advice: "Check that it is the file that you meant" };
+
+/**
+ * Reads a file that the caller names, or the standard input for `-`. Reading stops at the limit,
+ * since a pipe may have no end.
+ *
+ * @throws OperatorError
+ */
+export async function readInput(path: string, { mibMax, advice } = ANY_FILE): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  let length = 0;
+  try {
+    for await (const chunk of path === "-" ? process.stdin : createReadStream(path)) {
+      chunks.push(chunk);
+      length += chunk.length;
+      if (length > mibMax * MIB) break;
+    }
+  } catch (error) {
+    throw usageError(`Cannot read "${path}": ${(error as Error).message}`);
+  }
+  if (length <= mibMax * MIB) return Buffer.concat(chunks);
+  const text = `${nameOfInput(path)} is too large: this command reads at most ${mibMax} MiB`;
+  throw new OperatorError("PAYLOAD_TOO_LARGE", text, { advice });
+}
+
+/** For the beginning of a sentence. */
+export function nameOfInput(path: string): string {
+  return path === "-" ? "The standard input" : `"${path}"`;
 }

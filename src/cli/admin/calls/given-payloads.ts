@@ -1,13 +1,13 @@
 /** Inputs and values that a command takes as an argument, or from a file. */
 import { decodeText } from "#base/decode-text";
 import type { JsonText } from "#base/json-text";
-import { OperatorError, usageError } from "../../operator/operator-error.ts";
-import { readInput } from "../../read-input.ts";
+import { usageError } from "../../operator/operator-error.ts";
+import { type InputLimit, nameOfInput, readInput } from "../../read-input.ts";
 import type { HandlerReply } from "../registry.ts";
 import { typedJson } from "./payloads.ts";
 
 /** In base64, this just fits into a request of the admin API. */
-const FILE_BYTES_MAX = 23 * 1024 * 1024;
+const LIMIT: InputLimit = { mibMax: 23, advice: "Send it to the ingress instead" };
 
 interface Given {
   readonly text: string | undefined;
@@ -18,7 +18,7 @@ interface Given {
 export async function givenValue({ text, file }: Given): Promise<JsonText> {
   if (file === undefined && text !== undefined) return typedJson("The value", text);
   if (file === undefined || text !== undefined) throw usageError("Give either a value or --file");
-  return typedJson(nameOf(file), textIn(file, await readBounded(file)));
+  return typedJson(nameOfInput(file), textIn(file, await readInput(file, LIMIT)));
 }
 
 /**
@@ -32,29 +32,18 @@ export async function givenInput(
 ): Promise<{ readonly input?: JsonText; readonly input_base64?: string }> {
   if (text !== undefined && file !== undefined) throw usageError("Give either an input or --file");
   if (file === undefined) return text === undefined ? {} : { input: typedJson("The input", text) };
-  const bytes = await readBounded(file);
+  const bytes = await readInput(file, LIMIT);
   const isJson = bytes.length > 0 && /^JSON |[/+]json(?:;|$)/i.test(contentType);
   if (!isJson) return { input_base64: bytes.toString("base64") };
   const json = textIn(file, bytes);
-  typedJson(nameOf(file), json);
+  typedJson(nameOfInput(file), json);
   return { input_base64: Buffer.from(json).toString("base64") };
-}
-
-async function readBounded(file: string): Promise<Buffer> {
-  const bytes = await readInput(file);
-  if (bytes.length <= FILE_BYTES_MAX) return bytes;
-  const text = `${nameOf(file)} has ${bytes.length} bytes; commands send at most 23 MiB`;
-  throw new OperatorError("PAYLOAD_TOO_LARGE", text, { advice: "Send it to the ingress instead" });
 }
 
 function textIn(file: string, bytes: Buffer): string {
   try {
     return decodeText(bytes);
   } catch (error) {
-    throw usageError(`${nameOf(file)} cannot be read as JSON: ${(error as Error).message}`);
+    throw usageError(`${nameOfInput(file)} cannot be read as JSON: ${(error as Error).message}`);
   }
-}
-
-function nameOf(file: string): string {
-  return file === "-" ? "The standard input" : `"${file}"`;
 }
