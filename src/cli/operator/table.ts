@@ -17,6 +17,8 @@ export type Cell = string | number | boolean | undefined;
 const GAP = "  ";
 /** A wider cell sticks out, so that one large value does not pad all other rows. */
 const ALIGNED_WIDTH_MAX = 200;
+/** A longer cell sticks out without being measured, which takes seconds for megabytes. */
+const MEASURED_LENGTH_MAX = 1_000;
 
 /** Files and programs get a line for each row, however long. */
 function terminalWidth(): number {
@@ -41,11 +43,14 @@ export function renderTable(
   const widths = headers.map((_, column) =>
     // Not as parameters of one call: there may be a million.
     lines.reduce((most, line) => {
-      const width = widthOf(line[column] ?? "");
+      const cell = line[column] ?? "";
+      if (cell.length > MEASURED_LENGTH_MAX) return most;
+      const width = widthOf(cell);
       return width > ALIGNED_WIDTH_MAX ? most : Math.max(most, width);
     }, 0),
   );
-  const padded = (cell: string, at: number) => pad(cell, widths[at] ?? 0, isRight[at]);
+  const padded = (cell: string, at: number) =>
+    cell.length > MEASURED_LENGTH_MAX ? cell : pad(cell, widths[at] ?? 0, isRight[at]);
   return lines.map((line) => line.map(padded).join(GAP).trimEnd()).join("\n");
 }
 

@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { widthOf } from "../../../../src/cli/operator/fit-table.ts";
 import { renderBorderedTable, renderTable } from "../../../../src/cli/operator/table.ts";
 
@@ -134,4 +134,13 @@ test("a table that is too wide leaves out empty columns, and empty second lines"
     `    ${ID}`,
     "Payments/charge        0",
   ]);
+});
+
+test("in a pipe, a large value is not split into characters", () => {
+  const segment = vi.spyOn(Intl.Segmenter.prototype, "segment");
+  const large = "e\u0301".repeat(10_000);
+
+  const text = renderTable(["VALUE", "N"], [[large, "1"]], Number.POSITIVE_INFINITY);
+
+  expect([text, segment.mock.calls.length]).toEqual([`VALUE  N\n${large}  1`, 0]);
 });
