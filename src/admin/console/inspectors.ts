@@ -101,7 +101,6 @@ const PATIENCE_MS: Readonly<Partial<Record<keyof Questions, number>>> = {
   "console.times": 2_000,
   "console.payloads": 2_000,
   "console.state-history": 2_000,
-  "console.payloads": 2_000,
 };
 
 /** Asks the leader of a partition; undefined if there is nothing. */
