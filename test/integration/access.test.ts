@@ -227,7 +227,9 @@ describe("a token for one service", () => {
   });
 
   test("gets whole payloads of that service alone, and the audit log names them", async () => {
-    const { Shop = "", Bank = "" } = ids;
+    // The journal of the first call has been purged by now.
+    const sent = await ask("POST", "/Shop/ada/put", { as, body: "mine", port: "ingress" });
+    const [Shop, Bank] = [sent.headers.get("x-restate-id") ?? "", ids["Bank"]];
     const mine = btoa('"mine"');
 
     const own = await ask("GET", `/stet/payloads?ids=${Shop}`, { as });
