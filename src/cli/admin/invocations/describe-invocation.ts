@@ -113,6 +113,7 @@ function fieldsOf(row: InvocationRow, { times }: Run): [string, string | number]
     tries: row.retry_count,
     trace: row.trace_id,
     "restarted from": row.restarted_from,
+    result: row.completion_result,
   };
   const all = Object.entries(fields);
   return all.filter((field): field is [string, string | number] => field[1] !== undefined);
