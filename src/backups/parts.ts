@@ -66,7 +66,7 @@ export class PartWriter {
   }
 }
 
-/** Large parts are hashed in the thread pool: on other cores, and without holding up calls. */
+/** Large parts are hashed in the thread pool, so that a backup or a restore uses several cores. */
 async function checksumOf(bytes: Uint8Array, { isSimulated }: ObjectStore): Promise<string> {
   if (bytes.length < POOLED_BYTES_MIN || isSimulated) return sha256Of(bytes);
   const digest = await subtle.digest("SHA-256", bytes as Uint8Array<ArrayBuffer>);
