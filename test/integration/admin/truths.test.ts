@@ -170,5 +170,5 @@ test("the summary, the outlook and the traffic tell of past, present and future"
         expect.stringMatching(/^Deployment http.* was removed$/),
       ]),
     );
-  }, 40_000);
+  });
 });

@@ -17,7 +17,8 @@ const PATH = process.env["PATH"] ?? "";
 const NODES = ["n1", "n2", "n3"] as const;
 type NodeName = (typeof NODES)[number];
 const DEADLINE_MS = 40_000;
-const LOOK_MS = 200;
+/** Each look starts a process, which takes a quarter of a second from the nodes. */
+const LOOK_MS = 750;
 
 interface Result {
   readonly exitCode: number;
