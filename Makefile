@@ -117,7 +117,7 @@ web-ui: setup test/conformance/node_modules/.stet-setup ## the original's web UI
 integration: setup ## real sockets, real RocksDB, real processes
 	@INTEGRATION=in-parts $(VITEST) --project 'integration-*'
 
-connectors: setup ## the same with other systems: Lambda, PostgreSQL, traces, webhooks, the change feed
+connectors: setup ## the same with other systems: Lambda, PostgreSQL, object stores, sign-on, webhooks, traces
 	@INTEGRATION=in-parts $(VITEST) --project connectors
 
 conformance: setup test/conformance/node_modules/.stet-setup ## the same suite against the original server and against Stet

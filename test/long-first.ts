@@ -9,7 +9,6 @@ const LONG_FILES: readonly string[] = [
   "tls/change-over",
   "dev",
   "upgrade/rolling-restart",
-  "snapshots/beside-original",
   "cli/operator",
   "cluster/broken-link",
   "cluster/linearizability",
@@ -20,6 +19,7 @@ const LONG_FILES: readonly string[] = [
   "schedules",
   "crash",
   "change-feed/failover",
+  "snapshots/beside-original",
   "outbox/outbox",
 ].map((name) => `test/integration/${name}.test.ts`);
 

@@ -10,10 +10,11 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 const WORKERS = Math.max(2, availableParallelism() - 1);
 
 const ALL = ["test/integration/**/*.test.ts"];
-/** With other systems, for `make connectors`: Lambda, PostgreSQL, collectors, receivers. */
+/** With other systems, for `make connectors`; `README.md` names them. */
 const CONNECTORS = [
   "test/integration/{aws,change-feed,events,outbox,tracing}/*.test.ts",
-  "test/integration/cluster/outbox.test.ts",
+  "test/integration/{backups,encryption,sign-on,snapshots}/*.test.ts",
+  "test/integration/{cluster/outbox,examples}.test.ts",
 ];
 /** Much load, full disks, or nodes that act on their load: these need the whole machine. */
 const ALONE = [
@@ -43,7 +44,7 @@ const integration = { name: "integration", include: ALL, fileParallelism: false,
 const integrationInParts = [
   { name: "integration-beside", include: ALL, exclude: [...CONNECTORS, ...ALONE], maxWorkers: 3 },
   { name: "integration-alone", include: ALONE, maxWorkers: 1 },
-  { name: "connectors", include: CONNECTORS, maxWorkers: 2 },
+  { name: "connectors", include: CONNECTORS, maxWorkers: 3 },
 ].map((part, index) => ({ ...part, ...timeouts, sequence: { groupOrder: index + 1 } }));
 const isInParts = process.env["INTEGRATION"] === "in-parts";
 
