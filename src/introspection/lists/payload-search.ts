@@ -2,6 +2,7 @@ import { isPayloadField, type Pattern, type PayloadField, type Term } from "#fil
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { MIRROR_TABLE } from "../mirror/mirror-store.ts";
 import { inOneCase, PAYLOAD_TABLE, type PayloadPlace } from "../mirror/payload-table.ts";
+import { selectBlocksWithout } from "../mirror/signatures.ts";
 import { conditionOn, containsAsTyped, type FoundKeys } from "./conditions.ts";
 
 /** Searches that are kept: a filter has at most as many words. */
@@ -13,6 +14,19 @@ const COLUMNS: Readonly<Record<PayloadField, readonly string[]>> = {
   input: ["input"],
   result: ["result"],
 };
+
+interface Wanted {
+  readonly columns: readonly string[];
+  /** One of them; in lower case. */
+  readonly patterns: readonly Pattern[];
+}
+
+interface Found {
+  readonly term: Term;
+  /** A statement that selects them. */
+  readonly keys: string;
+  readonly keyCount: number;
+}
 
 interface Search {
   readonly table: string;
@@ -36,41 +50,59 @@ export class PayloadSearch {
 
   /** Finds what each term means once, for all statements of a question. */
   async find(terms: readonly Term[], place: PayloadPlace): Promise<FoundKeys> {
-    const found = new Map<Term, string>();
     const searched = terms.flatMap((term) =>
       "values" in term && isPayloadField(term.field)
-        ? [{ term, where: conditionOf(term.field, term.values as readonly Pattern[]) }]
+        ? [{ term, wanted: wantedBy(term.field, term.values as readonly Pattern[]) }]
         : [],
     );
-    const used = new Set(searched.map(({ where }) => where));
+    const used = new Set(searched.map(({ wanted }) => JSON.stringify(wanted)));
     await this.#makeRoom(used, place);
-    for (const [index, { term, where }] of searched.entries()) {
-      const selects = [`FROM ${await this.#search(where, place)}`];
-      if (term.field === "contains") {
-        // Errors change, so what is found in rows themselves is not kept.
-        await this.#connection.run(
-          `CREATE OR REPLACE TEMP TABLE found_rows_${index} AS SELECT payload_key
-           FROM ${MIRROR_TABLE} WHERE ${conditionOn([{ ...term, isNot: false }])}`,
-        );
-        selects.push(`FROM temp.found_rows_${index}`);
+    const found: Found[] = [];
+    for (const [index, { term, wanted }] of searched.entries()) {
+      const { table, keyCount } = await this.#search(wanted, place);
+      if (term.field !== "contains") {
+        found.push({ term, keys: `FROM ${table}`, keyCount });
+        continue;
       }
-      found.set(term, selects.join(" UNION ALL "));
+      // Errors change, so what is found in rows themselves is not kept.
+      const rows = await this.#connection.read(
+        `CREATE OR REPLACE TEMP TABLE found_rows_${index} AS SELECT payload_key
+         FROM ${MIRROR_TABLE} WHERE ${conditionOn([{ ...term, isNot: false }])}`,
+      );
+      const keys = `FROM ${table} UNION ALL FROM temp.found_rows_${index}`;
+      found.push({ term, keys, keyCount: keyCount + Number(rows[0]?.[0]) });
     }
-    return found;
+    return narrowed(found);
   }
 
-  async #search(where: string, place: PayloadPlace): Promise<string> {
-    const search = this.#searches.get(where) ?? (await this.#begin(place));
-    this.#searches.delete(where);
-    this.#searches.set(where, search);
-    if (search.place.batch === place.batch) return search.table;
+  async #search(wanted: Wanted, place: PayloadPlace): Promise<Search> {
+    const name = JSON.stringify(wanted);
+    const search = this.#searches.get(name) ?? (await this.#begin(place));
+    this.#searches.delete(name);
+    this.#searches.set(name, search);
+    if (search.place.batch === place.batch) return search;
+    const isNew = `batch > ${search.place.batch} AND batch <= ${place.batch}`;
+    const isCandidate = search.place.batch === 0 ? await this.#findCandidates(wanted) : "true";
+    // The engine skips rows unread only if each condition is about one column.
+    const selects = wanted.columns.map((column) => {
+      const hasText = wanted.patterns.map((each) => containsAsTyped(column, each)).join(" OR ");
+      return `SELECT payload_key FROM ${PAYLOAD_TABLE}
+        WHERE ${isCandidate} AND ${isNew} AND (${hasText})`;
+    });
     const rows = await this.#connection.read(
-      `INSERT INTO ${search.table} SELECT payload_key FROM ${PAYLOAD_TABLE}
-       WHERE batch > ${search.place.batch} AND batch <= ${place.batch} AND (${where})`,
+      `INSERT INTO ${search.table} ${selects.join(" UNION ALL ")}`,
     );
     search.keyCount += Number(rows[0]?.[0]);
     search.place = place;
-    return search.table;
+    return search;
+  }
+
+  /** The condition that the signature of a payload's block does not rule out all patterns. */
+  async #findCandidates({ patterns }: Wanted): Promise<string> {
+    const selects = patterns.map(({ parts }) => selectBlocksWithout(parts));
+    if (selects.includes(undefined)) return "true";
+    const rows = await this.#connection.read(`(${selects.join(") INTERSECT (")}) ORDER BY block`);
+    return isNoneOf(rows.map(([block]) => Number(block)));
   }
 
   async #begin({ edition }: PayloadPlace): Promise<Search> {
@@ -81,19 +113,45 @@ export class PayloadSearch {
 
   async #makeRoom(used: ReadonlySet<string>, { edition }: PayloadPlace): Promise<void> {
     let keyCount = [...this.#searches.values()].reduce((sum, each) => sum + each.keyCount, 0);
-    for (const [where, search] of this.#searches) {
+    for (const [name, search] of this.#searches) {
       const isFull = this.#searches.size > SEARCHES_MAX || keyCount > KEYS_MAX;
-      if (search.place.edition === edition && (used.has(where) || !isFull)) continue;
-      this.#searches.delete(where);
+      if (search.place.edition === edition && (used.has(name) || !isFull)) continue;
+      this.#searches.delete(name);
       keyCount -= search.keyCount;
       await this.#connection.run(`DROP TABLE ${search.table}`);
     }
   }
 }
 
-function conditionOf(field: PayloadField, patterns: readonly Pattern[]): string {
+/** All terms have to match, so the keys of the rarest spare the engine a table of all others. */
+function narrowed(found: readonly Found[]): FoundKeys {
+  const [rarest] = found
+    .filter(({ term }) => !term.isNot)
+    .sort((left, right) => left.keyCount - right.keyCount);
+  return new Map(
+    found.map(({ term, keys, keyCount }) => {
+      const isWorthIt = rarest !== undefined && keyCount > 2 * rarest.keyCount;
+      return [term, isWorthIt ? `FROM (${keys}) WHERE payload_key IN (${rarest.keys})` : keys];
+    }),
+  );
+}
+
+function wantedBy(field: PayloadField, patterns: readonly Pattern[]): Wanted {
   const lowered = patterns.map(({ parts }) => ({ parts: parts.map(inOneCase) }));
-  return lowered
-    .flatMap((pattern) => COLUMNS[field].map((column) => containsAsTyped(column, pattern)))
-    .join(" OR ");
+  return { columns: COLUMNS[field], patterns: lowered };
+}
+
+/**
+ * With `NOT IN`, the engine would unpack the texts first.
+ *
+ * @param blocks ascending
+ */
+function isNoneOf(blocks: readonly number[]): string {
+  const [first] = blocks;
+  if (first === undefined) return "true";
+  // The first and the last bit stand for all blocks before and behind these.
+  const bits = new Array<number>((blocks.at(-1) ?? first) - first + 3).fill(1);
+  for (const block of blocks) bits[block - first + 1] = 0;
+  const place = `least(greatest(block::BIGINT - ${first - 1}, 0), ${bits.length - 1})::INTEGER`;
+  return `get_bit('${bits.join("")}'::BIT, ${place}) = 1`;
 }

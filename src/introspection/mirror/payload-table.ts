@@ -2,6 +2,7 @@ import { sealedKindOf, searchedText } from "#model";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { MIRROR } from "./mirror-paths.ts";
 import { RowAppender } from "./row-appender.ts";
+import { OpenBlock, SIGNATURE_COLUMNS, SIGNATURE_TABLE } from "./signatures.ts";
 
 /** The beginnings of inputs and results in lower case, for searches; joined by `payload_key`. */
 export const PAYLOAD_TABLE = `${MIRROR}.payload`;
@@ -13,12 +14,15 @@ const TEXT = "VARCHAR USING COMPRESSION fsst";
 const COLUMNS = [
   { name: "payload_key", form: "uint64", sqlType: "UBIGINT", words: [] },
   { name: "batch", form: "uint64", sqlType: "UBIGINT", words: [] },
+  { name: "block", form: "uint32", sqlType: "UINTEGER", words: [] },
   { name: "input", form: "text", sqlType: TEXT, words: [] },
   { name: "result", form: "text", sqlType: TEXT, words: [] },
 ] as const;
 export const PAYLOAD_COLUMNS = COLUMNS.map(({ name, sqlType }) => `${name} ${sqlType}`).join(", ");
 /** Texts that wait in memory for the table. */
 const UNFLUSHED_CHARACTERS_MAX = 8 * 1024 * 1024;
+/** A block that has kept less than one row in so many is searched without a signature. */
+const THINNED_OUT = 8;
 
 /** What a search has to know to go on from an earlier one. */
 export interface PayloadPlace {
@@ -53,6 +57,7 @@ export function inOneCase(text: string): string {
  */
 export class PayloadTable {
   readonly #connection: EngineConnection;
+  readonly #block = new OpenBlock();
   #lastBatch = 0;
   #hasDropped = false;
   place: PayloadPlace = { edition: Symbol(), batch: 0 };
@@ -66,11 +71,17 @@ export class PayloadTable {
   async create(): Promise<void> {
     await this.#connection.run(`CREATE TABLE ${PAYLOAD_TABLE} (${PAYLOAD_COLUMNS})`);
     await this.#connection.run(`CREATE TABLE ${DROPPED} (payload_key UBIGINT)`);
+    await this.#connection.run(`CREATE TABLE ${SIGNATURE_TABLE} (${SIGNATURE_COLUMNS})`);
   }
 
   async resume(): Promise<void> {
-    const rows = await this.#connection.read(`SELECT max(batch) FROM ${PAYLOAD_TABLE}`);
-    this.#lastBatch = Number(rows[0]?.[0] ?? 0);
+    const [[batch, block] = []] = await this.#connection.read(
+      `SELECT max(batch), greatest(max(block), (SELECT max(block) FROM ${SIGNATURE_TABLE}))
+       FROM ${PAYLOAD_TABLE}`,
+    );
+    this.#lastBatch = Number(batch ?? 0);
+    // The block that was open stays without a signature.
+    this.#block.number = Number(block ?? 0) + 1;
     this.#hasDropped = true;
     this.publish();
   }
@@ -84,27 +95,32 @@ export class PayloadTable {
   async open(): Promise<PayloadWriter> {
     const batch = ++this.#lastBatch;
     const rows = new RowAppender(await this.#connection.appendTo("payload", MIRROR), COLUMNS);
+    const signatures = await this.#connection.appendTo("signature", MIRROR);
+    const block = this.#block;
     let unflushed = 0;
-    const setText = (column: number, payload: Uint8Array | undefined): number => {
-      if (payload === undefined || sealedKindOf(payload) !== undefined) return 0;
-      const text = inOneCase(searchedText(payload));
-      if (text !== "") rows.set(column, text);
-      return text.length;
-    };
     return {
-      add: (key, input, result) => {
-        const length = setText(2, input) + setText(3, result);
+      add: (key, inputBytes, resultBytes) => {
+        const [input, result] = [textOf(inputBytes), textOf(resultBytes)];
+        const length = input.length + result.length;
         if (length === 0) return;
         rows.set(0, key);
         rows.set(1, batch);
+        rows.set(2, block.number);
+        rows.set(3, input || undefined);
+        rows.set(4, result || undefined);
         rows.endRow();
+        block.add(input, result);
+        if (block.isFull) block.seal(signatures);
         this.characterCount += length;
         unflushed += length;
         if (unflushed < UNFLUSHED_CHARACTERS_MAX) return;
         unflushed = 0;
         rows.flush();
       },
-      close: () => rows.close(),
+      close: () => {
+        rows.close();
+        signatures.closeSync();
+      },
     };
   }
 
@@ -121,7 +137,7 @@ export class PayloadTable {
     this.#hasDropped = true;
   }
 
-  /** Removes the rows of dropped keys. */
+  /** Removes the rows of dropped keys, and signatures that are larger than what is left. */
   async sweep(): Promise<void> {
     if (!this.#hasDropped) return;
     this.#hasDropped = false;
@@ -129,6 +145,12 @@ export class PayloadTable {
       `DELETE FROM ${PAYLOAD_TABLE} WHERE payload_key IN (SELECT payload_key FROM ${DROPPED})`,
     );
     await this.#connection.run(`DELETE FROM ${DROPPED}`);
+    await this.#connection.run(
+      `DELETE FROM ${SIGNATURE_TABLE} WHERE block IN (
+         SELECT block FROM ${SIGNATURE_TABLE}
+         LEFT JOIN (SELECT block, count(*) AS kept FROM ${PAYLOAD_TABLE} GROUP BY block) USING (block)
+         WHERE slot = 0 AND coalesce(kept, 0) * ${THINNED_OUT} < row_count)`,
+    );
   }
 
   /** Removes what batches up to one have of the keys that a statement selects. */
@@ -137,4 +159,9 @@ export class PayloadTable {
       `DELETE FROM ${PAYLOAD_TABLE} WHERE batch <= ${batch} AND payload_key IN (${keysSql})`,
     );
   }
+}
+
+function textOf(payload: Uint8Array | undefined): string {
+  const isReadable = payload !== undefined && sealedKindOf(payload) === undefined;
+  return isReadable ? inOneCase(searchedText(payload)) : "";
 }

@@ -1,0 +1,97 @@
+/**
+ * The index of payloads. Payloads that arrive one after the other form a block, and its signature
+ * has a bit for the hash of every five characters in a row. A search reads only those blocks whose
+ * signatures have all the bits of its text.
+ */
+import type { DuckDBAppender } from "@duckdb/node-api";
+import { MIRROR } from "./mirror-paths.ts";
+import { RowAppender } from "./row-appender.ts";
+
+export const SIGNATURE_TABLE = `${MIRROR}.signature`;
+/** About 2,000 usual payloads: the engine unpacks no fewer at a time. */
+const BLOCK_CHARACTERS = 768 * 1024;
+/** With fewer, an order number has candidates in nearly all blocks. */
+const GRAM = 5;
+const HASH_BITS = 20;
+/** A signature is spread over rows and columns, so a search reads only a small part of it. */
+const WORDS_PER_ROW = 32;
+const WORDS = 2 ** HASH_BITS / 32;
+/** Bits of a text that are tested; more rule out little more. */
+const TESTED_MAX = 12;
+/** Each character is shifted out of the hash by the five that follow it. */
+const SHIFT = 7;
+
+const NAMES = ["block", "row_count", "slot"].concat(
+  Array.from({ length: WORDS_PER_ROW }, (_, word) => `word_${word}`),
+);
+const COLUMNS = NAMES.map(() => ({ form: "uint32", words: [] }) as const);
+/** Words are random, and the engine would try to compress them. */
+export const SIGNATURE_COLUMNS = NAMES.map((name) =>
+  name.startsWith("word") ? `${name} UINTEGER USING COMPRESSION uncompressed` : `${name} UINTEGER`,
+).join(", ");
+
+/** The block that takes payloads now. It has no signature yet, so every search reads it. */
+export class OpenBlock {
+  number = 0;
+  readonly #words = new Uint32Array(WORDS);
+  #characterCount = 0;
+  #rowCount = 0;
+
+  get isFull(): boolean {
+    return this.#characterCount >= BLOCK_CHARACTERS;
+  }
+
+  /** Takes the texts of one row. */
+  add(...texts: readonly string[]): void {
+    const words = this.#words;
+    for (const text of texts) {
+      forEachBit(text, (bit) => {
+        words[bit >>> 5] = (words[bit >>> 5] as number) | (1 << (bit & 31));
+      });
+      this.#characterCount += text.length;
+    }
+    this.#rowCount++;
+  }
+
+  /** Writes its signature, and goes on as the next block. */
+  seal(appender: DuckDBAppender): void {
+    const rows = new RowAppender(appender, COLUMNS);
+    for (let slot = 0; slot < WORDS / WORDS_PER_ROW; slot++) {
+      const words = this.#words.subarray(slot * WORDS_PER_ROW, (slot + 1) * WORDS_PER_ROW);
+      for (const [column, cell] of [this.number, this.#rowCount, slot, ...words].entries()) {
+        rows.set(column, cell);
+      }
+      rows.endRow();
+    }
+    rows.flush();
+    this.number++;
+    this.#words.fill(0);
+    this.#characterCount = 0;
+    this.#rowCount = 0;
+  }
+}
+
+/** Selects blocks in which no payload has all these texts; undefined if they are too short. */
+export function selectBlocksWithout(texts: readonly string[]): string | undefined {
+  const bits = new Set<number>();
+  for (const text of texts) forEachBit(text, (bit) => bits.add(bit));
+  if (bits.size === 0) return undefined;
+  const step = Math.ceil(bits.size / TESTED_MAX);
+  const tests = [...bits]
+    .filter((_, index) => index % step === 0)
+    .map((bit) => {
+      const word = bit >>> 5;
+      const isClear = `word_${word % WORDS_PER_ROW} & ${2 ** (bit & 31)}::UINTEGER = 0`;
+      const slot = Math.floor(word / WORDS_PER_ROW);
+      return `SELECT block FROM ${SIGNATURE_TABLE} WHERE slot = ${slot} AND ${isClear}`;
+    });
+  return tests.join(" UNION ");
+}
+
+function forEachBit(text: string, use: (bit: number) => void): void {
+  let hash = 0;
+  for (let at = 0; at < text.length; at++) {
+    hash = (hash << SHIFT) ^ Math.imul(text.charCodeAt(at), 0x2c1b3c6d);
+    if (at >= GRAM - 1) use(Math.imul(hash ^ (hash >>> 15), 0x9e3779b1) >>> (32 - HASH_BITS));
+  }
+}
