@@ -1,7 +1,7 @@
 /** Requests to the admin API of the node that serves the page. */
 import { signal } from "@preact/signals";
 import { parseJsonAround, printJson } from "#base/json-text";
-import { doubtConnection } from "../frame/connection.ts";
+import { doubtConnection, noteAnswer } from "../frame/connection.ts";
 import { isCrowded } from "../frame/neighbours.ts";
 import { API } from "../frame/place.ts";
 import { firstRows } from "../model/first-rows.ts";
@@ -104,6 +104,7 @@ async function send(path: readonly string[], options: RequestOptions): Promise<R
     if (signal?.aborted !== true) doubtConnection();
     throw new Error(SILENCE, { cause });
   });
+  noteAnswer();
   if (response.ok || response.status === NOT_MODIFIED) return response;
   const sentence = sentenceOf(await response.text());
   if (response.status === UNAUTHENTICATED) needsToken.value = true;

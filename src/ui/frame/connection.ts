@@ -12,6 +12,12 @@ const RETRY_MS = 1_000;
 /** A node that has much to do is not gone. */
 const TIMEOUT_MS = 8_000;
 let isAsking = false;
+let answeredAtMs = Number.NEGATIVE_INFINITY;
+
+/** To be called when the node has answered a request: that spares the next check. */
+export function noteAnswer(): void {
+  answeredAtMs = performance.now();
+}
 
 /** To be called when a request was not answered: asks until the node is there again. */
 export function doubtConnection(): void {
@@ -38,6 +44,6 @@ async function ask(): Promise<void> {
 export function watchConnection(): void {
   addEventListener("offline", doubtConnection);
   setInterval(() => {
-    if (!document.hidden) doubtConnection();
+    if (!document.hidden && performance.now() - answeredAtMs > CHECK_MS) doubtConnection();
   }, CHECK_MS);
 }

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { LIVE_MS } from "../../../src/ui/frame/live-pace.ts";
 import type { Asked, View } from "./views.ts";
 
-/** Whether the node is there. */
+/** Whether the node is there; a page asks only if it has no other request that often. */
 const HEALTH: Asked = { path: "health", every: 5_000 };
 const NOT_MODIFIED = 304;
 
@@ -46,7 +46,8 @@ export function openConsoles(admin: string, views: readonly View[]): () => reado
   const counts = views.map(() => 0);
   let failure: unknown;
   for (const [index, { asks }] of views.entries()) {
-    for (const asked of [HEALTH, ...asks]) {
+    const hearsOften = asks.some(({ every }) => every === HEALTH.every);
+    for (const asked of hearsOften ? asks : [HEALTH, ...asks]) {
       const onNews = (): void => {
         if (asked === asks[0]) counts[index] = (counts[index] ?? 0) + 1;
       };

@@ -18,7 +18,8 @@ import { LIVE_VIEW, nowView, type View, viewsOf } from "./views.ts";
 const INVOCATIONS = 1_000_000;
 const CONSOLES = 10;
 const SETTLE_MS = 5_000;
-const MEASURE_MS = 12_000;
+/** The longest time between two equal requests of a page. */
+const MEASURE_MS = 30_000;
 /** Ten clients that call a hundred times a second each. */
 const PACED = { requests: PLAIN, clients: 10, everyMs: 10, durationMs: MEASURE_MS };
 const FLAT_OUT = { requests: PLAIN, clients: 64, durationMs: 5_000 };
@@ -157,11 +158,11 @@ function measurePages({ place, subjects, note }: Parties): Promise<void> {
 /** CPU of the server with and without consoles, at rest and while it is called. */
 function measureConsoles({ place, subjects, generator, note }: Parties): Promise<void> {
   const ten = (view: View) => Array.from({ length: CONSOLES }, () => view);
-  const kinds = {
-    "first pages": ten(nowView(subjects)),
+  const kinds = (isResting: boolean) => ({
+    "first pages": ten(nowView(subjects, isResting)),
     "live views": ten(LIVE_VIEW),
     "different pages": viewsOf(subjects).slice(0, CONSOLES),
-  };
+  });
   return withServer(place, async (server) => {
     await untilIndexed(server);
     const loads = {
@@ -171,21 +172,24 @@ function measureConsoles({ place, subjects, generator, note }: Parties): Promise
     for (const [when, load] of Object.entries(loads)) {
       const measure = async (): Promise<readonly number[]> => {
         const used = () => [server.cpuMs, nicestThreadCpuMs(server.pid)];
+        // The index takes in all calls sooner or later, whether pages are open or not.
+        const catchUp = () => ask(adminOf(server), { path: "stet/invocations?show=until:30d" });
         await load(SETTLE_MS);
+        await catchUp();
         const before = used();
         await load(MEASURE_MS);
+        await catchUp();
         return used().map((ms, index) => ((ms - (before[index] ?? 0)) * 1_000) / MEASURE_MS);
       };
       const print = ([all = 0, thread = 0]: readonly number[]) =>
         `${all.toFixed(0)} ms of CPU per second, ${thread.toFixed(0)} of them in the query thread`;
       await load(SETTLE_MS);
       note(`no console ${when}`, print(await measure()));
-      for (const [kind, views] of Object.entries(kinds)) {
+      for (const [kind, views] of Object.entries(kinds(when === "at rest"))) {
         const close = openConsoles(adminOf(server), views);
         const during = await measure();
         note(`${CONSOLES} ${kind} ${when}`, `${print(during)}; ${close()[0]} answers each`);
       }
-      note(`no console ${when}`, print(await measure()));
     }
   });
 }

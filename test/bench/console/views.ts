@@ -47,14 +47,19 @@ function run(name: string, id: string, target: string, more: readonly string[] =
   return { name, path: `invocations/${id}`, answer, asks: asks.map((path) => ({ path })) };
 }
 
-export function nowView({ queued }: Subjects): View {
+/** @param isResting the summary does not change, so its example is seldom read again */
+export function nowView({ queued }: Subjects, isResting = false): View {
+  const exampleMs = isResting ? 30_000 : 5_000;
   const asks = [
     SUMMARY,
     { path: "stet/cluster", every: 5_000 },
     { path: "stet/outlook", every: 5_000 },
-    { path: list("failing service:Shop2 error:bank", "about=true&limit=6"), every: 30_000 },
-    { path: `stet/invocations/${queued}`, every: 5_000 },
-    { path: `stet/invocations/${queued}/journal?limit=10`, every: 5_000 },
+    {
+      path: list("failing service:Shop2 error:bank", "about=true&limit=3&wait=300ms"),
+      every: 30_000,
+    },
+    { path: `stet/invocations/${queued}`, every: exampleMs },
+    { path: `stet/invocations/${queued}/journal?limit=10`, every: exampleMs },
   ];
   return { name: "Now", path: "", answer: ".river", asks };
 }

@@ -4,11 +4,14 @@ import { getInvocation, getLastSteps } from "../../api/run.ts";
 import { to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { formatDuration, oneLine, shortId } from "../../model/format.ts";
+import type { Trouble } from "../../model/troubles.ts";
 import { Mark } from "../../parts/mark.tsx";
 import { Ago } from "../../parts/time.tsx";
 
 const STEPS_SHOWN = 5;
 const EVERY_MS = 5_000;
+/** A run that rests is read again sooner if its cause has changed. */
+const RESTING_MS = 30_000;
 const FORBIDDEN = 403;
 let mayReadSteps = true;
 
@@ -23,22 +26,28 @@ async function stepsOf(id: string, signal: AbortSignal): ReturnType<typeof getLa
   }
 }
 
+async function readExample(trouble: Trouble, id: string, signal: AbortSignal) {
+  const [run, all] = await Promise.all([getInvocation(id, signal), stepsOf(id, signal)]);
+  return { run, all, trouble, atMs: Date.now() };
+}
+
 /** The last steps of one run of a cause; each time it is read anew, it may be a newer run. */
-export function ExampleRun({ first, isHolder }: { first: string; isHolder: boolean }) {
-  const latest = useRef(first);
-  latest.current = first;
-  const load = ((signal) => {
-    const id = latest.current;
-    return Promise.all([getInvocation(id, signal), stepsOf(id, signal)]);
-  }) satisfies (signal: AbortSignal) => unknown;
+export function ExampleRun(shown: { trouble: Trouble; id: string; isHolder: boolean }) {
+  const latest = useRef(shown);
+  latest.current = shown;
+  const load = async (signal: AbortSignal, known?: Awaited<ReturnType<typeof readExample>>) => {
+    const { trouble, id } = latest.current;
+    const isSame = known?.trouble === trouble && Date.now() - known.atMs < RESTING_MS;
+    return isSame && known.run.state !== "running" ? known : readExample(trouble, id, signal);
+  };
   const { value } = useResource("example", load, () => EVERY_MS).state.value;
   if (value === undefined) return null;
-  const [run, all] = value;
+  const { run, all } = value;
   const steps = all.filter(({ kind }) => kind !== "input" && kind !== "output").slice(-STEPS_SHOWN);
   return (
     <>
       <h3 class="caption">
-        {isHolder ? "The holder" : "One of them"}{" "}
+        {shown.isHolder ? "The holder" : "One of them"}{" "}
         <a class="mono" href={to(["invocations", run.id])}>
           {shortId(run.id)}
         </a>

@@ -106,7 +106,9 @@ export function TroublePanel({ trouble, changes, onMark }: TroublePanelProps) {
             </>
           )}
         </dl>
-        {example !== null && <ExampleRun first={example} isHolder={cause?.state === "queued"} />}
+        {example !== null && (
+          <ExampleRun trouble={trouble} id={example} isHolder={cause?.state === "queued"} />
+        )}
         <div class="buttons">
           {cause !== undefined && <Remedies cause={cause} />}
           <a class="button" href={linkOf(trouble)}>
