@@ -69,6 +69,16 @@ export const NOW_DEEDS: readonly Deed[] = [
         .waitFor();
       await page.context().setOffline(false);
       await page.locator(".age").getByText("live").waitFor();
+      await page.route("**/stet/traffic*", async (route) => {
+        const behind_since = new Date(Date.now() - 120_000).toISOString();
+        const traffic = await (await fetch(route.request().url())).json();
+        await route.fulfill({ json: { ...(traffic as object), behind_since } });
+      });
+      await page.reload();
+      await page
+        .locator(".age")
+        .getByText(/^2 m.* old$/)
+        .waitFor();
     },
   },
 ];

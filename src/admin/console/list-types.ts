@@ -18,6 +18,8 @@ export interface Summary {
   readonly as_of: string;
   /** Null: everything is counted. Otherwise only what is in flight, until the index is built. */
   readonly indexing: Indexing | null;
+  /** Set while the index is behind: later changes may be missing. */
+  readonly behind_since?: string;
   /** All in a few words: "4 keep failing, 5 wait for their turn." */
   readonly sentence: string;
   readonly counts: StateCounts;
@@ -154,6 +156,8 @@ export interface InvocationList {
   readonly as_of: string;
   /** Null: all are looked at. Otherwise only those in flight, until the index is built. */
   readonly indexing: Indexing | null;
+  /** Set while the index is behind: later changes may be missing. */
+  readonly behind_since?: string;
   readonly invocations: readonly ListedInvocation[];
   /** Give it as `after` for the next ones; null at the end. */
   readonly next_page: string | null;

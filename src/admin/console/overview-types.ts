@@ -57,6 +57,8 @@ export interface Change {
 export interface Traffic {
   readonly as_of: string;
   readonly indexing: Indexing | null;
+  /** Set while the index is behind: later changes may be missing. */
+  readonly behind_since?: string;
   /** Used in the last day, or by unfinished invocations; the busiest first, at most 300. */
   readonly routes: readonly TrafficRoute[];
 }

@@ -73,6 +73,8 @@ export class InvocationLists {
   #connection: Promise<EngineConnection> | undefined;
   #search: PayloadSearch | undefined;
   #kept: KeptRows | undefined;
+  /** The mirror has all that was applied before this time. */
+  #caughtUpAtMs = Date.now();
   #summary: { readonly bytes: Uint8Array; readonly untilMs: number } | undefined;
 
   constructor(options: InvocationListsOptions) {
@@ -85,7 +87,7 @@ export class InvocationLists {
     if (question.kind === "usual") return this.#encode(await this.#usualRuns.answer(question));
     refuseUnsearched("terms" in question ? question.terms : [], this.#options.notSearched);
     // Questions that come together share one look at what has changed.
-    const isFresh = this.#options.mirror.refresh().catch(() => false);
+    const isFresh = this.#catchUp();
     return this.#turns.run(async () => {
       if (question.kind !== "summary" || question.isRenewal === true) {
         return (await this.#answer(question, { isFresh, ...facts })).bytes;
@@ -100,6 +102,13 @@ export class InvocationLists {
       this.#summary = isWhole ? { bytes, untilMs: endMs + pauseMs } : undefined;
       return bytes;
     });
+  }
+
+  async #catchUp(): Promise<boolean> {
+    const startMs = Date.now();
+    const isFresh = await this.#options.mirror.refresh().catch(() => false);
+    if (isFresh) this.#caughtUpAtMs = startMs;
+    return isFresh;
   }
 
   async #answer(question: ListsQuestion, asked: Asked): Promise<Answer> {
@@ -119,6 +128,7 @@ export class InvocationLists {
     }
     const waited_ms = performance.timeOrigin + performance.now() - askedAtMs;
     this.#search ??= new PayloadSearch(connection);
+    const age = !isCaughtUp && { behind_since: formatTime(this.#caughtUpAtMs) };
     const place = mirror.payloads;
     const terms = "terms" in question ? question.terms : [];
     const read = (sql: string) => connection.readRows(sql);
@@ -145,7 +155,7 @@ export class InvocationLists {
     const found = await find(source, question);
     const renew_in_ms = Math.max(0, Math.ceil(renewAtMs - performance.now()));
     const pace = isRenewal && { waited_ms, ...(Number.isFinite(renew_in_ms) && { renew_in_ms }) };
-    const answer = { ...found, ...searches, ...pace };
+    const answer = { ...found, ...searches, ...age, ...pace };
     const isSearched = lost === undefined || lost.part === 1;
     const invocations = mirror.progress.rows;
     return this.#print(answer, isSearched ? null : { part: lost.part, invocations });

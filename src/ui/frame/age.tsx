@@ -8,8 +8,15 @@ import { silentSince } from "./connection.ts";
 /** When a view last heard from the node, and what follows. */
 export interface Heard {
   readonly atMs: number;
-  /** `live`: the node sends changes. `stale`: the last request failed, or the tab was hidden. */
+  /** `live`: the node sends changes. `stale`: a request failed, or tab or index are behind. */
   readonly is: "live" | "read" | "stale";
+}
+
+/** How old an answer is that has just come. */
+export function heardOf(answer: unknown, isLive: boolean): Heard {
+  const since = (answer as { readonly behind_since?: string } | undefined)?.behind_since;
+  if (since !== undefined) return { atMs: Date.parse(since), is: "stale" };
+  return { atMs: Date.now(), is: isLive ? "live" : "read" };
 }
 
 type Source = Signal<Heard | undefined>;
@@ -38,7 +45,7 @@ export function Age() {
     <span
       class="age small"
       data-state={{ live: "succeeded", read: "", stale: "failing" }[is]}
-      title={`Last answer of the node: ${formatTime(heard.atMs)}`}
+      title={`As of ${formatTime(heard.atMs)}`}
     >
       {is === "live" ? "live" : `${age} old`}
     </span>

@@ -2,7 +2,7 @@
 import { type Signal, signal, useSignal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
 import { isPointless } from "../api/client.ts";
-import { type Heard, useAge } from "./age.tsx";
+import { type Heard, heardOf, useAge } from "./age.tsx";
 import { silentSince } from "./connection.ts";
 import { livePause } from "./neighbours.ts";
 
@@ -65,10 +65,7 @@ export function useResource<T>(
         const { value: shown, problem } = state.peek();
         if (value !== shown || problem !== undefined) state.value = { value, problem: undefined };
         pauseMs = everyMs(value);
-        heard.value = {
-          atMs: Date.now(),
-          is: (pauseMs ?? Infinity) <= livePause() ? "live" : "read",
-        };
+        heard.value = heardOf(value, (pauseMs ?? Infinity) <= livePause());
       } catch (error) {
         if (signal.aborted) return;
         const problem = error instanceof Error ? error.message : String(error);

@@ -81,11 +81,18 @@ test("the first page of a search has its newest matches", async () => {
   expect(list).toMatchObject({ count: 4, next_page: expect.any(String) });
 });
 
-test("an answer from an index that could not catch up asks to be renewed", async () => {
+test("an answer from an index that could not catch up says since when", async () => {
+  const startMs = Date.now();
+  const current = await index.ask({ kind: "traffic", isRenewal: true });
+  const endMs = Date.now();
   const catchUp = vi.spyOn(life.cluster.node(1).host.feed, "catchUp").mockResolvedValue(false);
   onTestFinished(() => catchUp.mockRestore());
 
   const answer = await index.ask({ kind: "traffic", isRenewal: true });
 
   expect(decodeJson(answer)).toMatchObject({ indexing: null, renew_in_ms: expect.any(Number) });
+  expect(decodeJson(current)).not.toHaveProperty("behind_since");
+  const sinceMs = Date.parse(decodeJson<InvocationList>(answer).behind_since ?? "");
+  expect(sinceMs).toBeGreaterThanOrEqual(startMs);
+  expect(sinceMs).toBeLessThanOrEqual(endMs);
 });

@@ -45,7 +45,7 @@ async function isNoService(name: string, client: AdminClient): Promise<boolean> 
 
 /** The first of those that a verb is for. */
 export async function findChosen(
-  run: Pick<Run, "client" | "environment">,
+  run: Pick<Run, "client" | "environment" | "note">,
   { choice, verb, limit }: { readonly choice: Choice; readonly verb: Verb; readonly limit: number },
 ): Promise<readonly Chosen[]> {
   if (choice.kind === "words") return findByWords(run, `${choice.show} ${verb.words}`, limit);
@@ -56,7 +56,7 @@ export async function findChosen(
 }
 
 async function findByWords(
-  run: Pick<Run, "client" | "environment">,
+  run: Pick<Run, "client" | "environment" | "note">,
   show: string,
   limit: number,
 ): Promise<readonly Chosen[]> {

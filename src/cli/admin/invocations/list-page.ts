@@ -5,7 +5,7 @@ import type { AdminRequest } from "../admin-client.ts";
 /** Between two looks at an index that is being built. */
 const PAUSE_MS = 500;
 
-type Asker = Pick<Run, "client" | "environment">;
+type Asker = Pick<Run, "client" | "environment" | "note">;
 type Query = NonNullable<AdminRequest["query"]>;
 
 export function listPage(run: Asker, query: Query): Promise<InvocationList> {
@@ -16,16 +16,17 @@ export function listPage(run: Asker, query: Query): Promise<InvocationList> {
  * Asks for what the server finds by an index, which it builds at the first question after a start:
  * until it is there, an answer covers only a part of the invocations.
  */
-export async function askIndex<T extends Pick<InvocationList, "indexing">>(
-  { client, environment }: Asker,
+export async function askIndex<T extends Pick<InvocationList, "indexing" | "behind_since">>(
+  run: Asker,
   path: string,
   query: Query = {},
 ): Promise<T> {
-  const { terminal, pause } = environment;
+  const { terminal, pause } = run.environment;
   for (;;) {
-    const page = await client.call<T>(path, { query });
-    const { indexing } = page;
+    const page = await run.client.call<T>(path, { query });
+    const { indexing, behind_since } = page;
     terminal.status(indexing ? `The node builds its index: ${percentOf(indexing.part)}` : "");
+    if (behind_since) run.note(`The index is behind: changes since ${behind_since} may be missing`);
     if (!indexing) return page;
     await pause(PAUSE_MS);
   }

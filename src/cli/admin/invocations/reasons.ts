@@ -38,7 +38,7 @@ interface Viewed {
 /** Asks what they do or wait for; by id. */
 export async function explainAll(
   rows: readonly InvocationRow[],
-  run: Pick<Run, "client" | "environment">,
+  run: Pick<Run, "client" | "environment" | "note">,
 ): Promise<ReadonlyMap<string, Explained>> {
   const keys = rows.flatMap((row) => {
     const { status, target_service_name: service, target_service_key: key } = row;
@@ -64,7 +64,7 @@ export async function explainAll(
 
 /** Asks for the states of some holders; of all others, their status has to tell. */
 export async function findStates(
-  run: Pick<Run, "client" | "environment">,
+  run: Pick<Run, "client" | "environment" | "note">,
   holders: readonly Holder[],
 ): Promise<(holder: Holder) => string> {
   const ids = holders.map(({ invocation_id: id }) => id);
@@ -81,7 +81,7 @@ export function stateOfStatus(status: string): string {
 /** The state and the reason of each invocation that is still known, by id. */
 export async function findExplained(
   ids: readonly string[],
-  run: Pick<Run, "client" | "environment">,
+  run: Pick<Run, "client" | "environment" | "note">,
 ): Promise<ReadonlyMap<string, Explained>> {
   const [id] = ids;
   if (id !== undefined && ids.length === 1) {
