@@ -18,6 +18,8 @@ const WARMUP_MS = 25_000;
 /** The time between two writes to the archive, so that each turn has one. */
 const TURN_MS = 2_000;
 const TURNS_PER_ROUND = 4;
+/** In a shorter turn, one pause of the garbage collector decides the p99. */
+const LATENCY_TURN_MS = 8_000;
 
 type Run = (server: Server, durationMs: number) => Promise<JobResult>;
 
@@ -81,23 +83,23 @@ async function compareRates(run: Run, servers: readonly [Server, Server], turns:
   return [rate(plain).toFixed(0), ...ratios.map((ratio) => ratio.toFixed(3))];
 }
 
-/** Medians over the turns that have begun during a backup, and over as many without one. */
+/** Means of the p99 in turns during a backup, and in as many without one. */
 async function compareLatencies(run: Run, server: Server, rounds: number) {
   const admin = `http://127.0.0.1:${server.adminPort}`;
-  const status = () => backupStatus(admin);
-  const [usual, during] = [[], []] as [number[], number[]];
+  const isRunning = async () => (await backupStatus(admin)).running !== undefined;
+  let [usualMs, duringMs] = [0, 0];
   for (let round = 0; round < rounds; round++) {
-    do usual.push((await run(server, TURN_MS)).p99Ms);
-    while (usual.length <= during.length);
+    const usual = await run(server, LATENCY_TURN_MS);
     await askBackups(admin, "create", { isFull: true });
-    for (let turn = 0; (await status()).running !== undefined; turn++) {
-      if (turn < TURNS_PER_ROUND) during.push((await run(server, TURN_MS)).p99Ms);
-      else await sleep(200);
-    }
+    const during = await run(server, LATENCY_TURN_MS);
+    if (!(await isRunning())) throw new Error("The backup ended within a turn: add --rounds");
+    console.error(`p99 ${usual.p99Ms.toFixed(1)} ms, in a backup ${during.p99Ms.toFixed(1)} ms`);
+    usualMs += usual.p99Ms;
+    duringMs += during.p99Ms;
+    while (await isRunning()) await sleep(200);
   }
-  const median = (all: number[]) => all.toSorted((a, b) => a - b)[all.length >> 1] ?? 0;
-  const { last } = await status();
-  return [(median(during) / median(usual)).toFixed(2), ((last?.bytes ?? 0) / 1e6).toFixed(0)];
+  const { last } = await backupStatus(admin);
+  return [(duringMs / usualMs).toFixed(2), ((last?.bytes ?? 0) / 1e6).toFixed(0)];
 }
 
 export async function askBackups(admin: string, service: string, request = {}): Promise<unknown> {
