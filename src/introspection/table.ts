@@ -100,6 +100,8 @@ export interface Table<Row, Scanned = Row> {
   readonly mirrored?: { readonly where?: string };
   /** With a service and a key, `scan` reads a few rows, which is faster than the mirror. */
   readonly isReadByKey?: true;
+  /** The rows with one `id` follow from the journal of that invocation alone. */
+  readonly isOfJournals?: true;
   /** The engine makes its rows of those of another table; its own columns have no values. */
   readonly derived?: Derivation;
   /** Pages of rows, read while they are consumed. */

@@ -35,9 +35,9 @@ export class EmptyEngine {
       databasePaths: [],
     });
     const databases = new QueryDatabases(async () => engine);
-    const database = await databases.take();
+    const database = await databases.take(false);
     for (const { name, columns } of TABLES.values()) {
-      (await database.createTable(name, columns)).finish();
+      await database.createTable(name, columns);
     }
     for (const table of INFORMATION_TABLES.values()) await fill(database, table);
     return new EmptyEngine(engine, database);
@@ -75,7 +75,8 @@ const NOTHING = { rules: () => ({ pausedQueues: [] }) };
 
 /** Fills a table with the rows that every server has. */
 async function fill(database: QueryDatabase, { name, columns, scan }: AnyTable): Promise<void> {
-  const filler = await database.createTable(name, columns);
+  await database.createTable(name, columns);
+  const filler = await database.appendTo(name, columns);
   const facts = { serverVersion: "" };
   for await (const rows of scan(NOTHING as never, {})) {
     filler.append(columns.map(({ value }) => rows.map((row) => value(row, facts))));

@@ -5,6 +5,8 @@ import type { BufferedColumn } from "../mirror/column-buffer.ts";
 import { RowAppender } from "../mirror/row-appender.ts";
 import { toEngineValue } from "../results/engine-value.ts";
 import type { Cell, ColumnType } from "../table.ts";
+import { KeptJournals, type ReadInto } from "./kept-journals.ts";
+import { columnsOf, type TableScan } from "./scan-plan.ts";
 
 const ENGINE_TYPES: Readonly<Record<ColumnType, string>> = {
   text: "VARCHAR",
@@ -37,19 +39,29 @@ export interface EngineColumn {
 
 /** Databases that wait for the next query; each takes some 100 KiB. */
 const IDLE_MAX = 4;
+/** A database keeps journals for so long after it has first read them, and up to this size. */
+const KEPT_MS = 10 * 60_000;
+const KEPT_BYTES_MAX = 2 * 1024 * 1024 * 1024;
+
 /** Databases in memory, each for one query at a time: making one takes longer than many a query. */
 export class QueryDatabases {
   readonly #engine: () => Promise<QueryEngine>;
   readonly #idle: QueryDatabase[] = [];
+  /** The one that has journals, while no query uses it. */
+  #keeper: QueryDatabase | undefined;
+  /** The client has its answer, and may ask again, before that one is back. */
+  #keeperReturn: Promise<unknown> | undefined;
+  #keeperTimer: NodeJS.Timeout | undefined;
   #lastNumber = 0;
 
   constructor(engine: () => Promise<QueryEngine>) {
     this.#engine = engine;
   }
 
-  /** Resolves with one that has no tables. */
-  async take(): Promise<QueryDatabase> {
-    const idle = this.#idle.pop();
+  /** Resolves with one that has no tables but kept journals, if those are wanted. */
+  async take(wantsJournals: boolean): Promise<QueryDatabase> {
+    if (wantsJournals) await this.#keeperReturn;
+    const idle = (wantsJournals ? this.#swapKeeper(undefined) : undefined) ?? this.#idle.pop();
     if (idle !== undefined) return idle;
     const engine = await this.#engine();
     const connection = await engine.connect();
@@ -61,16 +73,33 @@ export class QueryDatabases {
 
   /** @param isSound false if the query did not come to its end */
   async giveBack(database: QueryDatabase, isSound: boolean): Promise<void> {
-    try {
-      if (isSound && this.#idle.length < IDLE_MAX) {
-        await database.clear();
-        this.#idle.push(database);
-        return;
-      }
-    } catch {
-      // Whatever is wrong with it goes with it.
+    // Whatever is wrong with it goes with it.
+    const isReused = isSound ? this.#reuse(database).catch(() => false) : undefined;
+    if (database.keptSinceMs !== undefined) this.#keeperReturn = isReused;
+    if (!(await isReused)) await database.close();
+  }
+
+  async #reuse(database: QueryDatabase): Promise<boolean> {
+    await database.clear();
+    if (database.keptSinceMs === undefined) {
+      return this.#idle.length < IDLE_MAX && this.#idle.push(database) > 0;
     }
-    await database.close();
+    if ((await database.countTableBytes()) > KEPT_BYTES_MAX) return false;
+    const replaceBy = (next?: QueryDatabase) =>
+      void this.#swapKeeper(next)
+        ?.close()
+        .catch(() => undefined);
+    replaceBy(database);
+    const leftMs = Math.max(0, database.keptSinceMs + KEPT_MS - performance.now());
+    this.#keeperTimer = setTimeout(replaceBy, leftMs).unref();
+    return true;
+  }
+
+  #swapKeeper(next: QueryDatabase | undefined): QueryDatabase | undefined {
+    clearTimeout(this.#keeperTimer);
+    const before = this.#keeper;
+    this.#keeper = next;
+    return before;
   }
 }
 
@@ -81,11 +110,17 @@ export class QueryDatabase {
   readonly #name: string;
   readonly #tables = new Set<string>();
   readonly #views = new Map<string, string>();
+  readonly #journals: KeptJournals;
+  /** Undefined if it has no journals that stay. */
+  keptSinceMs: number | undefined;
 
   constructor(engine: QueryEngine, connection: EngineConnection, name: string) {
     this.#engine = engine;
     this.#connection = connection;
     this.#name = name;
+    this.#journals = new KeptJournals(connection, (table, scan) =>
+      this.#create(table, columnsOf(scan)),
+    );
   }
 
   /** Forgets rows; views stay, since the next query may want the same. */
@@ -114,12 +149,37 @@ export class QueryDatabase {
     this.#views.set(name, select);
   }
 
-  /** Creates a table and returns a function that appends to it. */
-  async createTable(name: string, columns: readonly EngineColumn[]): Promise<TableFiller> {
-    const described = columns.map((column) => `"${column.name}" ${ENGINE_TYPES[column.type]}`);
+  /** Creates a table for this query. */
+  async createTable(name: string, columns: readonly EngineColumn[]): Promise<void> {
     if (this.#views.delete(name)) await this.#connection.run(`DROP VIEW "${name}"`);
-    await this.#connection.run(`CREATE TABLE "${name}" (${described.join(", ")})`);
+    await this.#create(name, columns);
     this.#tables.add(name);
+  }
+
+  /** Lets a table stand for rows that stay for later queries, and brings these up to date. */
+  async keepJournals(scan: TableScan, readInto: ReadInto): Promise<void> {
+    this.keptSinceMs ??= performance.now();
+    const kept = await this.#journals.update(scan, readInto);
+    const names = scan.columns.map((name) => `"${name}"`).join(", ");
+    await this.createView(scan.table, `SELECT ${names} FROM "${kept}"`);
+  }
+
+  /** What the tables of all queries take, in memory and on disk. */
+  async countTableBytes(): Promise<number> {
+    const [[bytes] = []] = await this.#connection.read(
+      `SELECT memory_usage_bytes + temporary_storage_bytes FROM duckdb_memory()
+       WHERE tag = 'IN_MEMORY_TABLE'`,
+    );
+    return Number(bytes);
+  }
+
+  async #create(name: string, columns: readonly EngineColumn[]): Promise<void> {
+    const described = columns.map((column) => `"${column.name}" ${ENGINE_TYPES[column.type]}`);
+    await this.#connection.run(`CREATE OR REPLACE TABLE "${name}" (${described.join(", ")})`);
+  }
+
+  /** @param columns all that the table has */
+  async appendTo(name: string, columns: readonly EngineColumn[]): Promise<TableFiller> {
     const appender = await this.#connection.appendTo(name, this.#name);
     const buffered = columns.flatMap(({ type }) => {
       const form = FORMS[type];

@@ -8,12 +8,13 @@ import { MIRROR_TABLE } from "../mirror/mirror-store.ts";
 import { QueryError, type QueryFailure, toQueryFailure } from "../query-error.ts";
 import { encodeRows } from "../results/encode-rows.ts";
 import { chunksIn, type RowChunk } from "../results/row-chunk.ts";
-import { type AnyTable, type Cell, isWholeKey } from "../table.ts";
+import { type Cell, isWholeKey } from "../table.ts";
 import { unpackJournal } from "./journal-page.ts";
+import { isWorthKeeping } from "./kept-journals.ts";
 import { valuesOf } from "./pages.ts";
 import { type PointRead, planPointRead, selectRows } from "./point-read.ts";
 import type { QueryDatabase, QueryDatabases } from "./query-database.ts";
-import { type TableScan, tableNamed } from "./scan-plan.ts";
+import { columnsOf, sourceOf, type TableScan, tableNamed } from "./scan-plan.ts";
 import { type PreparedStatement, prepareStatement } from "./statement.ts";
 import {
   CONTENT_TYPES,
@@ -156,11 +157,13 @@ export class QuerySession {
       await this.#sendRows(this.#readPoints(read), statement.columns, format);
       return;
     }
-    const database = await this.#databases.take();
+    const database = await this.#databases.take(statement.scans.some((scan) => this.#keeps(scan)));
     this.#database = database;
     for (const scan of statement.scans) {
-      const isShown = isMirrored(scan) && (await this.#showMirror(database, scan));
-      if (!isShown) await this.#fill(database, scan);
+      const usesMirror = (isMirrored(scan) || this.#keeps(scan)) && (await this.#refreshMirror());
+      if (!usesMirror) await this.#fill(database, scan);
+      else if (isMirrored(scan)) await this.#showMirror(database, scan);
+      else await database.keepJournals(scan, (name, part) => this.#readInto(database, name, part));
     }
     if (this.#isCancelled) throw CANCELLED;
     const { sql, columns, isExplained, reading } = statement;
@@ -179,8 +182,14 @@ export class QuerySession {
     }
   }
 
-  /** Lets a table be a view of the mirror, once that has all that was applied before. */
-  async #showMirror(database: QueryDatabase, scan: TableScan): Promise<boolean> {
+  /** Journals are no reason to build a mirror. Encrypted ones would fill memory that cannot spill. */
+  #keeps(scan: TableScan): boolean {
+    const isForAll = this.#view.limits === undefined && !this.#settings.isSecret;
+    return isForAll && this.#mirror?.progress.state === "ready" && isWorthKeeping(scan);
+  }
+
+  /** True once the mirror has all that was applied before. */
+  async #refreshMirror(): Promise<boolean> {
     const isCancelled = new Promise<void>((resolve) => {
       this.#wakeScan = resolve;
     });
@@ -191,7 +200,11 @@ export class QuerySession {
       .catch(() => false);
     const canAnswer = await Promise.race([isFresh, isCancelled]);
     if (this.#isCancelled) throw CANCELLED;
-    if (canAnswer !== true) return false;
+    return canAnswer === true;
+  }
+
+  /** Lets a table be a view of the mirror. */
+  async #showMirror(database: QueryDatabase, scan: TableScan): Promise<void> {
     const { serverVersion: version } = this.#settings;
     const { derived } = tableNamed(scan.table);
     const { queueNumbers } = scan;
@@ -199,18 +212,22 @@ export class QuerySession {
     const selection = { from: MIRROR_TABLE, version, queueNumbers, limits };
     const rows = selectFromMirror(sourceOf(scan), selection);
     await database.createView(scan.table, derived?.select(`(${rows})`) ?? rows);
-    return true;
   }
 
   async #fill(database: QueryDatabase, scan: TableScan): Promise<void> {
     const { derived } = tableNamed(scan.table);
     const name = derived === undefined ? scan.table : `source of ${scan.table}`;
-    const filler = await database.createTable(name, columnsOf(scan));
-    for await (const cells of this.#cellsOf(scan, "kept")) filler.append(cells);
-    filler.finish();
+    await database.createTable(name, columnsOf(scan));
+    await this.#readInto(database, name, scan);
     if (derived !== undefined) {
       await database.createView(scan.table, derived.select(`"${name}"`));
     }
+  }
+
+  async #readInto(database: QueryDatabase, name: string, scan: TableScan): Promise<void> {
+    const filler = await database.appendTo(name, columnsOf(scan));
+    for await (const cells of this.#cellsOf(scan, "kept")) filler.append(cells);
+    filler.finish();
   }
 
   /**
@@ -276,16 +293,6 @@ export class QuerySession {
     await this.#taken;
     if (this.#isCancelled) throw CANCELLED;
   }
-}
-
-/** The table whose rows are read. */
-function sourceOf(scan: TableScan): AnyTable {
-  const table = tableNamed(scan.table);
-  return table.derived?.source ?? table;
-}
-
-function columnsOf(scan: TableScan): AnyTable["columns"] {
-  return sourceOf(scan).columns.filter(({ name }) => scan.columns.includes(name));
 }
 
 /** Rows that are named by their ids, or found by their keys, are read from the stores. */

@@ -34,6 +34,16 @@ export function tableNamed(name: string): AnyTable {
   return assertPresent(table, "statements are translated for tables of the catalogue");
 }
 
+/** The table whose rows are read. */
+export function sourceOf(scan: TableScan): AnyTable {
+  const table = tableNamed(scan.table);
+  return table.derived?.source ?? table;
+}
+
+export function columnsOf(scan: TableScan): AnyTable["columns"] {
+  return sourceOf(scan).columns.filter(({ name }) => scan.columns.includes(name));
+}
+
 /** Plans what has to be read for a statement: tables, columns, filters, limits. */
 export function planScans(readings: readonly TableReading[]): readonly TableScan[] {
   const byTable = Map.groupBy(readings, ({ table }) => table);

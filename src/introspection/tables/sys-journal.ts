@@ -42,6 +42,7 @@ export const sysJournal = table<JournalRow, StoredRun>({
     ],
   ]),
   pushed: { invocationId: "id" },
+  isOfJournals: true,
   payloads: ["raw", "entry_json", "entry_lite_json", "payload_utf8"],
   scan: ({ scanner }, filter) => scanner.journal(filter),
 });

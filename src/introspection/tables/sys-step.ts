@@ -37,6 +37,7 @@ export const sysStep = table<StepRow>({
     ["text invoked_id", "Invocation that it called", ({ step }) => step.called?.id ?? undefined],
   ]),
   pushed: { invocationId: "id" },
+  isOfJournals: true,
   payloads: ["key"],
   scan: ({ scanner }, filter) => scanSteps(scanner, filter),
 });

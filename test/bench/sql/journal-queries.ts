@@ -40,3 +40,10 @@ export function journalQueriesOn({ long, large, short }: Journals): readonly Que
     "all, all columns": "SELECT * FROM sys_journal",
   }).map(([name, sql]) => ({ name, sql: sql.replaceAll(/\s+/g, " ") }));
 }
+
+/** Those that Stet answers from what an earlier statement has read. */
+export function repeatedQueriesOn(journals: Journals): readonly Query[] {
+  return journalQueriesOn(journals)
+    .filter(({ name }) => /^all, (count|the largest)/.test(name))
+    .map(({ name, sql }) => ({ name: `${name}, repeated`, sql }));
+}

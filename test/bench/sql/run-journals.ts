@@ -1,5 +1,5 @@
 /** SQL over journals: the same calls on every server, then the same statements in turns. */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -8,7 +8,7 @@ import { Deployment, Generator } from "../helpers.ts";
 import type { Options } from "../options.ts";
 import { align, median, writeResults } from "../report.ts";
 import { Server } from "../servers.ts";
-import { type Journals, journalQueriesOn } from "./journal-queries.ts";
+import { type Journals, journalQueriesOn, repeatedQueriesOn } from "./journal-queries.ts";
 import { call } from "./rows.ts";
 
 /** Calls of each handler: steps leave 8 entries, `calls` 11, and 6 in its callees. */
@@ -45,13 +45,18 @@ export async function runJournals(options: Options, directory: string): Promise<
       const folder = join(options.data ?? directory, `journals-${target}`);
       const kept = join(folder, "journals.json");
       const keepsData = existsSync(kept);
+      // The first statements are measured without the index of an earlier run.
+      rmSync(join(folder, "data", "bench", "sql"), { recursive: true, force: true });
       const portBase = options.portBase + index * SERVER_PORTS;
       const server = await Server.start({ target, directory: folder, portBase, keepsData });
       servers.push(server);
       if (!keepsData) writeFileSync(kept, JSON.stringify(await fill(server, options)));
       subjects.push({ server, journals: JSON.parse(readFileSync(kept, "utf8")) as Journals });
     }
-    const lines = await measure(subjects, options.rounds);
+    const lines = await measure(subjects, journalQueriesOn, options.rounds);
+    // With an index, Stet keeps what it has read of all journals.
+    for (const server of servers) await ask(server, "SELECT count(*) FROM sys_invocation", "*/*");
+    lines.push(...(await measure(subjects, repeatedQueriesOn, options.rounds)));
     const heads = servers.flatMap(({ target }) => [`${target} ms`, "CPU"]);
     console.log(align([["", "", ...heads], ...lines]));
     console.log(`Written to ${writeResults("journals", { options, heads, lines })}`);
@@ -95,11 +100,15 @@ async function fill(server: Server, { portBase, scaleDivisor }: Options): Promis
 }
 
 /** A line for each statement and format, with the medians of each server. */
-async function measure(subjects: readonly Subject[], rounds: number): Promise<string[][]> {
+async function measure(
+  subjects: readonly Subject[],
+  queriesOn: typeof journalQueriesOn,
+  rounds: number,
+): Promise<string[][]> {
   const askers: { readonly server: Server; readonly sqls: string[]; idleShare: number }[] = [];
   let names: readonly string[] = [];
   for (const { server, journals } of subjects) {
-    const queries = journalQueriesOn(journals);
+    const queries = queriesOn(journals);
     names = queries.map(({ name }) => name);
     // The original answers later than it is healthy, when it starts on old data.
     await sleep(IDLE_MS);

@@ -7,6 +7,11 @@ import { rowsOf } from "./introspection-harness.ts";
 import { MirroredCluster } from "./mirrored-cluster.ts";
 
 const ALL = "SELECT * FROM sys_invocation ORDER BY id";
+/** Nodes keep these between two statements. */
+const OF_JOURNALS = [
+  "SELECT id, index, entry_type, appended_at FROM sys_journal ORDER BY id, index",
+  "SELECT id, index, status, attempts FROM sys_step ORDER BY id, index",
+];
 const PARTITIONS = 4;
 const ROUNDS = 3;
 const STEPS = 25;
@@ -93,7 +98,7 @@ test.each([
   for (let round = 0; round < ROUNDS; round++) {
     // Somebody asks while things happen.
     const asked = nodes[round % nodes.length] as Introspection;
-    const meanwhile = rowsOf(asked, "SELECT count(*) AS n FROM sys_invocation");
+    const meanwhile = rowsOf(asked, "SELECT count(*) AS n FROM sys_invocation, sys_journal");
     for (let step = 0; step < STEPS; step++) await random.step();
     await meanwhile;
     for (const group of life.cluster.groups) await group.settled();
@@ -101,5 +106,9 @@ test.each([
     const found = await Promise.all(nodes.map((node) => rowsOf(node, ALL)));
     expect(expected.length).toBeGreaterThan(50);
     for (const rows of found) expect(rows).toEqual(expected);
+    for (const sql of OF_JOURNALS) {
+      const stored = await rowsOf(scanned, sql);
+      for (const node of nodes) expect(await rowsOf(node, sql)).toEqual(stored);
+    }
   }
 });
