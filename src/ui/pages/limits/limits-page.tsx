@@ -13,11 +13,14 @@ import { RulePanel, UsageMeter } from "./rule-panel.tsx";
 const EVERY_MS = 2_000;
 /** Queries that take long are repeated less often. */
 const REST_FACTOR = 20;
+/** It rests longer while the page stays reasonably current. */
+const USUAL_REST_FACTOR = 100;
+const USUAL_MS_MAX = 10_000;
 
 /** What limits how many calls run at a time, and who waits for what. */
 export function LimitsPage() {
   const { state, refresh } = useResource("limits", getLimits, ({ tookMs }) =>
-    Math.max(EVERY_MS, tookMs * REST_FACTOR),
+    Math.max(EVERY_MS, Math.min(USUAL_MS_MAX, tookMs * USUAL_REST_FACTOR), tookMs * REST_FACTOR),
   );
   const add = () => show({ rule: undefined, new: "yes" });
   useKeys([{ key: "n", does: "add a rule", run: add }]);
