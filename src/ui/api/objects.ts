@@ -14,7 +14,10 @@ const WHOLE_BYTES = 1_000_000;
 /** The first keys of a service. */
 export interface KeyList {
   readonly objects: readonly ListedObject[];
-  readonly hasMore: boolean;
+  /** Where the next ones are; null if there are none. */
+  readonly next: string | null;
+  /** What was found so far, to be shown while the search goes on. */
+  readonly isPartial: boolean;
   readonly first: ObjectList;
   readonly pageCount: number;
 }
@@ -22,29 +25,33 @@ export interface KeyList {
 interface KeySearch {
   readonly prefix: string;
   readonly wanted: number;
-  /** To wait for a change. */
+  /** To go on with it, or to wait for a change. */
   readonly known: KeyList | undefined;
+  /** The caller has nothing on its screen yet. */
+  readonly takesParts: boolean;
 }
 
 /** A busy node answers short or empty pages, so this reads on until it has enough. */
 export async function readKeys(
   service: string,
-  { prefix, wanted, known }: KeySearch,
+  { prefix, wanted, known, takesParts }: KeySearch,
   signal: AbortSignal,
 ): Promise<KeyList> {
   const read = (after?: string, last?: ObjectList) => {
     const query = { prefix: prefix || undefined, after };
     return requestLive<ObjectList>(["stet", "objects", service], { query, signal }, last);
   };
-  const first = await read(undefined, known?.pageCount === 1 ? known.first : undefined);
-  let { objects, next_page: next } = first;
-  let pageCount = 1;
-  for (; next !== null && objects.length < wanted && pageCount * 2 < wanted; pageCount++) {
-    const page = await read(next);
-    objects = [...objects, ...page.objects];
-    next = page.next_page;
-  }
-  return { objects, hasMore: next !== null, first, pageCount };
+  const listOf = (page: ObjectList, before?: KeyList): KeyList => {
+    const objects = before === undefined ? page.objects : [...before.objects, ...page.objects];
+    const pageCount = (before?.pageCount ?? 0) + 1;
+    const isPartial = page.next_page !== null && objects.length < wanted && pageCount * 2 < wanted;
+    return { objects, next: page.next_page, isPartial, first: before?.first ?? page, pageCount };
+  };
+  const readOn = async (list: KeyList) => listOf(await read(list.next ?? undefined), list);
+  if (known?.isPartial) return readOn(known);
+  let list = listOf(await read(undefined, known?.pageCount === 1 ? known.first : undefined));
+  while (list.isPartial && !takesParts) list = await readOn(list);
+  return list;
 }
 
 /** The same key is another object in each scope. */

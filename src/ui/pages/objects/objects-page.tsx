@@ -88,12 +88,15 @@ function Keys({ service, names }: { readonly service: string; readonly names: re
   const wanted = useSignal(KEYS);
   const { state, refresh } = useResource<KeyList>(
     `${service}\n${prefix}`,
-    (signal, known) => readKeys(service, { prefix, wanted: wanted.peek(), known }, signal),
-    ({ pageCount }) => (pageCount === 1 ? livePause() : pageCount * MS_PER_PAGE),
+    (signal, known): Promise<KeyList> => {
+      const takesParts: boolean = state.peek().value === undefined;
+      return readKeys(service, { prefix, wanted: wanted.peek(), known, takesParts }, signal);
+    },
+    pauseAfter,
   );
   const { value, problem } = state.value;
   const objects = value?.objects ?? [];
-  const hasMore = value?.hasMore === true;
+  const hasMore = value !== undefined && value.next !== null;
   const at = place.value.query.get("at");
   const named = objects.findIndex((each) => idOf(each) === at);
   // A telephone has no room beside the list.
@@ -115,8 +118,8 @@ function Keys({ service, names }: { readonly service: string; readonly names: re
   };
   return (
     <>
-      <PageHead {...describe(service, value && objects, hasMore)}>
-        {hasMore && (
+      <PageHead {...describe(service, value)}>
+        {hasMore && !value.isPartial && (
           <button type="button" onClick={readOn}>
             More keys
           </button>
@@ -177,6 +180,11 @@ function Keys({ service, names }: { readonly service: string; readonly names: re
   );
 }
 
+function pauseAfter({ isPartial, pageCount }: KeyList): number {
+  if (isPartial) return 0;
+  return pageCount === 1 ? livePause() : pageCount * MS_PER_PAGE;
+}
+
 /** Scopes have no slashes. */
 function idOf({ key, scope }: ListedObject): string {
   return `${scope ?? ""}/${key}`;
@@ -187,15 +195,20 @@ function busiestOf(objects: readonly ListedObject[]): ListedObject | undefined {
   return objects.toSorted((left, right) => right.waiting - left.waiting)[0];
 }
 
-function describe(service: string, objects: readonly ListedObject[] | undefined, hasMore: boolean) {
+function describe(service: string, list: KeyList | undefined) {
   const name = oneLine(service, 80);
-  if (objects === undefined) return { strong: name, rest: "", tone: "plain", lead: "…" } as const;
+  if (list === undefined) return { strong: name, rest: "", tone: "plain", lead: "…" } as const;
+  const { objects, next, isPartial } = list;
+  if (isPartial) {
+    const strong = `${counted(objects.length, "key")} of ${name}`;
+    return { strong, rest: " so far.", tone: "plain", lead: "Still searching…" } as const;
+  }
   const held = objects.filter(({ holder }) => holder !== null).length;
   const longest = busiestOf(objects);
   const some = held === 0 ? "No key is" : counted(held, "key is", "keys are");
   const bytes = formatBytes(sum(objects.map(({ state_bytes }) => state_bytes)));
   return {
-    strong: `${hasMore ? "The first " : ""}${counted(objects.length, "key")} of ${name}`,
+    strong: `${next === null ? "" : "The first "}${counted(objects.length, "key")} of ${name}`,
     rest: longest?.waiting
       ? `; ${counted(longest.waiting, "run waits", "runs wait")} for ${oneLine(longest.key, 40)}.`
       : ".",
