@@ -13,8 +13,8 @@ export interface View {
   readonly name: string;
   /** Below `/ui/`. */
   readonly path: string;
-  /** Selects what is there when the page has its answer. */
-  readonly answer: string;
+  /** What is there when the page has its answer: a CSS selector, or a text of the page. */
+  readonly answer: string | RegExp;
   readonly asks: readonly Asked[];
 }
 
@@ -72,7 +72,7 @@ export const LIVE_VIEW: View = {
 };
 
 export function viewsOf(subjects: Subjects): readonly View[] {
-  const objects = { answer: "text=/customer-\\d+/" };
+  const objects = { answer: /customer-\d+/ };
   return [
     nowView(subjects),
     LIVE_VIEW,
@@ -80,18 +80,18 @@ export function viewsOf(subjects: Subjects): readonly View[] {
     runs("Runs that failed", "failed service:Shop7 error:declined"),
     runs("Runs, longest first", "", { sort: "longest" }),
     runs("search for a common word", "contains:Street"),
-    { name: "Services", path: "services", answer: "text=Shop19", asks: [SUMMARY, SERVICES] },
+    { name: "Services", path: "services", answer: /Shop19/, asks: [SUMMARY, SERVICES] },
     {
       name: "Deployments",
       path: "deployments",
-      answer: "text=Shop19",
+      answer: /Shop19/,
       asks: [SUMMARY, SERVICES, { path: "deployments", every: 15_000 }],
     },
     {
       name: "Limits",
       path: "limits",
-      answer: `text=${BUSY_KEY}`,
-      asks: [{ path: "query", sql: QUEUES, every: 5_000 }, { path: "stet/vqueues" }],
+      answer: new RegExp(BUSY_KEY),
+      asks: [{ path: "query", sql: QUEUES, every: 10_000 }, { path: "stet/vqueues" }],
     },
     { name: "Objects", path: "objects/Shop1", ...objects, asks: [live("stet/objects/Shop1")] },
     {
@@ -112,7 +112,7 @@ export function viewsOf(subjects: Subjects): readonly View[] {
     {
       name: "steps of a handler",
       path: "services/Shop0?steps=create",
-      answer: "text=charge card",
+      answer: /charge card/,
       asks: [SUMMARY, { path: "stet/services/Shop0/handlers/create/steps" }],
     },
     run("a run", subjects.ended, "service:Shop0 handler:create"),
