@@ -8,7 +8,7 @@ const QUOTED_LENGTH_MAX = 300;
 
 /** `1 step`, `2 steps` */
 export function counted(count: number, one: string): string {
-  return `${count} ${one}${count === 1 ? "" : "s"}`;
+  return `${count.toLocaleString("en")} ${one}${count === 1 ? "" : "s"}`;
 }
 
 /** `1st`, `2nd`, `3rd`, `11th` */
