@@ -3,7 +3,13 @@ import type { Term } from "#filter-words";
 import { formatTime, type InvocationId } from "#model";
 import { AdminError } from "../admin-error.ts";
 import type { QueryRunner } from "../admin-services.ts";
-import type { IdPage, Indexing, InvocationGroup, InvocationGroups } from "../console/list-types.ts";
+import type {
+  IdPage,
+  Indexing,
+  InvocationGroup,
+  InvocationGroups,
+  InvocationList,
+} from "../console/list-types.ts";
 
 /** Some invocations, the oldest first. */
 export interface Page {
@@ -40,10 +46,13 @@ export class InvocationFinder {
     const old: Term = { field: "until", moment, isNot: false };
     const question = { kind: "ids", terms: [...terms, old], after, limit } as const;
     const answer = await this.#index.ask(question);
-    const { indexing, ids, next_page } = decodeJson<
-      IdPage & { readonly indexing: Indexing | null }
+    const { indexing, behind_since, ids, next_page } = decodeJson<
+      IdPage & Pick<InvocationList, "indexing" | "behind_since">
     >(answer);
     requireWhole(indexing);
+    if (behind_since !== undefined && behind_since < moment.time) {
+      throw unavailable(`has no changes since ${behind_since}`);
+    }
     return { ids: ids as readonly InvocationId[], next: next_page ?? undefined };
   }
 }
@@ -58,10 +67,10 @@ export interface PageRequest {
 /** A part must not be taken for all. */
 function requireWhole(indexing: Indexing | null): void {
   if (indexing === null) return;
-  const percent = Math.floor(indexing.part * PERCENT);
-  throw new AdminError(
-    "QUERY_UNAVAILABLE",
-    `The index of invocations is being built, ${percent} % so far; try again soon`,
-    { headers: { "retry-after": "1" } },
-  );
+  throw unavailable(`is being built, ${Math.floor(indexing.part * PERCENT)} % so far`);
+}
+
+function unavailable(why: string): AdminError {
+  const message = `The index of invocations ${why}; try again soon`;
+  return new AdminError("QUERY_UNAVAILABLE", message, { headers: { "retry-after": "1" } });
 }
