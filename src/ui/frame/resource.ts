@@ -20,6 +20,8 @@ export interface Loading<T> {
 
 const FIRST_RETRY_MS = 1_000;
 const RETRY_MS_MAX = 30_000;
+/** An answer from an index that was behind is asked for again, also if it will not change. */
+const BEHIND_MS = 2_000;
 
 /**
  * Loads something whenever `what` changes, and again `everyMs` after each answer while the page can
@@ -66,6 +68,7 @@ export function useResource<T>(
         if (value !== shown || problem !== undefined) state.value = { value, problem: undefined };
         pauseMs = everyMs(value);
         heard.value = heardOf(value, (pauseMs ?? Infinity) <= livePause());
+        if (heard.peek()?.is === "stale") pauseMs ??= BEHIND_MS;
       } catch (error) {
         if (signal.aborted) return;
         const problem = error instanceof Error ? error.message : String(error);

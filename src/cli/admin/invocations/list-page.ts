@@ -4,6 +4,8 @@ import type { AdminRequest } from "../admin-client.ts";
 
 /** Between two looks at an index that is being built. */
 const PAUSE_MS = 500;
+/** A command may ask many times while the index is behind, and says so once. */
+const noted = new WeakMap<Run["client"], string>();
 
 type Asker = Pick<Run, "client" | "environment" | "note">;
 type Query = NonNullable<AdminRequest["query"]>;
@@ -26,7 +28,10 @@ export async function askIndex<T extends Pick<InvocationList, "indexing" | "behi
     const page = await run.client.call<T>(path, { query });
     const { indexing, behind_since } = page;
     terminal.status(indexing ? `The node builds its index: ${percentOf(indexing.part)}` : "");
-    if (behind_since) run.note(`The index is behind: changes since ${behind_since} may be missing`);
+    if (behind_since !== undefined && behind_since !== noted.get(run.client)) {
+      noted.set(run.client, behind_since);
+      run.note(`The index is behind: changes since ${behind_since} may be missing`);
+    }
     if (!indexing) return page;
     await pause(PAUSE_MS);
   }

@@ -1,0 +1,16 @@
+import { expect, test } from "vitest";
+import { listPage } from "../../../../src/cli/admin/invocations/list-page.ts";
+
+test("a command says once that the index is behind, and again if that happens anew", async () => {
+  const ages = ["10:00", "10:00", undefined, "10:05"];
+  const notes: string[] = [];
+  const run = {
+    client: { call: async () => ({ indexing: null, behind_since: ages.shift() }) },
+    environment: { terminal: { status: () => undefined } },
+    note: (text: string) => notes.push(text),
+  } as unknown as Parameters<typeof listPage>[0];
+
+  while (ages.length > 0) await listPage(run, {});
+
+  expect(notes).toEqual([expect.stringContaining("10:00"), expect.stringContaining("10:05")]);
+});
