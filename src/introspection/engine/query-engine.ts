@@ -80,7 +80,8 @@ function lockdown({ spillFolder, databasePaths }: EngineSettings): readonly stri
   ];
 }
 
-/** A text as a literal. */
+/** A text as a literal; as an expression if it has a NUL, which would end the statement. */
 export function quote(text: string): string {
+  if (text.includes("\0")) return `(${text.split("\0").map(quote).join(" || chr(0) || ")})`;
   return `'${text.replaceAll("'", "''")}'`;
 }

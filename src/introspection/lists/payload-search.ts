@@ -99,9 +99,8 @@ export class PayloadSearch {
 
   /** The condition that the signature of a payload's block does not rule out all patterns. */
   async #findCandidates({ patterns }: Wanted): Promise<string> {
-    const selects = patterns.map(({ parts }) => selectBlocksWithout(parts));
-    if (selects.includes(undefined)) return "true";
-    const rows = await this.#connection.read(`(${selects.join(") INTERSECT (")}) ORDER BY block`);
+    const select = selectBlocksWithout(patterns.map(({ parts }) => parts));
+    const rows = select === undefined ? [] : await this.#connection.read(select);
     return isNoneOf(rows.map(([block]) => Number(block)));
   }
 

@@ -155,6 +155,8 @@ export class PayloadTable {
 
   /** Removes what batches up to one have of the keys that a statement selects. */
   async removeUpTo(batch: number, keysSql: string): Promise<void> {
+    // The next sweep removes their signatures.
+    this.#hasDropped = true;
     await this.#connection.run(
       `DELETE FROM ${PAYLOAD_TABLE} WHERE batch <= ${batch} AND payload_key IN (${keysSql})`,
     );

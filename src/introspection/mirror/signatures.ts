@@ -71,21 +71,38 @@ export class OpenBlock {
   }
 }
 
-/** Selects blocks in which no payload has all these texts; undefined if they are too short. */
-export function selectBlocksWithout(texts: readonly string[]): string | undefined {
+/**
+ * Selects the blocks in which no payload matches, in ascending order.
+ *
+ * @param alternatives a payload matches if it has all texts of one of them
+ * @returns undefined if one of them is too short to rule out anything
+ */
+export function selectBlocksWithout(
+  alternatives: readonly (readonly string[])[],
+): string | undefined {
+  const bits = alternatives.map(testedBits);
+  if (bits.length === 0 || bits.some(({ length }) => length === 0)) return undefined;
+  const tests = bits.flatMap((own, alternative) => own.map((bit) => ({ alternative, bit })));
+  const wordOf = (bit: number) => (bit >>> 5) % WORDS_PER_ROW;
+  const column = (name: string, value: (test: (typeof tests)[number]) => number) =>
+    `unnest([${tests.map(value).join(", ")}]::UINTEGER[]) AS ${name}`;
+  const words = [...new Set(tests.map(({ bit }) => wordOf(bit)))];
+  return `
+    SELECT block FROM ${SIGNATURE_TABLE} JOIN (
+      SELECT ${column("alternative", ({ alternative }) => alternative)},
+        ${column("slot", ({ bit }) => Math.floor((bit >>> 5) / WORDS_PER_ROW))},
+        ${column("word", ({ bit }) => wordOf(bit))}, ${column("shift", ({ bit }) => bit & 31)}
+    ) USING (slot)
+    WHERE (CASE word ${words.map((word) => `WHEN ${word} THEN word_${word}`).join(" ")} END
+      >> shift) & 1 = 0
+    GROUP BY block HAVING count(DISTINCT alternative) = ${bits.length} ORDER BY block`;
+}
+
+function testedBits(texts: readonly string[]): readonly number[] {
   const bits = new Set<number>();
   for (const text of texts) forEachBit(text, (bit) => bits.add(bit));
-  if (bits.size === 0) return undefined;
   const step = Math.ceil(bits.size / TESTED_MAX);
-  const tests = [...bits]
-    .filter((_, index) => index % step === 0)
-    .map((bit) => {
-      const word = bit >>> 5;
-      const isClear = `word_${word % WORDS_PER_ROW} & ${2 ** (bit & 31)}::UINTEGER = 0`;
-      const slot = Math.floor(word / WORDS_PER_ROW);
-      return `SELECT block FROM ${SIGNATURE_TABLE} WHERE slot = ${slot} AND ${isClear}`;
-    });
-  return tests.join(" UNION ");
+  return [...bits].filter((_, index) => index % step === 0);
 }
 
 function forEachBit(text: string, use: (bit: number) => void): void {

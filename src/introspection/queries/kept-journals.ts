@@ -2,6 +2,7 @@
  * Tables over all journals that stay for the next statements. Reading them takes long, and most
  * journals never change again: the mirror tells which of them have, and only these are read anew.
  */
+import { isDeepStrictEqual } from "node:util";
 import type { InvocationId } from "#model";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { MIRROR_TABLE } from "../mirror/mirror-store.ts";
@@ -13,6 +14,7 @@ export type ReadInto = (table: string, scan: TableScan) => Promise<void>;
 /** To read one journal by its id takes as long as so many in a scan. */
 const ID_COST = 20;
 const IDS_MIN = 32;
+const ALL_ENTRIES = { indexMin: 0, indexMax: Infinity, types: undefined };
 /** Another number whenever the journal may differ; null while an attempt may add to it. */
 const VERSIONS = `SELECT id, CASE WHEN stored_status <> 'invoked'
   THEN hash(id, created_at, modified_at, journal_size, stored_status, payload_key) END AS version
@@ -41,8 +43,12 @@ export class KeptJournals {
     this.#create = create;
   }
 
-  /** Brings a table up to date, once the mirror is; returns its name. */
-  async update(asked: TableScan, readInto: ReadInto): Promise<string> {
+  /**
+   * Brings a table up to date, once the mirror is.
+   *
+   * @returns its name; undefined if it is much faster to read only the entries that are asked for
+   */
+  async update(asked: TableScan, readInto: ReadInto): Promise<string | undefined> {
     const kept = this.#columns.get(asked.table) ?? [];
     const wanted = new Set(["id", ...kept, ...asked.columns]);
     const scan: TableScan = {
@@ -50,11 +56,12 @@ export class KeptJournals {
       columns: tableNamed(asked.table)
         .columns.map(({ name }) => name)
         .filter((name) => wanted.has(name)),
-      ...(asked.entries && { entries: { indexMin: 0, indexMax: Infinity, types: undefined } }),
+      ...(asked.entries && { entries: ALL_ENTRIES }),
     };
     const [rows, versions] = [`kept ${asked.table}`, `"versions of ${asked.table}"`];
     const ids = wanted.size === kept.length ? await this.#removeChanged(rows, versions) : undefined;
     if (ids === undefined) {
+      if (!isDeepStrictEqual(asked.entries, scan.entries)) return undefined;
       // Versions are taken first, so a journal that changes meanwhile is read again next time.
       await this.#connection.run(`CREATE OR REPLACE TABLE ${versions} AS ${VERSIONS}`);
       await this.#create(rows, scan);

@@ -156,12 +156,14 @@ export class QueryDatabase {
     this.#tables.add(name);
   }
 
-  /** Lets a table stand for rows that stay for later queries, and brings these up to date. */
-  async keepJournals(scan: TableScan, readInto: ReadInto): Promise<void> {
-    this.keptSinceMs ??= performance.now();
+  /** Lets a table stand for rows that stay for later queries; false if that does not pay. */
+  async keepJournals(scan: TableScan, readInto: ReadInto): Promise<boolean> {
     const kept = await this.#journals.update(scan, readInto);
+    if (kept === undefined) return false;
+    this.keptSinceMs ??= performance.now();
     const names = scan.columns.map((name) => `"${name}"`).join(", ");
     await this.createView(scan.table, `SELECT ${names} FROM "${kept}"`);
+    return true;
   }
 
   /** What the tables of all queries take, in memory and on disk. */

@@ -160,10 +160,8 @@ export class QuerySession {
     const database = await this.#databases.take(statement.scans.some((scan) => this.#keeps(scan)));
     this.#database = database;
     for (const scan of statement.scans) {
-      const usesMirror = (isMirrored(scan) || this.#keeps(scan)) && (await this.#refreshMirror());
-      if (!usesMirror) await this.#fill(database, scan);
-      else if (isMirrored(scan)) await this.#showMirror(database, scan);
-      else await database.keepJournals(scan, (name, part) => this.#readInto(database, name, part));
+      if (isMirrored(scan) && (await this.#refreshMirror())) await this.#showMirror(database, scan);
+      else if (!(await this.#showKept(database, scan))) await this.#fill(database, scan);
     }
     if (this.#isCancelled) throw CANCELLED;
     const { sql, columns, isExplained, reading } = statement;
@@ -186,6 +184,11 @@ export class QuerySession {
   #keeps(scan: TableScan): boolean {
     const isForAll = this.#view.limits === undefined && !this.#settings.isSecret;
     return isForAll && this.#mirror?.progress.state === "ready" && isWorthKeeping(scan);
+  }
+
+  async #showKept(database: QueryDatabase, scan: TableScan): Promise<boolean> {
+    if (!this.#keeps(scan) || !(await this.#refreshMirror())) return false;
+    return database.keepJournals(scan, (name, part) => this.#readInto(database, name, part));
   }
 
   /** True once the mirror has all that was applied before. */

@@ -67,10 +67,11 @@ test("journals that are new, longer, purged or made again are read, and no other
   expect(await readFor(BY_ID)).toEqual([]);
 });
 
-test("another column is read once, and conditions leave no gaps in what is kept", async () => {
+test("a statement about some entries uses what is kept, but leaves nothing", async () => {
   const inputs = "SELECT count(*) AS n FROM sys_journal WHERE entry_type = 'Command: Input'";
 
-  expect(await readFor(inputs)).toBe("all");
+  expect([await readFor(inputs), await readFor(inputs)]).toEqual(["all", "all"]);
+  expect(await readFor("SELECT DISTINCT entry_type FROM sys_journal ORDER BY 1")).toBe("all");
   expect(await readFor(inputs)).toEqual([]);
   expect(await readFor(BY_ID)).toEqual([]);
 });

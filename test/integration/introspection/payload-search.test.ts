@@ -50,6 +50,7 @@ test.each<[string, Name[]]>([
   ["input:4711 result:echo", ["ended"]],
   ['input:"% it\'s a_b\\\\c"', ["odd"]],
   ["input:0%*a_b", ["odd"]],
+  ["contains:sofa\0seater key:a\0*", []],
   ["input:47 running", ["held"]],
   // The released meaning of a bare text, which scripts cancel by.
   ["sofa-3-seater", []],

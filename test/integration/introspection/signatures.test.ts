@@ -49,7 +49,7 @@ async function find(words: string): Promise<number[][]> {
 const having = (...parts: string[]) =>
   [...texts].filter(([, text]) => parts.some((part) => text.includes(part))).map(([key]) => key);
 const blocksWithout = async (text: string) =>
-  (await connection.read(`${selectBlocksWithout([text])} ORDER BY block`)).flat();
+  (await connection.read(selectBlocksWithout([[text]]) ?? "")).flat();
 
 beforeAll(async () => {
   const settings = { memoryBytesMax: 2 ** 28, spillFolder: undefined, databasePaths: [] };
@@ -104,4 +104,11 @@ test("a signature goes when little is left of its block, and the rest is still f
 
   expect(await blocksWithout("nowhere")).toEqual([2, 3, 4, 6]);
   expect(await find("input:7001500,7001501")).toEqual([[1_500]]);
+});
+
+test("signatures go with payloads that are replaced", async () => {
+  await table.removeUpTo(table.place.batch, "SELECT payload_key FROM mirror.payload");
+  await table.sweep();
+
+  expect(await blocksWithout("nowhere")).toEqual([]);
 });
