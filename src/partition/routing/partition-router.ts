@@ -1,7 +1,7 @@
 import type { Clock, Scheduler } from "#base/clock";
 import { decode, encode } from "#base/wire-codec";
 import type { NodeCalls } from "#cluster";
-import { type ContentReader, PartitionTables } from "#partition-store";
+import type { ContentReader, PartitionTables } from "#partition-store";
 import { partitionReplyCodec } from "#records/reply-codec";
 import type { CommandOf } from "#state-machine";
 import type { Caller } from "../caller.ts";
@@ -24,7 +24,7 @@ import { LeaderDirectory } from "./leader-directory.ts";
 import { LeaderRoute } from "./leader-route.ts";
 import { notFresh, PartitionService } from "./partition-service.ts";
 import { RemoteDeliveries } from "./remote-deliveries.ts";
-import { RemoteTables } from "./remote-tables.ts";
+import { ForwardTables, RemoteTables } from "./remote-tables.ts";
 import type { RoutingObserver } from "./routing-observer.ts";
 
 /** The other nodes, as far as partitions need them. */
@@ -186,7 +186,7 @@ export class PartitionRouter {
   /** Tables of a partition that is led elsewhere. */
   remoteTables(partitionId: number, contents?: ContentReader): PartitionTables {
     const read = (request: RowsRequest) => this.ask(ROWS, request);
-    return new PartitionTables(new RemoteTables(partitionId, read), partitionId, contents);
+    return new ForwardTables(new RemoteTables(partitionId, read), partitionId, contents);
   }
 
   /** Digest of a replica at an index; undefined if it has none, or cannot be reached. */

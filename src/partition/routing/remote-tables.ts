@@ -1,11 +1,33 @@
 import { assert } from "#base/assert";
 import type { KeyRange, KeyValueReader, KeyValueRow, ScanOptions } from "#engine";
+import { invocationIdFromBytes, type JournalEntry } from "#model";
+import { PartitionTables } from "#partition-store";
 import type { RowsPage, RowsRequest } from "../inspection/rows-question.ts";
 
 /** Rows of one page; the answering node bounds its bytes. */
 const PAGE_ROWS = 256;
 /** No node has this id. */
 const NOT_FLUSHED = 0;
+/** The end of a journal that is held while it is read. */
+const LATEST_ENTRIES_MAX = 2_048;
+const LATEST_BYTES_MAX = 4 * 1024 * 1024;
+
+/** The tables of a partition over `RemoteTables`, which cannot be read backwards. */
+export class ForwardTables extends PartitionTables {
+  /** Reads the whole journal, and returns only its end. */
+  override async *latestEntries(id: Uint8Array): AsyncIterable<JournalEntry> {
+    const latest: JournalEntry[] = [];
+    let bytes = 0;
+    for await (const [, , entry] of this.journal(invocationIdFromBytes(id))) {
+      latest.push(entry);
+      bytes += entry.body.length;
+      while (latest.length > (bytes > LATEST_BYTES_MAX ? 1 : LATEST_ENTRIES_MAX)) {
+        bytes -= latest.shift()?.body.length ?? 0;
+      }
+    }
+    yield* latest.reverse();
+  }
+}
 
 /**
  * Reads the engine of the node that leads a partition, page by page. Pages are of different

@@ -4,7 +4,7 @@ import { idIn } from "#fixtures/partition-cluster";
 import type { Introspection } from "#introspection";
 import type { InvocationId } from "#model";
 import { rowsOf } from "./introspection-harness.ts";
-import { MirroredCluster } from "./mirrored-cluster.ts";
+import { idsFound, MirroredCluster } from "./mirrored-cluster.ts";
 
 const ALL = "SELECT * FROM sys_invocation ORDER BY id";
 /** Nodes keep these between two statements. */
@@ -106,6 +106,8 @@ test.each([
     const found = await Promise.all(nodes.map((node) => rowsOf(node, ALL)));
     expect(expected.length).toBeGreaterThan(50);
     for (const rows of found) expect(rows).toEqual(expected);
+    // Without an index, a node would answer all this by scans.
+    for (const node of nodes) expect(await idsFound(node, "")).toHaveLength(expected.length);
     for (const sql of OF_JOURNALS) {
       const stored = await rowsOf(scanned, sql);
       for (const node of nodes) expect(await rowsOf(node, sql)).toEqual(stored);
