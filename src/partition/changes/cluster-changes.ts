@@ -18,6 +18,8 @@ export interface ClusterChangesOptions {
 const PACE_MS = 200;
 /** Before a node is asked again that has not answered. */
 const RETRY_MS = 1_000;
+/** After one lost answer, the next one says that anything may have changed. */
+const FAILURES_TOLD = 2;
 /** Between two looks for nodes that are new. */
 const NODES_MS = 2_000;
 
@@ -94,14 +96,14 @@ export class ClusterChanges implements Pick<InvocationChanges, "subscribe"> {
   async #follow(nodeId: number, signal: AbortSignal): Promise<void> {
     const { calls } = this.#options;
     const target = { nodeId, service: CHANGES_SERVICE };
-    for (let session = ""; !signal.aborted; ) {
+    for (let session = "", failures = 0; !signal.aborted; ) {
       let pauseMs = PACE_MS;
       try {
         const answer = await calls.call(target, encode(changesRequestCodec, { session }), {
           signal,
         });
         const { session: next, ids, isPartial } = decode(changesReplyCodec, answer);
-        session = next;
+        [session, failures] = [next, 0];
         if (isPartial) this.#feed.tellUnknown();
         else this.#feed.tell(ids, true);
       } catch (error) {
@@ -109,7 +111,8 @@ export class ClusterChanges implements Pick<InvocationChanges, "subscribe"> {
         session = "";
         pauseMs = RETRY_MS;
         const isEarlier = error instanceof ClusterError && error.code === "SERVICE_UNKNOWN";
-        if (isEarlier) this.#feed.tellUnknown();
+        // Readers look once when a node stays away, and so learn that what they show may be old.
+        if (isEarlier || ++failures === FAILURES_TOLD) this.#feed.tellUnknown();
       }
       await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined);
     }

@@ -83,3 +83,17 @@ test("what a lost answer named may have changed, and so may all with a new leade
   expect(await hear(reader, await send(0, "second"))).toBe(false);
   reader.close();
 });
+
+test("readers are told when their node is cut off from the others", async () => {
+  const reader = cluster.node(3).host.clusterChanges.subscribe();
+  await begin([reader], 4);
+  await sleep(300);
+  if (reader.hasNews) await reader.next();
+
+  cluster.crash(3);
+  await send(0, "unheard");
+
+  await expect.poll(() => reader.hasNews, { timeout: 50_000 }).toBe(true);
+  expect(await reader.next()).toMatchObject({ isPartial: true });
+  reader.close();
+});
