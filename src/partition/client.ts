@@ -253,6 +253,8 @@ export interface ScanFilter {
   readonly serviceKey?: string;
   /** Of events: each failed attempt, also if it failed like the one before. */
   readonly withRepeats?: true;
+  /** Of journals and events: from the replica of this node, if it has one, and not the leader. */
+  readonly isLocal?: true;
 }
 
 export interface ScheduleFilter {

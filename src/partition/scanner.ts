@@ -106,13 +106,18 @@ function matches({ metadata }: InvocationStatus, { service, serviceKey }: ScanFi
   return serviceKey === undefined || target.key === serviceKey;
 }
 
+function tablesFor(host: PartitionHost, partitionId: number, { isLocal }: ScanFilter) {
+  const hasReplica = isLocal === true && host.processor(partitionId) !== undefined;
+  return hasReplica ? host.tables(partitionId) : host.view(partitionId).tables;
+}
+
 async function* journalPages(
   host: PartitionHost,
   filter: ScanFilter,
 ): AsyncIterable<readonly StoredRun[]> {
   await host.flush();
   for (const partitionId of partitionsOf(host, filter)) {
-    yield* host.view(partitionId).tables.journalRuns(filter.invocationId);
+    yield* tablesFor(host, partitionId, filter).journalRuns(filter.invocationId);
   }
 }
 
@@ -120,7 +125,8 @@ async function* eventRows(host: PartitionHost, filter: ScanFilter): AsyncIterabl
   await host.flush();
   let lastError = "";
   for (const partitionId of partitionsOf(host, filter)) {
-    for await (const [id, stored] of host.view(partitionId).tables.events(filter.invocationId)) {
+    const tables = tablesFor(host, partitionId, filter);
+    for await (const [id, stored] of tables.events(filter.invocationId)) {
       const { afterJournalEntryIndex, appendedAtMs, event } = stored;
       const isFailure = event.kind === "transient-error";
       if (isFailure && filter.withRepeats !== true) {

@@ -14,9 +14,15 @@ export type ReadInto = (table: string, scan: TableScan) => Promise<void>;
 /** To read one journal by its id takes as long as so many in a scan. */
 const ID_COST = 20;
 const IDS_MIN = 32;
+/** The mirror follows the replica of this node, which may apply a record before its leader does. */
+const LOCAL = { isLocal: true } as const;
 const ALL_ENTRIES = { indexMin: 0, indexMax: Infinity, types: undefined };
-/** Another number whenever the journal may differ; null while an attempt may add to it. */
-const VERSIONS = `SELECT id, CASE WHEN stored_status <> 'invoked'
+/**
+ * Another number whenever the journal may differ. It is null while an attempt may add to it, and
+ * while the mirror hides its length, since it waits for the invoker.
+ */
+const VERSIONS = `SELECT id, CASE
+  WHEN stored_status <> 'invoked' AND (stored_status <> 'inboxed' OR cause <> 'slot')
   THEN hash(id, created_at, modified_at, journal_size, stored_status, payload_key) END AS version
   FROM ${MIRROR_TABLE}`;
 
@@ -56,6 +62,7 @@ export class KeptJournals {
       columns: tableNamed(asked.table)
         .columns.map(({ name }) => name)
         .filter((name) => wanted.has(name)),
+      filters: [LOCAL],
       ...(asked.entries && { entries: ALL_ENTRIES }),
     };
     const [rows, versions] = [`kept ${asked.table}`, `"versions of ${asked.table}"`];
@@ -71,7 +78,10 @@ export class KeptJournals {
          FROM (SELECT DISTINCT id FROM "${rows}") ANTI JOIN ${versions} USING (id)`,
       );
     } else if (ids.length > 0) {
-      await readInto(rows, { ...scan, filters: ids.map((invocationId) => ({ invocationId })) });
+      await readInto(rows, {
+        ...scan,
+        filters: ids.map((invocationId) => ({ ...LOCAL, invocationId })),
+      });
     }
     this.#columns.set(asked.table, scan.columns);
     return rows;

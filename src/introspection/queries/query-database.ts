@@ -84,13 +84,13 @@ export class QueryDatabases {
     if (database.keptSinceMs === undefined) {
       return this.#idle.length < IDLE_MAX && this.#idle.push(database) > 0;
     }
-    if ((await database.countTableBytes()) > KEPT_BYTES_MAX) return false;
+    const leftMs = database.keptSinceMs + KEPT_MS - performance.now();
+    if (leftMs <= 0 || (await database.countTableBytes()) > KEPT_BYTES_MAX) return false;
     const replaceBy = (next?: QueryDatabase) =>
       void this.#swapKeeper(next)
         ?.close()
         .catch(() => undefined);
     replaceBy(database);
-    const leftMs = Math.max(0, database.keptSinceMs + KEPT_MS - performance.now());
     this.#keeperTimer = setTimeout(replaceBy, leftMs).unref();
     return true;
   }

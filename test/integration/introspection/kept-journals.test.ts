@@ -33,8 +33,8 @@ async function readFor(sql: string): Promise<readonly string[] | "all"> {
   expect(rows).toEqual(await rowsOf(scanning, sql));
   expect(rows).not.toEqual([]);
   if (ids.includes(undefined)) return "all";
-  // Those that the recording has left running may change at any time.
-  const running = await idsFound(keeping, "running,failing");
+  // Those that the recording has left to the invoker may change at any time.
+  const running = await idsFound(keeping, "running,failing,queued");
   return ids.flatMap((id) => (id === undefined || running.includes(id) ? [] : id)).sort();
 }
 

@@ -1,0 +1,55 @@
+// The index on nodes that do not lead: followers, and those without a replica.
+import { afterEach, expect, test, vi } from "vitest";
+import { idIn, until } from "#fixtures/partition-cluster";
+import { PIN, run, suspend } from "#fixtures/partition-commands";
+import type { Introspection } from "#introspection";
+import { rowsOf } from "./introspection-harness.ts";
+import { idsFound, MirroredCluster } from "./mirrored-cluster.ts";
+
+const ID = idIn(0, "other nodes");
+let life: MirroredCluster;
+
+afterEach(() => life.close());
+
+test("a node without a replica builds its index while an invocation is suspended", async () => {
+  life = await MirroredCluster.start([1, 2]);
+  const effects = [PIN, run(1), suspend(1)];
+  vi.spyOn(life.cluster.node(1).invoker, "invoke").mockImplementation((host, { token }) => {
+    setImmediate(() => host.report(ID, token, effects, undefined));
+  });
+  await life.send(ID, "hold");
+  const leading = life.open(1, true);
+  await expect.poll(() => idsFound(leading, `id:${ID} waits:step`)).toEqual([ID]);
+
+  expect(await idsFound(life.open(3, true), `id:${ID} waits:step`)).toEqual([ID]);
+});
+
+test("a follower that is ahead of its leader keeps no old journal", async () => {
+  life = await MirroredCluster.start([1, 2, 3]);
+  const [group, { invoker }] = [life.cluster.group(0), life.cluster.node(1)];
+  await life.send(ID, "hold");
+  await invoker.whenRunning(ID);
+  const following = life.open(2, true);
+  const countIn = async (node: Introspection) => {
+    const rows = await rowsOf(node, "SELECT id, count(*) AS n FROM sys_journal GROUP BY id");
+    return rows.find((row) => row["id"] === ID)?.["n"];
+  };
+  await idsFound(following, "");
+  expect(await countIn(following)).toBe(1);
+  // The leader waits before it applies the end, as it would for a read from its disk.
+  const machine = group.members.get(1)?.machine;
+  if (machine === undefined) throw new Error("Node 1 has no replica");
+  const [disk, apply] = [Promise.withResolvers<void>(), machine.applyBatch.bind(machine)];
+  vi.spyOn(machine, "applyBatch").mockImplementation((...batch) =>
+    disk.promise.then(() => apply(...batch)),
+  );
+  const before = group.entries.length;
+  invoker.finish(ID);
+  await until(() => (group.members.get(2)?.applied ?? 0) > before);
+  await countIn(following);
+
+  disk.resolve();
+  await group.settled();
+
+  expect(await countIn(following)).toBe(2);
+});
