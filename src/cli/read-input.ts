@@ -10,7 +10,11 @@ export interface InputLimit {
 }
 
 /** More than any request or message to a node may have. */
-const ANY_FILE: InputLimit = { mibMax: 128, advice: "Check that it is the file that you meant" };
+const FILE_BYTES_MAX = 128 * 1024 * 1024;
+const ANY_FILE: InputLimit = {
+  mibMax: FILE_BYTES_MAX / MIB,
+  advice: "Check that it is the file that you meant",
+};
 
 /**
  * Reads a file that the caller names, or the standard input for `-`. Reading stops at the limit,

@@ -4,6 +4,7 @@ import { readdir, readFile, writeFile } from "node:fs/promises";
 import { createServer, type Http2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
+import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
@@ -187,6 +188,11 @@ describe("inputs follow the rules of the ingress", () => {
 
     expect(called).toMatchObject({ result: ["é", "application/json", null] });
     expect(await readFile(output)).toEqual(await readFile(file));
+    const write = vi.spyOn(process.stdout, "write").mockReturnValue(true);
+    await stet(`call Shop/bytes --file ${file} --output -`);
+    const written = write.mock.calls.map(([bytes]) => Buffer.from(bytes));
+    write.mockRestore();
+    expect(written).toEqual([await readFile(file)]);
   });
 });
 

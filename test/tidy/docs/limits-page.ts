@@ -141,6 +141,7 @@ const ADMIN: readonly Limit[] = [
     ["src/admin/request-body.ts", "REQUEST_BODY_BYTES_MAX"],
     "PAYLOAD_TOO_LARGE",
   ],
+  ["a file that a command reads", ["src/cli/read-input.ts", "FILE_BYTES_MAX"], "it is refused"],
   [
     "what a search looks at, of each input and result",
     ["src/partition/feed/told-rows.ts", "SEARCHED_BYTES_MAX"],

@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { writeFile } from "node:fs/promises";
+import process from "node:process";
 import type { Command } from "commander";
 import type { CallBody, Called, InvocationOutcome } from "#console/api-types";
 import { adminCommand, type Run, runs } from "../../command.ts";
@@ -33,7 +34,10 @@ export function callCommand(): Command {
     .argument("<target>", "Service/handler, or Object/key/handler")
     .argument("[input]", "JSON")
     .option("--file <path>", "take the input from a file; - is the standard input")
-    .option("-o, --output <path>", "write the result to a file, byte for byte")
+    .option(
+      "-o, --output <path>",
+      "write the result to a file, byte for byte; - is the standard output",
+    )
     .option("--send", "print the id of the invocation, and do not wait for its result")
     .option("--delay <duration>", "let it start later, such as 10m; implies --send")
     .option("--idempotency-key <key>", "calls with the same key run once")
@@ -57,6 +61,7 @@ export function callCommand(): Command {
       });
     }
     const value = resultOf(outcome);
+    if (output === "-") return void process.stdout.write(value);
     if (output !== undefined) {
       await writeFile(output, value).catch(({ message }: Error) => {
         throw usageError(`${id} has succeeded, but its result cannot be written: ${message}`);
