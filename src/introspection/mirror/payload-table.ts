@@ -148,7 +148,8 @@ export class PayloadTable {
     await this.#connection.run(
       `DELETE FROM ${SIGNATURE_TABLE} WHERE block IN (
          SELECT block FROM ${SIGNATURE_TABLE}
-         LEFT JOIN (SELECT block, count(*) AS kept FROM ${PAYLOAD_TABLE} GROUP BY block) USING (block)
+         LEFT JOIN (SELECT block, count(*) AS kept FROM ${PAYLOAD_TABLE} GROUP BY block)
+           USING (block)
          WHERE slot = 0 AND coalesce(kept, 0) * ${THINNED_OUT} < row_count)`,
     );
   }

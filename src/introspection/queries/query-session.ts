@@ -180,7 +180,7 @@ export class QuerySession {
     }
   }
 
-  /** Journals are no reason to build a mirror. Encrypted ones would fill memory that cannot spill. */
+  /** Journals are no reason to build a mirror. With encryption, tables cannot spill to disk. */
   #keeps(scan: TableScan): boolean {
     const isForAll = this.#view.limits === undefined && !this.#settings.isSecret;
     return isForAll && this.#mirror?.progress.state === "ready" && isWorthKeeping(scan);

@@ -27,13 +27,13 @@ free memory builds the index in advance; otherwise the first query does. Queries
 built, and \`stet sql\` shows the progress. After a restart or a crash, the node resumes from the
 saved part. It deletes the index of fewer invocations after a week without queries.
 
-Name an invocation in queries of \`sys_journal\` and \`sys_step\` where you can: reading all journals
-takes some seconds for each million entries, which is longer than in Restate. A node that has its
-index keeps what it has read for ten minutes, and later queries read only the journals that have
-changed, unless more than one in twenty has. That does not apply to columns with payloads, tokens
-with limits, encrypted clusters, or queries that only select rows. Conditions on \`index\` and
-\`entry_type\` of \`sys_journal\` spare the decoding of other entries; such queries use what is kept,
-but add nothing to it.
+Name an invocation in queries of \`sys_journal\` and \`sys_step\` where you can: reading all
+journals takes some seconds for each million entries, which is longer than in Restate. A node that
+has its index keeps what it has read for ten minutes, and later queries read only the journals that
+have changed, unless more than one in twenty has. That does not apply to columns with payloads,
+tokens with limits, encrypted clusters, or queries that only select rows. Conditions on \`index\`
+and \`entry_type\` of \`sys_journal\` spare the decoding of other entries; such queries use what is
+kept, but add nothing to it.
 
 Once the index is ready, a query may take up to a minute. \`stet\` waits as long as the node works
 on it, unless you set \`--request-timeout\`.
