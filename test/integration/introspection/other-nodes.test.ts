@@ -3,6 +3,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { idIn, until } from "#fixtures/partition-cluster";
 import { PIN, run, suspend } from "#fixtures/partition-commands";
 import type { Introspection } from "#introspection";
+import { COMMAND_TYPES } from "#model";
 import { rowsOf } from "./introspection-harness.ts";
 import { idsFound, MirroredCluster } from "./mirrored-cluster.ts";
 
@@ -13,15 +14,16 @@ afterEach(() => life.close());
 
 test("a node without a replica builds its index while an invocation is suspended", async () => {
   life = await MirroredCluster.start([1, 2]);
-  const effects = [PIN, run(1), suspend(1)];
+  // Only its journal says that the step is a timer.
+  const effects = [PIN, { ...run(1), type: COMMAND_TYPES.sleep }, suspend(1)];
   vi.spyOn(life.cluster.node(1).invoker, "invoke").mockImplementation((host, { token }) => {
     setImmediate(() => host.report(ID, token, effects, undefined));
   });
   await life.send(ID, "hold");
   const leading = life.open(1, true);
-  await expect.poll(() => idsFound(leading, `id:${ID} waits:step`)).toEqual([ID]);
+  await expect.poll(() => idsFound(leading, `id:${ID} waits:timer`)).toEqual([ID]);
 
-  expect(await idsFound(life.open(3, true), `id:${ID} waits:step`)).toEqual([ID]);
+  expect(await idsFound(life.open(3, true), `id:${ID} waits:timer`)).toEqual([ID]);
 });
 
 test("a follower that is ahead of its leader keeps no old journal", async () => {
