@@ -10,6 +10,7 @@ import { ByteReader } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
 import type { KeyValueRow } from "#engine";
 import { TABLES } from "../../src/partition-store/keys.ts";
+import { formatOf } from "./fixture.ts";
 
 type TableName = keyof typeof TABLES;
 type Path = readonly (number | "*")[];
@@ -76,9 +77,8 @@ function tableOf(key: Uint8Array): TableName {
 
 /** What was added after a fixture. */
 function since<T>(fixture: string, additions: Readonly<Record<string, T>>): T[] {
-  const versionOf = (name: string) => Number(name.slice(1));
   return Object.entries(additions)
-    .filter(([last]) => versionOf(last) >= versionOf(fixture))
+    .filter(([last]) => formatOf(last) >= formatOf(fixture))
     .map(([, added]) => added);
 }
 

@@ -43,10 +43,15 @@ const LOG = "log.txt.gz";
 const HALFWAY = "halfway.txt.gz";
 const END = "end.txt.gz";
 
+/** The format that a fixture was written in: 4 for `v4` and `v4-early`. */
+export function formatOf(name: string): number {
+  return Number.parseInt(name.slice(1), 10);
+}
+
 /** Names of the recorded fixtures, oldest first. */
 export function fixtureNames(): string[] {
-  const names = readdirSync(FOLDER).filter((name) => /^v\d+$/.test(name));
-  return names.sort((left, right) => Number(left.slice(1)) - Number(right.slice(1)));
+  const names = readdirSync(FOLDER).filter((name) => /^v\d+/.test(name));
+  return names.sort((left, right) => formatOf(left) - formatOf(right));
 }
 
 /** All recorded fixtures, oldest first. */
