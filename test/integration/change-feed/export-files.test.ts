@@ -198,7 +198,7 @@ test("the export starts by itself at its time, and not while the cluster is paus
 });
 
 test("the feed cannot be turned on before an upgrade is finished", async () => {
-  const { feed } = await openFeed({ format: NEWEST_FORMAT - 1, isPaused: false });
+  const { feed } = await openFeed({ format: 3, isPaused: false });
 
   await expect(feed.enable({})).rejects.toMatchObject({ code: "UPGRADE_UNFINISHED" });
 
