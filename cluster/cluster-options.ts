@@ -44,6 +44,8 @@ export interface PartitionSeed {
 export interface ClusterSeed {
   /** Says what it is a copy of: nodes that are given the same one belong into one cluster. */
   readonly origin: string;
+  /** What the cluster that it is a copy of has started from; that may be the one to join. */
+  readonly formerOrigin?: string | undefined;
   readonly partitionCount: number;
   /** Documents of the product; asked for when all images have been read. */
   readonly documents: readonly { readonly name: string; readonly contents: Uint8Array }[];
@@ -147,6 +149,13 @@ export interface ClusterOptions {
   readonly isStarting?: () => boolean;
   /** Fields that the program around this node adds to the answer of `cluster.status`. */
   readonly describeProgram?: () => Promise<object>;
+  /**
+   * Asked again and again at the leader of a partition that is to lose a replica. New replicas
+   * start from a snapshot, so the one that leaves may have the only copy of earlier entries.
+   *
+   * @param change stays the same as long as the same change waits
+   */
+  readonly mayShrink?: (partitionId: number, change: string) => boolean;
   readonly log?: ClusterLogOptions;
   readonly timing?: Partial<ClusterTiming>;
   /** Ends a start that waits for a cluster; it then fails with `CLUSTER_CLOSED`. */

@@ -244,7 +244,9 @@ export const CONDITION_KINDS = {
     component: "cluster",
     severity: "warning",
     meaning: "A master key is set, but not used yet",
-    action: "Set the same encryption.master-key-file on all nodes, and restart them",
+    action:
+      "Set the same encryption.master-key-file on all nodes, and restart them. Keep the previous " +
+      "key until the backups have the new one",
     lastsMs: 30_000,
     alertAfter: "10m",
   },
@@ -368,6 +370,34 @@ export const CONDITION_KINDS = {
     action:
       'Check in "stet cluster status" that every partition has a leader, and in the log whether ' +
       "the store answers; raise backup.interval if backups take longer than that",
+    alertAfter: "5m",
+  },
+  BACKUP_GAP: {
+    component: "snapshots",
+    severity: "warning",
+    meaning: "The archive of the log has a gap, whose moments cannot be restored",
+    action:
+      'The archive continues from a new backup, and "stet backup list" shows the moments that ' +
+      'are left. This ends after a day, or with "stet backup create"',
+    alertAfter: "1m",
+  },
+  BACKUP_FOLDER_TAKEN: {
+    component: "snapshots",
+    severity: "warning",
+    meaning:
+      "This cluster makes no backups, since another copy of it has written to their folder last",
+    action:
+      "If this is a copy, give it another backup.destination or none. If it has started from an " +
+      'older disk, the backups have later data: restore them, or run "stet backup take-over"',
+    alertAfter: "1m",
+  },
+  BACKUP_KEYS_BEHIND: {
+    component: "snapshots",
+    severity: "warning",
+    meaning: "The backups lack the last change of keys, tokens or secrets: a restore would undo it",
+    action:
+      "Bring the store of the backups back; the cluster keeps trying. Keep the previous master " +
+      "key until then",
     alertAfter: "5m",
   },
   SNAPSHOT_FAILED: {

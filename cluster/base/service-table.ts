@@ -60,6 +60,10 @@ const FOR_TOOLS = {
   "backups.status": read("snapshots", "Show how far backups and the archive of the log are"),
   "backups.list": read("snapshots", "List the backups, and the moments that can be restored"),
   "backups.delete": change("snapshots", "Remove a backup"),
+  "backups.takeOver": change(
+    "snapshots",
+    "Write to a folder of backups that another copy has used",
+  ),
   "contracts.list": read("services", "List all contracts"),
   "contracts.show": read("services", "Get the contract of a service"),
   "contracts.set": change("services", "Set the messages that a service has for gRPC clients"),
@@ -111,6 +115,7 @@ const FOR_MEMBERS = {
   "snapshots.folder": read("snapshots", "Tell where this node saves snapshots"),
   "backups.sync": change("snapshots", "Hear how far backups are, and tell how far the logs are"),
   "backups.image": change("snapshots", "Write the image of a partition into a backup"),
+  "backups.records": change("snapshots", "Write records that the leader lacks into the archive"),
   "node.metrics": read("server", "Print the metrics of this node, for the first of its machine"),
   "encryption.state": read("cluster", "Tell which keys this node has"),
   "ingress.address": read("server", "Tell where handlers that dial in reach this node"),

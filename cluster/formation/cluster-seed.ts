@@ -71,7 +71,9 @@ export async function stageSeed(
     options.logger.warn("Nothing is restored: this node joins the restored cluster", { error });
     return undefined;
   });
-  if (seed === undefined || (await findOrigins()).includes(seed.origin)) return undefined;
+  if (seed === undefined) return undefined;
+  const isSame = (origin: string) => origin === seed.origin || origin === seed.formerOrigin;
+  if ((await findOrigins()).some(isSame)) return undefined;
   const { partitionCount } = seed;
   return stageImages(seed, place.directory, (partition) => {
     const chunks = () => whileWanted(partition.chunks(), options);

@@ -149,6 +149,8 @@ export class NodeMachinery {
       },
       versionOf: (group) => targetVersion(this.documents, group),
       isAlive: facts.isAlive,
+      mayShrink: (group, change) =>
+        group === METADATA_GROUP || (options.mayShrink?.(group - 1, change) ?? true),
       mayLead: async (group, nodeId) => {
         const [report] = await reportsOf(transport, [nodeId]);
         return report !== undefined && mayLead(report, group - 1);

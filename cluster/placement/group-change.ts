@@ -65,6 +65,12 @@ export function nextGroupStep(
   return change(operations(target, learners, view));
 }
 
+/** Whether a step takes a voter out of the group, whose log is destroyed afterwards. */
+export function removesVoter(step: GroupStep, { voters }: GroupView): boolean {
+  const operations = step.kind === "change" ? step.change.operations : [];
+  return operations.some(({ kind, nodeId }) => kind === "remove" && voters.includes(nodeId));
+}
+
 function operations(
   target: readonly number[],
   learners: readonly number[],

@@ -3,7 +3,7 @@ import type { Logger } from "#base/logger";
 import { msToNextSecond } from "#base/next-second";
 import type { Replica } from "../multiraft/replica.ts";
 import type { ReplicaStatus } from "../multiraft/replica-status.ts";
-import { type GroupView, nextGroupStep } from "./group-change.ts";
+import { type GroupView, nextGroupStep, removesVoter } from "./group-change.ts";
 
 export interface GroupTarget {
   readonly voters: readonly number[];
@@ -22,6 +22,8 @@ export interface GroupKeeperOptions {
   isAlive(nodeId: number): boolean;
   /** True once the replica on another node could lead: it has its state, and knows of its vote. */
   mayLead(group: number, nodeId: number): Promise<boolean>;
+  /** False while a voter that is to be removed may be the last one with entries that are needed. */
+  mayShrink(group: number, change: string): boolean;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly logger: Logger;
@@ -102,6 +104,7 @@ export class GroupKeeper {
     }
     if (step.kind === "wait") return true;
     const members = JSON.stringify([view.voters, view.learners, step]);
+    if (removesVoter(step, view) && !this.#options.mayShrink(group, term + members)) return true;
     const nowMs = this.#options.clock.monotonicMs();
     const asked = progress?.asked;
     if (asked?.members === members && nowMs - asked.atMs < REPEAT_MS) return true;

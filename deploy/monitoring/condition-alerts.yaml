@@ -169,7 +169,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.node_name }}: A master key is set, but not used yet"
-          description: "Set the same encryption.master-key-file on all nodes, and restart them"
+          description: "Set the same encryption.master-key-file on all nodes, and restart them. Keep the previous key until the backups have the new one"
       - alert: StetCertificateExpires
         expr: max by (cluster_name, node_name) (stet_condition{code="CERTIFICATE_EXPIRES"}) > 0
         for: 1h
@@ -268,6 +268,27 @@ groups:
         annotations:
           summary: "{{ $labels.node_name }}: Backups or the archive of the log are late"
           description: 'Check in "stet cluster status" that every partition has a leader, and in the log whether the store answers; raise backup.interval if backups take longer than that'
+      - alert: StetBackupGap
+        expr: max by (cluster_name, node_name) (stet_condition{code="BACKUP_GAP"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: The archive of the log has a gap, whose moments cannot be restored"
+          description: 'The archive continues from a new backup, and "stet backup list" shows the moments that are left. This ends after a day, or with "stet backup create"'
+      - alert: StetBackupFolderTaken
+        expr: max by (cluster_name, node_name) (stet_condition{code="BACKUP_FOLDER_TAKEN"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: This cluster makes no backups, since another copy of it has written to their folder last"
+          description: 'If this is a copy, give it another backup.destination or none. If it has started from an older disk, the backups have later data: restore them, or run "stet backup take-over"'
+      - alert: StetBackupKeysBehind
+        expr: max by (cluster_name, node_name) (stet_condition{code="BACKUP_KEYS_BEHIND"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: The backups lack the last change of keys, tokens or secrets: a restore would undo it"
+          description: "Bring the store of the backups back; the cluster keeps trying. Keep the previous master key until then"
       - alert: StetSnapshotFailed
         expr: max by (cluster_name, node_name) (stet_condition{code="SNAPSHOT_FAILED"}) > 0
         for: 10m

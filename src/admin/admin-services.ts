@@ -23,7 +23,7 @@ import type {
   PartitionInspection,
   PartitionScanner,
 } from "#partition";
-import type { RuleRegistry, SchemaRegistry, ServiceRevision } from "#schema";
+import type { DocumentCopies, RuleRegistry, SchemaRegistry, ServiceRevision } from "#schema";
 import type { SignOn } from "#sign-on/sign-on";
 import type { SubscriptionDesk } from "#subscriptions/subscription-desk";
 import type { Board } from "./board/board.ts";
@@ -111,6 +111,7 @@ export interface AdminServices {
   /** Format that the cluster has released. */
   readonly format: () => number;
   readonly tokens: TokenRegistry;
+  readonly copies: DocumentCopies;
   /** Without it, nothing is recorded. */
   readonly audit?: Audit | undefined;
   readonly auditStore: Pick<AuditStore, "lines" | "segments">;

@@ -15,7 +15,7 @@ const documentSchema = z.object({
 });
 
 const FORMAT = {
-  name: "access/revoked-certificates",
+  name: "access/revoked-certificates" as const,
   empty: [] as readonly RevokedName[],
   bytesMax: 512 * 1024,
   encode: (revoked: readonly RevokedName[]): Uint8Array =>

@@ -32,6 +32,8 @@ export interface BackupList {
   /** Oldest first, as the windows are. */
   readonly backups: readonly BackupSummary[];
   readonly windows: readonly RestoreWindow[];
+  /** The folders of the clusters that this one has replaced; only the cluster itself tells them. */
+  readonly inherited?: readonly BackupList[] | undefined;
 }
 
 /** `backups.create`: answered with `BackupName` once the store knows that it was asked for. */
@@ -86,6 +88,16 @@ export interface BackupStatus {
   readonly failure?: BackupFailure | undefined;
   /** Missing unless the log is archived. */
   readonly archive?: ArchiveStatus | undefined;
+  /** The archive has had a gap within the last day, and no operator has made a backup since. */
+  readonly gap?: { readonly time: string; readonly reason: string } | undefined;
+  /** Another copy of the cluster has written to the folder last, so this one writes nothing. */
+  readonly isTaken?: true | undefined;
+  /** Why the backups lack the last change of keys, tokens or secrets, if they do. */
+  readonly keysFailure?: string | undefined;
+  /** The backups of the clusters that this one has replaced, which `count` leaves out. */
+  readonly inherited?:
+    | { readonly destination: string; readonly heir: string; readonly count: number }
+    | undefined;
 }
 
 /** What a restored cluster has started from: `backup` in the answer to `cluster.restored`. */
@@ -98,6 +110,27 @@ export interface RestoredBackup {
 
 /** The document that has it; only a cluster that has started from a backup has one. */
 export const RESTORED_DOCUMENT = "backups/restored";
+
+/** The document with the `FolderBook`. No backup has it: a restored cluster begins its own. */
+export const FOLDERS_DOCUMENT = "backups/folders";
+
+/** The folder of a cluster that this one has replaced. */
+export interface InheritedFolder {
+  readonly fingerprint: string;
+  readonly location: string;
+  /** All its backups have expired, and it is gone. */
+  readonly isRemoved?: true;
+}
+
+/** What a cluster knows of its folders. */
+export interface FolderBook {
+  /** By the location of its own folder: the tokens that `owner.json` may have there. */
+  readonly tokens: Readonly<Record<string, readonly string[]>>;
+  /** Undefined until a restored cluster has decided whether it replaces its original. */
+  readonly inherited?: readonly InheritedFolder[];
+  /** The heartbeat of the original when the restore began. */
+  readonly heartbeat?: { readonly version: string; readonly seenAtMs: number } | undefined;
+}
 
 /** What the answer to `cluster.status` has about backups. */
 export interface BackupFacts {

@@ -9,7 +9,9 @@ import type { ObjectStore } from "../snapshots/index.ts";
 export const CLUSTERS_FOLDER = "backups";
 export const CATALOG_KEY = "catalog.json";
 export const KEYS_KEY = "keys.json";
+export const OWNER_KEY = "owner.json";
 export const MANIFESTS_FOLDER = "manifests";
+export const PARTS_FOLDER = "parts";
 export const LOG_FOLDER = "log";
 
 const VERSION = 1;
@@ -51,6 +53,8 @@ const entry = z.object({
     format: count,
   }),
   log: logPlace.optional(),
+  /** It was made since the archive had a gap, and does not count for `keep-last`. */
+  isRepair: z.literal(true).optional(),
 });
 
 const origin = { clusterName: z.string(), clusterFingerprint: z.string() };
@@ -71,7 +75,16 @@ export const catalogSchema = z.object({
   /** Oldest first. */
   backups: z.array(entry),
   /** The only backup that may be added next. */
-  running: z.object({ id: count, name: z.string(), isFull: z.boolean() }).optional(),
+  running: z
+    .object({
+      id: count,
+      name: z.string(),
+      isFull: z.boolean(),
+      isRepair: z.literal(true).optional(),
+    })
+    .optional(),
+  /** The last gap in the archive, until an operator has asked for a backup. */
+  gap: z.object({ time: z.string(), reason: z.string() }).optional(),
   failure: z.object({ name: z.string(), time: z.string(), reason: z.string() }).optional(),
   /** Backups that were removed or given up, whose objects may still be there. */
   removing: z.array(count),
@@ -89,6 +102,16 @@ export const segmentSchema = z.object({
 
 export const documentsSchema = z.array(z.object({ name: z.string(), base64: z.string() }));
 
+/** The cluster that writes to a folder: the one that it is named after, or its successor. */
+export const ownerSchema = z.object({
+  clusterFingerprint: z.string(),
+  /** Changes regularly. A copy of that cluster does not know the later ones. */
+  token: z.string(),
+  /** Fingerprint of the cluster that it was restored from. */
+  restoredFrom: z.string().optional(),
+});
+
+export type Owner = z.infer<typeof ownerSchema>;
 export type Part = z.infer<typeof part>;
 export type Cut = z.infer<typeof cut>;
 export type LogPlace = z.infer<typeof logPlace>;
@@ -103,8 +126,8 @@ export function manifestKey(id: number): string {
 }
 
 /** Start of the keys of the parts of a partition that one backup has written. */
-export function partsPrefix(partitionId: number | "documents", id: number): string {
-  return `parts/${partitionId}/${id}-`;
+export function partsPrefix(partitionId: number | string, id: number): string {
+  return `${PARTS_FOLDER}/${partitionId}/${id}-`;
 }
 
 /** The `partsPrefix` that a key begins with. */
@@ -130,6 +153,10 @@ export function segmentOfKey(key: string): number {
 
 export function encodeDocument({ name, contents }: MetadataDocument) {
   return { name, base64: Buffer.from(contents).toString("base64") };
+}
+
+export function decodeDocument({ name, base64 }: z.infer<typeof documentsSchema>[number]) {
+  return { name, contents: Buffer.from(base64, "base64") };
 }
 
 export function sha256Of(bytes: Uint8Array | string): string {

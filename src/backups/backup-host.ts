@@ -3,6 +3,7 @@ import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import type { Cluster } from "#cluster";
 import type { PartitionHost } from "#partition";
+import { allows } from "#records/formats";
 import type { ObjectStore } from "../snapshots/index.ts";
 import type { Origin } from "./backup-format.ts";
 
@@ -17,6 +18,8 @@ export interface BackupSettings {
 
 /** What backups take from their node. */
 export interface BackupHost {
+  /** The destination. */
+  readonly root: ObjectStore;
   /** The folder of this cluster. */
   readonly store: ObjectStore;
   readonly settings: BackupSettings;
@@ -32,4 +35,9 @@ export interface BackupHost {
   isPaused(): boolean;
   /** How much of its time the node works, from 0 to 1. */
   busyShare(): number;
+}
+
+/** Whether the cluster makes backups and archives its log without being asked. */
+export function isAutomatic({ cluster, isPaused }: BackupHost): boolean {
+  return !isPaused() && allows(cluster.format, "cuts");
 }

@@ -1,20 +1,21 @@
 import { ServerError } from "#errors";
-import { allows } from "#records/formats";
 import { pause } from "../pause.ts";
-import { requireConditionalWrites } from "../snapshots/index.ts";
 import type { BackupFailure, BackupStatus, RunningBackup } from "./api-types.ts";
 import { type Catalog, type CatalogEntry, isoTime } from "./backup-format.ts";
-import type { BackupHost } from "./backup-host.ts";
-import { CatalogEditor } from "./catalog.ts";
+import { type BackupHost, isAutomatic } from "./backup-host.ts";
+import type { CatalogEditor } from "./catalog.ts";
 import { Cutter, requireCuts } from "./cutter.ts";
-import { KeyCopy } from "./key-copy.ts";
+import { FolderCare } from "./folder-care.ts";
 import { LogArchiver } from "./log-archiver.ts";
 import { makeBackup } from "./make-backup.ts";
-import { removeBackup, removeLog, without, withoutExpired } from "./retention.ts";
+import { Ownership } from "./ownership.ts";
+import { findExpired, removeBackup, without, withoutRunning } from "./retention.ts";
 
 export interface Order {
   readonly name: string;
   readonly isFull: boolean;
+  /** It is made only since the archive has a gap. */
+  readonly isRepair?: true | undefined;
 }
 
 /** Times that a backup is begun, while nodes or the store fail. */
@@ -24,22 +25,23 @@ const ATTEMPT_PAUSE_MS = 2_000;
 const FAILURE_PAUSE_MS = 60_000;
 /** Attempts may each write all data: after those the pause doubles, up to this or the interval. */
 const FAILURE_PAUSE_MS_MAX = 3_600_000;
+/** How long operators are told of a gap, unless one of them asks for a backup. */
+const GAP_REPORT_MS = 24 * 3_600_000;
 
 /**
  * Makes and removes the backups of the cluster, and archives its log. The node that leads partition
  * 0 has one, until it stops leading; the next keeper begins again what this one leaves unfinished.
  */
 export class BackupKeeper {
+  readonly ownership: Ownership;
   readonly #host: BackupHost;
   readonly #announce: () => Promise<void>;
   readonly #editor: CatalogEditor;
   readonly #cutter: Cutter;
-  readonly #keys: KeyCopy;
+  readonly #care: FolderCare;
   readonly #closing = new AbortController();
   readonly #startMs: number;
   #archiver: LogArchiver | undefined;
-  #loading: Promise<unknown> | undefined;
-  #probing: Promise<void> | undefined;
   #isLoaded = false;
   #running: RunningBackup | undefined;
   #runningId: number | undefined;
@@ -48,7 +50,6 @@ export class BackupKeeper {
   #pausedUntilMs = 0;
   /** Backups that were given up since the last one that has succeeded. */
   #givenUp = 0;
-  #cleaning: Promise<void> = Promise.resolve();
   /** Nodes that have said that they know nothing of backups. */
   strangers: readonly number[] = [];
 
@@ -56,26 +57,28 @@ export class BackupKeeper {
   constructor(host: BackupHost, announce: () => Promise<void>) {
     this.#host = host;
     this.#announce = announce;
-    this.#editor = new CatalogEditor(host.store, host.origin, host.scheduler);
+    this.ownership = new Ownership(host);
+    this.#editor = this.ownership.own.editor;
     this.#cutter = new Cutter(host);
-    this.#keys = new KeyCopy(host.store, host.cluster.metadata);
+    const { signal } = this.#closing;
+    this.#care = new FolderCare(host, this.ownership, { signal, announce });
     this.#startMs = host.clock.nowMs();
   }
 
   /** What the other nodes are told; undefined until the keeper has an opinion. */
   get news() {
     if (!this.#isLoaded && this.#failure === undefined) return undefined;
-    const released = this.#archiver?.releasedIndexes;
-    return { status: this.status, released, runningId: this.#runningId, endedId: this.#endedId };
-  }
-
-  get hasFolder(): boolean {
-    return this.#editor.isStored;
+    const { releasedIndexes: released, archivedIndexes: archived } = this.#archiver ?? {};
+    const [runningId, endedId] = [this.#runningId, this.#endedId];
+    return { status: this.status, released, archived, runningId, endedId };
   }
 
   get status(): BackupStatus {
-    const { backups, failure } = this.#editor.catalog;
+    const { backups, failure, gap } = this.#editor.catalog;
+    const { root, origin, clock } = this.#host;
+    const { isOwner, inherited } = this.ownership;
     const dueMs = this.#dueMs();
+    const isRecent = clock.nowMs() < Date.parse(gap?.time ?? "") + GAP_REPORT_MS;
     return {
       location: this.#host.store.location,
       intervalMs: dueMs === undefined ? undefined : this.#host.settings.intervalMs,
@@ -83,8 +86,19 @@ export class BackupKeeper {
       count: backups.length,
       last: backups.at(-1)?.summary,
       running: this.#running,
-      failure: this.#failure ?? failure,
+      failure: isOwner === false ? undefined : (this.#failure ?? failure),
       archive: this.#archiver?.status,
+      gap: isRecent && isOwner !== false ? gap : undefined,
+      isTaken: isOwner === false || undefined,
+      keysFailure: this.#care.keysFailure,
+      inherited:
+        inherited.length === 0
+          ? undefined
+          : {
+              destination: root.location,
+              heir: origin.clusterFingerprint,
+              count: inherited.reduce((sum, { editor }) => sum + editor.catalog.backups.length, 0),
+            },
     };
   }
 
@@ -92,13 +106,22 @@ export class BackupKeeper {
   tick(applied: readonly number[]): void {
     const { archiveIntervalMs: intervalMs } = this.#host.settings;
     const { signal } = this.#closing;
+    // A destroyed key or a revoked token must not wait for the next backup.
+    void this.#care.look();
+    if (this.ownership.isOwner === false) {
+      this.#archiver = undefined;
+      return;
+    }
     if (intervalMs !== undefined && isAutomatic(this.#host)) {
-      const parts = { cutter: this.#cutter, keys: this.#keys, prepare: () => this.#probe() };
-      this.#archiver ??= new LogArchiver(this.#host, { intervalMs, signal, ...parts });
+      this.#archiver ??= new LogArchiver(this.#host, {
+        intervalMs,
+        signal,
+        cutter: this.#cutter,
+        prepare: () => this.ownership.require(),
+        saveKeys: () => this.ownership.own.newest.save(),
+      });
       void this.#archiver.tick(applied);
     }
-    // A destroyed key or a revoked token must not wait for the next backup.
-    if (this.hasFolder) this.#keys.save().catch(() => undefined);
     if (this.#host.clock.monotonicMs() < this.#pausedUntilMs) return;
     this.load().then(
       () => this.#beginIfDue(),
@@ -106,42 +129,66 @@ export class BackupKeeper {
     );
   }
 
+  /** A document has changed of which the folders have the newest version. */
+  onDocument(): void {
+    void this.#care.look();
+  }
+
   /** Resolves when the catalog was read, once. */
   async load(): Promise<void> {
-    this.#loading ??= this.#editor.load().catch((error: unknown) => {
-      this.#loading = undefined;
-      throw error;
-    });
-    await this.#loading;
+    await this.#care.load();
     if (this.#isLoaded) return;
     [this.#isLoaded, this.#failure] = [true, undefined];
-    if (this.hasFolder) void this.#announce();
     const { running } = this.#editor.catalog;
-    if (running !== undefined) this.#begin(running).catch(() => undefined);
+    if (running !== undefined && this.ownership.isOwner)
+      this.#begin(running).catch(() => undefined);
   }
 
   /** Resolves when the catalog says that the backup is under way. */
   async create(order: Order): Promise<void> {
     requireCuts(this.#host.cluster.format);
     await this.load();
+    if (this.ownership.isOwner === false) await this.ownership.require();
     // The same request may come again.
     if (this.#running?.name === order.name) return;
     this.#requireNoneRunning();
     if (this.#editor.catalog.backups.some(({ summary }) => summary.name === order.name)) {
       throw new ServerError("BACKUP_CONFLICT", `There is a backup named "${order.name}" already`);
     }
-    await this.#begin(order);
+    await this.#begin(order, { gap: undefined });
+  }
+
+  /** Lets this copy of the cluster write to its folder, or to that of another cluster as well. */
+  async takeOver(fingerprint: string | undefined): Promise<void> {
+    await this.load();
+    const { ownership } = this;
+    if (fingerprint !== undefined && fingerprint !== ownership.own.fingerprint) {
+      await ownership.adopt(fingerprint);
+    } else if (ownership.isOwner === false) {
+      await ownership.takeOver();
+      await this.#editor.load();
+      await ownership.own.newest.save(true);
+      // Until then, the newest backup is one of the other copy. An archive makes one by itself.
+      const isArchived = this.#host.settings.archiveIntervalMs && isAutomatic(this.#host);
+      if (!isArchived) await this.create({ name: nameAt(this.#host.clock.nowMs()), isFull: false });
+    }
+    this.#pausedUntilMs = 0;
+    await this.#announce();
   }
 
   async delete(name: string): Promise<void> {
     await this.load();
     this.#requireNoneRunning();
+    if (this.ownership.isOwner !== undefined) await this.ownership.require();
     const named = ({ backups }: Catalog) => backups.filter(({ summary }) => summary.name === name);
-    if (named(this.#editor.catalog).length === 0) {
+    const folder = this.ownership.folders.findLast(
+      ({ editor }) => named(editor.catalog).length > 0,
+    );
+    if (folder === undefined) {
       throw new ServerError("BACKUP_NOT_FOUND", `There is no backup named "${name}"`);
     }
-    await this.#editor.edit((catalog) => without(catalog, named(catalog)));
-    this.#clean();
+    await folder.editor.edit((catalog) => without(catalog, named(catalog)));
+    this.#care.clean();
   }
 
   close(): void {
@@ -156,8 +203,9 @@ export class BackupKeeper {
   /** Undefined if backups are made only on request. */
   #dueMs(): number | undefined {
     const { intervalMs } = this.#host.settings;
-    if (intervalMs === undefined || !isAutomatic(this.#host)) return undefined;
-    const last = this.#editor.catalog.backups.at(-1);
+    const isOff = !isAutomatic(this.#host) || this.ownership.isOwner === false;
+    if (intervalMs === undefined || isOff) return undefined;
+    const last = this.#editor.catalog.backups.findLast(({ isRepair }) => !isRepair);
     const lastMs = last && Date.parse(last.summary.time);
     // One from the future was made by a node with a wrong clock.
     const isValid = lastMs !== undefined && lastMs < this.#host.clock.nowMs() + intervalMs;
@@ -168,25 +216,31 @@ export class BackupKeeper {
     const nowMs = this.#host.clock.nowMs();
     const { backups } = this.#editor.catalog;
     if (this.#running !== undefined || this.#closing.signal.aborted) return;
+    if (this.ownership.isOwner === false) return;
     const archiver = this.#archiver;
     const chain = archiver?.next?.chain;
     // The archive is about to say where it goes on.
     if (archiver !== undefined && chain === undefined && !archiver.status.failure) return;
     const hasBase = chain === undefined || backups.some(({ log }) => log?.chain === chain);
-    if (hasBase && nowMs < (this.#dueMs() ?? Number.POSITIVE_INFINITY)) return;
+    const isDue = nowMs >= (this.#dueMs() ?? Number.POSITIVE_INFINITY);
+    if (hasBase && !isDue) return;
     const name = nameAt(nowMs);
     if (backups.some(({ summary }) => summary.name === name)) return;
-    this.#begin({ name, isFull: false }).catch(() => undefined);
+    const hasGap = !hasBase && backups.some(({ log }) => log !== undefined);
+    const reason = archiver?.gapReason ?? "its last records or its last segment were lost";
+    const notes = hasGap ? { gap: { time: isoTime(nowMs), reason } } : {};
+    const isRepair = (hasGap && !isDue) || undefined;
+    this.#begin({ name, isFull: false, isRepair }, notes).catch(() => undefined);
   }
 
   /** Resolves when the catalog says that the backup is under way; it goes on by itself. */
-  async #begin(order: Order): Promise<void> {
+  async #begin(order: Order, notes: Pick<Catalog, "gap"> = {}): Promise<void> {
     const { clock, partitions } = this.#host;
     const partitionCount = partitions.allPartitionIds.length;
     const startedAt = isoTime(clock.nowMs());
     this.#running = { name: order.name, startedAt, partitionCount, partitionsDone: 0, bytes: 0 };
     try {
-      void this.#run(order, await this.#claim(order));
+      void this.#run(order, await this.#claim(order, notes));
     } catch (error) {
       this.#running = undefined;
       this.#fail(order.name, error);
@@ -217,23 +271,25 @@ export class BackupKeeper {
       }
     }
     this.#running = undefined;
-    this.#clean();
+    this.#care.clean();
   }
 
   /** Takes the next id. A backup that was under way can no longer be added. */
-  async #claim({ name, isFull }: Order): Promise<Catalog> {
-    await this.#probe();
+  async #claim({ name, isFull, isRepair }: Order, notes = {}): Promise<Catalog> {
+    await this.ownership.require();
     return this.#editor.edit((catalog) => {
       this.#closing.signal.throwIfAborted();
       if (catalog.backups.some(({ summary }) => summary.name === name)) {
         throw new ServerError("BACKUP_CONFLICT", `There is a backup named "${name}" already`);
       }
       const id = Math.max(Math.floor(this.#host.clock.nowMs()), catalog.lastId + 1);
-      return { ...withoutRunning(catalog), lastId: id, running: { id, name, isFull } };
+      const running = { id, name, isFull, isRepair };
+      return { ...withoutRunning(catalog), ...notes, lastId: id, running };
     });
   }
 
-  async #attempt({ name, isFull }: Order, { lastId: id, backups }: Catalog): Promise<void> {
+  async #attempt(order: Order, { lastId: id, backups }: Catalog): Promise<void> {
+    const { name, isFull, isRepair } = order;
     const { clock, settings } = this.#host;
     const parentId = isFull ? undefined : backups.at(-1)?.id;
     const ended = new AbortController();
@@ -246,7 +302,11 @@ export class BackupKeeper {
         parentId,
         log: this.#archiver?.next,
         cutter: this.#cutter,
-        keys: this.#keys,
+        isRepair,
+        saveKeys: async () => {
+          await this.ownership.require();
+          return this.ownership.own.newest.save(true);
+        },
         signal: AbortSignal.any([ended.signal, this.#closing.signal]),
         onPartition: (bytes) => {
           started.partitionsDone++;
@@ -264,7 +324,7 @@ export class BackupKeeper {
         if (catalog.running?.id !== id || !hasParent) throw new Error("Another node took over");
         const backups = [...catalog.backups, entry];
         const added = { ...catalog, backups, running: undefined, failure: undefined };
-        return withoutExpired(added, settings, clock.nowMs());
+        return without(added, findExpired(backups, settings, clock.nowMs()));
       });
       this.#succeed(entry);
     } finally {
@@ -276,6 +336,7 @@ export class BackupKeeper {
   #succeed({ summary }: CatalogEntry): void {
     [this.#failure, this.#pausedUntilMs] = [undefined, 0];
     this.#host.logger.info("Made a backup", { ...summary });
+    this.#care.expireInherited();
   }
 
   async #giveUp({ name }: Order, error: unknown): Promise<void> {
@@ -287,7 +348,7 @@ export class BackupKeeper {
       return catalog.running?.name === name ? { ...withoutRunning(catalog), failure } : catalog;
     };
     // The store may be what has failed.
-    await this.#editor.edit(note).catch(() => undefined);
+    if (this.ownership.isOwner) await this.#editor.edit(note).catch(() => undefined);
   }
 
   #fail(name: string, error: unknown, pauseMs = 0): BackupFailure {
@@ -303,54 +364,12 @@ export class BackupKeeper {
   /** Removes what an attempt has written, without a write to the catalog: the store may be full. */
   async #discard(id: number): Promise<void> {
     if (this.#closing.signal.aborted) return;
-    const { store, partitions } = this.#host;
-    const attempt = { id, partitionIds: partitions.allPartitionIds };
     // What stays, or arrives late, is removed as that of any backup that was given up.
-    await removeBackup(store, this.#editor.catalog, attempt).catch(() => undefined);
+    await removeBackup(this.#host.store, this.#editor.catalog, id).catch(() => undefined);
   }
-
-  /** Removes what the catalog no longer has; what is left over goes after the next backup. */
-  #clean(): void {
-    const { store, partitions, logger } = this.#host;
-    const { signal } = this.#closing;
-    const clean = async () => {
-      const { catalog } = this.#editor;
-      for (const id of catalog.removing) {
-        signal.throwIfAborted();
-        await removeBackup(store, catalog, { id, partitionIds: partitions.allPartitionIds });
-        await this.#editor.edit((now) => ({
-          ...now,
-          removing: now.removing.filter((other) => other !== id),
-        }));
-      }
-      signal.throwIfAborted();
-      await removeLog(store, this.#editor.catalog);
-    };
-    this.#cleaning = this.#cleaning.then(clean).catch((error: unknown) => {
-      if (!signal.aborted) logger.warn("Old backups could not be removed", { error });
-    });
-  }
-
-  #probe(): Promise<void> {
-    const { store, random } = this.#host;
-    this.#probing ??= requireConditionalWrites(store, "probes", random).catch((error: unknown) => {
-      this.#probing = undefined;
-      throw error;
-    });
-    return this.#probing;
-  }
-}
-
-/** Whether the cluster makes backups and archives its log without being asked. */
-export function isAutomatic({ cluster, isPaused }: BackupHost): boolean {
-  return !isPaused() && allows(cluster.format, "cuts");
 }
 
 /** Such as `2026-03-01T130500Z`: it sorts by time, and needs no quotes in a shell. */
 export function nameAt(timeMs: number): string {
   return isoTime(timeMs).replace(/:|\.\d+/g, "");
-}
-
-function withoutRunning({ running, ...catalog }: Catalog): Catalog {
-  return running ? { ...catalog, removing: [...catalog.removing, running.id] } : catalog;
 }

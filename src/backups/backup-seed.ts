@@ -7,7 +7,7 @@ import { RESTORED_DOCUMENT, type RestoredBackup } from "./api-types.ts";
 import { isoTime } from "./backup-format.ts";
 import { PartSpool } from "./part-spool.ts";
 import { readParts } from "./parts.ts";
-import { walkArchive } from "./point-reader.ts";
+import { readArchived, walkArchive } from "./point-reader.ts";
 import type { RestorePoint } from "./restore-point.ts";
 
 export interface BackupSeedOptions {
@@ -32,6 +32,7 @@ export function backupSeed(point: RestorePoint, options: BackupSeedOptions): Clu
   let documents: ClusterSeed["documents"] | undefined;
   return {
     origin: manifest.clusterFingerprint,
+    formerOrigin: point.formerOrigin,
     partitionCount,
     get documents() {
       const read = assertPresent(documents, "documents are asked for after the images");
@@ -47,7 +48,7 @@ export function backupSeed(point: RestorePoint, options: BackupSeedOptions): Clu
         documents = await walking;
         yield baseBlock(index);
         yield* readParts(store, [...image, ...records]);
-        yield* readParts(store, spool.take(partitionId));
+        yield* readArchived(store, spool.take(partitionId));
         options.logger.info("Read a partition", { partition: partitionId, partitionCount });
       },
     })),

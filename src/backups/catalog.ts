@@ -39,8 +39,8 @@ export async function readCatalog(store: ObjectStore): Promise<StoredCatalog> {
   for (const { key } of await store.list(`${MANIFESTS_FOLDER}/`)) {
     const manifest = await findManifest(store, key);
     if (manifest === undefined) continue;
-    const { id, summary, log, clusterName, clusterFingerprint } = manifest;
-    const backups = [...(catalog?.backups ?? []), { id, summary, log }];
+    const { id, summary, log, isRepair, clusterName, clusterFingerprint } = manifest;
+    const backups = [...(catalog?.backups ?? []), { id, summary, log, isRepair }];
     catalog = { clusterName, clusterFingerprint, lastId: id, backups, removing: [] };
   }
   return { catalog, version };

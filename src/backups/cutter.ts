@@ -1,10 +1,11 @@
 import { encodeJson } from "#base/json-bytes";
 import { ServerError } from "#errors";
 import { allows } from "#records/formats";
+import { takesNewest } from "#schema";
 import { readDocuments, versionsOf } from "../snapshots/index.ts";
 import { type Cut, encodeDocument } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
-import { KEY_DOCUMENT } from "./key-copy.ts";
+import { KEY_DOCUMENT } from "./newest-documents.ts";
 import { MARK } from "./partition-work.ts";
 
 /** The documents of the cluster at a cut. The same object as long as they do not change. */
@@ -51,7 +52,7 @@ export class Cutter {
   /** As this node knows them. */
   async documents(): Promise<CutDocuments> {
     const all = await readDocuments(this.#host.cluster.metadata);
-    const documents = all.filter(({ name }) => name !== KEY_DOCUMENT);
+    const documents = all.filter(({ name }) => !takesNewest(name));
     const versions = versionsOf(documents);
     if (this.#documents?.versions !== versions) {
       this.#documents = { versions, bytes: encodeJson(documents.map(encodeDocument)) };

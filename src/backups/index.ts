@@ -14,8 +14,10 @@ export type {
   RestoreWindow,
   RunningBackup,
 } from "./api-types.ts";
-export { CLUSTERS_FOLDER } from "./backup-format.ts";
 export { BackupNode } from "./backup-node.ts";
 export { backupSeed } from "./backup-seed.ts";
+export { checkCopies, type KeptCopies } from "./check-copies.ts";
+export { firstFolderBook, folderOf } from "./folder-book.ts";
+export { KEY_DOCUMENT, readNewest } from "./newest-documents.ts";
 export { chooseRestorePoint, listBackups, type RestorePoint } from "./restore-point.ts";
 export { verifyRestorePoint } from "./verify.ts";

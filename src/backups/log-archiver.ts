@@ -1,4 +1,3 @@
-import { historyOf } from "#cluster";
 import { hasCode } from "#errors";
 import type { ArchiveStatus } from "./api-types.ts";
 import {
@@ -13,18 +12,17 @@ import {
 } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
 import type { CutDocuments, Cutter, WholeCut } from "./cutter.ts";
-import type { KeyCopy } from "./key-copy.ts";
 import { type ArchivedCut, findEnd, listChains } from "./log-chain.ts";
-import { RECORDS } from "./partition-work.ts";
 import { writePart } from "./parts.ts";
+import { type MissingRecords, saveRecords } from "./save-records.ts";
 
 export interface LogArchiverOptions {
   readonly intervalMs: number;
   readonly cutter: Cutter;
-  readonly keys: KeyCopy;
   readonly signal: AbortSignal;
   /** Resolves when the store may be written to. */
   prepare(): Promise<void>;
+  saveKeys(): Promise<boolean>;
 }
 
 /** An idle cluster makes a cut that often, which shows that nothing has happened until then. */
@@ -37,6 +35,10 @@ const INLINE_BYTES = 2 * 1024 * 1024;
 const PARTITION_INLINE_BYTES = 128 * 1024;
 /** A chain whose end is further ahead was written by a node with a wrong clock. */
 const AHEAD_MS_MAX = 60_000;
+/**
+ * How long the archive waits for a replica that may have its records, and a move for the archive.
+ */
+export const PATIENCE_MS = 5 * 60_000;
 
 /** Makes a cut whenever something has happened, and writes the log up to the last one. */
 export class LogArchiver {
@@ -51,12 +53,15 @@ export class LogArchiver {
   #isWriting = false;
   #nextWriteMs = 0;
   #cuttingSinceMs: number | undefined;
+  #missingSinceMs: number | undefined;
   readonly #failures: { cut?: string | undefined; write?: string | undefined } = {};
   /**
    * Up to where nodes may cut their logs. It is one segment behind, since a cut may pass through a
    * large record that the log has in parts.
    */
   releasedIndexes: readonly number[] | undefined;
+  /** Why this archiver has given up a chain last, if it has. */
+  gapReason: string | undefined;
 
   constructor(host: BackupHost, options: LogArchiverOptions) {
     this.#host = host;
@@ -66,6 +71,11 @@ export class LogArchiver {
   /** Where the next segment goes; undefined while that is unknown. */
   get next(): LogPlace | undefined {
     return this.#end && { chain: this.#end.chain, segment: this.#end.segment + 1 };
+  }
+
+  /** Up to where the store has the log of each partition; undefined while that is unknown. */
+  get archivedIndexes(): readonly number[] | undefined {
+    return this.#end?.cut.indexes;
   }
 
   get status(): ArchiveStatus {
@@ -135,17 +145,19 @@ export class LogArchiver {
     const cuts = this.#waiting.slice(0, CUTS_PER_SEGMENT_MAX);
     const last = cuts.at(-1)?.cut;
     if (last === undefined) return;
-    const records = end && (await this.#records(end, last));
-    if (end !== undefined && records !== undefined) {
-      await this.#put({ chain: end.chain, segment: end.segment + 1 }, { end, cuts, records });
-      return;
-    }
     if (end !== undefined) {
-      const until = isoTime(end.cut.timeMs);
-      this.#host.logger.warn("The archive has a gap, and goes on from a new backup", { until });
+      const records = await this.#records(end, last);
+      if (!("reason" in records)) {
+        this.#missingSinceMs = undefined;
+        await this.#put({ chain: end.chain, segment: end.segment + 1 }, { end, cuts, records });
+        return;
+      }
+      this.#giveUp(end, records);
     }
     const first = this.#waiting.at(-1) as WholeCut;
-    await this.#put({ chain: first.cut.number, segment: 0 }, { cuts: [first], records: [] });
+    // Chains sort by their numbers, also after a node with a wrong clock.
+    const chain = Math.max(first.cut.number, (end?.chain ?? 0) + 1);
+    await this.#put({ chain, segment: 0 }, { cuts: [first], records: [] });
   }
 
   async #findEnd(): Promise<ArchivedCut | undefined> {
@@ -154,21 +166,37 @@ export class LogArchiver {
     return chain === undefined ? undefined : findEnd(store, chain);
   }
 
-  /** Has the leaders write their records; undefined if the chain cannot go on. */
-  async #records(end: ArchivedCut, last: Cut): Promise<Part[][] | undefined> {
-    if (end.cut.timeMs > last.timeMs + AHEAD_MS_MAX) return undefined;
+  /** Has the replicas write their records, unless the chain cannot go on. */
+  async #records(end: ArchivedCut, last: Cut): Promise<Part[][] | MissingRecords> {
+    const { number: cut, indexes, terms, timeMs } = end.cut;
+    if (timeMs > last.timeMs + AHEAD_MS_MAX) {
+      return { reason: "a node with a clock that was ahead has written its end" };
+    }
     const place = segmentPrefix({ chain: end.chain, segment: end.segment + 1 });
     const inlineBytesMax = Math.min(PARTITION_INLINE_BYTES, INLINE_BYTES / last.indexes.length);
     const answers = await Promise.all(
-      last.indexes.map(async (upTo, partitionId) => {
-        const after = end.cut.indexes[partitionId] ?? 0;
+      last.indexes.map((upTo, partitionId) => {
+        const [after = 0, term = 0] = [indexes[partitionId], terms[partitionId]];
         const prefix = `${place}-${partitionId}-`;
-        const request = { after, upTo, isFollowed: true, prefix, inlineBytesMax };
-        const { term, parts } = await RECORDS.ask(this.#host, partitionId, request);
-        return historyOf(term) === historyOf(end.cut.terms[partitionId] ?? 0) ? parts : undefined;
+        const request = { after, cut, upTo, isFollowed: true, prefix, inlineBytesMax };
+        return saveRecords(this.#host, { partitionId, term }, request);
       }),
     );
-    return answers.every((parts) => parts !== undefined) ? answers : undefined;
+    const missing = answers.filter((answer) => "reason" in answer);
+    return missing.find(({ mayAppear }) => !mayAppear) ?? missing[0] ?? (answers as Part[][]);
+  }
+
+  /** Ends a chain; throws as long as it is worth waiting for its records. */
+  #giveUp(end: ArchivedCut, { reason, mayAppear }: MissingRecords): void {
+    const { clock, logger } = this.#host;
+    this.#missingSinceMs ??= clock.monotonicMs();
+    if (mayAppear && clock.monotonicMs() - this.#missingSinceMs < PATIENCE_MS) {
+      throw new Error(`The archive waits: ${reason}`);
+    }
+    this.#missingSinceMs = undefined;
+    const until = isoTime(end.cut.timeMs);
+    this.gapReason = `it ends at ${until}, since ${reason}`;
+    logger.warn("The archive has a gap, and goes on from a new backup", { until, reason });
   }
 
   async #put(
@@ -188,7 +216,7 @@ export class LogArchiver {
       before = documents;
     }
     const cut = written.at(-1) as Cut;
-    const hasKeys = await this.#options.keys.save();
+    const hasKeys = await this.#options.saveKeys();
     const after = (end?.cut ?? cut).indexes;
     const segment: Segment = { format: cluster.format, hasKeys, after, cuts: written, records };
     this.#options.signal.throwIfAborted();

@@ -1,5 +1,4 @@
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import { historyOf } from "#cluster";
 import {
   type CatalogEntry,
   encodeFile,
@@ -14,9 +13,9 @@ import {
 import type { BackupHost } from "./backup-host.ts";
 import { findManifest } from "./catalog.ts";
 import type { Cutter } from "./cutter.ts";
-import type { KeyCopy } from "./key-copy.ts";
-import { IMAGE_SERVICE, type ImageRequest, OPEN, RECORDS } from "./partition-work.ts";
+import { IMAGE_SERVICE, type ImageRequest, OPEN } from "./partition-work.ts";
 import { bytesOf, forAll, keysOf, writePart } from "./parts.ts";
+import { saveRecords } from "./save-records.ts";
 
 export interface BackupOrder {
   readonly id: number;
@@ -26,8 +25,11 @@ export interface BackupOrder {
   /** The next segment of the archive, as of before the backup. */
   readonly log: LogPlace | undefined;
   readonly cutter: Cutter;
-  readonly keys: KeyCopy;
+  /** It is made only since the archive has a gap. */
+  readonly isRepair: true | undefined;
   readonly signal: AbortSignal;
+  /** Resolves with whether the cluster has documents for `keys.json`, once the store has them. */
+  saveKeys(): Promise<boolean>;
   onPartition(bytes: number): void;
 }
 
@@ -42,7 +44,7 @@ const LISTINGS_AT_ONCE = 8;
  */
 export async function makeBackup(host: BackupHost, order: BackupOrder): Promise<CatalogEntry> {
   const { store, clock, cluster } = host;
-  const { id, name, log, parentId } = order;
+  const { id, name, log, parentId, isRepair } = order;
   const startMs = clock.monotonicMs();
   const ids = host.partitions.allPartitionIds;
   const parent =
@@ -53,11 +55,9 @@ export async function makeBackup(host: BackupHost, order: BackupOrder): Promise<
     images.map(async ({ index, term }, partitionId) => {
       const range = { after: index, upTo: cut.indexes[partitionId] ?? 0, isFollowed: false };
       const place = { prefix: partsPrefix(partitionId, id), inlineBytesMax: INLINE_BYTES };
-      const records = await RECORDS.ask(host, partitionId, { ...range, ...place });
-      if (records.parts === undefined || historyOf(records.term) !== historyOf(term)) {
-        throw new Error(`Partition ${partitionId} no longer has the records after its image`);
-      }
-      return { index, image: [] as Part[], records: records.parts };
+      const records = await saveRecords(host, { partitionId, term }, { ...range, ...place });
+      if ("reason" in records) throw new Error(`An image cannot be completed: ${records.reason}`);
+      return { index, image: [] as Part[], records };
     }),
   );
   // One image at a time on each node.
@@ -87,7 +87,7 @@ export async function makeBackup(host: BackupHost, order: BackupOrder): Promise<
   });
   const place = { store, prefix: partsPrefix("documents", id), inlineBytesMax: INLINE_BYTES };
   const contents = { cut, partitions, documents: await writePart(place, documents.bytes) };
-  const hasKeys = await order.keys.save(true);
+  const hasKeys = await order.saveKeys();
   const parts = partsOf(contents);
   const before = new Set(parent && keysOf(partsOf(parent)));
   const summary = {
@@ -100,9 +100,10 @@ export async function makeBackup(host: BackupHost, order: BackupOrder): Promise<
     build: host.build,
     format: cluster.format,
   };
-  const manifest: Manifest = { id, summary, log, ...host.origin, hasKeys, ...contents };
+  const entry = { id, summary, log, isRepair };
+  const manifest: Manifest = { ...entry, ...host.origin, hasKeys, ...contents };
   await store.put(manifestKey(id), encodeFile(manifest));
-  return { id, summary, log };
+  return entry;
 }
 
 export function partsOf({ partitions, documents }: Pick<Manifest, "partitions" | "documents">) {

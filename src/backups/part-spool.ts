@@ -2,7 +2,7 @@ import { createReadStream } from "node:fs";
 import { appendFile, mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import type { Part } from "./backup-format.ts";
+import type { ArchivedPart as Part } from "./point-reader.ts";
 
 const MEMORY_BYTES_MAX = 32 * 1024 * 1024;
 

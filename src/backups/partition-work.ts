@@ -1,6 +1,6 @@
 /** What nodes do with their replicas for backups and the archive, when the keeper asks. */
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import { hasCode, ServerError } from "#errors";
+import { ServerError } from "#errors";
 import { readLog } from "#partition/backup/read-log";
 import { notLeader } from "#partition/inspection/leader-question";
 import type { PartitionProcessor } from "#partition/processor";
@@ -9,64 +9,42 @@ import { pause } from "../pause.ts";
 import { CATALOG_KEY, type Part, partsPrefix } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
 import { readCatalog } from "./catalog.ts";
+import { continuesFrom } from "./cut-marks.ts";
+import { LeaderCall } from "./leader-call.ts";
 import { partBounds } from "./part-bounds.ts";
 import { PartWriter } from "./parts.ts";
-
-/** Questions that the leader of a partition answers, each with its request and its answer. */
-export class LeaderCall<Request, Answer> {
-  readonly #name: string;
-
-  constructor(name: string) {
-    this.#name = `backups.${name}`;
-  }
-
-  /** The answer may be asked for twice. Its errors reach the caller with their codes. */
-  answer(
-    { partitions }: Pick<BackupHost, "partitions">,
-    find: (request: Request, processor: PartitionProcessor) => Promise<Answer>,
-  ): void {
-    partitions.addInspector(this.#name, async ({ partitionId }, request) => {
-      const processor = partitions.processor(partitionId);
-      if (processor?.isLeader !== true) throw notLeader(partitionId);
-      try {
-        return { value: await find(request as Request, processor) };
-      } catch (error) {
-        if (!(error instanceof ServerError) || hasCode(error, "PARTITION_NOT_LEADER")) throw error;
-        return { error: { code: error.code, message: error.message } };
-      }
-    });
-  }
-
-  async ask(
-    { partitions }: Pick<BackupHost, "partitions">,
-    partitionId: number,
-    request: Request,
-  ): Promise<Answer> {
-    const bytes = await partitions.inspect({ partitionId, name: this.#name, request });
-    const { value, error } = decodeJson<{ value: Answer; error?: ServerError }>(
-      bytes ?? new Uint8Array(0),
-    );
-    if (error !== undefined) throw new ServerError(error.code, error.message);
-    return value;
-  }
-}
 
 interface Place {
   readonly index: number;
   readonly term: number;
 }
 
-interface RecordsRequest {
+export interface RecordsRequest {
   readonly after: number;
+  /** Number of the cut that lies there, if the records have to continue from one. */
+  readonly cut?: number | undefined;
   readonly upTo: number;
   readonly isFollowed: boolean;
   readonly prefix: string;
   readonly inlineBytesMax: number;
 }
 
-export interface ImageRequest {
-  readonly id: number;
+/** Without parts, the log of that replica does not have the records. */
+export interface RecordsAnswer {
+  readonly term: number;
+  readonly parts?: Part[];
+  /** The log has other records behind that index than those of the cut. */
+  readonly isForeign?: true;
+  /** The replica has not applied all of them. */
+  readonly isBehind?: true;
+}
+
+interface PartitionChoice {
   readonly partitionId: number;
+}
+
+export interface ImageRequest extends PartitionChoice {
+  readonly id: number;
   /** That `OPEN` has told. If it was asked twice, the node may have a later image by now. */
   readonly index: number;
   readonly known: readonly Part[];
@@ -74,8 +52,10 @@ export interface ImageRequest {
 
 /** Passes a cut, and tells the last one: a higher one if another node has made one meanwhile. */
 export const MARK = new LeaderCall<number, Place & { readonly number: number }>("mark");
-/** Writes records to the store; there are no parts if the log does not have them any more. */
-export const RECORDS = new LeaderCall<RecordsRequest, { term: number; parts?: Part[] }>("records");
+/** Writes records to the store. */
+export const RECORDS = new LeaderCall<RecordsRequest, RecordsAnswer>("records");
+/** The same on any node; it answers null without a replica of the partition. */
+export const RECORDS_SERVICE = "backups.records";
 /** Takes an image for the backup with that id. The node keeps it for `IMAGE_SERVICE`. */
 export const OPEN = new LeaderCall<number, Place & { readonly nodeId: number }>("open");
 export const IMAGE_SERVICE = "backups.image";
@@ -110,7 +90,17 @@ export class PartitionWork {
     MARK.answer(host, async (number, processor) => {
       return { ...(await processor.markCut(number)), term: processor.log.term };
     });
-    RECORDS.answer(host, (request, processor) => this.#track(this.#records(request, processor)));
+    RECORDS.answer(host, (request, processor) =>
+      this.#track(this.#records(request, processor, () => processor.isLeader)),
+    );
+    host.cluster.calls.register(RECORDS_SERVICE, async (payload) => {
+      const { partitionId, ...request } = decodeJson<RecordsRequest & PartitionChoice>(payload);
+      const processor = host.partitions.processor(partitionId);
+      if (processor === undefined || processor.isQuarantined) return encodeJson(null);
+      const isThere = () => host.partitions.processor(partitionId) === processor;
+      const range = { ...request, isFollowed: false };
+      return encodeJson(await this.#track(this.#records(range, processor, isThere)));
+    });
     OPEN.answer(host, (id, processor) => this.#track(this.#open(id, processor)));
     host.cluster.calls.register(IMAGE_SERVICE, async (payload, _node, call) => {
       const caller = new AbortController();
@@ -139,22 +129,30 @@ export class PartitionWork {
     while (this.#running.size > 0) await Promise.all(this.#running);
   }
 
-  async #records(request: RecordsRequest, processor: PartitionProcessor) {
+  async #records(
+    request: RecordsRequest,
+    processor: PartitionProcessor,
+    mayGoOn: () => boolean,
+  ): Promise<RecordsAnswer> {
     const { store, scheduler } = this.#host;
     const { term } = processor.log;
-    // The partition has gone on with a replica that never had them.
-    if (request.upTo > processor.log.appliedIndex) return { term };
+    if (request.upTo > processor.log.appliedIndex) return { term, isBehind: true };
     const writer = new PartWriter({ ...request, store });
+    let mark =
+      request.cut === undefined ? undefined : { number: request.cut, index: request.after };
     let isFirst = true;
     for (const block of readLog(processor, request)) {
       if (block === undefined) return { term };
+      const continues = mark && (await continuesFrom(mark, block));
+      if (continues === false) break;
+      if (continues === true) mark = undefined;
       if (writer.bytes >= RECORDS_PART_BYTES) await writer.endPart();
       writer.add(block);
       if (!isFirst) await pause(scheduler, 0);
       isFirst = false;
-      if (this.#isClosed || !processor.isLeader) throw notLeader(processor.partitionId);
+      if (this.#isClosed || !mayGoOn()) throw notLeader(processor.partitionId);
     }
-    return { term, parts: await writer.finish() };
+    return mark === undefined ? { term, parts: await writer.finish() } : { term, isForeign: true };
   }
 
   async #open(id: number, processor: PartitionProcessor) {

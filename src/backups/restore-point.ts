@@ -1,7 +1,7 @@
 /** What a place has, and which backup and moment a restore takes from there. It only reads. */
 import { ServerError } from "#errors";
 import { NEWEST_FORMAT } from "#records/formats";
-import { FolderStore, type ObjectStore } from "../snapshots/index.ts";
+import type { ObjectStore } from "../snapshots/index.ts";
 import type { BackupList, RestoreWindow } from "./api-types.ts";
 import {
   type Catalog,
@@ -16,6 +16,7 @@ import {
   tooNew,
 } from "./backup-format.ts";
 import { readCatalog } from "./catalog.ts";
+import { folderOf, readOwner } from "./folder-book.ts";
 import { type ArchivedCut, findCut, findEnd, readableUntil } from "./log-chain.ts";
 
 /** The folder of one cluster. */
@@ -29,6 +30,8 @@ export interface RestoreWish {
   /** A backup, or `latest`; without a time, the moment of the backup itself. */
   readonly name?: string | undefined;
   readonly atMs?: number | undefined;
+  /** Only the backups of the cluster with this fingerprint, and those that it has inherited. */
+  readonly heir?: string | undefined;
 }
 
 export interface RestorePoint {
@@ -38,6 +41,8 @@ export interface RestorePoint {
   /** The cut that the archived log leads to; undefined for that of the backup. */
   readonly target: ArchivedCut | undefined;
   readonly timeMs: number;
+  /** Fingerprint of the cluster that the owner of the folder was restored from. */
+  readonly formerOrigin?: string | undefined;
 }
 
 /** Cuts are about a second apart: a moment so shortly after the last one is that one. */
@@ -71,9 +76,10 @@ export async function chooseRestorePoint(
   root: ObjectStore,
   wish: RestoreWish,
 ): Promise<RestorePoint> {
-  const folders = await findFolders(root);
-  const found = await Promise.all(folders.map((folder) => findPoint(folder, wish)));
-  const points = found.filter((point) => point !== undefined);
+  const all = await Promise.all((await findFolders(root)).map(withOwner));
+  const folders = all.filter(({ heir }) => heir === (wish.heir ?? heir));
+  const byHeir = Map.groupBy(folders, ({ heir }) => heir).values();
+  const points = (await Promise.all(byHeir.map((each) => findAmongHeirs(each, wish)))).flat();
   const [point] = points;
   if (point === undefined)
     throw notFound(root, await Promise.all(folders.map(describeFolder)), wish);
@@ -88,6 +94,31 @@ export async function chooseRestorePoint(
   );
 }
 
+async function withOwner(folder: BackupFolder) {
+  const { owner } = await readOwner(folder.store);
+  const heir = owner?.clusterFingerprint ?? folder.catalog.clusterFingerprint;
+  return { ...folder, heir, formerOrigin: owner?.restoredFrom };
+}
+
+/**
+ * Searches the folders of one cluster and of those that it has replaced. The latest of them that
+ * has the moment counts; a name has to be in only one.
+ */
+async function findAmongHeirs(
+  folders: readonly Awaited<ReturnType<typeof withOwner>>[],
+  wish: RestoreWish,
+): Promise<RestorePoint[]> {
+  const ageOf = ({ catalog, heir }: (typeof folders)[number]) =>
+    catalog.clusterFingerprint === heir ? Number.MAX_SAFE_INTEGER : (catalog.backups[0]?.id ?? 0);
+  const points: RestorePoint[] = [];
+  for (const folder of folders.toSorted((left, right) => ageOf(right) - ageOf(left))) {
+    const point = await findPoint(folder, wish);
+    if (point !== undefined) points.push({ ...point, formerOrigin: folder.formerOrigin });
+    if (point !== undefined && (wish.name ?? "latest") === "latest") break;
+  }
+  return points;
+}
+
 async function findFolders(root: ObjectStore): Promise<BackupFolder[]> {
   const read = async (store: ObjectStore) => {
     const { catalog } = await readCatalog(store);
@@ -96,7 +127,7 @@ async function findFolders(root: ObjectStore): Promise<BackupFolder[]> {
   const own = await read(root);
   if (own.length > 0) return own;
   const names = await root.listFolders(CLUSTERS_FOLDER);
-  const stores = names.map((name) => new FolderStore(root, `${CLUSTERS_FOLDER}/${name}`));
+  const stores = names.map((name) => folderOf(root, name));
   return (await Promise.all(stores.map(read))).flat();
 }
 

@@ -6,6 +6,7 @@ import {
   LOG_FOLDER,
   manifestKey,
   manifestSchema,
+  PARTS_FOLDER,
   partsPrefix,
   readFile,
   segmentOfKey,
@@ -20,29 +21,35 @@ import { forAll, keysOf } from "./parts.ts";
 const BACKUPS_MAX = 10_000;
 const DELETES_AT_ONCE = 8;
 
-/** The catalog without the backups that need not be kept. */
-export function withoutExpired(
-  catalog: Catalog,
+/** The backups that need not be kept, of those given from the oldest to the newest. */
+export function findExpired(
+  backups: readonly CatalogEntry[],
   { keptCount, keptMs, archiveIntervalMs }: BackupSettings,
   nowMs: number,
-): Catalog {
-  const { backups } = catalog;
+): readonly CatalogEntry[] {
   const isOld = ({ summary }: CatalogEntry) => Date.parse(summary.time) <= nowMs - (keptMs ?? 0);
   // The newest old one stays: the period begins with it. If it has no place in the archive, the
   // moments after it are reached from the last one that has.
   const isBase = (entry: CatalogEntry) => isOld(entry) && entry.log !== undefined;
   const begins = archiveIntervalMs !== undefined && backups.some(isBase) ? isBase : isOld;
   const byAge = keptMs === undefined ? backups.length : backups.findLastIndex(begins);
-  const count = Math.min(backups.length - keptCount, byAge);
-  return without(catalog, backups.slice(0, Math.max(0, count, backups.length - BACKUPS_MAX)));
+  // Repairs of the archive come on top of the backups that the user has asked for.
+  const oldestKept = backups.filter(({ isRepair }) => !isRepair).at(-keptCount);
+  const count = Math.min(oldestKept === undefined ? 0 : backups.indexOf(oldestKept), byAge);
+  return backups.slice(0, Math.max(0, count, backups.length - BACKUPS_MAX));
 }
 
 export function without(catalog: Catalog, gone: readonly CatalogEntry[]): Catalog {
+  const ids = new Set(gone.map(({ id }) => id));
   return {
     ...catalog,
-    backups: catalog.backups.filter((entry) => !gone.includes(entry)),
-    removing: [...catalog.removing, ...gone.map(({ id }) => id)],
+    backups: catalog.backups.filter(({ id }) => !ids.has(id)),
+    removing: [...new Set([...catalog.removing, ...ids])],
   };
+}
+
+export function withoutRunning({ running, ...catalog }: Catalog): Catalog {
+  return running ? { ...catalog, removing: [...catalog.removing, running.id] } : catalog;
 }
 
 /**
@@ -54,12 +61,12 @@ export function without(catalog: Catalog, gone: readonly CatalogEntry[]): Catalo
 export async function removeBackup(
   store: ObjectStore,
   { backups }: Catalog,
-  { id, partitionIds }: { readonly id: number; readonly partitionIds: readonly number[] },
+  id: number,
 ): Promise<void> {
   const manifest = await findManifest(store, manifestKey(id));
   const keys = new Set(manifest && keysOf(partsOf(manifest)));
   // An attempt that has failed has parts, and no manifest.
-  for (const folder of manifest === undefined ? [...partitionIds, "documents" as const] : []) {
+  for (const folder of manifest === undefined ? await store.listFolders(PARTS_FOLDER) : []) {
     for (const { key } of await store.list(partsPrefix(folder, id))) keys.add(key);
   }
   const neighbours = [backups.findLast((it) => it.id < id), backups.find((it) => it.id > id)];
@@ -71,13 +78,21 @@ export async function removeBackup(
   await store.delete(manifestKey(id));
 }
 
-/** Removes the archived log that no backup leads to. The newest chain keeps its end. */
-export async function removeLog(store: ObjectStore, { backups }: Catalog): Promise<void> {
+/**
+ * Removes the archived log that no backup leads to.
+ *
+ * @param isGrowing the newest chain keeps its end
+ */
+export async function removeLog(
+  store: ObjectStore,
+  { backups }: Catalog,
+  isGrowing: boolean,
+): Promise<void> {
   const chains = await listChains(store);
   for (const chain of chains) {
     const first = backups.find(({ log }) => log?.chain === chain)?.log?.segment;
     // The backup that it starts from may be under way.
-    if (first === undefined && chain === chains.at(-1)) continue;
+    if (first === undefined && isGrowing && chain === chains.at(-1)) continue;
     const keptFrom = first === undefined ? Number.POSITIVE_INFINITY : first - 1;
     for (const folder of await store.listFolders(`${LOG_FOLDER}/${chain}`)) {
       if (Number(folder) >= keptFrom) continue;
@@ -88,6 +103,6 @@ export async function removeLog(store: ObjectStore, { backups }: Catalog): Promi
   }
 }
 
-async function deleteAll(store: ObjectStore, keys: Iterable<string>): Promise<void> {
+export async function deleteAll(store: ObjectStore, keys: Iterable<string>): Promise<void> {
   await forAll(keys, DELETES_AT_ONCE, (key) => store.delete(key));
 }

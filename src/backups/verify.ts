@@ -2,9 +2,9 @@ import { WireFormatError } from "#base/byte-reader";
 import { readEntries } from "#partition/backup/log-blocks";
 import { countRows, readBlocks } from "#partition-store";
 import { decodeRecord } from "#records/command-codec";
-import { damaged, manifestKey, type Part } from "./backup-format.ts";
-import { bytesOf, readParts } from "./parts.ts";
-import { walkArchive } from "./point-reader.ts";
+import { damaged, manifestKey } from "./backup-format.ts";
+import { bytesOf } from "./parts.ts";
+import { type ArchivedPart, readArchived, walkArchive } from "./point-reader.ts";
 import type { RestorePoint } from "./restore-point.ts";
 
 export interface VerifyProgress {
@@ -32,15 +32,15 @@ export async function verifyRestorePoint(
   const { store, manifest } = point;
   const counts = { bytes: 0, parts: 0, rows: 0, records: 0 };
   let totalBytes = manifest.summary.bytes - bytesOf([manifest.documents]);
-  const read = async function* (parts: readonly Part[]) {
-    for await (const bytes of readParts(store, parts)) {
+  const read = async function* (parts: readonly ArchivedPart[]) {
+    for await (const bytes of readArchived(store, parts)) {
       counts.parts++;
       counts.bytes += bytes.length;
       onProgress({ bytes: counts.bytes, totalBytes });
       yield bytes;
     }
   };
-  const readRecords = async (parts: readonly Part[]) => {
+  const readRecords = async (parts: readonly ArchivedPart[]) => {
     for await (const block of readBlocks(read(parts))) {
       for (const { data } of readEntries(block)) {
         decodeRecord(data);

@@ -106,6 +106,25 @@ export const SNAPSHOT_ERRORS = defineErrors({
     meaning: "A backup is under way, or one has that name already",
     advice: 'Wait until "stet backup list" shows it, or choose another name',
   },
+  BACKUP_FOLDER_TAKEN: {
+    status: 409,
+    meaning:
+      "Another copy of this cluster has written to the folder of its backups last: this one runs " +
+      "from copied or older disks, or a restored cluster has replaced it",
+    advice: 'Set another backup.destination, or read "stet backup take-over --help"',
+  },
+  BACKUP_PENDING: {
+    status: 503,
+    meaning:
+      "A key is destroyed or an access revoked on the nodes, but backups or snapshots still have " +
+      "it, and a restore would bring it back",
+    advice: "The cluster keeps trying. Repeat the command when the store can be reached",
+  },
+  BACKUP_KEY_MISMATCH: {
+    status: 409,
+    meaning: "The master key of the configuration does not open the backup",
+    advice: "Set encryption.master-key-file to the master key that the message names",
+  },
   SNAPSHOT_MISSING: {
     status: 404,
     meaning: "There is no snapshot to restore from",

@@ -125,6 +125,21 @@ export function rotated(
   return [{ text }, ...old.slice(0, OLD_SECRETS_MAX)];
 }
 
+/**
+ * The document of a restored moment, whose webhooks have the address, headers and secrets of the
+ * newest version: the receivers have not gone back with the cluster.
+ */
+export function withNewestWebhooks(restored: Uint8Array, newest: Uint8Array): Uint8Array {
+  const { decode, encode } = EVENT_BOOK_FORMAT;
+  const [book, { destinations: later }] = [decode(restored), decode(newest)];
+  const destinations = book.destinations.map((destination) => {
+    const receiver = later.find(({ name }) => name === destination.name)?.receiver;
+    const isWebhook = destination.receiver.type === "webhook" && receiver?.type === "webhook";
+    return isWebhook ? { ...destination, receiver } : destination;
+  });
+  return encode({ ...book, destinations });
+}
+
 /** The secrets that sign now. */
 export function validSecrets({ secrets }: Webhook, nowMs: number): readonly Secret[] {
   return secrets.filter(({ expiresAtMs = Number.POSITIVE_INFINITY }) => expiresAtMs > nowMs);

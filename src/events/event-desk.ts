@@ -4,7 +4,12 @@ import { ServerError } from "#errors";
 import type { Transport } from "#invoker";
 import { eventServiceOf, type Header } from "#model";
 import { allows } from "#records/formats";
-import { type DocumentStore, type StoredDeployment, VersionedDocument } from "#schema";
+import {
+  type DocumentName,
+  type DocumentStore,
+  type StoredDeployment,
+  VersionedDocument,
+} from "#schema";
 import type { EventRule } from "#state-machine";
 import { deploymentOf } from "./built-in-deployment.ts";
 import { Deliveries, type DeliveryOptions } from "./deliveries.ts";
@@ -29,7 +34,7 @@ import { generateSecret } from "./webhook.ts";
 
 export interface EventDeskOptions extends DeliveryOptions {
   readonly documents: DocumentStore;
-  readonly documentName: string;
+  readonly documentName: DocumentName;
   readonly logger: Logger;
   /** Format that the cluster has released. */
   format(): number;

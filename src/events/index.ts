@@ -1,6 +1,6 @@
 /** Outgoing events: destinations and rules, and the delivery of webhooks and Kafka messages. */
 export type { DeliverySettings, Destination, StoredRule } from "./event-book.ts";
-export { validSecrets } from "./event-book.ts";
+export { validSecrets, withNewestWebhooks } from "./event-book.ts";
 export type { ChangedDestination } from "./event-desk.ts";
 export { EventDesk } from "./event-desk.ts";
 export { findHeaderProblem } from "./outgoing-event.ts";

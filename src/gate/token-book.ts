@@ -47,7 +47,7 @@ const documentSchema = z.object({
 
 /** How the metadata store keeps the tokens. */
 export const TOKEN_FORMAT = {
-  name: "access/tokens",
+  name: "access/tokens" as const,
   empty: [] as TokenBook,
   bytesMax: 1024 * 1024,
   encode: (tokens: TokenBook): Uint8Array => Buffer.from(JSON.stringify({ version: 1, tokens })),

@@ -1,8 +1,15 @@
 /** Connects backups, and the archive of the log, to a node. */
 import type { Cluster } from "#cluster";
 import type { PartitionHost } from "#partition";
-import { BackupNode, type BackupStatus, CLUSTERS_FOLDER } from "../backups/index.ts";
-import { FolderStore, type ObjectStore } from "../snapshots/index.ts";
+import type { FollowedDocumentName } from "#schema";
+import {
+  BackupNode,
+  type BackupStatus,
+  checkCopies,
+  folderOf,
+  type KeptCopies,
+} from "../backups/index.ts";
+import type { ObjectStore } from "../snapshots/index.ts";
 import { openStore } from "./object-stores.ts";
 import type { NodeSnapshotsOptions } from "./snapshots.ts";
 
@@ -32,14 +39,31 @@ export class NodeBackups {
     return this.#node?.archivedIndex(partitionId);
   }
 
+  /** Whether a partition that this node leads may lose a replica, and its log with it. */
+  mayShrink(partitionId: number, change: string): boolean {
+    const isArchived = this.#options.configuration.backup.archiveIntervalMs !== undefined;
+    return this.#node?.mayShrink(partitionId, change) ?? !isArchived;
+  }
+
+  get location(): string {
+    return this.#root.location;
+  }
+
+  /** Reads whether the backups have the last change of a document. */
+  checkCopies(cluster: Cluster, name: FollowedDocumentName): Promise<KeptCopies> {
+    const place = { root: this.#root, origin: this.#originOf(cluster) };
+    return checkCopies(place, cluster.metadata, name);
+  }
+
   start(cluster: Cluster, partitions: PartitionHost): void {
     const { configuration, version = "unknown" } = this.#options;
-    const clusterFingerprint = cluster.membership.clusterFingerprint.toString();
+    const origin = this.#originOf(cluster);
     this.#node = new BackupNode({
       ...this.#options,
-      store: new FolderStore(this.#root, `${CLUSTERS_FOLDER}/${clusterFingerprint}`),
+      root: this.#root,
+      store: folderOf(this.#root, origin.clusterFingerprint),
       settings: configuration.backup,
-      origin: { clusterName: configuration.node.clusterName, clusterFingerprint },
+      origin,
       build: version,
       cluster,
       partitions,
@@ -52,5 +76,10 @@ export class NodeBackups {
     await this.#node?.close();
     this.#root.close();
     await this.#node?.whenIdle();
+  }
+
+  #originOf({ membership }: Cluster) {
+    const { clusterName } = this.#options.configuration.node;
+    return { clusterName, clusterFingerprint: membership.clusterFingerprint.toString() };
   }
 }

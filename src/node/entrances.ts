@@ -11,7 +11,7 @@ import type { Introspection } from "#introspection";
 import type { DialIns } from "#invoker";
 import { createScanner, type PartitionHost } from "#partition";
 import type { LostWaits } from "#partition/lost-waits/lost-waits";
-import { RuleRegistry, type SchemaRegistry } from "#schema";
+import { type DocumentCopies, RuleRegistry, type SchemaRegistry } from "#schema";
 import type { ClusterKeys } from "#sealing";
 import { RESTATE_VERSION } from "../version.ts";
 import { type Access, openGate } from "./access.ts";
@@ -61,6 +61,7 @@ export interface Inside {
   readonly registry: SchemaRegistry;
   /** Of encrypted contents. */
   readonly keys: ClusterKeys | undefined;
+  readonly copies: DocumentCopies;
   readonly rules: RuleRegistry;
   readonly events: NodeEvents;
   readonly contracts: NodeContracts;
@@ -217,6 +218,7 @@ export async function openAdmin(
     audit,
     cluster,
     changeFeed,
+    copies,
   }: Inside,
   { introspection, discover, post, certificates, ingressUrl }: AdminTools,
 ): Promise<Admin> {
@@ -246,6 +248,7 @@ export async function openAdmin(
     audit: audit.log,
     auditStore: audit.store,
     tokens: access.tokens,
+    copies,
     partitions: host,
     ...createCaller({
       requestBytesMax: configuration.ingress.requestBytesMax,

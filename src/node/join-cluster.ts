@@ -12,6 +12,7 @@ export type ClusterParts = Pick<
   | "seed"
   | "isStarting"
   | "describeProgram"
+  | "mayShrink"
   | "onTransport"
   | "createStateMachine"
   | "dropStateMachine"

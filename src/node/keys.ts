@@ -3,6 +3,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ServiceName } from "#base/service-table";
 import type { Cluster, Metadata, StartedParts } from "#cluster";
 import { ServerError } from "#errors";
+import type { DocumentCopies } from "#schema";
 import type { ClusterKeys, KeyReport } from "#sealing";
 import type { EncryptReply, EncryptRequest } from "./encrypt-state.ts";
 import { measuredMetadata } from "./metrics/metrics.ts";
@@ -68,7 +69,10 @@ interface KeyCommand extends EncryptRequest {
 export function registerKeys(
   { calls }: Pick<Cluster, "calls">,
   keys: ClusterKeys | undefined,
-  encrypt: (request: EncryptRequest) => Promise<EncryptReply>,
+  {
+    encrypt,
+    copies,
+  }: { encrypt(request: EncryptRequest): Promise<EncryptReply>; copies: DocumentCopies },
 ): void {
   const register = (
     service: Extract<ServiceName, `keys.${string}`>,
@@ -84,7 +88,10 @@ export function registerKeys(
       return encodeJson(await answer(keys, decodeJson<KeyCommand>(payload)));
     });
   };
-  register("keys.list", (each) => each.report());
+  register("keys.list", async (each) => {
+    const { pending, notReached } = await copies.follow(KEY_DOCUMENT_NAME);
+    return { ...each.report(), pending, notReached };
+  });
   register("keys.rotate", (each, { scope }) => each.rotate(scope));
   register("keys.encrypt", (each, request) => {
     each.requireActive();

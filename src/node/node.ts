@@ -15,6 +15,7 @@ import { createCertificateDesk, openCertificates } from "./certificates.ts";
 import { watchChangeFeed } from "./change-feed.ts";
 import { watchNode } from "./conditions.ts";
 import { openContracts } from "./contracts.ts";
+import { openCopies } from "./copies.ts";
 import { countContents } from "./count-contents.ts";
 import { Deployments } from "./deployments.ts";
 import { type Inside, openAdmin, openIngress, openIntrospection, openRules } from "./entrances.ts";
@@ -152,7 +153,9 @@ class StetNode {
     const advertisedAddress = await this.#ports.open();
     this.#closers.push(() => this.#partitions.close());
     const cluster = await this.#joinCluster(advertisedAddress);
-    const { host, registry, keys } = await this.#partitions.join(cluster);
+    const destinations = [this.#backups, this.#snapshots].filter((each) => each !== undefined);
+    const copies = openCopies(this.#options.world, cluster, destinations);
+    const { host, registry, keys } = await this.#partitions.join(cluster, copies);
     registry.onChange((view) => this.#deployments.retain(view));
     this.#closers.push(
       await openCertificates(this.#options, { cluster, desk: this.#certificateDesk }),
@@ -191,7 +194,7 @@ class StetNode {
     this.#metricsGate = openGate(this.#options, { access, audit }, "admin");
     const changeFeed = watchChangeFeed(this.#options, { cluster, host, keys, kafka, isPaused });
     this.#closers.push(() => changeFeed.close());
-    const lists = { contracts, access, audit, lostWaits };
+    const lists = { contracts, access, audit, lostWaits, copies };
     const inside: Inside = { ...known, events, subscriptions, changeFeed, ...lists };
     const ingress = openIngress(this.#options, inside, this.#deployments.dialIns);
     this.#closers.push(() => this.#closeIngress(ingress, cluster));
@@ -239,6 +242,7 @@ class StetNode {
       advertisedAddress,
       isStarting: () => !this.#isServing,
       describeProgram: () => this.#status.describeBackups(),
+      mayShrink: (partitionId, change) => this.#backups?.mayShrink(partitionId, change) ?? true,
       onTransport: (transport) => this.#ports.use(transport),
       onFatal: (error) => this.#end(error),
     });
@@ -284,7 +288,7 @@ class StetNode {
   async #startExports(cluster: Cluster, host: PartitionHost): Promise<void> {
     this.#closers.push(() => this.#snapshots?.close());
     this.#closers.push(() => this.#backups?.close());
-    await this.#snapshots?.start(cluster, host);
+    await this.#snapshots?.start(cluster, host, (id) => this.#backups?.archivedIndex(id));
     const backups = this.#backups;
     if (backups === undefined)
       return refuseBackups(cluster, this.#options.configuration.node.nodeName);

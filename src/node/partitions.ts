@@ -2,7 +2,7 @@ import { assertPresent } from "#base/assert";
 import type { Cluster, ClusterOptions, StartedParts } from "#cluster";
 import type { NodeInvoker } from "#invoker";
 import { PartitionHost } from "#partition";
-import { SchemaRegistry, type SchemaSnapshot } from "#schema";
+import { type DocumentCopies, SchemaRegistry, type SchemaSnapshot } from "#schema";
 import type { ClusterKeys } from "#sealing";
 import { encryptState } from "./encrypt-state.ts";
 import { openKeys, registerKeys } from "./keys.ts";
@@ -77,7 +77,10 @@ export class NodePartitions {
   }
 
   /** The cluster has started; a node without partitions has needed nothing yet. */
-  async join(cluster: Cluster): Promise<{
+  async join(
+    cluster: Cluster,
+    copies: DocumentCopies,
+  ): Promise<{
     readonly host: PartitionHost;
     readonly registry: SchemaRegistry;
     readonly keys: ClusterKeys | undefined;
@@ -87,8 +90,11 @@ export class NodePartitions {
     const keys = await this.#openKeys(cluster);
     const host = this.#hostOf(cluster);
     const { clock } = this.#node.world;
-    registerKeys(cluster, keys, (request) => encryptState(host, request, () => clock.nowMs()));
-    await keys?.join(cluster);
+    registerKeys(cluster, keys, {
+      encrypt: (request) => encryptState(host, request, () => clock.nowMs()),
+      copies,
+    });
+    await keys?.join(cluster, copies);
     return { host, registry, keys };
   }
 

@@ -5,9 +5,20 @@ import type { KeyValueEngine } from "#engine";
 import { hasCode, ServerError } from "#errors";
 import { restoreImage } from "#partition/backup/restore-image";
 import { verifyImage } from "#partition-store";
-import { backupSeed, chooseRestorePoint, type RestorePoint } from "../backups/index.ts";
+import {
+  backupSeed,
+  chooseRestorePoint,
+  firstFolderBook,
+  type RestorePoint,
+} from "../backups/index.ts";
 import { partitionIn } from "../resize/transfer.ts";
-import { findLatest, isStillWorking, type ObjectStore, readSeed } from "../snapshots/index.ts";
+import {
+  findLatest,
+  isStillWorking,
+  type ObjectStore,
+  readSeed,
+  seeBeat,
+} from "../snapshots/index.ts";
 import { scratchFolderOf } from "./join-cluster.ts";
 import { openStore } from "./object-stores.ts";
 import { pauseDocument } from "./pause.ts";
@@ -89,7 +100,7 @@ export class NodeRestore implements SeedSource {
   }
 
   async #fromBackup(point: RestorePoint): Promise<ClusterSeed> {
-    const { configuration, logger } = this.#options;
+    const { configuration, clock, logger } = this.#options;
     const { restore, restoreFrom } = configuration.snapshots;
     const { clusterName } = point.manifest;
     const isMeant = restoreFrom !== undefined || restore.startsWith("forced");
@@ -101,9 +112,10 @@ export class NodeRestore implements SeedSource {
           "worker.snapshots.restore-from",
       );
     }
+    const folders = firstFolderBook(await seeBeat(point.store, clock));
     const seed = backupSeed(point, {
       spoolFolder: join(scratchFolderOf(configuration), SPOOL_FOLDER),
-      addedDocuments: await this.#pause(point.store),
+      addedDocuments: [folders, ...(await this.#pause(point.store))],
       logger,
     });
     const { restorePartitions = seed.partitionCount } = configuration.snapshots;

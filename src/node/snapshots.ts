@@ -7,6 +7,7 @@ import type { Cluster } from "#cluster";
 import type { StetConfiguration } from "#config";
 import type { PartitionHost } from "#partition";
 import type { Metrics } from "#telemetry";
+import type { KeptCopies } from "../backups/index.ts";
 import {
   type ArchiveIdentity,
   ClusterArchive,
@@ -53,6 +54,7 @@ export class NodeSnapshots {
   readonly #store: ObjectStore;
   readonly #metrics: SnapshotMetrics;
   #exporter: SnapshotExporter | undefined;
+  #documents: { readonly home: SnapshotHome; readonly documents: DocumentBackup } | undefined;
   #folders: FolderCheck | undefined;
   #heartbeat: Heartbeat | undefined;
   #reporting: ScheduledCall | undefined;
@@ -69,8 +71,34 @@ export class NodeSnapshots {
     return this.#exporter?.isAutomatic ? this.#exporter.archivedIndex(partitionId) : undefined;
   }
 
-  /** Starts to export what this node leads, and to answer operators. */
-  async start(cluster: Cluster, host: PartitionHost): Promise<void> {
+  get location(): string {
+    return this.#store.location;
+  }
+
+  /**
+   * Writes the documents if the snapshots lack the last change of one, and reads whether they do.
+   */
+  async checkCopies(cluster: Cluster, name: string): Promise<KeptCopies> {
+    if (this.#documents === undefined) throw new Error("The node is starting");
+    const { home, documents } = this.#documents;
+    const store = await home.owned();
+    if (store === undefined) return new Map();
+    await cluster.metadata.getLatest(name);
+    const isThere = await documents.isIn(store, name);
+    if (!isThere) await documents.write(home, true);
+    return new Map([[store.location, isThere ? undefined : "the change is being written"]]);
+  }
+
+  /**
+   * Starts to export what this node leads, and to answer operators.
+   *
+   * @param neededAfter the index behind which backups need the log of a partition, if they do
+   */
+  async start(
+    cluster: Cluster,
+    host: PartitionHost,
+    neededAfter: (partitionId: number) => number | undefined,
+  ): Promise<void> {
     const root = this.#store;
     const { configuration, clock, scheduler, random, logger, isPaused } = this.#options;
     const { snapshots } = configuration;
@@ -89,6 +117,7 @@ export class NodeSnapshots {
       logger,
       documents: () => documents.encode(),
     });
+    this.#documents = { home, documents };
     const isKeeper = () => host.processor(0)?.isLeader === true;
     const heartbeat = new Heartbeat({
       clock,
@@ -131,7 +160,7 @@ export class NodeSnapshots {
       nodesOf: (id) => cluster.table.find(id)?.replicas.map(({ nodeId }) => nodeId) ?? [],
       appliedIndex: (id) => host.processor(id)?.appliedIndex ?? 0,
       saveDocuments,
-      trimLog: (id, index) => host.cutLog(id, index),
+      trimLog: (id, index) => host.cutLog(id, Math.min(index, neededAfter(id) ?? index)),
     }).register();
     exporter.start();
     this.#folders = new FolderCheck({

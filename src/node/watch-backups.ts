@@ -51,6 +51,11 @@ export function reportBackups(
   const { failure, dueAt, intervalMs, archive } = status ?? {};
   const failed = failure && `"${failure.name}" at ${failure.time}: ${failure.reason}`;
   conditions.replace("BACKUP_FAILED", failed === undefined ? [] : [{ detail: failed }]);
+  const { gap, isTaken, keysFailure, location } = status ?? {};
+  const only = (detail: string | undefined) => (detail === undefined ? [] : [{ detail }]);
+  conditions.replace("BACKUP_GAP", only(gap?.reason));
+  conditions.replace("BACKUP_FOLDER_TAKEN", only(isTaken && location));
+  conditions.replace("BACKUP_KEYS_BEHIND", only(keysFailure));
   const late: string[] = [];
   if (dueAt !== undefined && intervalMs !== undefined && nowMs > Date.parse(dueAt) + intervalMs) {
     late.push(`a backup was due at ${dueAt}, with an interval of ${formatDuration(intervalMs)}`);
@@ -64,7 +69,7 @@ export function reportBackups(
 
 /** Answers what operators ask about backups on a node that makes none. */
 export function refuseBackups({ calls }: Pick<Cluster, "calls">, nodeName: string): void {
-  for (const action of ["create", "status", "list", "delete"] as const) {
+  for (const action of ["create", "status", "list", "delete", "takeOver"] as const) {
     calls.register(`backups.${action}`, async () => {
       throw new ServerError("BACKUPS_OFF", `Node "${nodeName}" has no backup.destination`);
     });

@@ -23,7 +23,9 @@ export interface Block {
 }
 
 /** Puts blocks together from chunks that may be cut anywhere. */
-export async function* readBlocks(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Block> {
+export async function* readBlocks(
+  chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+): AsyncGenerator<Block> {
   let parts: Uint8Array[] = [];
   let length = 0;
   let needed = BLOCK_HEAD_BYTES;

@@ -56,7 +56,7 @@ const FIRST_FORMATS = {
 export type Feature = keyof typeof FIRST_FORMATS;
 
 /** The format that allows everything. */
-export const NEWEST_FORMAT = Math.max(...Object.values(FIRST_FORMATS));
+export const NEWEST_FORMAT = 5;
 
 /** Whether nodes may write or do this, given the format that the cluster has released. */
 export function allows(format: number, feature: Feature): boolean {

@@ -61,6 +61,7 @@ export function resizeSeed(seed: ClusterSeed, options: ResizeOptions): ClusterSe
 
   return {
     origin: seed.origin,
+    formerOrigin: seed.formerOrigin,
     partitionCount,
     get documents() {
       return seed.documents;

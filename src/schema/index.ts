@@ -16,6 +16,14 @@ export type {
   DiscoveredDeployment,
 } from "./deployment-changes.ts";
 export { findDeployment, lambdaSettingsOf } from "./deployment-changes.ts";
+export { type CopyReport, type DocumentCopies, requireFollowed } from "./document-copies.ts";
+export {
+  type DocumentName,
+  FOLLOWED_DOCUMENTS,
+  type FollowedDocumentName,
+  type MergedDocumentName,
+  takesNewest,
+} from "./document-table.ts";
 export { limitSnapshot } from "./limit-snapshot.ts";
 export { resolveServiceOptions, statePreloadOf } from "./resolve.ts";
 export type { Rule, RuleBook, RulePrecondition, RuleWrite } from "./rule-book.ts";

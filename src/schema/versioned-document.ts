@@ -1,5 +1,6 @@
 import type { Logger } from "#base/logger";
 import { ServerError } from "#errors";
+import type { DocumentName } from "./document-table.ts";
 
 /** The part of the metadata store that the registry needs; `Metadata` of `#cluster` fits. */
 export interface DocumentStore {
@@ -20,7 +21,7 @@ export interface StoredDocument {
 
 /** How a document is read and written. */
 export interface DocumentFormat<Content> {
-  readonly name: string;
+  readonly name: DocumentName;
   readonly empty: Content;
   readonly bytesMax: number;
   encode(content: Content): Uint8Array | Promise<Uint8Array>;

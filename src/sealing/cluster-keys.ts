@@ -6,7 +6,13 @@ import type { Logger } from "#base/logger";
 import type { Membership, NodeCalls } from "#cluster";
 import { ServerError } from "#errors";
 import { allows } from "#records/formats";
-import { type DocumentStore, findValueProblem, VersionedDocument } from "#schema";
+import {
+  type DocumentCopies,
+  type DocumentStore,
+  findValueProblem,
+  requireFollowed,
+  VersionedDocument,
+} from "#schema";
 import {
   createKeyBook,
   type Destruction,
@@ -19,6 +25,7 @@ import {
   type KeyBook,
   ringOf,
   rotateKey,
+  signReceipt,
 } from "./key-book.ts";
 import type { KeySecrets } from "./key-ring.ts";
 import type { MasterKey } from "./master-key.ts";
@@ -49,9 +56,12 @@ interface KeyState {
 export interface KeyReport {
   readonly state: "off" | "waiting" | "active";
   readonly sinceMs?: number;
+  /** The one that the nodes and the backups need; a new one shows when all of them have it. */
   readonly masterKey?: string;
   readonly rotations?: Readonly<Record<string, number>>;
   readonly destroyed?: readonly Destruction[];
+  /** Scopes whose key is destroyed on the nodes, and that have no receipt yet. */
+  readonly destroying?: readonly string[];
   readonly publicKey?: string;
   /** What it waits for. */
   readonly reason?: string | undefined;
@@ -72,7 +82,7 @@ const UNCERTAIN = "for a leader of the metadata, which says whether contents are
 const ASK_MS = 2_000;
 const SETTLE_MS = 2_000;
 /** How long a destruction waits for other nodes to follow. */
-const FOLLOW_TRIES = 20;
+const FOLLOW_MS_MAX = 4_000;
 const FOLLOW_MS = 250;
 
 /**
@@ -90,6 +100,7 @@ export class ClusterKeys {
   /** Without keys it refuses to open anything: they may exist, and not be known here yet. */
   #sealing = new Sealing(undefined, false);
   #peers: Peers | undefined;
+  #copies: DocumentCopies | undefined;
   #reason: string | undefined;
   #timer: ScheduledCall | undefined;
   #isClosed = false;
@@ -193,8 +204,9 @@ export class ClusterKeys {
   }
 
   /** Makes and uses keys as soon as all nodes can; resolves when it is done, or has to wait. */
-  async join(peers: Peers): Promise<void> {
+  async join(peers: Peers, copies: DocumentCopies): Promise<void> {
     this.#peers = peers;
+    this.#copies = copies;
     peers.calls.register(STATE_SERVICE, async () => encodeJson(this.#state()));
     await this.#settle();
   }
@@ -208,8 +220,17 @@ export class ClusterKeys {
   report(): KeyReport {
     const book = this.#book;
     if (book === undefined) return { state: "waiting", reason: this.#reason };
-    const { secrets: _, isActive, ...facts } = book;
-    return { ...facts, state: isActive ? "active" : "waiting", reason: this.#reason };
+    const { secrets: _, isActive, formerMasterKey, ...facts } = book;
+    const isSigned = ({ signature }: Destruction) => signature !== "";
+    const destroying = book.destroyed.filter((each) => !isSigned(each)).map(({ scope }) => scope);
+    return {
+      ...facts,
+      masterKey: formerMasterKey ?? book.masterKey,
+      destroyed: book.destroyed.filter(isSigned),
+      ...(destroying.length > 0 && { destroying }),
+      state: isActive ? "active" : "waiting",
+      reason: this.#reason ?? (formerMasterKey && "the backups get it"),
+    };
   }
 
   /** @throws ServerError `KEYS_NOT_CHANGED` */
@@ -227,28 +248,52 @@ export class ClusterKeys {
   }
 
   /**
-   * Destroys the keys of a scope; done again, it gives the same receipt.
+   * Destroys the keys of a scope, and signs the receipt when the backups have followed. Done again,
+   * it gives the same receipt.
    *
-   * @throws ServerError `KEYS_NOT_CHANGED`, `INVALID_ARGUMENT`
+   * @throws ServerError `KEYS_NOT_CHANGED`, `INVALID_ARGUMENT`, `BACKUP_PENDING`
    */
   async destroy(scope: string): Promise<DestructionReport> {
     const name = checked(scope);
     const { membership } = this.#peers as Peers;
     const nowMs = this.#options.clock.nowMs();
-    const { publicKey, ...found } = await this.#document.change((stored) => {
-      const before = active(stored);
-      const book = destroyKey(before, name, membership, nowMs);
-      const result = { ...(findDestruction(book, name) as Destruction), publicKey: book.publicKey };
-      return { content: book === before ? stored : { book }, result };
+    const { signature } = await this.#changeReceipt(name, (book) =>
+      destroyKey(book, name, membership, nowMs),
+    );
+    const [pendingNodes, copies] = await Promise.all([
+      this.#nodesBehind(),
+      signature === "" ? this.#follow() : { pending: [], notReached: [] },
+    ]);
+    requireFollowed(copies, `The key of "${name}" is destroyed`);
+    const nodes = pendingNodes.map((nodeId) => `node ${nodeId}, until it can be reached`);
+    const notReached = [...copies.notReached, ...nodes];
+    const signed = await this.#changeReceipt(name, (book) => signReceipt(book, name, notReached));
+    return { ...signed, pendingNodes };
+  }
+
+  #changeReceipt(scope: string, change: (book: KeyBook) => KeyBook) {
+    return this.#document.change((stored) => {
+      const book = change(active(stored));
+      const found = findDestruction(book, scope) as Destruction;
+      const result = { ...found, publicKey: book.publicKey };
+      return { content: book === stored.book ? stored : { book }, result };
     });
-    const version = this.#version;
-    const hasFollowed = (state: KeyState) => state.version >= version;
-    let pendingNodes = await this.#nodesUnlike(hasFollowed);
-    for (let tries = 1; pendingNodes.length > 0 && tries < FOLLOW_TRIES; tries++) {
-      await new Promise<void>((resolve) => this.#options.scheduler.after(FOLLOW_MS, resolve));
-      pendingNodes = await this.#nodesUnlike(hasFollowed);
+  }
+
+  /** Waits a moment for the other nodes to read the keys that this one has. */
+  async #nodesBehind(): Promise<readonly number[]> {
+    const { clock, scheduler } = this.#options;
+    const [version, untilMs] = [this.#version, clock.monotonicMs() + FOLLOW_MS_MAX];
+    for (let waitedMs = 0; ; waitedMs += FOLLOW_MS) {
+      const nodes = await this.#nodesUnlike((state) => state.version >= version);
+      const isLate = waitedMs >= FOLLOW_MS_MAX || clock.monotonicMs() >= untilMs;
+      if (nodes.length === 0 || isLate) return nodes;
+      await new Promise<void>((resolve) => scheduler.after(FOLLOW_MS, resolve));
     }
-    return { ...found, publicKey, pendingNodes };
+  }
+
+  #follow() {
+    return (this.#copies as DocumentCopies).follow(KEY_DOCUMENT_NAME);
   }
 
   #state(): KeyState {
@@ -282,7 +327,9 @@ export class ClusterKeys {
     const { masters, clock, format } = this.#options;
     const { id } = masters[0] as MasterKey;
     const book = this.#book;
-    if (book?.isActive && book.masterKey === id) return "done";
+    if (book?.isActive && book.masterKey === id) {
+      return book.formerMasterKey === undefined ? "done" : this.#finishMasterKey(id);
+    }
     if (!allows(format(), "sealed-contents")) {
       return { waitsFor: 'all nodes have this version; then run "stet cluster finish-upgrade"' };
     }
@@ -298,6 +345,19 @@ export class ClusterKeys {
     await this.#document.change((stored) => {
       const next = nextBook(stored.book, { before: book, id, nowMs: clock.nowMs() });
       return { content: next === stored.book ? stored : { book: next }, result: undefined };
+    });
+    return "changed";
+  }
+
+  /** The former master key may go when the backups open with the new one. */
+  async #finishMasterKey(id: string): Promise<"changed" | { readonly waitsFor: string }> {
+    const { pending } = await this.#follow();
+    if (pending.length > 0) return { waitsFor: `these backups get it: ${pending.join(", ")}` };
+    await this.#document.change((stored) => {
+      const book = active(stored);
+      const isWaiting = book.masterKey === id && book.formerMasterKey !== undefined;
+      const content = isWaiting ? { book: { ...book, formerMasterKey: undefined } } : stored;
+      return { content, result: undefined };
     });
     return "changed";
   }
@@ -333,7 +393,9 @@ function nextBook(
   if (present === undefined) return createKeyBook(id, nowMs);
   if (before === undefined) return present;
   if (!before.isActive) return present.isActive ? present : { ...present, isActive: true };
-  return present.masterKey === id ? present : { ...present, masterKey: id };
+  if (present.masterKey === id) return present;
+  const formerMasterKey = present.formerMasterKey ?? present.masterKey;
+  return { ...present, masterKey: id, formerMasterKey };
 }
 
 function required(book: KeyBook | undefined): KeyBook {

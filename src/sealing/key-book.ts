@@ -11,7 +11,7 @@ export interface Destruction {
   readonly scope: string;
   /** JSON with scope, time and cluster; its bytes are signed. */
   readonly receipt: string;
-  /** Ed25519, in base64. */
+  /** Ed25519, in base64; empty until the backups have lost the key, too. */
   readonly signature: string;
 }
 
@@ -22,6 +22,8 @@ export interface KeyBook {
   readonly isActive: boolean;
   /** Id of the master key that protects the others. */
   readonly masterKey: string;
+  /** Id of the master key before it, as long as backups still need that. */
+  readonly formerMasterKey?: string | undefined;
   /** How often the keys of scopes were rotated; `""` stands for calls without a scope. */
   readonly rotations: Readonly<Record<string, number>>;
   readonly destroyed: readonly Destruction[];
@@ -38,11 +40,20 @@ const DESTROYED_MAX = 1_000;
 const ROTATIONS_MAX = 65_535;
 const ROTATED_SCOPES_MAX = 10_000;
 
+/** What the key of a scope has never encrypted. */
+const NOT_COVERED = [
+  "names of services, handlers and steps, keys of objects and state, and idempotency keys",
+  "data that was stored before the cluster encrypted",
+  "payloads that handlers passed to other scopes, or to calls without a scope",
+  "whatever has left the cluster: deliveries, exports, traces and the logs of nodes",
+];
+
 const documentSchema = z.object({
   version: z.literal(1),
   sinceMs: z.number(),
   isActive: z.boolean(),
   masterKey: z.string(),
+  formerMasterKey: z.string().optional(),
   rotations: z.record(z.string(), z.number()),
   destroyed: z.array(z.object({ scope: z.string(), receipt: z.string(), signature: z.string() })),
   publicKey: z.string(),
@@ -131,7 +142,7 @@ export interface KeyOwner {
 }
 
 /**
- * Forgets all keys of a scope.
+ * Forgets all keys of a scope. The receipt is not signed yet.
  *
  * @throws ServerError `KEYS_NOT_CHANGED`
  */
@@ -156,20 +167,31 @@ export function destroyKey(
     cluster_fingerprint: clusterFingerprint.toString(),
     master_key: book.masterKey,
   });
-  const signingKey = createPrivateKey({
-    key: Buffer.from(book.secrets.signing, "base64"),
-    type: "pkcs8",
-    format: "der",
-  });
-  const signature = sign(null, Buffer.from(receipt), signingKey).toString("base64");
   const { [scope]: _, ...rotations } = book.rotations;
   const tree = KeyTree.load(book.secrets.tree).without(leaf).store();
   return {
     ...book,
     rotations,
-    destroyed: [...book.destroyed, { scope, receipt, signature }],
+    destroyed: [...book.destroyed, { scope, receipt, signature: "" }],
     secrets: { ...book.secrets, tree },
   };
+}
+
+/**
+ * Completes the receipt of a destruction, unless it is signed already.
+ *
+ * @param notReached places that may still have the key
+ */
+export function signReceipt(book: KeyBook, scope: string, notReached: readonly string[]): KeyBook {
+  const found = findDestruction(book, scope);
+  if (found?.signature !== "") return book;
+  const facts = { ...JSON.parse(found.receipt), not_reached: notReached, not_covered: NOT_COVERED };
+  const receipt = JSON.stringify(facts);
+  const key = Buffer.from(book.secrets.signing, "base64");
+  const signingKey = createPrivateKey({ key, type: "pkcs8", format: "der" });
+  const signature = sign(null, Buffer.from(receipt), signingKey).toString("base64");
+  const signed = { scope, receipt, signature };
+  return { ...book, destroyed: book.destroyed.map((each) => (each === found ? signed : each)) };
 }
 
 export function findDestruction({ destroyed }: KeyBook, scope: string): Destruction | undefined {

@@ -53,7 +53,7 @@ const documentSchema = z.object({
 });
 
 const FORMAT = {
-  name: "access/sessions",
+  name: "access/sessions" as const,
   empty: [] as Sessions,
   bytesMax: 1024 * 1024,
   encode: (sessions: Sessions): Uint8Array => Buffer.from(JSON.stringify({ version: 1, sessions })),

@@ -1,6 +1,8 @@
 import { createHash } from "node:crypto";
 import type { Metadata, MetadataDocument } from "#cluster";
 import { hasCode } from "#errors";
+import { FOLLOWED_DOCUMENTS } from "#schema";
+import type { ObjectStore } from "./object-store/object-store.ts";
 import type { ArchiveIdentity } from "./snapshot-archive.ts";
 import {
   CLUSTER_BYTES_MAX,
@@ -47,12 +49,13 @@ export class DocumentBackup {
   /**
    * Writes the documents, if they have changed since this node has written them.
    *
+   * @param isChecked writes them in any case
    * @throws ServerError the store's error
    */
-  async write(home: Pick<SnapshotHome, "claim" | "forget">): Promise<void> {
+  async write(home: Pick<SnapshotHome, "claim" | "forget">, isChecked = false): Promise<void> {
     const store = await home.claim();
     const state = [store.location, versionsOf(await readDocuments(this.#options.metadata))].join();
-    if (state === this.#written) return;
+    if (state === this.#written && !isChecked) return;
     const before = await store.get(CLUSTER_KEY, CLUSTER_BYTES_MAX);
     if (before !== undefined && !this.#isOwn(before.bytes)) {
       // Taken over by another cluster, which earlier versions did: this one goes elsewhere.
@@ -69,6 +72,15 @@ export class DocumentBackup {
       return;
     }
     this.#written = state;
+  }
+
+  /** Whether a folder has the version of a document that this node knows. */
+  async isIn(store: ObjectStore, name: string): Promise<boolean> {
+    const object = await store.get(CLUSTER_KEY, CLUSTER_BYTES_MAX);
+    const stored = object && decodeClusterDocuments(object.bytes, CLUSTER_KEY).documents;
+    const known = await this.#options.metadata.get(name);
+    const contents = known && Buffer.from(known.contents).toString("base64");
+    return stored?.find((each) => each.name === name)?.contents === contents;
   }
 
   #isOwn(bytes: Uint8Array): boolean {
@@ -92,7 +104,7 @@ export async function readDocuments(
   metadata: Pick<Metadata, "list" | "get">,
 ): Promise<readonly MetadataDocument[]> {
   const read = async () => {
-    const names = await metadata.list(DOCUMENT_PREFIX);
+    const names = [...new Set([...(await metadata.list(DOCUMENT_PREFIX)), ...FOLLOWED_DOCUMENTS])];
     const documents = await Promise.all(names.map((name) => metadata.get(name)));
     return documents.filter((document) => document !== undefined);
   };

@@ -8,8 +8,20 @@ export interface HeartbeatOptions {
   readonly scheduler: Scheduler;
   /** The folder of this cluster; `undefined` before anything was exported. */
   folder(): Promise<ObjectStore | undefined>;
+  /**
+   * Those of the clusters that this one has replaced: a restore from there has to notice it, too.
+   */
+  inherited?(): readonly ObjectStore[];
   /** True on the one node that writes. */
   isWriting(): boolean;
+}
+
+type Watcher = Pick<HeartbeatOptions, "scheduler"> & { readonly clock: Clock };
+
+/** A heartbeat, and when it was read. */
+interface SeenBeat {
+  readonly version: string;
+  readonly seenAtMs: number;
 }
 
 const BEAT_MS = 20_000;
@@ -59,7 +71,7 @@ export class Heartbeat {
     this.#timer?.cancel();
     const { scheduler, isWriting } = this.#options;
     const farewell = this.#beating.then(async () => {
-      if (isWriting()) await (await this.#options.folder())?.delete(ALIVE_KEY);
+      for (const store of isWriting() ? await this.#folders() : []) await store.delete(ALIVE_KEY);
     });
     const { promise: late, resolve } = Promise.withResolvers<void>();
     const timer = scheduler.after(FAREWELL_MS, resolve);
@@ -76,11 +88,15 @@ export class Heartbeat {
   }
 
   async #beat(): Promise<void> {
-    const { clock, folder } = this.#options;
-    const store = await folder();
-    if (store === undefined) return;
-    await store.put(ALIVE_KEY, encodeHeartbeat(clock.nowMs()));
-    this.#hasBeaten = true;
+    for (const store of await this.#folders()) {
+      await store.put(ALIVE_KEY, encodeHeartbeat(this.#options.clock.nowMs()));
+      this.#hasBeaten = true;
+    }
+  }
+
+  async #folders(): Promise<readonly ObjectStore[]> {
+    const own = await this.#options.folder();
+    return own === undefined ? [] : [own, ...(this.#options.inherited?.() ?? [])];
   }
 }
 
@@ -90,13 +106,9 @@ export class Heartbeat {
  */
 export async function isStillWorking(
   store: ObjectStore,
-  { clock, scheduler }: Pick<HeartbeatOptions, "scheduler"> & { readonly clock: Clock },
+  { clock, scheduler }: Watcher,
 ): Promise<boolean> {
-  const first = await store.get(ALIVE_KEY, JSON_BYTES_MAX).catch((error: unknown) => {
-    // Some buckets refuse what is missing, to those who may read and not list.
-    if (hasCode(error, "OBJECT_STORE_REFUSED")) return undefined;
-    throw error;
-  });
+  const first = await readBeat(store);
   if (first === undefined) return false;
   const seenMs = timeOfHeartbeat(first.bytes);
   if (Math.abs(clock.nowMs() - seenMs) > SEEN_MS_MAX) return false;
@@ -109,4 +121,31 @@ export async function isStillWorking(
     if (next.version !== first.version) return true;
   }
   return false;
+}
+
+/** The last heartbeat in a folder, for `hasStopped`; undefined if there is none. */
+export async function seeBeat(store: ObjectStore, clock: Clock): Promise<SeenBeat | undefined> {
+  const beat = await readBeat(store);
+  return beat && { version: beat.version, seenAtMs: clock.nowMs() };
+}
+
+/**
+ * The opposite of `isStillWorking`. It need not watch if an earlier look has seen the same beat.
+ */
+export async function hasStopped(
+  store: ObjectStore,
+  before: SeenBeat | undefined,
+  watcher: Watcher,
+): Promise<boolean> {
+  const isLongAgo = before !== undefined && watcher.clock.nowMs() - before.seenAtMs >= WATCH_MS;
+  if (isLongAgo && (await readBeat(store))?.version === before.version) return true;
+  return !(await isStillWorking(store, watcher));
+}
+
+function readBeat(store: ObjectStore) {
+  return store.get(ALIVE_KEY, JSON_BYTES_MAX).catch((error: unknown) => {
+    // Some buckets refuse what is missing, to those who may read and not list.
+    if (hasCode(error, "OBJECT_STORE_REFUSED")) return undefined;
+    throw error;
+  });
 }

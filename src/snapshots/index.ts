@@ -9,7 +9,7 @@ export { ClusterArchive } from "./cluster-archive.ts";
 export { DocumentBackup, readDocuments, versionsOf } from "./document-backup.ts";
 export type { SnapshotMetrics } from "./export-metrics.ts";
 export { FolderCheck } from "./folder-check.ts";
-export { Heartbeat, isStillWorking } from "./heartbeat.ts";
+export { Heartbeat, hasStopped, isStillWorking, seeBeat } from "./heartbeat.ts";
 export { FolderStore } from "./object-store/folder-store.ts";
 export type { ObjectStore } from "./object-store/object-store.ts";
 export {

@@ -131,7 +131,10 @@ test("a node that has lost its disk joins a restored cluster whose settings stil
   await bank.world.runFor(10_000);
   await bank.operate("cluster.release");
   await bank.backUp();
-  await expect(chooseRestorePoint(store, {})).rejects.toMatchObject({ code: "BACKUP_AMBIGUOUS" });
+  // The settings now lead to a backup of the restored cluster itself.
+  await bank.world.runFor(40_000);
+  const { manifest } = await chooseRestorePoint(store, {});
+  expect(manifest.clusterFingerprint).toBe((await bank.list()).clusterFingerprint);
   const server = bank.cluster.servers[2];
   server?.crash();
   server?.wipe();

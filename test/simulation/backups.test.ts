@@ -141,7 +141,7 @@ describe("a backup", () => {
 });
 
 describe("damage", () => {
-  test("of any object that a restore reads is found, and of the catalog is made up for", async () => {
+  test("of any object that a restore reads is found, and of catalog and owner is made up for", async () => {
     const bank = await start(CONTINUOUS);
     await bank.world.runFor(5_000);
     await bank.transfer(3);
@@ -162,7 +162,7 @@ describe("damage", () => {
     }
 
     expect(keys.length).toBeGreaterThan(4);
-    expect(harmless).toEqual(["catalog.json"]);
+    expect(harmless).toEqual(["catalog.json", "owner.json"]);
   });
 
   test("in the middle of the archive leaves the moments before it", async () => {
@@ -345,7 +345,7 @@ test("a restored cluster has the last tokens of its original, whatever the momen
   expect(document && TOKEN_FORMAT.decode(document.contents)).toEqual(tokens);
 });
 
-test("a restored cluster keeps its backups apart, and a restore then has to name one", async () => {
+test("a restored cluster writes nothing while it is paused, and then has a folder of its own", async () => {
   const bank = await start(ON_REQUEST);
   await bank.transfer(3);
   await bank.backUp({ name: "original" });
@@ -353,13 +353,15 @@ test("a restored cluster keeps its backups apart, and a restore then has to name
   const restore = { restore: "paused", wallMs: bank.world.wallMs } as const;
   const copy = await start(CONTINUOUS, { seed: 2, store: bank.store, restore });
   await copy.world.runFor(60_000);
-  const isQuiet = bank.store.objects.size === before.size;
+  expect(bank.store.objects).toEqual(before);
   await copy.operate("cluster.release");
   await copy.world.runFor(10_000);
 
-  expect(isQuiet).toBe(true);
-  for (const [key, object] of before) expect(bank.store.objects.get(key)).toBe(object);
+  const changed = [...before].filter(([key, object]) => bank.store.objects.get(key) !== object);
+  expect(changed.map(([key]) => key.split("/").at(-1)).sort()).toEqual([
+    "alive.json",
+    "owner.json",
+  ]);
   expect(await listBackups(bank.store)).toHaveLength(2);
-  await expect(verify(bank)).rejects.toMatchObject({ code: "BACKUP_AMBIGUOUS" });
   expect((await verify(bank, "original")).rows).toBeGreaterThan(10);
 });

@@ -97,6 +97,15 @@ export class SimDisk {
     this.#ongoing.clear();
   }
 
+  /** Gets the contents of another disk, in place of its own. */
+  copyFrom(other: SimDisk): void {
+    this.wipe();
+    for (const [name, { bytes, usedBytes }] of other.#files) {
+      const copy = Object.assign(new SimFileContents(), { bytes: bytes.slice(), usedBytes });
+      this.#files.set(name, copy);
+    }
+  }
+
   /** Flips one bit of what is written; false if nothing is. */
   flipBit(): boolean {
     const written = [...this.#files.values()].filter((contents) => contents.usedBytes > 0);

@@ -365,7 +365,7 @@ export const LAYERS: readonly Layer[] = [
   },
   {
     folder: "src/snapshots",
-    imports: [base, errors, outbound, aws, "cluster/partitioning", "cluster"],
+    imports: [base, errors, outbound, aws, "cluster/partitioning", "cluster", "src/schema"],
   },
   {
     folder: "src/resize",
@@ -374,7 +374,7 @@ export const LAYERS: readonly Layer[] = [
   {
     folder: "src/backups",
     imports: [
-      ...[base, errors, formats, pause, "cluster"],
+      ...[base, errors, formats, pause, "cluster", "src/schema", "src/events"],
       ...["src/partition", "src/partition-store", "src/records", "src/snapshots"],
     ],
   },
@@ -406,7 +406,7 @@ export const LAYERS: readonly Layer[] = [
       "src/config",
       "src/machine/part.ts",
       "src/replay",
-      ...["src/backups", backupTypes, "src/snapshots", objectStores],
+      ...["src/backups", backupTypes, "src/snapshots", objectStores, sealing],
       toolCredentials,
       "cluster",
       "cluster/transport",

@@ -3,7 +3,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import { ServerError } from "#errors";
 import { allows } from "#records/formats";
-import { type DocumentStore, VersionedDocument } from "#schema";
+import { type DocumentName, type DocumentStore, VersionedDocument } from "#schema";
 
 const FORMAT_VERSION = 1;
 const LIST_BYTES_MAX = 1024 * 1024;
@@ -29,8 +29,7 @@ export class SharedList<Entry> {
   #opening: Promise<unknown> | undefined;
   #entries: readonly Entry[] = [];
 
-  /** @param name of the document; backups have those that begin with `schema/` */
-  constructor(name: string, options: SharedListOptions) {
+  constructor(name: DocumentName, options: SharedListOptions) {
     this.#options = options;
     this.#document = new VersionedDocument<Stored<Entry>>({
       store: options.documents,

@@ -1,8 +1,10 @@
 import { z } from "zod";
 import type { Limits } from "#access/limits";
 import { ROLE_NAMES, type Role } from "#access/roles";
+import { hasCode } from "#errors";
 import { createSecret, hashOf, type StoredToken } from "#gate/token-book";
 import { type ConnectionFacts, isFromHere } from "#listener/connection-facts";
+import { requireFollowed } from "#schema";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { keepSignedIn } from "../cookies.ts";
@@ -79,13 +81,22 @@ const revokeToken = route({
   summary: "Revoke a token of the admin API, or sign someone out",
   query: z.object({ open: z.stringbool().default(false) }),
   replies: { 204: "The token is not accepted any more" },
-  errors: [404, 409],
+  errors: [404, 409, 503],
 
-  async handle({ params, query }, { tokens, signOn }) {
+  async handle({ params, query }, { tokens, signOn, copies }) {
     const { name = "" } = params;
     const isOfIt = (other: { readonly name: string }) => other.name === name;
     const endedCount = (await signOn?.sessions.end(isOfIt)) ?? 0;
-    if (endedCount === 0 || tokens.list().some(isOfIt)) await tokens.remove(name, query.open);
+    if (endedCount > 0 && !tokens.list().some(isOfIt)) return { status: 204 };
+    const whenFollowed = async (done: string) => {
+      requireFollowed(await copies.follow("access/tokens"), done);
+    };
+    await tokens.remove(name, query.open).catch(async (error: unknown) => {
+      // An operator who repeats the request wants to know whether the backups have followed.
+      if (hasCode(error, "NOT_FOUND")) await whenFollowed(`There is no token "${name}"`);
+      throw error;
+    });
+    await whenFollowed(`"${name}" is revoked`);
     return { status: 204 };
   },
 });

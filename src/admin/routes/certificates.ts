@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { requireFollowed } from "#schema";
 import { durationSchema } from "../duration-schema.ts";
 import { route } from "../route.ts";
 import { refuseOthers } from "./access.ts";
@@ -92,12 +93,14 @@ const revokeCertificate = route({
   summary: "Revoke the certificates of a name: connections with them end at once",
   body: z.object({ name: z.string().min(1).max(253) }),
   replies: { 204: "Nodes do not accept them any more" },
-  errors: [409],
+  errors: [409, 503],
 
   async handle({ body, connection }, services) {
     refuseOthers(connection, services);
-    const { certificates } = services;
+    const { certificates, copies } = services;
     await certificates.revoke(body.name);
+    const report = await copies.follow("access/revoked-certificates");
+    requireFollowed(report, `The certificates of "${body.name}" are revoked`);
     return { status: 204 };
   },
 });

@@ -4,7 +4,7 @@ import { OperatorError } from "../operator/operator-error.ts";
 /** Asks the cluster something that it answers only after its store has answered. */
 export async function askBackups<T>(
   { cluster }: Pick<Run, "cluster">,
-  action: "create" | "delete" | "list" | "status",
+  action: "create" | "delete" | "list" | "status" | "takeOver",
   request?: object,
 ): Promise<T> {
   try {

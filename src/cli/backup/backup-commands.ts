@@ -1,11 +1,11 @@
 import type { Command } from "commander";
-import type { BackupList } from "../../backups/api-types.ts";
+import type { BackupList, BackupStatus } from "../../backups/api-types.ts";
 import { commandGroup, operatorCommand, runs, withConfirmation } from "../command.ts";
 import { notFound } from "../operator/operator-error.ts";
 import { askBackups } from "./ask-backups.ts";
 import { readingCommand, type SourceOptions } from "./backup-options.ts";
 import { createCommand } from "./create-backup.ts";
-import { describeList } from "./describe-backups.ts";
+import { describeList, describeStatus } from "./describe-backups.ts";
 import { readPresent } from "./moments.ts";
 import { restoreCommand } from "./restore-backup.ts";
 import { verifyCommand } from "./verify-backup.ts";
@@ -17,6 +17,7 @@ export function backupCommands(): Command {
     verifyCommand(),
     restoreCommand(),
     deleteCommand(),
+    takeOverCommand(),
   ]).alias("backups");
 }
 
@@ -30,7 +31,7 @@ function listCommand(): Command {
     const place = await findPlace(run);
     const clusters =
       place === undefined
-        ? [await askCluster<BackupList>(run, "list")]
+        ? foldersOf(await askCluster<BackupList>(run, "list"))
         : await withStore(run, place, listBackups);
     const texts = clusters.map((list) => describeList(list, readPresent()));
     run.report({ clusters }, texts.join("\n\n") || `There are no backups at ${place}.`);
@@ -44,14 +45,11 @@ function deleteCommand(): Command {
     .option("--dry-run", "only show what would be deleted");
   return runs(command, async (run) => {
     const [name] = run.parameters;
-    const list = await askBackups<BackupList>(run, "list");
-    if (!list.backups.some((backup) => backup.name === name)) {
+    const own = await askBackups<BackupList>(run, "list");
+    const list = foldersOf(own).findLast(({ backups }) => backups.some((it) => it.name === name));
+    if (list === undefined) {
       const advice = '"stet backup list" shows the names';
-      throw notFound(
-        `There is no backup "${name}" at ${list.location}`,
-        advice,
-        "BACKUP_NOT_FOUND",
-      );
+      throw notFound(`There is no backup "${name}" at ${own.location}`, advice, "BACKUP_NOT_FOUND");
     }
     const others = list.backups.length - 1;
     const text =
@@ -61,4 +59,37 @@ function deleteCommand(): Command {
     run.report(await askBackups(run, "delete", { name }), `Deleted backup "${name}".`);
     return 0;
   });
+}
+
+const TAKE_OVER_HELP = `
+A cluster that starts from copied or older disks finds that another copy has written to its folder,
+and makes no backups. Without an argument, this command lets it write there again: the other copy
+stops, and the archive continues from a new backup. Never run it on a staging copy.
+
+With a fingerprint, a restored cluster inherits the folder of the cluster that it replaces. It does
+that by itself if that cluster had stopped when this one was released.
+
+From then on, the backups in the folder have the keys and tokens of this cluster, and its retention
+removes them.`;
+
+function takeOverCommand(): Command {
+  const command = withConfirmation(
+    operatorCommand("take-over", "let this cluster write to a folder that another one has used"),
+  )
+    .argument("[fingerprint]", 'name of the folder, as "stet backup list --from" shows it')
+    .addHelpText("after", TAKE_OVER_HELP);
+  return runs(command, async (run) => {
+    const [fingerprint] = run.parameters;
+    await run.confirm(
+      "The cluster that has written these backups can no longer do so. They get the keys and " +
+        "tokens of this cluster, whose retention removes them.",
+    );
+    const status = await askBackups<BackupStatus>(run, "takeOver", { fingerprint });
+    run.report(status, () => describeStatus(status, readPresent()));
+  });
+}
+
+/** The inherited folders of a cluster, and then its own. */
+function foldersOf({ inherited = [], ...own }: BackupList): BackupList[] {
+  return [...inherited, own];
 }

@@ -2,12 +2,18 @@
 import { existsSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { pathToFileURL } from "node:url";
+import { decodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import { systemClock, systemRandom, systemScheduler } from "#cluster";
 import type { LoadedConfiguration } from "#config";
 import { ServerError } from "#errors";
 import type { BackupStatus, RestoredBackup } from "../../backups/api-types.ts";
-import { chooseRestorePoint, type RestorePoint } from "../../backups/index.ts";
+import {
+  chooseRestorePoint,
+  KEY_DOCUMENT,
+  type RestorePoint,
+  readNewest,
+} from "../../backups/index.ts";
 import { openStore } from "../../node/object-stores.ts";
 import type { ObjectStore } from "../../snapshots/index.ts";
 import type { Run } from "../command.ts";
@@ -107,13 +113,41 @@ export async function withRestorePoint<T>(
   const [name] = run.parameters;
   const { at } = run.options;
   const atMs = at === undefined ? undefined : parseMoment(at, readPresent());
-  const place = (await findPlace(run)) ?? (await askCluster<BackupStatus>(run, "status")).location;
+  const given = await findPlace(run);
+  const status = given === undefined ? await askCluster<BackupStatus>(run, "status") : undefined;
+  const { destination: place = given ?? status?.location ?? "", heir } = status?.inherited ?? {};
   return await withStore(run, place, async (root) => {
-    const point = await chooseRestorePoint(root, { name, atMs });
+    const point = await chooseRestorePoint(root, { name, atMs, heir });
     const { store, manifest, timeMs } = point;
     const time = new Date(timeMs).toISOString();
     return await use({ location: store.location, name: manifest.summary.name, time }, point);
   });
+}
+
+/**
+ * Opens the keys of a backup with the master key of the configuration.
+ *
+ * @returns the id of the master key that it needs, if the configuration has none to try
+ * @throws ServerError `BACKUP_KEY_MISMATCH`
+ */
+export async function tryMasterKey(
+  run: Run<SourceOptions>,
+  { store }: RestorePoint,
+): Promise<string | undefined> {
+  const keys = (await readNewest(store)).documents.find(({ name }) => name === KEY_DOCUMENT);
+  if (keys === undefined) return undefined;
+  const { decodeKeyBook, openMasterKeys } = await import("#sealing");
+  const { encryption } = (await readConfiguration(run)).configuration;
+  const { masterKey } = decodeJson<{ readonly masterKey: string }>(keys.contents);
+  try {
+    const masters = openMasterKeys(encryption);
+    if (masters.length === 0) return masterKey;
+    await decodeKeyBook(keys.contents, masters);
+    return undefined;
+  } catch (error) {
+    const text = `The backups in ${store.location} cannot be opened. ${(error as Error).message}`;
+    throw new ServerError("BACKUP_KEY_MISMATCH", text.replace("this node has", "you have given"));
+  }
 }
 
 /** Asks the cluster, since nothing else says where the backups are. */

@@ -48,10 +48,13 @@ export function describeList(list: BackupList, { zone }: Present): string {
 /** A few lines for the status of a cluster. */
 export function describeStatus(status: BackupStatus, { nowMs }: Present): string {
   const { location, count, last, running, failure, intervalMs, archive } = status;
+  const { gap, isTaken, keysFailure, inherited } = status;
+  if (isTaken) return `Backups: none are made, since another copy writes to ${location}`;
   const age = (time: string) => formatAge(Math.max(0, nowMs - Date.parse(time)));
   const rhythm = intervalMs === undefined ? "only on request" : `every ${formatAge(intervalMs)}`;
   return [
     `Backups: ${count} at ${location}, ${rhythm}`,
+    inherited && `  Inherited: ${inherited.count}, of the cluster that this one has replaced`,
     last && `  Last: "${last.name}", ${age(last.time)} ago, ${formatSize(last.bytes)}`,
     failure && `  Failed: "${failure.name}", ${age(failure.time)} ago: ${failure.reason}`,
     running &&
@@ -59,6 +62,8 @@ export function describeStatus(status: BackupStatus, { nowMs }: Present): string
         "partitions",
     archive &&
       ["  Log archive", describeArchive(archive, age), archive.failure].filter(Boolean).join(": "),
+    gap && `  Gap in the archive, found ${age(gap.time)} ago: ${gap.reason}`,
+    keysFailure && `  Keys and tokens are not up to date at ${keysFailure}`,
   ]
     .filter((line) => line !== undefined)
     .join("\n");

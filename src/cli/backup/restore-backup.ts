@@ -54,8 +54,14 @@ export function restoreCommand(): Command {
   return runs<RestoreOptions>(command, async (run) => {
     const { paused: isPaused = false, replace, dryRun } = run.options;
     const wishes = wishesOf(run.options);
-    const { readConfiguration, withRestorePoint } = await import("./backup-source.ts");
-    const origin = await withRestorePoint(run, async (chosen) => chosen);
+    const { readConfiguration, tryMasterKey, withRestorePoint } = await import(
+      "./backup-source.ts"
+    );
+    const origin = await withRestorePoint(run, async (chosen, point) => {
+      // The node would notice only after it has read all data.
+      await tryMasterKey(run, point);
+      return chosen;
+    });
     const purpose = replace ? "replace" : "drill";
     const settings = settingsOf({ purpose, origin, isPaused, wishes });
     const { configuration, omitted } = await readConfiguration(run, settings);

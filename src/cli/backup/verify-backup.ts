@@ -15,6 +15,7 @@ import { settingsOf } from "./restored-settings.ts";
 
 const REMARKS = `
 Reads everything that a restore would read, and compares the checksums; it writes nothing there.
+If the backup is encrypted, it opens its keys with the master key of the configuration.
 The node of --start runs nothing, listens on free ports of 127.0.0.1, and keeps its data below
 TMPDIR until the command ends. Exit code 1 if the backup cannot be restored.`;
 
@@ -23,22 +24,31 @@ export function verifyCommand(): Command {
     .option("--start", "also restore it into a temporary node, and count what it holds")
     .addHelpText("after", REMARKS);
   return runs<ChoiceOptions & { readonly start?: true }>(command, async (run) => {
-    const { verifyRestorePoint, withRestorePoint } = await import("./backup-source.ts");
+    const { tryMasterKey, verifyRestorePoint, withRestorePoint } = await import(
+      "./backup-source.ts"
+    );
     const show = showProgress(run);
-    const { origin, read } = await withRestorePoint(run, async (chosen, point) => {
-      run.show(`Verifying ${describeOrigin(chosen, readPresent())}`);
-      const reading = verifyRestorePoint(point, ({ bytes, totalBytes }) =>
-        show(`Reading: ${formatSize(bytes)} of ${formatSize(totalBytes)}`),
-      );
-      return { origin: chosen, read: await reading.finally(() => show("")) };
-    });
+    const { origin, read, untriedMasterKey } = await withRestorePoint(
+      run,
+      async (chosen, point) => {
+        run.show(`Verifying ${describeOrigin(chosen, readPresent())}`);
+        const untriedMasterKey = await tryMasterKey(run, point);
+        const reading = verifyRestorePoint(point, ({ bytes, totalBytes }) =>
+          show(`Reading: ${formatSize(bytes)} of ${formatSize(totalBytes)}`),
+        );
+        return { origin: chosen, untriedMasterKey, read: await reading.finally(() => show("")) };
+      },
+    );
     const { bytes, parts, rows, records } = read;
     run.show(`Read ${formatSize(bytes)}: ${parts} parts, ${rows} rows, ${records} log records`);
     const contents = run.options.start ? await startAndCount(run, origin) : undefined;
-    run.report({ ...origin, ...read, contents }, () =>
-      [...(contents ? [`\n${describeContents(contents)}\n`] : []), "The backup is intact."].join(
-        "\n",
-      ),
+    const verdict =
+      untriedMasterKey === undefined
+        ? "The backup is intact."
+        : `The checksums are right. A restore needs the master key ${untriedMasterKey}, which ` +
+          "was not tried: give --config-file with encryption.master-key-file.";
+    run.report({ ...origin, ...read, contents, untriedMasterKey }, () =>
+      [...(contents ? [`\n${describeContents(contents)}\n`] : []), verdict].join("\n"),
     );
   });
 }

@@ -74,6 +74,8 @@ stet backup verify before-upgrade --start
 stet backup verify --at "10 minutes ago" --from s3://bucket/prefix
 stet backup delete before-upgrade
 stet backup delete before-upgrade --dry-run
+stet backup take-over               # after a start from an older disk
+stet backup take-over 8203471956    # the folder of the cluster before
 stet snapshots create
 stet snapshots create 3 --trim-log
 stet snapshots list

@@ -220,6 +220,7 @@ export async function startAdmin(
     contracts,
     kafkaClusters: await KafkaClusters.open({ documents, configured: [], clock, logger }),
     tokens: await TokenRegistry.open({ documents, clock, logger }),
+    copies: { follow: async () => ({ pending: [], notReached: [] }) },
     certificates: new CertificateDesk({
       folder: new AccessFolder(join(tmpdir(), "stet-admin-without-certificates")),
       clock,

@@ -1,4 +1,5 @@
 // The commands for backups, as processes, beside a production node that works all the time.
+import { randomBytes } from "node:crypto";
 import {
   existsSync,
   globSync,
@@ -204,4 +205,42 @@ test("without a cluster, verify finds a damaged part, and a restore leaves no fo
   const failure = { exitCode: 1, output: expect.stringContaining("its checksum is wrong") };
   expect(outcomes).toEqual([failure, failure]);
   expect(existsSync(join(folder, "damaged"))).toBe(false);
+});
+
+test("verify and restore open an encrypted backup with the master key that they are given", async () => {
+  const place = join(folder, "encrypted");
+  const configOf = (name: string): string => {
+    writeFileSync(join(folder, `${name}.key`), randomBytes(32).toString("base64"));
+    const lines = `backup.destination = "file://${place}"\nencryption.master-key-file = "${name}.key"`;
+    writeFileSync(join(folder, `${name}.toml`), lines);
+    return `${name}.toml`;
+  };
+  const [right, wrong] = [configOf("right"), configOf("wrong")];
+  const node = await NodeProcess.start({
+    settings: {
+      DEFAULT_NUM_PARTITIONS: "1",
+      STET_BACKUP__DESTINATION: `file://${place}`,
+      STET_ENCRYPTION__MASTER_KEY_FILE: join(folder, "right.key"),
+    },
+  });
+  await node.whenSaid("Made a backup");
+  await node.dispose();
+
+  const results = await Promise.all([
+    stet("backup", "verify", "-c", right),
+    stet("backup", "verify", "--from", place),
+    stet("backup", "verify", "-c", wrong),
+    stet("backup", "restore", "-c", wrong, "--dry-run"),
+  ]);
+
+  const refusal = {
+    exitCode: 1,
+    output: expect.stringMatching(/cannot be opened.*you have given/),
+  };
+  expect(results).toEqual([
+    { exitCode: 0, output: expect.stringContaining("The backup is intact") },
+    { exitCode: 0, output: expect.stringMatching(/master key file-\w+, which was not tried/) },
+    refusal,
+    refusal,
+  ]);
 });

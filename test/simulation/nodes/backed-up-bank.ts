@@ -1,4 +1,5 @@
 /** A simulated cluster that moves money and makes backups, and copies that are restored of it. */
+import { decodeJson } from "#base/json-bytes";
 import type { StetConfiguration } from "#config";
 import type { InvocationId } from "#model";
 import { splitInstance } from "#partition-store";
@@ -13,7 +14,7 @@ import { SimCluster } from "./sim-cluster.ts";
 import { SimDeployment } from "./sim-deployment.ts";
 import { manifestOf } from "./sim-handlers.ts";
 import { SimLedger } from "./sim-ledger.ts";
-import type { ServerSettings } from "./sim-server.ts";
+import type { ServerSettings, SimServer } from "./sim-server.ts";
 import type { StoreFaults } from "./sim-store.ts";
 
 export interface BankOptions {
@@ -22,6 +23,7 @@ export interface BankOptions {
   readonly store?: MemoryStore;
   readonly settings?: Partial<ServerSettings>;
   readonly backup?: Partial<StetConfiguration["backup"]>;
+  readonly encryption?: Partial<StetConfiguration["encryption"]>;
   /** Restores that, in a world whose time begins at `wallMs`. */
   readonly restore?: Partial<StetConfiguration["snapshots"]> & { readonly wallMs: number };
   readonly onLine?: ((line: string) => void) | undefined;
@@ -35,6 +37,7 @@ export interface Order extends Transfer {
   completedMs?: number;
 }
 
+const NONE = new Uint8Array(0);
 const ACCOUNTS = 12;
 const START_MS = 60_000;
 const DAY_MS = 86_400_000;
@@ -88,6 +91,7 @@ export class BackedUpBank {
       faults: this.storeFaults,
       restore: restore === undefined ? "off" : "new-cluster",
       snapshots: { destination: undefined, restoreFrom: "memory", ...restore },
+      encryption: options.encryption,
       backup: backup && { destination: "memory", ...backup },
     } as const;
     const random = world.random.fork();
@@ -166,7 +170,42 @@ export class BackedUpBank {
     }
     const restore = { ...wish, wallMs: this.world.wallMs };
     const settings = { digestIntervalMs: 0, concurrentAttemptsMax: 1_000 };
-    return BackedUpBank.start({ seed: this.#options.seed, machines: 1, store, settings, restore });
+    const { seed, encryption = {} } = this.#options;
+    return BackedUpBank.start({ seed, machines: 1, store, settings, restore, encryption });
+  }
+
+  /** Another cluster with the same configuration and store, which starts from copied disks. */
+  async cloned(disks: SimServer): Promise<BackedUpBank> {
+    const { seed, ...options } = this.#options;
+    const clone = new BackedUpBank({ ...options, seed: seed + 1, store: this.store });
+    clone.world.leap(this.world.wallMs - clone.world.wallMs);
+    clone.cluster.grow();
+    const [server] = clone.cluster.servers as [SimServer];
+    server.crash();
+    await server.copyDisksFrom(disks);
+    await clone.cluster.until(
+      () => server.host !== undefined,
+      START_MS,
+      () => "it does not start",
+    );
+    return clone;
+  }
+
+  /** What the nodes report as wrong. */
+  get conditions(): readonly string[] {
+    const all = this.cluster.servers.flatMap(({ run }) => run?.conditions.list() ?? []);
+    return [...new Set(all.map(({ code }) => code))];
+  }
+
+  /** Asks the admin API of the first node that works. */
+  async manage(method: string, path: string, json?: unknown) {
+    const server = this.cluster.servers.find(({ host }) => host !== undefined) as SimServer;
+    const asking = server.ask({ port: "admin", method, path, json });
+    const answer = await this.world.settle(asking, START_MS);
+    return {
+      status: answer?.status,
+      json: decodeJson<Record<string, string>>(answer?.body ?? NONE),
+    };
   }
 
   /** Lets time pass until all invocations have ended; resolves with the moves of each account. */

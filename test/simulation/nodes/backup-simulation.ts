@@ -9,8 +9,6 @@ export interface BackupReport {
   readonly events: number;
   readonly transfers: number;
   readonly backups: number;
-  /** Periods without a gap in the archive. */
-  readonly windows: number;
   /** Different cuts that were restored. */
   readonly cuts: number;
   /** Restores in which some transfer had to be finished. */
@@ -27,7 +25,7 @@ const ANSWERS_MS = 300_000;
  * Moves money by calls, timers, awakeables and workflows while everything fails that can, the
  * object store included. Then other clusters start from random moments of that. Each has to finish
  * what was under way and balance, contain what was acknowledged, and not run what had completed.
- * Every fourth of them has a number of partitions of its own.
+ * The archive must have no gap. Every fourth of them has a number of partitions of its own.
  */
 export class BackupSimulation {
   readonly #seed: number;
@@ -52,6 +50,7 @@ export class BackupSimulation {
     await moveMoney(bank, random);
     const [list] = await listBackups(bank.store);
     if (list === undefined) throw new Error("There is no backup");
+    if (list.windows.length > 1) throw new Error(`seed ${seed}: the archive has a gap`);
     const spans = list.windows.map(({ from, until }) => [Date.parse(from), Date.parse(until)]);
     const restored = new Set<number>();
     let unfinished = 0;
@@ -76,7 +75,7 @@ export class BackupSimulation {
     }
     const counts = { transfers: bank.orders.length, backups: list.backups.length };
     const events = bank.world.eventCount;
-    return { seed, events, ...counts, windows: spans.length, cuts: restored.size, unfinished };
+    return { seed, events, ...counts, cuts: restored.size, unfinished };
   }
 }
 
@@ -91,6 +90,8 @@ async function moveMoney(bank: BackedUpBank, random: SimRandom): Promise<void> {
         (error: Error) => ledger.violate(`A client broke: ${error.stack}`),
       );
   }
+  // That fault cuts logs whatever the archive still needs, which no node does by itself.
+  cluster.faults.kinds = cluster.faults.kinds.filter((kind) => kind !== "compact");
   // Marks reach the partitions at different times, and messages overtake them.
   cluster.delay(DELAY_MS);
   await world.runFor(CALM_MS);

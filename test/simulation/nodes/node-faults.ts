@@ -62,7 +62,7 @@ const DELAYS = [
 
 /** Injects faults at random moments; all of them can be taken back. */
 export class NodeFaults {
-  readonly kinds: readonly FaultKind[];
+  kinds: readonly FaultKind[];
   /** Faults so far, by kind. */
   readonly counts = new Map<FaultKind, number>();
   /** Machines whose disk fails, whose process therefore may end. */

@@ -111,6 +111,8 @@ export class SimCluster {
       await import("../../../src/node/backups.ts");
       await import("../../../src/node/restore.ts");
       await import("../../../src/node/resize.ts");
+      await import("#sealing");
+      await import("#events");
     }
     for (let i = 0; i < machines; i++) this.#addMachine();
     const areReady = (): boolean => this.servers.every(({ host }) => host !== undefined);
@@ -129,6 +131,11 @@ export class SimCluster {
         });
       }
     }
+  }
+
+  /** Starts one more machine, which joins the others. */
+  grow(): void {
+    this.#addMachine();
   }
 
   /** Cuts the links between some machines and others, in both directions. */

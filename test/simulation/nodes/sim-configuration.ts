@@ -57,6 +57,7 @@ export function configurationOf(node: ConfiguredNode): StetConfiguration {
             ...archive.snapshots,
           },
     backup: { ...common.backup, ...archive?.backup },
+    encryption: { ...common.encryption, ...archive?.encryption },
     invoker: { ...common.invoker, concurrentAttemptsMax: settings.concurrentAttemptsMax },
   };
 }

@@ -38,6 +38,14 @@ export class SimStorage {
     for (const batch of survivors) await durable.write(batch);
   }
 
+  /** Gets what is durable in another one, in place of its own rows. */
+  async copyFrom({ durable }: SimStorage): Promise<void> {
+    const batch = new WriteBatch();
+    for await (const { key, value } of durable.iterate(EVERYTHING)) batch.put(key, value);
+    this.wipe();
+    await this.durable.write(batch);
+  }
+
   /** Loses everything. */
   wipe(): void {
     this.durable = new MemoryEngine();

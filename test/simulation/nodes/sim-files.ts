@@ -36,6 +36,10 @@ export class SimFiles {
     this.#holder = undefined;
   }
 
+  copyFrom(other: SimFiles): void {
+    this.#texts = new Map(other.#texts);
+  }
+
   wipe(): void {
     this.#texts = new Map();
     this.#holder = undefined;

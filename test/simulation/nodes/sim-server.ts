@@ -43,6 +43,8 @@ export interface SimArchive {
   readonly faults?: StoreFaults;
   readonly snapshots?: Partial<StetConfiguration["snapshots"]>;
   readonly backup?: Partial<StetConfiguration["backup"]> | undefined;
+  /** Read at each start of a node. */
+  readonly encryption?: Partial<StetConfiguration["encryption"]> | undefined;
 }
 
 /** Settings that vary from seed to seed. */
@@ -219,6 +221,21 @@ export class SimServer {
     this.storage.wipe();
     this.files.wipe();
     this.isRetired = false;
+  }
+
+  /** Gets the disks of another machine, as a snapshot of a volume has them. This one is down. */
+  async copyDisksFrom(other: SimServer): Promise<void> {
+    this.log.copyFrom(other.log);
+    this.snapshots.copyFrom(other.snapshots);
+    this.files.copyFrom(other.files);
+    await this.storage.copyFrom(other.storage);
+  }
+
+  /** A machine that never runs, with a copy of the disks of this one. */
+  async copyDisks(): Promise<SimServer> {
+    const copy = new SimServer(this.environment, this.machine);
+    await copy.copyDisksFrom(this);
+    return copy;
   }
 
   #clear(run: ServerRun): void {

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 
-import { KEY_DOCUMENT, KeyCopy } from "../../../src/backups/key-copy.ts";
+import { KEY_DOCUMENT, NewestCopy } from "../../../src/backups/newest-documents.ts";
 import { partBounds } from "../../../src/backups/part-bounds.ts";
 import { PartSpool } from "../../../src/backups/part-spool.ts";
 import { readPart, writePart } from "../../../src/backups/parts.ts";
@@ -56,12 +56,13 @@ test("the store has the keys of the cluster, whatever a node knew, and after a r
   const store = new MemoryStore();
   const read = (version: number) => async (name: string) => {
     return name === KEY_DOCUMENT
-      ? { name, version, contents: Buffer.from(`v${version}`) }
+      ? { name, version, contents: Buffer.from(`"v${version}"`) }
       : undefined;
   };
   const save = async (known: number, latest: number) => {
-    await new KeyCopy(store, { get: read(known), getLatest: read(latest) }).save();
-    return atob((store.json("keys.json")["contents"] as [{ base64: string }])[0].base64);
+    await new NewestCopy(store, { get: read(known), getLatest: read(latest) }).save();
+    const [{ base64 }] = store.json("keys.json")["contents"] as [{ base64: string }];
+    return JSON.parse(atob(base64));
   };
 
   expect([await save(3, 3), await save(1, 3), await save(2, 2)]).toEqual(["v3", "v3", "v2"]);

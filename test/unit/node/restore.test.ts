@@ -3,9 +3,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 
+import { ByteWriter } from "#base/byte-writer";
 import { encodeJson } from "#base/json-bytes";
 import type { ClusterSeed } from "#cluster";
 import { loadConfiguration } from "#config";
+import { writeEntries } from "#partition/backup/log-blocks";
+import { BLOCKS, blockOf } from "#partition-store";
+import { encodeRecord } from "#records/command-codec";
 import { encodeFile, manifestKey, segmentKey } from "../../../src/backups/backup-format.ts";
 import { NodeRestore } from "../../../src/node/restore.ts";
 import type { NodeSnapshotsOptions } from "../../../src/node/snapshots.ts";
@@ -29,7 +33,11 @@ async function storeWithLongArchive(): Promise<MemoryStore> {
     documents: inline(encodeJson([])),
     partitions: [partition, partition],
   };
-  const parts = [inline(new Uint8Array(ARCHIVED_BYTES))];
+  const writer = new ByteWriter();
+  const mark = encodeRecord({ timeMs: 1, command: { kind: "mark-cut", cut: 1 } });
+  writeEntries(writer, [{ index: 2, term: 1, data: mark }]);
+  const first = blockOf(BLOCKS.records, writer.finish());
+  const parts = [inline(first), inline(new Uint8Array(ARCHIVED_BYTES - first.length))];
   const segment = { format: 4, hasKeys: false, after: [1, 1], cuts: [cutAt(2)] };
   await store.put(manifestKey(1), encodeFile(manifest));
   await store.put(segmentKey(log), encodeFile({ ...segment, records: [parts, parts] }));

@@ -3,7 +3,7 @@ import { allows, NEWEST_FORMAT } from "#records/formats";
 import { FORMAT_VERSION } from "../../../cluster/membership/data-directory.ts";
 
 test("finish-upgrade of this build allows everything that it writes", () => {
-  expect(NEWEST_FORMAT).toBeLessThanOrEqual(FORMAT_VERSION);
+  expect(NEWEST_FORMAT).toBe(FORMAT_VERSION);
 });
 
 test("a cluster with nodes of the first release stores what they read", () => {

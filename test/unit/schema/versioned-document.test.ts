@@ -18,7 +18,7 @@ async function open() {
     },
     logger: SILENT_LOGGER,
     format: {
-      name: "words",
+      name: "schema/views",
       empty: [],
       bytesMax: 20,
       encode: (words) => Buffer.from(JSON.stringify(words)),
@@ -65,7 +65,7 @@ test("what another node wrote in between is kept", async () => {
   const { add, store, seen } = await open();
   await add("a");
   store.beforePut = async () => {
-    await store.put("words", Buffer.from('["a","other"]'), 1);
+    await store.put("schema/views", Buffer.from('["a","other"]'), 1);
   };
 
   expect(await add("b")).toBe("b after a,other");

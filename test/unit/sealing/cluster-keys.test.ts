@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { UNHEARD_CONDITIONS } from "#base/conditions";
 import type { Membership, NodeCalls } from "#cluster";
-import type { DocumentStore, StoredDocument } from "#schema";
+import type { CopyReport, DocumentStore, StoredDocument } from "#schema";
 import { ClusterKeys } from "../../../src/sealing/cluster-keys.ts";
 import { openMasterKeys } from "../../../src/sealing/master-key.ts";
 import { MemoryDocuments, SILENT_LOGGER } from "../../integration/admin/admin-harness.ts";
@@ -31,6 +31,7 @@ class Nodes {
   readonly errors: Error[] = [];
   readonly reported: string[] = [];
   format = 4;
+  copies: CopyReport = { pending: [], notReached: [] };
   readonly #handlers = new Map<number, Handler>();
   readonly #members = new Set<number>();
   #later: (() => void)[] = [];
@@ -82,7 +83,7 @@ class Nodes {
       clusterName: "test",
       clusterFingerprint: 1n,
     } as unknown as Membership;
-    await keys.join({ calls, membership });
+    await keys.join({ calls, membership }, { follow: async () => this.copies });
     return keys;
   }
 

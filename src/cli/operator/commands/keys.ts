@@ -16,7 +16,11 @@ interface KeysReply {
   readonly masterKey?: string;
   readonly rotations?: Readonly<Record<string, number>>;
   readonly destroyed?: readonly Destruction[];
+  readonly destroying?: readonly string[];
   readonly reason?: string;
+  /** Backups and snapshots that lack the last change of the keys, and those that never get it. */
+  readonly pending?: readonly string[];
+  readonly notReached?: readonly string[];
 }
 
 interface DestroyedReply extends Destruction {
@@ -29,8 +33,11 @@ The receipt is signed by the cluster (Ed25519). With --receipt FILE, anyone can 
 
   openssl pkeyutl -verify -rawin -in FILE -sigfile FILE.sig -pubin -inkey FILE.pem
 
-Earlier backups hold the key as well, protected by the master key of that time. To make them
-useless, change to a new master key, and destroy the one before.`;
+There is no receipt until the backups and snapshots of the cluster have lost the key: while their
+store is away, the exit code is 1, and you repeat the command later. The receipt names the places
+that the cluster cannot reach. They, and copies that you have made yourself, keep the key under the
+master key of that time. To make them useless, change to a new master key, and destroy the one
+before.`;
 
 export function keysCommands(): Command {
   return commandGroup("keys", "keys of encrypted data, one for each scope", [
@@ -52,7 +59,7 @@ function listCommand(): Command {
 function describe({ state, reason, sinceMs = 0, masterKey, ...reply }: KeysReply): string {
   if (state === "off") return "Nothing is encrypted: encryption.master-key-file is not set.";
   if (state === "waiting") return `Nothing is encrypted yet. It waits for this: ${reason}.`;
-  const { rotations = {}, destroyed = [] } = reply;
+  const { rotations = {}, destroyed = [], destroying = [], pending = [], notReached = [] } = reply;
   const since = new Date(sinceMs).toISOString();
   const rows = [
     ...Object.entries(rotations).map(([scope, count]) => [scope || "-", `rotated ${count} times`]),
@@ -60,10 +67,14 @@ function describe({ state, reason, sinceMs = 0, masterKey, ...reply }: KeysReply
       const { destroyed_at: at } = JSON.parse(receipt) as { readonly destroyed_at: string };
       return [scope, `destroyed ${at}`];
     }),
+    ...destroying.map((scope) => [scope, 'destroyed; repeat "stet keys destroy" for the receipt']),
   ];
   return [
     `Data since ${since} is encrypted, under the master key ${masterKey}.`,
-    ...(reason === undefined ? [] : [`A new master key waits for this: ${reason}.`]),
+    ...(reason === undefined
+      ? pending.map((place) => `The last change of the keys is still pending at ${place}.`)
+      : [`A new master key waits for this: ${reason}. Keep the previous one until then.`]),
+    ...notReached.map((place) => `${place} keeps the keys and the master key of its time.`),
     rows.length === 0 ? "All scopes have their first key." : renderTable(["SCOPE", "KEY"], rows),
   ].join("\n");
 }
@@ -152,8 +163,12 @@ function describeDestroyed(
   { scope, receipt, pendingNodes }: DestroyedReply,
   file: string | undefined,
 ): string {
+  const { not_reached: places = [] } = JSON.parse(receipt) as { not_reached?: readonly string[] };
   return [
     `The key of ${scope} is destroyed.`,
+    ...(places.length === 0
+      ? []
+      : [`When the receipt was signed, these still had it: ${places.join("; ")}.`]),
     ...(pendingNodes.length === 0
       ? []
       : [`These nodes forget it when they can be reached: ${pendingNodes.join(", ")}.`]),

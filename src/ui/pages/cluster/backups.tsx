@@ -34,7 +34,11 @@ function Fact({ name, children }: { readonly name: string; readonly children: Co
   );
 }
 
-function Status({ last, failure, running, archive, count, location, intervalMs }: BackupStatus) {
+function Status(status: BackupStatus) {
+  const { last, failure, running, archive, count, location, intervalMs, inherited } = status;
+  if (status.isTaken) {
+    return <Fact name="Stopped">another copy of this cluster writes to {location}</Fact>;
+  }
   return (
     <>
       {failure !== undefined && (
@@ -56,6 +60,7 @@ function Status({ last, failure, running, archive, count, location, intervalMs }
       <Fact name="Kept">
         {counted(count, "backup")} at {location}, made{" "}
         {intervalMs === undefined ? "on request" : `every ${formatAge(intervalMs)}`}
+        {inherited !== undefined && `, and ${inherited.count} of the cluster before`}
       </Fact>
     </>
   );

@@ -30,6 +30,7 @@ test("a leader that leaves hands over once its successor has its state, for noth
     targetOf: () => ({ voters: [2], learners: [], version: "1" }),
     versionOf: () => "1",
     isAlive: () => true,
+    mayShrink: () => true,
     mayLead: async () => isRestored,
     clock: { nowMs: () => 0, monotonicMs: () => 0 },
     scheduler: {

@@ -1,0 +1,125 @@
+import { type BackupHost, isAutomatic } from "./backup-host.ts";
+import type { Ownership } from "./ownership.ts";
+import { findExpired, without, withoutRunning } from "./retention.ts";
+
+export interface FolderCareOptions {
+  readonly signal: AbortSignal;
+  /** Notes in the folders that the cluster works. */
+  announce(): Promise<void>;
+}
+
+/** What the keeper does for its folders between backups: their keys, their owner, their remains. */
+export class FolderCare {
+  /** Why a folder lacks the newest keys or tokens, if one does. */
+  keysFailure: string | undefined;
+  readonly #host: BackupHost;
+  readonly #ownership: Ownership;
+  readonly #options: FolderCareOptions;
+  #loading: Promise<void> | undefined;
+  #inheriting: Promise<void> | undefined;
+  #cleaning: Promise<void> = Promise.resolve();
+  #isLooking = false;
+  #announcedCount = 0;
+
+  constructor(host: BackupHost, ownership: Ownership, options: FolderCareOptions) {
+    this.#host = host;
+    this.#ownership = ownership;
+    this.#options = options;
+  }
+
+  /** Resolves when the catalog was read once, and it is known whether the folder is taken. */
+  load(): Promise<void> {
+    this.#loading ??= this.#load().catch((error: unknown) => {
+      this.#loading = undefined;
+      throw error;
+    });
+    return this.#loading;
+  }
+
+  /** Renews the ownership when that is due, and saves documents that have changed. */
+  async look(): Promise<void> {
+    if (this.#isLooking || this.#options.signal.aborted) return;
+    this.#isLooking = true;
+    const ownership = this.#ownership;
+    try {
+      await this.load();
+      if (isAutomatic(this.#host)) this.#inherit();
+      // A cluster that has no folder writes nothing until its first backup.
+      if (ownership.isOwner !== undefined) await ownership.check().catch(() => undefined);
+      const { folders } = ownership;
+      if (folders.length > this.#announcedCount) void this.#options.announce();
+      this.#announcedCount = folders.length;
+      this.keysFailure = await this.#saveKeys();
+    } catch {
+      // The keeper reports that it cannot read the catalog.
+    }
+    this.#isLooking = false;
+  }
+
+  /** Lets the new backups of this cluster replace the inherited ones, as they would its own. */
+  expireInherited(): void {
+    this.#later(async () => {
+      const { own, inherited } = this.#ownership;
+      const older = inherited.flatMap(({ editor }) => editor.catalog.backups);
+      const all = [
+        ...older.sort((left, right) => left.id - right.id),
+        ...own.editor.catalog.backups,
+      ];
+      const expired = findExpired(all, this.#host.settings, this.#host.clock.nowMs());
+      for (const { editor } of inherited) {
+        const gone = editor.catalog.backups.filter((entry) => expired.includes(entry));
+        if (gone.length === 0 && editor.catalog.running === undefined) continue;
+        await editor.edit((catalog) => without(withoutRunning(catalog), gone));
+      }
+    });
+  }
+
+  /** Removes what the catalogs no longer have; what is left over goes after the next backup. */
+  clean(): void {
+    const ownership = this.#ownership;
+    this.#later(async () => {
+      for (const folder of ownership.folders.toReversed()) {
+        await folder.clean(this.#options.signal);
+        const isEmpty = folder !== ownership.own && folder.editor.catalog.backups.length === 0;
+        if (isEmpty) await ownership.remove(folder);
+      }
+    });
+  }
+
+  async #load(): Promise<void> {
+    const { editor } = this.#ownership.own;
+    await editor.load();
+    if (editor.isStored) await this.#ownership.check();
+  }
+
+  async #saveKeys(): Promise<string | undefined> {
+    let failure: string | undefined;
+    for (const { store, newest } of this.#ownership.folders) {
+      await newest.save().catch((error: Error) => {
+        failure ??= `${store.location}: ${error.message}`;
+      });
+    }
+    return failure;
+  }
+
+  #inherit(): void {
+    const ownership = this.#ownership;
+    const inherit = async () => {
+      if (await ownership.inherit(this.#options.signal)) await ownership.check();
+    };
+    this.#inheriting ??= inherit().catch(() => {
+      this.#inheriting = undefined;
+    });
+  }
+
+  #later(work: () => Promise<void>): void {
+    const { signal } = this.#options;
+    const run = async () => {
+      await this.#ownership.check();
+      if (this.#ownership.isOwner === true && !signal.aborted) await work();
+    };
+    this.#cleaning = this.#cleaning.then(run).catch((error: unknown) => {
+      if (!signal.aborted) this.#host.logger.warn("Old backups could not be removed", { error });
+    });
+  }
+}

@@ -1,0 +1,209 @@
+import { seedOriginOf } from "#cluster";
+import { hasCode, ServerError } from "#errors";
+import { hasStopped, type ObjectStore, requireConditionalWrites } from "../snapshots/index.ts";
+import type { InheritedFolder } from "./api-types.ts";
+import { CLUSTERS_FOLDER, encodeFile, OWNER_KEY, type Owner } from "./backup-format.ts";
+import type { BackupHost } from "./backup-host.ts";
+import { readCatalog } from "./catalog.ts";
+import { editFolderBook, folderOf, knowsToken, readFolderBook, readOwner } from "./folder-book.ts";
+import { KeptFolder } from "./kept-folder.ts";
+import { hasOtherKeys, readFollowed, readNewest } from "./newest-documents.ts";
+
+const RENEW_MS = 20_000;
+const TOKEN_BYTES = 12;
+/** Writes of earlier keepers may still arrive. */
+const TOKENS_KEPT = 16;
+const LOCATIONS_KEPT = 32;
+
+/**
+ * Decides which folders the keeper may write to.
+ *
+ * A copy of the disks has the fingerprint of its original, and so the same folder. The keeper
+ * therefore keeps replacing a token there, which it notes in the metadata first. A copy, or a node
+ * that starts from an older disk, finds a token that it does not know, and writes nothing.
+ */
+export class Ownership {
+  readonly own: KeptFolder;
+  /** The folders of the clusters that this one has replaced. */
+  inherited: readonly KeptFolder[] = [];
+  /** Undefined until the store was asked. */
+  isOwner: boolean | undefined;
+  readonly #host: BackupHost;
+  #checkedMs = Number.NEGATIVE_INFINITY;
+  #checking: Promise<void> | undefined;
+  #isProbed = false;
+
+  constructor(host: BackupHost) {
+    this.#host = host;
+    this.own = new KeptFolder(host, host.origin.clusterFingerprint);
+  }
+
+  /** Those that the keeper writes to now, the cluster's own one last. */
+  get folders(): readonly KeptFolder[] {
+    return this.isOwner === true ? [...this.inherited, this.own] : [];
+  }
+
+  /** Asks the store, unless it was asked a moment ago; claims a folder that has no owner. */
+  async check(): Promise<void> {
+    if (this.#host.clock.monotonicMs() - this.#checkedMs < RENEW_MS) return;
+    this.#checking ??= this.#renew({ isForced: false }).finally(() => {
+      this.#checking = undefined;
+    });
+    await this.#checking;
+  }
+
+  /** @throws ServerError `BACKUP_FOLDER_TAKEN` */
+  async require(): Promise<void> {
+    await this.check();
+    if (this.isOwner === true) return;
+    const text = `Another copy of this cluster has written to ${this.own.store.location} last`;
+    throw new ServerError("BACKUP_FOLDER_TAKEN", text);
+  }
+
+  /** Makes this copy the owner of its folder, whoever has written there last. */
+  async takeOver(): Promise<void> {
+    await this.#checking?.catch(() => undefined);
+    await this.#renew({ isForced: true });
+  }
+
+  /**
+   * Lets a restored cluster decide, once, whether it replaces its original: it does if that has the
+   * same name and destination, and has stopped. Resolves with whether it has inherited folders.
+   */
+  async inherit(signal: AbortSignal): Promise<boolean> {
+    const { root, cluster, origin } = this.#host;
+    const original = await seedOriginOf(cluster.metadata);
+    if (original === undefined) return false;
+    const { book } = await readFolderBook(cluster.metadata);
+    if (book.inherited !== undefined) return book.inherited.some(({ isRemoved }) => !isRemoved);
+    const store = folderOf(root, original);
+    const isAdopted = (await readOwner(store)).owner?.clusterFingerprint === this.own.fingerprint;
+    const isReplaced =
+      isAdopted ||
+      ((await readCatalog(store)).catalog?.clusterName === origin.clusterName &&
+        (await hasStopped(store, book.heartbeat, this.#host)) &&
+        !(await this.#hasOtherKeys(store)));
+    signal.throwIfAborted();
+    if (isReplaced) await this.adopt(original);
+    else await editFolderBook(cluster.metadata, (now) => ({ inherited: [], ...now }));
+    return isReplaced;
+  }
+
+  /**
+   * Takes the folder of another cluster, and all that have the same owner.
+   *
+   * @throws ServerError `BACKUP_NOT_FOUND`, `BACKUP_CONFLICT`, `BACKUP_FOLDER_TAKEN`
+   */
+  async adopt(fingerprint: string): Promise<void> {
+    const { root, cluster, logger } = this.#host;
+    await this.require();
+    const named = folderOf(root, fingerprint);
+    if ((await readCatalog(named)).catalog === undefined) {
+      throw new ServerError("BACKUP_NOT_FOUND", `There are no backups in ${named.location}`);
+    }
+    if (await this.#hasOtherKeys(named)) {
+      const text = `The backups in ${named.location} have the keys of another cluster`;
+      throw new ServerError("BACKUP_CONFLICT", text);
+    }
+    const ownerOf = async (name: string) =>
+      (await readOwner(folderOf(root, name))).owner?.clusterFingerprint ?? name;
+    const owners = [await ownerOf(fingerprint), this.own.fingerprint];
+    const others = (await root.listFolders(CLUSTERS_FOLDER)).filter(
+      (name) => name !== fingerprint && name !== this.own.fingerprint,
+    );
+    const taken: InheritedFolder[] = [];
+    // The named one comes last: until then it tells the next keeper whose folders are meant.
+    for (const name of [...others, fingerprint]) {
+      if (!owners.includes(await ownerOf(name))) continue;
+      const store = folderOf(root, name);
+      await this.#write(store, this.#newToken(), (await readOwner(store)).version);
+      taken.push({ fingerprint: name, location: store.location });
+    }
+    await editFolderBook(cluster.metadata, ({ inherited = [], ...book }) => {
+      const isKnown = (each: InheritedFolder) =>
+        taken.some(({ location }) => location === each.location);
+      return { ...book, inherited: [...inherited.filter((each) => !isKnown(each)), ...taken] };
+    });
+    await this.#findInherited();
+    const locations = taken.map(({ location }) => location);
+    logger.info("This cluster keeps the backups of the one that it replaces", { locations });
+  }
+
+  /** Removes an inherited folder that has no backups any more. */
+  async remove(folder: KeptFolder): Promise<void> {
+    this.inherited = this.inherited.filter((each) => each !== folder);
+    await folder.remove();
+    await editFolderBook(this.#host.cluster.metadata, ({ inherited = [], ...book }) => ({
+      ...book,
+      inherited: inherited.map((each) =>
+        each.fingerprint === folder.fingerprint ? { ...each, isRemoved: true } : each,
+      ),
+    }));
+  }
+
+  async #renew({ isForced }: { readonly isForced: boolean }): Promise<void> {
+    const { cluster, clock, random, logger } = this.#host;
+    const { store } = this.own;
+    const startMs = clock.monotonicMs();
+    const { owner, version } = await readOwner(store);
+    const isKnown = knowsToken((await readFolderBook(cluster.metadata)).book, owner);
+    if (isKnown || isForced) {
+      if (!this.#isProbed) await requireConditionalWrites(store, "probes", random);
+      this.#isProbed = true;
+      const token = this.#newToken();
+      await this.#note(isKnown ? owner?.token : undefined, token);
+      await this.#write(store, token, version).catch((error: unknown) => {
+        // A store that is full still lets its owner remove backups.
+        if (owner === undefined || !isKnown || hasCode(error, "OBJECT_CHANGED")) throw error;
+      });
+      await this.#findInherited();
+    } else if (this.isOwner !== false) {
+      const fields = { location: store.location };
+      logger.warn("Another copy of this cluster writes its backups there; this one stops", fields);
+    }
+    [this.isOwner, this.#checkedMs] = [isKnown || isForced, startMs];
+  }
+
+  /** The token that the store has stays known until the next one has replaced it there. */
+  #note(stored: string | undefined, next: string): Promise<void> {
+    const { location } = this.own.store;
+    return editFolderBook(this.#host.cluster.metadata, (book) => {
+      const { [location]: known = [], ...others } = book.tokens;
+      const earlier = known.filter((token) => token !== stored).slice(-TOKENS_KEPT);
+      const own = [...earlier, ...(stored === undefined ? [] : [stored]), next];
+      const tokens = [...Object.entries(others).slice(-LOCATIONS_KEPT), [location, own] as const];
+      return { ...book, tokens: Object.fromEntries(tokens) };
+    });
+  }
+
+  async #write(store: ObjectStore, token: string, version: string | undefined): Promise<void> {
+    const restoredFrom = await seedOriginOf(this.#host.cluster.metadata);
+    const owner: Owner = { clusterFingerprint: this.own.fingerprint, token, restoredFrom };
+    await store.put(OWNER_KEY, encodeFile(owner), { replaces: { version } });
+  }
+
+  /** A cluster that has come back may have taken its folder again. */
+  async #findInherited(): Promise<void> {
+    const { book } = await readFolderBook(this.#host.cluster.metadata);
+    const listed = (book.inherited ?? []).filter(({ isRemoved }) => !isRemoved);
+    const found: KeptFolder[] = [];
+    for (const fingerprint of new Set(listed.map((each) => each.fingerprint))) {
+      const known = this.inherited.find((each) => each.fingerprint === fingerprint);
+      const folder = known ?? new KeptFolder(this.#host, fingerprint);
+      const { owner } = await readOwner(folder.store);
+      if (owner?.clusterFingerprint !== this.own.fingerprint) continue;
+      if (known === undefined) await folder.editor.load();
+      found.push(folder);
+    }
+    this.inherited = found;
+  }
+
+  async #hasOtherKeys(store: ObjectStore): Promise<boolean> {
+    const { documents } = await readNewest(store);
+    return hasOtherKeys(documents, await readFollowed(this.#host.cluster.metadata));
+  }
+
+  #newToken(): string {
+    return Buffer.from(this.#host.random.nextBytes(TOKEN_BYTES)).toString("base64url");
+  }
+}

@@ -1,0 +1,63 @@
+/** Has a replica write a range of its log to the store. */
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import { historyOf } from "#cluster";
+import type { Part } from "./backup-format.ts";
+import type { BackupHost } from "./backup-host.ts";
+import {
+  RECORDS,
+  RECORDS_SERVICE,
+  type RecordsAnswer,
+  type RecordsRequest,
+} from "./partition-work.ts";
+
+/** Why records could not be saved. */
+export interface MissingRecords {
+  readonly reason: string;
+  /** A node that does not answer, or is behind, may still have them. */
+  readonly mayAppear?: boolean;
+}
+
+const REPLICA_TIMEOUT_MS = 120_000;
+
+/**
+ * Asks the leader. One that has started from a snapshot lacks the records before it, so then the
+ * other nodes are asked.
+ *
+ * @param term tells the history that the records have to belong to
+ */
+export async function saveRecords(
+  host: BackupHost,
+  { partitionId, term }: { readonly partitionId: number; readonly term: number },
+  request: RecordsRequest,
+): Promise<Part[] | MissingRecords> {
+  const isOfHistory = (answer: RecordsAnswer) => historyOf(answer.term) === historyOf(term);
+  const first = await RECORDS.ask(host, partitionId, request);
+  if (first.isBehind || !isOfHistory(first)) {
+    return { reason: `partition ${partitionId} was recovered without its last records` };
+  }
+  if (first.isForeign) {
+    return {
+      reason:
+        `the log of partition ${partitionId} is not the one that was archived, as after a start ` +
+        "from an older copy of a disk",
+    };
+  }
+  if (first.parts !== undefined) return first.parts;
+  const { calls, membership } = host.cluster;
+  const payload = encodeJson({ ...request, partitionId });
+  let mayAppear = false;
+  for (const { nodeId, isAlive } of membership.nodes()) {
+    try {
+      if (!isAlive) throw new Error("The node is down");
+      const target = { nodeId, service: RECORDS_SERVICE };
+      const bytes = await calls.call(target, payload, { timeoutMs: REPLICA_TIMEOUT_MS });
+      const answer = decodeJson<RecordsAnswer | null>(bytes);
+      if (answer?.parts !== undefined && isOfHistory(answer)) return answer.parts;
+      mayAppear ||= answer?.isBehind === true;
+    } catch {
+      mayAppear = true;
+    }
+  }
+  const which = mayAppear ? "replica that answers" : "replica";
+  return { reason: `no ${which} of partition ${partitionId} has the next records`, mayAppear };
+}

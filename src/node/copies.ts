@@ -1,0 +1,65 @@
+/** Tells commands whether backups and snapshots have followed a change of keys or tokens. */
+import { decodeJson } from "#base/json-bytes";
+import type { Cluster, Metadata } from "#cluster";
+import type { CopyReport, DocumentCopies, FollowedDocumentName } from "#schema";
+import { FOLDERS_DOCUMENT, type FolderBook, RESTORED_DOCUMENT } from "../backups/api-types.ts";
+import type { KeptCopies } from "../backups/index.ts";
+import { pause } from "../pause.ts";
+import { REPORT_DOCUMENT } from "../snapshots/restore-report.ts";
+import type { NodeWorld } from "./world.ts";
+
+/** A destination of backups or snapshots. */
+interface Destination {
+  readonly location: string;
+  checkCopies(cluster: Cluster, name: FollowedDocumentName): Promise<KeptCopies>;
+}
+
+/** Less than commands wait for an answer. */
+const PATIENCE_MS = 4_000;
+const LOOK_MS = 200;
+
+export function openCopies(
+  { scheduler }: Pick<NodeWorld, "scheduler">,
+  cluster: Cluster,
+  destinations: readonly Destination[],
+): DocumentCopies {
+  const follow = async (name: FollowedDocumentName): Promise<CopyReport> => {
+    const ended = new AbortController();
+    const found = new Map<Destination, KeptCopies>();
+    const watch = async (destination: Destination): Promise<void> => {
+      const failed = (reason: string) => new Map([[destination.location, reason]]);
+      found.set(destination, failed("the store does not answer"));
+      while (!ended.signal.aborted) {
+        const checking = destination.checkCopies(cluster, name);
+        const copies = await checking.catch((error: Error) => failed(error.message));
+        found.set(destination, copies);
+        if (copies.values().every((reason) => reason === undefined)) return;
+        await pause(scheduler, LOOK_MS, ended.signal);
+      }
+    };
+    const watching = Promise.all(destinations.map(watch));
+    await Promise.race([watching, pause(scheduler, PATIENCE_MS, ended.signal)]);
+    ended.abort();
+    const kept = new Map([...found.values()].flatMap((copies) => [...copies]));
+    const pending = [...kept].flatMap(([place, why]) => (why ? [`${place} (${why})`] : []));
+    const known = await knownPlaces(cluster.metadata);
+    return { pending, notReached: known.filter((place) => !kept.has(place)) };
+  };
+  return { follow };
+}
+
+/** Every place that this cluster has written backups to, or was restored from. */
+async function knownPlaces(metadata: Metadata): Promise<readonly string[]> {
+  const read = async <T>(name: string) => {
+    const document = await metadata.get(name);
+    return document && decodeJson<T>(document.contents);
+  };
+  const { tokens = {}, inherited = [] } = (await read<FolderBook>(FOLDERS_DOCUMENT)) ?? {};
+  const places = new Set([...Object.keys(tokens), ...inherited.map(({ location }) => location)]);
+  for (const name of [RESTORED_DOCUMENT, REPORT_DOCUMENT]) {
+    const origin = await read<{ readonly location: string }>(name);
+    if (origin !== undefined) places.add(origin.location);
+  }
+  for (const { location, isRemoved } of inherited) if (isRemoved) places.delete(location);
+  return [...places];
+}

@@ -1,0 +1,24 @@
+import { ServerError } from "#errors";
+import type { FollowedDocumentName } from "./document-table.ts";
+
+/** How far the copies of a document outside of the cluster have followed its last change. */
+export interface CopyReport {
+  /** Copies that the cluster keeps up and that are still behind; a sentence for each. */
+  readonly pending: readonly string[];
+  /** Places that may have an earlier version, and to which the cluster does not write. */
+  readonly notReached: readonly string[];
+}
+
+/** @throws ServerError `BACKUP_PENDING` */
+export function requireFollowed({ pending }: CopyReport, done: string): void {
+  if (pending.length === 0) return;
+  const places = pending.join(", ");
+  const text = `${done} on the nodes, but a restore from here would undo that: ${places}`;
+  throw new ServerError("BACKUP_PENDING", text);
+}
+
+/** Backups and snapshots, for a command that must not report success before they have followed. */
+export interface DocumentCopies {
+  /** Waits until no copy is pending, but only for a few seconds. Never rejects. */
+  follow(name: FollowedDocumentName): Promise<CopyReport>;
+}

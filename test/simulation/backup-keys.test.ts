@@ -1,0 +1,228 @@
+// Method: whole nodes under virtual time, which encrypt and have tokens, while their store is away
+// or after a restore.
+import { randomBytes } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, describe, expect, test } from "vitest";
+
+import { decodeJson } from "#base/json-bytes";
+import type { KeyReport } from "#sealing";
+import { chooseRestorePoint, listBackups } from "../../src/backups/index.ts";
+import type { EventBook } from "../../src/events/event-book.ts";
+import { BackedUpBank, type BankOptions, movedBy } from "./nodes/backed-up-bank.ts";
+import type { SimServer } from "./nodes/sim-server.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "backup-keys-"));
+const [FIRST, SECOND] = ["first", "second"].map((name) => {
+  writeFileSync(join(folder, name), randomBytes(32).toString("base64"));
+  return join(folder, name);
+}) as [string, string];
+const TOKENS = "/stet/access/tokens";
+const ON_REQUEST = { intervalMs: undefined, keptCount: 2 };
+
+afterAll(() => rmSync(folder, { recursive: true }));
+
+function start(more: Partial<BankOptions> = {}) {
+  const settings = { partitionCount: 2, digestIntervalMs: 0 };
+  const encryption = { masterKeyFile: FIRST };
+  return BackedUpBank.start({
+    seed: 1,
+    machines: 1,
+    settings,
+    backup: ON_REQUEST,
+    encryption,
+    ...more,
+  });
+}
+
+async function backedUp(more: Partial<BankOptions> = {}) {
+  const bank = await start(more);
+  await bank.transfer(2);
+  await bank.backUp({ name: "original" });
+  return bank;
+}
+
+/** The cluster that replaces one whose process was killed. */
+async function replace(bank: BackedUpBank, seed: number, wish: object = {}) {
+  for (const server of bank.cluster.servers) server.crash();
+  const restore = { restore: "paused", ...wish, wallMs: bank.world.wallMs } as const;
+  return start({ seed, store: bank.store, restore });
+}
+
+async function release(bank: BackedUpBank): Promise<void> {
+  await bank.operate("cluster.release");
+  await bank.world.runFor(40_000);
+}
+
+async function destroy(bank: BackedUpBank) {
+  const { receipt } = await bank.operate<{ receipt: string }>("keys.destroy", { scope: "acme" });
+  return JSON.parse(receipt) as { readonly not_reached: readonly string[] };
+}
+
+async function isDestroyedIn(bank: BackedUpBank, restoreBackup: string): Promise<boolean> {
+  const copy = await bank.restored({ restoreBackup });
+  const rotating = copy.operate("keys.rotate", { scope: "acme" });
+  return rotating.then(
+    () => false,
+    ({ code }) => code === "KEY_DESTROYED",
+  );
+}
+
+describe("while the store is away", () => {
+  test("a destroyed key gets no receipt, until the backups have lost it too", async () => {
+    const bank = await backedUp();
+    bank.storeFaults.failOneIn = 1;
+
+    await expect(destroy(bank)).rejects.toMatchObject({ code: "BACKUP_PENDING" });
+    const report = await bank.operate<KeyReport>("keys.list");
+    expect([report.destroyed, report.destroying]).toEqual([[], ["acme"]]);
+    expect(bank.conditions).toEqual(["BACKUP_KEYS_BEHIND"]);
+
+    bank.storeFaults.failOneIn = 0;
+    expect((await destroy(bank)).not_reached).toEqual([]);
+    expect(await isDestroyedIn(bank, "original")).toBe(true);
+  });
+
+  test("a token is revoked on the nodes, and the answer says that the backups have it", async () => {
+    const bank = await backedUp();
+    for (const name of ["root", "leaked"])
+      await bank.manage("POST", TOKENS, { name, roles: ["admin"] });
+    await bank.world.runFor(3_000);
+    const revoke = async () => (await bank.manage("DELETE", `${TOKENS}/leaked`)).status;
+    const tokensIn = async (each: BackedUpBank) => (await each.manage("GET", TOKENS)).json;
+    const onlyRoot = { tokens: [{ name: "root" }] };
+
+    bank.storeFaults.failOneIn = 1;
+    expect([await revoke(), await tokensIn(bank), await revoke()]).toMatchObject([
+      503,
+      onlyRoot,
+      503,
+    ]);
+
+    bank.storeFaults.failOneIn = 0;
+    expect([await revoke(), await tokensIn(await bank.restored({}))]).toMatchObject([
+      404,
+      onlyRoot,
+    ]);
+  });
+
+  test("a new master key shows only when the backups open with it", async () => {
+    const encryption: Record<string, string | undefined> = { masterKeyFile: FIRST };
+    const bank = await backedUp({ encryption });
+    const { masterKey: first } = await bank.operate<KeyReport>("keys.list");
+    const server = bank.cluster.servers[0] as SimServer;
+    bank.storeFaults.failOneIn = 1;
+    server.crash();
+    Object.assign(encryption, { masterKeyFile: SECOND, previousMasterKeyFile: FIRST });
+    await bank.cluster.until(
+      () => server.host !== undefined,
+      60_000,
+      () => "it does not start",
+    );
+    await bank.world.runFor(40_000);
+
+    const waiting = await bank.operate<KeyReport>("keys.list");
+    expect([waiting.masterKey, waiting.reason]).toEqual([
+      first,
+      expect.stringContaining("backups"),
+    ]);
+    expect(bank.conditions).toContain("ENCRYPTION_WAITS");
+
+    bank.storeFaults.failOneIn = 0;
+    await bank.world.runFor(10_000);
+    expect((await bank.operate<KeyReport>("keys.list")).masterKey).not.toBe(first);
+    Object.assign(encryption, { previousMasterKeyFile: undefined });
+    expect(movedBy(bank.orders, await (await bank.restored({})).finish())).toHaveLength(2);
+  });
+});
+
+describe("a restored cluster", () => {
+  test("keeps up the keys of the folders that it has inherited, also after a resize", async () => {
+    const second = await replace(await backedUp(), 2);
+    await expect(destroy(second)).rejects.toThrow('after "stet cluster release"');
+    await release(second);
+    await second.backUp({ name: "second" });
+    // The backup of the first cluster once more: the second one was a mistake.
+    const third = await replace(second, 3, { restoreBackup: "original", restorePartitions: 3 });
+    await release(third);
+
+    expect((await destroy(third)).not_reached).toEqual([]);
+    expect([await isDestroyedIn(third, "original"), await isDestroyedIn(third, "second")]).toEqual([
+      true,
+      true,
+    ]);
+  });
+
+  test("is the default of commands, and its retention removes the folder before", async () => {
+    const heir = await replace(await backedUp(), 2);
+    await release(heir);
+    const newest = async () => (await chooseRestorePoint(heir.store, {})).manifest.summary.name;
+    const names = async () =>
+      (await listBackups(heir.store))
+        .flatMap(({ backups }) => backups.map(({ name }) => name))
+        .sort();
+    const [{ location }] = (await heir.list()).inherited as [{ location: string }] & [never];
+    expect(await newest()).toBe("original");
+
+    await heir.backUp({ name: "a" });
+    expect([await newest(), await names()]).toEqual(["a", ["a", "original"]]);
+
+    await heir.backUp({ name: "b" });
+    await heir.world.runFor(30_000);
+    expect([await newest(), await names()]).toEqual(["b", ["a", "b"]]);
+    expect(heir.store.keys(`${location}`.replace("memory/", ""))).toEqual([]);
+    expect((await destroy(heir)).not_reached).toEqual([]);
+  });
+
+  test("inherits nothing of an original that still works, and its receipt says so", async () => {
+    const bank = await backedUp();
+    const { location } = await bank.list();
+    const restore = { restore: "paused", wallMs: bank.world.wallMs } as const;
+    const copy = await start({ seed: 2, store: bank.store, restore });
+    await copy.operate("cluster.release");
+    for (let round = 0; round < 8; round++) {
+      for (const { world } of [bank, copy]) await world.runFor(5_000);
+    }
+    for (const name of ["a", "b"]) await copy.backUp({ name });
+
+    expect((await destroy(copy)).not_reached).toEqual([location]);
+    expect(await isDestroyedIn(bank, "original")).toBe(false);
+    await expect(chooseRestorePoint(bank.store, {})).rejects.toMatchObject({
+      code: "BACKUP_AMBIGUOUS",
+    });
+
+    await copy.operate("backups.takeOver", { fingerprint: location.split("/").at(-1) });
+    for (const { world } of [copy, bank]) await world.runFor(25_000);
+    expect(await isDestroyedIn(copy, "original")).toBe(true);
+    expect(bank.conditions).toEqual(["BACKUP_FOLDER_TAKEN"]);
+  });
+
+  test("has the newest secrets of webhooks and revoked certificates, whatever the moment", async () => {
+    const bank = await start({ encryption: {} });
+    const secretOf = (fill: string) => `whsec_${Buffer.alloc(24, fill).toString("base64")}`;
+    const path = "/stet/events/destinations";
+    await bank.manage("PUT", `${path}/shop`, { url: "http://shop.test/", secret: secretOf("a") });
+    await bank.backUp();
+    await bank.manage("POST", `${path}/shop/rotate-secret`, {
+      secret: secretOf("b"),
+      overlap: "0s",
+    });
+    await bank.manage("PUT", `${path}/later`, { url: "http://later.test/" });
+    const revoked = { version: 1, revoked: [{ name: "lost", atMs: 1 }] };
+    const metadataOf = ({ cluster }: BackedUpBank) => cluster.servers[0]?.cluster?.metadata;
+    const contents = Buffer.from(JSON.stringify(revoked));
+    const writing = metadataOf(bank)?.put("access/revoked-certificates", contents, 0);
+    await bank.world.settle(writing ?? Promise.reject());
+    await bank.world.runFor(3_000);
+
+    const copy = await bank.restored({});
+
+    const read = async <T>(name: string) =>
+      decodeJson<T>((await metadataOf(copy)?.get(name))?.contents ?? new Uint8Array());
+    expect((await read<EventBook>("schema/events")).destinations).toMatchObject([
+      { name: "shop", receiver: { secrets: [{ text: secretOf("b") }] } },
+    ]);
+    expect(await read("access/revoked-certificates")).toEqual(revoked);
+  });
+});
