@@ -2,8 +2,6 @@ import { expect, test } from "vitest";
 
 import { expandAbbreviations } from "../../../../src/cli/operator/abbreviations.ts";
 import { createTestProgram } from "./fake-cluster.ts";
-// The names of each command of revision 610430f, with "|" behind their shortest abbreviation.
-import released from "./released-commands.json" with { type: "json" };
 
 const { program } = createTestProgram({});
 const expand = (text: string) => expandAbbreviations(program, text.split(" ")).join(" ");
@@ -34,18 +32,6 @@ test.each([
   ["inv help", "invocations --help"],
 ])("%s is %s", (given, expanded) => {
   expect(expand(given)).toBe(expanded);
-});
-
-test("every abbreviation of the released commands means what it has meant", () => {
-  for (const [command, names] of Object.entries(released)) {
-    const parent = command.replace(/\S+$/, "");
-    for (const name of names.split(" ")) {
-      const whole = name.replace("|", "");
-      for (let length = name.indexOf("|"); length <= whole.length; length++) {
-        expect(expand(parent + whole.slice(0, length))).toBe(command);
-      }
-    }
-  }
 });
 
 test("what several commands start with is refused, with their names", () => {

@@ -1,0 +1,113 @@
+/** What the sources of a revision offer to programs, as facts that can be compared. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Command, Option } from "commander";
+
+/** Items by subject, such as `--json` of `stet nodes list`. No item contains a space. */
+export type Offers = Map<string, Set<string>>;
+
+/** Marks a flag that must be given: the one kind of item of which more is worse. */
+export const REQUIRED = "required:";
+/** Marks an abbreviation, or a whole name. */
+export const CALLED = "~";
+/** Counts of parameters that are recorded for a command that takes any number. */
+const PARAMETERS_MAX = 3;
+
+type Add = (subject: string, ...items: readonly string[]) => void;
+type Expand = (program: Command, words: readonly string[]) => string[];
+
+/** Reads the checkout in a folder, from which the packages must be found. */
+export async function readOffers(root: string): Promise<Offers> {
+  const offers: Offers = new Map();
+  const add: Add = (subject, ...items) => {
+    offers.set(subject, new Set([...(offers.get(subject) ?? []), ...items]));
+  };
+  const load = (path: string) => import(join(root, "src", path));
+
+  const { createProgram } = await load("cli/program.ts");
+  const { expandAbbreviations: expand } = await load("cli/operator/abbreviations.ts");
+  // Commands are looked at and not run.
+  const program = createProgram({ version: "", operators: { variables: {} } });
+  addCommand(program, [], { add, expand, program });
+
+  const { KNOWN_KEYS } = await load("config/schema.ts");
+  const { IGNORED_KEYS, RENAMED_KEYS } = await load("config/foreign-keys.ts");
+  const { WELL_KNOWN_VARIABLES = new Map() } = await load("config/layers.ts");
+  for (const { key, accepted = "" } of KNOWN_KEYS.values()) {
+    const choices = /^(?:one of|only) (.*)/.exec(accepted)?.[1]?.split(", ") ?? [];
+    add("settings", key, ...choices.map((word) => `${key}=${word}`));
+  }
+  add("settings", ...RENAMED_KEYS.keys(), ...WELL_KNOWN_VARIABLES.keys());
+  for (const { keys } of IGNORED_KEYS) add("ignored settings", ...keys);
+
+  for (const { method, path } of (await load("admin/routes/all-routes.ts")).ALL_ROUTES) {
+    add(`admin API ${method}`, path.replaceAll(/\{[^}]*\}/g, "{}"));
+  }
+  const { RESTATE_ROUTES } = await load("ingress/http/restate-routes.ts");
+  add("ingress /restate/", ...RESTATE_ROUTES.keys());
+
+  addExports(root, add);
+  return offers;
+}
+
+function addCommand(
+  command: Command,
+  path: readonly string[],
+  context: { readonly add: Add; readonly expand: Expand; readonly program: Command },
+): void {
+  // It took any words, only to say that it does not work yet.
+  if (command.description().startsWith("refused:")) return;
+  const subject = ["stet", ...path].join(" ");
+  const { commands, options, registeredArguments: parameters } = command;
+  const least = parameters.filter(({ required }) => required).length;
+  const most = parameters.at(-1)?.variadic ? least + PARAMETERS_MAX : parameters.length;
+  for (let count = least; count <= most; count++) context.add(subject, `parameters:${count}`);
+  context.add(subject, ...options.flatMap(formsOf));
+  // What follows an abbreviation may decide what it means.
+  const next = commands.length > 0 || least > 0 ? ["word"] : [];
+  for (const name of path.length === 0 ? [] : [command.name(), ...command.aliases()]) {
+    for (let length = 1; length <= name.length; length++) {
+      const short = name.slice(0, length);
+      const meant = meaningOf([...path.slice(0, -1), short, ...next], context);
+      if (meant === [...path, ...next].join(" ")) context.add(subject, CALLED + short);
+    }
+  }
+  for (const each of commands) addCommand(each, [...path, each.name()], context);
+}
+
+function meaningOf(
+  words: readonly string[],
+  { expand, program }: { readonly expand: Expand; readonly program: Command },
+): string | undefined {
+  try {
+    return expand(program, words).join(" ");
+  } catch {
+    return undefined; // Several commands begin like that.
+  }
+}
+
+/** `--a` stands alone, `--a=*` takes any value, `--a=b` takes that one, `--a=...` takes several. */
+function formsOf(option: Option): string[] {
+  const { long, short, required, optional, variadic, argChoices = ["*"] } = option;
+  const values = required || optional ? [...argChoices, ...(variadic ? ["..."] : [])] : [];
+  const endings = [...(required ? [] : [""]), ...values.map((value) => `=${value}`)];
+  const names = [long, short].filter((name) => name !== undefined);
+  const isRequired = option.mandatory && option.defaultValue === undefined;
+  return [
+    ...names.flatMap((name) => endings.map((ending) => name + ending)),
+    ...(isRequired ? [REQUIRED + long] : []),
+  ];
+}
+
+/** The names that each entry of `exports` in `package.json` has, types included. */
+function addExports(root: string, add: Add): void {
+  const read = (path: string) => readFileSync(join(root, path), "utf8");
+  for (const entry of Object.keys(JSON.parse(read("package.json")).exports ?? {})) {
+    add("package.json", entry);
+    if (entry.endsWith(".json")) continue;
+    const code = read(join("src", entry, "index.ts")).replaceAll(/\/\*.*?\*\//gs, "");
+    for (const [, list = ""] of code.matchAll(/export (?:type )?\{([^}]*)\}/g)) {
+      add(`exports of ${entry}`, ...(list.match(/\w+(?=\s*(?:,|$))/g) ?? []));
+    }
+  }
+}
