@@ -1,7 +1,8 @@
-import type { NodeReply, OperatorReplies } from "#cluster";
+import type { NodeReply, OperatorReplies, StatusReply } from "#cluster";
 import { ADMIN, type Place } from "../admin/admin-address.ts";
 import type { AdminClient, AdminRequest } from "../admin/admin-client.ts";
-import { EXIT_FORBIDDEN, OperatorError, reasonOf } from "./operator-error.ts";
+import { findNodePort, readOlderStatus } from "./older-admin.ts";
+import { EXIT_FORBIDDEN, EXIT_NOT_FOUND, OperatorError, reasonOf } from "./operator-error.ts";
 
 /** Calls to nodes by address; what the transport between nodes offers to tools. */
 export interface OperatorCalls {
@@ -33,6 +34,7 @@ interface Found {
 
 /** Answered by the node port of every node, member or not, and without effect as a dry run. */
 const PROVISION = "cluster.provision";
+const STATUS = "cluster.status";
 /** Answered by every admin API that operators can ask, from memory. */
 const CHEAP_SERVICE = "metadata.list";
 /** Time for that, until the next place is asked. A node without a cluster does not answer it. */
@@ -44,6 +46,8 @@ export class ClusterClient {
   #options: ClusterClientOptions | undefined;
   #calls: Promise<OperatorCalls> | undefined;
   #found: Promise<Found> | undefined;
+  /** Stands in for the admin API of a node that is not upgraded yet. */
+  #nodePort: Promise<string> | undefined;
 
   /** @param configure called with the first question; may throw */
   constructor(configure: () => ClusterClientOptions) {
@@ -75,9 +79,7 @@ export class ClusterClient {
     }
     const { timeoutMs } = this.#opened();
     try {
-      if (place === ADMIN) {
-        return await this.#askAdmin(service, { body: request, query: { node: node?.nodeId } });
-      }
+      if (place === ADMIN) return await this.#askAnyAdmin(service, request, node);
       return await this.#askNode(node?.address ?? place, service, { request, timeoutMs });
     } catch (error) {
       const { code } = error as Partial<OperatorError>;
@@ -156,6 +158,25 @@ export class ClusterClient {
     }
   }
 
+  /** Asks the admin API, of whichever release it is. */
+  async #askAnyAdmin(service: string, request: object, node?: NodeReply): Promise<unknown> {
+    const { openAdmin, timeoutMs } = this.#opened();
+    try {
+      return await this.#askAdmin(service, { body: request, query: { node: node?.nodeId } });
+    } catch (error) {
+      // Where the admin API has services, their refusals count.
+      const isOlder = isNotFound(error) && (await this.#probeAdmin().then(() => false, isNotFound));
+      if (!isOlder) throw error;
+    }
+    // Its node port may be out of reach from here.
+    const status = service === STATUS ? await readOlderStatus(openAdmin()) : undefined;
+    if (status !== undefined) return status;
+    const ask = (address: string) => this.#askNode(address, STATUS, { request: {}, timeoutMs });
+    this.#nodePort ??= findNodePort(openAdmin(), (address) => ask(address) as Promise<StatusReply>);
+    const address = await this.#nodePort;
+    return await this.#askNode(node?.address ?? address, service, { request, timeoutMs });
+  }
+
   #askAdmin(service: string, request: AdminRequest): Promise<unknown> {
     const { openAdmin } = this.#opened();
     return openAdmin().call(`/stet/cluster/${service}`, { method: "POST", ...request });
@@ -174,4 +195,8 @@ export class ClusterClient {
     });
     return JSON.parse(Buffer.from(reply).toString());
   }
+}
+
+function isNotFound(error: unknown): boolean {
+  return (error as Partial<OperatorError>).exitCode === EXIT_NOT_FOUND;
 }

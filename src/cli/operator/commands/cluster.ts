@@ -16,6 +16,7 @@ import { describeOrigin, describeStatus } from "../../backup/describe-backups.ts
 import { readPresent } from "../../backup/moments.ts";
 import { operatorCommand, runs, withConfirmation } from "../../command.ts";
 import { byMachine, renderMachines } from "../machine-rows.ts";
+import { OperatorError } from "../operator-error.ts";
 import { formatAge, formatNode, formatNodes } from "../operator-values.ts";
 import { renderPartitions } from "../partition-rows.ts";
 import { type Cell, renderTable } from "../table.ts";
@@ -210,6 +211,8 @@ export function finishUpgradeCommand(): Command {
     );
     const reply = await run.cluster.call("cluster.finishUpgrade");
     const { format, previousFormat } = reply;
+    if (format === previousFormat)
+      refuseEarlierBuild(await run.cluster.call("cluster.status"), format);
     run.report(
       reply,
       format === previousFormat
@@ -217,4 +220,11 @@ export function finishUpgradeCommand(): Command {
         : `The nodes write format ${format} now, instead of ${previousFormat}.`,
     );
   });
+}
+
+/** A node that is not upgraded yet takes its own format for the newest. */
+function refuseEarlierBuild({ nodes, answeredBy }: StatusReply, format: number): void {
+  if (nodes.every(({ report }) => (report?.format ?? format) <= format)) return;
+  const text = `The upgrade is not finished: node ${formatNode(answeredBy)} runs an earlier build`;
+  throw new OperatorError("CONFLICT", text, { advice: "Upgrade it, and run this command again" });
 }

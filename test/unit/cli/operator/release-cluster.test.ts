@@ -1,7 +1,7 @@
 // What "stet cluster release" says of the pause, and of what the restore has lost.
 import type { Command } from "commander";
 import { describe, expect, test } from "vitest";
-import { createTestProgram, runCommand } from "./fake-cluster.ts";
+import { createTestProgram, runCommand, status } from "./fake-cluster.ts";
 
 test.each([
   [true, "The cluster works now."],
@@ -28,6 +28,23 @@ test.each([
   expect(await isDone(words, ["y"])).toBe(true);
   expect(await isDone(`${words} --yes`, [])).toBe(true);
   expect(await isDone(words)).toBe(true);
+});
+
+test.each([
+  [4, 0, "nothing to do"],
+  [5, 1, "node N1 runs an earlier build"],
+])("finish-upgrade at format 4, beside a node that knows %i", async (format, exitCode, text) => {
+  const [first, second] = status().nodes;
+  const nodes = [first, { ...second, report: { ...second?.report, format } }];
+  const answers = {
+    "cluster.finishUpgrade": () => ({ format: 4, previousFormat: 4 }),
+    "cluster.status": () => ({ ...status(), nodes }),
+  };
+
+  const outcome = await runCommand("cluster finish-upgrade", { answers });
+
+  expect(outcome.exitCode).toBe(exitCode);
+  expect(outcome.printed + outcome.noted).toContain(text);
 });
 
 test("names release only those services, and the answer says what is still held", async () => {
