@@ -46,7 +46,7 @@ export class NodesClient implements Asker {
         if (answer.status < SERVER_ERROR) return answer;
         this.#countError(question, node, `${answer.status} ${answer.text}`);
       } catch (error) {
-        if ((error as NodeJS.ErrnoException).code === "ECONNREFUSED") {
+        if (isRefusal(error as NodeJS.ErrnoException)) {
           refusals++;
           if (refusals % this.#clients.length === 0) await sleep(RETRY_DELAY_MS);
           continue;
@@ -73,4 +73,12 @@ export class NodesClient implements Asker {
     if (this.errors.length >= ERRORS_KEPT_MAX) return;
     this.errors.push(`${new Date().toISOString()} node ${node + 1}, ${path}: ${reason}`);
   }
+}
+
+/**
+ * No connection was made, so nothing was sent. If a port closes between the kernel's handshake and
+ * the moment in which the client learns of it, `connect` reports a reset instead of a refusal.
+ */
+function isRefusal({ code, syscall }: NodeJS.ErrnoException): boolean {
+  return code === "ECONNREFUSED" || (code === "ECONNRESET" && syscall === "connect");
 }
