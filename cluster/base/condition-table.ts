@@ -89,7 +89,8 @@ export const CONDITION_KINDS = {
     meaning: "This node is starting, and waits for others",
     action:
       "Start the nodes that are named, or correct metadata-client.addresses; " +
-      '"stet cluster provision" creates a cluster without them',
+      '"stet cluster provision" creates a new cluster without them, which is wrong if this node ' +
+      "has lost its disk",
     lastsMs: 5_000,
     alertAfter: "5m",
   },
@@ -274,6 +275,50 @@ export const CONDITION_KINDS = {
       "that it has read count for a day",
     lastsMs: 30_000,
     alertAfter: "10m",
+  },
+  DATA_IN_FORMER_PLACE: {
+    component: "log",
+    severity: "warning",
+    meaning:
+      "The node stays with its data, which an earlier version of the package created with its " +
+      "own defaults instead of your settings",
+    action:
+      "Stop the node, move all files from the base-dir that it uses to yours, and start it: a " +
+      "container may lose that folder when it is replaced. You cannot change node-name and " +
+      "cluster-name: remove your settings of those",
+    alertAfter: "5m",
+  },
+  PORTS_OPEN: {
+    component: "admin",
+    severity: "warning",
+    meaning: "The node runs with --production, and other machines can use it without proof",
+    action:
+      'Protect the cluster: "stet access init" begins that, and docs/security.md has the steps. ' +
+      "If your network protects it, set require-protection = false",
+    alertAfter: "1h",
+  },
+  CERTIFICATE_MISSING: {
+    component: "cluster",
+    severity: "warning",
+    meaning: "Nodes of a protected cluster use TLS with this node, which has no certificate",
+    action:
+      'Start it with --join-token and what "stet access invite" prints on a node of that ' +
+      "cluster. If it has created a cluster of its own meanwhile, move its data directory away " +
+      "first",
+    lastsMs: 1_000,
+    holdsMs: 15_000,
+    alertAfter: "1m",
+  },
+  AUTHORITY_KEY_MISSING: {
+    component: "cluster",
+    severity: "warning",
+    meaning:
+      "No running node has ca.key, the key of the cluster's authority: nodes cannot join, and " +
+      "certificates are not renewed",
+    action:
+      "Start the node that has it, or put a copy of ca.key beside ca.crt on another node. If it " +
+      'is lost, see "Lost disks and keys" in docs/security.md',
+    alertAfter: "1h",
   },
   DISK_SPACE_LOW: {
     component: "log",

@@ -24,6 +24,7 @@ import { addressesBehind, isUnknownName } from "../membership/shared-name.ts";
 import type { ProvisionReply } from "../operators/replies.ts";
 import { SINGLE_COPY, weaknessOfReplication } from "../placement/replication.ts";
 import { assertWanted, discardSeed, type StagedSeed } from "./cluster-seed.ts";
+import type { ClusterSigns } from "./cluster-signs.ts";
 
 /** Roles of a node that does everything. */
 const ALL_ROLES: readonly string[] = Object.freeze([
@@ -106,6 +107,7 @@ export class Bootstrap {
   /** True on a node that was to restore a cluster which another one has restored. */
   #isRestoredElsewhere = false;
   readonly #choice: FounderChoice;
+  readonly #signs: ClusterSigns | undefined;
   #search: ClusterSearch | undefined;
   #request: ProvisionRequest | undefined;
   #result: Promise<Bootstrapped> | undefined;
@@ -117,6 +119,7 @@ export class Bootstrap {
       readonly transport: NodeTransport;
       readonly engine: KeyValueEngine;
       readonly seed: Promise<StagedSeed | undefined>;
+      readonly signs: ClusterSigns;
     },
   ) {
     this.#options = options;
@@ -124,6 +127,8 @@ export class Bootstrap {
     this.#transport = parts.transport;
     this.#engine = parts.engine;
     this.#staging = parts.seed;
+    // A restore is meant to take the place of a cluster, of which some nodes may still run.
+    this.#signs = options.seed === undefined ? parts.signs : undefined;
     const { nodeName, directoryId } = directory.identity;
     this.#choice = new FounderChoice({
       clock: options.clock,
@@ -157,6 +162,10 @@ export class Bootstrap {
     this.#seed = await this.#staging;
     const settings = this.#settings(request);
     if (request.isDryRun === true) return encodeJson({ settings } satisfies ProvisionReply);
+    const sign = this.#signs?.find();
+    if (sign !== undefined) {
+      throw new ClusterError("ALREADY_PROVISIONED", `This would create a second cluster. ${sign}`);
+    }
     this.#request ??= request;
     this.#search?.wake();
     const { member, provisioned } = await this.run();
@@ -240,6 +249,7 @@ export class Bootstrap {
       ...(this.#options.createTransport === undefined ? { addressesBehind, isUnknownName } : {}),
       registration: registrationOf(this.#options, this.#directory),
       choice: this.#choice,
+      signs: this.#signs,
       clock,
       scheduler,
       logger,

@@ -28,6 +28,8 @@ export interface ClusterSearchOptions extends FirstContactOptions {
   readonly downMs: number;
   /** Time that seeds have to introduce themselves, if they are of a build that does. */
   readonly strangerMs: number;
+  /** Knows when this node has a cluster that it cannot reach; it creates none then. */
+  readonly signs?: { noteTlsOnly(address: string): void; find(): string | undefined } | undefined;
   /** Ends the search: the node stops. */
   isOver(): boolean;
 }
@@ -93,20 +95,23 @@ export class ClusterSearch {
   }
 
   async #run(): Promise<JoinReply | undefined> {
-    const { clock, choice, conditions, initializationMs, isOver } = this.#options;
+    const { clock, choice, conditions, initializationMs, isOver, signs } = this.#options;
+    let sinceMs = this.#startMs;
     for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
       if (isOver()) return undefined;
       const contacts = await this.#contactAll();
       const joined = contacts.find((contact) => contact.kind === "joined");
       if (joined !== undefined) return joined.reply;
       this.#checkName(contacts);
-      const obstacles = this.#obstacles(contacts);
+      const sign = signs?.find();
+      const obstacles = [...(sign === undefined ? [] : [sign]), ...this.#obstacles(contacts)];
       if (obstacles.length === 0 && choice.self.provisioning !== "never") {
         const refusal = await this.#askForConsent(contacts);
         if (refusal === undefined) return undefined;
         obstacles.push(refusal);
       }
-      if (clock.monotonicMs() - this.#startMs >= initializationMs) throw this.#timedOut(obstacles);
+      if (contacts.some(isPreparing)) sinceMs = clock.monotonicMs();
+      if (clock.monotonicMs() - sinceMs >= initializationMs) throw this.#timedOut(obstacles);
       conditions.report("START_WAITS", { detail: obstacles.join("; ") });
       this.#tell(contacts, obstacles);
       await this.#pause(pauseMs);
@@ -114,7 +119,7 @@ export class ClusterSearch {
   }
 
   async #contactAll(): Promise<readonly Contact[]> {
-    const { clock, choice } = this.#options;
+    const { clock, choice, signs } = this.#options;
     this.#seeds = await this.#findSeeds();
     const heardOf = choice
       .candidates()
@@ -130,6 +135,7 @@ export class ClusterSearch {
     for (const contact of contacts) {
       if (contact.kind !== "silent") this.#heardAtMs.set(contact.address, clock.monotonicMs());
       if (contact.kind === "candidate") choice.learn(contact.reply);
+      if (contact.kind === "silent" && contact.isMute) signs?.noteTlsOnly(contact.address);
     }
     this.#down = await this.#findDown(seeds);
     choice.isComplete = this.#missing(contacts, "when-chosen").length === 0;
@@ -239,14 +245,19 @@ export class ClusterSearch {
   }
 
   #tell(contacts: readonly Contact[], waitingFor: readonly string[]): void {
-    const { clock, logger, choice } = this.#options;
+    const { clock, logger } = this.#options;
     if (clock.monotonicMs() - this.#toldAtMs < TELL_MS) return;
     this.#toldAtMs = clock.monotonicMs();
+    logger.warn(`Still no cluster: ${this.#adviceFor(contacts)}`, { seeds: waitingFor });
+  }
+
+  #adviceFor(contacts: readonly Contact[]): string {
+    const { choice, signs } = this.#options;
     const isNameTaken = contacts.some((contact) => contact.kind === "busy" && contact.nameTaken);
-    const advice = isNameTaken
-      ? "waiting for the other node to go"
-      : ADVICE[choice.self.provisioning];
-    logger.warn(`Still no cluster: ${advice}`, { seeds: waitingFor });
+    if (isNameTaken) return "waiting for the other node to go";
+    if (contacts.some(isPreparing)) return "waiting for a node that restores it, or is starting";
+    if (signs?.find() !== undefined) return "this node has one, and cannot join it as it is set up";
+    return ADVICE[choice.self.provisioning];
   }
 
   #pause(pauseMs: number): Promise<void> {
@@ -260,11 +271,13 @@ export class ClusterSearch {
   }
 
   #timedOut(obstacles: readonly string[]): ClusterError {
-    const { initializationMs } = this.#options;
+    const { initializationMs, signs } = this.#options;
+    const advice =
+      signs?.find() === undefined ? ". Provision the cluster, or correct the addresses" : "";
     return new ClusterError(
       "INITIALIZATION_TIMED_OUT",
       `No cluster took this node in within ${initializationMs} ms (seeds: ` +
-        `${obstacles.join("; ") || "none"}). Provision the cluster, or correct the addresses`,
+        `${obstacles.join("; ") || "none"})${advice}`,
     );
   }
 }
@@ -273,7 +286,14 @@ function directoryOf(contact: Contact): string | undefined {
   return contact.kind === "candidate" ? contact.candidate.directoryId : undefined;
 }
 
+/** That node is at work, and will take this one in afterwards, however long it takes. */
+function isPreparing(contact: Contact): boolean {
+  if (contact.kind === "candidate") return contact.reply.isPreparing === true;
+  return contact.kind === "busy" && contact.isPreparing === true;
+}
+
 function reasonOf(contact: Contact): string {
+  if (contact.kind === "candidate" && isPreparing(contact)) return "Restores the cluster";
   if (contact.kind === "candidate") return "Belongs to no cluster yet";
   return contact.kind === "joined" ? "Has taken this node in" : contact.reason;
 }

@@ -30,13 +30,21 @@ export type Contact = { readonly address: string } & (
       readonly reason: string;
       /** Its machine answers, and says that no process listens there. */
       readonly isRefused: boolean;
+      /** It answers, but not in plain HTTP/2: as a node does that requires TLS. */
+      readonly isMute: boolean;
     }
   /** It belongs to no cluster either. */
   | { readonly kind: "candidate"; readonly candidate: Candidate; readonly reply: IntroductionReply }
   /** The same, of a build that does not introduce itself. */
   | { readonly kind: "stranger"; readonly reason: string }
   /** It belongs to a cluster that does not take this node in right now. */
-  | { readonly kind: "busy"; readonly reason: string; readonly nameTaken?: Error }
+  | {
+      readonly kind: "busy";
+      readonly reason: string;
+      readonly nameTaken?: Error;
+      /** It is still starting. */
+      readonly isPreparing?: boolean;
+    }
   | { readonly kind: "joined"; readonly reply: JoinReply }
 );
 
@@ -76,9 +84,11 @@ export async function contactAll(
   for (const [i, address] of addresses.entries()) {
     const answer = introduced[i] ?? "unknown";
     const contact = typeof answer === "object" ? answer : await askToJoin(options, address);
+    const isMember = answer === "member" || answer === "starting";
     // A cluster that is just being created says that there is none: it will take this node in.
-    const isStarting = answer === "member" && contact.kind === "stranger";
-    contacts.push(isStarting ? { ...contact, kind: "busy" } : contact);
+    const isBusy = isMember && (contact.kind === "stranger" || contact.kind === "busy");
+    const isPreparing = answer === "starting";
+    contacts.push(isBusy ? { ...contact, kind: "busy", isPreparing } : contact);
     if (contact.kind === "joined") break;
   }
   return contacts;
@@ -89,18 +99,19 @@ async function introduce(
   { calls }: FirstContactOptions,
   address: string,
   introduction: Introduction,
-): Promise<Contact | "member" | "unknown"> {
+): Promise<Contact | "member" | "starting" | "unknown"> {
   try {
     const payload = encodeJson(introduction);
     const target = { address, service: INTRODUCE_SERVICE };
     const answer = await calls.callAddress(target, payload, { timeoutMs: CALL_TIMEOUT_MS });
     const reply = decodeJson<IntroductionReply>(answer);
     const { candidate } = reply;
-    return candidate === undefined ? "member" : { address, kind: "candidate", candidate, reply };
+    if (candidate !== undefined) return { address, kind: "candidate", candidate, reply };
+    return reply.isPreparing === true ? "starting" : "member";
   } catch (error) {
-    const { code = "", message } = error as ClusterError;
+    const { code = "" } = error as ClusterError;
     if (FINAL.has(code)) throw refusedBy(address, error as ClusterError);
-    return SILENT.has(code) ? silent(address, message) : "unknown";
+    return SILENT.has(code) ? silent(address, error as ClusterError) : "unknown";
   }
 }
 
@@ -136,13 +147,14 @@ async function askToJoin(
     if (code === "NODE_NAME_TAKEN") {
       return { address, kind: "busy", reason, nameTaken: error as Error };
     }
-    if (SILENT.has(code)) return silent(address, reason);
+    if (SILENT.has(code)) return silent(address, error as ClusterError);
     return { address, kind: code === "NOT_PROVISIONED" ? "stranger" : "busy", reason };
   }
 }
 
-function silent(address: string, reason: string): Contact {
-  return { address, kind: "silent", reason, isRefused: reason.includes("ECONNREFUSED") };
+function silent(address: string, { message: reason, details }: ClusterError): Contact {
+  const isMute = details?.["isMute"] === true;
+  return { address, kind: "silent", reason, isRefused: reason.includes("ECONNREFUSED"), isMute };
 }
 
 function refusedBy(address: string, cause: ClusterError): ClusterError {

@@ -39,6 +39,8 @@ export interface IntroductionReply {
   readonly hearsCaller?: boolean;
   /** What the cluster of a member has started from, if not from nothing. */
   readonly seedOrigin?: string;
+  /** True while it restores a cluster, or opens its logs: others wait as long as that takes. */
+  readonly isPreparing?: boolean;
   readonly candidate?: Candidate;
   /** Other nodes that it knows of. */
   readonly others?: readonly Sighting[];

@@ -6,6 +6,7 @@ import type { NodeTransport, NodeTransportOptions } from "#transport";
 import type { Cluster, ClusterOptions } from "../cluster-options.ts";
 import { Bootstrap, otherSeeds } from "../formation/bootstrap.ts";
 import { hasAbandonedSeed, stageSeed } from "../formation/cluster-seed.ts";
+import { ClusterSigns } from "../formation/cluster-signs.ts";
 import { DataDirectory } from "../membership/data-directory.ts";
 import { openDirectoryFiles } from "../membership/directory-files.ts";
 import {
@@ -39,7 +40,11 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     const engine = await openEngine(options, directory);
     if (typeof options.engine === "function") cleanup.push(() => engine.close());
     let node: ClusterNode | undefined;
+    /** False while this node looks for its cluster, and once it has started. */
+    let isPreparing = true;
+    const signs = new ClusterSigns(options.clock, options.conditions ?? UNHEARD_CONDITIONS);
     const transport = await openTransport(options, directory, {
+      onExpected: (caller) => signs.noteCaller(caller),
       admit: (identity) => node?.refusalOf(identity),
       closeNodes: () => node?.closeNodes(),
     });
@@ -48,12 +53,13 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     const staging = stageSeed(options, { directory, engine }, () =>
       findSeedOrigins(transport, otherSeeds(options)),
     );
-    const bootstrap = new Bootstrap(options, directory, { transport, engine, seed: staging });
+    const parts = { transport, engine, seed: staging, signs };
+    const bootstrap = new Bootstrap(options, directory, parts);
     transport.register(PROVISION_SERVICE, (payload) => bootstrap.provision(payload));
     transport.register(INTRODUCE_SERVICE, async (payload, fromNode) => {
       const seedOrigin = await node?.seedOrigin();
       const origin = seedOrigin === undefined ? {} : { seedOrigin };
-      return encodeJson({ ...bootstrap.introduce(payload, fromNode), ...origin });
+      return encodeJson({ ...bootstrap.introduce(payload, fromNode), ...origin, isPreparing });
     });
     transport.register(JOIN_SERVICE, async (payload) => {
       if (node === undefined) throw notProvisioned(options);
@@ -62,13 +68,16 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     options.onTransport?.(transport);
     const staged = await staging;
     const isMember = directory.identity.nodeId !== 0;
+    isPreparing = false;
     const bootstrapped = isMember ? undefined : await bootstrap.run();
+    isPreparing = true;
     const seed = bootstrapped?.member.isFounder === false ? undefined : staged;
     options.onPhase?.("starting");
     const started = new ClusterNode({ options, directory, engine, transport, bootstrapped, seed });
     node = started;
     cleanup.push(() => started.stop());
     await started.start();
+    isPreparing = false;
     options.onPhase?.("running");
     return started;
   } catch (error) {
@@ -80,7 +89,7 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
 async function openTransport(
   options: ClusterOptions,
   { identity }: DataDirectory,
-  { admit, closeNodes }: Required<Pick<NodeTransportOptions, "admit" | "closeNodes">>,
+  hooks: Required<Pick<NodeTransportOptions, "admit" | "closeNodes" | "onExpected">>,
 ): Promise<NodeTransport> {
   const { clock, scheduler, random, logger, busyShare, security } = options;
   const create = options.createTransport ?? createGrpcTransport;
@@ -101,8 +110,7 @@ async function openTransport(
     security,
     machine: options.machine,
     ...(busyShare === undefined ? {} : { busyShare }),
-    admit,
-    closeNodes,
+    ...hooks,
     onRefused: (error, address) => {
       // The transport warns of the others, which pass: a node has got another id, or is starting.
       if (!FATAL_REFUSALS.has(error.code)) return;
@@ -112,6 +120,7 @@ async function openTransport(
   });
   const { RelayedTransport } = await import("#transport");
   const conditions = options.conditions ?? UNHEARD_CONDITIONS;
+  const { admit } = hooks;
   return new RelayedTransport(transport, { scheduler, defer, admit, logger, conditions });
 }
 

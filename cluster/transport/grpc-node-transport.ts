@@ -97,6 +97,7 @@ export class GrpcNodeTransport implements NodeTransport {
       environment: this.#environment,
       services: this.#services,
       admit: (identity) => this.#admit(identity),
+      onExpected: (caller) => this.#options.onExpected?.(caller),
       snapshotHandler: () => this.#snapshotHandler,
     });
   }

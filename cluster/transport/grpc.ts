@@ -382,7 +382,7 @@ function toClusterError(status: GrpcLibrary.StatusObject, address: string): Clus
   const isMute = status.details.includes("Protocol error");
   const reason = isMute ? "it may take TLS only: write https://" : status.details;
   return new ClusterError("NODE_UNREACHABLE", `Connection to ${address} ended: ${reason}`, {
-    details: { address, status: status.code },
+    details: { address, status: status.code, ...(isMute ? { isMute } : {}) },
   });
 }
 

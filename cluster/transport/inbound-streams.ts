@@ -27,6 +27,7 @@ export interface InboundOptions {
   readonly services: LocalServices;
   /** The peer that a member is, made known by its greeting; an error turns it away. */
   admit(identity: NodeIdentity): Peer | ClusterError;
+  onExpected(caller: NodeIdentity): void;
   snapshotHandler(): SnapshotHandler | undefined;
 }
 
@@ -54,6 +55,10 @@ export class InboundStreams {
     if (distrust !== undefined) {
       const { connection } = stream;
       this.#options.services.witness?.refused({ operation: OPERATIONS[purpose], connection });
+    }
+    const isExpected = hello.targetNodeId !== 0 && hello.identity.clusterName === own.clusterName;
+    if (distrust === undefined && isExpected && !isMember(own)) {
+      this.#options.onExpected(hello.identity);
     }
     const mismatch =
       distrust === undefined

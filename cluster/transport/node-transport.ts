@@ -60,6 +60,8 @@ export interface NodeTransportOptions {
    * Nodes that no `setPeer` has named are admitted otherwise, for they may have just joined.
    */
   admit?(identity: NodeIdentity): ClusterError | undefined;
+  /** Called while this node has no cluster, when a member takes it for another member. */
+  onExpected?(caller: NodeIdentity): void;
   /**
    * Called when another node turns this one away, each time it tries.
    *

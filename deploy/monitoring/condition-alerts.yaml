@@ -43,7 +43,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.node_name }}: This node is starting, and waits for others"
-          description: 'Start the nodes that are named, or correct metadata-client.addresses; "stet cluster provision" creates a cluster without them'
+          description: 'Start the nodes that are named, or correct metadata-client.addresses; "stet cluster provision" creates a new cluster without them, which is wrong if this node has lost its disk'
       - alert: StetClustersOfOneName
         expr: max by (cluster_name, node_name) (stet_condition{code="CLUSTERS_OF_ONE_NAME"}) > 0
         for: 0s
@@ -191,6 +191,34 @@ groups:
         annotations:
           summary: "{{ $labels.node_name }}: This node cannot read the keys of an identity provider"
           description: "Check whether it reaches the provider, and issuer in the configuration. The last keys that it has read count for a day"
+      - alert: StetDataInFormerPlace
+        expr: max by (cluster_name, node_name) (stet_condition{code="DATA_IN_FORMER_PLACE"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: The node stays with its data, which an earlier version of the package created with its own defaults instead of your settings"
+          description: "Stop the node, move all files from the base-dir that it uses to yours, and start it: a container may lose that folder when it is replaced. You cannot change node-name and cluster-name: remove your settings of those"
+      - alert: StetPortsOpen
+        expr: max by (cluster_name, node_name) (stet_condition{code="PORTS_OPEN"}) > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: The node runs with --production, and other machines can use it without proof"
+          description: 'Protect the cluster: "stet access init" begins that, and docs/security.md has the steps. If your network protects it, set require-protection = false'
+      - alert: StetCertificateMissing
+        expr: max by (cluster_name, node_name) (stet_condition{code="CERTIFICATE_MISSING"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: Nodes of a protected cluster use TLS with this node, which has no certificate"
+          description: 'Start it with --join-token and what "stet access invite" prints on a node of that cluster. If it has created a cluster of its own meanwhile, move its data directory away first'
+      - alert: StetAuthorityKeyMissing
+        expr: max by (cluster_name, node_name) (stet_condition{code="AUTHORITY_KEY_MISSING"}) > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: No running node has ca.key, the key of the cluster's authority: nodes cannot join, and certificates are not renewed"
+          description: 'Start the node that has it, or put a copy of ca.key beside ca.crt on another node. If it is lost, see "Lost disks and keys" in docs/security.md'
       - alert: StetDiskSpaceLow
         expr: max by (cluster_name, node_name) (stet_condition{code="DISK_SPACE_LOW"}) > 0
         for: 5m

@@ -63,7 +63,7 @@ export const CLUSTER_ERRORS = defineErrors<ClusterErrorCode>({
     status: 409,
     grpc: "ALREADY_EXISTS",
     meaning: "The cluster already exists",
-    advice: 'No action is needed; "stet cluster status" shows it',
+    advice: 'Do not create another one; "stet cluster status" on one of its nodes shows it',
   },
   INITIALIZATION_TIMED_OUT: {
     status: 503,

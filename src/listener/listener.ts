@@ -70,6 +70,8 @@ export interface ListenerOptions {
   readonly conditions?: Conditions | undefined;
   /** Speaks TLS with clients that begin so; without it, there is none. */
   readonly tls?: PortTls | undefined;
+  /** A client has begun TLS with these bytes, and the port has none. */
+  readonly onTlsInVain?: (hello: Buffer) => void;
   readonly onConnectionOpened?: () => void;
   readonly onConnectionClosed?: () => void;
   /** A connection has ended on which nothing was sent, as load balancers open them. */
@@ -294,6 +296,7 @@ export class Listener {
       if (!isHandshake) this.#silent.delete(socket);
       const refusal = this.#refusalOf(received, protocol, connection);
       if (refusal !== undefined) {
+        if (isTls) this.#options.onTlsInVain?.(received);
         // Its time limit stays, for clients that do not close their side.
         socket.end(refusal).resume();
         return;

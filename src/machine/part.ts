@@ -59,7 +59,9 @@ export function configurePart(
       folderName: partNameOf(node.folderName, index),
       forceNodeId: undefined,
       autoProvision: false,
-      // They look for the cluster at the first one.
+      // They look for the cluster at the first one, however long it restores or replays. If that
+      // one gives up, the machine ends.
+      initializationTimeoutMs: Number.POSITIVE_INFINITY,
       seedAddresses: [urlOf(node.listener.host, nodePort), ...node.seedAddresses],
       listener: withoutSocket(portBehind(node.listener, index - 1)),
     },

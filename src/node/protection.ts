@@ -42,3 +42,11 @@ export function linkSecurity({ configuration, certificates }: Protected): LinkSe
   const isRequired = mode === "require";
   return createLinkSecurity({ certificates, isRequired, requiresCertificate, allowedNames });
 }
+
+/** The extension of a TLS greeting that offers the protocol `h2` and no other (RFC 7301). */
+const HTTP2_ONLY = Buffer.from("001000050003026832", "hex");
+
+/** Tells the TLS greeting of a node from that of a probe or a browser, which offer HTTP/1 too. */
+export function offersHttp2Only(hello: Buffer): boolean {
+  return hello.includes(HTTP2_ONLY);
+}

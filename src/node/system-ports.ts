@@ -10,7 +10,7 @@ import { Listener } from "#listener/listener";
 import { Port, type SocketFolder } from "#listener/port";
 import { WaitingRoom } from "#listener/waiting-room";
 import { createNodeEndpoint } from "./endpoint.ts";
-import { linkSecurity, portTls } from "./protection.ts";
+import { linkSecurity, offersHttp2Only, portTls } from "./protection.ts";
 import type { NodePorts, NodePortsOptions } from "./world.ts";
 
 /** The TCP ports and sockets of a node, as configured. */
@@ -38,6 +38,9 @@ export class SystemPorts implements NodePorts {
       servers: nodeServers(this.#endpoint),
       conditions,
       tls: portTls(options, "node"),
+      onTlsInVain: (hello) => {
+        if (offersHttp2Only(hello)) conditions.report("CERTIFICATE_MISSING");
+      },
     });
     this.#node = new Port("node", node.listener, nodeListener);
     // People and tools that ask early wait a little, or are told what the node waits for.

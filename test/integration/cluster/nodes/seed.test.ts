@@ -280,6 +280,25 @@ test("other nodes wait for one that still reads the images", async () => {
   expect(second.machines.get(0)?.records).toEqual(["seeded 0"]);
 });
 
+test("a node tells those that wait for it that it restores, so that they do not give up", async () => {
+  const [first, second] = harness.add("n1", "n2") as [TestNode, TestNode];
+  const waits = Promise.withResolvers<void>();
+  const conditions: Conditions = {
+    ...UNHEARD_CONDITIONS,
+    report: (_code, finding) => {
+      if (finding?.detail?.includes("Restores the cluster")) waits.resolve();
+    },
+  };
+  const slow = () => waits.promise.then(() => seed());
+
+  await Promise.all([
+    second.start({ autoProvision: undefined, seed: from(slow) }),
+    first.start({ autoProvision: false, conditions }),
+  ]);
+
+  expect([second.nodeId, first.nodeId]).toEqual([1, 2]);
+});
+
 test("images of an attempt that came to nothing give way to those that are asked for now", async () => {
   const [first, second] = harness.add("n1", "n2") as [TestNode, TestNode];
   await first.start({ autoProvision: true });

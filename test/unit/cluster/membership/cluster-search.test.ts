@@ -5,6 +5,7 @@ import type { Clock, Scheduler } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
 import { UNHEARD_CONDITIONS } from "#base/conditions";
 import type { LogFields, Logger } from "#base/logger";
+import { ClusterSigns } from "../../../../cluster/formation/cluster-signs.ts";
 import {
   ClusterSearch,
   type ClusterSearchOptions,
@@ -164,4 +165,43 @@ test("a name that does not resolve at first stands for all nodes behind it once 
   });
 
   expect(end).toEqual(reply);
+});
+
+test.each([
+  [
+    "restores the cluster",
+    { candidate: { directoryId: "b", address: SEED, provisioning: "at-once" } },
+  ],
+  ["opens its logs", {}],
+])("the time in which a seed %s does not count", async (_, introduction) => {
+  const reply = { nodeId: 2, clusterFingerprint: "1", isForcedIdBurnt: false, nodes: [] };
+  const starting = new ClusterError("NOT_LEADER", "This node is still starting");
+  const search = (isPreparing: boolean) => {
+    // Two rounds a second: it is ready after ten times the timeout.
+    let rounds = 0;
+    const callAddress = async ({ service }: { readonly service: string }) => {
+      const isJoin = service === "cluster.join";
+      const isReady = (isJoin ? rounds : ++rounds) > 200;
+      if (isJoin && !isReady) throw starting;
+      const answer = isJoin ? reply : isReady ? {} : { ...introduction, isPreparing };
+      return new TextEncoder().encode(JSON.stringify(answer));
+    };
+    return searchInVain(starting, 10_000, "never", { calls: { callAddress } });
+  };
+
+  const { end, warnings } = await search(true);
+
+  expect(end).toEqual(reply);
+  expect(warnings[0]?.message).toContain("waiting for a node that restores it, or is starting");
+  expect((await search(false)).end).toMatchObject({ code: "INITIALIZATION_TIMED_OUT" });
+});
+
+test("a node whose seed takes TLS only creates no cluster, even when it is asked to", async () => {
+  const mute = new ClusterError("NODE_UNREACHABLE", "Ended", { details: { isMute: true } });
+  const signs = new ClusterSigns({ nowMs: () => 0, monotonicMs: () => 0 }, UNHEARD_CONDITIONS);
+
+  const { end, warnings } = await searchInVain(mute, 6_000, "on-request", { signs });
+
+  expect(end).toMatchObject({ message: expect.stringContaining("--join-token") });
+  expect(JSON.stringify([String(end), warnings])).not.toMatch(/provision/i);
 });
