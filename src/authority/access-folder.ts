@@ -1,3 +1,4 @@
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import { chmodSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -50,5 +51,20 @@ export class AccessFolder {
     // One that an interrupted start left behind keeps its mode.
     chmodSync(draft, mode);
     renameSync(draft, path);
+  }
+}
+
+/** Certificate and key of the authority; undefined unless both are there and belong together. */
+export function readAuthority(
+  folder: AccessFolder,
+): { readonly cert: string; readonly key: string } | undefined {
+  const [cert, key] = [folder.read("authority"), folder.read("authorityKey")];
+  if (cert === undefined || key === undefined) return undefined;
+  try {
+    const isPair = new X509Certificate(cert).checkPrivateKey(createPrivateKey(key));
+    return isPair ? { cert, key } : undefined;
+  } catch {
+    // A copy that was cut off, for example.
+    return undefined;
   }
 }

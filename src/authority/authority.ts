@@ -2,7 +2,7 @@ import { createHash, randomBytes, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { Clock } from "#base/clock";
 import { ServerError } from "#errors";
-import type { AccessFolder } from "./access-folder.ts";
+import { type AccessFolder, readAuthority } from "./access-folder.ts";
 import {
   type CertificateRequest,
   createKey,
@@ -65,14 +65,11 @@ export class Authority {
 
   /** Undefined if the key of the authority is not on this node. */
   static open(options: AuthorityOptions): Authority | undefined {
-    const cert = options.folder.read("authority");
-    const key = options.folder.read("authorityKey");
-    return cert === undefined || key === undefined
-      ? undefined
-      : new Authority(options, { cert, key });
+    const root = readAuthority(options.folder);
+    return root === undefined ? undefined : new Authority(options, root);
   }
 
-  /** Creates the authority, and gives its node a certificate. */
+  /** Creates the authority, or one in place of a lost one, and gives its node a certificate. */
   static async found(options: AuthorityOptions, node: Pick<Subject, "name" | "hosts">) {
     const { folder, clock } = options;
     const nowMs = clock.nowMs();
@@ -81,12 +78,14 @@ export class Authority {
       untilMs: nowMs + ROOT_LIFETIME_MS,
     });
     const authority = new Authority(options, root);
-    const key = createKey();
+    // With the key that it has, the node can start wherever this is interrupted.
+    const key = folder.read("key") ?? createKey();
     const request = await createRequest(key, node.name);
     const certificate = await authority.#issue(request, { ...node, kind: "node" });
     folder.write("key", key);
     folder.write("certificate", certificate);
     folder.write("authorityKey", root.key);
+    folder.write("invitations", "[]");
     // Last: with it, all is there.
     folder.write("authority", root.cert);
     return authority;
@@ -133,7 +132,8 @@ export class Authority {
       throw new ServerError("JOIN_TOKEN_INVALID", text);
     }
     if ((invitation.usedFor ?? key) !== key) {
-      throw new ServerError("JOIN_TOKEN_INVALID", "Another node has used this join token");
+      const text = "Another node has used this join token, or this one before it lost its disk";
+      throw new ServerError("JOIN_TOKEN_INVALID", text);
     }
     // First: another node may ask with the same token meanwhile.
     const used = { ...invitation, usedFor: key };

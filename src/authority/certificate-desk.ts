@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
 import type { Clock } from "#base/clock";
 import { ServerError } from "#errors";
-import type { AccessFolder } from "./access-folder.ts";
+import { type AccessFolder, readAuthority } from "./access-folder.ts";
 import type { Authority, AuthorityOptions, NewNode } from "./authority.ts";
 import { printJoinToken } from "./join-token.ts";
 import type { RevocationRegistry, RevokedName } from "./revocation-registry.ts";
@@ -27,6 +27,8 @@ export interface DeskSurroundings {
   readonly revocations: RevocationRegistry | undefined;
   /** URL of the node port. */
   address(): string;
+  /** Lets the node use the certificate in its folder at once. */
+  reload?(): void;
 }
 
 /** A join token, as text. */
@@ -39,7 +41,6 @@ export interface Invited {
 export class CertificateDesk {
   readonly #options: CertificateDeskOptions;
   #surroundings: DeskSurroundings | undefined;
-  #authority: Authority | undefined;
 
   constructor(options: CertificateDeskOptions) {
     this.#options = options;
@@ -56,14 +57,37 @@ export class CertificateDesk {
    * @returns the file with the certificate that clients have to trust, and whether it is new
    */
   async found(): Promise<{ readonly caFile: string | undefined; readonly isNew: boolean }> {
-    const { folder, caFiles, nodeName: name, hasForeignCertificate } = this.#options;
+    const { folder, caFiles, hasForeignCertificate } = this.#options;
     if (hasForeignCertificate) return { caFile: caFiles[0], isNew: false };
     const caFile = resolve(folder.pathOf("authority"));
     if (folder.read("authority") !== undefined) return { caFile, isNew: false };
-    const { Authority } = await import("./authority.ts");
-    const node = { name, hosts: this.#options.hosts() };
-    this.#authority = await Authority.found(this.#authorityOptions(), node);
+    await this.#createAuthority();
     return { caFile, isNew: true };
+  }
+
+  /**
+   * Creates an authority on this node in place of the one that has certified it. The other nodes
+   * need a join token then.
+   *
+   * @returns the file with the certificate that clients have to trust from now on
+   * @throws ServerError if the cluster has no authority of its own
+   */
+  async replace(): Promise<string> {
+    const { folder, hasForeignCertificate, nodeName } = this.#options;
+    if (hasForeignCertificate || folder.read("authority") === undefined) {
+      const text = `The node "${nodeName}" has no certificate of "stet access" to replace`;
+      throw new ServerError("INVALID_ARGUMENT", text);
+    }
+    await this.#createAuthority();
+    this.#surroundings?.reload?.();
+    return resolve(folder.pathOf("authority"));
+  }
+
+  /** Whether this node has the key that has signed a certificate; cheap, unlike `renew`. */
+  hasSigned(certificate: string): boolean {
+    const root = readAuthority(this.#options.folder);
+    if (root === undefined) return false;
+    return new X509Certificate(certificate).verify(new X509Certificate(root.cert).publicKey);
   }
 
   /** Makes a token with which a new node gets its certificate. @throws ServerError */
@@ -117,19 +141,27 @@ export class CertificateDesk {
     return { ...this.#options, revokedAtMs };
   }
 
-  /** Loads what can issue certificates only where there is an authority. */
+  async #createAuthority(): Promise<void> {
+    const { Authority } = await import("./authority.ts");
+    const node = { name: this.#options.nodeName, hosts: this.#options.hosts() };
+    await Authority.found(this.#authorityOptions(), node);
+  }
+
+  /** Loads what can issue certificates only where the key is, which may come and go. */
   async #findAuthority(): Promise<Authority | undefined> {
-    if (this.#authority === undefined && this.#options.folder.read("authorityKey") !== undefined) {
-      const { Authority } = await import("./authority.ts");
-      this.#authority = Authority.open(this.#authorityOptions());
-    }
-    return this.#authority;
+    if (this.#options.folder.read("authorityKey") === undefined) return undefined;
+    const { Authority } = await import("./authority.ts");
+    return Authority.open(this.#authorityOptions());
   }
 
   async #requireAuthority(): Promise<Authority> {
     const authority = await this.#findAuthority();
     if (authority !== undefined) return authority;
-    const text = `The key of the authority is not on the node "${this.#options.nodeName}"`;
+    const { folder, nodeName } = this.#options;
+    const text =
+      folder.read("authorityKey") === undefined
+        ? `The key of the authority is not on the node "${nodeName}"`
+        : `The file "${folder.pathOf("authorityKey")}" is not the key of the ca.crt beside it`;
     throw new ServerError("AUTHORITY_MISSING", text);
   }
 }

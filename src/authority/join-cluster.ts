@@ -31,6 +31,7 @@ interface JoinState {
 const RETRY_MS = 1_000;
 const ANSWER_MS_MAX = 10_000;
 const ANSWER_BYTES_MAX = 64 * 1024;
+const NEW_TOKEN = 'Start this node with a new token of "stet access invite"';
 
 /** An answer that will not change by itself. */
 class Refusal extends Error {}
@@ -101,7 +102,10 @@ function ask({ address, authority }: JoinToken, body: string): Promise<Answer> {
     socket.once("secureConnect", () => {
       root = findRoot(socket as TLSSocket, authority);
       if (root !== undefined) asked.end(body);
-      else asked.destroy(new Refusal(`${address} belongs to another cluster than the join token`));
+      else {
+        const text = `${address} belongs to another cluster than the join token`;
+        asked.destroy(new Refusal(`${text}, or has a new authority. ${NEW_TOKEN}`));
+      }
     });
   });
   asked.once("error", reject);
@@ -119,7 +123,7 @@ function ask({ address, authority }: JoinToken, body: string): Promise<Answer> {
       const { statusCode = 0 } = response;
       // A node that is starting, for example, can answer later.
       if (statusCode >= 500) return reject(new Error(text.trim()));
-      if (statusCode !== 200) return reject(new Refusal(text.trim()));
+      if (statusCode !== 200) return reject(new Refusal(`${text.trim()}. ${NEW_TOKEN}`));
       resolve({ certificate: text, authority: String(root) });
     });
   });

@@ -21,8 +21,9 @@ export const ACCESS_ERRORS = defineErrors({
     status: 409,
     meaning: "The node that was asked cannot issue certificates",
     advice:
-      'Ask the node on which "stet access init" created the authority, with --admin. If you have ' +
-      "an authority of your own, it issues the certificates",
+      'Ask the node on which "stet access init" created the authority, with --admin. If that is ' +
+      'lost, see "Lost disks and keys" in docs/security.md. If you have an authority of your ' +
+      "own, it issues the certificates",
   },
   JOIN_TOKEN_INVALID: {
     status: 403,

@@ -2,6 +2,7 @@
 
 import { AccessFolder } from "#authority/access-folder";
 import { CertificateDesk } from "#authority/certificate-desk";
+import { watchAuthorityKey } from "#authority/key-watch";
 import { ownHosts } from "#authority/own-hosts";
 import { Renewal } from "#authority/renewal";
 import { RevocationRegistry } from "#authority/revocation-registry";
@@ -18,6 +19,8 @@ const RENEW_TIMEOUT_MS = 10_000;
 interface Renewed {
   /** As PEM; missing in the answer of a node without the key. */
   readonly certificate?: string;
+  /** The caller only wants to know who has the key. Earlier builds sign all the same. */
+  readonly isProbe?: boolean;
 }
 
 /** Makes what answers questions about certificates. Nothing is read before somebody asks. */
@@ -37,10 +40,10 @@ export function createCertificateDesk({ configuration, world }: NodeOptions): Ce
 
 /** Follows revoked certificates, and renews that of this node; returns how to stop. */
 export async function openCertificates(
-  { configuration, certificates, world, metrics, logger: parent }: NodeOptions,
+  { configuration, certificates, world, metrics, conditions, logger: parent }: NodeOptions,
   { cluster, desk }: { readonly cluster: Cluster; readonly desk: CertificateDesk },
 ): Promise<() => void> {
-  const { membership, transport } = cluster;
+  const { transport } = cluster;
   const address = () => transport.identity.advertisedAddress;
   if (certificates === undefined) {
     desk.open({ revocations: undefined, address });
@@ -53,39 +56,56 @@ export async function openCertificates(
     logger,
     onChange: (revoked) => certificates.revocations.update(revoked),
   });
-  desk.open({ revocations, address });
+  desk.open({ revocations, address, reload: () => certificates.refresh() });
   transport.register(SERVICE, async (question) => {
-    const { certificate = "" } = decodeJson<Renewed>(question);
+    const { certificate = "", isProbe = false } = decodeJson<Renewed>(question);
+    if (isProbe) return encodeJson(desk.hasSigned(certificate) ? { certificate } : {});
     return encodeJson({ certificate: await desk.renew(certificate) });
   });
 
-  /** Asks this node first, then the others. */
-  const renew = async (certificate: string): Promise<string> => {
-    const others = membership.nodes().filter(({ nodeId }) => nodeId !== membership.self.nodeId);
-    let failure: unknown;
-    for (const { nodeId } of [membership.self, ...others]) {
-      try {
-        const question = encodeJson({ certificate } satisfies Renewed);
-        const options = { timeoutMs: RENEW_TIMEOUT_MS };
-        const answer = await transport.call({ nodeId, service: SERVICE }, question, options);
-        const { certificate: renewed } = decodeJson<Renewed>(answer);
-        if (renewed !== undefined) return renewed;
-      } catch (error) {
-        failure = error;
-      }
-    }
-    throw failure ?? new Error("No node of the cluster has the key of the authority");
-  };
   const { tls, node } = configuration;
   const folder = new AccessFolder(tls.accessFolder);
   // Nodes of one machine share a certificate, which the first of them renews.
   const isOwner = tls.certFile === folder.pathOf("certificate") && isFirst(node);
+  if (!isOwner) return () => revocations.close();
   const { clock, scheduler } = world;
-  const renewal = isOwner ? new Renewal({ folder, clock, scheduler, logger, renew }) : undefined;
+  const renew = (certificate: string) => askAuthority(cluster, { certificate });
+  const renewal = new Renewal({ folder, clock, scheduler, logger, renew });
+  const stopWatching = watchAuthorityKey({
+    scheduler,
+    conditions,
+    intervalMs: tls.refreshIntervalMs,
+    isKeyThere: async () => {
+      await askAuthority(cluster, { certificate: certificates.current.cert ?? "", isProbe: true });
+      return true;
+    },
+  });
   return () => {
-    renewal?.close();
+    stopWatching();
+    renewal.close();
     revocations.close();
   };
+}
+
+/** Asks this node first, then the others, until one has the key. */
+async function askAuthority({ membership, transport }: Cluster, asked: Renewed): Promise<string> {
+  const { self } = membership;
+  const others = membership.nodes().filter(({ nodeId }) => nodeId !== self.nodeId);
+  // Nodes that are down would take all the time that a call may take.
+  const first = others.filter(({ isAlive }) => isAlive);
+  const last = others.filter(({ isAlive }) => !isAlive && asked.isProbe !== true);
+  let failure: unknown;
+  for (const { nodeId } of [self, ...first, ...last]) {
+    try {
+      const options = { timeoutMs: RENEW_TIMEOUT_MS };
+      const answer = await transport.call({ nodeId, service: SERVICE }, encodeJson(asked), options);
+      const { certificate } = decodeJson<Renewed>(answer);
+      if (certificate !== undefined) return certificate;
+    } catch (error) {
+      failure = error;
+    }
+  }
+  throw failure ?? new Error("No node of the cluster has the key of the authority");
 }
 
 function isFirst({ machine, nodeName }: NodeOptions["configuration"]["node"]): boolean {

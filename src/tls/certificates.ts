@@ -51,7 +51,7 @@ export class Certificates {
     this.#options = options;
     this.#credentials = readCredentials(options.files);
     this.#noteExpiry();
-    this.#timer = setInterval(() => this.#refresh(), options.refreshIntervalMs).unref();
+    this.#timer = setInterval(() => this.refresh(), options.refreshIntervalMs).unref();
   }
 
   get current(): Credentials {
@@ -68,7 +68,8 @@ export class Certificates {
     clearInterval(this.#timer);
   }
 
-  #refresh(): void {
+  /** Reads the files now. */
+  refresh(): void {
     const { files, logger, conditions } = this.#options;
     try {
       const next = readCredentials(files);

@@ -28,6 +28,21 @@ const createAuthority = route({
   },
 });
 
+const replaceAuthority = route({
+  ...about,
+  method: "PUT",
+  path: "/stet/access/authority",
+  operationId: "replace_authority",
+  summary: "Create a new authority on this node, after the key of the one before was lost",
+  replies: { 200: "The file with the certificate that clients have to trust from now on" },
+  errors: [400],
+
+  async handle({ connection }, services) {
+    refuseOthers(connection, services);
+    return { status: 200, json: { ca: await services.certificates.replace() } };
+  },
+});
+
 const createJoinToken = route({
   ...about,
   method: "POST",
@@ -104,6 +119,7 @@ const revokeCertificate = route({
 
 export const certificateRoutes = [
   createAuthority,
+  replaceAuthority,
   createJoinToken,
   createCertificate,
   listRevoked,

@@ -6,6 +6,8 @@ import {
   certificateCommand,
   createAuthority,
   inviteCommand,
+  KEEP_KEY,
+  replaceAuthority,
   revokeCertificates,
 } from "./certificates.ts";
 
@@ -39,14 +41,27 @@ export function accessCommands(): Command {
   ]);
 }
 
+interface InitOptions {
+  readonly name: string;
+  readonly tokenOnly?: true;
+  readonly newAuthority?: true;
+}
+
 function initCommand(): Command {
   const command = changingCommand(
     "init",
     "protect a cluster: create its certificates and the first token, which is an admin's",
   )
     .option("--name <name>", "who has the token", "admin")
-    .option("--token-only", "no certificates: ports stay as they are");
-  return runs<{ readonly name: string; readonly tokenOnly?: true }>(command, async (run) => {
+    .option("--token-only", "no certificates: ports stay as they are")
+    .addOption(
+      new Option(
+        "--new-authority",
+        "replace the authority, if its ca.key is lost; tokens stay",
+      ).conflicts("tokenOnly"),
+    );
+  return runs<InitOptions>(command, async (run) => {
+    if (run.options.newAuthority === true) return await replaceAuthority(run);
     const { name, tokenOnly = false, dryRun } = run.options;
     const plan = { name, roles: ["admin"] };
     const question = "From now on the admin API and the console need a token. Go on?";
@@ -60,8 +75,8 @@ function initCommand(): Command {
     const { ca, is_new: isNew = false, has_tokens: hasTokens = false } = authority ?? {};
     if (isNew) {
       run.note(
-        `Clients have to trust ${ca}. The node uses its certificate from the next start on: ` +
-          "with --production it refuses plain text, without it takes both",
+        `Clients have to trust ${ca}. ${KEEP_KEY}. The node uses its certificate from the next ` +
+          "start on: with --require-protection it refuses plain text, without it takes both",
       );
     }
     if (isNew && hasTokens) {

@@ -17,11 +17,27 @@ interface CreatedJoinToken {
   readonly expires_at: string;
 }
 
+export const KEEP_KEY = "Keep a copy of the ca.key beside it in a safe place: no backup has it";
+
+const AUTHORITY = "/stet/access/authority";
 const REVOKED = "/stet/access/revoked-certificates";
 
 /** Creates the authority on the node that is asked, unless there is one. */
 export function createAuthority({ client }: Run): Promise<CreatedAuthority> {
-  return client.call<CreatedAuthority>("/stet/access/authority", { method: "POST", body: {} });
+  return client.call<CreatedAuthority>(AUTHORITY, { method: "POST", body: {} });
+}
+
+/** For a cluster whose `ca.key` is lost. */
+export async function replaceAuthority(run: Run): Promise<0> {
+  const plan =
+    "This node gets a new authority. The other nodes cannot connect to it until you have " +
+    "restarted them with new join tokens, and clients have to trust the new ca.crt";
+  if (!(await run.agreeTo({}, () => plan, "Replace the authority?"))) return 0;
+  const request = { method: "PUT", body: {} } as const;
+  const { ca } = await run.client.call<{ readonly ca: string }>(AUTHORITY, request);
+  run.report({ ca }, () => `The certificate of the new authority is ${ca}`);
+  run.note(`${KEEP_KEY}. Then run "stet access invite" for each other node`);
+  return 0;
 }
 
 export function inviteCommand(): Command {
