@@ -21,7 +21,7 @@ export type {
   StorageState,
 } from "./cluster-options.ts";
 export type { LogDisk, LogFile } from "./log-store/log-disk.ts";
-export { isOlderThanProtection } from "./membership/data-directory.ts";
+export { readDirectoryOwner } from "./membership/data-directory.ts";
 export type { DirectoryFiles } from "./membership/directory-files.ts";
 export type { Membership, NodeInfo } from "./membership/membership.ts";
 export type { Metadata, MetadataDocument, MetadataWriteResult } from "./metadata/metadata.ts";

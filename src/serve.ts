@@ -1,14 +1,14 @@
 import { existsSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
-import { join } from "node:path";
 import process from "node:process";
 import { isatty } from "node:tty";
 import { AccessFolder } from "#authority/access-folder";
 import { readJoinToken } from "#authority/join-token";
+import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
-import type { LoadedConfiguration, StetConfiguration } from "#config";
-import { ConfigurationError, dumpConfiguration, loadConfiguration } from "#config";
+import type { ConfigurationSources, StetConfiguration } from "#config";
+import { ConfigurationError, dumpConfiguration, formerRanksOf, loadConfiguration } from "#config";
 import {
   backgroundScheduler,
   ConditionRegistry,
@@ -22,8 +22,9 @@ import { countAutoThreads, readMachineSize } from "./machine/auto-threads.ts";
 import { runMachine, runsSeveralNodes } from "./machine/machine.ts";
 import { configurePart } from "./machine/part.ts";
 import { type AskCluster, MachineLink } from "./machine/part-process.ts";
+import type { Placed } from "./node/former-place.ts";
 import type { RunningNode } from "./node/index.ts";
-import { refuseOpenPorts } from "./node/open-ports.ts";
+import { refuseOpenPorts, stanceOf } from "./node/open-ports.ts";
 import type { Certificates, CertificatesOptions } from "./tls/certificates.ts";
 import { REVISION, VERSION } from "./version.ts";
 
@@ -60,10 +61,10 @@ export interface Companion {
  * Reads the configuration and the environment for the whole process; the parts below read neither.
  */
 export async function serve(request: ServerRequest, companion?: Companion): Promise<ExitCode> {
-  const loaded = load(request, companion);
+  const loaded = await load(request, companion);
   if (loaded === undefined) return 1;
   const { machinePart } = request;
-  const { values, notices } = loaded;
+  const { values, notices, former } = loaded;
   const machine = withJoinAddress(loaded.configuration);
   const configuration = machinePart === undefined ? machine : configurePart(machine, machinePart);
   if (request.dumpConfiguration) {
@@ -71,14 +72,15 @@ export async function serve(request: ServerRequest, companion?: Companion): Prom
     return 0;
   }
 
-  const refusal = request.production ? refuseOpenPorts(configuration) : undefined;
-  if (refusal !== undefined && !(await isOlderNode(configuration))) {
+  const refusal = refuseOpenPorts(configuration);
+  if (refusal !== undefined) {
     process.stderr.write(`${refusal}\n`);
     return 1;
   }
   const { logger, metrics, conditions } = openTelemetry(configuration, companion);
   stopOnDefect(logger);
   logWarnings(logger);
+  if (former !== undefined) conditions.report("DATA_IN_FORMER_PLACE", { detail: former });
   const link = machinePart && new MachineLink();
   const stopped = link?.stopped ?? stopSignal(logger, companion);
   if (link === undefined) {
@@ -114,8 +116,7 @@ export async function serve(request: ServerRequest, companion?: Companion): Prom
       mayAskInstance: true,
       version: VERSION,
       certificates,
-      // Nodes of an earlier release go on as they were.
-      isProduction: request.production && refusal === undefined,
+      ...stanceOf(configuration, request.production),
       lostNodes: (machinePart?.index ?? 1) === 1 ? request.lostNodes : [],
       signal: stopping.signal,
       environment: process.env,
@@ -139,12 +140,6 @@ export async function serve(request: ServerRequest, companion?: Companion): Prom
   });
   await stop;
   return await closeWithin(node, shutdownTimeoutMs, logger);
-}
-
-/** True for a node of an earlier release, which --production has not asked for protection. */
-async function isOlderNode({ node }: StetConfiguration): Promise<boolean> {
-  const { isOlderThanProtection } = await import("#cluster");
-  return isOlderThanProtection(join(node.baseFolder, node.folderName));
 }
 
 /** Lets a node that was invited look for its cluster where the join token comes from. */
@@ -246,23 +241,29 @@ function printToStderr(text: string): void {
   process.stderr.write(text);
 }
 
-function load(request: ServerRequest, companion?: Companion): LoadedConfiguration | undefined {
+/** Undefined if the configuration cannot be used; the reasons are printed. */
+async function load(request: ServerRequest, companion?: Companion): Promise<Placed | undefined> {
+  const sources: ConfigurationSources = {
+    defaults: companion?.defaults ?? {},
+    omits: companion?.omits,
+    configFile: request.configFile,
+    flags: request.flags,
+    environment: process.env,
+    hostName: hostname(),
+    autoThreads: countAutoThreads(readMachineSize()),
+    production: request.production,
+    hasFile: existsSync,
+    readFile: (path) => readFileSync(path),
+  };
   try {
-    return loadConfiguration({
-      defaults: companion?.defaults ?? {},
-      omits: companion?.omits,
-      configFile: request.configFile,
-      flags: request.flags,
-      environment: process.env,
-      hostName: hostname(),
-      autoThreads: countAutoThreads(readMachineSize()),
-      production: request.production,
-      hasFile: existsSync,
-      readFile: (path) => readFileSync(path),
-    });
+    const hasPresets = companion === undefined && formerRanksOf(process.env).length > 0;
+    if (!hasPresets) return loadConfiguration(sources);
+    const { loadWithFormerPlace } = await import("./node/former-place.ts");
+    return loadWithFormerPlace(sources);
   } catch (error) {
-    if (!(error instanceof ConfigurationError)) throw error;
-    for (const problem of error.problems) process.stderr.write(`[${error.code}] ${problem}\n`);
+    if (!(error instanceof ConfigurationError || error instanceof ClusterError)) throw error;
+    const problems = error instanceof ClusterError ? [error.message] : error.problems;
+    for (const problem of problems) process.stderr.write(`[${error.code}] ${problem}\n`);
     return undefined;
   }
 }

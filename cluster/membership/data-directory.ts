@@ -24,8 +24,8 @@ export interface DirectoryIdentity {
   readonly isProvisioned: boolean;
   /** The node has another id than it insisted on, since that one's directory was lost. */
   readonly isForcedIdBurnt: boolean;
-  /** The build that created it refuses `--production` without protection; earlier ones did not. */
-  readonly knowsProtection: boolean;
+  /** Newest format of the build that created it; unknown once a build before 5 has opened it. */
+  readonly createdWithFormat: number | undefined;
 }
 
 /** What a node learns when it becomes a member. */
@@ -54,7 +54,7 @@ interface Marker {
   readonly directoryId?: string;
   readonly isFounder?: boolean;
   readonly isForcedIdBurnt?: boolean;
-  readonly knowsProtection?: boolean;
+  readonly createdWithFormat?: number | undefined;
 }
 
 const MARKER_NAME = ".cluster-marker";
@@ -208,7 +208,7 @@ function firstIdentity(files: DirectoryFiles, names: NodeNames, random: Random):
     isFounder: false,
     isProvisioned: false,
     isForcedIdBurnt: false,
-    knowsProtection: true,
+    createdWithFormat: FORMAT_VERSION,
   };
 }
 
@@ -246,7 +246,7 @@ function nextIdentity(marker: Marker, { path, names, random }: MarkerContext): D
     isFounder: marker.isFounder ?? marker.nodeId > 0,
     isProvisioned: marker.isProvisioned,
     isForcedIdBurnt,
-    knowsProtection: marker.knowsProtection ?? false,
+    createdWithFormat: marker.createdWithFormat,
   };
 }
 
@@ -266,11 +266,13 @@ function readMarker(files: DirectoryFiles): Marker | undefined {
   );
 }
 
-/** True if there is data of a node that was created before nodes could be protected. */
-export function isOlderThanProtection(directory: string): boolean {
+/** Whose data a directory holds, without locking it; undefined if it has none of a member. */
+export function readDirectoryOwner(
+  directory: string,
+): Pick<Marker, "clusterName" | "directoryId" | "generation" | "createdWithFormat"> | undefined {
   const path = join(directory, MARKER_NAME);
   const marker = existsSync(path) ? parseMarker(readFileSync(path, "utf8")) : undefined;
-  return marker !== undefined && marker.knowsProtection !== true;
+  return marker?.nodeId === 0 ? undefined : marker;
 }
 
 function parseMarker(text: string): Marker | undefined {

@@ -6,12 +6,15 @@
 # Prometheus (http://localhost:9090) and Grafana with the dashboards (http://localhost:3000).
 name: stet
 
+# Presets: your own STET_… and RESTATE_… variables and configuration files override them.
 x-environment: &environment
-  STET_CLUSTER_NAME: stet-compose
-  STET_LOG_FILTER: info
+  STET_PRESET_CLUSTER_NAME: stet-compose
+  STET_PRESET_LOG_FILTER: info
+  # Anyone who reaches this machine can use the cluster. Protect it (docs/security.md), then set true.
+  STET_PRESET_REQUIRE_PROTECTION: "false"
   # Two copies before a record counts: any one node may be lost.
-  STET_DEFAULT_REPLICATION: 2
-  STET_METADATA_CLIENT__ADDRESSES: '["http://stet-1:5122","http://stet-2:5122","http://stet-3:5122"]'
+  STET_PRESET_DEFAULT_REPLICATION: 2
+  STET_PRESET_METADATA_CLIENT__ADDRESSES: '["http://stet-1:5122","http://stet-2:5122","http://stet-3:5122"]'
 
 x-node: &node
   image: ${STET_IMAGE:-stet:latest}
@@ -36,11 +39,11 @@ services:
     hostname: stet-1
     environment:
       <<: *environment
-      STET_NODE_NAME: stet-1
-      STET_FORCE_NODE_ID: 1
-      STET_ADVERTISED_ADDRESS: http://stet-1:5122
+      STET_PRESET_NODE_NAME: stet-1
+      STET_PRESET_FORCE_NODE_ID: 1
+      STET_PRESET_ADVERTISED_ADDRESS: http://stet-1:5122
       # Exactly one node creates the cluster; the others wait until it takes them in.
-      STET_AUTO_PROVISION: "true"
+      STET_PRESET_AUTO_PROVISION: "true"
     ports: ["8080:8080", "9070:9070", "5122:5122"]
     volumes: ["stet-1:/var/lib/stet"]
 
@@ -49,10 +52,10 @@ services:
     hostname: stet-2
     environment:
       <<: *environment
-      STET_NODE_NAME: stet-2
-      STET_FORCE_NODE_ID: 2
-      STET_ADVERTISED_ADDRESS: http://stet-2:5122
-      STET_AUTO_PROVISION: "false"
+      STET_PRESET_NODE_NAME: stet-2
+      STET_PRESET_FORCE_NODE_ID: 2
+      STET_PRESET_ADVERTISED_ADDRESS: http://stet-2:5122
+      STET_PRESET_AUTO_PROVISION: "false"
     ports: ["28080:8080", "29070:9070", "25122:5122"]
     volumes: ["stet-2:/var/lib/stet"]
 
@@ -61,10 +64,10 @@ services:
     hostname: stet-3
     environment:
       <<: *environment
-      STET_NODE_NAME: stet-3
-      STET_FORCE_NODE_ID: 3
-      STET_ADVERTISED_ADDRESS: http://stet-3:5122
-      STET_AUTO_PROVISION: "false"
+      STET_PRESET_NODE_NAME: stet-3
+      STET_PRESET_FORCE_NODE_ID: 3
+      STET_PRESET_ADVERTISED_ADDRESS: http://stet-3:5122
+      STET_PRESET_AUTO_PROVISION: "false"
     ports: ["38080:8080", "39070:9070", "35122:5122"]
     volumes: ["stet-3:/var/lib/stet"]
 

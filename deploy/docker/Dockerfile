@@ -53,8 +53,8 @@ USER 1000:1000
 WORKDIR /opt/stet
 # Fails here rather than at the first start if a library that the native packages need is missing.
 RUN stet --version && node -e 'import("rocksdb-native"); import("@duckdb/node-api")'
-# The only folder that is written to, beside /tmp.
-ENV STET_BASE_DIR=/var/lib/stet
+# The only folder that is written to, beside /tmp. Any setting of base-dir overrides a preset.
+ENV STET_PRESET_BASE_DIR=/var/lib/stet
 VOLUME /var/lib/stet
 EXPOSE 8080 9070 5122
 STOPSIGNAL SIGTERM

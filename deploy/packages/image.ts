@@ -97,7 +97,7 @@ async function addManifest(layout: string, architecture: Architecture): Promise<
 /** As `deploy/docker/Dockerfile` has it. */
 const CONFIG = {
   User: `${USER}:${USER}`,
-  Env: ["PATH=/usr/local/bin:/usr/bin:/bin", "STET_BASE_DIR=/var/lib/stet"],
+  Env: ["PATH=/usr/local/bin:/usr/bin:/bin", "STET_PRESET_BASE_DIR=/var/lib/stet"],
   WorkingDir: "/opt/stet",
   Entrypoint: ["stet"],
   Cmd: ["server"],

@@ -127,7 +127,7 @@ function createServerCommand(options: ProgramOptions): Command {
     .option("--dump-config", "print the effective configuration as TOML and exit")
     .option(
       "--production",
-      "refuse to start without protection, and do not provision a cluster by itself",
+      "defaults for production: do not provision a cluster by itself, require TLS where possible",
     )
     .addOption(
       new Option(
@@ -144,7 +144,17 @@ function createServerCommand(options: ProgramOptions): Command {
     if (flag.alias !== undefined) command.addOption(new Option(flag.alias).hideHelp());
   }
   return command.action(async (given: Record<string, unknown>) => {
+    for (const text of findDoubleFlags(given)) options.operators.terminal.note(text);
     await options.runServer(toRequest(given));
+  });
+}
+
+/** Names flags that were given in both of their spellings, with different values. */
+function findDoubleFlags(given: Readonly<Record<string, unknown>>): string[] {
+  return SERVER_FLAGS.flatMap(({ syntax, alias = syntax, key }) => {
+    const [value, other] = [syntax, alias].map((each) => given[attributeOf(each)]);
+    if (value === undefined || other === undefined || String(value) === String(other)) return [];
+    return [`${new Option(alias).long} and --${key} have different values: the node uses --${key}`];
   });
 }
 

@@ -25,6 +25,7 @@ const FLAGS: readonly (readonly [syntax: string, description: string, alias?: st
     "create a new cluster if none is found",
     "--allow-bootstrap [boolean]",
   ],
+  ["--require-protection [boolean]", "refuse to start without protection; implies --production"],
   ["--join-token <token>", 'join a protected cluster, with a token of "stet access invite"'],
   [
     "--default-num-partitions <count>",

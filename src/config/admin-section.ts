@@ -12,7 +12,7 @@ export const adminSection = z
       .optional()
       .describe(
         "Refuse clients without TLS on this port. Unset: false, unless the node runs with " +
-          "--production and a certificate of stet access.",
+          "--production or require-protection, and has a certificate of stet access.",
       ),
     "disable-web-ui": toggle().default(false).describe("Do not serve the console."),
     "disable-payload-search": toggle()

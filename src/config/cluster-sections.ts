@@ -49,7 +49,7 @@ export const tlsSection = z
           "prefer: other nodes also connect to it with TLS. require: it refuses plain text. With " +
           "all but off, the ingress and the admin port accept TLS as well. Unset: off; prefer if " +
           "the cluster has given this node a certificate (stet access), and then require with " +
-          "--production.",
+          "require-protection, or with --production once all nodes have a certificate.",
       ),
     "cert-file": text()
       .optional()

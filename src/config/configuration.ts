@@ -81,6 +81,8 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
       lifetimeMs: values.tls["certificate-lifetime"],
       accessFolder: accessFolderOf(values),
       joinToken: values["join-token"],
+      // Undefined: an open node starts, and with --production reports that it is open.
+      isProtectionRequired: values["require-protection"],
     },
     identityProviders: toIdentityProviders(values),
     encryption: {

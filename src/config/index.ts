@@ -11,6 +11,8 @@ export type { FeatureConfiguration, StetConfiguration } from "./configuration.ts
 export { ConfigurationError } from "./configuration-error.ts";
 export { dumpConfiguration } from "./dump.ts";
 export type { ListenerConfiguration } from "./listener.ts";
-export type { LoadedConfiguration } from "./load.ts";
+export type { ConfigurationSources, LoadedConfiguration } from "./load.ts";
 export { loadConfiguration } from "./load.ts";
+export { OPEN_PEERS_FILE } from "./own-certificate.ts";
+export { formerRanksOf } from "./presets.ts";
 export { suggestKey } from "./suggestion.ts";

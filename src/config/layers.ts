@@ -1,6 +1,7 @@
 import { parse as parseToml } from "smol-toml";
 import { ConfigurationError } from "./configuration-error.ts";
 import { parseVariable } from "./environment.ts";
+import { PRESET_PREFIX } from "./presets.ts";
 import { describeTomlProblem } from "./toml-problem.ts";
 import { ValueError } from "./value-error.ts";
 
@@ -11,6 +12,8 @@ export interface Setting {
   readonly value: unknown;
   /** Names the place in messages: a file, a variable, a flag. */
   readonly origin: string;
+  /** Name of the variable, if it comes from one. */
+  readonly variable?: string;
   /** True if an unknown key may belong to another program that reads the same variables. */
   readonly mayBeForeign: boolean;
 }
@@ -30,7 +33,7 @@ export const WELL_KNOWN_VARIABLES: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Read elsewhere (the file's path) or by other tools, not configuration keys. */
-const NOT_KEYS = new Set(["STET_CONFIG", "RESTATE_CONFIG", "STET_ADDRESS"]);
+const NOT_KEYS = new Set(["STET_CONFIG", "RESTATE_CONFIG", "STET_PRESET_CONFIG", "STET_ADDRESS"]);
 
 /** Kubernetes announces a service called `stet` or `restate` with such variables. */
 const SERVICE_LINK =
@@ -52,10 +55,13 @@ export type KeyTest = (key: string) => boolean;
 /**
  * Reads the settings of the environment: `STET_WORKER__INVOKER__ABORT_TIMEOUT`, then the same under
  * `RESTATE_`, then a few names without prefix. Later settings win, so `STET_` comes last.
+ *
+ * @param prefixes of the variables to read, in that order; `""` stands for those without one
  */
 export function readEnvironmentLayer(
   environment: Readonly<Record<string, string | undefined>>,
   isLeaf: KeyTest,
+  prefixes: readonly string[] = ["RESTATE_", "", "STET_"],
 ): Setting[] {
   const settings: Setting[] = [];
   const problems: string[] = [];
@@ -67,9 +73,10 @@ export function readEnvironmentLayer(
       const mayBeForeign = !variable.startsWith("STET_");
       const isTable = typeof value === "object" && value !== null && !Array.isArray(value);
       if (isTable && !isLeaf(key)) {
-        settings.push(...flatten(value, { prefix: key, origin, isLeaf }));
+        const inner = flatten(value, { prefix: key, origin, isLeaf });
+        settings.push(...inner.map((setting) => ({ ...setting, variable })));
       } else {
-        settings.push({ key, value, origin, mayBeForeign });
+        settings.push({ key, value, origin, variable, mayBeForeign });
       }
     } catch (error) {
       if (!(error instanceof ValueError)) throw error;
@@ -80,7 +87,7 @@ export function readEnvironmentLayer(
   const variables = Object.keys(environment)
     .filter((name) => !NOT_KEYS.has(name))
     .sort();
-  for (const prefix of ["RESTATE_", "", "STET_"]) {
+  for (const prefix of prefixes) {
     for (const variable of variables) {
       const key =
         prefix === "" ? WELL_KNOWN_VARIABLES.get(variable) : keyOfVariable(variable, prefix);
@@ -111,6 +118,7 @@ export function readFlagLayer(flags: Readonly<Record<string, unknown>>): Setting
 
 function keyOfVariable(variable: string, prefix: string): string | undefined {
   if (!variable.startsWith(prefix)) return undefined;
+  if (variable.startsWith(PRESET_PREFIX) && prefix !== PRESET_PREFIX) return undefined;
   const name = variable.slice(prefix.length).toLowerCase();
   return name.replaceAll("__", ".").replaceAll("_", "-");
 }

@@ -8,6 +8,7 @@ import type { KeyTest, Setting } from "./layers.ts";
 import { readEnvironmentLayer, readFileLayer, readFlagLayer } from "./layers.ts";
 import { METADATA_ADDRESSES } from "./metadata-addresses.ts";
 import { findTlsProblems, type Surroundings } from "./own-certificate.ts";
+import { type FormerRank, PRESET_PREFIX, withPresets } from "./presets.ts";
 import { isForeignProxy } from "./proxy-leaf.ts";
 import type { FileValues } from "./schema.ts";
 import { fileSchema, findKey, KNOWN_KEYS } from "./schema.ts";
@@ -25,6 +26,8 @@ export interface ConfigurationSources extends Surroundings {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Keys that count only as flags and defaults, not in the file or the environment. */
   readonly omits?: ((key: string) => boolean) | undefined;
+  /** Lets presets win as they did in earlier packages: to find the data of those times. */
+  readonly formerRank?: FormerRank | undefined;
   /** What `worker.threads = "auto"` stands for; default 1. */
   readonly autoThreads?: number;
   /** Reads the configuration file as it was saved, or as text; called at most once. */
@@ -48,31 +51,35 @@ export interface LoadedConfiguration {
 }
 
 /**
- * Assembles the configuration: defaults, then the file, then the environment, then flags.
+ * Assembles the configuration: defaults, presets, the file, the environment, then flags.
  *
  * @throws {ConfigurationError} naming every unknown key and every value that cannot be used
  */
 export function loadConfiguration(sources: ConfigurationSources): LoadedConfiguration {
-  const { environment } = sources;
-  const path = sources.configFile ?? environment["STET_CONFIG"] ?? environment["RESTATE_CONFIG"];
+  const { environment, formerRank } = sources;
+  const path = findFile(sources);
   const isLeaf: KeyTest = (key) => findKey(key) !== undefined || isTableKey(key);
+  const presets = readEnvironmentLayer(environment, isLeaf, [PRESET_PREFIX]);
   const variables = readEnvironmentLayer(environment, isLeaf);
   const flags = readFlagLayer(sources.flags ?? {});
-  const elsewhere = [...variables, ...flags];
+  const elsewhere = [...presets, ...variables, ...flags];
   const file =
     path === undefined ? NO_FILE : readConfigurationFile(path, { ...sources, elsewhere });
   const inFile = file.text === undefined ? [] : readFileLayer(file.text, path ?? "", isLeaf);
-  const { kept, omitted } = omit([...inFile, ...variables], sources);
+  const layers = withPresets([...inFile, ...variables], { presets, flags, formerRank });
+  const { kept, omitted } = omit(layers, sources);
 
   const sorted = sortKeys([...readFlagLayer(sources.defaults ?? {}), ...kept, ...flags]);
-  const parsed = fileSchema.safeParse(nest(sorted.used, sources.production === true));
+  const isRequired = isTrue(sorted.used.get("require-protection")?.value);
+  const production = sources.production === true || isRequired;
+  const parsed = fileSchema.safeParse(nest(sorted.used, production));
   if (!parsed.success) {
     sorted.problems.push(...parsed.error.issues.map((issue) => describe(issue, sorted.used)));
   }
   if (sorted.problems.length > 0 || parsed.data === undefined) {
     throw new ConfigurationError(sorted.problems);
   }
-  const values = inherit(parsed.data, sources);
+  const values = inherit(parsed.data, { ...sources, production });
   const lacking = [...findTlsProblems(values)].map(([key, message]) =>
     describe({ path: key.split("."), message }, sorted.used),
   );
@@ -80,10 +87,51 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
   const notices = [
     ...file.notices,
     ...sorted.notices,
+    ...noticesOfFiles(sources),
+    ...[inFile, variables].flatMap((layer) => noticesOfSpellings(layer, sorted.used)),
     ...noticesOfCuts(parsed.data),
     ...noticesWithoutEffect(sorted.used, values, sources),
   ];
   return { configuration: toConfiguration(values, sources.autoThreads), values, notices, omitted };
+}
+
+function findFile({ configFile, environment, formerRank }: ConfigurationSources) {
+  const given = environment["STET_CONFIG"] ?? environment["RESTATE_CONFIG"];
+  const preset = environment[`${PRESET_PREFIX}CONFIG`];
+  return configFile ?? (formerRank === undefined ? (given ?? preset) : (preset ?? given));
+}
+
+function noticesOfFiles({ configFile, environment }: ConfigurationSources): ConfigurationNotice[] {
+  const { STET_CONFIG: used, RESTATE_CONFIG: other } = environment;
+  if (configFile !== undefined || used === undefined || (other ?? used) === used) return [];
+  const message = "RESTATE_CONFIG and STET_CONFIG name different files: the node reads STET_CONFIG";
+  return [{ level: "warn", key: "", message }];
+}
+
+/** Reports keys that one layer sets twice, to different values. Values may be secret. */
+function noticesOfSpellings(
+  layer: readonly Setting[],
+  used: ReadonlyMap<string, Setting>,
+): ConfigurationNotice[] {
+  const named = layer.map((written) => ({
+    ...rename(written, new Map()),
+    name: written.variable ?? `"${written.key}" in ${written.origin}`,
+  }));
+  return [...Map.groupBy(named, ({ key }) => key)].flatMap(([key, settings]) => {
+    const winner = used.get(key);
+    if (winner === undefined || settings.length < 2) return [];
+    if (new Set(settings.map(meaningOf)).size < 2) return [];
+    const names = settings.map(({ name }) => name);
+    const last = winner.origin === settings.at(-1)?.origin ? names.at(-1) : winner.origin;
+    const message = `${names.join(" and ")} give "${key}" different values: the node uses ${last}`;
+    return [{ level: "warn", key, message }];
+  });
+}
+
+/** The same for values that differ only in how they are written, such as `1m` and `60s`. */
+function meaningOf(setting: Setting): string {
+  const { data } = fileSchema.safeParse(nest(new Map([[setting.key, setting]]), false));
+  return data === undefined ? JSON.stringify(setting.value) : printAt(data, setting.key);
 }
 
 /** Former spellings of a key are left out with it. */

@@ -117,6 +117,13 @@ export const nodeShape = {
         'the cluster where the token comes from. "stet access invite" creates one. The node uses ' +
         "it once, and ignores it from then on.",
     ),
+  "require-protection": toggle()
+    .optional()
+    .describe(
+      "true: the node does not start if other machines could use its node port or admin port " +
+        "without proof, and it takes the defaults of --production. false: it may be open. " +
+        "Unset: it may be open, and reports that as a problem if it runs with --production.",
+    ),
   "auto-provision": toggle()
     .optional()
     .describe(
@@ -142,7 +149,8 @@ export const nodeShape = {
     .default(300_000)
     .describe(
       "How long a starting node looks for its cluster. Then the process ends, so that its " +
-        "supervisor can restart it.",
+        "supervisor can restart it. Time in which this node or another one restores the cluster " +
+        "or opens its logs does not count.",
     ),
   "shutdown-timeout": duration()
     .default(60_000)

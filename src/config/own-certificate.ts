@@ -16,6 +16,9 @@ export function accessFolderOf(values: Pick<FileValues, "base-dir" | "node-name"
   return join(values["base-dir"], `${folderOf(values["node-name"] ?? "")}.access`);
 }
 
+/** In that folder while other nodes of the cluster have no certificate. */
+export const OPEN_PEERS_FILE = "open-peers";
+
 /**
  * Fills what `[tls]` leaves open. A node with a certificate of `stet access` speaks TLS without
  * further settings, and trusts the authority that has issued it.
@@ -26,7 +29,16 @@ export function settleTls(values: FileValues, { production, hasFile }: Surroundi
   const own = join(folder, "node.crt");
   const hasOwn = values["join-token"] !== undefined || hasFile?.(own) === true;
   const isOwn = tls["cert-file"] === undefined && tls["key-file"] === undefined && hasOwn;
-  const mode = tls.mode ?? (isOwn ? (production ? "require" : "prefer") : "off");
+  // By requiring TLS, the node would cut itself off from nodes without a certificate.
+  const isEarly = () =>
+    values["require-protection"] !== true && hasFile?.(join(folder, OPEN_PEERS_FILE)) === true;
+  const mode = tls.mode ?? (isOwn ? (production && !isEarly() ? "require" : "prefer") : "off");
+  // Its certificate shows that the node has a cluster, and it knows no node that could say so.
+  const isStray =
+    isOwn &&
+    values["metadata-client"].addresses.length === 0 &&
+    values["join-token"] === undefined &&
+    values.worker.snapshots.restore === "off";
   const isStrict = isOwn && mode === "require";
   const files = {
     "cert-file": own,
@@ -36,6 +48,7 @@ export function settleTls(values: FileValues, { production, hasFile }: Surroundi
   const names = tls["allowed-subject-names"];
   return {
     ...values,
+    "auto-provision": values["auto-provision"] ?? (isStray ? false : undefined),
     tls: {
       ...tls,
       ...(isOwn ? files : {}),

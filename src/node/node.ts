@@ -22,7 +22,7 @@ import { NodeEvents } from "./events.ts";
 import { joinCluster } from "./join-cluster.ts";
 import { openKafka } from "./kafka.ts";
 import { registerMetrics } from "./neighbours.ts";
-import { reportOpenPorts } from "./open-ports.ts";
+import { reportOpenPorts, watchOpenPorts } from "./open-ports.ts";
 import type { NodeOptions } from "./options.ts";
 import { outboxKinds } from "./outbox.ts";
 import { NodePartitions } from "./partitions.ts";
@@ -248,6 +248,7 @@ class StetNode {
     const scheduleTroubles = () => this.#partitions.host?.scheduleTroubles() ?? [];
     const watched = { cluster, invoker, scheduleTroubles, dataDirectory, world };
     this.#closers.push(watchNode(conditions, watched));
+    this.#closers.push(watchOpenPorts(this.#options, cluster.membership));
     this.#closers.push(async () => {
       await this.#partitions.host?.close();
       await cluster.close();

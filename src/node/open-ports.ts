@@ -1,5 +1,8 @@
 /** Which ports of a node let other machines in without proof of who they are. */
-import type { StetConfiguration } from "#config";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import type { Membership, NodeInfo } from "#cluster";
+import { OPEN_PEERS_FILE, type StetConfiguration } from "#config";
 import type { Access } from "./access.ts";
 import type { NodeOptions } from "./options.ts";
 
@@ -49,18 +52,88 @@ export function reportOpenPorts(
   logger.warn(`${text}. "stet access init" protects it`);
 }
 
-/** Why a node must not start with `--production`, and what to do, in three lines. */
-export function refuseOpenPorts(configuration: StetConfiguration): string | undefined {
-  const { admin } = configuration;
+/** Ports that must be closed before a node counts as protected. */
+function findUnprotected(configuration: StetConfiguration): readonly PortName[] {
   // Tokens are asked for in any case, and must not travel as plain text.
-  const open = findOpenPorts(configuration, admin.requiresTls).filter((name) => name !== "ingress");
-  if (open.length === 0) return undefined;
-  const ports = open.map((name) => portOf(configuration, name)).join(" and ");
+  const open = findOpenPorts(configuration, configuration.admin.requiresTls);
+  return open.filter((name) => name !== "ingress");
+}
+
+/** Why a node with `require-protection` must not start, and what to do. */
+export function refuseOpenPorts(configuration: StetConfiguration): string | undefined {
+  const open = findUnprotected(configuration);
+  if (configuration.tls.isProtectionRequired !== true || open.length === 0) return undefined;
   return [
-    `--production: other machines could use port ${ports} of this node without a certificate.`,
-    'First node: start it without that flag, run "stet access init", and start it again with it.',
-    'Further nodes: add --join-token, with what "stet access invite" prints. See docs/security.md.',
+    `require-protection: other machines could use ${nameOf(configuration, open)} of this node ` +
+      "without a certificate.",
+    "If there is a cluster, and this node is new or has lost its disk, even as the first node: " +
+      'add --join-token, with what "stet access invite" prints on a running node.',
+    "Only if there is no cluster yet: start this node without require-protection, run " +
+      '"stet access init", and start it again with it.',
+    "See docs/security.md.",
   ].join("\n");
+}
+
+/** What `--production` and `require-protection` mean for a node that starts. */
+export function stanceOf(
+  configuration: StetConfiguration,
+  hasFlag: boolean,
+): Pick<NodeOptions, "isProduction" | "wantsProtection"> {
+  const wantsProtection = hasFlag || configuration.tls.isProtectionRequired === true;
+  // The admin port of an open node stays open, as in the releases in which that flag began.
+  const isProduction = wantsProtection && findUnprotected(configuration).length === 0;
+  return { isProduction, wantsProtection };
+}
+
+/**
+ * On a node with `--production` that does not require TLS yet: reports its open ports, and notes
+ * for its next start whether other nodes lack a certificate. Returns how to stop.
+ */
+export function watchOpenPorts(
+  { configuration, conditions, logger, wantsProtection = false }: NodeOptions,
+  membership: Pick<Membership, "self" | "nodes" | "watch">,
+): () => void {
+  const { tls, node } = configuration;
+  const file = join(tls.accessFolder, OPEN_PEERS_FILE);
+  // A note of an earlier start must not outlive its reason.
+  if (!wantsProtection && (tls.mode === "off" || !existsSync(file))) return () => undefined;
+  const isReported = wantsProtection && tls.isProtectionRequired !== false;
+  const open = isReported ? findUnprotected(configuration) : [];
+  // The nodes of a machine share a certificate.
+  const machineOf = ({ machine, nodeName }: Pick<NodeInfo, "machine" | "nodeName">) =>
+    machine ?? nodeName;
+  const look = (): void => {
+    const plain = membership
+      .nodes()
+      .filter((each) => machineOf(each) !== machineOf(node) && each.storageState !== "gone")
+      .filter(({ address }) => !address.startsWith("https:"));
+    const names = [...new Set(plain.map(machineOf))].join(", ");
+    const next =
+      plain.length > 0
+        ? `no certificate yet on ${names}`
+        : "all nodes have a certificate: restart this one, unless [tls] or [admin] keep it open";
+    const ports = nameOf(configuration, open);
+    const detail = tls.mode === "off" ? ports : `${ports}; ${next}`;
+    conditions.replace("PORTS_OPEN", open.length === 0 ? [] : [{ detail }]);
+    try {
+      noteOpenPeers(file, plain.length > 0 && tls.mode !== "require");
+    } catch (error) {
+      logger.warn("Cannot note whether other nodes have a certificate", { file, error });
+    }
+  };
+  look();
+  return membership.watch(look);
+}
+
+function noteOpenPeers(file: string, areOpen: boolean): void {
+  if (areOpen === existsSync(file)) return;
+  mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+  if (areOpen) writeFileSync(file, "");
+  else rmSync(file, { force: true });
+}
+
+function nameOf(configuration: StetConfiguration, ports: readonly PortName[]): string {
+  return `port ${ports.map((name) => portOf(configuration, name)).join(" and ")}`;
 }
 
 function portOf(configuration: StetConfiguration, name: PortName): string {

@@ -22,6 +22,8 @@ export interface NodeOptions {
   readonly certificates?: Certificates | undefined;
   /** The admin port asks who its clients are from the first start on. */
   readonly isProduction?: boolean;
+  /** It runs with `--production` or `require-protection`, whether it is protected or not. */
+  readonly wantsProtection?: boolean;
   /** Nodes that are lost for good, with the majority of the metadata: this one goes on alone. */
   readonly lostNodes?: readonly number[];
   /** Ends a start that waits for a cluster. */

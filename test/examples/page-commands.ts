@@ -19,8 +19,12 @@ const ELSEWHERE: readonly (readonly [start: RegExp, runner: string])[] = [
   // Compared with the files that they use.
   [/^docker (build|run)\b/, "test/unit/deploy"],
   [/^stet (dev|new)/, "test/integration/dev.test.ts"],
-  [/^stet (server --node-name|access invite|config set --rep)/, PROTECTED_CLUSTER],
+  [
+    /^stet (server --node-name|access invite|access init --new|config set --rep)/,
+    PROTECTED_CLUSTER,
+  ],
   [/^export \w+=(\$\(stet access init|https)/, PROTECTED_CLUSTER],
+  [/^install -m 600 ca\.key/, PROTECTED_CLUSTER],
   [/stet login\b/, "test/integration/sign-on/login.test.ts"],
   [/^stet deployments register arn:/, "test/integration/aws/lambda.test.ts"],
   [/^stet kafka-clusters /, "test/integration/admin/kafka-clusters.test.ts"],

@@ -23,7 +23,11 @@ logging:
   env_filter: info
   format: json
 
-# Configuration file in TOML, for every key that has no value of its own here.
+# Nodes refuse to start unless their ports need certificates and tokens (require-protection). Turn
+# it on for production, once `config` names the certificates: see docs/security.md.
+requireProtection: false
+
+# Configuration file in TOML. Like `env` and `envFrom`, it overrides what the chart sets.
 config: ""
 
 # Environment of the container. Keys of the configuration in capitals, with `__` between section and
@@ -98,13 +102,14 @@ lifecycle:
 # stops.
 terminationGracePeriodSeconds: 75
 
-# The node may take this long to open its partitions, and to be provisioned.
+# The node may take a day to start: a restore that is interrupted begins again. A node that finds
+# no cluster ends by itself, after initialization-timeout.
 startupProbe:
   httpGet:
     path: /health
     port: node
   periodSeconds: 5
-  failureThreshold: 60
+  failureThreshold: 17280
 # Ready once the node is part of the cluster. Deliberately independent of quorum: restarting or
 # hiding nodes that wait for others does not help.
 readinessProbe:

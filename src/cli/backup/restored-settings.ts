@@ -28,7 +28,7 @@ const OF_PRODUCTION = [
   /^(base-dir|roles|force-node-id|default-replication|worker\.threads)$/,
   /^(admin\.|ingress\.)?(bind-|advertised-|listen-mode$|use-random-ports$)/,
   // Certificates name other hosts, and their files may be missing here.
-  /^(tls\.|(admin|ingress)\.require-tls$|admin\.certificate-roles)/,
+  /^(tls\.|require-protection$|(admin|ingress)\.require-tls$|admin\.certificate-roles)/,
   // A later restore from there must not find the copies of a drill.
   /^backup\.(?!aws-)/,
   /^worker\.snapshots\.(destination|snapshot-interval)/,

@@ -1,7 +1,7 @@
 /** The same as `admin-examples.ts`, for nodes and their data. */
 export const OPERATOR_EXAMPLES = `
 stet server
-stet server --config-file stet.toml --node-name stet-1 --production
+stet server --config-file stet.toml --node-name stet-1 --require-protection
 stet cluster status
 stet cluster status --extra
 stet cluster provision --address http://stet-1:5122 --replication 2

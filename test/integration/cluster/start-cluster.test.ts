@@ -6,8 +6,8 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import {
   type Cluster,
   type ClusterOptions,
-  isOlderThanProtection,
   type MetadataDocument,
+  readDirectoryOwner,
   startCluster,
   systemClock,
   systemRandom,
@@ -288,15 +288,17 @@ describe("the data directory", () => {
     await (await start()).close();
   });
 
-  test("tells whether its node is older than --production's check", async () => {
+  test("tells whether a build before format 5 has created it", async () => {
     const path = join(directory, ".cluster-marker");
-    expect(isOlderThanProtection(directory)).toBe(false);
+    expect(readDirectoryOwner(directory)).toBeUndefined();
     await (await start()).close();
-    expect(isOlderThanProtection(directory)).toBe(false);
-    const { knowsProtection: _, ...earlier } = JSON.parse(readFileSync(path, "utf8"));
+    await (await start()).close();
+    expect(readDirectoryOwner(directory)?.createdWithFormat).toBeGreaterThanOrEqual(5);
+    const { createdWithFormat: _, ...earlier } = JSON.parse(readFileSync(path, "utf8"));
     writeFileSync(path, JSON.stringify(earlier));
     await (await start()).close();
-    expect(isOlderThanProtection(directory)).toBe(true);
+    expect(readDirectoryOwner(directory)).toMatchObject({ generation: 3 });
+    expect(readDirectoryOwner(directory)).not.toHaveProperty("createdWithFormat");
   });
 
   test("without its log is refused once the node has taken part", async () => {

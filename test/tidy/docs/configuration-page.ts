@@ -28,7 +28,10 @@ abort-timeout = "15m"
 - *Durations* have a unit: \`500ms\`, \`30s\`, \`5m\`, \`1h 30m\`, \`2d\`.
 - *Sizes* have a unit: \`64 MiB\`, \`1 GiB\`. Without one they are bytes.
 - *Lists* are \`["a", "b"]\` in the file, and \`[a, b]\` in a variable.
-- Variables may begin with \`RESTATE_\` instead of \`STET_\`.`;
+- Variables may begin with \`RESTATE_\` instead of \`STET_\`. If two spellings give a key different
+  values, the node warns and names the one that it uses: \`STET_\` wins.
+- The defaults of a package are [presets](../deploy/README.md#your-settings-and-those-of-a-package),
+  which every setting overrides.`;
 
 /** What most people change, with the reason. */
 const FIRST_KEYS: readonly (readonly [key: string, why: string])[] = [

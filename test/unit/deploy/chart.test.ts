@@ -4,6 +4,7 @@ import { loadConfiguration } from "../../../src/config/load.ts";
 import type { YamlMap } from "../../fixtures/deploy/chart.ts";
 import { renderChart } from "../../fixtures/deploy/chart.ts";
 import { readDeployFile } from "../../fixtures/deploy/files.ts";
+import { findStubborn } from "../../fixtures/deploy/overrides.ts";
 
 const one = renderChart();
 const three = renderChart({ replicaCount: 3 });
@@ -127,6 +128,19 @@ describe("the chart's nodes", () => {
     });
     expect(configuration.node.listener.advertisedAddress).toBe("http://stet-0.stet-cluster:5122");
     expect(three.notes).toContain("stet cluster provision --address http://localhost:5122");
+  });
+
+  test("let every setting of the user override those of the chart", () => {
+    const chart = renderChart({ replicaCount: 3, requireProtection: true });
+
+    expect(load(environmentOf(chart)).configuration.tls.isProtectionRequired).toBe(true);
+    expect([chart, one].flatMap((each) => findStubborn(environmentOf(each)))).toEqual([]);
+  });
+
+  test("have hours for a restore before their probe ends them", () => {
+    const probe = setOf(one).container["startupProbe"] as Record<string, number>;
+
+    expect(Number(probe["periodSeconds"]) * Number(probe["failureThreshold"])).toBe(24 * 3_600);
   });
 
   test("do not restart when the cluster grows", () => {

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { loadConfiguration } from "../../../src/config/load.ts";
 import { deployFiles, readDeployFile } from "../../fixtures/deploy/files.ts";
+import { findStubborn } from "../../fixtures/deploy/overrides.ts";
 import { parseYaml } from "../../fixtures/deploy/yaml.ts";
 
 interface Service {
@@ -15,14 +16,14 @@ const [file] = parseYaml(readDeployFile("compose/compose.yaml")) as unknown as [
 ];
 const nodes = Object.entries(file.services).filter(([name]) => name.startsWith("stet-"));
 
+function environmentOf(name: string): Record<string, string> {
+  const variables = Object.entries(file.services[name]?.environment ?? {});
+  return Object.fromEntries(variables.map(([key, value]) => [key, String(value)]));
+}
+
 function configurationOf(name: string) {
-  const environment = file.services[name]?.environment ?? {};
-  const variables = Object.entries(environment).map(([key, value]) => [key, String(value)]);
-  return loadConfiguration({
-    environment: Object.fromEntries(variables),
-    hostName: "host",
-    readFile: () => "",
-  });
+  const environment = environmentOf(name);
+  return loadConfiguration({ environment, hostName: "host", readFile: () => "" });
 }
 
 describe("the compose file", () => {
@@ -43,6 +44,10 @@ describe("the compose file", () => {
         listener: { advertisedAddress: `http://${name}:5122`, port: 5_122 },
       })),
     );
+  });
+
+  test("lets every setting of the user override its own", () => {
+    expect(nodes.flatMap(([name]) => findStubborn(environmentOf(name)))).toEqual([]);
   });
 
   test("publishes ingress, admin and node port of each node, on ports of their own", () => {

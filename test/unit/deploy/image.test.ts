@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import packageDescription from "../../../package.json" with { type: "json" };
 import { readDeployFile } from "../../fixtures/deploy/files.ts";
+import { findStubborn } from "../../fixtures/deploy/overrides.ts";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const source = readDeployFile("docker/Dockerfile");
@@ -92,8 +93,14 @@ describe("the image", () => {
     expect(setup).toContain("groupadd --gid 1000 stet");
     expect(setup).toContain("useradd --uid 1000 --gid stet");
     expect(setup).toContain("install --directory --owner=stet --group=stet /var/lib/stet");
-    expect(only(final, "ENV")).toEqual(["STET_BASE_DIR=/var/lib/stet"]);
+    expect(only(final, "ENV")).toEqual(["STET_PRESET_BASE_DIR=/var/lib/stet"]);
     expect(only(final, "VOLUME")).toEqual(["/var/lib/stet"]);
+  });
+
+  test("lets every setting of the user override its folder", () => {
+    const variables = only(final, "ENV").map((line) => line.split("="));
+
+    expect(findStubborn(Object.fromEntries(variables))).toEqual([]);
   });
 
   test("starts the server, says which ports it has, and checks its health", () => {

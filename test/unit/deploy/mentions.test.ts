@@ -31,6 +31,10 @@ const variables = new Set(
   ),
 );
 
+function isKnownVariable(name: string): boolean {
+  return variables.has(name) || OTHER_VARIABLES.has(name);
+}
+
 function matches(pattern: RegExp): { readonly path: string; readonly match: RegExpExecArray }[] {
   return [...texts].flatMap(([path, text]) =>
     [...text.matchAll(pattern)].map((match) => ({ path, match })),
@@ -79,7 +83,7 @@ function hasOption(command: Command, flag: string): boolean {
 describe("what people are told to type", () => {
   test("are variables that stand for keys of the configuration", () => {
     const unknown = matches(/\bSTET_[A-Z][A-Z0-9_]*[A-Z0-9]\b/g)
-      .filter(({ match: [name] }) => !variables.has(name) && !OTHER_VARIABLES.has(name))
+      .filter(({ match: [name] }) => !isKnownVariable(name.replace(/^STET_PRESET_/, "STET_")))
       .map(({ path, match: [name] }) => `${path}: ${name}`);
 
     expect(unknown).toEqual([]);

@@ -21,10 +21,28 @@ function load() {
 describe("the systemd unit", () => {
   test("runs the launcher with the configuration file and always starts it again", () => {
     expect(settings.get("ExecStart")).toBe(
-      "/opt/stet/src/cli/launcher.js server --config-file /etc/stet/stet.toml",
+      "/usr/bin/env STET_PRESET_CONFIG=/etc/stet/stet.toml /opt/stet/src/cli/launcher.js server",
     );
     expect(settings.get("Restart")).toBe("always");
     expect(settings.get("StartLimitIntervalSec")).toBe("0");
+  });
+
+  test.each([
+    [{}, "/etc/stet/stet.toml"],
+    [{ STET_CONFIG: "own.toml" }, "own.toml"],
+    [{ RESTATE_CONFIG: "own.toml" }, "own.toml"],
+  ])("with %j in stet.env reads %s", (own, path) => {
+    const command = settings.get("ExecStart") ?? "";
+    const variables = [...command.matchAll(/(\w+)=(\S+)/g)].map(([, ...pair]) => pair);
+
+    const { configuration } = loadConfiguration({
+      configFile: /--config-file (\S+)/.exec(command)?.[1],
+      environment: { ...own, ...Object.fromEntries(variables) },
+      hostName: "host",
+      readFile: (read) => `location = "${read}"`,
+    });
+
+    expect(configuration.node.location).toBe(path);
   });
 
   test("gives the node more time to stop than it takes", () => {
@@ -52,6 +70,7 @@ describe("the configuration of the unit", () => {
     const { configuration, notices } = load();
 
     expect(notices).toEqual([]);
+    expect(configuration.tls.isProtectionRequired).toBe(true);
     expect(configuration.node).toMatchObject({
       nodeName: "stet-1",
       autoProvision: false,

@@ -1,6 +1,11 @@
 import { expect, test } from "vitest";
 import { loadConfiguration } from "#config";
-import { findOpenPorts, refuseOpenPorts, reportOpenPorts } from "../../../src/node/open-ports.ts";
+import {
+  findOpenPorts,
+  refuseOpenPorts,
+  reportOpenPorts,
+  stanceOf,
+} from "../../../src/node/open-ports.ts";
 import type { NodeOptions } from "../../../src/node/options.ts";
 
 /** The configuration of a node that `stet access` has given a certificate, or of an open one. */
@@ -42,20 +47,55 @@ test("an open node tells once who can do what, and a protected one nothing", () 
   expect(report({}, true)).toEqual([]);
 });
 
-test("--production needs TLS with certificates, or ports for this machine only", () => {
-  const refusal = refuseOpenPorts(configure({}));
-  expect(refusal).toContain("port 5122 and 9070");
-  expect(refusal?.split("\n")).toHaveLength(3);
-  expect(refuseOpenPorts(configure({ "bind-ip": "127.0.0.1" }))).toBeUndefined();
-  expect(refuseOpenPorts(configure({ "admin.bind-ip": "127.0.0.1" }))).toContain("port 5122 of");
+test("require-protection needs TLS with certificates, or ports for this machine only", () => {
+  const refuse = (flags: Record<string, unknown>, hasCertificate = false) =>
+    refuseOpenPorts(configure({ "require-protection": true, ...flags }, hasCertificate, false));
+  expect(refuse({})).toContain("port 5122 and 9070");
+  expect(refuse({ "bind-ip": "127.0.0.1" })).toBeUndefined();
+  expect(refuse({ "admin.bind-ip": "127.0.0.1" })).toContain("port 5122 of");
 
   // Nothing has to be set with a certificate of `stet access`, and nothing undone.
-  expect(refuseOpenPorts(configure({}, true))).toBeUndefined();
-  expect(refuseOpenPorts(configure({ "tls.mode": "prefer" }, true))).toContain("5122 and 9070");
-  expect(refuseOpenPorts(configure({ "admin.require-tls": "false" }, true))).toContain("9070");
-  expect(refuseOpenPorts(configure({ "tls.require-client-auth": "false" }, true))).toContain(
-    "5122",
-  );
+  expect(refuse({}, true)).toBeUndefined();
+  expect(refuse({ "tls.mode": "prefer" }, true)).toContain("5122 and 9070");
+  expect(refuse({ "admin.require-tls": "false" }, true)).toContain("9070");
+  expect(refuse({ "tls.require-client-auth": "false" }, true)).toContain("5122");
+});
+
+test("require-protection takes the defaults of --production", () => {
+  const required = configure({ "require-protection": "true" }, true, false);
+  const { tls, ...others } = configure({}, true, true);
+
+  expect(required).toEqual({ ...others, tls: { ...tls, isProtectionRequired: true } });
+  expect(stanceOf(required, false).isProduction).toBe(true);
+});
+
+test("--production refuses no node, and closes a node with a certificate as it always has", () => {
+  const [open, closed] = [configure({}), configure({}, true)];
+
+  expect([refuseOpenPorts(open), stanceOf(open, true).isProduction]).toEqual([undefined, false]);
+  expect(stanceOf(closed, true).isProduction).toBe(true);
+  expect(closed.tls).toMatchObject({ mode: "require", requiresCertificate: true });
+  expect(closed.admin.requiresTls).toBe(true);
+  expect(open.invoker.forbiddenAddresses).toEqual(closed.invoker.forbiddenAddresses);
+  expect(open.invoker.forbiddenAddresses).not.toEqual([]);
+});
+
+test("while other nodes lack a certificate, only require-protection refuses plain text", () => {
+  const modeOf = (flags: Record<string, unknown>) => {
+    const given = { environment: {}, hostName: "box", flags, production: true };
+    return loadConfiguration({ ...given, hasFile: () => true, readFile: () => "" }).values.tls.mode;
+  };
+
+  expect([modeOf({}), modeOf({ "require-protection": true })]).toEqual(["prefer", "require"]);
+});
+
+test.each([
+  [{}, false],
+  [{ "auto-provision": true }, true],
+  [{ "metadata-client.addresses": "https://other:5122" }, undefined],
+  [{ "worker.snapshots.restore": "new-cluster" }, undefined],
+])("with a certificate of its cluster and %j, auto-provision is %s", (flags, expected) => {
+  expect(configure(flags, true, false).node.autoProvision).toBe(expected);
 });
 
 test("without --production, a node with such a certificate takes TLS and plain text", () => {

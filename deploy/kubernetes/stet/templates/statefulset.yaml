@@ -94,27 +94,32 @@ spec:
                   fieldPath: metadata.name
             - name: SERVICE_NAME
               value: {{ $name }}-cluster
-            - name: STET_NODE_NAME
+            # Presets: the values env, envFrom and config override them.
+            - name: STET_PRESET_NODE_NAME
               value: $(POD_NAME)
-            - name: STET_CLUSTER_NAME
+            - name: STET_PRESET_CLUSTER_NAME
               value: {{ default $name .Values.clusterName | quote }}
-            - name: STET_ADVERTISED_ADDRESS
+            - name: STET_PRESET_ADVERTISED_ADDRESS
               value: http://$(POD_NAME).$(SERVICE_NAME):5122
-            - name: STET_BASE_DIR
+            - name: STET_PRESET_BASE_DIR
               value: /var/lib/stet
-            - name: STET_LOG_FILTER
+            - name: STET_PRESET_LOG_FILTER
               value: {{ .Values.logging.env_filter | quote }}
-            - name: STET_LOG_FORMAT
+            - name: STET_PRESET_LOG_FORMAT
               value: {{ .Values.logging.format | quote }}
+            {{- if .Values.requireProtection }}
+            - name: STET_PRESET_REQUIRE_PROTECTION
+              value: "true"
+            {{- end }}
             {{- if gt (int .Values.replicaCount) 1 }}
-            - name: STET_AUTO_PROVISION
+            - name: STET_PRESET_AUTO_PROVISION
               value: "false"
-            - name: STET_DEFAULT_REPLICATION
+            - name: STET_PRESET_DEFAULT_REPLICATION
               value: {{ .Values.replication | quote }}
-            - name: STET_METADATA_CLIENT__ADDRESSES
+            - name: STET_PRESET_METADATA_CLIENT__ADDRESSES
               value: {{ include "stet.seeds" . | squote }}
             {{- else }}
-            - name: STET_AUTO_PROVISION
+            - name: STET_PRESET_AUTO_PROVISION
               value: "true"
             {{- end }}
             {{- if .Values.config }}
