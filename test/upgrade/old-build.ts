@@ -35,8 +35,10 @@ export function buildRevision(revision: string): OldBuild {
     execFileSync("tar", ["-x", "-C", sources], { input: archive });
     // Nothing is installed: what the setup would leave behind counts as done.
     const done = ["-o", "node_modules/.stet-setup"];
-    const tools = `ESBUILD=${join(REPOSITORY, "node_modules", ".bin", "esbuild")}`;
-    execFileSync("make", ["-s", "-C", sources, ...done, tools, ".build/stet.mjs"], {
+    const esbuild = join(REPOSITORY, "node_modules", ".bin", "esbuild");
+    // The Node of the system may be too old to bundle the server.
+    const tools = [`ESBUILD=${esbuild}`, `NODE=${process.execPath}`];
+    execFileSync("make", ["-s", "-C", sources, ...done, ...tools, ".build/stet.mjs"], {
       // A make around this one would hand its own flags and targets down.
       env: { PATH: process.env["PATH"] ?? "" },
       stdio: ["ignore", "ignore", "inherit"],
