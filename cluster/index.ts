@@ -20,6 +20,7 @@ export type {
   StartPhase,
   StorageState,
 } from "./cluster-options.ts";
+export { seedOriginOf } from "./formation/cluster-seed.ts";
 export type { LogDisk, LogFile } from "./log-store/log-disk.ts";
 export { isOlderThanProtection } from "./membership/data-directory.ts";
 export type { DirectoryFiles } from "./membership/directory-files.ts";

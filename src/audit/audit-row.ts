@@ -15,6 +15,10 @@ export interface AuditRow {
   readonly address?: string;
   readonly target?: string;
   readonly request_id?: string;
+  /** Of the operation `restore_cluster`: from where, as of when, and of which cluster. */
+  readonly restored_place?: string;
+  readonly restored_moment?: string;
+  readonly restored_cluster?: string;
   /** `refused`: they may not do that; `unknown`: the node ended before the request did. */
   readonly result: "done" | "refused" | "failed" | "unknown";
   readonly error?: string;

@@ -43,6 +43,36 @@ export function eventText(event: AuditEvent, timeMs: number, node: number): stri
   });
 }
 
+/** What a cluster was restored from. Restores of early releases have left less. */
+export interface Restore {
+  /** Such as `backup nightly`. */
+  readonly source: string;
+  readonly place: string | undefined;
+  /** In ISO 8601: no entry of the cluster before is later. */
+  readonly moment: string | undefined;
+  /** The fingerprint of the cluster before. */
+  readonly cluster: string | undefined;
+}
+
+/** The members of the entry for a restore. Lists and SQL show its target. */
+export function restoreText(restore: Restore, timeMs: number, node: number): string {
+  const { source, place, moment, cluster } = restore;
+  const parts = [cluster && `of cluster ${cluster}`, moment && `as of ${moment}`];
+  return membersOf({
+    time: new Date(timeMs).toISOString(),
+    node,
+    port: "node",
+    operation: "restore_cluster",
+    access: "change",
+    identity: "the cluster",
+    target: [source, ...parts, place && `from ${place}`].filter(Boolean).join(" "),
+    restored_place: place,
+    restored_moment: moment,
+    restored_cluster: cluster,
+    result: "done",
+  });
+}
+
 export function outcomeText({ result, error, count }: AuditOutcome): string {
   return membersOf({ result, error, count: count === 1 ? undefined : count });
 }

@@ -77,6 +77,13 @@ export const ACCESS_ERRORS = defineErrors({
       "Compare the entries around this place with an earlier export, and find out who had access " +
       "to the file, or to the disks of the nodes",
   },
+  AUDIT_LOG_RESTORED: {
+    status: 409,
+    meaning: "The known entry of the audit log lay after the moment that a restore went back to",
+    advice:
+      "Make sure that this restore took place. Then verify with a place from before the restored " +
+      "moment, and keep a new one",
+  },
   PROVIDER_UNAVAILABLE: {
     status: 503,
     meaning: "The identity provider does not answer, and its keys are not known",

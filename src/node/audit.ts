@@ -1,13 +1,19 @@
 import { AuditLog } from "#audit/audit-log";
-import type { Cluster } from "#cluster";
+import { type Restore, restoreText } from "#audit/entry";
+import { type Cluster, seedOriginOf } from "#cluster";
 import { type AuditStore, openAuditStore, type PartitionHost } from "#partition";
 import { allows } from "#records/formats";
+import type { AuditBatch } from "#state-machine";
+import { decodeReport, REPORT_DOCUMENT } from "../snapshots/restore-report.ts";
 import type { Access } from "./access.ts";
 import type { NodeOptions } from "./options.ts";
+import { readRestoredBackup } from "./restore-report.ts";
 import { toolWitness } from "./tool-witness.ts";
 
 /** Random bytes that tell this run of the node from all others. */
 const RUN_BYTES = 12;
+/** The entries of restores come from this node, which no cluster has. */
+const NO_NODE = 0;
 
 export interface NodeAudit {
   readonly log: AuditLog;
@@ -27,6 +33,7 @@ export function openAudit(
   const isProtected = () => access.tokens.isProtected || access.authenticators.length > 0;
   const { clock, scheduler, random } = world;
   const store = openAuditStore(host);
+  let knowsStart = false;
   const log = new AuditLog({
     retentionMs,
     bytesMax,
@@ -38,8 +45,49 @@ export function openAudit(
     run: Buffer.from(random.nextBytes(RUN_BYTES)).toString("base64url"),
     isOn: () => (isEnabled ?? isProtected()) && allows(cluster.format, "audit-log"),
     needsCare: (keepFromMs) => store.needsCare(keepFromMs),
-    submit: (batch) => store.append(batch),
+    submit: async (batch) => {
+      if (!knowsStart) await recordRestore(cluster, store, batch, clock.nowMs());
+      knowsStart = true;
+      await store.append(batch);
+    },
   });
   cluster.transport.watchTools?.(toolWitness(log));
   return { log, store };
+}
+
+/**
+ * Every node sends this before its first batch, so it comes before all new entries. To the
+ * partition, each restore is one run of one node, with one batch: it drops all but the first.
+ */
+async function recordRestore(
+  { metadata, membership }: Cluster,
+  store: AuditStore,
+  { keepFromMs, bytesMax }: AuditBatch,
+  nowMs: number,
+): Promise<void> {
+  const restore = await readRestore(metadata);
+  if (restore === undefined) return;
+  const source = { nodeId: NO_NODE, run: `${membership.clusterFingerprint}`, batch: 1 };
+  const text = restoreText(restore, nowMs, membership.self.nodeId);
+  const entries = [{ begunId: undefined, text }];
+  await store.append({ source, begun: [], entries, keepFromMs, bytesMax });
+}
+
+/** A restore writes these documents before the partition table, and no backup has them. */
+async function readRestore(metadata: Cluster["metadata"]): Promise<Restore | undefined> {
+  const cluster = await seedOriginOf(metadata);
+  const backup = await readRestoredBackup(metadata);
+  if (backup !== undefined) {
+    const { name, location: place, time: moment } = backup;
+    return { source: `backup ${name}`, place, moment, cluster };
+  }
+  const document = await metadata.get(REPORT_DOCUMENT);
+  const report = document && decodeReport(document.contents);
+  if (report === undefined && cluster === undefined) return undefined;
+  return {
+    source: "snapshots",
+    place: report?.location,
+    moment: report?.newest.createdAt,
+    cluster,
+  };
 }

@@ -384,7 +384,7 @@ export const LAYERS: readonly Layer[] = [
   },
   // What entries say, and whether they are whole, which commands read as well.
   { folder: auditRow, imports: [] },
-  { folder: chain, imports: [] },
+  { folder: chain, imports: [auditRow] },
   {
     folder: "src/cli",
     imports: [

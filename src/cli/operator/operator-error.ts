@@ -3,9 +3,9 @@ import { type ErrorCode, findErrorDefinition } from "#errors";
 /**
  * How a command ended: done; refused, failed or unhealthy; called wrongly or not supported.
  * Commands over the admin API say more: not confirmed, not found, no connection, not allowed,
- * declined, and failed in the server.
+ * declined, failed in the server, and undone by a restore.
  */
-export type ExitCode = 0 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8;
+export type ExitCode = 0 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9;
 
 /** Nothing is there. */
 export const EXIT_NOT_FOUND = 4;

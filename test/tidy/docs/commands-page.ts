@@ -61,6 +61,7 @@ Exit codes:
 | 6    | not allowed |
 | 7    | declined, or ended with Ctrl-C |
 | 8    | the server failed |
+| 9    | \`stet audit verify\`: a restore has undone the known entry |
 
 Commands for nodes and their data exit with 0, 1 or 2.`;
 

@@ -2,7 +2,8 @@ import { createReadStream } from "node:fs";
 import process from "node:process";
 import { createInterface } from "node:readline";
 import type { Command } from "commander";
-import { type AuditPlace, ChainCheck } from "#audit/verify-chain";
+import type { AuditRow } from "#audit/audit-row";
+import { type AuditPlace, ChainCheck, type KnownPlace } from "#audit/verify-chain";
 import { adminCommand, type Run, runs } from "../../command.ts";
 import { notFound, OperatorError, usageError } from "../../operator/operator-error.ts";
 import { readLines } from "./read-lines.ts";
@@ -18,10 +19,12 @@ interface Head {
 }
 
 /** What is known after all entries. */
-type Checked = Pick<ChainCheck, "count" | "start" | "last" | "fault">;
+type Checked = Pick<ChainCheck, "count" | "start" | "last" | "fault"> &
+  Partial<Pick<ChainCheck, "restoredAtMs" | "undoneBy">>;
 
 /** Reads of a log that removes old entries at the same time. */
 const TRIES_MAX = 3;
+const EXIT_RESTORED = 9;
 
 export function verifyCommand(): Command {
   const command = adminCommand("verify", "prove that no entry is missing or was changed")
@@ -34,7 +37,8 @@ export function verifyCommand(): Command {
       "after",
       `
 Exit codes: 0 the log is whole, 1 entries are missing or were changed, 4 the known entry has been
-removed since, as audit.retention says.`,
+removed since, as audit.retention says, 9 the log is whole, but a restore has undone the known
+entry.`,
     );
   return runs<VerifyOptions>(command, async (run) => {
     const [file] = run.parameters;
@@ -43,7 +47,7 @@ removed since, as audit.retention says.`,
       file === undefined ? await checkCluster(run, known) : await checkFile(file, known);
     requireWhole(check, known);
     const { start, last, count } = check;
-    const place = last && `${last.number}:${last.hash}`;
+    const place = placeAfter(check, known);
     run.report({ entries: count, first: (start?.number ?? 0) + 1, last: place ?? null }, () =>
       place === undefined
         ? "There are no entries"
@@ -58,7 +62,7 @@ removed since, as audit.retention says.`,
 
 async function checkCluster(
   run: Run<VerifyOptions>,
-  known: AuditPlace | undefined,
+  known: KnownPlace | undefined,
 ): Promise<Checked> {
   for (let tries = 1; ; tries++) {
     const { start, end } = await run.client.call<Head>("/stet/audit/head");
@@ -83,7 +87,7 @@ async function checkCluster(
   }
 }
 
-async function checkFile(file: string, known: AuditPlace | undefined): Promise<ChainCheck> {
+async function checkFile(file: string, known: KnownPlace | undefined): Promise<ChainCheck> {
   const check = new ChainCheck(known);
   const input = file === "-" ? process.stdin : createReadStream(file);
   const { promise: failure, reject } = Promise.withResolvers<never>();
@@ -100,9 +104,11 @@ async function checkFile(file: string, known: AuditPlace | undefined): Promise<C
 }
 
 /** @throws OperatorError if something is wrong with the entries */
-function requireWhole({ fault, start, last }: Checked, known: AuditPlace | undefined): void {
+function requireWhole(check: Checked, known: KnownPlace | undefined): void {
+  const { fault, start, last, undoneBy } = check;
   if (fault !== undefined) throw damaged(`Line ${fault.line}: ${fault.problem}`);
   if (known === undefined) return;
+  if (undoneBy !== undefined) throw undone(known, undoneBy);
   if (known.number > (last?.number ?? 0)) {
     throw damaged(
       `Entry ${known.number} is missing: the log ends with ${last?.number ?? "nothing"}`,
@@ -118,13 +124,32 @@ function requireWhole({ fault, start, last }: Checked, known: AuditPlace | undef
   }
 }
 
+function undone({ number }: KnownPlace, restore: AuditRow): OperatorError {
+  const { time, target, restored_moment: moment = "the restored moment" } = restore;
+  const text =
+    `Entry ${number} lay after the restored moment, so the restore has undone it and it cannot ` +
+    `be checked. Entry ${restore.number}, of ${time}, records the restore: ${target}`;
+  const advice =
+    `Make sure that this restore took place, and that you got this place after ${moment} and ` +
+    "before the restore; otherwise treat the log as changed. Then verify with a place from " +
+    'before that moment, and keep the new one that "stet audit verify" prints';
+  return new OperatorError("AUDIT_LOG_RESTORED", text, { exitCode: EXIT_RESTORED, advice });
+}
+
+/** In a restored log it names the last restore, which then is no excuse if the place is gone. */
+function placeAfter({ last, restoredAtMs }: Checked, known?: KnownPlace): string | undefined {
+  const restored = restoredAtMs ?? known?.restoredAtMs;
+  return last && `${last.number}:${last.hash}${restored === undefined ? "" : `:${restored}`}`;
+}
+
 function damaged(text: string): OperatorError {
   return new OperatorError("AUDIT_LOG_DAMAGED", text);
 }
 
-function placeOf(text: string | undefined): AuditPlace | undefined {
+function placeOf(text: string | undefined): KnownPlace | undefined {
   if (text === undefined) return undefined;
-  const [, number, hash] = /^(\d+):([0-9a-f]{64})$/.exec(text) ?? [];
-  if (hash !== undefined) return { number: Number(number), hash };
+  const [, number, hash, restored] = /^(\d+):([0-9a-f]{64})(?::(\d+))?$/.exec(text) ?? [];
+  const restoredAtMs = restored === undefined ? undefined : Number(restored);
+  if (hash !== undefined) return { number: Number(number), hash, restoredAtMs };
   throw usageError(`"${text}" is no place in the log: expected what "stet audit verify" prints`);
 }
