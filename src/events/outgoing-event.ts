@@ -52,8 +52,11 @@ export function eventOf(
   const given = new Map(input.headers);
   const notice = given.get(END_NOTICE_HEADER);
   if (notice === undefined) return { ...identity, headers, body: input.payload };
-  const body = describeEnd(JSON.parse(notice), input.payload, given.get(END_ERROR_HEADER));
-  return { ...identity, headers, body: Buffer.from(body) };
+  const ended: EndNotice = JSON.parse(notice);
+  const body = describeEnd(ended, input.payload, given.get(END_ERROR_HEADER));
+  // An event of a plain service may be stored under the lineage of its invocation.
+  const key = ended.key ?? ended.invocationId ?? identity.key;
+  return { id: identity.id, key, headers, body: Buffer.from(body) };
 }
 
 function describeEnd(notice: EndNotice, result: Uint8Array, message: string | undefined): string {

@@ -61,6 +61,7 @@ export class AttemptStarter {
   }
 
   #continueWithInput(stay: Stay, input: AttemptInput): void {
+    stay.owner = input.owner ?? stay.target;
     const versionMax = this.#options.protocolVersionMax ?? PROTOCOL_VERSION_MAX;
     const planned = planAttempt(input, this.#options.schema(), versionMax);
     stay.trace = this.#options.tracer?.beginAttempt({

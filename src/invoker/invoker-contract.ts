@@ -1,6 +1,7 @@
 import type {
   AttemptEvent,
   AttemptFailure,
+  ContentOwner,
   DeploymentId,
   Future,
   InvocationId,
@@ -36,6 +37,8 @@ export interface AttemptInput {
   readonly randomSeed?: Uint64Halves | undefined;
   /** The id that the handler is told, if it is not its own: that of an event that is sent again. */
   readonly shownId?: InvocationId | undefined;
+  /** Comes back with each report; undefined if the scope of the target says all. */
+  readonly owner?: ContentOwner | undefined;
 }
 
 /** State of a keyed instance, in byte order of the keys, cut at the size limit. */
@@ -65,14 +68,12 @@ export interface InvokerHost {
   /**
    * Proposes events of the current attempt, in order, as one record. The host answers later with
    * `notify`, `acknowledge…`, `attemptFailureRecorded`, or by ending the stay. Never throws.
-   *
-   * @param scope of the invocation
    */
   report(
     invocationId: InvocationId,
     token: AttemptToken,
     events: readonly AttemptEvent[],
-    scope: string | undefined,
+    owner?: ContentOwner,
   ): void;
   /** A handler waits: `status` says for what, and no event does. */
   onAwaiting(invocationId: InvocationId): void;

@@ -4,7 +4,7 @@ import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import { ALL_FLOW_FEATURES, type FlowFeatures } from "#calls/flow-control";
 import type { Home } from "#calls/resolve-call";
-import type { AttemptEvent, AttemptFailure, InvocationId, JournalEntry } from "#model";
+import type { AttemptEvent, AttemptFailure, InvocationId, IsDestroyed, JournalEntry } from "#model";
 import type { ResolvedDeployment, RetryPolicy, SchemaView } from "#schema";
 import type { AttemptOutcome } from "./attempt/attempt.ts";
 import { causeOf } from "./attempt/failure-cause.ts";
@@ -285,6 +285,14 @@ class AttemptRunner implements NodeInvoker, StayDriver {
 
   attempts(): readonly KnownAttempt[] {
     return this.#stays.values().concat(this.#lastReports.stays());
+  }
+
+  forgetContents(isDestroyed: IsDestroyed): void {
+    for (const stay of this.#stays.values().concat(this.#lastReports.stays())) {
+      if (!isDestroyed(stay.owner.scope)) continue;
+      stay.forgetContents();
+      this.retryNow(stay.invocationId);
+    }
   }
 
   close(): void {

@@ -1,4 +1,4 @@
-import type { InvocationId } from "#model";
+import type { InvocationId, IsDestroyed } from "#model";
 import type { AttemptToken, Invoker, InvokerStatus } from "./invoker-contract.ts";
 
 /** An invoker as its owner sees it. */
@@ -26,6 +26,8 @@ export interface NodeInvoker extends Invoker {
   atWork(asksToSuspend: boolean): readonly KnownAttempt[];
   /** All stays, and those that are over while their last report is not applied. */
   attempts(): readonly KnownAttempt[];
+  /** Forgets the failures of destroyed scopes, and has their invocations end without a backoff. */
+  forgetContents(isDestroyed: IsDestroyed): void;
   /** What runs and what waits, now. */
   statistics(): InvokerStatistics;
   /** Ends all stays and timers. */

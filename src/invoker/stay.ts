@@ -1,6 +1,7 @@
 import type {
   AttemptEvent,
   AttemptFailure,
+  ContentOwner,
   DeploymentId,
   Future,
   InvocationId,
@@ -39,10 +40,12 @@ export class Stay implements Deadline, Waiting {
   readonly invocationId: InvocationId;
   readonly token: AttemptToken;
   readonly target: InvocationTarget;
+  owner: ContentOwner;
   phase: "following" | "ready" | "starting" | "running" | "recording" | "backing-off" | "over" =
     "following";
   /** What it was doing when it came to its end. */
   #lastPhase: InvokerStatus["phase"] | undefined;
+  #hidesFailures = false;
   /** Reports that its partition has not said to be applied. */
   unappliedReports = 0;
 
@@ -95,6 +98,7 @@ export class Stay implements Deadline, Waiting {
     this.invocationId = handover.invocationId;
     this.token = handover.token;
     this.target = handover.target;
+    this.owner = handover.target;
   }
 
   get service(): string {
@@ -117,7 +121,13 @@ export class Stay implements Deadline, Waiting {
 
   report(events: readonly AttemptEvent[]): void {
     this.unappliedReports++;
-    this.host.report(this.invocationId, this.token, events, this.target.scope);
+    this.host.report(this.invocationId, this.token, events, this.owner);
+  }
+
+  /** The key of its contents was destroyed: what its handler says is no longer shown. */
+  forgetContents(): void {
+    this.#hidesFailures = true;
+    this.lastFailure = undefined;
   }
 
   /** Ends it; `status` goes on showing what it did last. */
@@ -144,7 +154,7 @@ export class Stay implements Deadline, Waiting {
       nextRetryAtMs: this.nextRetryAtMs,
       lastAttemptDeploymentId: this.lastDeploymentId,
       lastAttemptServer: this.stream?.server ?? this.lastServer,
-      lastFailure: this.lastFailure,
+      lastFailure: this.#hidesFailures ? undefined : this.lastFailure,
       lastAwaitingOn: this.stream?.awaitingOn ?? this.lastAwaitingOn,
       isFailing: this.isFailing ? true : undefined,
       failingSinceMs: this.isFailing ? this.failingSinceMs : undefined,

@@ -36,6 +36,8 @@ export interface InvocationRequest {
   readonly invokedBy: InvokedBy;
   /** Trace context of the caller's span: see `trace-context.ts`. */
   readonly traceParent: string | undefined;
+  /** Set by the state machine; see `state-machine/lineage.ts`. */
+  readonly lineage?: string | undefined;
 }
 
 /** A callee that the proposer resolved against the latest schema. */

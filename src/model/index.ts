@@ -9,6 +9,7 @@ export type { AttemptEvent, AttemptFailure, EndNote } from "./attempt-event.ts";
 export { errorFingerprint } from "./attempt-event.ts";
 export type { AwakeableId } from "./awakeable-id.ts";
 export { formatAwakeableId, parseAwakeableId } from "./awakeable-id.ts";
+export { encodeBase62 } from "./base62.ts";
 export type {
   InvocationRequest,
   InvokedBy,
@@ -19,6 +20,7 @@ export type {
   SignalId,
 } from "./command.ts";
 export { canWriteState } from "./command.ts";
+export { ContentCaches, type IsDestroyed } from "./content-caches.ts";
 export { DIAL_IN_NAME_RULE, isDialInName } from "./dial-in-name.ts";
 export type { Failure, InvocationResult } from "./failure.ts";
 export {
@@ -110,6 +112,7 @@ export {
 export { decodeNotification, encodeCompletion, encodeSignal } from "./notification-codec.ts";
 export type { EndNotice } from "./outgoing-event.ts";
 export {
+  contentScopeOf,
   END_ERROR_HEADER,
   END_NOTICE_HEADER,
   EVENT_HANDLER,
@@ -174,6 +177,7 @@ export {
   wakeTimeOf,
   withMember,
 } from "./schedule.ts";
+export type { ContentOwner } from "./sealed-form.ts";
 export {
   markSealed,
   SEALED_BYTES_MIN,

@@ -52,6 +52,10 @@ export interface InvocationMetadata {
   readonly executionTimeMs: number | undefined;
   /** Which request of a client made it (`Command`); undefined if none did, or it was not noted. */
   readonly submission?: string | undefined;
+  /** What the ids of its events follow from; see `state-machine/lineage.ts`. */
+  readonly lineage?: string | undefined;
+  /** Of an event: the scope of the invocation that has sent it, whose key seals it. */
+  readonly senderScope?: string | undefined;
 }
 
 /** Someone who waits for the result. */

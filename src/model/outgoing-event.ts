@@ -1,4 +1,5 @@
 /** Outgoing events as invocations: each destination is a virtual object that nodes serve. */
+import type { InvocationMetadata } from "./invocation-status.ts";
 import type { InvocationTarget } from "./invocation-target.ts";
 
 const SERVICE_PREFIX = "stet.events.";
@@ -33,6 +34,13 @@ export function eventServiceOf(destination: string): string {
 /** Whether the invocations of a service are deliveries of events. */
 export function isEventService(service: string): boolean {
   return service.startsWith(SERVICE_PREFIX);
+}
+
+/** The scope whose key seals what an invocation has. An event without a scope is its sender's. */
+export function contentScopeOf(metadata: InvocationMetadata): string | undefined {
+  const { target, senderScope, invokedBy } = metadata;
+  if (target.scope !== undefined || !isEventService(target.service)) return target.scope;
+  return invokedBy.kind === "service" ? invokedBy.target.scope : senderScope;
 }
 
 /** @param key events with the same key are delivered one after the other */

@@ -27,6 +27,19 @@ export const SEALED_BYTES_MIN = 44;
 /** What sealed texts begin with: the mark in URL-safe base64, behind a word for people. */
 export const SEALED_TEXT = "sealed:9VNFQUxU";
 
+/** The invocation whose reports are sealed. */
+export interface ContentOwner {
+  /** Whose key seals them. */
+  readonly scope: string | undefined;
+  /**
+   * The ids of events depend on their stored contents. So within one lineage, equal contents of
+   * events become equal bytes.
+   */
+  readonly lineage?: string | undefined;
+  /** A rule puts its result into an event. */
+  readonly sendsResult?: boolean | undefined;
+}
+
 /** Behind the length of the note. */
 const NOTE_START = SEALED_MARK_BYTES + 2;
 

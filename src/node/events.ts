@@ -3,7 +3,8 @@ import { isDeepStrictEqual } from "node:util";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import { ServerError } from "#errors";
 import type { EventDesk } from "#events";
-import { type EventRule, eventRulesOf } from "#state-machine";
+import { allows } from "#records/formats";
+import { type EventRule, eventRulesOf, LINEAGE_RULE } from "#state-machine";
 import { pause } from "../pause.ts";
 import type { Deployments } from "./deployments.ts";
 import type { Inside } from "./entrances.ts";
@@ -27,8 +28,10 @@ export class NodeEvents {
   readonly #deployments: Deployments;
   #opening: Promise<EventDesk> | undefined;
   #rules: readonly EventRule[] = [];
+  #hasDestinations = false;
+  #keepsLineages = false;
   #isClosed = false;
-  #unwatch: () => void = () => undefined;
+  readonly #unwatchers: (() => void)[] = [];
 
   constructor(options: NodeOptions, parts: Parts, deployments: Deployments) {
     this.#deployments = deployments;
@@ -40,16 +43,22 @@ export class NodeEvents {
   async open(): Promise<void> {
     const { cluster, host, rules } = this.#parts;
     host.addInspector(RULES_INSPECTOR, ({ read }) => read((state) => eventRulesOf(state.rules())));
-    this.#unwatch = cluster.metadata.watch(DOCUMENT_NAME, (document) => {
+    const unwatch = cluster.metadata.watch(DOCUMENT_NAME, (document) => {
       if (document === undefined) return;
       this.desk().catch((error: unknown) => {
         this.#options.logger.error("Destinations of events cannot be read", { error });
       });
     });
+    this.#unwatchers.push(unwatch);
     rules.onChange(() => this.#tellPartitions());
     await this.#opening;
     host.rules.refresh = () => this.#refresh();
     this.#tellPartitions();
+    // The document of the nodes also has the format that the cluster has released.
+    const unwatchFormat = cluster.membership.watch(() => {
+      if (this.#needsLineages() !== this.#keepsLineages) this.#tellPartitions();
+    });
+    this.#unwatchers.push(unwatchFormat);
   }
 
   desk(): Promise<EventDesk> {
@@ -59,7 +68,7 @@ export class NodeEvents {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#unwatch();
+    for (const unwatch of this.#unwatchers) unwatch();
     await (await this.#opening)?.close();
   }
 
@@ -86,6 +95,7 @@ export class NodeEvents {
         deployments.builtIn = desk;
         registry.setBuiltIn(builtIn);
         this.#rules = rules;
+        this.#hasDestinations = builtIn.length > 0;
         this.#tellPartitions();
       },
       onAttempt: ({ destination, outcome, durationMs, ageMs }) => {
@@ -117,7 +127,13 @@ export class NodeEvents {
 
   #tellPartitions(): void {
     const { host, rules } = this.#parts;
-    host.updateRules([...partitionRules(rules.view()), ...this.#rules]);
+    this.#keepsLineages = this.#needsLineages();
+    const last = this.#keepsLineages ? [LINEAGE_RULE] : [];
+    host.updateRules([...partitionRules(rules.view()), ...this.#rules, ...last]);
+  }
+
+  #needsLineages(): boolean {
+    return this.#hasDestinations && allows(this.#parts.cluster.format, "lineages");
   }
 
   async #whenRulesApply(): Promise<void> {

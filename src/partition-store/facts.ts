@@ -46,6 +46,8 @@ export interface Facts extends StoredFormat {
   readonly outboxTruncatedTo: number;
   /** Latest due time that a schedule has called for; undefined if none has. */
   readonly schedulesCalledUpToMs: number | undefined;
+  /** See `PartitionState`. */
+  readonly purgedUpToMs?: number | undefined;
   /** The last one; undefined in a cluster that has made no backup. */
   readonly cut?: Cut | undefined;
 }
@@ -66,6 +68,7 @@ export const factsCodec = message<Facts>({
   outboxTruncatedTo: field(5, uint),
   schedulesCalledUpToMs: optional(8, uint),
   cut: optional(9, message<Cut>({ number: field(1, uint), index: field(2, uint) })),
+  purgedUpToMs: optional(10, uint),
   ...format,
 });
 

@@ -109,7 +109,8 @@ export class PartitionStore implements PartitionState {
     this.#assertSequence = rowAssertion(partitionId, "sequence");
     this.#prefixes = tablePrefixes(partitionId);
     this.#factsRows = new FactsRows(this.#prefixes);
-    const takeJournal = (id: InvocationId) => this.#takeJournal(id);
+    const takeJournal = (id: InvocationId) =>
+      allows(options.format(), "ended-journals") ? this.#journals.takeShort(id) : undefined;
     const invocations = invocationFormat(partitionId, rooms, { follower, takeJournal });
     this.#invocations = new RowTable(invocations, engine, undo);
     this.#journals = new JournalTable(this.#prefixes, {
@@ -287,11 +288,6 @@ export class PartitionStore implements PartitionState {
     this.#collectedIndex = appliedIndex;
     const { partitionId, follower } = this.#options;
     follower?.onCollected(batch, { partitionId, from: this.#writtenIndex, to: appliedIndex });
-  }
-
-  #takeJournal(id: InvocationId): readonly JournalEntry[] | undefined {
-    const isAllowed = allows(this.#options.format(), "ended-journals");
-    return isAllowed ? this.#journals.takeShort(id) : undefined;
   }
 
   flushed(): void {
@@ -484,6 +480,14 @@ export class PartitionStore implements PartitionState {
 
   noteDueCall(dueMs: number): void {
     if (dueMs > this.calledUpToMs()) this.#changeFacts({ schedulesCalledUpToMs: dueMs });
+  }
+
+  purgedUpToMs(): number | undefined {
+    return this.#facts.purgedUpToMs;
+  }
+
+  notePurge(createdAtMs: number): void {
+    this.#changeFacts({ purgedUpToMs: Math.max(createdAtMs, this.purgedUpToMs() ?? 0) });
   }
 
   addTimer(timer: AnyTimer): void {

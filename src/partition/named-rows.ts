@@ -2,6 +2,7 @@ import {
   type InvocationId,
   type InvocationTarget,
   instanceOf,
+  isEventService,
   isExclusive,
   isWorkflowRun,
 } from "#model";
@@ -81,12 +82,16 @@ function markMinted(command: Command, store: PartitionStore): void {
   }
 }
 
-/** True if the id of such a request is random: nothing about the request determines it. */
+/**
+ * True if the id of such a request is random: nothing about the request determines it. An event
+ * comes twice under one id if its sender's partition has been set back, and its own has not.
+ */
 function isMinted(request: {
   readonly target: InvocationTarget;
   readonly idempotencyKey: string | undefined;
 }): boolean {
-  return request.idempotencyKey === undefined && !isWorkflowRun(request.target);
+  const { target, idempotencyKey } = request;
+  return idempotencyKey === undefined && !isWorkflowRun(target) && !isEventService(target.service);
 }
 
 /** Invocations whose status a command certainly looks at. */

@@ -103,6 +103,7 @@ export const invocationRequestCodec: Codec<InvocationRequest> = message<Invocati
   retention: field(8, retentionCodec),
   invokedBy: field(9, invokedByCodec),
   traceParent: optional(10, string),
+  lineage: optional(11, string),
 });
 
 type InvocationSink = Extract<ResponseSink, { readonly kind: "invocation" }>;

@@ -77,6 +77,8 @@ const metadataCodec: Codec<InvocationMetadata> = message<InvocationMetadata>({
   randomSeed: optional(11, randomSeedCodec),
   executionTimeMs: optional(9, uint),
   submission: optional(12, string),
+  lineage: optional(13, string),
+  senderScope: optional(14, string),
 });
 
 const journalPositionCodec: Codec<JournalPosition> = message<JournalPosition>({
@@ -285,6 +287,7 @@ export const outboxMessageCodec: Codec<OutboxMessage> = union<OutboxMessage>({
 
 type StoredRule = Omit<LimitRule, "kind"> & {
   readonly event?: Omit<EventRule, "kind"> | undefined;
+  readonly keepsLineages?: boolean | undefined;
 };
 
 const eventRuleCodec = message<Omit<EventRule, "kind">>({
@@ -302,6 +305,7 @@ const storedRuleCodec = message<StoredRule>({
   pattern: field(1, string),
   concurrency: field(2, uint),
   event: optional(9, eventRuleCodec),
+  keepsLineages: optional(10, bool),
 });
 
 /** Every build reads a limit: a pause is stored as one of zero, for what no scope can be. */
@@ -313,6 +317,8 @@ function storedRule(rule: PartitionRule): StoredRule {
       return { pattern: rule.path, concurrency: 0 };
     case "event":
       return { pattern: "", concurrency: 0, event: rule };
+    case "lineage":
+      return { pattern: "", concurrency: 0, keepsLineages: true };
   }
 }
 
@@ -320,7 +326,8 @@ export const ruleCodec: Codec<PartitionRule> = {
   wireType: 2,
   write: (writer, rule) => storedRuleCodec.write(writer, storedRule(rule)),
   read: (reader) => {
-    const { event, ...stored } = storedRuleCodec.read(reader);
+    const { event, keepsLineages, ...stored } = storedRuleCodec.read(reader);
+    if (keepsLineages === true) return { kind: "lineage" };
     if (event !== undefined) return { kind: "event", ...event };
     const { pattern } = stored;
     return pattern.startsWith(QUEUE_MARK)

@@ -12,6 +12,7 @@ export function mergeFacts(
   { appliedIndex, sequence }: Pick<Facts, "appliedIndex" | "sequence">,
 ): Facts & Record<keyof Facts, unknown> {
   const called = sources.flatMap(({ schedulesCalledUpToMs }) => schedulesCalledUpToMs ?? []);
+  const purged = sources.flatMap(({ purgedUpToMs }) => purgedUpToMs ?? []);
   return {
     formatVersion: INITIAL_FACTS.formatVersion,
     minReaderVersion: INITIAL_FACTS.minReaderVersion,
@@ -23,6 +24,7 @@ export function mergeFacts(
     cut: undefined,
     rules: mergeRules(sources.map(({ rules }) => rules)),
     schedulesCalledUpToMs: called.length === 0 ? undefined : Math.max(...called),
+    purgedUpToMs: purged.length === 0 ? undefined : Math.max(...purged),
   };
 }
 
@@ -33,10 +35,13 @@ export function mergeFacts(
 function mergeRules(books: readonly (readonly PartitionRule[])[]): readonly PartitionRule[] {
   const [first = []] = books;
   if (books.every((book) => isSameBook(book, first))) return first;
-  return [...new Map([...books.flat(), OUTDATED].map((rule) => [nameOf(rule), rule])).values()];
+  const all = new Map([...books.flat(), OUTDATED].map((rule) => [nameOf(rule), rule]));
+  const isLast = ({ kind }: PartitionRule) => Number(kind === "lineage");
+  return [...all.values()].sort((left, right) => isLast(left) - isLast(right));
 }
 
 function nameOf(rule: PartitionRule): string {
+  if (rule.kind === "lineage") return rule.kind;
   if (rule.kind === "event") return `event ${rule.name}`;
   return rule.kind === "limit" ? `limit ${rule.pattern}` : `pause ${rule.path}`;
 }

@@ -93,6 +93,13 @@ export class ContentOpener {
     return opened;
   }
 
+  /** @throws ServerError `KEY_DESTROYED` if a part of the input, as it is stored, is lost */
+  requireInput({ body }: JournalEntry): void {
+    const { headers, payload } = decodeInput(body);
+    this.#sealer.open(payload);
+    for (const [, text] of headers) this.#sealer.openText(text);
+  }
+
   reply(reply: PartitionReply): PartitionReply {
     return reply.kind === "result" ? { ...reply, result: this.result(reply.result) } : reply;
   }

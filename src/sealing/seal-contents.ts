@@ -2,10 +2,12 @@
 import {
   type AttemptEvent,
   type AttemptFailure,
+  type ContentOwner,
   encodeInput,
   type Failure,
   type Header,
   type InvocationRequest,
+  isEventService,
   type JournalCommand,
   type NotificationResult,
   type ScheduleDefinition,
@@ -19,18 +21,21 @@ import type { Sealer } from "./sealer.ts";
 export class ContentSealer {
   readonly #sealer: Sealer;
   readonly #scope: string | undefined;
+  readonly #series: string | undefined;
 
-  constructor(sealer: Sealer, scope: string | undefined) {
+  /** @param series equal values and texts become equal bytes within it */
+  constructor(sealer: Sealer, scope: string | undefined, series?: string) {
     this.#sealer = sealer;
     this.#scope = scope;
+    this.#series = series;
   }
 
   value(content: Uint8Array): Uint8Array {
-    return this.#sealer.seal(this.#scope, content);
+    return this.#sealer.seal(this.#scope, content, SEALED_KINDS.value, this.#series);
   }
 
   text(text: string): string {
-    return this.#sealer.sealText(this.#scope, text);
+    return this.#sealer.sealText(this.#scope, text, this.#series);
   }
 
   header([name, text]: Header): Header {
@@ -70,7 +75,12 @@ export class ContentSealer {
   }
 
   /** What a handler of this scope reports. */
-  event(event: AttemptEvent): AttemptEvent {
+  event(event: AttemptEvent, owner: ContentOwner): AttemptEvent {
+    if (owner.lineage === undefined || !goesIntoEvent(event, owner)) return this.#event(event);
+    return new ContentSealer(this.#sealer, this.#scope, owner.lineage).#event(event);
+  }
+
+  #event(event: AttemptEvent): AttemptEvent {
     switch (event.kind) {
       case "command":
         return this.#command(event);
@@ -90,7 +100,7 @@ export class ContentSealer {
   /** Attempts that fail alike are one event, which the state machine tells by the message. */
   #cause(cause: AttemptFailure): AttemptFailure {
     const { message: text } = cause.failure;
-    const message = this.#sealer.sealText(this.#scope, text, true);
+    const message = this.#sealer.sealText(this.#scope, text, "");
     return { ...cause, failure: { ...this.failure({ ...cause.failure, message: "" }), message } };
   }
 
@@ -104,8 +114,10 @@ export class ContentSealer {
     }
     if ("call" in command && "call" in asked) {
       const { call } = asked;
-      const { scope } = call.target;
-      const callee = scope === this.#scope ? this : new ContentSealer(this.#sealer, scope);
+      // An event without a scope is lost with the key of its sender.
+      const { scope = isEventService(call.target.service) ? this.#scope : undefined } = call.target;
+      const callee =
+        scope === this.#scope ? this : new ContentSealer(this.#sealer, scope, this.#series);
       const headers = call.headers.map((header) => callee.header(header));
       // One copy serves both, unless the callee has another key.
       const payload = callee === this ? command.call.payload : callee.value(call.payload);
@@ -113,4 +125,11 @@ export class ContentSealer {
     }
     return { ...event, body, command };
   }
+}
+
+function goesIntoEvent(event: AttemptEvent, { sendsResult = false }: ContentOwner): boolean {
+  if (event.kind !== "command") return event.kind === "fail" && sendsResult;
+  const { command } = event;
+  if ("call" in command) return isEventService(command.call.target.service);
+  return command.kind === "output" && sendsResult;
 }

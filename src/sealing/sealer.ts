@@ -34,6 +34,9 @@ const RECENT_BYTES_MAX = 1_024;
 const CHUNK_BYTES = 8 * 1024;
 const SHARED_BYTES_MAX = 1_024;
 
+/** A byte that no text in UTF-8 has. */
+const NO_TEXT = Uint8Array.of(0xff);
+
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const TOKENS = new RegExp(`${SEALED_TEXT}[\\w-]+`, "g");
@@ -63,13 +66,13 @@ export class Sealer {
    * Seals a value with the key of a scope. If that was destroyed, the value is lost: nobody can
    * open it, as if it had been sealed before.
    *
-   * @param isRepeatable the same value becomes the same bytes, which shows that it repeats
+   * @param series the same value of one series becomes the same bytes, which shows that it repeats
    */
   seal(
     scope: string | undefined,
     plain: Uint8Array,
     kind: number = SEALED_KINDS.value,
-    isRepeatable = false,
+    series?: string,
   ): Uint8Array {
     if (plain.length === 0 && kind === SEALED_KINDS.value) return plain;
     const { number, key } = this.#requireKeys().ofScope(scope);
@@ -77,7 +80,10 @@ export class Sealer {
     const head = this.#head;
     markSealed(head, kind);
     head.set(number, SEALED_MARK_BYTES);
-    const nonce = isRepeatable && key ? nonceFrom(key.aes, plain) : this.#nextNonce(key && plain);
+    const nonce =
+      series !== undefined && key
+        ? nonceFrom(key.aes, series, plain)
+        : this.#nextNonce(key && plain);
     sealed.set(head);
     sealed.set(nonce, HEAD_BYTES);
     if (plain.length <= SHORT_BYTES_MAX) {
@@ -108,11 +114,9 @@ export class Sealer {
     return this.#findRecent(bytes) ?? this.#decrypt(asBuffer(bytes));
   }
 
-  sealText(scope: string | undefined, text: string, isRepeatable = false): string {
+  sealText(scope: string | undefined, text: string, series?: string): string {
     if (text === "") return text;
-    const sealed = asBuffer(
-      this.seal(scope, encoder.encode(text), SEALED_KINDS.value, isRepeatable),
-    );
+    const sealed = asBuffer(this.seal(scope, encoder.encode(text), SEALED_KINDS.value, series));
     return `sealed:${sealed.toString("base64url")}`;
   }
 
@@ -207,8 +211,10 @@ function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-/** No other value of this key has the same. */
-function nonceFrom(key: KeyObject, plain: Uint8Array): Uint8Array {
-  const hash = createHmac("sha256", key).update(plain).digest();
+/** No other value of this key has the same. The series "" is for texts alone. */
+function nonceFrom(key: KeyObject, series: string, plain: Uint8Array): Uint8Array {
+  const hmac = createHmac("sha256", key);
+  if (series !== "") hmac.update(NO_TEXT).update(series).update(NO_TEXT);
+  const hash = hmac.update(plain).digest();
   return new Uint8Array(hash.subarray(0, NONCE_END - HEAD_BYTES));
 }

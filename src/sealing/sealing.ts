@@ -1,5 +1,5 @@
 import type { ServerError } from "#errors";
-import type { AttemptEvent } from "#model";
+import type { AttemptEvent, ContentOwner } from "#model";
 import type { PartitionState } from "#state-machine";
 import type { KeyRing } from "./key-ring.ts";
 import { ContentOpener } from "./open-contents.ts";
@@ -32,10 +32,10 @@ export class Sealing {
   }
 
   /** What a handler of a scope reports, as it goes into the record. */
-  events(events: readonly AttemptEvent[], scope: string | undefined): readonly AttemptEvent[] {
+  events(events: readonly AttemptEvent[], owner: ContentOwner): readonly AttemptEvent[] {
     if (!this.isActive) return events;
-    const sealer = this.for(scope);
-    return events.map((event) => sealer.event(event));
+    const sealer = this.for(owner.scope);
+    return events.map((event) => sealer.event(event, owner));
   }
 
   /** Why data of a scope can be neither read nor written; undefined if all is well. */

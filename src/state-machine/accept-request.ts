@@ -10,6 +10,8 @@ import {
   WORKFLOW_ALREADY_INVOKED,
 } from "#model";
 import { admit } from "./admission.ts";
+import { senderScopeOf } from "./event-rules.ts";
+import { lineageOfRequest } from "./lineage.ts";
 import { answer, reply } from "./messages.ts";
 import { noteJoin } from "./repeated-request.ts";
 import { addSink, type DirectSink } from "./sinks.ts";
@@ -85,6 +87,8 @@ function metadataOf(
     randomSeed: undefined,
     executionTimeMs: request.executionTimeMs,
     submission,
+    lineage: lineageOfRequest(turn, request),
+    senderScope: senderScopeOf(turn, request),
   };
 }
 

@@ -18,6 +18,7 @@ import type {
 import type { AppendAudit } from "./audit.ts";
 import type { ChangeLogCommand } from "./change-log.ts";
 import type { EventRule } from "./event-rules.ts";
+import type { LineageRule } from "./lineage.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { IngestBatch, ProducerList } from "./producers.ts";
 import type { ScheduleTurn } from "./schedules.ts";
@@ -64,7 +65,7 @@ export interface Expiry {
  * The kinds of rules that partitions follow. Each kind has a stored form that all nodes of the
  * cluster can read (`ruleCodec`).
  */
-export type PartitionRule = LimitRule | PauseRule | EventRule;
+export type PartitionRule = LimitRule | PauseRule | EventRule | LineageRule;
 
 /** How many invocations of a scope or limit key may run at a time. */
 export interface LimitRule extends RuleLimits {

@@ -1,4 +1,4 @@
-/** Rules that send an event in the record that ends an invocation. */
+/** The ids of events, and rules that send an event in the record that ends an invocation. */
 import { assertPresent } from "#base/assert";
 import {
   CANCELED,
@@ -10,12 +10,16 @@ import {
   type Failure,
   type Header,
   type InvocationId,
-  type InvocationMetadata,
+  type InvocationRequest,
   type InvocationResult,
+  type InvocationStatus,
+  type InvocationTarget,
   isEventService,
   KILLED,
+  xxh3,
 } from "#model";
 import type { PartitionRule } from "./command.ts";
+import { keepsLineages, lastingNameOf, lineageAtEnd } from "./lineage.ts";
 import { send } from "./messages.ts";
 import type { Turn } from "./turn.ts";
 
@@ -38,10 +42,12 @@ export interface EventRule {
 /** An invocation that ends in this record. */
 interface Ended {
   readonly id: InvocationId;
-  readonly status: { readonly metadata: InvocationMetadata };
+  readonly status: Pick<InvocationStatus, "kind" | "metadata">;
   readonly result: InvocationResult;
   readonly wasCancelled?: boolean | undefined;
 }
+
+type Contents = Pick<InvocationRequest, "headers" | "payload">;
 
 /** Larger results are left out, since each rule copies them. */
 const RESULT_BYTES_MAX = 512 * 1024;
@@ -59,17 +65,46 @@ export function eventRulesOf(rules: readonly PartitionRule[]): readonly EventRul
   return eventRules;
 }
 
-/** Sends an event for each rule that matches. No rule matches a delivery, so rules cannot loop. */
+/** Sends an event for each rule that matches. */
 export function announceEnd(turn: Turn, ended: Ended): void {
   const rules = turn.state.rules();
   if (rules.length === 0) return;
-  const { service, handler } = ended.status.metadata.target;
-  if (isEventService(service)) return;
   const hasFailed = ended.result.kind === "failure";
   for (const rule of eventRulesOf(rules)) {
-    const isMeant = (rule.service ?? service) === service && (rule.handler ?? handler) === handler;
+    const isMeant = covers(rule, ended.status.metadata.target);
     if (isMeant && (hasFailed ? rule.onFailed : rule.onCompleted)) sendEvent(turn, rule, ended);
   }
+}
+
+/** Whether a rule puts the results or errors of a handler into its events. */
+export function sendsResultOf(rules: readonly PartitionRule[], target: InvocationTarget): boolean {
+  return eventRulesOf(rules).some((rule) => rule.includesResult && covers(rule, target));
+}
+
+/** No rule covers a delivery, so rules cannot loop. */
+function covers(rule: EventRule, { service, handler }: InvocationTarget): boolean {
+  const isNamed = (rule.service ?? service) === service && (rule.handler ?? handler) === handler;
+  return isNamed && !isEventService(service);
+}
+
+/**
+ * The id of an event, which its repeat in a restored cluster has too. A handler may decide
+ * otherwise there, so an event with other contents gets another id.
+ *
+ * @param place tells it from all other events of the cluster
+ */
+export function eventIdOf(
+  place: string,
+  { target, headers, payload }: { readonly target: InvocationTarget } & Contents,
+): InvocationId {
+  return idOf(target, JSON.stringify([place, headers, `${xxh3(payload)}`]));
+}
+
+/** What is stored for a new event: the scope of its sender, which a restart does not name. */
+export function senderScopeOf(turn: Turn, request: InvocationRequest): string | undefined {
+  const { target, invokedBy } = request;
+  const isEvent = invokedBy.kind === "service" && isEventService(target.service);
+  return isEvent && keepsLineages(turn.state) ? invokedBy.target.scope : undefined;
 }
 
 function sendEvent(turn: Turn, rule: EventRule, ended: Ended): void {
@@ -91,19 +126,13 @@ function sendEvent(turn: Turn, rule: EventRule, ended: Ended): void {
         : undefined,
     omitsResult: result.kind === "success" && !hasResult,
   };
-  const headers: Header[] = [[END_NOTICE_HEADER, JSON.stringify(notice)]];
-  if (result.kind === "failure" && rule.includesResult) {
-    headers.push([END_ERROR_HEADER, result.failure.message]);
-  }
-  const target = eventTargetOf(rule.destination, source.key ?? id);
-  // An id can end more than once, when it is used again after its retention.
-  const identity = `${id}/${turn.nowMs}/${turn.state.nextSequence()}`;
-  const eventId = deriveInvocationId({ target, idempotencyKey: identity });
+  const hasError = result.kind === "failure" && rule.includesResult;
+  const headers: Header[] = hasError ? [[END_ERROR_HEADER, result.failure.message]] : [];
+  const payload = hasResult ? result.value : NO_RESULT;
   const request = {
-    id: assertPresent(eventId, "an idempotency key determines the invocation id"),
-    target,
-    headers,
-    payload: hasResult ? result.value : NO_RESULT,
+    ...identify(turn, rule, ended, { notice, headers, payload }),
+    headers: [[END_NOTICE_HEADER, JSON.stringify(notice)] as const, ...headers],
+    payload,
     idempotencyKey: undefined,
     limitKey: undefined,
     executionTimeMs: undefined,
@@ -112,6 +141,29 @@ function sendEvent(turn: Turn, rule: EventRule, ended: Ended): void {
     traceParent,
   };
   send(turn, { kind: "invoke", request, sink: undefined });
+}
+
+function identify(
+  turn: Turn,
+  { destination }: EventRule,
+  { id, status }: Ended,
+  { notice, ...contents }: { readonly notice: EndNotice } & Contents,
+): Pick<InvocationRequest, "id" | "target"> {
+  const { metadata } = status;
+  if (!keepsLineages(turn.state)) {
+    const target = eventTargetOf(destination, metadata.target.key ?? id);
+    // An id can end more than once, when it is used again after its retention.
+    return { target, id: idOf(target, `${id}/${turn.nowMs}/${turn.state.nextSequence()}`) };
+  }
+  // The key is a part of the id. Receivers get the invocation id in place of a lineage.
+  const target = eventTargetOf(destination, metadata.target.key ?? lastingNameOf(id, metadata));
+  const facts = { ...notice, invocationId: lineageAtEnd(turn, id, status), endedAtMs: undefined };
+  return { target, id: eventIdOf(JSON.stringify(facts), { target, ...contents }) };
+}
+
+function idOf(target: InvocationTarget, idempotencyKey: string): InvocationId {
+  const id = deriveInvocationId({ target, idempotencyKey });
+  return assertPresent(id, "an idempotency key determines the invocation id");
 }
 
 function reasonOf(failure: Failure, { wasCancelled }: Ended): "error" | "cancelled" | "killed" {

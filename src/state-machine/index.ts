@@ -48,10 +48,11 @@ export type {
 export type { Effect, JournalEvent } from "./effect.ts";
 export { compareCodePoints } from "./entries/state.ts";
 export type { EventRule } from "./event-rules.ts";
-export { eventRulesOf } from "./event-rules.ts";
+export { eventRulesOf, sendsResultOf } from "./event-rules.ts";
 export { headersForNewInput } from "./given-results.ts";
 export { LimitQueue } from "./limit-queue.ts";
 export { limitPaths, matchingRule } from "./limits.ts";
+export { keepsLineages, LINEAGE_RULE, lineageOf } from "./lineage.ts";
 export { nextRow, segmentsWith } from "./note-change.ts";
 export { readNotificationHead, signalKey } from "./notification-head.ts";
 export type { InvocationSink, OutboxMessage } from "./outbox-message.ts";

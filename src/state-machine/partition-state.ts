@@ -166,6 +166,10 @@ export interface PartitionState {
   calledUpToMs(): number;
   noteDueCall(dueMs: number): void;
 
+  /** Latest creation time among the invocations that operators have purged; see `lineage.ts`. */
+  purgedUpToMs(): number | undefined;
+  notePurge(createdAtMs: number): void;
+
   /** States that nothing has ever been stored under an id: spares looking for it. */
   markFresh(id: InvocationId): void;
 

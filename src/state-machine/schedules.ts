@@ -18,6 +18,7 @@ import {
   troubleOf,
   wakeTimeOf,
 } from "#model";
+import { lineageOfFiring } from "./lineage.ts";
 import { send } from "./messages.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { Turn } from "./turn.ts";
@@ -134,6 +135,7 @@ function start(
       retention: callee.retention,
       invokedBy: { kind: "ingress" },
       traceParent: undefined,
+      lineage: lineageOfFiring(turn, status, firing, { id: call.id, retention: callee.retention }),
     },
     sink: {
       kind: "invocation",

@@ -94,7 +94,9 @@ const resendDeadLetters = route({
       .optional(),
     before: z.iso.datetime().optional().describe("To continue: as the previous answer has it"),
   }),
-  replies: { 200: "How many were sent again, which were refused, and whether there are more" },
+  replies: {
+    200: "How many were sent again or dropped, which were refused, and whether there are more",
+  },
   errors: [400, 404],
 
   async handle({ params, body, signal }, services) {
@@ -103,17 +105,18 @@ const resendDeadLetters = route({
     const selection = { name: params["name"], limit: PAGE_MAX, ids, before };
     const found = await findDeadLetters(selection, services, signal);
     const lines = Map.groupBy(found, ({ key }) => key).values();
-    const result = { resent: 0, refused: [] as { id: string; message: string }[] };
+    const result = { resent: 0, dropped: 0, refused: [] as { id: string; message: string }[] };
     const work = async (): Promise<void> => {
       for (const line of lines) {
         for (const { id } of line) {
           const outcome = await runOne(VERBS["restart-as-new"](id, undefined), services);
-          if (outcome.kind === "failed") {
+          const isLost = outcome.kind === "failed" && outcome.code === "KEY_DESTROYED";
+          if (outcome.kind === "failed" && !isLost) {
             // Later events of the key must not overtake it.
             result.refused.push({ id, message: outcome.reason.single });
             break;
           }
-          result.resent++;
+          result[isLost ? "dropped" : "resent"]++;
           await runOne(VERBS.purge(id), services);
         }
       }

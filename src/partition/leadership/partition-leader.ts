@@ -4,6 +4,7 @@ import type { ServerError } from "#errors";
 import type { AttemptInput, AttemptToken, EagerState, InvokerHost, StateSelection } from "#invoker";
 import {
   type AttemptEvent,
+  type ContentOwner,
   failureOf,
   type InvocationId,
   type InvocationTarget,
@@ -26,7 +27,7 @@ import type { PartitionReply, PartitionRequest } from "../client.ts";
 import type { DigestVerdict } from "../digest/compare-digests.ts";
 import { type BuiltCommand, buildCommand, type LoggedRequest } from "../rpc/build-command.ts";
 import { findAnswer } from "../rpc/find-answer.ts";
-import { attemptInput } from "./attempt-input.ts";
+import { attemptInput, NO_SCOPE, openedInput } from "./attempt-input.ts";
 import { Cleaner } from "./cleaner.ts";
 import { DigestCheck } from "./digest-check.ts";
 import { withNotes } from "./event-notes.ts";
@@ -302,13 +303,14 @@ export class PartitionLeader implements InvokerHost {
     this.#tellChange(invocationId);
     const { store, services } = this.#options;
     const sealing = services.sealing?.();
-    const input = store.read((state) => attemptInput(state, invocationId));
-    if (sealing === undefined) return input;
-    const check = (read: AttemptInput): AttemptInput => {
-      const problem = sealing.problemOf(read.target.scope);
-      if (problem === undefined) return read;
-      void this.#endUnreadable(invocationId, problem);
-      throw problem;
+    if (sealing === undefined) return store.read((state) => attemptInput(state, invocationId));
+    const input = store.readStored((stored) =>
+      openedInput(stored, invocationId, services.sealing?.() ?? sealing),
+    );
+    const check = (read: AttemptInput | ServerError): AttemptInput => {
+      if (!(read instanceof Error)) return read;
+      void this.#endUnreadable(invocationId, read);
+      throw read;
     };
     return input instanceof Promise ? input.then(check) : check(input);
   }
@@ -348,10 +350,10 @@ export class PartitionLeader implements InvokerHost {
     invocationId: InvocationId,
     token: AttemptToken,
     reported: readonly AttemptEvent[],
-    scope?: string,
+    owner: ContentOwner = NO_SCOPE,
   ): void {
     const { invoker, format, sealing } = this.#options.services;
-    const events = withNotes(sealing?.()?.events(reported, scope) ?? reported, format());
+    const events = withNotes(sealing?.()?.events(reported, owner) ?? reported, format());
     const command = { kind: "attempt-event", invocationId, token, events } as const;
     const onApplied = () => invoker.reportApplied(invocationId, token);
     if (!this.#room.holds(invocationId) && this.#propose(command, onApplied)) return;

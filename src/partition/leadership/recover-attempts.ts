@@ -59,7 +59,7 @@ async function recoverAttempt(recovery: AttemptRecovery, id: InvocationId): Prom
   if (isPausing === true) {
     // The step that it was to pause after has ended with its leader.
     const pause = { kind: "pause", cause: undefined, isAskedFor: true } as const;
-    leader.report(id, token, [pause], metadata.target.scope);
+    leader.report(id, token, [pause], metadata.target);
     return;
   }
   services.invoker.invoke(leader, { invocationId: id, token, target: metadata.target });

@@ -1,8 +1,15 @@
-import { decodeInput, type InvocationRequest, instanceOf, stateVersion } from "#model";
+import {
+  contentScopeOf,
+  decodeInput,
+  type InvocationRequest,
+  instanceOf,
+  stateVersion,
+} from "#model";
 import type { PartitionStore } from "#partition-store";
 import type { Sealing } from "#sealing";
 import { headersForNewInput } from "#state-machine";
 import type { LoggedRequest } from "../rpc/build-command.ts";
+import { problemOfEvent } from "./attempt-input.ts";
 
 type RequestOf<Kind> = Extract<LoggedRequest, { readonly kind: Kind }>;
 
@@ -71,15 +78,19 @@ function sealGiven(
 ): LoggedRequest | Promise<LoggedRequest> {
   const { invocationId, given } = request;
   const { input, inputType } = request.kind === "restart-invocation" ? request : NO_INPUT;
-  if (given === undefined && input === undefined) return request;
+  const isEntered = given !== undefined || input !== undefined;
+  if (!isEntered && request.kind === "resume-invocation") return request;
   const found = store.readStored((stored) => {
     const status = stored.invocation(invocationId);
     const isKept = input !== undefined && status?.kind === "completed" && status.journalLength > 0;
     const first = isKept ? sealing.open(stored).journal(invocationId).entries[0] : undefined;
     const headers = first === undefined ? [] : decodeInput(first.body).headers;
-    return { scope: status?.metadata.target.scope, headers };
+    const problem = problemOfEvent(stored, invocationId, sealing);
+    return { scope: status && contentScopeOf(status.metadata), headers, problem };
   });
-  const seal = ({ scope, headers }: Awaited<typeof found>): LoggedRequest => {
+  const seal = ({ scope, headers, problem }: Awaited<typeof found>): LoggedRequest => {
+    if (problem !== undefined) throw problem;
+    if (!isEntered) return request;
     sealing.requireKey(scope);
     const sealer = sealing.for(scope);
     return {

@@ -1,5 +1,6 @@
 import { acceptRequest } from "../accept-request.ts";
 import type { CommandOf } from "../command.ts";
+import { keepsLineages, withRecordLineage } from "../lineage.ts";
 import { reply } from "../messages.ts";
 import { markAfter, resumeOffsetOf, standingOf, withMark } from "../producers.ts";
 import type { Turn } from "../turn.ts";
@@ -16,7 +17,10 @@ export function applyIngest(turn: Turn, command: CommandOf<"ingest">): void {
     return;
   }
   const { unseen, row } = standing;
-  for (const { request } of unseen) acceptRequest(turn, request, NO_CALLER);
+  const hasLineages = keepsLineages(turn.state);
+  for (const call of unseen) {
+    acceptRequest(turn, hasLineages ? withRecordLineage(command, call) : call.request, NO_CALLER);
+  }
   const offset = unseen.at(-1)?.offset;
   const raised = (command.floor ?? -1) > (standing.floor ?? -1) ? command.floor : undefined;
   const mark = offset === undefined ? standing.mark : markAfter(command, standing.mark, offset);

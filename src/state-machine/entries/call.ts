@@ -1,5 +1,7 @@
-import type { InvocationRequest, ResolvedCall } from "#model";
-import { NOTIFICATION_TYPES } from "#model";
+import type { InvocationId, InvocationRequest, ResolvedCall } from "#model";
+import { isEventService, NOTIFICATION_TYPES } from "#model";
+import { eventIdOf } from "../event-rules.ts";
+import { keepsLineages, lineageOf, lineageOfCallee } from "../lineage.ts";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import type { Issuer, JournalCommandOf } from "./issuer.ts";
@@ -10,10 +12,11 @@ export function applyCall(
   issuer: Issuer,
   { call, invocationIdCompletionId, completionId }: JournalCommandOf<"call">,
 ): void {
-  announceCallee(issuer, call, invocationIdCompletionId);
+  const request = requestOf(turn, issuer, call, undefined);
+  announceCallee(issuer, request.id, invocationIdCompletionId);
   send(turn, {
     kind: "invoke",
-    request: requestOf(issuer, call, undefined),
+    request,
     sink: {
       kind: "invocation",
       invocationId: issuer.id,
@@ -30,13 +33,13 @@ export function applyOneWayCall(
   issuer: Issuer,
   { call, invocationIdCompletionId, invokeTimeMs }: JournalCommandOf<"one-way-call">,
 ): void {
-  announceCallee(issuer, call, invocationIdCompletionId);
   const executionTimeMs = invokeTimeMs > turn.nowMs ? invokeTimeMs : undefined;
-  const request = requestOf(issuer, call, executionTimeMs);
+  const request = requestOf(turn, issuer, call, executionTimeMs);
+  announceCallee(issuer, request.id, invocationIdCompletionId);
   send(turn, { kind: "invoke", request, sink: undefined });
 }
 
-function announceCallee({ draft }: Issuer, { calleeId }: ResolvedCall, completionId: number): void {
+function announceCallee({ draft }: Issuer, calleeId: InvocationId, completionId: number): void {
   draft.appendCompletion(NOTIFICATION_TYPES.callInvocationId, completionId, {
     kind: "invocation-id",
     invocationId: calleeId,
@@ -44,13 +47,18 @@ function announceCallee({ draft }: Issuer, { calleeId }: ResolvedCall, completio
 }
 
 function requestOf(
-  { id, status }: Issuer,
+  turn: Turn,
+  { id, status, draft }: Issuer,
   call: ResolvedCall,
   executionTimeMs: number | undefined,
 ): InvocationRequest {
   const { target, traceParent } = status.metadata;
+  const place = keepsLineages(turn.state)
+    ? `${lineageOf(id, status.metadata)}/${draft.position().commandCount}`
+    : undefined;
+  const isEvent = place !== undefined && isEventService(call.target.service);
   return {
-    id: call.calleeId,
+    id: isEvent && call.idempotencyKey === undefined ? eventIdOf(place, call) : call.calleeId,
     target: call.target,
     headers: call.headers,
     payload: call.payload,
@@ -60,5 +68,6 @@ function requestOf(
     retention: call.retention,
     invokedBy: { kind: "service", invocationId: id, target },
     traceParent: call.traceParent ?? traceParent,
+    lineage: place === undefined || isEvent ? undefined : lineageOfCallee(place),
   };
 }

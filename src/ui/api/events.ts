@@ -30,6 +30,7 @@ export interface DeadLetter {
 interface Resent {
   readonly refused: readonly { readonly message: string }[];
   readonly resent: number;
+  readonly dropped: number;
   readonly before: string;
   readonly has_more: boolean;
 }
@@ -58,7 +59,7 @@ export async function resendDeadLetters(name: string): Promise<void> {
   let page: Resent | undefined;
   do {
     page = await request<Resent>(path, { method: "POST", json: { before: page?.before } });
-  } while (page.has_more && page.resent > 0);
+  } while (page.has_more && page.resent + page.dropped > 0);
   const [first] = page.refused;
   if (first !== undefined) throw new Error(`Some were not sent again: ${first.message}`);
 }

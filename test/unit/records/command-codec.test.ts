@@ -256,6 +256,7 @@ const rule = union<PartitionRule>({
     destination: text,
     retentionMs: uint,
   },
+  lineage: {},
 });
 
 const scheduleOperation = {

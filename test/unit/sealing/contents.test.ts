@@ -91,7 +91,7 @@ function sealed(type: number, body: Uint8Array): AttemptEvent & { readonly kind:
   const command = type < 0x8000 ? commandIn(type, body) : ({ kind: "record-only" } as const);
   const plain = "request" in command ? ({ kind: "record-only" } as const) : command;
   const event = { kind: "command", type, body, requiresAck: false, command: plain } as const;
-  const [changed] = sealing.events([event], "scope");
+  const [changed] = sealing.events([event], { scope: "scope" });
   return changed as AttemptEvent & { readonly kind: "command" };
 }
 
@@ -152,7 +152,7 @@ test("results of steps and errors of attempts are sealed as well", () => {
     { kind: "fail", failure: failed },
   ];
 
-  const stored = sealing.events(events, "scope");
+  const stored = sealing.events(events, { scope: "scope" });
 
   expect(textOf(stored)).not.toContain(SECRET);
   for (const event of stored) {
@@ -180,7 +180,10 @@ test("attempts that fail alike are one event, with encryption, too", async () =>
   };
 
   for (let attempt = 0; attempt < 3; attempt++) {
-    await partition.attempt(id, ...sealing.events([{ kind: "fail-attempt", cause }], undefined));
+    await partition.attempt(
+      id,
+      ...sealing.events([{ kind: "fail-attempt", cause }], { scope: undefined }),
+    );
   }
 
   const events: unknown[] = [];

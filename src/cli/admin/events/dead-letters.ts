@@ -19,6 +19,8 @@ interface Listed {
 
 interface Resent {
   readonly resent: number;
+  /** Nodes of earlier releases do not say. */
+  readonly dropped?: number;
   readonly refused: readonly { readonly id: string; readonly message: string }[];
   readonly before: string | undefined;
   readonly has_more: boolean;
@@ -64,23 +66,25 @@ function resendCommand(): Command {
     const ids = named.length === 0 ? undefined : named;
     if (ids === undefined) await run.confirm(`Send all dead letters of ${name} again?`);
     const path = `${destinationPath(run)}/dead-letters/resend`;
-    let resent = 0;
+    let [resent, dropped] = [0, 0];
     let page: Resent = { resent, refused: [], before: undefined, has_more: true };
     while (page.has_more && page.refused.length === 0) {
       if (resent > 0) run.note(`${resent} sent again so far`);
       const body = { ids, before: page.before };
       page = await run.client.call<Resent>(path, { method: "POST", body });
       resent += page.resent;
+      dropped += page.dropped ?? 0;
     }
     const { refused } = page;
-    if (ids !== undefined && resent + refused.length === 0) {
+    if (ids !== undefined && resent + dropped + refused.length === 0) {
       throw notFound(
         `${name} has no such dead letter`,
         `\`stet events dead-letters list ${name}\` shows all`,
       );
     }
     const lines = refused.map(({ id, message }) => `${id} was not sent: ${message}`);
-    run.report({ resent, refused }, [`Sent again: ${resent}`, ...lines].join("\n"));
+    if (dropped > 0) lines.unshift(`Dropped, since their key was destroyed: ${dropped}`);
+    run.report({ resent, dropped, refused }, [`Sent again: ${resent}`, ...lines].join("\n"));
     return refused.length === 0 ? 0 : 1;
   });
 }
