@@ -113,6 +113,7 @@ const FOR_MEMBERS = {
   "backups.image": change("snapshots", "Write the image of a partition into a backup"),
   "node.metrics": read("server", "Print the metrics of this node, for the first of its machine"),
   "encryption.state": read("cluster", "Tell which keys this node has"),
+  "encryption.drop-caches": change("server", "Drop what this node has kept of opened contents"),
   "ingress.address": read("server", "Tell where handlers that dial in reach this node"),
   "access.renew": change("cluster", "Sign the certificate of a node again, where the authority is"),
   "admin.ask": change(

@@ -15,7 +15,7 @@ import type { Question } from "#filter-words";
 import type { Authenticator } from "#gate/identity";
 import type { TokenRegistry } from "#gate/token-registry";
 import type { KafkaClusters } from "#kafka";
-import type { InvocationId } from "#model";
+import type { ContentCaches, InvocationId } from "#model";
 import type {
   AuditStore,
   ClusterChanges,
@@ -129,6 +129,8 @@ export interface AdminServices {
   readonly changes: Pick<ClusterChanges, "subscribe">;
   /** Loads the change feed. */
   readonly changeFeed: () => Promise<ChangeFeed>;
+  /** Where to keep what was read of invocations and objects. */
+  readonly caches: ContentCaches;
   readonly streams: StreamPlaces;
   readonly live: Pick<LiveAnswers, "answer" | "next">;
   readonly trends: CauseTrends;

@@ -88,6 +88,7 @@ export function createAdmin(options: AdminOptions): Admin {
     // Lists say whose deployment is gone.
     live.noteChange();
   });
+  options.caches.onDrop(() => live.forget());
   const services: AdminServices = {
     ...options,
     board,

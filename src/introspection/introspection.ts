@@ -124,7 +124,10 @@ export interface Introspection {
   glance(question: Question, patienceMs: number): Promise<Uint8Array | undefined>;
   /** Loads the engine, since a client is about to ask. Begins no index. */
   prepare(): void;
-  /** Forgets the copy of all invocations, which may have what nobody may read any more. */
+  /**
+   * Ends the query thread with its keys and all that it has read, which may have what nobody may
+   * read any more. Queries that run fail; the next one starts another thread.
+   */
   forget(): void;
   /** How many queries and questions have a place, or wait for one; all 0 at rest. */
   held(): Readonly<Record<string, number>>;
@@ -157,6 +160,8 @@ class WorkerIntrospection implements Introspection {
   readonly #gate = new PageGate();
   readonly #mirror: MirrorLink | undefined;
   #thread: QueryThread | undefined;
+  /** Of the threads that `forget` has ended; the next one uses the same files. */
+  #stopped: Promise<unknown> | undefined;
   #threadCount = 0;
   #idleTimer: NodeJS.Timeout | undefined;
   #beginTimer: NodeJS.Timeout | undefined;
@@ -235,6 +240,7 @@ class WorkerIntrospection implements Introspection {
   ): Promise<QueryAnswer> {
     if (this.#isClosed) throw UNAVAILABLE;
     const endPlace = await this.#takePlace(signal);
+    if (this.#stopped !== undefined) await this.#stopped;
     if (this.#isClosed || signal?.aborted) {
       endPlace();
       throw this.#isClosed ? UNAVAILABLE : CANCELLED;
@@ -262,6 +268,7 @@ class WorkerIntrospection implements Introspection {
     }
     const askedAtMs = performance.timeOrigin + performance.now();
     const lost = isAboutLost(question) ? await this.#findLost() : undefined;
+    if (this.#stopped !== undefined) await this.#stopped;
     if (this.#isClosed) throw UNAVAILABLE;
     const questionId = ++this.#lastQueryId;
     const answer = Promise.withResolvers<Uint8Array>();
@@ -298,7 +305,10 @@ class WorkerIntrospection implements Introspection {
   }
 
   forget(): void {
-    if (this.#mirror?.isFollowing === true) this.#mirror.end();
+    if (this.#thread === undefined) return;
+    this.#failAll();
+    this.#stopped = Promise.all([this.#stopped, this.#stopThread()]);
+    this.#mirror?.forget();
   }
 
   async close(): Promise<void> {
@@ -308,7 +318,7 @@ class WorkerIntrospection implements Introspection {
     clearInterval(this.#lookTimer);
     // Waiting queries get a place now, and fail because there are no answers any more.
     this.#failAll();
-    await this.#stopThread();
+    await Promise.all([this.#stopped, this.#stopThread()]);
   }
 
   held(): Readonly<Record<string, number>> {
@@ -369,7 +379,9 @@ class WorkerIntrospection implements Introspection {
         searchesPayloads: this.#options.mirror?.searchesPayloads !== false,
         isFirst: this.#threadCount++ === 0,
       },
-      onMessage: (message) => this.#accept(message),
+      onMessage: (message) => {
+        if (this.#thread === thread) this.#accept(message);
+      },
       onEnd: (error) => this.#threadEnded(thread, error),
     });
     this.#thread = thread;
@@ -392,7 +404,7 @@ class WorkerIntrospection implements Introspection {
   #threadEnded(thread: QueryThread, error: unknown): void {
     if (this.#thread !== thread) return;
     this.#thread = undefined;
-    this.#mirror?.close();
+    this.#mirror?.detach();
     if (error !== undefined) this.#options.logger.error("The query thread failed", { error });
     this.#failAll();
   }
@@ -406,7 +418,7 @@ class WorkerIntrospection implements Introspection {
     clearTimeout(this.#idleTimer);
     const thread = this.#thread;
     this.#thread = undefined;
-    this.#mirror?.close();
+    this.#mirror?.detach();
     await thread?.stop();
   }
 }

@@ -2,7 +2,7 @@
 import type { ConditionCode } from "#base/condition-table";
 import type { Conditions } from "#base/conditions";
 import type { FinishedAttempt, InvokerObserver } from "#invoker";
-import type { DeploymentId, InvocationId } from "#model";
+import type { ContentCaches, DeploymentId, InvocationId } from "#model";
 
 /** Documented codes of failures that are no failures of a handler. */
 const CODES: ReadonlyMap<string | undefined, ConditionCode> = new Map([
@@ -23,13 +23,23 @@ export function watchAttempts(
   conditions: Conditions,
   observer: InvokerObserver,
   isRegistered: (deployment: DeploymentId) => boolean = () => true,
+  caches?: ContentCaches,
 ): InvokerObserver {
   /** Deployments that are not well, so that a successful attempt costs nothing. */
   const troubled = new Set<string>();
   /** Invocations that keep failing, by deployment. */
   const stubborn = new Map<string, Set<InvocationId>>();
+  const refusing = new Set<string>();
+  // These details quote handlers; the next failure brings new ones.
+  caches?.onDrop(() => {
+    for (const deployment of refusing) conditions.report("DEPLOYMENT_REFUSES", { deployment });
+    for (const deployment of stubborn.keys()) {
+      conditions.report("INVOCATIONS_KEEP_FAILING", { deployment });
+    }
+  });
   const noteAnswer = (deployment: DeploymentId): void => {
     if (!troubled.delete(deployment)) return;
+    refusing.delete(deployment);
     conditions.clear("DEPLOYMENT_UNREACHABLE", { deployment });
     conditions.clear("DEPLOYMENT_REFUSES", { deployment });
   };
@@ -51,6 +61,7 @@ export function watchAttempts(
     const text = removed + cause.failure.message.slice(0, TEXT_LENGTH_MAX);
     if (code !== undefined) {
       troubled.add(deploymentId);
+      if (code === "DEPLOYMENT_REFUSES") refusing.add(deploymentId);
       conditions.report(code, { ...subject, detail: text });
     }
     if (attempt.attempt >= ATTEMPTS_MANY && attempt.isTransient) {

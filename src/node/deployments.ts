@@ -16,7 +16,7 @@ import { DeploymentTransports } from "./deployment-transports.ts";
 import { discoverThrough, type Place, postThrough } from "./discover.ts";
 import { LambdaFunctions } from "./lambda.ts";
 import { invokerObserver } from "./metrics/metrics.ts";
-import type { NodeOptions } from "./options.ts";
+import type { CachingOptions, NodeOptions } from "./options.ts";
 import { outboundOptions } from "./outbound-options.ts";
 import { flowFeatures, protocolVersionMax } from "./settings.ts";
 
@@ -37,7 +37,7 @@ export class Deployments {
    * @param schema     the registry as it is now; asked once partitions have leaders
    * @param partitions where calls of handlers go
    */
-  constructor(options: NodeOptions, schema: () => SchemaView, partitions: Home) {
+  constructor(options: CachingOptions, schema: () => SchemaView, partitions: Home) {
     const { configuration, world, environment = {} } = options;
     const outbound = outboundOptions(configuration, environment);
     const identity = identityOf(options);
@@ -74,6 +74,7 @@ export class Deployments {
         options.conditions,
         invokerObserver(options.metrics),
         (id) => schema().deployment(id) !== undefined,
+        options.caches,
       ),
       tracer: options.tracer,
       schema,
@@ -82,6 +83,7 @@ export class Deployments {
       slotsMaxOf: (service) => this.builtIn?.concurrencyOf(service),
       identity,
     });
+    options.caches.onDrop((isDestroyed) => this.invoker.forgetContents(isDestroyed));
   }
 
   /** Gives up connections to deployments that no call can need any more. */

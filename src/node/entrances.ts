@@ -23,7 +23,7 @@ import type { NodeEvents } from "./events.ts";
 import type { NodeKafka } from "./kafka.ts";
 import { encrypts } from "./keys.ts";
 import { ingressObserver, measuredMetadata } from "./metrics/metrics.ts";
-import type { NodeOptions } from "./options.ts";
+import type { CachingOptions, NodeOptions } from "./options.ts";
 import { portTls } from "./protection.ts";
 import { flowFeatures, publishedFeatures } from "./settings.ts";
 import type { NodeSubscriptions } from "./subscriptions.ts";
@@ -150,7 +150,7 @@ function keepOnlyIndex(parent: string, kind: keyof typeof INDEX_FOLDERS): string
 
 /** Makes what answers SQL. */
 export async function openIntrospection(
-  options: NodeOptions,
+  options: CachingOptions,
   { host, keys, registry, rules, lostWaits, cluster }: Inside,
 ): Promise<Introspection> {
   const { logger, configuration } = options;
@@ -188,7 +188,9 @@ export async function openIntrospection(
           },
     ...(IS_BUNDLE ? { workerUrl: new URL("./query-worker.mjs", import.meta.url) } : {}),
   });
-  keys?.onChange(() => introspection.forget());
+  options.caches.onDrop(() => introspection.forget());
+  // A thread that has started before there were keys cannot open errors.
+  keys?.onChange(() => keys.report().destroyed?.length === 0 && introspection.forget());
   return introspection;
 }
 
@@ -204,7 +206,7 @@ export interface AdminTools {
 
 /** Makes what answers operators. */
 export async function openAdmin(
-  options: NodeOptions,
+  options: CachingOptions,
   {
     host,
     registry,
@@ -257,6 +259,7 @@ export async function openAdmin(
       clock: world.clock,
     }),
     inspection: host,
+    caches: options.caches,
     changes: host.clusterChanges,
     changeFeed: changeFeed.open,
     schedules: createScanner(host).schedules,

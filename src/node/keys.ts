@@ -4,6 +4,7 @@ import type { ServiceName } from "#base/service-table";
 import type { Cluster, Metadata, StartedParts } from "#cluster";
 import { ServerError } from "#errors";
 import type { ClusterKeys, KeyReport } from "#sealing";
+import type { CacheDropper } from "./content-caches.ts";
 import type { EncryptReply, EncryptRequest } from "./encrypt-state.ts";
 import { measuredMetadata } from "./metrics/metrics.ts";
 import type { NodeOptions } from "./options.ts";
@@ -69,6 +70,7 @@ export function registerKeys(
   { calls }: Pick<Cluster, "calls">,
   keys: ClusterKeys | undefined,
   encrypt: (request: EncryptRequest) => Promise<EncryptReply>,
+  dropper?: CacheDropper,
 ): void {
   const register = (
     service: Extract<ServiceName, `keys.${string}`>,
@@ -90,5 +92,9 @@ export function registerKeys(
     each.requireActive();
     return encrypt(request);
   });
-  register("keys.destroy", (each, { scope = "" }) => each.destroy(scope));
+  register("keys.destroy", async (each, { scope = "" }) => {
+    const report = await each.destroy(scope);
+    const pendingNodes = await dropper?.afterDestruction(scope, report.pendingNodes);
+    return { ...report, pendingNodes: pendingNodes ?? report.pendingNodes };
+  });
 }

@@ -5,6 +5,7 @@ import type { Gate } from "#gate/gate";
 import type { Ingress } from "#ingress";
 import type { NodeInvoker } from "#invoker";
 import { urlOf } from "#listener/port";
+import { ContentCaches } from "#model";
 import type { PartitionHost } from "#partition";
 import { openLostWaits } from "#partition/lost-waits/lost-waits";
 import type { RestoredContents } from "../backups/api-types.ts";
@@ -23,7 +24,7 @@ import { joinCluster } from "./join-cluster.ts";
 import { openKafka } from "./kafka.ts";
 import { registerMetrics } from "./neighbours.ts";
 import { reportOpenPorts } from "./open-ports.ts";
-import type { NodeOptions } from "./options.ts";
+import type { CachingOptions, NodeOptions } from "./options.ts";
 import { outboxKinds } from "./outbox.ts";
 import { NodePartitions } from "./partitions.ts";
 import { registerRelease } from "./pause.ts";
@@ -68,7 +69,8 @@ const ADMIN_WAIT_MS = 500;
 
 /** Creates the parts of a node in the given world, connects them, and starts the node. */
 export async function startNode(options: NodeOptions): Promise<RunningNode> {
-  const node = new StetNode({ ...options, tracer: await openTracing(options) });
+  const tracer = await openTracing(options);
+  const node = new StetNode({ ...options, tracer, caches: new ContentCaches() });
   try {
     return await node.start();
   } catch (error) {
@@ -79,7 +81,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
 
 /** Starts the parts of a node in order, and stops them in the opposite order. */
 class StetNode {
-  readonly #options: NodeOptions;
+  readonly #options: CachingOptions;
   readonly #deployments: Deployments;
   readonly #partitions: NodePartitions;
   readonly #ports: NodePorts;
@@ -100,7 +102,7 @@ class StetNode {
   #closing: Promise<void> | undefined;
 
   /** Nothing is open yet. */
-  constructor(options: NodeOptions) {
+  constructor(options: CachingOptions) {
     const { configuration, world, logger, conditions } = options;
     const { host, port } = configuration.ingress.listener;
     this.#options = options;

@@ -2,6 +2,7 @@ import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import type { ClusterOptions } from "#cluster";
 import type { StetConfiguration } from "#config";
+import type { ContentCaches } from "#model";
 import type { PartitionHostOptions } from "#partition";
 import type { Metrics } from "#telemetry";
 import type { Certificates } from "../tls/certificates.ts";
@@ -33,6 +34,11 @@ export interface NodeOptions {
   readonly tuning?: NodeTuning;
   /** Set by `startNode` if the node exports traces. */
   readonly tracer?: Tracer | undefined;
+}
+
+/** The same for the parts of a node that keep opened contents. */
+export interface CachingOptions extends NodeOptions {
+  readonly caches: ContentCaches;
 }
 
 /** Sizes and times that no setting has, for tests that want much to happen in a short time. */

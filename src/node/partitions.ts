@@ -4,10 +4,11 @@ import type { NodeInvoker } from "#invoker";
 import { PartitionHost } from "#partition";
 import { SchemaRegistry, type SchemaSnapshot } from "#schema";
 import type { ClusterKeys } from "#sealing";
-import { encryptState } from "./encrypt-state.ts";
+import { CacheDropper } from "./content-caches.ts";
+import { type EncryptRequest, encryptState } from "./encrypt-state.ts";
 import { openKeys, registerKeys } from "./keys.ts";
 import { measuredMetadata, partitionMetrics, routingObserver } from "./metrics/metrics.ts";
-import type { NodeOptions } from "./options.ts";
+import type { CachingOptions } from "./options.ts";
 import { ClusterPause } from "./pause.ts";
 import { schemaDefaults } from "./settings.ts";
 
@@ -26,7 +27,7 @@ export interface NodePartitionsOptions {
  * The cluster asks for state machines while it starts, so each part is made at its first use.
  */
 export class NodePartitions {
-  readonly #node: NodeOptions;
+  readonly #node: CachingOptions;
   readonly #options: NodePartitionsOptions;
   #host: PartitionHost | undefined;
   #opening: Promise<SchemaRegistry> | undefined;
@@ -36,7 +37,7 @@ export class NodePartitions {
   #pause: ClusterPause | undefined;
   #cluster: Cluster | undefined;
 
-  constructor(node: NodeOptions, options: NodePartitionsOptions) {
+  constructor(node: CachingOptions, options: NodePartitionsOptions) {
     this.#node = node;
     this.#options = options;
   }
@@ -87,7 +88,9 @@ export class NodePartitions {
     const keys = await this.#openKeys(cluster);
     const host = this.#hostOf(cluster);
     const { clock } = this.#node.world;
-    registerKeys(cluster, keys, (request) => encryptState(host, request, () => clock.nowMs()));
+    const dropper = keys && new CacheDropper(this.#node.caches, keys, cluster);
+    const encrypt = (request: EncryptRequest) => encryptState(host, request, () => clock.nowMs());
+    registerKeys(cluster, keys, encrypt, dropper);
     await keys?.join(cluster);
     return { host, registry, keys };
   }
@@ -170,6 +173,7 @@ export class NodePartitions {
         nodeId: started.membership.self.nodeId,
         calls: started.calls,
         build: version,
+        caches: this.#node.caches,
         nodesOf: (partitionId) =>
           started.table.find(partitionId)?.replicas.map(({ nodeId }) => nodeId) ?? [],
         load: () => ({

@@ -10,7 +10,6 @@ import type { About, InvocationList, ListedInvocation } from "./list-types.ts";
 
 /** Lines that are remembered, so that a list that follows changes reads only its new rows. */
 const KNOWN_MAX = 2_000;
-/** Contents whose key is destroyed are gone from lists after this time. */
 const KNOWN_MS = 60_000;
 /** Payloads that are read for one answer; the rows below get their lines with the next one. */
 const READ_BYTES_MAX = 32 * 1024 * 1024;
@@ -18,19 +17,19 @@ const FIRST_ROWS = 12;
 const GROWTH = 16;
 
 interface Known {
-  readonly lines: Map<string, About>;
-  readonly untilMs: number;
+  lines: Map<string, About>;
+  untilMs: number;
 }
 
-const remembered = new WeakMap<PartitionInspection, Known>();
+const newKnown = (): Known => ({ lines: new Map(), untilMs: 0 });
 
 export async function addAbout(
   list: InvocationList,
   terms: readonly Term[],
-  { inspection, registry }: ListSources,
+  { inspection, registry, caches }: ListSources,
 ): Promise<InvocationList> {
   const searched = { input: patternsIn(terms, "input"), result: patternsIn(terms, "result") };
-  const known = knownOf(inspection, Date.parse(list.as_of));
+  const known = linesOf(caches.of(inspection, newKnown), Date.parse(list.as_of));
   const asked = `${registry.view().version} ${JSON.stringify(searched)}`;
   const nameOf = ({ id, created_at, ended_at, step_count }: ListedInvocation) =>
     `${id} ${created_at} ${ended_at === null ? "" : `${ended_at} ${step_count}`} ${asked}`;
@@ -74,12 +73,12 @@ async function readLines(
   return all;
 }
 
-function knownOf(inspection: PartitionInspection, nowMs: number): Map<string, About> {
-  const known = remembered.get(inspection);
-  if (known && known.lines.size < KNOWN_MAX && nowMs < known.untilMs) return known.lines;
-  const lines = new Map<string, About>();
-  remembered.set(inspection, { lines, untilMs: nowMs + KNOWN_MS });
-  return lines;
+function linesOf(known: Known, nowMs: number): Map<string, About> {
+  if (known.lines.size >= KNOWN_MAX || nowMs >= known.untilMs) {
+    known.lines = new Map();
+    known.untilMs = nowMs + KNOWN_MS;
+  }
+  return known.lines;
 }
 
 function patternsIn(terms: readonly Term[], part: "input" | "result"): readonly Pattern[] {

@@ -1,6 +1,6 @@
 /** Puts into lists what each invocation does, in the words of its own page. */
 import { decodeJson } from "#base/json-bytes";
-import type { DeploymentId, InvocationId } from "#model";
+import type { ContentCaches, DeploymentId, InvocationId } from "#model";
 import type { PartitionInspection } from "#partition";
 import { findDeployment, type SchemaRegistry, type SchemaSnapshot } from "#schema";
 import { describeInvocation } from "./describe-invocation.ts";
@@ -16,6 +16,7 @@ const INSPECTED_MAX = LINES_MAX;
 export interface ListSources {
   readonly inspection: PartitionInspection;
   readonly registry: Pick<SchemaRegistry, "view">;
+  readonly caches: ContentCaches;
 }
 
 export async function describeList(
@@ -42,22 +43,23 @@ export async function describeList(
 /** Adds what the index does not have: why invocations were paused, and whose code is gone. */
 export async function explainCauses(
   summary: Summary,
-  { inspection, registry }: ListSources,
+  { inspection, registry, caches }: ListSources,
 ): Promise<Summary> {
   const isUnexplained = ({ state, message }: Cause) => state === "paused" && message === null;
   const unexplained = summary.causes.filter(isUnexplained);
-  const known = explained.get(inspection);
-  const isNew = (cause: Cause) => known?.has(nameOf(cause)) !== true;
+  const explained = caches.of(inspection, newExplained);
+  const known = explained.errors;
+  const isNew = (cause: Cause) => !known.has(nameOf(cause));
   const ids = unexplained.filter(isNew).flatMap((cause) => cause.ids.slice(0, 1));
   const lines = await inspect(inspection, ids);
   const errors = new Map<string, string | null>();
   for (const cause of unexplained) {
     const name = nameOf(cause);
-    const error = lines.get(cause.ids[0] ?? "")?.error ?? known?.get(name);
+    const error = lines.get(cause.ids[0] ?? "")?.error ?? known.get(name);
     // Where a leader is missing, it is asked again.
     if (error !== undefined) errors.set(name, error);
   }
-  explained.set(inspection, errors);
+  explained.errors = errors;
   const schema = registry.view();
   const causes = summary.causes.map((cause) => {
     const error = isUnexplained(cause) ? errors.get(nameOf(cause)) : cause.message;
@@ -83,7 +85,7 @@ export function removedIn({ document }: SchemaSnapshot): readonly string[] {
 }
 
 /** Errors of the last summary: they stay the same until another invocation is paused. */
-const explained = new WeakMap<PartitionInspection, ReadonlyMap<string, string | null>>();
+const newExplained = () => ({ errors: new Map<string, string | null>() });
 
 function nameOf({ fingerprint, ids, last_at }: Cause): string {
   return `${fingerprint} ${ids[0]} ${last_at}`;

@@ -98,6 +98,7 @@ export class LiveAnswers {
   #turn: Promise<void> | undefined;
   #lastTurnMs = 0;
   #lastOrder = 0;
+  #forgottenUpTo = 0;
   #clientCount = 0;
   #unusedTimer: NodeJS.Timeout | undefined;
 
@@ -179,6 +180,16 @@ export class LiveAnswers {
     heard.resolve();
   }
 
+  /** Drops all answers, also those that are being made; clients that wait get new ones. */
+  forget(): void {
+    this.#forgottenUpTo = this.#lastOrder;
+    for (const topic of this.#topics.values()) {
+      topic.latest = undefined;
+      topic.urgent = undefined;
+    }
+    this.noteChange();
+  }
+
   /** Resolves with an answer that was begun after another one, or has missed nothing since. */
   async #makeSince(topic: Topic, order: number): Promise<Made> {
     const { latest } = topic;
@@ -249,11 +260,19 @@ export class LiveAnswers {
     return made;
   }
 
-  async #make({ answer, ageMsMax = AGE_MS_MAX }: LiveQuestion, isRenewal: boolean): Promise<Made> {
+  async #make(question: LiveQuestion, isRenewal: boolean): Promise<Made> {
+    const { answer, ageMsMax = AGE_MS_MAX } = question;
     const order = ++this.#lastOrder;
     const changeCount = this.#changeCount;
     const startMs = performance.now();
-    const { renew_in_ms = ageMsMax, waited_ms = 0, ...json }: Pace = await answer(isRenewal);
+    const isForgotten = () => order <= this.#forgottenUpTo;
+    // The index gives up its questions when it forgets, too.
+    const found = await answer(isRenewal).catch((error: unknown) => {
+      if (!isForgotten()) throw error;
+      return {};
+    });
+    if (isForgotten()) return this.#make(question, isRenewal);
+    const { renew_in_ms = ageMsMax, waited_ms = 0, ...json }: Pace = found;
     const text = JSON.stringify(json);
     const digest = createHash("sha1").update(text.replace(AS_OF, "")).digest("base64url");
     return {

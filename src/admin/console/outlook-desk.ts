@@ -49,12 +49,22 @@ interface Audited {
 /** Undefined if the schedules could never be read. */
 type Failing = readonly FailingSchedule[] | undefined;
 
+/** What was gathered last; it has the errors of schedules. */
+interface Shared {
+  whole?: {
+    readonly gathered: Promise<Gathered>;
+    readonly document: SchemaSnapshot["document"];
+    untilMs: number;
+  };
+  failing?: { readonly found: Promise<Failing>; untilMs: number };
+}
+
+const newShared = (): Shared => ({});
+
 export class OutlookDesk {
   #audited: Audited = { last: 0, entries: [] };
   #document: SchemaSnapshot["document"];
   #settings: readonly Change[] = [];
-  #kept: { readonly gathered: Promise<Gathered>; untilMs: number } | undefined;
-  #failing: { readonly found: Promise<Failing>; untilMs: number } | undefined;
 
   constructor({ document }: SchemaSnapshot) {
     this.#document = document;
@@ -65,7 +75,6 @@ export class OutlookDesk {
     const changes = changesOfSettings(this.#document, document, Math.floor(nowMs));
     this.#settings = [...changes, ...this.#settings].slice(0, CHANGES_MAX);
     this.#document = document;
-    this.#kept = undefined;
   }
 
   /** @param services as the client may use them; one with limits is told of its schedules only */
@@ -82,27 +91,31 @@ export class OutlookDesk {
 
   #share(services: AdminServices): Promise<Gathered> {
     const startMs = performance.now();
-    if (this.#kept !== undefined && startMs < this.#kept.untilMs) return this.#kept.gathered;
+    const shared = services.caches.of(this, newShared);
+    const { whole } = shared;
+    if (whole?.document === this.#document && startMs < whole.untilMs) return whole.gathered;
     const gathered = this.#gather(services, false).finally(() => {
       const keptMs = Math.max(KEPT_MS_MIN, (performance.now() - startMs) / SHARE);
       kept.untilMs = performance.now() + Math.min(KEPT_MS_MAX, keptMs);
     });
-    const kept = { gathered, untilMs: Number.POSITIVE_INFINITY };
-    this.#kept = kept;
+    const kept = { gathered, document: this.#document, untilMs: Number.POSITIVE_INFINITY };
+    shared.whole = kept;
     return gathered;
   }
 
   #findFailing(services: AdminServices): Promise<Failing> {
     const startMs = services.clock.nowMs();
-    if (this.#failing !== undefined && startMs < this.#failing.untilMs) return this.#failing.found;
-    const last = this.#failing?.found;
+    const shared = services.caches.of(this, newShared);
+    const { failing } = shared;
+    if (failing !== undefined && startMs < failing.untilMs) return failing.found;
+    const last = failing?.found;
     const found = inTime(readSchedules(services)).then((all) => {
       kept.untilMs += all === undefined ? 2 * PATIENCE_MS : all.length * KEPT_MS_PER_SCHEDULE;
       // A schedule has not recovered only because the node is too busy to read it.
       return all === undefined ? last : findFailing(all);
     });
     const kept = { found, untilMs: startMs + FAILING_KEPT_MS };
-    this.#failing = kept;
+    shared.failing = kept;
     return found;
   }
 

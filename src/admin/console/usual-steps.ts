@@ -28,13 +28,12 @@ interface Kept {
   readonly sample: Promise<readonly TimeSpent[]>;
 }
 
-/** Clients with limits have an inspection of their own for each request, and so share nothing. */
-const samples = new WeakMap<object, Map<string, Kept>>();
+const newSamples = () => new Map<string, Kept>();
 
 /** Empty while the index of invocations is built. */
 export function sampleOf(of: NamedHandler, services: AdminServices): Promise<readonly TimeSpent[]> {
-  const kept = samples.get(services.inspection) ?? new Map<string, Kept>();
-  samples.set(services.inspection, kept);
+  // Clients with limits have an inspection of their own for each request, and so share nothing.
+  const kept = services.caches.of(services.inspection, newSamples);
   const [name, nowMs] = [`${of.service}/${of.handler}`, services.clock.monotonicMs()];
   for (const [each, { untilMs }] of kept) {
     if (untilMs < nowMs || kept.size > KEPT_MAX) kept.delete(each);

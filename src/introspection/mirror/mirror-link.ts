@@ -22,6 +22,7 @@ export class MirrorLink {
   readonly #options: MirrorLinkOptions;
   #waitingBytes = 0;
   #isListening = false;
+  #threadCount = 0;
   #unusedTimer: NodeJS.Timeout | undefined;
 
   constructor(options: MirrorLinkOptions) {
@@ -67,6 +68,12 @@ export class MirrorLink {
     this.#isListening = false;
   }
 
+  /** The query thread has ended: the next one must not get answers to what that one has asked. */
+  detach(): void {
+    this.#threadCount++;
+    this.close();
+  }
+
   /** Ends the mirror from here; the next query begins another one. */
   end(): void {
     this.close();
@@ -74,7 +81,10 @@ export class MirrorLink {
   }
 
   async #answer(requestId: number, request: MirrorRequest): Promise<void> {
-    const { post } = this.#options;
+    const askedIn = this.#threadCount;
+    const post = (message: ToMirror): void => {
+      if (askedIn === this.#threadCount) this.#options.post(message);
+    };
     try {
       const answer = await this.#carryOut(request);
       post({ kind: "mirror-answer", requestId, answer, failure: undefined });
@@ -92,6 +102,8 @@ export class MirrorLink {
       this.#unusedTimer ??= setTimeout(() => this.end(), UNUSED_MS).unref();
       this.#isListening = true;
       await feed.begin({ onChanges: (bytes) => this.#passOn(bytes) }, request.isResumed);
+      // It was closed meanwhile.
+      if (!this.#isListening) feed.end();
     } else if (request.ask === "catch-up") {
       this.keep();
       isWhole = await feed.catchUp();

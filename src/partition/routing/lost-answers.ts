@@ -1,4 +1,5 @@
 import type { Clock, Scheduler } from "#base/clock";
+import type { IsDestroyed } from "#model";
 import { partitionReplyCodec } from "#records/reply-codec";
 import type { Caller } from "../caller.ts";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
@@ -13,6 +14,7 @@ const BYTES_MAX = 8 * 1024 * 1024;
 interface KeptAnswer {
   readonly bytes: Uint8Array;
   readonly atMs: number;
+  readonly scope: string | undefined;
 }
 
 /**
@@ -55,13 +57,18 @@ export class LostAnswers {
     const atMs = this.#clock.monotonicMs();
     const bytes = encodeAnswer(partitionReplyCodec, reply);
     this.#forget(name);
-    this.#answers.set(name, { bytes, atMs });
+    const scope = reply.kind === "result" ? reply.target?.scope : undefined;
+    this.#answers.set(name, { bytes, atMs, scope });
     this.#bytes += bytes.length;
     for (const [oldest, answer] of this.#answers) {
       const isFull = this.#answers.size > COUNT_MAX || this.#bytes > BYTES_MAX;
       if (!isFull && answer.atMs + KEPT_MS > atMs) return;
       this.#forget(oldest);
     }
+  }
+
+  forgetDestroyed(isDestroyed: IsDestroyed): void {
+    for (const [name, { scope }] of this.#answers) if (isDestroyed(scope)) this.#forget(name);
   }
 
   #forget(name: string): void {

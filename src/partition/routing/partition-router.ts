@@ -1,6 +1,7 @@
 import type { Clock, Scheduler } from "#base/clock";
 import { decode, encode } from "#base/wire-codec";
 import type { NodeCalls } from "#cluster";
+import type { ContentCaches } from "#model";
 import type { ContentReader, PartitionTables } from "#partition-store";
 import { partitionReplyCodec } from "#records/reply-codec";
 import type { CommandOf } from "#state-machine";
@@ -29,6 +30,8 @@ import type { RoutingObserver } from "./routing-observer.ts";
 
 /** The other nodes, as far as partitions need them. */
 export interface PartitionPeers {
+  /** Results for other nodes are kept for a while. */
+  readonly caches?: ContentCaches;
   readonly nodeId: number;
   readonly calls: NodeCalls;
   /** Version of this build; replicas of another one are not compared with its own. */
@@ -92,6 +95,7 @@ export class PartitionRouter {
       ...options,
       nodeId,
       build: () => options.peers.build,
+      caches: peers.caches,
       directory,
       observer,
     });

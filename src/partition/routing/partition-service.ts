@@ -2,7 +2,7 @@ import type { Clock, Scheduler } from "#base/clock";
 import { type Codec, decode, encode } from "#base/wire-codec";
 import type { NodeCalls } from "#cluster";
 import { ServerError } from "#errors";
-import { deriveInvocationId } from "#model";
+import { type ContentCaches, deriveInvocationId } from "#model";
 import { partitionReplyCodec } from "#records/reply-codec";
 import type { Caller } from "../caller.ts";
 import type { PartitionRequest } from "../client.ts";
@@ -38,6 +38,7 @@ export interface PartitionServiceOptions {
   readonly observer: RoutingObserver;
   readonly metrics: PartitionMetrics;
   readonly node: AskedNode;
+  readonly caches?: ContentCaches | undefined;
   processor(partitionId: number): PartitionProcessor | undefined;
   /** An answer waits for room on its way to another node, until the returned function is called. */
   holdAnswer(bytes: number): () => void;
@@ -54,6 +55,7 @@ export class PartitionService {
   constructor(options: PartitionServiceOptions) {
     this.#options = options;
     this.#answers = new LostAnswers(options);
+    options.caches?.onDrop((isDestroyed) => this.#answers.forgetDestroyed(isDestroyed));
   }
 
   /** Registers the services; once per node. */

@@ -20,6 +20,7 @@ import { KafkaClusters } from "#kafka";
 import { HttpServer } from "#listener/http-server";
 import { Listener } from "#listener/listener";
 import type { InvocationId } from "#model";
+import { ContentCaches } from "#model";
 import type { PartitionClient, PartitionReply, PartitionRequest } from "#partition";
 import {
   type DocumentStore,
@@ -241,6 +242,7 @@ export async function startAdmin(
       isHeld: () => false,
       reports: async () => [],
     }),
+    caches: new ContentCaches(),
     changeFeed: () => Promise.reject(new ServerError("CHANGE_FEED_OFF", "The feed is off")),
     auditStore: { segments: async () => [], lines: async function* () {} },
     rules,

@@ -146,3 +146,18 @@ test("nobody gets an older answer than the one that they have", async () => {
 
   expect(next).toBeUndefined();
 });
+
+test("what was read before the answers were forgotten reaches nobody", async () => {
+  const read = Promise.withResolvers<object>();
+  const slow = { name: "slow", answer: async () => (value === 1 ? read.promise : { value }) };
+  await live.answer(question, true);
+  const underWay = live.answer(slow, true);
+  value = 2;
+
+  live.forget();
+  read.resolve({ value: 1 });
+
+  const answers = [await underWay, await live.answer(question, true)];
+  const values = answers.map(({ bytes }) => JSON.parse(Buffer.from(bytes).toString()).value);
+  expect(values).toEqual([2, 2]);
+});

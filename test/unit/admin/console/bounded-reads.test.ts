@@ -1,10 +1,12 @@
 // What pages add to their answers takes bounded bytes and time, however much there is.
+
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import { FakeCluster, idIn } from "#fixtures/partition-cluster";
 import { request, target } from "#fixtures/partition-commands";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import type { InvocationId, InvocationTarget } from "#model";
+import { ContentCaches } from "#model";
 import { SchemaSnapshot } from "#schema";
 import type { AdminServices } from "../../../../src/admin/admin-services.ts";
 import { addAbout } from "../../../../src/admin/console/add-about.ts";
@@ -50,6 +52,7 @@ async function listOf(partitionIds: readonly number[], count: number, bytes?: nu
   const list = { as_of: "2026-01-01T00:00:00Z", invocations } as unknown as InvocationList;
   const services = {
     clock,
+    caches: new ContentCaches(),
     inspection: cluster.node(1).host,
     registry: { view: () => SCHEMA },
     introspection: { ask: async () => encodeJson(list) },

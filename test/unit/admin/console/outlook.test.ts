@@ -2,6 +2,7 @@ import { expect, test, vi } from "vitest";
 import { WHOLE_VIEW } from "#access/view";
 import type { AuditRow } from "#audit/audit-row";
 import type { ScheduleStatus } from "#model";
+import { ContentCaches } from "#model";
 import type { InspectedPartition } from "#partition";
 import type { AdminServices } from "../../../../src/admin/admin-services.ts";
 import { countTimers } from "../../../../src/admin/console/coming-timers.ts";
@@ -101,6 +102,7 @@ test("a schedule that begins to fail is told within seconds, while the rest is k
     registry: { view: () => ({ document: { deployments: [], removed: [] } }) },
     rules: { view: () => ({ rules: [] }) },
     operations: { list: async () => [] },
+    caches: new ContentCaches(),
     inspection: { allPartitionIds: [] },
     schedules: () => [[scheduleOf({ failuresInRow, createdAtMs: 0 })]],
   } as unknown as AdminServices;
@@ -140,6 +142,7 @@ test("reads in the audit log do not push changes out, and no entry is read twice
     registry: { view: () => ({ document: { deployments: [], removed: [] } }) },
     rules: { view: () => ({ rules: [] }) },
     operations: { list: async () => [] },
+    caches: new ContentCaches(),
     inspection: { allPartitionIds: [] },
     schedules: () => [],
   } as unknown as AdminServices;

@@ -1,0 +1,26 @@
+// What the admin API keeps beyond a request may hold opened contents, which have to go when their
+// key is destroyed. Keep it in `ContentCaches`, or say here why it needs no place there.
+import { expect, test } from "vitest";
+import { readSources } from "./source-files.ts";
+
+const ELSEWHERE: Readonly<Record<string, string>> = {
+  "console/cause-trends.ts #peaks": "counts",
+  "console/key-queue.ts #kept": "sequence numbers",
+  "console/live-answers.ts #topics": "emptied by `onDrop`",
+  "exchange.ts compressed": "goes with the answer that it compresses",
+  "operations/refusal-counts.ts #byReason": "the node's own sentences",
+  "replay-check.ts running": "counts",
+  "router.ts #paths": "routes",
+};
+
+/** A variable of a module, or a field of a class, that starts as a map which can change. */
+const MAP =
+  /^(?:(?:const|let) | {2}(?:readonly )?(?=#))(#?\w+)(?!: Readonly)\b[^=\n]*= new (?:Weak)?Map\b/gm;
+
+test("every lasting map of the admin API is dropped with a key, or holds no contents", () => {
+  const found = readSources("src/admin").flatMap(({ path, code }) =>
+    [...code.matchAll(MAP)].map(([, name]) => `${path.slice("src/admin/".length)} ${name}`),
+  );
+
+  expect(found.sort()).toEqual(Object.keys(ELSEWHERE).sort());
+});
