@@ -96,7 +96,7 @@ export class PartitionStore implements PartitionState {
   /** Reads what has to be in memory. */
   static async open(options: PartitionStoreOptions): Promise<PartitionStore> {
     const store = new PartitionStore(options);
-    await store.#load();
+    await store.#load(options);
     return store;
   }
 
@@ -230,9 +230,12 @@ export class PartitionStore implements PartitionState {
   }
 
   /** Brings the statuses of invocations into memory, with one read for all that are not. */
-  async loadInvocations(ids: readonly InvocationId[]): Promise<void> {
-    const missing = ids.filter((id) => !this.#invocations.isLoaded(id));
-    if (missing.length > 0) await this.#invocations.loadMany([...new Set(missing)]);
+  loadInvocations(ids: readonly InvocationId[]): Promise<void> {
+    return this.#invocations.loadMissing(ids);
+  }
+
+  expectInvocations(ids: readonly InvocationId[]): void {
+    this.#invocations.require(ids);
   }
 
   isInvocationLoaded(id: InvocationId): boolean {
@@ -280,8 +283,7 @@ export class PartitionStore implements PartitionState {
     const isAlone = this.#collectedIndex === undefined;
     this.#assert(isAlone, "one write of a partition is under way at a time", appliedIndex);
     const format = this.#options.format();
-    const mayNote = allows(format, "side-notes");
-    for (const table of this.#written) table.collect(batch, mayNote);
+    for (const table of this.#written) table.collect(batch, allows(format, "side-notes"));
     this.#resident.collect(batch);
     this.#factsRows.write(batch, this.#facts, allows(format, "own-rules"));
     this.#factsChanged = false;
@@ -296,8 +298,7 @@ export class PartitionStore implements PartitionState {
     for (const table of this.#cached) table.flushed();
   }
 
-  async #load(): Promise<void> {
-    const { engine } = this.#options;
+  async #load({ engine }: PartitionStoreOptions): Promise<void> {
     await this.#setBacks.load();
     this.#facts = await this.#factsRows.read(engine, this.partitionId);
     this.#writtenIndex = this.#facts.appliedIndex;
@@ -456,9 +457,8 @@ export class PartitionStore implements PartitionState {
   }
 
   /** Brings schedules into memory, with one read for all that are not. */
-  async loadSchedules(ids: readonly InvocationId[]): Promise<void> {
-    const missing = ids.filter((id) => !this.#schedules.isLoaded(id));
-    if (missing.length > 0) await this.#schedules.loadMany([...new Set(missing)]);
+  loadSchedules(ids: readonly InvocationId[]): Promise<void> {
+    return this.#schedules.loadMissing(ids);
   }
 
   schedule(id: InvocationId): ScheduleStatus | undefined {

@@ -133,6 +133,18 @@ export class RowTable<V extends object> {
     return { load: () => this.loadMany([name]) };
   }
 
+  /** Throws one `MissSignal` for all of these rows that are not in memory. */
+  require(names: readonly string[]): void {
+    if (names.every((name) => this.isLoaded(name))) return;
+    throw new MissSignal({ load: () => this.loadMissing(names) });
+  }
+
+  /** The same as `loadMany`, for those that are not in memory. */
+  async loadMissing(names: readonly string[]): Promise<void> {
+    const missing = names.filter((name) => !this.isLoaded(name));
+    if (missing.length > 0) await this.loadMany([...new Set(missing)]);
+  }
+
   /** Brings rows into memory with one read. */
   async loadMany(names: readonly string[]): Promise<void> {
     const flushCount = this.#flushCount;

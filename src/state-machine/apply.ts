@@ -23,6 +23,8 @@ import { applyRestartInvocation } from "./commands/restart-invocation.ts";
 import { applyResumeInvocation } from "./commands/resume-invocation.ts";
 import { applyUpdateRules } from "./commands/update-rules.ts";
 import type { Effect } from "./effect.ts";
+import { eventIdsIn } from "./event-rules.ts";
+import { keepsLineages } from "./lineage.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { PartitionState } from "./partition-state.ts";
 import { isAnsweredBefore, rememberAnswer } from "./repeated-request.ts";
@@ -56,6 +58,7 @@ export function apply(
   const firstEffect = effects.length;
   if (command.kind !== "check-digest") applyCommand(turn, command);
   rememberAnswer(turn, command, firstEffect);
+  if (loopback.length > 1 && keepsLineages(state)) state.expectInvocations(eventIdsIn(loopback));
   // Messages may cause messages; each chain ends, since calls start nothing before an attempt runs.
   for (let i = 0; i < loopback.length; i++) applyMessage(turn, loopback[i] as OutboxMessage);
 }

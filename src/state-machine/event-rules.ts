@@ -21,6 +21,7 @@ import {
 import type { PartitionRule } from "./command.ts";
 import { keepsLineages, lastingNameOf, lineageAtEnd } from "./lineage.ts";
 import { send } from "./messages.ts";
+import type { OutboxMessage } from "./outbox-message.ts";
 import type { Turn } from "./turn.ts";
 
 /** Sends an event when an invocation of a service ends. */
@@ -98,6 +99,13 @@ export function eventIdOf(
   { target, headers, payload }: { readonly target: InvocationTarget } & Contents,
 ): InvocationId {
   return idOf(target, JSON.stringify([place, headers, `${xxh3(payload)}`]));
+}
+
+/** The ids of the events among messages: unlike minted ones, they have to be looked up. */
+export function eventIdsIn(messages: readonly OutboxMessage[]): readonly InvocationId[] {
+  return messages.flatMap((each) =>
+    each.kind === "invoke" && isEventService(each.request.target.service) ? each.request.id : [],
+  );
 }
 
 /** What is stored for a new event: the scope of its sender, which a restart does not name. */

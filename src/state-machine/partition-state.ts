@@ -118,6 +118,8 @@ export interface PartitionState {
   isLocal(id: InvocationId): boolean;
 
   invocation(id: InvocationId): InvocationStatus | undefined;
+  /** States that the record will read these, so that one load brings them all. */
+  expectInvocations(ids: readonly InvocationId[]): void;
   putInvocation(id: InvocationId, status: InvocationStatus): void;
   /** @param result with which it ends now; the tables do not keep it */
   deleteInvocation(id: InvocationId, result?: InvocationResult): void;

@@ -161,4 +161,13 @@ test("events and caches keep nothing of a destroyed scope, and other events go o
   expect(await resend()).toMatchObject({ resent: 1, dropped: 2, refused: [] });
   await expect.poll(() => bodies("refusing").slice(5), PATIENTLY).toEqual([OTHER]);
   expect(await letters()).toEqual([]);
+
+  // No invocation changes with this destruction, so nothing else renews an open page.
+  await call("quiet", "call", "fail", "quietsecret");
+  const page = async () => (await fetch(`${admin}stet/invocations?wait=1s`)).text();
+  await expect.poll(page, PATIENTLY).toContain("quietsecret");
+  const versions = async () => new Set([await page(), await page()]).size;
+  await expect.poll(versions, PATIENTLY).toBe(1);
+  await ask(node, "keys.destroy", { scope: "quiet" });
+  expect(await page()).not.toContain("quietsecret");
 });

@@ -141,6 +141,20 @@ describe("retries", () => {
     expect(node.streams).toHaveLength(2);
   });
 
+  test("start at once when their key is destroyed, and show no failure from then on", () => {
+    const node = new FakeNode();
+    const id = node.invoke();
+    node.stream.fail("CONNECT_FAILED");
+    node.invoker.attemptFailureRecorded(id, 1);
+    node.invoker.forgetContents(() => false);
+    expect(node.invoker.status(id)?.lastFailure).toBeDefined();
+
+    node.invoker.forgetContents(() => true);
+    node.stream.fail("CONNECT_FAILED");
+
+    expect([node.streams.length, node.invoker.status(id)?.lastFailure]).toEqual([2, undefined]);
+  });
+
   test("use the deployment that is the latest by then, unless the invocation is pinned", () => {
     const node = new FakeNode();
     const id = node.invoke();

@@ -353,3 +353,14 @@ test("an event that comes again from a partition that was set back joins the fir
 
   expect(await restored.status(ONE)).toBe("completed");
 });
+
+test("many events for the sender's own partition cost no more reads than two", async () => {
+  const missesOf = async (count: number) => {
+    const partition = await open(() => true);
+    await partition.apply(invoke(ONE));
+    await partition.attempt(ONE, ...Array.from({ length: count }, (_, i) => event(i + 1)));
+    return partition.misses;
+  };
+
+  expect(await missesOf(100)).toBe(await missesOf(2));
+});
