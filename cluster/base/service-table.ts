@@ -118,6 +118,7 @@ const FOR_MEMBERS = {
   "backups.records": change("snapshots", "Write records that the leader lacks into the archive"),
   "node.metrics": read("server", "Print the metrics of this node, for the first of its machine"),
   "encryption.state": read("cluster", "Tell which keys this node has"),
+  "encryption.drop-caches": change("server", "Drop what this node has kept of opened contents"),
   "ingress.address": read("server", "Tell where handlers that dial in reach this node"),
   "access.renew": change("cluster", "Sign the certificate of a node again, where the authority is"),
   "admin.ask": change(

@@ -5,6 +5,7 @@ import type { Cluster, Metadata, StartedParts } from "#cluster";
 import { ServerError } from "#errors";
 import type { DocumentCopies } from "#schema";
 import type { ClusterKeys, KeyReport } from "#sealing";
+import type { CacheDropper } from "./content-caches.ts";
 import type { EncryptReply, EncryptRequest } from "./encrypt-state.ts";
 import { measuredMetadata } from "./metrics/metrics.ts";
 import type { NodeOptions } from "./options.ts";
@@ -65,14 +66,17 @@ interface KeyCommand extends EncryptRequest {
   readonly scope?: string;
 }
 
+interface KeyHelpers {
+  readonly copies: DocumentCopies;
+  readonly dropper: CacheDropper | undefined;
+  encrypt(request: EncryptRequest): Promise<EncryptReply>;
+}
+
 /** Answers `stet keys` on this node. */
 export function registerKeys(
   { calls }: Pick<Cluster, "calls">,
   keys: ClusterKeys | undefined,
-  {
-    encrypt,
-    copies,
-  }: { encrypt(request: EncryptRequest): Promise<EncryptReply>; copies: DocumentCopies },
+  { encrypt, copies, dropper }: KeyHelpers,
 ): void {
   const register = (
     service: Extract<ServiceName, `keys.${string}`>,
@@ -97,5 +101,10 @@ export function registerKeys(
     each.requireActive();
     return encrypt(request);
   });
-  register("keys.destroy", (each, { scope = "" }) => each.destroy(scope));
+  register("keys.destroy", (each, { scope = "" }) =>
+    each.destroy(
+      scope,
+      async (behind) => (await dropper?.afterDestruction(scope, behind)) ?? behind,
+    ),
+  );
 }

@@ -96,7 +96,7 @@ export class PartitionStore implements PartitionState {
   /** Reads what has to be in memory. */
   static async open(options: PartitionStoreOptions): Promise<PartitionStore> {
     const store = new PartitionStore(options);
-    await store.#load();
+    await store.#load(options);
     return store;
   }
 
@@ -109,7 +109,8 @@ export class PartitionStore implements PartitionState {
     this.#assertSequence = rowAssertion(partitionId, "sequence");
     this.#prefixes = tablePrefixes(partitionId);
     this.#factsRows = new FactsRows(this.#prefixes);
-    const takeJournal = (id: InvocationId) => this.#takeJournal(id);
+    const takeJournal = (id: InvocationId) =>
+      allows(options.format(), "ended-journals") ? this.#journals.takeShort(id) : undefined;
     const invocations = invocationFormat(partitionId, rooms, { follower, takeJournal });
     this.#invocations = new RowTable(invocations, engine, undo);
     this.#journals = new JournalTable(this.#prefixes, {
@@ -229,9 +230,12 @@ export class PartitionStore implements PartitionState {
   }
 
   /** Brings the statuses of invocations into memory, with one read for all that are not. */
-  async loadInvocations(ids: readonly InvocationId[]): Promise<void> {
-    const missing = ids.filter((id) => !this.#invocations.isLoaded(id));
-    if (missing.length > 0) await this.#invocations.loadMany([...new Set(missing)]);
+  loadInvocations(ids: readonly InvocationId[]): Promise<void> {
+    return this.#invocations.loadMissing(ids);
+  }
+
+  expectInvocations(ids: readonly InvocationId[]): void {
+    this.#invocations.require(ids);
   }
 
   isInvocationLoaded(id: InvocationId): boolean {
@@ -279,8 +283,7 @@ export class PartitionStore implements PartitionState {
     const isAlone = this.#collectedIndex === undefined;
     this.#assert(isAlone, "one write of a partition is under way at a time", appliedIndex);
     const format = this.#options.format();
-    const mayNote = allows(format, "side-notes");
-    for (const table of this.#written) table.collect(batch, mayNote);
+    for (const table of this.#written) table.collect(batch, allows(format, "side-notes"));
     this.#resident.collect(batch);
     this.#factsRows.write(batch, this.#facts, allows(format, "own-rules"));
     this.#factsChanged = false;
@@ -289,19 +292,13 @@ export class PartitionStore implements PartitionState {
     follower?.onCollected(batch, { partitionId, from: this.#writtenIndex, to: appliedIndex });
   }
 
-  #takeJournal(id: InvocationId): readonly JournalEntry[] | undefined {
-    const isAllowed = allows(this.#options.format(), "ended-journals");
-    return isAllowed ? this.#journals.takeShort(id) : undefined;
-  }
-
   flushed(): void {
     this.#writtenIndex = this.#collectedIndex ?? this.#writtenIndex;
     this.#collectedIndex = undefined;
     for (const table of this.#cached) table.flushed();
   }
 
-  async #load(): Promise<void> {
-    const { engine } = this.#options;
+  async #load({ engine }: PartitionStoreOptions): Promise<void> {
     await this.#setBacks.load();
     this.#facts = await this.#factsRows.read(engine, this.partitionId);
     this.#writtenIndex = this.#facts.appliedIndex;
@@ -460,9 +457,8 @@ export class PartitionStore implements PartitionState {
   }
 
   /** Brings schedules into memory, with one read for all that are not. */
-  async loadSchedules(ids: readonly InvocationId[]): Promise<void> {
-    const missing = ids.filter((id) => !this.#schedules.isLoaded(id));
-    if (missing.length > 0) await this.#schedules.loadMany([...new Set(missing)]);
+  loadSchedules(ids: readonly InvocationId[]): Promise<void> {
+    return this.#schedules.loadMissing(ids);
   }
 
   schedule(id: InvocationId): ScheduleStatus | undefined {
@@ -484,6 +480,14 @@ export class PartitionStore implements PartitionState {
 
   noteDueCall(dueMs: number): void {
     if (dueMs > this.calledUpToMs()) this.#changeFacts({ schedulesCalledUpToMs: dueMs });
+  }
+
+  purgedUpToMs(): number | undefined {
+    return this.#facts.purgedUpToMs;
+  }
+
+  notePurge(createdAtMs: number): void {
+    this.#changeFacts({ purgedUpToMs: Math.max(createdAtMs, this.purgedUpToMs() ?? 0) });
   }
 
   addTimer(timer: AnyTimer): void {

@@ -188,6 +188,11 @@ export class ClusterKeys {
     return this.#book?.secrets;
   }
 
+  /** In the order of their destruction, with or without a receipt. */
+  get destroyedScopes(): readonly string[] {
+    return this.#book?.destroyed.map(({ scope }) => scope) ?? [];
+  }
+
   /** Calls back when there are keys, and when that of a scope was destroyed. */
   onChange(listener: () => void): void {
     this.#listeners.add(listener);
@@ -251,9 +256,13 @@ export class ClusterKeys {
    * Destroys the keys of a scope, and signs the receipt when the backups have followed. Done again,
    * it gives the same receipt.
    *
+   * @param dropCaches gets the nodes that may still have the key, and adds those with old caches
    * @throws ServerError `KEYS_NOT_CHANGED`, `INVALID_ARGUMENT`, `BACKUP_PENDING`
    */
-  async destroy(scope: string): Promise<DestructionReport> {
+  async destroy(
+    scope: string,
+    dropCaches = async (behind: readonly number[]) => behind,
+  ): Promise<DestructionReport> {
     const name = checked(scope);
     const { membership } = this.#peers as Peers;
     const nowMs = this.#options.clock.nowMs();
@@ -261,7 +270,7 @@ export class ClusterKeys {
       destroyKey(book, name, membership, nowMs),
     );
     const [pendingNodes, copies] = await Promise.all([
-      this.#nodesBehind(),
+      this.#nodesBehind().then(dropCaches),
       signature === "" ? this.#follow() : { pending: [], notReached: [] },
     ]);
     requireFollowed(copies, `The key of "${name}" is destroyed`);

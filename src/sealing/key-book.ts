@@ -44,7 +44,9 @@ const ROTATED_SCOPES_MAX = 10_000;
 const NOT_COVERED = [
   "names of services, handlers and steps, keys of objects and state, and idempotency keys",
   "data that was stored before the cluster encrypted",
+  "events that handlers sent before the upgrade to format 5, until their retention is over",
   "payloads that handlers passed to other scopes, or to calls without a scope",
+  "what operators have typed into notes, filters and saved views",
   "whatever has left the cluster: deliveries, exports, traces and the logs of nodes",
 ];
 

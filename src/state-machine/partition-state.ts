@@ -118,6 +118,8 @@ export interface PartitionState {
   isLocal(id: InvocationId): boolean;
 
   invocation(id: InvocationId): InvocationStatus | undefined;
+  /** States that the record will read these, so that one load brings them all. */
+  expectInvocations(ids: readonly InvocationId[]): void;
   putInvocation(id: InvocationId, status: InvocationStatus): void;
   /** @param result with which it ends now; the tables do not keep it */
   deleteInvocation(id: InvocationId, result?: InvocationResult): void;
@@ -165,6 +167,10 @@ export interface PartitionState {
   /** Latest due time that any schedule has called for, whether or not it is still there. */
   calledUpToMs(): number;
   noteDueCall(dueMs: number): void;
+
+  /** Latest creation time among the invocations that operators have purged; see `lineage.ts`. */
+  purgedUpToMs(): number | undefined;
+  notePurge(createdAtMs: number): void;
 
   /** States that nothing has ever been stored under an id: spares looking for it. */
   markFresh(id: InvocationId): void;
