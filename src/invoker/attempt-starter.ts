@@ -126,7 +126,7 @@ export class AttemptStarter {
       retryCount: stay.failuresSinceEntry,
       nowMs: this.#options.clock.nowMs(),
     });
-    const { inactivityTimeoutMs } = options;
+    const inactivityTimeoutMs = options.ownInactivityTimeoutMs ?? options.inactivityTimeoutMs;
     const owner = this.#parts.ownerOf(stay);
     const attempt = createAttempt(facts, findUnfinishedSteps(input.entries));
     stay.journalLength = input.entries.length;

@@ -176,7 +176,10 @@ export class AttemptStream
     this.#request = transport.open(request, this);
     this.#write(replay);
     this.#lastActivityMs = this.#environment.clock.monotonicMs();
-    if (this.#attempt.phase === "half-closed") this.#endRequest();
+    if (this.#attempt.phase === "half-closed") {
+      this.#patienceMs = this.#inactivityTimeoutMs;
+      this.#endRequest();
+    }
     this.#arm();
   }
 
@@ -213,6 +216,7 @@ export class AttemptStream
 
   /** Wants the handler to suspend now. What it has of the inactivity timeout is not lost to it. */
   askToSuspend(): void {
+    if (this.#attempt.phase !== "live") return;
     this.#patienceMs = Math.max(0, this.#inactivityTimeoutMs - this.silentMs);
     this.#advanceAndSettle({ kind: "inactivity-timeout" });
   }
@@ -306,8 +310,10 @@ export class AttemptStream
       this.close();
       return;
     }
-    // A stream that is not read cannot show signs of life.
-    const idleMs = this.#awaitsMemory ? 0 : this.silentMs;
+    // A stream that is not read cannot show signs of life, and neither can a running function.
+    // Giving that up would not stop it, only lose its result.
+    const isMute = this.#awaitsMemory || this.#request?.hidesSteps === true;
+    const idleMs = isMute ? 0 : this.silentMs;
     const timeoutMs = this.#timeoutMs();
     if (idleMs < timeoutMs) {
       // There was activity since the timer was set; moving it each time would cost more.

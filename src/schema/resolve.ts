@@ -82,7 +82,9 @@ function merge(layers: readonly ManifestOptions[], options: MergeOptions): Handl
     public: layers.every((layer) => layer.public !== false),
     preloadedStateKeys: preloadedKeysOf(layers),
     // Over such a transport an attempt never waits on an open stream.
-    ...(isRequestResponse ? { inactivityTimeoutMs: 0 } : {}),
+    ...(isRequestResponse
+      ? { inactivityTimeoutMs: 0, ownInactivityTimeoutMs: first("inactivityTimeoutMs") }
+      : {}),
     retryPolicy: mergeRetryPolicy(layers, defaults),
   };
 }

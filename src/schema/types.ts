@@ -29,6 +29,8 @@ export interface OutputRule {
 export interface HandlerOptions extends ServiceOptions {
   /** Keys of the state that go with Start; undefined: the whole state. */
   readonly preloadedStateKeys?: readonly string[] | undefined;
+  /** Without a stream, `inactivityTimeoutMs` is 0; steps still get what the service has set. */
+  readonly ownInactivityTimeoutMs?: number | undefined;
   readonly retryPolicy: RetryPolicy;
 }
 

@@ -43,7 +43,7 @@ const KEPT_IDLE_MS_MAX = 10_000;
 const CLOSING_MS_MAX = 1000;
 
 /** One connection per stream: beyond, what the process may open would be used up. */
-const CONNECTIONS_MAX = 1024;
+export const CONNECTIONS_MAX = 1024;
 
 function socketsMax(options: TransportOptions): number {
   return Math.min(options.connectionsMax * 16, CONNECTIONS_MAX);

@@ -110,7 +110,8 @@ export interface RequestStream {
   readonly bufferedBytes: number;
   /**
    * True while the deployment has the request and will not answer before its handler is done, so
-   * that a step may be running although nothing was heard of it.
+   * that a step may be running although nothing was heard of it. The transport has to limit this
+   * time, since the abort timeout waits for it.
    */
   readonly hidesSteps?: boolean;
   /** Stops `onData` and `onEnd`; the peer is held back by the flow-control window. */

@@ -249,6 +249,23 @@ export class FakeNode implements InvokerHost {
   streamsQueued = 0;
   #timers: { readonly dueMs: number; readonly run: () => void }[] = [];
   #idCount = 0;
+  readonly clock = { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs - 1_000_000 };
+  readonly scheduler: InvokerOptions["scheduler"] = {
+    after: (delayMs, run) => {
+      const timer = { dueMs: this.nowMs + delayMs, run };
+      this.#timers.push(timer);
+      return { cancel: () => this.#remove(timer) };
+    },
+  };
+  readonly transport: Transport = {
+    open: (request, handlers) => {
+      const stream = new FakeStream(request, handlers);
+      this.streams.push(stream);
+      return stream.side;
+    },
+    close: () => Promise.resolve(),
+    stats: () => ({ ...NO_STATS, streamsQueued: this.streamsQueued }),
+  };
 
   constructor(options: Partial<InvokerOptions> = {}) {
     const silent = () => undefined;
@@ -259,26 +276,11 @@ export class FakeNode implements InvokerHost {
       debug: silent,
       child: () => logger,
     };
-    const transport: Transport = {
-      open: (request, handlers) => {
-        const stream = new FakeStream(request, handlers);
-        this.streams.push(stream);
-        return stream.side;
-      },
-      close: () => Promise.resolve(),
-      stats: () => ({ ...NO_STATS, streamsQueued: this.streamsQueued }),
-    };
     this.invoker = createInvoker({
       schema: () => this.schema,
-      transports: () => transport,
-      clock: { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs - 1_000_000 },
-      scheduler: {
-        after: (delayMs, run) => {
-          const timer = { dueMs: this.nowMs + delayMs, run };
-          this.#timers.push(timer);
-          return { cancel: () => this.#remove(timer) };
-        },
-      },
+      transports: () => this.transport,
+      clock: this.clock,
+      scheduler: this.scheduler,
       random: { nextBelow: () => 0, nextBytes: (count) => new Uint8Array(count).fill(7) },
       logger,
       clusterName: "test-cluster",

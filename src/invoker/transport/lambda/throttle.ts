@@ -1,4 +1,5 @@
 import type { ScheduledCall, Scheduler } from "#base/clock";
+import { CONNECTIONS_MAX } from "../http1-transport.ts";
 
 const FIRST_PAUSE_MS = 50;
 const PAUSE_MS_MAX = 2_000;
@@ -13,7 +14,7 @@ type Waiter = PromiseWithResolvers<void>;
  *
  * After a refusal, no more calls run than were running then, and the others queue. After each
  * pause, a few more are tried; pauses double while Lambda finishes no call. Once the queue is
- * empty, there is no limit again.
+ * empty, only the connections limit them: a call that waited for one would use up its time there.
  */
 export class Throttle {
   readonly #scheduler: Scheduler;
@@ -80,7 +81,7 @@ export class Throttle {
   #admit(): void {
     for (const queue of [this.#refused, this.#fresh]) {
       for (const waiter of queue) {
-        if (this.#running >= this.#limit) return;
+        if (this.#running >= Math.min(this.#limit, CONNECTIONS_MAX)) return;
         queue.delete(waiter);
         this.#running++;
         waiter.resolve();
