@@ -124,6 +124,7 @@ function limitInspection(
         case "console.steps":
         case "console.times":
         case "console.state-history":
+        case "console.kept-state":
         case "console.payload": {
           const known = id && (await partitions.progress({ invocationId: id, known: undefined }));
           return known && inspection.inspect(asked);

@@ -98,6 +98,15 @@ export const CALL_ERRORS = defineErrors({
     meaning: "The invocation cannot restart from this journal entry",
     advice: "Choose an existing entry before which all steps have ended",
   },
+  RERUN_STATE_CHANGED: {
+    status: 409,
+    meaning:
+      "A rerun would keep steps that have read or written state which has changed since. " +
+      "Its handler would go on with the old values, and could overwrite the new ones",
+    advice:
+      "Rerun from a step before the first use of these values, or from the start. To go on with " +
+      'the old values, add `--force`, or `"force": true` in the request',
+  },
   INPUT_NOT_RETAINED: {
     status: 410,
     meaning: "The input of the invocation has been deleted",

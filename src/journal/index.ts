@@ -7,6 +7,7 @@ export type { EntryPrinter } from "./entry-printer.ts";
 export type { OriginalStatus } from "./invocation-state.ts";
 export { originalStatusOf, stateOf } from "./invocation-state.ts";
 export { nameOfSignal } from "./outcome.ts";
+export { findStaleState, type StaleValue } from "./stale-state.ts";
 export { factsOfKind, type StepKind } from "./step-kinds.ts";
 export { type Step, StepReader, stepsIn, targetOf } from "./step-reader.ts";
 export { criticalPath, groupOf, patternOf, type Span } from "./step-times.ts";

@@ -48,6 +48,8 @@ export interface InvocationMetadata {
   readonly incarnation: number;
   /** Seed that the handler saw in the journal it goes on with; undefined: its own. */
   readonly randomSeed: Uint64Halves | undefined;
+  /** Commands that a rerun has kept, if it starts only on the state that these have seen. */
+  readonly checkedCommands?: number | undefined;
   /** Requested start; undefined if it was to start at once. */
   readonly executionTimeMs: number | undefined;
   /** Which request of a client made it (`Command`); undefined if none did, or it was not noted. */

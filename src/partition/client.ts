@@ -65,6 +65,7 @@ export type PartitionRequest =
       readonly deployment: DeploymentChoice;
       readonly input?: Uint8Array | undefined;
       readonly inputType?: string | undefined;
+      readonly checksState?: boolean | undefined;
       readonly given?: GivenResult | undefined;
     }
   | { readonly kind: "purge-invocation"; readonly invocationId: InvocationId }

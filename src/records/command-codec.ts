@@ -196,6 +196,7 @@ const commandCodec: Codec<Command> = union<Command>({
     input: optional(7, bytes),
     given: optional(8, givenResultCodec),
     inputType: optional(9, string),
+    checksState: optional(10, bool),
   }),
   "purge-invocation": variant(13, operation),
   "purge-journal": variant(14, operation),

@@ -51,6 +51,8 @@ const FIRST_FORMATS = {
   "shared-lists": 4,
   /** Operators can give a step its result, and a restart another input. */
   "given-results": 4,
+  /** A rerun notes that its kept steps have to agree with the state when it starts. */
+  "checked-reruns": 5,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

@@ -77,6 +77,7 @@ const metadataCodec: Codec<InvocationMetadata> = message<InvocationMetadata>({
   randomSeed: optional(11, randomSeedCodec),
   executionTimeMs: optional(9, uint),
   submission: optional(12, string),
+  checkedCommands: optional(13, uint),
 });
 
 const journalPositionCodec: Codec<JournalPosition> = message<JournalPosition>({

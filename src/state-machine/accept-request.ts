@@ -83,6 +83,7 @@ function metadataOf(
     createdAtMs: turn.nowMs,
     incarnation: turn.logIndex,
     randomSeed: undefined,
+    checkedCommands: undefined,
     executionTimeMs: request.executionTimeMs,
     submission,
   };

@@ -177,6 +177,8 @@ export type Command =
       readonly input?: Uint8Array | undefined;
       /** Content type of that input. */
       readonly inputType?: string | undefined;
+      /** It fails at its start if the state is no longer what the prefix has seen. */
+      readonly checksState?: boolean | undefined;
       /** In place of what a step of the prefix got, if it got anything. */
       readonly given?: GivenResult | undefined;
     })

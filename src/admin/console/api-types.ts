@@ -455,6 +455,8 @@ export interface RerunBody extends Pick<CompleteBody, "value" | "failure"> {
   /** Of the new input; left out: what the handler takes. */
   readonly content_type?: string;
   readonly deployment?: string;
+  /** Also if the state has changed since the kept steps used it. */
+  readonly force?: boolean;
 }
 
 /** `GET /stet/payloads`: in base64; what is empty or no longer kept is left out. */

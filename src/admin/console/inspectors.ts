@@ -15,6 +15,7 @@ import {
   type StepsQuestion,
   viewJournal,
 } from "./journal-view.ts";
+import { compareKeptState, type KeptStateQuestion } from "./kept-state.ts";
 import { KeyQueues } from "./key-queue.ts";
 import { listObjects, type ObjectsQuestion } from "./object-list.ts";
 import {
@@ -40,6 +41,7 @@ export interface Questions {
   readonly "console.times": { readonly id: InvocationId };
   readonly "console.sampled-times": TimesQuestion;
   readonly "console.state-history": HistoryQuestion;
+  readonly "console.kept-state": KeptStateQuestion;
   readonly "console.objects": ObjectsQuestion;
   readonly "console.object": ObjectQuestion;
   readonly "console.state-value": StateValueQuestion;
@@ -65,6 +67,7 @@ const ANSWERS: Answers = {
   "console.times": (partition, { id }, moment) => readTimeSpent(partition, { ids: [id] }, moment),
   "console.sampled-times": readTimeSpent,
   "console.state-history": viewStateHistory,
+  "console.kept-state": compareKeptState,
   "console.objects": listObjects,
   "console.object": viewObject,
   "console.state-value": readStateValue,
@@ -101,6 +104,7 @@ const PATIENCE_MS: Readonly<Partial<Record<keyof Questions, number>>> = {
   "console.times": 2_000,
   "console.payloads": 2_000,
   "console.state-history": 2_000,
+  "console.kept-state": 2_000,
 };
 
 /** Asks the leader of a partition; undefined if there is nothing. */

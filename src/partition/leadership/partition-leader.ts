@@ -302,19 +302,22 @@ export class PartitionLeader implements InvokerHost {
     this.#tellChange(invocationId);
     const { store, services } = this.#options;
     const sealing = services.sealing?.();
-    const input = store.read((state) => attemptInput(state, invocationId));
+    const input = store.read((state) => attemptInput(state, invocationId, this.#neverRun));
     if (sealing === undefined) return input;
     const check = (read: AttemptInput): AttemptInput => {
       const problem = sealing.problemOf(read.target.scope);
-      if (problem === undefined) return read;
-      void this.#endUnreadable(invocationId, problem);
-      throw problem;
+      return problem === undefined ? read : this.#neverRun(invocationId, problem);
     };
     return input instanceof Promise ? input.then(check) : check(input);
   }
 
-  /** The key of its data was destroyed: no attempt can begin, and its callers are told. */
-  async #endUnreadable(id: InvocationId, { status: code, message }: ServerError): Promise<void> {
+  /** No attempt can ever begin, as when the key of its data was destroyed: its callers are told. */
+  readonly #neverRun = (id: InvocationId, problem: ServerError): never => {
+    void this.#endWith(id, problem);
+    throw problem;
+  };
+
+  async #endWith(id: InvocationId, { status: code, message }: ServerError): Promise<void> {
     const { store, services } = this.#options;
     const status = await store.readStored((state) => state.invocation(id));
     if (status?.kind !== "invoked") return;

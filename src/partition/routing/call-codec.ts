@@ -129,6 +129,7 @@ const requestCodec: Codec<PartitionRequest> = union<PartitionRequest>({
     input: optional(4, bytes),
     given: optional(5, givenResultCodec),
     inputType: optional(6, string),
+    checksState: optional(7, bool),
   }),
   "purge-invocation": variant(10, target),
   "purge-journal": variant(11, target),

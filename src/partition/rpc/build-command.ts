@@ -144,7 +144,7 @@ function buildRestart(
   context: BuildContext,
   status: InvocationStatus,
 ): BuiltCommand {
-  const { invocationId, from, deployment, input, inputType, given } = request;
+  const { invocationId, from, deployment, input, inputType, given, checksState } = request;
   const { schema, clock, random } = context;
   const pinChange: PinChange | undefined =
     from === 0 && deployment.kind === "latest"
@@ -164,6 +164,7 @@ function buildRestart(
     input,
     inputType,
     given,
+    checksState,
     ...origin,
   });
 }

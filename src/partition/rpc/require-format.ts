@@ -12,6 +12,9 @@ export function requireFormat(request: PartitionRequest, format: number): void {
     requireFeature(format, "outside-promises", "Promises can be used from outside");
   }
   if (request.kind !== "resume-invocation" && request.kind !== "restart-invocation") return;
+  if ("checksState" in request && request.checksState === true) {
+    requireFeature(format, "checked-reruns", "A rerun can check the state at its start");
+  }
   if (request.given !== undefined || ("input" in request && request.input !== undefined)) {
     requireFeature(format, "given-results", "Inputs and results can be entered by hand");
   }

@@ -7,6 +7,7 @@ import {
   type InvocationMetadata,
   invocationIdToBytes,
   isEventService,
+  isExclusive,
   isNotificationType,
   type JournalEntry,
   type JournalPosition,
@@ -79,9 +80,12 @@ function restartCompleted(
     turn.state.appendJournal(id, index, { type, body, appendedAtMs: turn.nowMs });
   }
   const journal = positionOf(prefix);
+  // The leader compares: here, values may be encrypted.
+  const isChecked = command.checksState === true && isExclusive(metadata.target);
+  const checkedCommands = isChecked ? journal.commandCount : undefined;
   admit(turn, {
     id,
-    metadata: restartedMetadata(turn, command, metadata),
+    metadata: { ...restartedMetadata(turn, command, metadata), checkedCommands },
     sinks: [],
     resumed: { journal, pin: newPin.pin, inboxedAtMs: undefined, runningAtMs: 0 },
     inboxedAtMs: undefined,

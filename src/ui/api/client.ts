@@ -9,10 +9,13 @@ import { firstRows } from "../model/first-rows.ts";
 /** The server has refused, in its own words. */
 export class Refusal extends Error {
   readonly status: number;
+  /** As the manual lists it. */
+  readonly code: string | undefined;
 
-  constructor(status: number, message: string) {
+  constructor(status: number, message: string, code?: string) {
     super(message);
     this.status = status;
+    this.code = code;
   }
 }
 
@@ -108,7 +111,8 @@ async function send(path: readonly string[], options: RequestOptions): Promise<R
   if (response.ok || response.status === NOT_MODIFIED) return response;
   const sentence = sentenceOf(await response.text());
   if (response.status === UNAUTHENTICATED) needsToken.value = true;
-  throw new Refusal(response.status, sentence ?? `The node answers ${response.status}`);
+  const code = response.headers.get("stet-error") ?? undefined;
+  throw new Refusal(response.status, sentence ?? `The node answers ${response.status}`, code);
 }
 
 /** Address of a route, for requests and links to files. */

@@ -160,6 +160,24 @@ list.add("RS-4", "a restart from a prefix does not repeat its state writes", asy
   deepEqual(await context.server.state(name, "k"), {});
 });
 
+list.add("RS-4a", "a restart from a prefix keeps reads of changed state", async (context) => {
+  const name = context.unique("Reads");
+  await context.deploy(manifest([object(name, ["h"])]), {
+    [`${name}/h`]: (attempt) => {
+      if (attempt.replay.length === 1) attempt.send("GetEagerState", { key: "a", void: {} });
+      attempt.send("SetState", { key: "a", value: textValue("1") });
+      attempt.finish("1");
+    },
+  });
+  const { id } = (await context.server.call(`${name}/k/h`)).expect(200);
+
+  const answer = (await context.server.operate(id, "restart-as-new", "?from=1")).expect(200);
+  const again = String(answer.object()["new_invocation_id"]);
+
+  (await context.server.attach(again)).expect(200);
+  deepEqual(await context.server.journal(again), ["Input", "GetEagerState", "SetState", "Output"]);
+});
+
 list.add("RS-2", "a restart leaves the old one and its key alone", async (context) => {
   const headers = { "idempotency-key": context.unique() };
   const { id } = (await context.server.call("Basic/echo", "v", { headers })).expect(200);

@@ -23,6 +23,11 @@ test.each<PartitionRequest>([
   expect(() => requireFormat(restart, 3)).not.toThrow();
 });
 
+test("a rerun notes its check of the state only when all nodes would keep the note", () => {
+  expect(() => requireFormat({ ...restart, checksState: true }, 4)).toThrow("finish-upgrade");
+  expect(() => requireFormat({ ...restart, checksState: true }, 5)).not.toThrow();
+});
+
 test("a new input is sealed, with the headers of the old one", async () => {
   const cluster = await FakeCluster.start();
   cluster.sealing = new Sealing(ringOf(createKeyBook("master", 0)), true);

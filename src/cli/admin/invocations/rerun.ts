@@ -15,6 +15,7 @@ interface RerunOptions {
   readonly result?: string;
   readonly fail?: string;
   readonly deployment?: string;
+  readonly force?: true;
 }
 
 export function rerunCommand(): Command {
@@ -29,7 +30,8 @@ export function rerunCommand(): Command {
     .option("--step <step>", "name or number of the first step to run again; earlier ones are kept")
     .option("--result <json>", "that step does not run, but gets this result")
     .option("--fail <message>", "that step does not run, but fails")
-    .option("--deployment <id>", "where it runs: keep, latest or an id (default: latest)");
+    .option("--deployment <id>", "where it runs: keep, latest or an id (default: latest)")
+    .option("--force", "also if the state has changed since the kept steps used it");
   return runs<RerunOptions>(command, async (run) => {
     const { input: text, file, contentType } = run.options;
     const steps = bodyOf(run.options);
@@ -50,7 +52,7 @@ export function rerunCommand(): Command {
   });
 }
 
-function bodyOf({ contentType, step, result, fail, deployment }: RerunOptions): RerunBody {
+function bodyOf({ contentType, step, result, fail, deployment, force }: RerunOptions): RerunBody {
   if (result !== undefined && fail !== undefined) throw usageError("Give --result or --fail");
   if (step === undefined && (result ?? fail) !== undefined) {
     throw usageError("Name the step that gets it, with --step");
@@ -61,6 +63,7 @@ function bodyOf({ contentType, step, result, fail, deployment }: RerunOptions): 
     ...(result !== undefined && { value: typedJson("--result", result) }),
     ...(fail !== undefined && { failure: fail }),
     ...(deployment !== undefined && { deployment }),
+    ...(force && { force }),
   };
 }
 

@@ -4,13 +4,15 @@ import type { ComponentChildren } from "preact";
 import { layOutJson, readJsonText } from "#base/json-text";
 import type { InvocationView, RerunBody } from "../../../admin/console/api-types.ts";
 import { completeWait, rerunInvocation } from "../../api/calls.ts";
+import { Refusal } from "../../api/client.ts";
 import { getPayload } from "../../api/run.ts";
 import { takeFocus } from "../../frame/focus.ts";
 import { go, to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { counted, oneLine } from "../../model/format.ts";
+import { counted, oneLine, visible } from "../../model/format.ts";
 import { readInput } from "../../model/input.ts";
 import type { Step } from "../../model/step.ts";
+import { Deed } from "../../parts/deed.tsx";
 import { Form } from "../../parts/form.tsx";
 import { Problem } from "../../parts/sentence.tsx";
 import { ResultForm } from "./complete-wait.tsx";
@@ -79,48 +81,56 @@ type FormProps = StepDeedsProps & { readonly others: ComponentChildren };
 /** Keeps what is above a step, and runs the rest again: it says first what that is. */
 export function RunAgain({ run, step, steps, others }: FormProps) {
   const { value: input, problem } = useEditable(run.id, steps[0]);
+  const { rerun, objection } = useRerun(run);
   if (input === undefined) return <Problem problem={problem} waitsFor="its input" />;
   const send = (text: (name: string) => string) => {
     const written = text("input").trim();
     const isChanged = input !== null && written !== input;
-    return rerun(run, { step: step.index, ...(isChanged && { input: readJsonText(written) }) });
+    return rerun({ step: step.index, ...(isChanged && { input: readJsonText(written) }) });
   };
   return (
-    <Form class="form" action="Run again" send={send} others={others}>
-      <p class="users">
-        {repeated(steps, step.index)}
-        {step.index > 1 && " Earlier steps keep their results, also with another input."}
-        {input === null && " The input stays the same: it is too long to edit here, or no JSON."}
-      </p>
-      {input !== null && (
-        <label>
-          Input
-          <textarea
-            ref={takeFocus}
-            name="input"
-            aria-label="Input"
-            spellcheck={false}
-            {...showing(input)}
-          />
-        </label>
-      )}
-    </Form>
+    <>
+      <Form class="form" action="Run again" send={send} others={others}>
+        <p class="users">
+          {repeated(steps, step.index)}
+          {step.index > 1 && " Earlier steps keep their results, also with another input."}
+          {input === null && " The input stays the same: it is too long to edit here, or no JSON."}
+        </p>
+        {input !== null && (
+          <label>
+            Input
+            <textarea
+              ref={takeFocus}
+              name="input"
+              aria-label="Input"
+              spellcheck={false}
+              {...showing(input)}
+            />
+          </label>
+        )}
+      </Form>
+      {objection}
+    </>
   );
 }
 
 function OtherResult({ run, step, steps, others }: FormProps) {
   const { value: result, problem } = useEditable(run.id, step);
+  const { rerun, objection } = useRerun(run);
   if (result === undefined) return <Problem problem={problem} waitsFor="its result" />;
   return (
-    <ResultForm
-      action="Run again with it"
-      failing="With a failure"
-      first={result ?? ""}
-      send={(given) => rerun(run, { step: step.index, ...given })}
-      others={others}
-    >
-      {repeated(steps, step.index + 1)}
-    </ResultForm>
+    <>
+      <ResultForm
+        action="Run again with it"
+        failing="With a failure"
+        first={result ?? ""}
+        send={(given) => rerun({ step: step.index, ...given })}
+        others={others}
+      >
+        {repeated(steps, step.index + 1)}
+      </ResultForm>
+      {objection}
+    </>
   );
 }
 
@@ -149,6 +159,32 @@ function repeated(steps: readonly Step[], from: number): string {
   return `In a new run, ${count} will run again: ${names.join(", ")}${more}.`;
 }
 
-async function rerun({ id }: InvocationView, body: RerunBody): Promise<void> {
-  go(to(["invocations", await rerunInvocation(id, body)]));
+/** Starts the new run. If the state has changed, `objection` shows how, and lets people insist. */
+function useRerun({ id }: InvocationView) {
+  const refused = useSignal<{ body: RerunBody; message: string } | undefined>(undefined);
+  const start = async (body: RerunBody) => go(to(["invocations", await rerunInvocation(id, body)]));
+  const rerun = async (body: RerunBody): Promise<void> => {
+    refused.value = undefined;
+    await start(body).catch((error: unknown) => {
+      if (!(error instanceof Refusal && error.code === "RERUN_STATE_CHANGED")) throw error;
+      refused.value = { body, message: error.message };
+    });
+  };
+  const { body, message } = refused.value ?? {};
+  const objection = message !== undefined && (
+    <div class="notice bad" role="alert">
+      {message.split("\n").map((line) => (
+        <p key={line} class={line.startsWith(" ") ? "mono users" : ""}>
+          {visible(line.trim())}
+        </p>
+      ))}
+      <Deed
+        name="Force it"
+        isGrave
+        warning="The new run may overwrite the present values."
+        run={() => start({ ...body, force: true })}
+      />
+    </div>
+  );
+  return { rerun, objection };
 }
