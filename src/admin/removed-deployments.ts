@@ -3,6 +3,7 @@ import type { Logger } from "#base/logger";
 import type { DeploymentId } from "#model";
 import type { PartitionScanner } from "#partition";
 import type { SchemaRegistry, SchemaSnapshot } from "#schema";
+import { deploymentOfCall } from "./code-needs.ts";
 
 /** What tells which deployments calls still need. */
 export interface CallInventory {
@@ -14,8 +15,6 @@ export interface CallInventory {
 const FIRST_LOOK_MS = 60_000;
 /** Between further looks, since each reads all invocations. */
 const NEXT_LOOK_MS = 600_000;
-
-type Removed = SchemaSnapshot["document"]["removed"];
 
 /**
  * Forgets removed deployments once no call needs them. The node on which deployments were changed
@@ -59,33 +58,27 @@ export class RemovedDeployments {
   }
 
   async #forgetUnneeded(): Promise<void> {
-    const { removed } = this.#registry.view().document;
-    const needed = await findNeeded(removed, this.#inventory.scanner);
-    const ids = removed.map(({ id }) => id).filter((id) => !needed.has(id));
+    const schema = this.#registry.view();
+    const needed = await findNeeded(schema, this.#inventory.scanner);
+    const ids = schema.document.removed.map(({ id }) => id).filter((id) => !needed.has(id));
     if (ids.length === 0) return;
     await this.#registry.forgetRemoved(new Set(ids));
     this.#logger.info("No call needs these removed deployments any more", { deployments: ids });
   }
 }
 
-/** The deployments that an unfinished call is pinned to, or may have been accepted for. */
+/** Where unfinished calls go. Schedules and subscriptions never call a removed deployment. */
 async function findNeeded(
-  removed: Removed,
+  schema: SchemaSnapshot,
   scanner: CallInventory["scanner"],
-): Promise<ReadonlySet<DeploymentId>> {
-  const needed = new Set<DeploymentId>();
+): Promise<ReadonlySet<DeploymentId | undefined>> {
+  const needed = new Set<DeploymentId | undefined>();
+  // Not with SQL, whose index a node builds only for those who ask.
   for await (const page of scanner.invocations({})) {
-    for (const { status, pinnedDeploymentId, target, createdAtMs } of page) {
+    for (const { status, pinnedDeploymentId, attempt, target } of page) {
       if (status === "completed") continue;
-      if (pinnedDeploymentId !== undefined) {
-        needed.add(pinnedDeploymentId);
-        continue;
-      }
-      for (const { id, services, removedAtMs } of removed) {
-        const isAcceptedBefore = createdAtMs < removedAtMs + FIRST_LOOK_MS;
-        if (isAcceptedBefore && services.some(({ name }) => name === target.service))
-          needed.add(id);
-      }
+      const running = attempt?.phase === "running" ? attempt.lastAttemptDeploymentId : undefined;
+      needed.add(deploymentOfCall(schema, { ...target, pinned: pinnedDeploymentId ?? running }));
     }
   }
   return needed;

@@ -1,19 +1,24 @@
 /** Replays recorded calls against a deployment, as the nodes reach it. */
 import { seesPayloads } from "#access/roles";
-import { ByteGatherer } from "#base/byte-gatherer";
-import { decodeJson } from "#base/json-bytes";
-import { type DeploymentConnection, type DiscoveredDeployment, lambdaSettingsOf } from "#schema";
-import type { AskRows, CallChoice, ReplayReport } from "../replay/index.ts";
+import type { InvocationId } from "#model";
+import {
+  type DeploymentConnection,
+  type DiscoveredDeployment,
+  findDeployment,
+  lambdaSettingsOf,
+} from "#schema";
+import type { CallChoice, ReplayReport } from "../replay/index.ts";
+import { countedAs, hasSkippedAll } from "../replay/replay-report.ts";
 import { AdminError } from "./admin-error.ts";
-import type { AdminServices, QueryRunner } from "./admin-services.ts";
-import type { RouteRequest } from "./route.ts";
+import type { AdminServices } from "./admin-services.ts";
+import { askThrough } from "./ask-rows.ts";
+import { type Asker, findNeeds } from "./code-needs.ts";
 
 /** New code, and which calls to replay against it. */
 export interface ReplayCheck extends DeploymentConnection, Partial<CallChoice> {
+  readonly ids?: readonly InvocationId[] | undefined;
   readonly discovered: DiscoveredDeployment;
 }
-
-type Asker = Pick<RouteRequest<unknown, unknown>, "identity" | "signal">;
 
 export const REPLAYED_CALLS = 1_000;
 /** Calls that have not had their turn by then are skipped; proxies wait for a minute. */
@@ -29,10 +34,11 @@ const running = new WeakMap<object, number>();
 
 /** @throws AdminError if the client may not, or it cannot be known what the new code would do */
 export async function checkReplay(
-  { introspection, post, clock }: AdminServices,
+  services: AdminServices,
   check: ReplayCheck,
   { identity, signal }: Asker,
 ): Promise<ReplayReport> {
+  const { introspection, post, clock, registry } = services;
   // The client chooses where journals go, and reads how they differ.
   if (!seesPayloads(identity.roles)) {
     const text =
@@ -58,6 +64,8 @@ export async function checkReplay(
   try {
     return await replayCalls({
       ...choice,
+      needs: (await findNeeds(services, { identity, signal }, choice.ids)).needs,
+      replaces: findDeployment(registry.view().document, check, registry.routingHeaders)?.id,
       count: choice.count ?? REPLAYED_CALLS,
       ask: askThrough(introspection, series),
       target: new ReplayTarget(discovered, ({ headers, ...request }) =>
@@ -82,17 +90,19 @@ export async function requireReplay(
   check: ReplayCheck,
   asker: Asker,
 ): Promise<void> {
-  const { calls, failures, skipped, handlers } = await checkReplay(services, check, asker);
+  const report = await checkReplay(services, check, asker);
+  const { calls, failures, skipped, handlers } = report;
   // The check has ended early, and nothing may be changed on the strength of it.
   if (asker.signal.aborted) throw aborted();
-  if (calls === 0 && skipped > 0) {
+  if (hasSkippedAll(report)) {
     const text = `None of ${skipped} calls could be replayed within the limits: use "stet replay"`;
     throw new AdminError("REPLAY_FAILED", text);
   }
   if (failures === 0) return;
   const problems = handlers.flatMap(({ handler, problems: found }) =>
     found.map(
-      ({ count, example, problem }) => `${handler}, ${count} such as ${example}: ${problem}`,
+      ({ kind, count, example, problem }) =>
+        `${handler}, ${countedAs(kind, count)} such as ${example}: ${problem}`,
     ),
   );
   const summary = `Nothing was changed: ${failures} of ${calls} calls would fail with this code`;
@@ -101,12 +111,4 @@ export async function requireReplay(
 
 function aborted(): AdminError {
   return new AdminError("REQUEST_ABORTED", "The request was aborted");
-}
-
-function askThrough(runner: QueryRunner, signal: AbortSignal): AskRows {
-  return async <T>(query: string): Promise<readonly T[]> => {
-    const answer = new ByteGatherer();
-    for await (const chunk of (await runner.query(query, "json", signal)).chunks) answer.add(chunk);
-    return decodeJson<{ readonly rows: readonly T[] }>(answer.take()).rows;
-  };
 }

@@ -1,6 +1,6 @@
 /** Tells which unfinished calls changed code would break, before they are retried with it. */
 import { findRegistered } from "../endpoint/registration.ts";
-import type { ReplayProblem, ReplayReport } from "../replay/replay-report.ts";
+import { countedAs, type ReplayProblem, type ReplayReport } from "../replay/replay-report.ts";
 
 interface Check {
   /** URL of the admin API. */
@@ -39,9 +39,11 @@ function describe({ calls, failures, handlers }: ReplayReport): readonly string[
   return [
     `This code would break ${failures} of ${calls} unfinished calls:`,
     ...handlers.flatMap(({ handler, problems }) =>
-      problems.map(
-        (found) => `  ${handler}, ${found.count} such as ${found.example}: ${how(found)}`,
-      ),
+      problems.map((found) => {
+        const { kind, count, example } = found;
+        const which = kind === undefined ? count : countedAs(kind, count);
+        return `  ${handler}, ${which} such as ${example}: ${how(found)}`;
+      }),
     ),
     "  They lose nothing: undo the change, or end a call with `stet invocations kill ID`",
   ];

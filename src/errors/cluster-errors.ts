@@ -215,8 +215,10 @@ export const COMMAND_ERRORS = defineErrors({
   DEPLOYMENT_IN_USE: {
     status: 409,
     retryable: true,
-    meaning: "The command would remove a deployment that takes new calls, or still has invocations",
-    advice: "Register what replaces it, and wait until its invocations have ended",
+    meaning: "The deployment takes new calls, or calls, schedules or subscriptions still need it",
+    advice:
+      "Register what replaces it, wait until its calls have ended, and give schedules and " +
+      "subscriptions a handler that the new code has",
   },
   AMBIGUOUS: {
     status: 400,

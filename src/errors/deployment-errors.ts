@@ -16,10 +16,12 @@ export const DEPLOYMENT_ERRORS = defineErrors({
   REPLAY_FAILED: {
     status: 409,
     grpc: "FAILED_PRECONDITION",
-    meaning: "The request has `require_replay`, and recorded calls would fail with the new code",
+    meaning:
+      "The request has `require_replay`, and calls, schedules or subscriptions would fail with " +
+      "the new code",
     advice:
-      "Keep the steps that the message names, or register the code at a new address without " +
-      "`require_replay`, so that running calls finish on the old one",
+      "Keep the steps and handlers that the message names, or register the code at a new " +
+      "address without `require_replay`, so that running calls finish on the old one",
   },
   DEPLOYMENT_UNREACHABLE: {
     status: 500,

@@ -3,7 +3,7 @@ import { describeEntry, traitsOf } from "#journal";
 import type { InvocationId, JournalEntry } from "#model";
 import { type RecordedCall, stepsOf } from "./recorded-call.ts";
 import type { ReplayedStep, ReplayProblem } from "./replay-report.ts";
-import type { Verdict } from "./verdict.ts";
+import type { Difference } from "./verdict.ts";
 
 /** What is wrong with one call. */
 export interface Finding {
@@ -14,7 +14,7 @@ export interface Finding {
 
 export function describeProblem(
   { id, entries }: Pick<RecordedCall, "id" | "entries">,
-  { step, message, attempted: taken, hasThrown }: Extract<Verdict, { kind: "differs" }>,
+  { step, message, attempted: taken, hasThrown }: Difference,
 ): Finding {
   // Step 0, the input, stands for the call as a whole.
   const entry = step === undefined || step === 0 ? undefined : stepsOf(entries)[step];

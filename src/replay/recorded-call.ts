@@ -5,8 +5,18 @@ import {
   type InvocationTarget,
   isNotificationType,
   type JournalEntry,
+  type SignalId,
   type Uint64Halves,
 } from "#model";
+
+/** What the handler of a call last said that it waits for. */
+export interface Awaiting {
+  readonly signals: readonly SignalId[];
+  readonly completions: readonly number[];
+  readonly isSuspended: boolean;
+  /** Entries that the journal had when this was read. */
+  readonly journalLength: number;
+}
 
 /** A call with its journal, as a cluster has recorded it. */
 export interface RecordedCall {
@@ -17,6 +27,11 @@ export interface RecordedCall {
   readonly protocolVersion: number | undefined;
   readonly entries: readonly JournalEntry[];
   readonly hasEnded?: boolean | undefined;
+  /** No attempt runs or waits: the last one has failed, or the call is paused or has ended. */
+  readonly isStopped?: boolean | undefined;
+  readonly awaiting?: Awaiting | undefined;
+  /** That it runs on. */
+  readonly deployment?: string | undefined;
   readonly idempotencyKey?: string | undefined;
   readonly limitKey?: string | undefined;
   /** Of the calls that it is a restart of: a restart from a step keeps their random numbers. */

@@ -7,9 +7,10 @@ import {
   parseInvocationId,
   randomSeedOf,
   type ServiceType,
+  type SignalId,
   type Uint64Halves,
 } from "#model";
-import type { RecordedCall } from "./recorded-call.ts";
+import type { Awaiting, RecordedCall } from "./recorded-call.ts";
 
 /** Rows of a SQL query to a cluster; rejects if it withholds `payload`, as its `…_length` shows. */
 export type AskRows = <T>(query: string, payload?: string) => Promise<readonly T[]>;
@@ -18,6 +19,8 @@ export type AskRows = <T>(query: string, payload?: string) => Promise<readonly T
 export interface CallChoice {
   readonly services: readonly string[];
   readonly count: number;
+  /** Also those of other services that run there, or ran there. */
+  readonly alsoDeployment?: string | undefined;
   /** None of those that run there, or ran there. */
   readonly exceptDeployment?: string | undefined;
   /** Only those that run there, or ran there. */
@@ -44,6 +47,11 @@ interface CallRow extends OriginRow {
   readonly idempotency_key?: string;
   readonly limit_key?: string;
   readonly has_ended: boolean;
+  readonly status: string;
+  readonly journal_size: number;
+  readonly pinned_deployment_id?: string;
+  readonly suspended_waiting_future_json?: string;
+  readonly last_awaiting_on_future_json?: string;
 }
 
 interface EntryRow {
@@ -67,6 +75,7 @@ const SERVICE_TYPES: Readonly<Record<string, ServiceType>> = {
   virtual_object: "virtual-object",
   workflow: "workflow",
 };
+const STOPPED = ["backing-off", "paused", "completed"];
 /** How far a restart of a restart is followed. */
 const RESTARTS_MAX = 16;
 const JOURNAL_BYTES_MAX = 64 * 1024 * 1024;
@@ -76,23 +85,26 @@ const SHORT_JOURNAL_BYTES_MAX = 64 * 1024;
 /** Names the calls to replay: those that are under way first, and of each handler the latest. */
 export async function findCalls(
   ask: AskRows,
-  { services, count, ids, exceptDeployment, onlyDeployment, isUnfinished }: CallChoice,
+  choice: CallChoice,
 ): Promise<readonly Omit<RecordedCall, "entries">[]> {
-  const names = listOf(services);
+  const { services, count, ids, alsoDeployment, exceptDeployment, onlyDeployment } = choice;
+  const also = alsoDeployment && `OR pinned_deployment_id = ${listOf([alsoDeployment])}`;
+  const chosen = `(target_service_name IN (${listOf(services)}) ${also ?? ""})`;
   const pinned = (relation: string, id: string | undefined): string =>
     id === undefined ? "" : `AND pinned_deployment_id ${relation} ${listOf([id])}`;
   const places = `${pinned("IS DISTINCT FROM", exceptDeployment)} ${pinned("=", onlyDeployment)}`;
-  const unfinished = isUnfinished === true ? "AND status <> 'completed'" : "";
+  const unfinished = choice.isUnfinished === true ? "AND status <> 'completed'" : "";
   const named = ids === undefined ? "" : `AND id IN (${listOf(ids)})`;
   const columns =
     "id, target_service_name, target_handler_name, target_service_key, target_service_ty, " +
     "pinned_service_protocol_version, created_at, scope, idempotency_key, limit_key, " +
-    "restarted_from";
+    "restarted_from, status, journal_size, pinned_deployment_id, suspended_waiting_future_json, " +
+    "last_awaiting_on_future_json";
   const rows = await ask<CallRow>(
     `SELECT ${columns}, has_ended FROM (SELECT ${columns}, row_number() OVER (PARTITION BY ` +
       "target_service_name, target_handler_name, status = 'completed' ORDER BY created_at DESC) " +
       "AS place, status = 'completed' AS has_ended FROM sys_invocation " +
-      `WHERE journal_size > 1 AND target_service_name IN (${names}) ${places} ${unfinished} ` +
+      `WHERE journal_size > 1 AND ${chosen} ${places} ${unfinished} ` +
       `${named}) ORDER BY has_ended, place LIMIT ${count}`,
   );
   const origins = await findOrigins(ask, rows);
@@ -115,11 +127,29 @@ export async function findCalls(
       createdAtMs: Date.parse(row.created_at),
       protocolVersion: row.pinned_service_protocol_version,
       hasEnded: row.has_ended,
+      isStopped: STOPPED.includes(row.status),
+      awaiting: awaitingOf(row),
+      deployment: row.pinned_deployment_id,
       idempotencyKey: row.idempotency_key,
       limitKey: row.limit_key,
       earlierSeeds: earlierSeedsOf(row, origins),
     };
   });
+}
+
+function awaitingOf(row: CallRow): Awaiting | undefined {
+  const { status, journal_size: journalLength } = row;
+  const said = status === "running" ? row.last_awaiting_on_future_json : undefined;
+  const json = row.suspended_waiting_future_json ?? said;
+  if (json === undefined) return undefined;
+  const signals: SignalId[] = [];
+  const completions: number[] = [];
+  JSON.parse(json, (name, value) => {
+    if (name === "CompletionId") completions.push(value);
+    if (name === "SignalIndex" || name === "SignalName") signals.push(value);
+    return value;
+  });
+  return { signals, completions, isSuspended: status === "suspended", journalLength };
 }
 
 /** The calls that these are restarts of, by id, as far as the cluster still has them. */
@@ -152,7 +182,8 @@ function earlierSeedsOf(call: OriginRow, origins: ReadonlyMap<string, OriginRow>
   return seeds;
 }
 
-function listOf(texts: readonly string[]): string {
+/** Texts as literals of SQL. */
+export function listOf(texts: readonly string[]): string {
   return texts.map((text) => `'${text.replaceAll("'", "''")}'`).join(", ");
 }
 

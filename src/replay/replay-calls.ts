@@ -1,5 +1,6 @@
 import type { InvocationId } from "#model";
 import { describeProblem, type Finding } from "./describe-problem.ts";
+import { failsAlready, readOldFailures } from "./old-failures.ts";
 import type { RecordedCall } from "./recorded-call.ts";
 import {
   type AskRows,
@@ -9,16 +10,22 @@ import {
   readJournal,
   readShortJournals,
 } from "./recorded-calls.ts";
-import type { HandlerReport, ReplayProblem, ReplayReport } from "./replay-report.ts";
+import type { CodeNeed, ReplayReport } from "./replay-report.ts";
 import type { ReplayTarget } from "./replay-target.ts";
+import { ReportDraft } from "./report-draft.ts";
+import type { Difference, Verdict } from "./verdict.ts";
 
 /** What to replay against which code. */
-export interface ReplayRequest extends Omit<CallChoice, "services"> {
+export interface ReplayRequest extends Omit<CallChoice, "services" | "alsoDeployment"> {
   readonly ask: AskRows;
+  /** What needs code, as a node has counted it. What has no steps needs only its handler. */
+  readonly needs?: readonly CodeNeed[] | undefined;
+  /** The deployment that is registered at the address of the new code, if there is one. */
+  readonly replaces?: string | undefined;
   /** Longer journals are skipped. */
   readonly journalBytesMax?: number;
   readonly target: ReplayTarget;
-  /** All of the target if left out. */
+  /** If left out: all of the target, and of the deployment that it replaces. */
   readonly services?: readonly string[] | undefined;
   /** Told from time to time how many calls have been replayed. */
   readonly onProgress?: (callCount: number) => void;
@@ -29,11 +36,12 @@ export interface ReplayRequest extends Omit<CallChoice, "services"> {
 /** The new code gave no answer, so that it is not known what it would do with a call. */
 export class ReplayUnanswered extends Error {}
 
-type Mutable<T> = { -readonly [Member in keyof T]: T[Member] };
-interface Collected {
-  calls: number;
-  /** By their sort. */
-  readonly problems: Map<string, Mutable<ReplayProblem>>;
+/** A call that the new code cannot repeat. */
+interface Broken {
+  readonly call: Omit<RecordedCall, "entries">;
+  readonly journalLength: number;
+  readonly difference: Difference;
+  readonly finding: Finding;
 }
 
 /** Journals read and replayed at a time. */
@@ -50,25 +58,25 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
   const { ask, target, journalBytesMax, onProgress, isOver = () => false } = request;
   const journalOf = (id: InvocationId) =>
     readJournal(ask, id, journalBytesMax).catch(skipIfTooLong);
-  const services = request.services ?? target.manifest.services.map(({ name }) => name);
-  const calls = services.length === 0 ? [] : [...(await findCalls(ask, { ...request, services }))];
-  const reports = new Map<string, Collected>();
+  const choice = choiceOf(request);
+  const calls = choice.services.length === 0 ? [] : [...(await findCalls(ask, choice))];
+  const draft = new ReportDraft();
   let done = 0;
-  let skipped = 0;
   let hasFailed = false;
   const batchSize = Math.min(BATCH_CALLS_MAX, Math.ceil(calls.length / LANES));
   const replayBatch = async (batch: typeof calls): Promise<void> => {
     const ids = batch.map(({ id }) => id);
     const short = isOver() ? undefined : await readShortJournals(ask, ids, journalBytesMax);
+    const broken: Broken[] = [];
     for (const call of batch) {
       if (hasFailed) return;
       const entries = isOver() ? undefined : (short?.get(call.id) ?? (await journalOf(call.id)));
-      if (entries === undefined) skipped++;
+      if (entries === undefined) draft.skipped++;
       // It may be gone by now.
-      else if (entries.length > 1)
-        note(reports, call, await replayOne(target, { ...call, entries }));
+      else if (entries.length > 1) broken.push(...(await replayOne(target, call, entries, draft)));
       if (++done % NOTE_EVERY === 0) onProgress?.(done);
     }
+    await noteBroken(request, broken, draft);
   };
   const replayNext = async (): Promise<void> => {
     while (calls.length > 0 && !hasFailed) await replayBatch(calls.splice(0, batchSize));
@@ -79,50 +87,75 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
     hasFailed = true;
     throw error;
   }
-  const handlers = [...reports].map(
-    ([handler, { calls: count, problems: found }]): HandlerReport => ({
-      handler,
-      calls: count,
-      problems: [...found.values()],
-    }),
-  );
-  const problems = handlers.flatMap((report) => report.problems);
-  return {
-    calls: sum(handlers.map((report) => report.calls)),
-    failures: sum(problems.map(({ count }) => count)),
-    skipped,
-    handlers,
-  };
+  noteUnstarted(request, choice, draft);
+  return draft.finish();
+}
+
+function choiceOf(request: ReplayRequest): CallChoice {
+  const { services, target, replaces } = request;
+  if (services !== undefined) return { ...request, services };
+  const names = target.manifest.services.map(({ name }) => name);
+  return { ...request, services: names, alsoDeployment: replaces };
 }
 
 function skipIfTooLong(error: unknown): undefined {
   if (!(error instanceof JournalTooLong)) throw error;
 }
 
-/** What is wrong with a call; undefined if nothing is. */
-async function replayOne(target: ReplayTarget, call: RecordedCall): Promise<Finding | undefined> {
-  const verdict = await target.replay(call).catch((cause: Error) => {
+/** Notes a call that goes on, and returns one that does not. */
+async function replayOne(
+  target: ReplayTarget,
+  call: Broken["call"],
+  entries: RecordedCall["entries"],
+  draft: ReportDraft,
+): Promise<readonly Broken[]> {
+  const recorded = { ...call, entries };
+  const verdict: Verdict = await target.replay(recorded).catch((cause: Error) => {
     const name = `${call.target.service}/${call.target.handler}`;
     throw new ReplayUnanswered(`${name} cannot repeat ${call.id}: ${cause.message}`, { cause });
   });
-  return verdict.kind === "same" ? undefined : describeProblem(call, verdict);
+  if (verdict.kind === "same") {
+    draft.note(call.target, { example: call.id, count: 1 });
+    return [];
+  }
+  const finding = describeProblem(recorded, verdict);
+  return [{ call, journalLength: entries.length, difference: verdict, finding }];
 }
 
-function note(
-  reports: Map<string, Collected>,
-  { id: example, target }: Pick<RecordedCall, "id" | "target">,
-  found: Finding | undefined,
+async function noteBroken(
+  { ask, ids, replaces }: ReplayRequest,
+  broken: readonly Broken[],
+  draft: ReportDraft,
+): Promise<void> {
+  // Who names calls asks whether these would go on. And at the same address, the failures so far
+  // may be those of the new code.
+  const excusable = broken.filter(({ call }) => ids === undefined && call.deployment !== replaces);
+  const old = await readOldFailures(
+    ask,
+    excusable.map(({ call }) => call.id),
+  );
+  for (const { call, finding, ...facts } of broken) {
+    const isOld = failsAlready(call, facts, old.get(call.id));
+    draft.note(call.target, { example: call.id, count: 1, finding, isOld });
+  }
+}
+
+/** Calls without steps, schedules and subscriptions can run if their handler is there. */
+function noteUnstarted(
+  { needs = [], target, ids }: ReplayRequest,
+  { services, alsoDeployment, onlyDeployment, exceptDeployment }: CallChoice,
+  draft: ReportDraft,
 ): void {
-  const handler = `${target.service}/${target.handler}`;
-  const report: Collected = reports.get(handler) ?? { calls: 0, problems: new Map() };
-  reports.set(handler, report);
-  report.calls++;
-  if (found === undefined) return;
-  const known = report.problems.get(found.sort);
-  if (known === undefined) report.problems.set(found.sort, { ...found.details, example, count: 1 });
-  else known.count++;
-}
-
-function sum(numbers: readonly number[]): number {
-  return numbers.reduce((total, number) => total + number, 0);
+  for (const need of needs) {
+    const { kind, service, handler, service_type: type, deployment, count, example } = need;
+    const isChosen =
+      (services.includes(service) || deployment === alsoDeployment) &&
+      deployment === (onlyDeployment ?? deployment) &&
+      deployment !== exceptDeployment;
+    if (kind === "running" || !isChosen) continue;
+    const problem = target.findMissing({ service, handler, serviceType: type });
+    const finding = problem === undefined ? problem : { sort: kind, details: { problem, kind } };
+    draft.unstarted += count;
+    draft.note(need, { example, count, finding, isOld: deployment === null && ids === undefined });
+  }
 }

@@ -1,6 +1,6 @@
 import type { Transport } from "#invoker";
 import { createTransport, deploymentPath, encodeReplay, fetchOnce } from "#invoker";
-import type { Manifest, Uint64Halves } from "#model";
+import type { Manifest, ServiceType, Uint64Halves } from "#model";
 import {
   CONTROL_TYPES,
   chooseVersion,
@@ -22,6 +22,13 @@ export type Exchange = (request: {
   readonly headers: readonly (readonly [name: string, value: string])[];
   readonly body: Uint8Array;
 }) => Promise<{ readonly status: number; readonly body: Uint8Array }>;
+
+interface Callee {
+  readonly service: string;
+  readonly handler: string;
+  /** Null if it is not known. */
+  readonly serviceType: ServiceType | null;
+}
 
 interface Run {
   readonly count: number;
@@ -66,18 +73,22 @@ export class ReplayTarget {
     throw new Error(parsed.ok ? `It answers with status ${status}` : parsed.message);
   }
 
+  /** Why the code cannot take any call of a handler; undefined if it can. */
+  findMissing({ service, handler, serviceType }: Callee): string | undefined {
+    const described = this.manifest.services.find(({ name }) => name === service);
+    if (!described?.handlers.some(({ name }) => name === handler)) {
+      return `There is no handler ${service}/${handler}`;
+    }
+    if (serviceType === null || described.type === serviceType) return undefined;
+    const [before, now] = [serviceType, described.type].map((type) => type.replace("-", " "));
+    return `${service} was a ${before}, and is a ${now} now`;
+  }
+
   /** Repeats a call up to the end of its journal. No function of the handler's steps runs. */
   async replay(call: RecordedCall): Promise<Verdict> {
-    const { service, handler, serviceType } = call.target;
-    const described = this.manifest.services.find(({ name }) => name === service);
     const refuse = (message: string): Verdict => ({ kind: "differs", step: 0, message });
-    if (!described?.handlers.some(({ name }) => name === handler)) {
-      return refuse(`There is no handler ${service}/${handler}`);
-    }
-    if (described.type !== serviceType) {
-      const [before, now] = [serviceType, described.type].map((type) => type.replace("-", " "));
-      return refuse(`${service} was a ${before}, and is a ${now} now`);
-    }
+    const missing = this.findMissing(call.target);
+    if (missing !== undefined) return refuse(missing);
     const { minProtocolVersion: min, maxProtocolVersion: max } = this.manifest;
     const { protocolVersion: pinned } = call;
     if (pinned !== undefined && call.hasEnded !== true && (pinned < min || pinned > max)) {
@@ -88,7 +99,9 @@ export class ReplayTarget {
       chooseVersion({ min, max }, max);
     if (version === undefined) throw new Error(`It speaks only versions ${min} to ${max}`);
     const withSeed = (randomSeed?: Uint64Halves): Promise<Verdict> =>
-      judge(call, (count) => this.#run(call, { count, version, randomSeed }));
+      judge(call, (count, entries = call.entries) =>
+        this.#run({ ...call, entries }, { count, version, randomSeed }),
+      );
     // SQL does not tell whose seed a restart has. The right one gets furthest.
     let verdict = await withSeed();
     for (const seed of call.earlierSeeds ?? []) {
@@ -137,7 +150,7 @@ function stopOf(answer: Uint8Array): Stop {
   decoder.push(answer);
   for (let frame = decoder.next(); frame?.kind === "frame"; frame = decoder.next()) {
     if (frame.type === CONTROL_TYPES.error) return decodeErrorMessage(frame.body);
-    if (frame.type === CONTROL_TYPES.suspension) return "suspended";
+    if (frame.type === CONTROL_TYPES.suspension) return { suspension: Buffer.from(frame.body) };
   }
   throw new Error("Its answer is cut off, or does not come from an SDK");
 }

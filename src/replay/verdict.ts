@@ -1,6 +1,7 @@
 /** Tells from the way a handler stops whether it has repeated the steps of a call. */
-import { COMMAND_TYPES, type JournalEntry, nameOfCommand } from "#model";
+import { COMMAND_TYPES, type JournalEntry, nameOfCommand, type SignalId } from "#model";
 import type { ErrorMessage } from "#service-protocol";
+import { findIgnoredSignal } from "./awaited-signals.ts";
 import { type RecordedCall, stepsOf } from "./recorded-call.ts";
 
 /** What new code made of a recorded call. */
@@ -19,14 +20,16 @@ export type Verdict =
       readonly hasThrown?: boolean | undefined;
     };
 
-/** How a handler stops that is given a guarded journal. */
-export type Stop = ErrorMessage | "suspended";
+export type Difference = Extract<Verdict, { readonly kind: "differs" }>;
 
-/** Runs the handler with the first `count` steps, and the guard behind them. */
-type Rehearse = (count: number) => Promise<Stop>;
+/** How a handler stops that is given a guarded journal. */
+export type Stop = ErrorMessage | { readonly suspension: Uint8Array };
+
+/** Runs the handler with the first `count` steps of the call or of `entries`, and the guard. */
+type Rehearse = (count: number, entries?: readonly JournalEntry[]) => Promise<Stop>;
 
 /** The handler has taken another step than the journal has, or waits before the journal ends. */
-const JOURNAL_MISMATCH = 570;
+export const JOURNAL_MISMATCH = 570;
 const SAME: Verdict = { kind: "same" };
 const WAITS = "The handler now waits before this step, for something that had not happened by then";
 
@@ -35,22 +38,32 @@ export async function judge(call: RecordedCall, rehearse: Rehearse): Promise<Ver
   const count = steps.length;
   const stop = await rehearse(count);
   if (isAtGuard(stop, count)) return SAME;
-  const failure = stop === "suspended" || waitsForRun(stop, steps) ? undefined : stop;
+  const failure = "suspension" in stop || waitsForRun(stop, steps) ? undefined : stop;
   const hasThrown = failure !== undefined && failure.code !== JOURNAL_MISMATCH;
   if (failure !== undefined && (failure.relatedCommandIndex ?? count) < count) {
     return verdictOf(failure);
   }
   const step = await findStepNotReached(count, rehearse);
-  if (!hasThrown) return step === undefined ? SAME : { kind: "differs", step, message: WAITS };
+  if (!hasThrown && step !== undefined) return { kind: "differs", step, message: WAITS };
+  if (!hasThrown) {
+    const signal = await findIgnoredSignal(call, stop, (entries) => rehearse(count, entries));
+    return signal === undefined ? SAME : { kind: "differs", step, message: ignores(signal) };
+  }
   // A call that was killed may have failed there with the old code, too.
   if (step === undefined && wasKilled(call)) return SAME;
   return { kind: "differs", step, message: failure.message, hasThrown };
 }
 
+function ignores(signal: SignalId): string {
+  const awaited =
+    typeof signal === "string" ? `the signal ${JSON.stringify(signal)}` : "its awakeable";
+  return `The handler now waits for something other than ${awaited}`;
+}
+
 /** What the SDK says of a handler that has given up. */
 export function verdictOf(
   failure: Pick<ErrorMessage, "code" | "message"> & Partial<ErrorMessage>,
-): Extract<Verdict, { kind: "differs" }> {
+): Difference {
   const { code, message, relatedCommandIndex: step, relatedCommandType: type } = failure;
   const name = failure.relatedCommandName ?? "";
   const attempted = type === undefined ? type : { type, name };
@@ -84,7 +97,7 @@ function waitsForRun(failure: ErrorMessage, steps: readonly JournalEntry[]): boo
 }
 
 function isAtGuard(stop: Stop, index: number): boolean {
-  if (stop === "suspended") return false;
+  if ("suspension" in stop) return false;
   return stop.code === JOURNAL_MISMATCH && stop.relatedCommandIndex === index;
 }
 

@@ -323,6 +323,7 @@ export const LAYERS: readonly Layer[] = [
       "src/events",
       "src/schedules",
       "src/replay",
+      replayReport,
     ],
   },
   // Types alone, which pages read as well.
@@ -406,6 +407,7 @@ export const LAYERS: readonly Layer[] = [
       "src/config",
       "src/machine/part.ts",
       "src/replay",
+      replayReport,
       ...["src/backups", backupTypes, "src/snapshots", objectStores],
       toolCredentials,
       "cluster",

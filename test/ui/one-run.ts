@@ -46,7 +46,10 @@ export function runViewsOf({ runs }: Shop): readonly View[] {
   ];
 }
 
-async function post<T = { readonly invocationId: string }>(url: string, json: unknown): Promise<T> {
+export async function post<T = { readonly invocationId: string }>(
+  url: string,
+  json: unknown,
+): Promise<T> {
   const headers = { "content-type": "application/json", accept: "application/json" };
   const answer = await fetch(url, { method: "POST", headers, body: JSON.stringify(json) });
   return answer.json() as never;

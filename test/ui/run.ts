@@ -11,6 +11,7 @@ import { watchNodeLoss } from "./node-loss.ts";
 import { NOW_DEEDS, watchFirstStart } from "./now.ts";
 import { RUN_DEEDS } from "./one-run.ts";
 import { QUESTIONS } from "./questions.ts";
+import { RELEASE_DEEDS } from "./releases.ts";
 import { Night } from "./sample/night.ts";
 import { openShop, type Shop } from "./sample/shop.ts";
 import { watchSignIn } from "./sign-in.ts";
@@ -56,7 +57,14 @@ const OPTIONS = {
   help: { type: "boolean", default: false },
 } as const;
 /** The last ones leave the shop without deployments, and then closed to strangers. */
-const SHOP_DEEDS = [...NOW_DEEDS, ...SLIPS, ...DEEDS, ...RUN_DEEDS, ...LAST_DEEDS];
+const SHOP_DEEDS = [
+  ...NOW_DEEDS,
+  ...SLIPS,
+  ...DEEDS,
+  ...RUN_DEEDS,
+  ...RELEASE_DEEDS,
+  ...LAST_DEEDS,
+];
 /** Of the longest run, unless it is looked at: 5,000 take a while. */
 const FEW_STEPS = 40;
 

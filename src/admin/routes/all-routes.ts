@@ -15,6 +15,7 @@ import {
   deleteDeployment,
   getDeployment,
   listDeployments,
+  listNeeds,
 } from "./deployments.ts";
 import { eventRoutes } from "./events.ts";
 import { invocationLists } from "./invocation-lists.ts";
@@ -46,6 +47,7 @@ export const ALL_ROUTES: readonly Route[] = [
   ...clusterRoutes,
   openApi,
   listDeployments,
+  listNeeds,
   registerDeployment,
   // Before the routes that take its name for an id.
   bulkDeleteDeployments,

@@ -4,12 +4,15 @@ import type { Identity } from "#gate/identity";
 import { parseDeploymentId } from "#model";
 import { deploymentNotFound, unforcedDeletion } from "../admin-error.ts";
 import { batchSchema, checkBatchSize } from "../batch.ts";
+import { findNeeds, requireDrained } from "../code-needs.ts";
 import { deploymentDetails, deploymentSummary } from "../deployment-body.ts";
-import { deploymentIdOf } from "../path-parameters.ts";
+import { deploymentIdOf, invocationIdOf } from "../path-parameters.ts";
 import { queryBoolean } from "../request-body.ts";
 import { route } from "../route.ts";
 
 const about = { subject: "deployments", tag: "deployment" } as const;
+
+const REQUIRE_DRAINED = "In place of `force`: refuse if it takes new calls, or anything needs it";
 
 export const listDeployments = route({
   ...about,
@@ -51,6 +54,24 @@ export const getDeployment = route({
   },
 });
 
+export const listNeeds = route({
+  ...about,
+  method: "GET",
+  path: "/stet/deployments/needs",
+  operationId: "list_deployment_needs",
+  access: "read",
+  keepsLimits: true,
+  summary: "List the calls, schedules and subscriptions that need each deployment",
+  query: z.object({ ids: z.string().optional().describe("Only these invocations, with commas") }),
+  replies: { 200: "The state of each deployment, and what needs which of its handlers" },
+  errors: [400, 503],
+
+  async handle(request, services) {
+    const ids = request.query.ids?.split(",").map((id) => invocationIdOf(id));
+    return { status: 200, json: await findNeeds(services, request, ids) };
+  },
+});
+
 export const deleteDeployment = route({
   ...about,
   method: "DELETE",
@@ -58,13 +79,19 @@ export const deleteDeployment = route({
   operationId: "delete_deployment",
   access: "change",
   summary: "Delete deployment",
-  query: z.object({ force: queryBoolean() }),
+  query: z.object({
+    force: queryBoolean(),
+    require_drained: queryBoolean().describe(REQUIRE_DRAINED),
+  }),
   replies: { 202: "Removed for new calls; those accepted before still finish there" },
-  errors: [400, 404, 501],
+  errors: [400, 404, 409, 501],
 
-  async handle({ params, query }, { registry, noteDeploymentChange }) {
+  async handle(request, services) {
+    const { params, query } = request;
+    const { registry, noteDeploymentChange } = services;
     const id = deploymentIdOf(params["deployment"]);
-    if (query.force !== true) throw unforcedDeletion();
+    if (query.require_drained === true) await requireDrained(services, request, [id]);
+    else if (query.force !== true) throw unforcedDeletion();
     await registry.deleteDeployment(id);
     noteDeploymentChange();
     return { status: 202 };
@@ -81,16 +108,20 @@ export const bulkDeleteDeployments = route({
   body: z.object({
     deployment_ids: batchSchema(parseDeploymentId),
     force: z.boolean().default(false).describe("Has to be true"),
+    require_drained: z.boolean().default(false).describe(REQUIRE_DRAINED),
   }),
   refusesBodyIn: "json",
   replies: { 200: "What was removed, and what was not with the reason" },
-  errors: [400, 501],
+  errors: [400, 409, 501],
 
-  async handle({ body }, { registry, noteDeploymentChange }) {
+  async handle(request, services) {
+    const { body } = request;
+    const { registry, noteDeploymentChange } = services;
     const ids = [...new Set(body.deployment_ids)];
     if (ids.length === 0) return { status: 200, json: { succeeded: [], failed: [] } };
-    if (!body.force) throw unforcedDeletion();
+    if (!body.force && !body.require_drained) throw unforcedDeletion();
     checkBatchSize(body.deployment_ids);
+    if (body.require_drained) await requireDrained(services, request, ids);
     const removed = await registry.deleteDeployments(ids);
     noteDeploymentChange();
     const failed = ids

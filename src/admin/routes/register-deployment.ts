@@ -68,11 +68,7 @@ export const registerDeployment = route({
       return reply({ outcome: "unchanged", deployment: known, snapshot }, apiVersion);
     }
     const discovered = await discoverDeployment(services, connection, request);
-    if (body.require_replay) {
-      // Code that replaces a deployment gets the calls of all services that it had.
-      const names = [...discovered.services, ...(known?.services ?? [])].map(({ name }) => name);
-      await requireReplay(services, { ...connection, discovered, services: names }, request);
-    }
+    if (body.require_replay) await requireReplay(services, { ...connection, discovered }, request);
     const registration = {
       ...connection,
       metadata: body.metadata,

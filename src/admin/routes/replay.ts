@@ -50,7 +50,7 @@ export const replay = route({
     }
     const check = {
       ...{ ...target, discovered, count: body.sample, isUnfinished: body.unfinished },
-      services: body.services ?? known,
+      ...(body.services && { services: body.services }),
       ids: body.invocations?.map((id) => invocationIdOf(id)),
     };
     return { status: 200, json: await checkReplay(services, check, request) };

@@ -1,6 +1,13 @@
-import type { ReplayReport } from "../../replay/index.ts";
+import {
+  countedAs,
+  hasSkippedAll,
+  type ReplayProblem,
+  type ReplayReport,
+} from "../../replay/replay-report.ts";
 import type { Run } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
+import { readNeeds, STARTED_CALLS_ONLY } from "./deployments/deployment-states.ts";
+import { readDeployments } from "./registry.ts";
 
 /** What to replay against which code. */
 interface Wanted {
@@ -16,12 +23,15 @@ interface Wanted {
 const REPLAY_MS_MAX = 120_000;
 
 /** Has a node repeat recorded calls, which reaches the new code as it would for real ones. */
-export function replayOnNode(
-  { client }: Pick<Run, "client">,
+export async function replayOnNode(
+  { client, note }: Pick<Run, "client" | "note">,
   body: Readonly<Record<string, unknown>>,
 ): Promise<ReplayReport> {
   const timeoutMs = Math.max(client.timeoutMs, REPLAY_MS_MAX);
-  return client.call<ReplayReport>("/stet/replay", { method: "POST", body, timeoutMs });
+  const request = { method: "POST", body, timeoutMs } as const;
+  const report = await client.call<ReplayReport>("/stet/replay", request);
+  if (report.unstarted === undefined) note(STARTED_CALLS_ONLY);
+  return report;
 }
 
 /** Repeats recorded calls with new code; the command reads them over the admin API. */
@@ -37,6 +47,8 @@ export async function replayFromHere(
   try {
     return await replayCalls({
       ...{ target, services, ids, count },
+      needs: (await readNeeds({ client, note }, ids))?.needs,
+      replaces: await findRegistered(client, deployment),
       ask: (...question) => client.rows(...question),
       onProgress: (done) => note(`${done} calls replayed`),
     });
@@ -47,13 +59,22 @@ export async function replayFromHere(
   }
 }
 
+/** The deployment that is registered at an address. */
+async function findRegistered(client: Run["client"], address: string): Promise<string | undefined> {
+  const plain = (uri = "") => URL.parse(uri)?.href.replace(/\/$/, "");
+  return (await readDeployments(client)).findLast(({ uri }) => plain(uri) === plain(address))?.id;
+}
+
 /** Sums a report up. A check that had to skip all calls has shown nothing, and does not pass. */
 export function hasPassed({ note }: Pick<Run, "note">, report: ReplayReport): boolean {
-  const { calls, failures, skipped } = report;
-  note(`${calls - failures} of ${calls} calls take the same steps`);
+  const { calls, failures, skipped, unstarted = 0, already_failing: old = 0 } = report;
+  note(`${calls - failures - old} of ${calls} calls take the same steps`);
+  if (unstarted > 0)
+    note(`${unstarted} of the calls are still to start, and need only their handler`);
+  if (old > 0) note(`${old} of the calls fail without this code, too, and do not count against it`);
   if (skipped > 0)
     note(`${skipped} more were skipped: their journals are too long, or time ran out`);
-  return failures === 0 && (calls > 0 || skipped === 0);
+  return failures === 0 && !hasSkippedAll(report);
 }
 
 export function describeReplay(run: Pick<Run, "table">, report: ReplayReport): string {
@@ -69,12 +90,15 @@ export function describeReplay(run: Pick<Run, "table">, report: ReplayReport): s
       problems.reduce((sum, { count }) => sum + count, 0),
     ]),
   );
-  const problems = handlers.flatMap(({ handler, problems: found }) =>
-    found.map(
-      ({ problem, example, count }) =>
-        `\n${handler}, ${count} ${count === 1 ? "call" : "calls"} such as ${example}\n` +
-        problem.replace(/^/gm, "  "),
-    ),
-  );
+  const problems = handlers.flatMap(({ handler, problems: found, already_failing: old = [] }) => [
+    ...found.map((each) => describeProblem(handler, each, "")),
+    ...old.map((each) => describeProblem(handler, each, ", failing already")),
+  ]);
   return [table, ...problems].join("\n");
+}
+
+function describeProblem(handler: string, found: ReplayProblem, remark: string): string {
+  const { problem, example, count, kind } = found;
+  const title = `${handler}, ${countedAs(kind, count)} such as ${example}${remark}`;
+  return `\n${title}\n${problem.replace(/^/gm, "  ")}`;
 }

@@ -31,7 +31,8 @@ export function replayCommand(): Command {
     .addHelpText(
       "after",
       "\nThe handlers get what was recorded and repeat their steps, without running any function" +
-        "\nin ctx.run and without calling anyone. Exits with 1 if one of them takes another step.",
+        "\nin ctx.run and without calling anyone. Exits with 1 if one of them takes another step," +
+        "\nor if a queued or delayed call, a schedule or a subscription would lose its handler.",
     );
   return runs<ReplayOptions>(command, async (run) => {
     const count = Number(run.options.sample);

@@ -1,6 +1,6 @@
 /** Services and deployments, as the admin API answers them. */
 import type { HandlerSteps, ServiceSettings } from "../../admin/console/api-types.ts";
-import type { ReplayReport } from "../../replay/replay-report.ts";
+import type { NeedsReport, ReplayReport } from "../../replay/replay-report.ts";
 import { request } from "./client.ts";
 
 export interface Handler {
@@ -101,6 +101,12 @@ export function replayCalls(
   return request(["stet", "replay"], { method: "POST", json });
 }
 
-export function removeDeployment(id: string): Promise<void> {
-  return request(["deployments", id], { method: "DELETE", query: { force: "true" } });
+export function getNeeds(signal: AbortSignal): Promise<NeedsReport> {
+  return request(["stet", "deployments", "needs"], { signal });
+}
+
+/** @param isForced also if something needs it */
+export function removeDeployment(id: string, isForced: boolean): Promise<void> {
+  const query = { force: "true", require_drained: String(!isForced) };
+  return request(["deployments", id], { method: "DELETE", query });
 }

@@ -2,7 +2,12 @@
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "#fixtures/eventually";
-import { ReplayTarget, ReplayUnanswered, replayCalls } from "../../../src/replay/index.ts";
+import {
+  type ReplayRequest,
+  ReplayTarget,
+  ReplayUnanswered,
+  replayCalls,
+} from "../../../src/replay/index.ts";
 import { TestServer } from "../../../src/testing/index.ts";
 import { problemsOf, replayWith, rowsOf, serve, step } from "./recording.ts";
 
@@ -92,10 +97,102 @@ test("code that fails right behind the recorded steps is reported", async () => 
   expect(problems).toEqual([expect.stringContaining("negative sleep duration")]);
 });
 
+/** Pauses a call once an attempt of it has failed. */
+async function pauseFailing(id: string): Promise<void> {
+  const has = (query: string) =>
+    eventually(async () => expect(await rowsOf(server)(query)).not.toEqual([]));
+  await has(`SELECT id FROM sys_journal_events WHERE id = '${id}'`);
+  await fetch(`${server.adminAPIBaseUrl()}/invocations/${id}/pause`, { method: "PATCH" });
+  await has(`SELECT id FROM sys_invocation WHERE id = '${id}' AND status = 'paused'`);
+}
+
+function throwing(message: string, first = "load"): Handler {
+  return (c) => step(c, first, 1).then(() => Promise.reject(new Error(message)));
+}
+
+test("a call that the old code fails too is listed, and not held against the new", async () => {
+  const id = await record(throwing("bad file"), 3);
+  await pauseFailing(id);
+  const [row] = await rowsOf(server)<{ at: string }>(
+    `SELECT pinned_deployment_id AS at FROM sys_invocation WHERE id = '${id}'`,
+  );
+  const failuresWith = async (choice: Partial<ReplayRequest>) =>
+    (await replayWith(server, [jobs(throwing("bad file"))], rowsOf(server), choice)).failures;
+
+  expect(await replayWith(server, [jobs(throwing("bad file"))])).toMatchObject({
+    failures: 0,
+    already_failing: 1,
+    handlers: [{ already_failing: [{ problem: "after the last step: bad file" }] }],
+  });
+  expect(await replay(throwing("bad file at noon"))).toEqual([]);
+  expect(await replay(throwing("bad file", "read"))).toEqual([expect.stringContaining("load")]);
+  expect(await failuresWith({ ids: [id] })).toBe(1);
+  expect(await failuresWith({ replaces: row?.at, services: [name] })).toBe(1);
+});
+
+test("a step that keeps failing excuses no exception of the new code", async () => {
+  const id = await record((c) => c.run("load", () => Promise.reject(new Error("down"))), 2);
+  await pauseFailing(id);
+
+  const problems = await replay(() => Promise.reject(new Error("down")));
+
+  expect(problems).toEqual([expect.stringContaining("down")]);
+});
+
+/** Sleeps for a month, unless one of these signals comes. */
+function waitingFor(...names: readonly string[]): Handler {
+  return (c) => restate.RestatePromise.race([c.sleep(MONTH), ...names.map((at) => c.signal(at))]);
+}
+
+async function isWaiting(id: string, column: string): Promise<void> {
+  const query = `SELECT id FROM sys_invocation WHERE id = '${id}' AND ${column} IS NOT NULL`;
+  await eventually(async () => expect(await rowsOf(server)(query)).toHaveLength(1));
+}
+
+test("code has to wait for each signal that the call waits for", async () => {
+  await isWaiting(await record(waitingFor("yes", "no"), 2), "last_awaiting_on_future_json");
+
+  expect(await replay(waitingFor("no", "yes", "maybe"))).toEqual([]);
+  expect(await replay(waitingFor("yes", "never"))).toEqual([expect.stringContaining('"no"')]);
+});
+
+test("a suspended call needs its awakeable, and its signal among others", async () => {
+  const work =
+    (skipped: number, signal = "paid"): Handler =>
+    async (c) => {
+      const { promise } = Array.from({ length: skipped + 1 }, () => c.awakeable()).pop() ?? {};
+      await step(c, "tell", 1);
+      await restate.RestatePromise.allSettled([promise ?? c.sleep(MONTH), c.signal(signal)]);
+    };
+  await fetch(`${server.adminAPIBaseUrl()}/services/${NAMES[recorded.size]}`, {
+    method: "PATCH",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ inactivity_timeout: "0s" }),
+  });
+  await isWaiting(await record(work(0), 3), "suspended_waiting_future_json");
+
+  expect(await replay(work(0))).toEqual([]);
+  expect(await replay(work(1))).toEqual([expect.stringContaining("its awakeable")]);
+  expect(await replay(work(0, "settled"))).toEqual([expect.stringContaining('"paid"')]);
+});
+
+test("a call that a signal has ended needs code that waits for it", async () => {
+  const work =
+    (isOther: boolean): Handler =>
+    async (c) => {
+      const { id, promise } = c.awakeable();
+      c.resolveAwakeable(id, 1);
+      await (isOther ? c.signal("other") : promise);
+    };
+  await record(work(false), 4);
+
+  expect(await replay(work(false))).toEqual([]);
+  expect(await replay(work(true))).toEqual([expect.stringContaining("its awakeable")]);
+});
+
 test("a call that was killed for an exception is not held against the code", async () => {
-  const work: Handler = (c) => step(c, "load", 1).then(() => Promise.reject(new Error("bad file")));
+  const work = throwing("bad file");
   const id = await record(work, 3);
-  expect(await replay(work)).toEqual(["after the last step: bad file"]);
 
   await fetch(`${server.adminAPIBaseUrl()}/invocations/${id}/kill`, { method: "PATCH" });
 

@@ -6,6 +6,7 @@ import * as restate from "@restatedev/restate-sdk";
 import {
   type AskRows,
   type ReplayReport,
+  type ReplayRequest,
   ReplayTarget,
   replayCalls,
 } from "../../../src/replay/index.ts";
@@ -53,12 +54,13 @@ export function replayWith(
   server: TestServer,
   services: Services,
   ask = rowsOf(server),
+  choice: Partial<ReplayRequest> = {},
 ): Promise<ReplayReport> {
   return serve(services, async (uri) => {
     const target = await ReplayTarget.open(uri, false);
     ran.length = 0;
     try {
-      const report = await replayCalls({ ask, target, count: 100 });
+      const report = await replayCalls({ ask, target, count: 100, ...choice });
       if (ran.length > 0) throw new Error(`The replay has run steps: ${ran.join(", ")}`);
       return report;
     } finally {

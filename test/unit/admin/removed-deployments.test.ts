@@ -12,6 +12,7 @@ import {
 } from "../../integration/admin/admin-harness.ts";
 
 const REMOVED_AT_MS = new FakeClock().timeMs;
+const HANDLER = { name: "run", type: "shared", options: {} } as const;
 
 /** A registry in which a deployment of `Svc` was removed, and a look at it that the test starts. */
 async function setUp(calls: readonly Partial<InvocationRow>[]) {
@@ -36,7 +37,7 @@ async function setUp(calls: readonly Partial<InvocationRow>[]) {
         minProtocolVersion: 5,
         maxProtocolVersion: 7,
         sdkVersion: undefined,
-        services: [{ name: "Svc", type: "service", options: {}, handlers: [] }],
+        services: [{ name: "Svc", type: "service", options: {}, handlers: [HANDLER] }],
       },
     },
     false,
@@ -66,20 +67,22 @@ function withPin(call: Partial<InvocationRow>, id: DeploymentId): InvocationRow 
 }
 
 const PINNED = { pinnedDeploymentId: "removed" as DeploymentId };
-const OF_SERVICE = { target: { service: "Svc" } as InvocationRow["target"] };
-const OF_ANOTHER = { target: { service: "Other" } as InvocationRow["target"] };
+const OF_SERVICE = { target: { service: "Svc", handler: "run" } as InvocationRow["target"] };
+const OF_ANOTHER = { target: { service: "Other", handler: "run" } as InvocationRow["target"] };
+const OF_NEWER = { target: { service: "Svc", handler: "new" } as InvocationRow["target"] };
 const HOUR_MS = 3_600_000;
 
 test.each<[string, Partial<InvocationRow>, boolean]>([
-  ["a suspended call on it", { status: "suspended", ...PINNED }, true],
+  ["a suspended call on it", { status: "suspended", ...OF_SERVICE, ...PINNED }, true],
   ["a call that waits to start there", { status: "pending", ...OF_SERVICE, createdAtMs: 0 }, true],
   ["a completed call", { status: "completed", ...PINNED }, false],
   ["a call of another service", { status: "pending", ...OF_ANOTHER, createdAtMs: 0 }, false],
   [
-    "a call that came later",
+    "a call that was restarted later, and has nowhere else to go",
     { status: "pending", ...OF_SERVICE, createdAtMs: REMOVED_AT_MS + HOUR_MS },
-    false,
+    true,
   ],
+  ["a call of a handler that it lacks", { status: "pending", ...OF_NEWER, createdAtMs: 0 }, false],
 ])("%s: is the removed deployment kept?", async (_name, call, isKept) => {
   const { registry, looks, removed } = await setUp([call]);
   const changed = Promise.withResolvers<void>();

@@ -14,7 +14,7 @@ const MINUTE_MS = 60_000;
 /** A node whose `streams` are its requests to the Lambda service. */
 function withFunction(abortTimeoutMs = 10 * MINUTE_MS) {
   const node: FakeNode = new FakeNode({ transports: () => lambda });
-  const keys = { accessKeyId: "id", secretAccessKey: "secret" };
+  const keys = { accessKeyId: "id", secretAccessKey: "secret", sessionToken: undefined };
   const lambda: Transport = new LambdaTransport({
     ...{ arn: "arn:aws:lambda:eu-west-1:123456789012:function:shop:1", region: "eu-west-1" },
     ...{ endpoint: "http://127.0.0.1:1", connect: () => node.transport },

@@ -1,34 +1,52 @@
 /** Whether deployments are still needed. */
-import type { AdminClient } from "../admin-client.ts";
-import type { DeploymentReply, ServiceReply } from "../registry.ts";
-import { isOneOf } from "../sql-text.ts";
+import type { DeploymentState, NeedsReport } from "../../../replay/replay-report.ts";
+import type { Run } from "../../command.ts";
+import { type DeploymentReply, readServices } from "../registry.ts";
 
-/** What is known of one deployment beside its registration. */
-export interface DeploymentState {
-  /** Active: serves new calls. Draining: only ends old ones. Drained: no longer needed. */
-  readonly state: "Active" | "Draining" | "Drained";
-  /** Invocations that have to end there. */
-  readonly invocations: number;
+type Asking = Pick<Run, "client" | "note">;
+
+/** Said when a node of an earlier release answers. */
+export const STARTED_CALLS_ONLY =
+  "This node is not upgraded: it overlooks queued and delayed calls, schedules and subscriptions";
+
+/**
+ * What needs which code, as the node counts it; undefined if it cannot.
+ *
+ * @param ids only these calls
+ */
+export async function readNeeds(
+  { client, note }: Asking,
+  ids?: readonly string[],
+): Promise<NeedsReport | undefined> {
+  const query = ids === undefined ? "" : `?ids=${encodeURIComponent(ids.join(","))}`;
+  const report = await client.find<NeedsReport>(`/stet/deployments/needs${query}`);
+  if (report === undefined) note(STARTED_CALLS_ONLY);
+  return report;
 }
 
 /** Asks for the states of deployments, by id. */
 export async function readStates(
-  client: AdminClient,
+  run: Asking,
   deployments: readonly DeploymentReply[],
-  services: readonly ServiceReply[],
 ): Promise<ReadonlyMap<string, DeploymentState>> {
-  const ids = deployments.map((each) => each.id);
-  if (ids.length === 0) return new Map();
+  const states = (await readNeeds(run))?.deployments ?? (await countStarted(run, deployments));
+  return new Map(states.map((state) => [state.id, state]));
+}
+
+/** The states as nodes of earlier releases can tell them. */
+async function countStarted(
+  { client }: Asking,
+  deployments: readonly DeploymentReply[],
+): Promise<readonly DeploymentState[]> {
+  const services = await readServices(client);
   const rows = await client.rows<{ readonly id: string; readonly count: number }>(
     "SELECT pinned_deployment_id AS id, COUNT(1) AS count FROM sys_invocation_status " +
-      `WHERE ${isOneOf("pinned_deployment_id", ids)} AND status <> 'completed' ` +
-      "GROUP BY pinned_deployment_id",
+      "WHERE status <> 'completed' GROUP BY pinned_deployment_id",
   );
-  const states = ids.map((id): [string, DeploymentState] => {
+  return deployments.map(({ id }) => {
     const invocations = rows.find((row) => row.id === id)?.count ?? 0;
-    if (services.some((each) => each.deployment_id === id))
-      return [id, { state: "Active", invocations }];
-    return [id, { state: invocations > 0 ? "Draining" : "Drained", invocations }];
+    const old = invocations > 0 ? "Draining" : "Drained";
+    const state = services.some((each) => each.deployment_id === id) ? "Active" : old;
+    return { id, state, invocations, needed_by: invocations > 0 ? "running calls" : "" };
   });
-  return new Map(states);
 }

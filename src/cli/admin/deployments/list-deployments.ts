@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import type { DeploymentState } from "../../../replay/replay-report.ts";
 import { type Run, runs, watchedCommand } from "../../command.ts";
 import {
   addressOf,
@@ -19,14 +20,14 @@ interface ExtraOption {
 export function listDeploymentsCommand(): Command {
   const command = watchedCommand("list", "list the programs that serve handlers")
     .alias("ls")
-    .option("--extra", "also show whether each is still needed, and by how many invocations");
+    .option("--extra", "also show whether each is still needed, and by what");
   return runs<ExtraOption>(command, async (run) => {
     const { client, options, times } = run;
-    const [found, services] = await Promise.all([readDeployments(client), readServices(client)]);
+    const found = await readDeployments(client);
     const all = found.toSorted((left, right) => (left.created_at < right.created_at ? 1 : -1));
-    const states = options.extra === true ? await readStates(client, all, services) : undefined;
+    const states = options.extra === true ? await readStates(run, all) : undefined;
     const deployments = all.map((each) => ({ ...each, ...states?.get(each.id) }));
-    const extra = options.extra === true ? ["STATUS", "INVOCATIONS"] : [];
+    const extra = options.extra === true ? ["STATUS", "INVOCATIONS", "NEEDED BY"] : [];
     run.report({ deployments }, () =>
       run.table(
         ["ID", "ADDRESS", "CREATED", ...extra, "SERVICES"],
@@ -34,7 +35,7 @@ export function listDeploymentsCommand(): Command {
           each.id,
           addressOf(each),
           times.at(each.created_at),
-          ...(options.extra === true ? [each.state, each.invocations] : []),
+          ...(options.extra === true ? [each.state, each.invocations, each.needed_by] : []),
           each.services.map(({ name, revision }) => `${name} [${revision}]`).join(", "),
         ]),
       ),
@@ -55,7 +56,7 @@ export function describeDeploymentCommand(): Command {
       readDeployment(run.client, run.parameters[0] ?? ""),
       readServices(run.client),
     ]);
-    const states = await readStates(run.client, [deployment], services);
+    const states = await readStates(run, [deployment]);
     const known = { ...deployment, ...states.get(deployment.id) };
     run.report(known, () => {
       const parts = deployment.services.map((service) => {
@@ -79,7 +80,7 @@ function describeRevision(
 }
 
 function fieldsOf(
-  deployment: DeploymentReply & { readonly state?: string; readonly invocations?: number },
+  deployment: DeploymentReply & Partial<DeploymentState>,
   { times }: Run,
 ): [string, string | number][] {
   const { min_protocol_version: oldest, max_protocol_version: newest } = deployment;
@@ -88,6 +89,7 @@ function fieldsOf(
     address: addressOf(deployment),
     status: deployment.state,
     invocations: deployment.invocations,
+    "needed by": deployment.needed_by || undefined,
     transport: deployment.arn === undefined ? deployment.http_version : "AWS Lambda",
     role: deployment.assume_role_arn,
     compression: deployment.compression,

@@ -1,4 +1,5 @@
 import { type Command, Option } from "commander";
+import { countedAs } from "../../../replay/replay-report.ts";
 import { changingCommand, type Run, runs } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import {
@@ -9,7 +10,7 @@ import {
   type ServiceReply,
 } from "../registry.ts";
 import { describeReplay, hasPassed, replayOnNode } from "../replay-calls.ts";
-import { readSchedules } from "../schedules/read-schedules.ts";
+import { readNeeds } from "./deployment-states.ts";
 
 interface RegisterOptions {
   readonly breaking?: true;
@@ -35,9 +36,6 @@ interface ServiceChange {
   readonly kept: readonly string[];
 }
 
-/** Names of schedules that people read. */
-const NAMES_MAX = 10;
-
 const repeated = (text: string, before: readonly string[] = []) => [...before, text];
 
 export function registerDeploymentCommand(): Command {
@@ -49,7 +47,7 @@ export function registerDeploymentCommand(): Command {
     )
     .option("--breaking", "also if a service would change its type")
     .option("--force", "also if the address is registered already; implies --breaking")
-    .option("--require-replay", "only if running calls take the same steps there: `stet replay`")
+    .option("--require-replay", "only if the check of `stet replay` passes there")
     .option("--use-http1.1", "for programs that do not speak HTTP/2")
     .option("--assume-role-arn <arn>", "role that the nodes assume to call a Lambda function")
     .option(
@@ -90,7 +88,7 @@ async function register(run: Run<RegisterOptions>): Promise<0 | 1> {
   }
   if (options.requireReplay === true && !(await understandsCalls(run, body))) return 1;
   const list = () => printChanges(changes, run);
-  await tellOfSchedules(run, changes);
+  await tellOfNeeds(run, changes);
   const question = `Register ${run.parameters[0]}?`;
   if (!(await run.agreeTo({ ...plan, changes }, list, question))) return 0;
   const done = await client.call<DeploymentReply>("/deployments", { method: "POST", body });
@@ -111,25 +109,24 @@ async function understandsCalls(
   return false;
 }
 
-/** A schedule whose handler is gone fails each time, which may be noticed late. */
-async function tellOfSchedules(
-  { client, note }: Run<RegisterOptions>,
+/** What needs a handler that is gone fails later, or keeps the old deployment in use. */
+async function tellOfNeeds(
+  run: Run<RegisterOptions>,
   changes: readonly ServiceChange[],
 ): Promise<void> {
   const gone = new Set(
     changes.flatMap(({ name, removed }) => removed.map((each) => `${name}/${each}`)),
   );
   if (gone.size === 0) return;
-  // A server that knows no schedules has none.
-  const schedules = await readSchedules(client).catch(() => []);
-  const orphans = schedules.filter(({ definition }) => {
-    const [service = "", ...others] = definition.call.split("/").map(decodeURIComponent);
-    return gone.has(`${service}/${others.at(-1)}`);
+  // The registration does not depend on it.
+  const report = await readNeeds(run).catch((error: Error) => {
+    run.note(`It is not known what needs the handlers that are gone then: ${error.message}`);
   });
-  if (orphans.length === 0) return;
-  const names = orphans.slice(0, NAMES_MAX).map(({ name }) => name);
-  const more = orphans.length > NAMES_MAX ? ` and ${orphans.length - NAMES_MAX} more` : "";
-  note(`Schedules that call a handler which is gone then: ${names.join(", ")}${more}`);
+  for (const { kind, service, handler, count, example } of report?.needs ?? []) {
+    const name = `${service}/${handler}`;
+    if (!gone.has(name)) continue;
+    run.note(`${name} is gone then, but needed by ${countedAs(kind, count)} such as ${example}`);
+  }
 }
 
 function bodyOf({ options, parameters }: Run<RegisterOptions>): Record<string, unknown> {

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { changingCommand, runs } from "../../command.ts";
 import { OperatorError } from "../../operator/operator-error.ts";
-import { addressOf, readDeployment, readServices } from "../registry.ts";
+import { addressOf, readDeployment } from "../registry.ts";
 import { readStates } from "./deployment-states.ts";
 
 export function removeDeploymentsCommand(): Command {
@@ -14,11 +14,8 @@ export function removeDeploymentsCommand(): Command {
     );
   return runs<{ readonly force?: true }>(command, async (run) => {
     const { client, options } = run;
-    const [services, ...found] = await Promise.all([
-      readServices(client),
-      ...run.parameters.map((id) => readDeployment(client, id)),
-    ]);
-    const states = await readStates(client, found, services);
+    const found = await Promise.all(run.parameters.map((id) => readDeployment(client, id)));
+    const states = await readStates(run, found);
     const deployments = found.map((each) => ({
       id: each.id,
       address: addressOf(each),
@@ -27,23 +24,31 @@ export function removeDeploymentsCommand(): Command {
     const needed = deployments.filter((each) => each.state !== "Drained");
     const list = () =>
       run.table(
-        ["ID", "ADDRESS", "STATUS", "INVOCATIONS"],
-        deployments.map((each) => [each.id, each.address, each.state, each.invocations]),
+        ["ID", "ADDRESS", "STATUS", "INVOCATIONS", "NEEDED BY"],
+        deployments.map((each) => [
+          each.id,
+          each.address,
+          each.state,
+          each.invocations,
+          each.needed_by,
+        ]),
       );
     if (needed.length > 0 && options.force !== true) {
       run.show(list());
       const names = needed.map((each) => `${each.id} is ${each.state}`).join(", ");
       throw new OperatorError("DEPLOYMENT_IN_USE", `Nothing was removed: ${names}`, {
         advice:
-          "Register a replacement, and wait until the invocations have ended; with " +
-          "--force they are stuck once the deployment is down",
+          "Register a replacement, wait until the invocations have ended, and change schedules " +
+          "and subscriptions; with --force they are stuck once the deployment is down",
       });
     }
     const question = found.length === 1 ? "Remove it?" : `Remove these ${found.length}?`;
     if (!(await run.agreeTo({ deployments }, list, question))) return 0;
+    // The node looks again, since the answer may have taken long.
+    const query = { force: true, ...(options.force !== true && { require_drained: true }) };
     for (const { id } of found) {
       const path = `/deployments/${encodeURIComponent(id)}`;
-      await client.call(path, { method: "DELETE", query: { force: true } });
+      await client.call(path, { method: "DELETE", query });
     }
     run.report({ deployments }, `Removed ${found.map((each) => each.id).join(", ")}`);
   });

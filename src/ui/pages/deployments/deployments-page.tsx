@@ -1,6 +1,8 @@
 import type { DeploymentUse } from "../../../admin/console/list-types.ts";
+import type { NeedsReport } from "../../../replay/replay-report.ts";
 import {
   type Deployment,
+  getNeeds,
   listDeployments,
   listServices,
   removeDeployment,
@@ -29,12 +31,12 @@ interface Loaded {
 interface Used extends Loaded {
   /** Undefined if it is not known who uses which. */
   readonly uses: readonly DeploymentUse[] | undefined;
+  /** Undefined until they are counted. */
+  readonly needs: NeedsReport | undefined;
 }
 
 /** They change with registrations, and may be long. */
 const EVERY_MS = 15_000;
-/** The server counts runs of so many. */
-const USES_MAX = 200;
 
 async function load(signal: AbortSignal): Promise<Loaded> {
   const [deployments, services] = await Promise.all([
@@ -46,13 +48,22 @@ async function load(signal: AbortSignal): Promise<Loaded> {
 
 /** Where handlers run, and which of these places may go. */
 export function DeploymentsPage() {
-  const { state, refresh } = useResource("deployments", load, () => EVERY_MS);
+  const { state, refresh: reload } = useResource("deployments", load, () => EVERY_MS);
+  const { state: needs, refresh: recount } = useResource("needs", getNeeds, () => EVERY_MS);
+  const refresh = (): void => {
+    reload();
+    recount();
+  };
   const { state: summary } = useResource("summary", getSummary, livePause);
   const { value: loaded, problem } = state.value;
   if (loaded === undefined) return <Problem problem={problem} waitsFor="deployments" isPage />;
   const { deployments: uses, indexing } = summary.value.value ?? {};
   // While the index is built, only some runs are counted.
-  const value: Used = { ...loaded, uses: indexing === null ? uses : undefined };
+  const value: Used = {
+    ...loaded,
+    uses: indexing === null ? uses : undefined,
+    needs: needs.value.value,
+  };
   const { deployments } = value;
   const operation = place.value.query.get("operation");
   const chosen = place.value.path[1];
@@ -60,7 +71,7 @@ export function DeploymentsPage() {
   return (
     <>
       <PageHead {...describe(value)} />
-      <Problem problem={problem} />
+      <Problem problem={problem ?? needs.value.problem} />
       <Register onDone={refresh} />
       {operation !== null && <OperationLine id={operation} />}
       {chosen !== undefined && (
@@ -88,9 +99,9 @@ export function DeploymentsPage() {
 
 function describe(known: Used) {
   const holds = known.deployments.map((each) => holdOf(each, known));
-  const old = holds.filter(({ isOld, runs }) => isOld && runs > 0);
+  const old = holds.filter(({ isOld, invocations }) => isOld && invocations > 0);
   const free = holds.filter(({ isFree }) => isFree).length;
-  const runs = old.reduce((sum, each) => sum + each.runs, 0);
+  const runs = old.reduce((sum, each) => sum + each.invocations, 0);
   const parts = [
     old.length > 0 ? `, ${counted(runs, "run")} still on old code` : "",
     free > 0 ? `, ${free} of them may be removed` : "",
@@ -130,7 +141,7 @@ function Card({ deployment, known, onChange }: CardProps) {
         <dt>Runs</dt>
         <dd>
           {counts !== undefined && <StateCountList counts={counts} words={`deployment:${id}`} />}
-          {counts === undefined && (known.uses === undefined ? "being counted" : "none")}
+          {counts === undefined && (known.uses === undefined ? "being counted" : "none under way")}
         </dd>
         <dt>Since</dt>
         <dd>
@@ -162,7 +173,7 @@ function Card({ deployment, known, onChange }: CardProps) {
               : "Its invocations can continue only while it answers. New calls do not use it."
           }
           run={async () => {
-            await removeDeployment(id);
+            await removeDeployment(id, !isFree);
             onChange();
           }}
         />
@@ -194,9 +205,11 @@ function holdOf({ id, services }: Deployment, known: Used) {
   const counts = known.uses?.find((use) => use.id === id)?.counts;
   const runs = Object.values(counts ?? {}).reduce((sum, count) => sum + count, 0);
   const newest = services.filter(({ name }) => isNewest(name, id, known)).length;
-  const isCounted = counts !== undefined || (known.uses?.length ?? USES_MAX) < USES_MAX;
-  const isFree = newest === 0 && runs === 0 && isCounted;
-  const old = isFree ? "Can be removed: nothing runs here." : "Only finishes the runs that it has.";
+  const use = known.needs?.deployments.find((each) => each.id === id);
+  const isFree = newest === 0 && use?.state === "Drained";
+  const needs = use?.needed_by ? ` Still needed by ${use.needed_by}.` : "";
+  const old = isFree ? "Can be removed: nothing needs it." : `Takes no new calls.${needs}`;
   const reason = newest > 0 ? `Takes new calls of ${counted(newest, "service")}.` : old;
-  return { isFree, isOld: newest === 0, runs, reason, counts: runs > 0 ? counts : undefined };
+  const facts = { isFree, isOld: newest === 0, runs, invocations: use?.invocations ?? runs };
+  return { ...facts, reason, counts: runs > 0 ? counts : undefined };
 }

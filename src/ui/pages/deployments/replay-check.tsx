@@ -1,6 +1,11 @@
 import { useSignal } from "@preact/signals";
 import { factsOfKind } from "../../../journal/step-kinds.ts";
-import type { ReplayedStep, ReplayProblem, ReplayReport } from "../../../replay/replay-report.ts";
+import {
+  countedAs,
+  type ReplayedStep,
+  type ReplayProblem,
+  type ReplayReport,
+} from "../../../replay/replay-report.ts";
 import { type ReplayedCode, replayCalls } from "../../api/services.ts";
 import { to } from "../../frame/place.ts";
 import { counted, shortId, visible } from "../../model/format.ts";
@@ -28,26 +33,36 @@ export function ReplayCheck({
 }
 
 export function Report({ report }: { readonly report: ReplayReport }) {
-  const { calls, failures, skipped, handlers } = report;
+  const { calls, failures, skipped, handlers, already_failing: old = 0 } = report;
   return (
     <>
       <p>
         <strong>{verdictOf(report)}</strong>
         {skipped > 0 && ` ${counted(skipped, "run")} could not be checked: too long, or too many.`}
+        {old > 0 && ` Failing already, and not counted: ${counted(old, "run")}.`}
         {calls > 0 && failures === 0 && " No step has run for this check."}
       </p>
       {handlers.flatMap(({ handler, problems }) =>
         problems.map((problem) => (
-          <Breakage key={`${handler} ${problem.problem}`} handler={handler} found={problem} />
+          <Breakage
+            key={`${handler} ${problem.kind} ${problem.problem}`}
+            handler={handler}
+            found={problem}
+          />
         )),
       )}
     </>
   );
 }
 
-function verdictOf({ calls, failures }: ReplayReport): string {
-  if (calls === 0) return "There is no unfinished run to check.";
-  const runs = counted(calls, "unfinished run");
+function verdictOf({
+  calls,
+  failures,
+  unstarted = 0,
+  already_failing: old = 0,
+}: ReplayReport): string {
+  if (calls === old) return `There is no ${old > 0 ? "other" : "unfinished"} run to check.`;
+  const runs = counted(calls - old, unstarted > 0 ? "unfinished or coming run" : "unfinished run");
   return failures === 0
     ? `${runs} would continue with this code.`
     : `${failures} of ${runs} would break with this code.`;
@@ -60,18 +75,20 @@ interface BreakageProps {
 }
 
 export function Breakage({ handler, found }: BreakageProps) {
-  const { count, example, step, recorded, attempted, problem } = found;
+  const { count, kind, example, step, recorded, attempted, problem } = found;
   const sides = recorded && attempted && [wordsOf(recorded), wordsOf(attempted)];
   // Steps of the same kind and name differ in their values, which only the text has.
   const differs = sides !== undefined && sides[0] !== sides[1];
+  const isSource = kind === "schedule" || kind === "subscription";
   return (
     <div class="notice bad">
       <p>
         {handler !== undefined && (
           <>
-            <span class="users">{visible(handler)}</span>: {counted(count, "run")}, such as{" "}
-            <a class="mono" href={to(["invocations", example])}>
-              {shortId(example)}
+            <span class="users">{visible(handler)}</span>:{" "}
+            {kind === undefined ? counted(count, "run") : countedAs(kind, count)}, such as{" "}
+            <a class="mono" href={to(pathOf(found))}>
+              {isSource ? visible(example) : shortId(example)}
             </a>
             .{" "}
           </>
@@ -89,6 +106,11 @@ export function Breakage({ handler, found }: BreakageProps) {
       </details>
     </div>
   );
+}
+
+function pathOf({ kind, example }: ReplayProblem): readonly string[] {
+  if (kind === "subscription") return ["subscriptions"];
+  return [kind === "schedule" ? "schedules" : "invocations", example];
 }
 
 function wordsOf({ kind, name }: ReplayedStep): string {

@@ -31,7 +31,7 @@ function Check({ run, deployment }: { readonly run: InvocationView; readonly dep
     report.value = await replayCalls({ deployment }, [run.id]);
   };
   const [problem] = report.value?.handlers[0]?.problems ?? [];
-  const isFit = report.value?.calls === 1 && problem === undefined;
+  const isFit = report.value?.calls === 1 && !report.value.unstarted && problem === undefined;
   const link = (
     <a class="mono" href={to(["deployments", deployment])}>
       {shortId(deployment)}
@@ -62,6 +62,7 @@ function Check({ run, deployment }: { readonly run: InvocationView; readonly dep
 function verdictOf(report: ReplayReport | undefined): string {
   if (report === undefined) return "has newer code. Would it go on with this run?";
   if (report.failures > 0) return "would break this run.";
-  if (report.calls > 0) return "would go on with this run from where it stands.";
+  if (report.calls > (report.unstarted ?? 0))
+    return "would go on with this run from where it stands.";
   return `was not checked: the run ${report.skipped > 0 ? "is too long" : "has no steps yet"}.`;
 }

@@ -57,16 +57,16 @@ test("who removes a handler is told which schedules call it", async () => {
     "GET /deployments": { deployments: [] },
     "GET /services": { services: [{ ...service, ...handlers("run", "stay") }] },
     "POST /deployments": { id: "dp_2", services: [{ ...service, ...handlers("stay") }] },
-    "GET /stet/schedules": {
-      schedules: [
-        { name: "other", definition: { call: "Jobs/stay" } },
-        { name: "nightly", definition: { call: "Jobs/run" } },
+    "GET /stet/deployments/needs": {
+      needs: [
+        { kind: "schedule", service: "Jobs", handler: "stay", count: 1, example: "other" },
+        { kind: "schedule", service: "Jobs", handler: "run", count: 1, example: "nightly" },
       ],
-      next_page: null,
     },
   });
   const { noted } = await admin.run("dp add a:9080 --breaking --dry-run");
-  expect(noted).toContain("which is gone then: nightly");
+  expect(noted).toContain("Jobs/run is gone then, but needed by 1 schedule such as nightly");
+  expect(noted).not.toContain("Jobs/stay");
 });
 
 test.each([

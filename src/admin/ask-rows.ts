@@ -1,0 +1,13 @@
+import { ByteGatherer } from "#base/byte-gatherer";
+import { decodeJson } from "#base/json-bytes";
+import type { AskRows } from "../replay/index.ts";
+import type { QueryRunner } from "./admin-services.ts";
+
+/** Runs SQL for the node's own checks. */
+export function askThrough(runner: QueryRunner, signal: AbortSignal): AskRows {
+  return async <T>(query: string): Promise<readonly T[]> => {
+    const answer = new ByteGatherer();
+    for await (const chunk of (await runner.query(query, "json", signal)).chunks) answer.add(chunk);
+    return decodeJson<{ readonly rows: readonly T[] }>(answer.take()).rows;
+  };
+}
