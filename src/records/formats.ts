@@ -53,6 +53,8 @@ const FIRST_FORMATS = {
   "given-results": 4,
   /** Invocations have lineages, from which the ids of their events follow. */
   lineages: 5,
+  /** A rerun notes that its kept steps have to agree with the state when it starts. */
+  "checked-reruns": 5,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

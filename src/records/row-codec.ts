@@ -79,6 +79,7 @@ const metadataCodec: Codec<InvocationMetadata> = message<InvocationMetadata>({
   submission: optional(12, string),
   lineage: optional(13, string),
   senderScope: optional(14, string),
+  checkedCommands: optional(15, uint),
 });
 
 const journalPositionCodec: Codec<JournalPosition> = message<JournalPosition>({

@@ -85,6 +85,7 @@ function metadataOf(
     createdAtMs: turn.nowMs,
     incarnation: turn.logIndex,
     randomSeed: undefined,
+    checkedCommands: undefined,
     executionTimeMs: request.executionTimeMs,
     submission,
     lineage: lineageOfRequest(turn, request),

@@ -1,13 +1,24 @@
 import { hasCode, ServerError } from "#errors";
 import type { AttemptInput } from "#invoker";
-import { type ContentOwner, contentScopeOf, type InvocationId, isEventService } from "#model";
+import { findStaleState } from "#journal";
+import {
+  type ContentOwner,
+  contentScopeOf,
+  type InvocationId,
+  type InvocationTarget,
+  instanceOf,
+  isEventService,
+  shortenText,
+} from "#model";
 import type { Sealing } from "#sealing";
 import { keepsLineages, lineageOf, type PartitionState, sendsResultOf } from "#state-machine";
 
 export const NO_SCOPE: ContentOwner = { scope: undefined };
 
-/** What an attempt begins with: target, pin and journal. */
-export function attemptInput(state: PartitionState, id: InvocationId): AttemptInput {
+const MESSAGE_LENGTH_MAX = 1_000;
+
+/** What an attempt begins with: target, pin and journal; or why the invocation must not run. */
+export function attemptInput(state: PartitionState, id: InvocationId): AttemptInput | ServerError {
   const status = state.invocation(id);
   if (status?.kind !== "invoked") {
     // Ended between the effect and now; the abort that ends this stay is on its way.
@@ -15,7 +26,11 @@ export function attemptInput(state: PartitionState, id: InvocationId): AttemptIn
       details: { invocationId: id },
     });
   }
-  const { metadata, pin } = status;
+  const { metadata, pin, journal } = status;
+  if (metadata.checkedCommands === journal.commandCount) {
+    const problem = findRerunProblem(state, id, metadata.target);
+    if (problem !== undefined) return problem;
+  }
   return {
     target: metadata.target,
     limitKey: metadata.limitKey,
@@ -41,6 +56,7 @@ export function openedInput(
   sealing: Sealing,
 ): AttemptInput | ServerError {
   const input = attemptInput(sealing.open(stored), id);
+  if (input instanceof Error) return input;
   const problem = sealing.problemOf(input.target.scope) ?? problemOfEvent(stored, id, sealing);
   const metadata = stored.invocation(id)?.metadata;
   if (problem !== undefined || metadata === undefined) return problem ?? input;
@@ -68,4 +84,23 @@ export function problemOfEvent(
     if (hasCode(error, "KEY_DESTROYED")) return error;
     throw error;
   }
+}
+
+/**
+ * Why a rerun must not start: calls that were queued before it, or an operator, have changed the
+ * state that its kept steps have seen. It holds the key by now, so the answer stays true.
+ */
+function findRerunProblem(
+  state: PartitionState,
+  id: InvocationId,
+  target: InvocationTarget,
+): ServerError | undefined {
+  const { entries } = state.journal(id);
+  const readState = () => state.stateValues(instanceOf(target));
+  const stale = findStaleState({ id, entries }, entries.length, readState);
+  if (stale.length === 0) return undefined;
+  // Only names: this text is stored without encryption.
+  const names = stale.map(({ name }) => JSON.stringify(name)).join(", ");
+  const message = `The rerun has not run, since the state changed while it waited: ${names}`;
+  return new ServerError("RERUN_STATE_CHANGED", shortenText(message, MESSAGE_LENGTH_MAX));
 }

@@ -303,20 +303,24 @@ export class PartitionLeader implements InvokerHost {
     this.#tellChange(invocationId);
     const { store, services } = this.#options;
     const sealing = services.sealing?.();
-    if (sealing === undefined) return store.read((state) => attemptInput(state, invocationId));
-    const input = store.readStored((stored) =>
-      openedInput(stored, invocationId, services.sealing?.() ?? sealing),
-    );
-    const check = (read: AttemptInput | ServerError): AttemptInput => {
-      if (!(read instanceof Error)) return read;
-      void this.#endUnreadable(invocationId, read);
-      throw read;
-    };
-    return input instanceof Promise ? input.then(check) : check(input);
+    const input =
+      sealing === undefined
+        ? store.read((state) => attemptInput(state, invocationId))
+        : store.readStored((stored) =>
+            openedInput(stored, invocationId, services.sealing?.() ?? sealing),
+          );
+    if (!(input instanceof Promise)) return this.#requireInput(invocationId, input);
+    return input.then((read) => this.#requireInput(invocationId, read));
   }
 
-  /** The key of its data was destroyed: no attempt can begin, and its callers are told. */
-  async #endUnreadable(id: InvocationId, { status: code, message }: ServerError): Promise<void> {
+  /** Where no attempt can ever begin, as after the destruction of a key, its callers are told. */
+  #requireInput(id: InvocationId, read: AttemptInput | ServerError): AttemptInput {
+    if (!(read instanceof Error)) return read;
+    void this.#endWith(id, read);
+    throw read;
+  }
+
+  async #endWith(id: InvocationId, { status: code, message }: ServerError): Promise<void> {
     const { store, services } = this.#options;
     const status = await store.readStored((state) => state.invocation(id));
     if (status?.kind !== "invoked") return;
