@@ -47,8 +47,12 @@ export function kafkaClusterCommands(): Command {
 }
 
 function listCommand(): Command {
-  return runs(watchedCommand("list", "list the clusters").alias("ls"), async (run) => {
-    const answer = await run.client.call<{ clusters: readonly Cluster[] }>("/kafka-clusters");
+  const command = watchedCommand("list", "list the clusters")
+    .alias("ls")
+    .option("--source <uri>", "only those with a subscription that reads from there")
+    .option("--sink <uri>", "only those with a subscription that calls this handler");
+  return runs<Filter>(command, async (run) => {
+    const answer = await findClusters(run);
     const rows = answer.clusters.map(({ name, properties, created_at: createdAt }) => [
       name,
       properties["bootstrap.servers"] ?? properties["metadata.broker.list"],
@@ -57,6 +61,24 @@ function listCommand(): Command {
     run.report(answer, () => run.table(["NAME", "BROKERS", "CREATED"], rows));
     if (rows.length === 0) run.note("There are none: `stet kafka-clusters create` registers one");
   });
+}
+
+interface Filter {
+  readonly source?: string;
+  readonly sink?: string;
+}
+
+async function findClusters({ client, options }: Run<Filter>) {
+  const all = await client.call<{ clusters: readonly Cluster[] }>("/kafka-clusters");
+  const { source, sink } = options;
+  if (source === undefined && sink === undefined) return all;
+  const query = new URLSearchParams({ ...(source && { source }), ...(sink && { sink }) });
+  const { subscriptions = [] } = await client.call<Pick<Cluster, "subscriptions">>(
+    `/subscriptions?${query}`,
+  );
+  const isRead = ({ name }: Cluster) =>
+    subscriptions.some((each) => each.source.startsWith(`kafka://${name}/`));
+  return { ...all, clusters: all.clusters.filter(isRead) };
 }
 
 function createCommand(): Command {

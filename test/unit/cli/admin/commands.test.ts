@@ -272,6 +272,22 @@ test("a subscription is created with or without a sink, and its options may hold
   ]);
 });
 
+test.each(["--source kafka://a/t", "--sink service://S/h"])(
+  "kafka-clusters list %s shows the clusters of those subscriptions",
+  async (filter) => {
+    const clusters = ["a", "ab"].map((name) => ({ name, properties: {}, created_at: "" }));
+    const { run, asked } = await serve({
+      "GET /kafka-clusters": { clusters },
+      "GET /subscriptions": { subscriptions: [{ source: "kafka://a/t", sink: "service://S/h" }] },
+    });
+
+    const { printed } = await run(`kafka-clusters list ${filter} --json`);
+
+    expect(JSON.parse(printed)).toEqual({ clusters: clusters.slice(0, 1) });
+    expect(decodeURIComponent(JSON.stringify(asked))).toContain(filter.slice(2).replace(" ", "="));
+  },
+);
+
 const STATE = {
   "GET /services/Account": SERVICE,
   "SELECT service_key": [
