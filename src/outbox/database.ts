@@ -2,7 +2,7 @@
 import { type LookupFunction, Socket } from "node:net";
 import { type ConnectionOptions, checkServerIdentity } from "node:tls";
 import pg from "pg";
-import type { OutboxSettings } from "./outbox-settings.ts";
+import type { OutboxSettings, Server } from "./outbox-settings.ts";
 
 const CONNECT_TIMEOUT_MS = 5_000;
 /** Longer than the database gives a statement: this is for a database that has gone silent. */
@@ -25,16 +25,17 @@ export interface Network {
 export class Database {
   readonly #pool: pg.Pool;
   readonly #sockets = new Set<Socket>();
+  #ended: Promise<void> | undefined;
 
-  constructor(settings: OutboxSettings, network: Network) {
-    const { host, port, user, database, options, sslMode } = settings;
+  constructor(settings: OutboxSettings, { host, port }: Server, network: Network) {
+    const { user, database, options, sslMode } = settings;
     const guard = network.guard(host);
     if (sslMode !== "disable") network.trustSystem();
     // All is given, so that the node's environment adds nothing, least of all a password.
     this.#pool = new pg.Pool({
       ...{ host, port, user, database },
       password: () => options["password"] ?? "",
-      ssl: sslMode === "disable" ? false : tlsOf(settings),
+      ssl: sslMode === "disable" ? false : tlsOf(settings, host),
       application_name: "stet",
       max: CONNECTIONS_MAX,
       connectionTimeoutMillis: CONNECT_TIMEOUT_MS,
@@ -55,9 +56,9 @@ export class Database {
 
   /** Also ends statements that run. */
   async close(): Promise<void> {
-    const ended = this.#pool.end();
+    this.#ended ??= this.#pool.end();
     for (const socket of this.#sockets) socket.destroy();
-    await ended;
+    await this.#ended;
   }
 
   /** `pg` connects by host and port alone, which leaves no place for a lookup. */
@@ -70,7 +71,7 @@ export class Database {
   }
 }
 
-function tlsOf({ host, sslMode, options }: OutboxSettings): ConnectionOptions {
+function tlsOf({ sslMode, options }: OutboxSettings, host: string): ConnectionOptions {
   const { sslrootcert: ca, sslcert: cert, sslkey: key } = options;
   return {
     ...(ca && { ca }),

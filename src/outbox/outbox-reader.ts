@@ -7,10 +7,11 @@ import type {
   StreamStatus,
 } from "#subscriptions/source";
 import { pause } from "../pause.ts";
-import { Database, type Network, reasonOf } from "./database.ts";
+import { type Network, reasonOf } from "./database.ts";
 import { type OutboxRow, recordOfRow } from "./outbox-row.ts";
 import type { OutboxSettings } from "./outbox-settings.ts";
 import { OutboxTable } from "./outbox-table.ts";
+import { findPrimary, type Primary } from "./primary.ts";
 
 /** The one stream of an outbox. */
 export const STREAM = "outbox";
@@ -18,6 +19,8 @@ const RETRY_MS = 1_000;
 /** Counting takes at most a twentieth of the time, however long the table is. */
 const COUNT_EVERY_MS = 1_000;
 const COUNT_REST_FACTOR = 20;
+/** A former primary may go on taking writes, so that only a new connection shows a switchover. */
+const FIND_PRIMARY_EVERY = { polls: 100, msMax: 10_000 };
 
 export interface OutboxOptions {
   readonly network: Network;
@@ -31,10 +34,18 @@ export class OutboxReader implements RunningSource {
   readonly #settings: OutboxSettings;
   readonly #intake: Intake;
   readonly #options: OutboxOptions;
-  readonly #database: Database;
   readonly #ended: Promise<unknown>;
   /** Undefined until the database answers, and after each failure. */
+  #primary: Primary | undefined;
   #table: OutboxTable | undefined;
+  /** A primary to which new connections no longer lead. */
+  #left: Primary | undefined;
+  /** Why new connections find no primary, while the open one still works. */
+  #doubt: string | undefined;
+  /** Why the table may have rows that cannot be seen. */
+  #hiding: string | undefined;
+  /** The last offset that was deleted. */
+  #removedOffset = 0;
   #status: StreamStatus = { stream: STREAM, offset: undefined, lag: undefined };
   /** The highest offset that a partition may know; undefined until they were asked. */
   #highestOffset: number | undefined;
@@ -43,16 +54,15 @@ export class OutboxReader implements RunningSource {
     this.#settings = settings;
     this.#intake = intake;
     this.#options = options;
-    this.#database = new Database(settings, options.network);
-    this.#ended = Promise.all([this.#keepReading(), this.#keepCounting()]);
+    this.#ended = Promise.all([this.#keepReading(), this.#keepCounting(), this.#followPrimary()]);
   }
 
   streams(): readonly StreamStatus[] {
-    return [this.#status];
+    return [this.#hiding === undefined ? this.#status : { ...this.#status, lag: undefined }];
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#database.close(), this.#ended]);
+    await Promise.all([this.#primary?.database.close(), this.#ended]);
   }
 
   async #keepReading(): Promise<void> {
@@ -60,27 +70,70 @@ export class OutboxReader implements RunningSource {
     while (!intake.signal.aborted) {
       let restMs = RETRY_MS;
       try {
-        this.#table ??= await OutboxTable.open(this.#database, this.#settings);
+        this.#table ??= await this.#open();
         restMs = (await this.#handOverNext(this.#table)) ? 0 : this.#settings.pollMs;
-        intake.trouble("", undefined);
+        const problem = this.#hiding ?? this.#doubt;
+        intake.trouble("", problem && `PostgreSQL: ${problem}`);
       } catch (error) {
-        this.#table = undefined;
-        this.#status = { ...this.#status, lag: undefined };
         intake.trouble("", `PostgreSQL: ${reasonOf(error)}`);
+        await this.#disconnect();
       }
       if (restMs > 0) await pause(this.#options.scheduler, restMs, intake.signal);
+    }
+    await this.#disconnect();
+  }
+
+  async #open(): Promise<OutboxTable> {
+    const { signal } = this.#intake;
+    this.#primary = await findPrimary(this.#settings, this.#options.network, signal);
+    signal.throwIfAborted();
+    this.#doubt = undefined;
+    return OutboxTable.open(this.#primary, this.#settings);
+  }
+
+  /** An open connection would stay with its server, wherever the name leads by now. */
+  async #disconnect(): Promise<void> {
+    const primary = this.#primary;
+    this.#primary = undefined;
+    this.#table = undefined;
+    this.#status = { ...this.#status, lag: undefined };
+    await primary?.database.close();
+  }
+
+  /** Makes the reader connect again when the hosts have another primary. */
+  async #followPrimary(): Promise<void> {
+    const { scheduler, network } = this.#options;
+    const { signal } = this.#intake;
+    const { polls, msMax } = FIND_PRIMARY_EVERY;
+    while (!signal.aborted) {
+      await pause(scheduler, Math.min(polls * this.#settings.pollMs, msMax), signal);
+      const known = this.#primary;
+      if (known === undefined) continue;
+      const found = await findPrimary(this.#settings, network, signal).catch(reasonOf);
+      this.#doubt = typeof found === "string" ? found : undefined;
+      if (typeof found === "string") continue;
+      await found.database.close();
+      if (found.id !== known.id) this.#left = known;
     }
   }
 
   /** False if no row waits. */
   async #handOverNext(table: OutboxTable): Promise<boolean> {
-    if (!(await table.hasRows())) return false;
+    const { isPrimary, hasRowSecurity, hasRows } = await table.look();
+    if (!isPrimary || this.#left === this.#primary) throw new Error("the primary has changed");
+    this.#hiding = hasRowSecurity ? await table.findHiding(this.#settings) : undefined;
+    if (!hasRows) return false;
     this.#highestOffset ??= (await this.#intake.highestOffset(STREAM)) ?? 0;
     await table.claim(this.#highestOffset);
     const rows = await table.read(this.#options.rowBytesMax);
-    this.#highestOffset = Math.max(this.#highestOffset, Number(rows.at(-1)?.offset ?? 0));
+    const lastOffset = Number(rows.at(-1)?.offset ?? 0);
+    this.#highestOffset = Math.max(this.#highestOffset, lastOffset);
     await this.#handOver(table, rows);
     await table.remove(rows.map(({ offset }) => Number(offset)));
+    if (rows.length > 0 && lastOffset === this.#removedOffset) {
+      throw new Error(this.#hiding ?? "rows stay in the table after DELETE. Check its triggers");
+    }
+    this.#removedOffset = lastOffset;
     return rows.length > 0;
   }
 

@@ -10,13 +10,23 @@ const PEM_OPTIONS = ["sslrootcert", "sslcert", "sslkey"];
 const OPTIONS = ["table", "password", "sslmode", ...PEM_OPTIONS, "poll.interval.ms"];
 const POLL_MS = { usual: 100, min: 10, max: 60_000 };
 const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|::1)$/;
+/** What stands before the hosts of a URL, the hosts, and what follows. */
+const PARTS = /^([^/]*\/\/[^/?#]*@)([^/?#]*)(.*)$/s;
+const SERVERS_MAX = 8;
+
+export interface Server {
+  readonly host: string;
+  readonly port: number;
+  /** `host:port`, as in a URL. */
+  readonly name: string;
+}
 
 export interface OutboxSettings {
   /** Without secrets and options. */
   readonly source: string;
   readonly options: Options;
-  readonly host: string;
-  readonly port: number;
+  /** One of them has to be the primary. */
+  readonly servers: readonly Server[];
   readonly user: string;
   readonly database: string;
   /** As the user wrote it, and as SQL. */
@@ -32,17 +42,22 @@ export interface OutboxSettings {
  * @throws ServerError `SUBSCRIPTION_INVALID`, which repeats no value that may be a secret
  */
 export function readSettings(wanted: Pick<NewSubscription, "source" | "options">): OutboxSettings {
-  const { url, user, password, database } = parseSource(wanted.source);
-  const given = {
+  const { url, servers, user, password, database } = parseSource(wanted.source);
+  const { target_session_attrs: target = "primary", ...given }: Options = {
     ...(password && { password }),
     // As in psql, a plus sign is no space.
     ...Object.fromEntries(new URLSearchParams(url.search.replaceAll("+", "%2B"))),
     ...wanted.options,
   };
   requireKnown(given);
-  const host = url.hostname.replace(/^\[|\]$/g, "");
-  const port = url.port === "" ? DEFAULT_PORT : Number(url.port);
-  const usualMode = LOOPBACK.test(host) ? "disable" : "verify-full";
+  // Connection strings with several hosts usually have it.
+  if (target !== "primary" && target !== "read-write") {
+    throw invalidSubscription("target_session_attrs must be primary or read-write");
+  }
+  if (servers.length > SERVERS_MAX) {
+    throw invalidSubscription(`the source may name at most ${SERVERS_MAX} hosts`);
+  }
+  const usualMode = servers.every(({ host }) => LOOPBACK.test(host)) ? "disable" : "verify-full";
   const { table: tableName = DEFAULT_TABLE, sslmode = usualMode, ...rest }: Options = given;
   const table = quoteTable(tableName);
   if (table === undefined) throw invalidSubscription(TABLE_NAME_RULE);
@@ -54,27 +69,37 @@ export function readSettings(wanted: Pick<NewSubscription, "source" | "options">
   if (!(pollMs >= POLL_MS.min && pollMs <= POLL_MS.max)) {
     throw invalidSubscription(`poll.interval.ms must be from ${POLL_MS.min} to ${POLL_MS.max}`);
   }
-  const server = `postgres://${url.username}@${url.hostname}:${port}`;
+  const server = `postgres://${url.username}@${servers.map(({ name }) => name).join()}`;
   const source = `${server}${url.pathname}?table=${tableName}`;
   const options = { ...rest, sslmode };
-  return { source, options, host, port, user, database, tableName, table, sslMode, pollMs };
+  return { source, options, servers, user, database, tableName, table, sslMode, pollMs };
 }
 
 function parseSource(source: string) {
   try {
-    const url = new URL(source);
+    const [, before = "", hosts = "", after = ""] = PARTS.exec(source) ?? [];
+    const urls = hosts.split(",").map((host) => new URL(`${before}${host}${after}`));
+    const [url] = urls as [URL];
+    const servers = urls.map(serverOf);
     const parts = [url.username, url.password, url.pathname.slice(1)];
     const [user = "", password = "", database = ""] = parts.map(decodeURIComponent);
     // An unescaped "/" or "#" in a password moves the rest of it to other parts.
     const isWhole = url.hash === "" && !/[/@]/.test(url.pathname.slice(1));
-    const isNamed = [url.hostname, user, database].every((part) => /^[^\0]+$/.test(part));
-    if (isWhole && isNamed) return { url, user, password, database };
+    const isNamed = [...servers.map(({ host }) => host), user, database].every((part) =>
+      /^[^\0]+$/.test(part),
+    );
+    if (isWhole && isNamed) return { url, servers, user, password, database };
   } catch {
     // The error would repeat the URL, with its password.
   }
   throw invalidSubscription(
     `the source must have the form ${FORM}, with special characters percent-encoded`,
   );
+}
+
+function serverOf({ hostname, port: given }: URL): Server {
+  const port = given === "" ? DEFAULT_PORT : Number(given);
+  return { host: hostname.replace(/^\[|\]$/g, ""), port, name: `${hostname}:${port}` };
 }
 
 function requireKnown(options: Options): void {

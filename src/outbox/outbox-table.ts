@@ -2,6 +2,7 @@ import type { Poison } from "#subscriptions/source";
 import type { Database } from "./database.ts";
 import type { OutboxRow } from "./outbox-row.ts";
 import type { OutboxSettings } from "./outbox-settings.ts";
+import { IS_WRITABLE, type Primary, SERVER_ID } from "./primary.ts";
 
 /** Rows that are claimed and handed over at once, and the bytes that are read of them. */
 const ROWS_MAX = 2_000;
@@ -22,8 +23,15 @@ const BOUNDED = `SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
 interface TableFacts {
   readonly payload_type: string | null;
   readonly sequence: string | null;
-  readonly is_standby: boolean;
   readonly is_permitted: boolean;
+}
+
+interface Look {
+  /** False after a switchover, and after a restart. */
+  readonly isPrimary: boolean;
+  readonly hasRowSecurity: boolean;
+  /** Whether any committed row waits. */
+  readonly hasRows: boolean;
 }
 
 /**
@@ -36,22 +44,26 @@ interface TableFacts {
 export class OutboxTable {
   readonly #database: Database;
   readonly #table: string;
+  /** In SQL: whether the connection still leads to the server on which the table was opened. */
+  readonly #isSameServer: string;
   /** The payload as bytes, in SQL. */
   readonly #payload: string;
   /** Lower while rows are large, since the database has to look at each to know its size. */
   #rowsMax = ROWS_MAX;
 
-  private constructor(database: Database, table: string, isBinary: boolean) {
+  private constructor({ database, id }: Primary, table: string, isBinary: boolean) {
     this.#database = database;
+    this.#isSameServer = `${SERVER_ID} = ${id}`;
     this.#table = table;
     this.#payload = isBinary ? "payload" : "convert_to(payload::text, 'UTF8')";
   }
 
   /** @throws Error that says what is wrong with the table, or with the rights to it */
-  static async open(database: Database, settings: OutboxSettings): Promise<OutboxTable> {
+  static async open(primary: Primary, settings: OutboxSettings): Promise<OutboxTable> {
+    const { database } = primary;
     const { table, tableName, user } = settings;
     const [facts] = await database.query<TableFacts>(
-      `SELECT sequence, pg_is_in_recovery() AS is_standby,
+      `SELECT sequence,
          (SELECT atttypid::regtype::text FROM pg_attribute
            WHERE attrelid = found AND attname = 'payload') AS payload_type,
          has_table_privilege(found, 'SELECT') AND has_table_privilege(found, 'UPDATE')
@@ -67,23 +79,53 @@ export class OutboxTable {
           `"stet subscriptions outbox-sql --table ${tableName}" prints the SQL that creates them`,
       );
     }
-    if (facts.is_standby) throw new Error("the server is a standby. Name the primary");
     if (!facts.is_permitted) {
       throw new Error(
         `the user ${user} needs SELECT, UPDATE and DELETE on ${tableName}, ` +
           `and UPDATE on the sequence ${facts.sequence}`,
       );
     }
-    const opened = new OutboxTable(database, table, facts.payload_type === "bytea");
+    const opened = new OutboxTable(primary, table, facts.payload_type === "bytea");
     // Fails if a column is missing.
     await database.query(opened.#select(0, 0));
     return opened;
   }
 
-  /** Whether any committed row waits. Writes nothing. */
-  async hasRows(): Promise<boolean> {
-    const sql = `SELECT FROM ${this.#table} WHERE error IS NULL ORDER BY stet_offset, id LIMIT 1`;
-    return (await this.#database.query(sql)).length > 0;
+  /** Writes nothing. */
+  async look(): Promise<Look> {
+    const [look] = await this.#database.query<Look>(
+      `SELECT ${IS_WRITABLE} AND ${this.#isSameServer} AS "isPrimary",
+         row_security_active('${this.#table}') AS "hasRowSecurity",
+         (SELECT true FROM ${this.#table} WHERE error IS NULL ORDER BY stet_offset, id LIMIT 1)
+           IS NOT NULL AS "hasRows"`,
+    );
+    return look as Look;
+  }
+
+  /**
+   * Why row-level security may hide rows from the user; undefined if it cannot. It cannot if, for
+   * each command, a policy permits all rows and no restrictive one takes any away.
+   */
+  async findHiding({ tableName, user }: OutboxSettings): Promise<string | undefined> {
+    const hiding = await this.#database.query(
+      `SELECT FROM unnest('{r,w,d}'::"char"[]) AS command, LATERAL (
+         SELECT bool_or(is_open) FILTER (WHERE polpermissive) AS is_permitted,
+           bool_and(is_open) FILTER (WHERE NOT polpermissive) AS is_unrestricted
+         FROM (SELECT polpermissive,
+             coalesce(pg_get_expr(polqual, polrelid) = 'true', NOT polpermissive) AS is_open
+           FROM pg_policy WHERE polrelid = $1::regclass AND polcmd IN ('*', command)
+             AND EXISTS (SELECT FROM unnest(polroles) AS role
+               WHERE CASE role WHEN 0 THEN true ELSE pg_has_role(role, 'USAGE') END)) AS own
+       ) AS policies
+       WHERE row_security_active($1::regclass)
+         AND (is_permitted IS NOT TRUE OR is_unrestricted IS FALSE)`,
+      [this.#table],
+    );
+    if (hiding.length === 0) return undefined;
+    return (
+      `row-level security may hide rows of ${tableName} from the user ${user}. Run CREATE POLICY ` +
+      `stet ON ${this.#table} TO "${user}" USING (true), and exempt the user from restrictive policies`
+    );
   }
 
   /**
@@ -108,7 +150,7 @@ export class OutboxTable {
         WHERE NOT EXISTS (SELECT FROM ${table} WHERE error IS NULL AND stet_offset IS NOT NULL)
       )
       UPDATE ${table} AS outbox SET stet_offset = base + place FROM oldest, reserved
-      WHERE outbox.id = oldest.id AND error IS NULL`);
+      WHERE outbox.id = oldest.id AND error IS NULL AND ${this.#isSameServer}`);
   }
 
   /** The first claimed rows, in order. Of a row above `rowBytesMax`, only the size is read. */
@@ -165,6 +207,6 @@ export class OutboxTable {
         SELECT *, ${bytes} AS bytes FROM ${this.#table}
         WHERE error IS NULL AND stet_offset IS NOT NULL ORDER BY stet_offset LIMIT ${rowsMax}
       ) AS claimed) AS summed
-      WHERE bytes_before < ${BYTES_MAX} ORDER BY stet_offset`;
+      WHERE bytes_before < ${BYTES_MAX} AND ${this.#isSameServer} ORDER BY stet_offset`;
   }
 }

@@ -51,6 +51,8 @@ const FIRST_FORMATS = {
   "shared-lists": 4,
   /** Operators can give a step its result, and a restart another input. */
   "given-results": 4,
+  /** The source of an outbox may name several hosts. */
+  "outbox-hosts": 5,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

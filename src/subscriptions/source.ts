@@ -45,8 +45,12 @@ export interface SourceKind {
   readonly runsOn: "every-node" | "one-node";
   /** Whether records name their own target, so that the sink may have a `*`. */
   readonly namesTargets: boolean;
-  /** Checks a new subscription, and returns what is stored of it, with its options filled in. */
-  check(wanted: NewSubscription): Promise<Pick<Subscription, "source" | "options">>;
+  /**
+   * Checks a new subscription, and returns what is stored of it, with its options filled in.
+   *
+   * @param format of the cluster
+   */
+  check(wanted: NewSubscription, format: number): Promise<Pick<Subscription, "source" | "options">>;
   /**
    * Starts to read, and keeps trying until it is stopped. After a seek, the source is stopped and
    * started with the new generation; after a pause, it is stopped.

@@ -88,7 +88,7 @@ export class SubscriptionDesk {
     const { id = formatResourceId("sub", ulid), sink = `service://${ANY}/${ANY}` } = request;
     const kind = await kindOf(request.source);
     const sinkType = typeOfSink(sink, await schema(), kind.namesTargets);
-    const { source, options } = await kind.check({ ...request, id, sink });
+    const { source, options } = await kind.check({ ...request, id, sink }, format());
     const created = await registry.change((document) => {
       requireRoom(document, { id, source }, kind);
       const epoch = this.#nextEpoch(document);
@@ -115,7 +115,7 @@ export class SubscriptionDesk {
 
   /** Sets options, and removes those that are null; the offsets stay. */
   async changeOptions(id: string, changes: Readonly<Record<string, string | null>>) {
-    const { kindOf, open, seal } = this.#options;
+    const { kindOf, open, seal, format } = this.#options;
     const stored = await this.get(id);
     const present = open(stored);
     const wanted = new Map(Object.entries(present.options));
@@ -124,10 +124,10 @@ export class SubscriptionDesk {
       else if (value !== HIDDEN) wanted.set(name, value);
     }
     const kind = await kindOf(present.source);
-    const { source, options } = await kind.check({
-      ...present,
-      options: Object.fromEntries(wanted),
-    });
+    const { source, options } = await kind.check(
+      { ...present, options: Object.fromEntries(wanted) },
+      format(),
+    );
     if (source !== present.source) {
       const text = `These options would change the source of ${id}: create another subscription`;
       throw new ServerError("SUBSCRIPTION_CONFLICT", text);

@@ -303,7 +303,10 @@ export const LAYERS: readonly Layer[] = [
   },
   { folder: sourceTypes, imports: [base, errors, model] },
   { folder: subscriptionTypes, imports: [] },
-  { folder: "src/outbox", imports: [base, model, pause, subscriptions, sourceTypes, outboxTable] },
+  {
+    folder: "src/outbox",
+    imports: [base, errors, formats, model, pause, subscriptions, sourceTypes, outboxTable],
+  },
   { folder: outboxTable, imports: [] },
   {
     folder: "src/admin",

@@ -1,7 +1,10 @@
 // An outbox as its users meet it: a real PostgreSQL, a node, and the official SDK.
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { pipeline } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
@@ -95,10 +98,10 @@ function mail(text: string, change: object = {}) {
   return { target: "Mailer/send", payload: JSON.stringify(text), ...change };
 }
 
-function count(key: string, from: number, to: number): Promise<unknown> {
+function count(key: string, from: number, to: number, server = postgres): Promise<unknown> {
   const sql = `INSERT INTO ${table} (target, key, payload)
     SELECT 'Counter/add', $1, to_json(n) FROM generate_series($2::int, $3) AS n`;
-  return postgres.query(sql, [key, from, to]);
+  return server.query(sql, [key, from, to]);
 }
 
 async function whenEmpty(): Promise<void> {
@@ -448,6 +451,104 @@ test("a subscription that cannot work is refused with the reason, and without it
     ]);
     expect(text).not.toMatch(/w(#|%23)rd/);
   }
+});
+
+test("row-level security that may hide rows is refused, or reported if it comes later", async () => {
+  await postgres.query(`CREATE USER tenant PASSWORD 'word'; CREATE ROLE readers ROLE tenant;
+    GRANT ALL ON ${table}, ${table}_offsets TO tenant;
+    ALTER TABLE ${table} ENABLE ROW LEVEL SECURITY`);
+  const source = `postgres://tenant:word@127.0.0.1:${postgres.port}/postgres?table=${table}`;
+  const policy = (name: string, rule: string) =>
+    postgres.query(`CREATE POLICY ${name} ON ${table} ${rule}`);
+  const hiding = expect.stringContaining("row-level security may hide rows");
+  for (const [name, rule] of Object.entries({
+    others: "TO app USING (true)",
+    part: "USING (key = 'mine')",
+    reading: "FOR SELECT USING (true)",
+  })) {
+    await policy(name, rule);
+    expect((await admin("POST", "/subscriptions", { source })).json.message).toEqual(hiding);
+  }
+  await policy("stet", "TO readers USING (true)");
+  const id = await subscribe({ source });
+
+  await policy("narrow", "AS RESTRICTIVE USING (key = 'mine')");
+  await count("hidden", 1, 10);
+  await count("mine", 1, 2);
+
+  await expect
+    .poll(() => statusOf(id), PATIENT)
+    .toMatchObject({ state: "stuck", lag: null, troubles: [{ message: hiding }] });
+  await expect.poll(() => tallyOf(node, "mine"), PATIENT).toEqual({ count: 2, disorder: 0 });
+  await postgres.query(`DROP POLICY narrow ON ${table}`);
+  await whenEmpty();
+  expect(await tallyOf(node, "hidden")).toEqual({ count: 10, disorder: 0 });
+  await expect.poll(() => statusOf(id), PATIENT).toMatchObject({ state: "running" });
+});
+
+test("rows that a trigger keeps from being deleted are reported, and called once", async () => {
+  await postgres.query(`CREATE FUNCTION ignore() RETURNS trigger LANGUAGE plpgsql AS
+    $$ BEGIN RETURN NULL; END $$;
+    CREATE TRIGGER keep BEFORE DELETE ON ${table} FOR EACH ROW EXECUTE FUNCTION ignore()`);
+  await count("ignored", 1, 3);
+
+  const id = await subscribe();
+
+  await expect
+    .poll(() => statusOf(id), PATIENT)
+    .toMatchObject({ troubles: [{ message: expect.stringContaining("rows stay in the table") }] });
+  expect(await tallyOf(node, "ignored")).toEqual({ count: 3, disorder: 0 });
+});
+
+test("the outbox follows its primary through switchovers, and calls each row once", async () => {
+  await count("switched", 1, 5);
+  const [first, second] = [await postgres.startStandby(), await postgres.startStandby()];
+  const route = { port: first.port };
+  const proxy = createServer((socket) => {
+    pipeline(socket, connect(route.port, "127.0.0.1"), socket, () => undefined);
+  });
+  onTestFinished(async () => {
+    proxy.close();
+    await Promise.all([first.dispose(), second.dispose()]);
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const expectCalls = (calls: number) =>
+    expect.poll(() => tallyOf(node, "switched"), PATIENT).toEqual({ count: calls, disorder: 0 });
+  await first.query("SELECT pg_promote()");
+  const source = first.url(table, (proxy.address() as AddressInfo).port);
+  const id = await subscribe({ source, options: { "poll.interval.ms": "10" } });
+  await expectCalls(5);
+
+  // The server stays up as a standby. The new primary has the first five rows again.
+  await first.demote();
+  await expect
+    .poll(() => statusOf(id), PATIENT)
+    .toMatchObject({ troubles: [{ message: expect.stringContaining("is a standby") }] });
+  await second.query("SELECT pg_promote()");
+  route.port = second.port;
+  await count("switched", 6, 10, second);
+  await expectCalls(10);
+
+  // The former primary goes on taking writes.
+  await first.query("SELECT pg_promote()");
+  route.port = first.port;
+  await count("switched", 11, 15, first);
+  await expectCalls(15);
+
+  // Of several hosts, only one may take writes.
+  await admin("DELETE", `/subscriptions/${id}`);
+  const hosts = `127.0.0.1:${first.port},127.0.0.1:${second.port}`;
+  const both = {
+    source: `${source.replace(/127[^/]*/, hosts)}&target_session_attrs=read-write`,
+  };
+  expect((await admin("POST", "/subscriptions", both)).text).toContain("each take writes");
+  await first.query("ALTER SYSTEM SET default_transaction_read_only = on");
+  await first.query("SELECT pg_reload_conf()");
+  await expect
+    .poll(async () => (await admin("POST", "/subscriptions", both)).json.source, PATIENT)
+    .toBe(`postgres://app@${hosts}/postgres?table=${table}`);
+  await count("switched", 16, 20, second);
+  await expectCalls(20);
 });
 
 test("TLS is used with a server whose certificate is from the given authority", async () => {

@@ -1,0 +1,63 @@
+/** Finds the server of an outbox that takes writes. */
+import { Database, type Network, reasonOf } from "./database.ts";
+import type { OutboxSettings, Server } from "./outbox-settings.ts";
+
+/** In SQL. The setting is also on in every standby. */
+export const IS_WRITABLE = "current_setting('transaction_read_only') = 'off'";
+/** In SQL: tells servers apart, also behind a proxy or a pooler. */
+export const SERVER_ID = "(extract(epoch FROM pg_postmaster_start_time()) * 1e6)::bigint";
+
+export interface Primary {
+  /** The caller closes it. */
+  readonly database: Database;
+  /** Its `SERVER_ID`. */
+  readonly id: bigint;
+}
+
+/**
+ * Asks every host on a new connection, since a name or a proxy may lead elsewhere by now.
+ *
+ * @throws Error unless exactly one server takes writes
+ */
+export async function findPrimary(
+  settings: OutboxSettings,
+  network: Network,
+  signal?: AbortSignal,
+): Promise<Primary> {
+  signal?.throwIfAborted();
+  const { servers } = settings;
+  const opened: Database[] = [];
+  const close = (kept?: Database) =>
+    Promise.all(opened.filter((each) => each !== kept).map((each) => each.close()));
+  const abort = () => void close();
+  const ask = async (server: Server) => {
+    const database = new Database(settings, server, network);
+    opened.push(database);
+    const [facts] = await database.query<{ id: string; is_standby: boolean; is_writable: boolean }>(
+      `SELECT ${SERVER_ID} AS id, pg_is_in_recovery() AS is_standby, ${IS_WRITABLE} AS is_writable`,
+    );
+    if (facts?.is_writable === true) return { database, id: BigInt(facts.id), name: server.name };
+    throw new Error(
+      facts?.is_standby === true
+        ? "the server is a standby. Name the primary"
+        : "the server is read-only. Name the primary, or turn off default_transaction_read_only",
+    );
+  };
+  signal?.addEventListener("abort", abort);
+  const answers = await Promise.allSettled(servers.map(ask));
+  signal?.removeEventListener("abort", abort);
+  const writable = answers.flatMap((answer) => ("value" in answer ? [answer.value] : []));
+  const isClear = writable.every(({ id }) => id === writable[0]?.id) && signal?.aborted !== true;
+  const found = isClear ? writable[0] : undefined;
+  await close(found?.database);
+  if (found !== undefined) return found;
+  if (writable.length > 1) {
+    const names = writable.map(({ name }) => name).join(" and ");
+    throw new Error(`${names} each take writes. Stop the one that is no longer the primary`);
+  }
+  const reasons = answers.map((answer, index) => {
+    const reason = reasonOf("reason" in answer ? answer.reason : signal?.reason);
+    return servers.length === 1 ? reason : `${servers[index]?.name}: ${reason}`;
+  });
+  throw new Error(reasons.join("; "));
+}
