@@ -27,6 +27,7 @@ const NUMBERS = {
   "heartbeat.interval.ms": [1_000, 100, 3_600_000],
   "socket.timeout.ms": [30_000, 1_000, 300_000],
   "max.partition.fetch.bytes": [256 * 1024, 1, 1_000_000_000],
+  "stet.max.batch.bytes": [64 * 1024 * 1024, 1_024, 1024 * 1024 * 1024],
 } as const;
 
 const TEXTS = [

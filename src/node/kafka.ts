@@ -1,5 +1,5 @@
 /** Kafka on a node: the clusters that it knows, and clients once something reads or writes. */
-import type { Cluster } from "#cluster";
+import { type Cluster, systemClock, systemScheduler } from "#cluster";
 import { KafkaClusters, type KafkaSender } from "#kafka";
 import type { Sender } from "#kafka/client/sender";
 import type { ClusterKeys } from "#sealing";
@@ -37,7 +37,9 @@ export async function openKafka(
   const outbound = async () => {
     const { readTextFile: readFile } = await import("#aws");
     const aws = { environment, mayAskInstance, logger, clock: world.clock, readFile };
-    return { ...outboundOptions(configuration, environment), aws };
+    // Real brokers expect heartbeats also while the time of a test server stands still.
+    const { kafka = { clock: systemClock, scheduler: systemScheduler } } = world;
+    return { ...outboundOptions(configuration, environment), aws, world: kafka };
   };
   let loaded: Promise<Sender> | undefined;
   const send: KafkaSender["send"] = async (name, topic, messages) => {

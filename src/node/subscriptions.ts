@@ -86,7 +86,9 @@ export async function openSubscriptions(
       problemOfScope: keys && ((scope) => keys.sealing.problemOf(scope)),
     },
     refreshSchema: () => schema.latest(),
-    pause: (id, reason) => desk.pause(id, reason),
+    halt: (subscription, reason) => desk.halt(subscription, reason),
+    settle: (subscription, placement) => desk.settle(subscription, placement),
+    isBeingRead: (id) => desk.isBeingRead(id),
     count: countRecords(metrics),
   });
   observeReadings(metrics, () => runner.readings());
@@ -128,6 +130,7 @@ function partitionsOf({ cluster, host }: Parts): Partitions {
   return {
     ids: () => host.allPartitionIds,
     ledIds: () => [...host.leaderStatistics().keys()],
+    format: () => cluster.format,
     partitionOf: (id) => host.partitionOf(id),
     request(partitionId, request) {
       const { keys } = assertPresent(cluster.table.find(partitionId), "the partition exists");

@@ -11,6 +11,7 @@ import type { openRocksDbEngine } from "#engine";
 import type { Gate } from "#gate/gate";
 import type { Ingress } from "#ingress";
 import type { createTransport, Suspects } from "#invoker";
+import type { KafkaWorld } from "#kafka";
 import type { ConnectionFacts } from "#listener/connection-facts";
 import type { ObjectStore } from "../snapshots/index.ts";
 import type { NodeEndpointOptions } from "./endpoint.ts";
@@ -37,6 +38,8 @@ export interface NodeWorld {
   };
   /** Opens what snapshots are kept in, by its address; left out, a folder or S3. */
   readonly openObjectStore?: (destination: string) => ObjectStore;
+  /** Leads to the brokers of Kafka; left out, sockets do, in real time. */
+  readonly kafka?: KafkaWorld;
   /** Opens the folder that tells whose message ended the process; undefined where none can. */
   openSuspects(folder: string): Suspects | undefined;
   /** Makes the connections to a deployment. */

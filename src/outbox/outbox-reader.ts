@@ -123,7 +123,7 @@ export class OutboxReader implements RunningSource {
     if (!isPrimary || this.#left === this.#primary) throw new Error("the primary has changed");
     this.#hiding = hasRowSecurity ? await table.findHiding(this.#settings) : undefined;
     if (!hasRows) return false;
-    this.#highestOffset ??= (await this.#intake.highestOffset(STREAM)) ?? 0;
+    this.#highestOffset ??= (await this.#intake.standing(STREAM)).highestOffset ?? 0;
     await table.claim(this.#highestOffset);
     const rows = await table.read(this.#options.rowBytesMax);
     const lastOffset = Number(rows.at(-1)?.offset ?? 0);

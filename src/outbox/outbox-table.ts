@@ -124,7 +124,8 @@ export class OutboxTable {
     if (hiding.length === 0) return undefined;
     return (
       `row-level security may hide rows of ${tableName} from the user ${user}. Run CREATE POLICY ` +
-      `stet ON ${this.#table} TO "${user}" USING (true), and exempt the user from restrictive policies`
+      `stet ON ${this.#table} TO "${user}" USING (true), and exempt the user from ` +
+      "restrictive policies"
     );
   }
 

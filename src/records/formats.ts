@@ -53,6 +53,10 @@ const FIRST_FORMATS = {
   "given-results": 4,
   /** The source of an outbox may name several hosts. */
   "outbox-hosts": 5,
+  /** The floor of a stream describes the last record before it. */
+  landmarks: 5,
+  /** The streams of a Kafka topic keep their names when the topic gets an id. */
+  "kept-stream-names": 5,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

@@ -187,7 +187,7 @@ interface Box<T> {
 }
 
 /** A list that may be absent as a whole. */
-function optionalList<T>(number: number, item: Codec<T>) {
+export function optionalList<T>(number: number, item: Codec<T>) {
   const box = message<Box<T>>({ items: repeated(1, item) });
   const codec: Codec<readonly T[]> = {
     wireType: 2,

@@ -1,11 +1,11 @@
 /** Stored form of what subscriptions write. Field numbers are never reused; see the README. */
 import { type Codec, field, message, optional, repeated, string, uint } from "#base/wire-codec";
 import type {
+  Floor,
   NumberedCall,
   Producer,
   ProducerRow,
   RangeBehind,
-  StreamMark,
   TakenMark,
 } from "#state-machine";
 import { invocationRequestCodec } from "./model-codec.ts";
@@ -21,6 +21,7 @@ export const ingestBatchFields = {
     message<NumberedCall>({ offset: field(1, uint), request: field(2, invocationRequestCodec) }),
   ),
   floor: optional(6, uint),
+  landmark: optional(7, string),
 };
 
 export const producerListFields = {
@@ -45,5 +46,5 @@ const rangeBehindCodec = message<RangeBehind>({
 export const producerRowCodec: Codec<ProducerRow> = message<ProducerRow>({
   epoch: field(1, uint),
   streams: repeated(2, message<TakenMark>({ ...mark, behind: repeated(4, rangeBehindCodec) })),
-  floors: repeated(3, message<StreamMark>(mark)),
+  floors: repeated(3, message<Floor>({ ...mark, landmark: optional(4, string) })),
 });

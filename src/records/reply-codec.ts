@@ -22,6 +22,7 @@ import {
   failureCodec,
   invocationIdCodec,
   invocationResultCodec,
+  optionalList,
   targetCodec,
 } from "./model-codec.ts";
 
@@ -77,6 +78,8 @@ export const partitionReplyCodec: Codec<PartitionReply> = union<PartitionReply>(
     takenCount: field(1, uint),
     highestOffset: optional(2, uint),
     resumeOffset: optional(3, uint),
+    landmark: optional(4, string),
+    streams: optionalList(5, string),
   }),
   fenced: variant(25, {}),
 });

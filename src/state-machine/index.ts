@@ -75,6 +75,8 @@ export type {
 } from "./partition-state.ts";
 export { findPause, pauseOf, QUEUE_MARK } from "./paused-queues.ts";
 export {
+  ALL_STREAMS,
+  type Floor,
   type IngestBatch,
   LISTED,
   type NumberedCall,

@@ -28,6 +28,10 @@ export type PartitionReply =
       readonly highestOffset: number | undefined;
       /** The partition has all its calls before it; undefined if it knows nothing of the stream. */
       readonly resumeOffset?: number | undefined;
+      /** That of the stream's floor. */
+      readonly landmark?: string | undefined;
+      /** To a batch of `ALL_STREAMS`; nodes of format 4 leave it out. */
+      readonly streams?: readonly string[] | undefined;
     }
   /** To `ingest`: the subscription was deleted or sought since. */
   | { readonly kind: "fenced" }

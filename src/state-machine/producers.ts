@@ -23,7 +23,12 @@ export interface IngestBatch extends Producer {
   readonly calls: readonly NumberedCall[];
   /** The partition has all its calls of the stream before this offset, even if those are none. */
   readonly floor?: number | undefined;
+  /** Comes with a floor; see `Floor`. */
+  readonly landmark?: string | undefined;
 }
+
+/** A batch of this stream asks for the names of all streams that the partition knows. */
+export const ALL_STREAMS = "";
 
 /** All subscriptions, as the registry had them at an epoch. */
 export interface ProducerList {
@@ -34,8 +39,8 @@ export interface ProducerList {
 export interface ProducerRow {
   readonly epoch: number;
   readonly streams: readonly TakenMark[];
-  /** The highest `floor` of each stream. It drops no call; a restored cluster reads on from it. */
-  readonly floors: readonly StreamMark[];
+  /** The highest `floor` of each stream. It drops no call; the next reader goes on from it. */
+  readonly floors: readonly Floor[];
 }
 
 /** An offset in a stream. */
@@ -43,6 +48,11 @@ export interface StreamMark {
   readonly stream: string;
   readonly generation: number;
   readonly offset: number;
+}
+
+export interface Floor extends StreamMark {
+  /** By what the source recognizes the last record before the floor, also under another offset. */
+  readonly landmark?: string | undefined;
 }
 
 /** The highest offset that the partition has taken of a stream. */
@@ -73,7 +83,7 @@ export const LISTED = "";
 interface Standing {
   /** Undefined before the first call. */
   readonly mark: TakenMark | undefined;
-  readonly floor: number | undefined;
+  readonly floor: Floor | undefined;
   /** The row of this epoch. */
   readonly row: ProducerRow;
   /** The calls of the batch that the partition has yet to take. */
@@ -94,7 +104,7 @@ export function standingOf({ rows }: ProducerTable, batch: IngestBatch): Standin
   const taken = mark?.generation === batch.generation ? mark : undefined;
   return {
     mark: taken,
-    floor: floor?.generation === batch.generation ? floor.offset : undefined,
+    floor: floor?.generation === batch.generation ? floor : undefined,
     row: present,
     unseen: taken ? batch.calls.filter((call) => isUnseen(taken, call)) : batch.calls,
   };
@@ -122,6 +132,15 @@ export function markAfter(
     nextOffset: Math.max(range.nextOffset, offset + 1),
   }));
   return { ...before, behind };
+}
+
+/** The floor that a batch sets; undefined if it adds nothing to the present one. */
+export function floorAfter(batch: IngestBatch, before: Floor | undefined): Floor | undefined {
+  const { stream, generation, floor: offset, landmark } = batch;
+  if (offset === undefined) return undefined;
+  const addsLandmark = offset === before?.offset && landmark !== undefined && !before.landmark;
+  if (offset <= (before?.offset ?? -1) && !addsLandmark) return undefined;
+  return { stream, generation, offset, ...(landmark !== undefined && { landmark }) };
 }
 
 /** The marks with another one for its stream; unchanged without one. */

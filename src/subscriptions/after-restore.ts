@@ -1,7 +1,7 @@
 /** What becomes of subscriptions in a restored cluster, whose original may still read them. */
 import type { Subscription } from "./source.ts";
 
-const GROUP = "group.id";
+export const GROUP = "group.id";
 const GROUP_SUFFIX = /-restored-\d+$/;
 
 const SHARED_SOURCE =

@@ -5,7 +5,7 @@ import type { NumberedCall } from "#state-machine";
 import { pause } from "../pause.ts";
 import { type Partitions, ProducerLink } from "./producer-link.ts";
 import { type ReaderOptions, RecordReader } from "./record-reader.ts";
-import { nameOfStream, type Poison, type StreamRecord } from "./source.ts";
+import { nameOfStream, type Poison, type Standing, type StreamRecord } from "./source.ts";
 import type { StoredSubscription } from "./subscription-registry.ts";
 
 /** One record of the log does a bounded amount of work; a larger call goes alone. */
@@ -92,13 +92,13 @@ export class Feeder {
   }
 
   /** See `Intake`. */
-  highestOffset(stream: string): Promise<number | undefined> {
-    return this.#persist(stream, () => this.#link.highestOffset(stream));
+  standing(stream: string): Promise<Standing> {
+    return this.#persist(stream, () => this.#link.standing(stream));
   }
 
   /** See `Intake`. */
-  resumeOffset(stream: string): Promise<number | undefined> {
-    return this.#persist(stream, () => this.#link.resumeOffset(stream));
+  streams(): Promise<readonly string[] | undefined> {
+    return this.#persist("", () => this.#link.streams());
   }
 
   /** One try; adds the offsets that have become durable. */

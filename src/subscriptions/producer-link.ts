@@ -1,7 +1,7 @@
 import type { InvocationId } from "#model";
 import type { PartitionReply, PartitionRequest } from "#partition";
-import type { IngestBatch } from "#state-machine";
-import { nameOfStream } from "./source.ts";
+import { ALL_STREAMS, type IngestBatch } from "#state-machine";
+import { nameOfStream, type Place, type Progress, type Standing } from "./source.ts";
 import type { StoredSubscription } from "./subscription-registry.ts";
 
 /** How subscriptions reach the partitions. */
@@ -9,14 +9,16 @@ export interface Partitions {
   ids(): readonly number[];
   /** Those that this node leads. */
   ledIds(): readonly number[];
+  /** Of the cluster. */
+  format(): number;
   partitionOf(id: InvocationId): number;
   request(partitionId: number, request: PartitionRequest): Promise<PartitionReply>;
 }
 
-type Batch = Pick<IngestBatch, "stream" | "calls" | "floor">;
+type Batch = Pick<IngestBatch, "stream" | "calls" | "floor" | "landmark">;
 
 /** Sends the batches of one subscription to partitions, once each; rejects if one is not taken. */
-export class ProducerLink {
+export class ProducerLink implements Progress {
   readonly #subscription: StoredSubscription;
   readonly #partitions: Partitions;
 
@@ -37,29 +39,38 @@ export class ProducerLink {
     );
   }
 
-  /** See `Intake`. */
-  async highestOffset(stream: string): Promise<number | undefined> {
-    const offsets = (await this.#askAll(stream)).flatMap((reply) => reply.highestOffset ?? []);
-    return offsets.length === 0 ? undefined : Math.max(...offsets);
+  /**
+   * Each partition knows only how far its own calls are complete, and a restore may have caught one
+   * behind the others: the lowest offset counts.
+   */
+  async standing(stream: string): Promise<Standing> {
+    const replies = await this.#askAll(stream);
+    const resumed = replies.flatMap((reply) => reply.resumeOffset ?? []);
+    const taken = replies.flatMap((reply) => reply.highestOffset ?? []);
+    return {
+      resumeOffset: resumed.length < replies.length ? undefined : Math.min(...resumed),
+      highestOffset: taken.length === 0 ? undefined : Math.max(...taken),
+      landmarks: [...new Set(replies.flatMap((reply) => reply.landmark ?? []))],
+    };
   }
 
-  /**
-   * See `Intake`. Each partition knows only how far its own calls are complete, and a restore may
-   * have caught one behind the others: the lowest counts.
-   */
-  async resumeOffset(stream: string): Promise<number | undefined> {
-    const replies = await this.#askAll(stream);
-    const offsets = replies.flatMap((reply) => reply.resumeOffset ?? []);
-    return offsets.length < replies.length ? undefined : Math.min(...offsets);
+  async streams(): Promise<readonly string[] | undefined> {
+    const lists = (await this.#askAll(ALL_STREAMS)).map((reply) => reply.streams);
+    if (lists.every((list) => list === undefined)) return undefined;
+    return [...new Set(lists.flatMap((list) => list ?? []))];
+  }
+
+  format(): number {
+    return this.#partitions.format();
   }
 
   /** Tells all partitions that every record before an offset is durable. */
-  async setFloor(stream: string, floor: number): Promise<void> {
-    await this.#askAll(stream, floor);
+  async setFloor(stream: string, place: Place): Promise<void> {
+    await this.#askAll(stream, place);
   }
 
-  #askAll(stream: string, floor?: number) {
-    const batch = { stream, calls: [], floor };
+  #askAll(stream: string, place?: Place) {
+    const batch = { stream, calls: [], floor: place?.offset, landmark: place?.landmark };
     return Promise.all(this.#partitions.ids().map((id) => this.send(id, batch)));
   }
 }

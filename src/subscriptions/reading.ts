@@ -1,11 +1,19 @@
 import { setMaxListeners } from "node:events";
 import type { Clock, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
+import { allows } from "#records/formats";
 import { Feeder } from "./feeder.ts";
 import { Floors } from "./floors.ts";
 import { type Partitions, ProducerLink } from "./producer-link.ts";
 import type { ReaderOptions } from "./record-reader.ts";
-import type { RunningSource, SourceKind, StreamStatus, Subscription } from "./source.ts";
+import type {
+  Place,
+  Placement,
+  RunningSource,
+  SourceKind,
+  StreamStatus,
+  Subscription,
+} from "./source.ts";
 import type { StoredSubscription } from "./subscription-registry.ts";
 
 export interface Trouble {
@@ -28,8 +36,10 @@ export interface ReadingOptions {
   readonly scheduler: Scheduler;
   readonly logger: Logger;
   refreshSchema(): Promise<unknown>;
-  /** Pauses a subscription on all nodes. */
-  pause(id: string, reason: string): Promise<unknown>;
+  /** Both do nothing if the subscription has got another place since it was read. */
+  halt(subscription: Subscription, reason: string): Promise<Subscription>;
+  settle(subscription: Subscription, placement: Placement): Promise<void>;
+  isBeingRead(id: string): Promise<boolean>;
   /** Counts records that became calls, or were set aside. */
   count(
     subscription: Subscription,
@@ -64,20 +74,27 @@ export class Reading {
     });
     const link = new ProducerLink(subscription, options.partitions);
     const floors = new Floors({ clock: options.clock, signal, setFloor: link.setFloor.bind(link) });
+    const storable = (place: Place): Place =>
+      allows(link.format(), "landmarks") ? place : { offset: place.offset };
     const trouble = (stream: string, problem: string | undefined): void =>
       this.#note(this.#troubles.source, stream, problem);
     try {
       this.#source = kind.start(subscription, {
         deliver: (stream, records) => feeder.deliver(stream, records),
         findPoison: (records) => feeder.findPoison(records),
-        highestOffset: (stream) => feeder.highestOffset(stream),
-        resumeOffset: (stream) => feeder.resumeOffset(stream),
-        reached: (stream, offset) => floors.reached(stream, offset),
+        standing: (stream) => feeder.standing(stream),
+        streams: () => feeder.streams(),
+        format: () => link.format(),
+        reached: (stream, place) => floors.reached(stream, storable(place)),
+        leave: (stream, place) => floors.leave(stream, storable(place)),
+        settle: (placement) => options.settle(subscription, placement),
+        isBeingRead: () => options.isBeingRead(subscription.id),
         trouble,
         skipped: (stream) => options.count(subscription, stream, "skipped", 1),
         async pause(reason) {
           try {
-            await options.pause(subscription.id, reason);
+            const { pauseReason } = await options.halt(subscription, reason);
+            if (pauseReason === reason) logger.warn("The subscription has paused", { reason });
           } catch (error) {
             logger.warn("A subscription cannot be paused", { reason, error });
           }

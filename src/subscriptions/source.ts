@@ -17,10 +17,12 @@ export interface Subscription {
   readonly sinkType: ServiceType | undefined;
   /** With their secrets. */
   readonly options: Options;
-  /** Starts at 1 and rises with each seek. Partitions refuse records of an earlier generation. */
+  /** Starts at 1. Rises with each seek, and when the source or the consumer group is another. */
   readonly generation: number;
-  /** Where the last seek starts each stream; empty before the first. */
+  /** Where streams start of which the partitions know nothing yet. */
   readonly startOffsets: Readonly<Record<string, number>>;
+  /** What the offsets belong to, in the terms of its kind; undefined until the source answers. */
+  readonly identity?: Options;
   readonly isPaused: boolean;
   /** Why it was paused, if its source paused it. */
   readonly pauseReason: string | undefined;
@@ -34,9 +36,23 @@ export type NewSubscription = Pick<Subscription, "id" | "source" | "sink" | "opt
 
 /** Where a seek goes. */
 export interface SeekTarget {
-  readonly to: "earliest" | "latest" | { readonly offset: number } | { readonly timeMs: number };
-  /** The only stream to move; undefined for all. */
+  readonly to:
+    | "earliest"
+    | "latest"
+    | "group"
+    | { readonly offset: number }
+    | { readonly timeMs: number };
+  /** The only stream to move, or `unknown` for those whose place is; undefined for all. */
   readonly stream: string | undefined;
+}
+
+/** Where a subscription stands in its source. */
+export interface Placement extends Required<Pick<Subscription, "identity" | "startOffsets">> {
+  /**
+   * What becomes of the offsets so far. `kept`: they still count. `superseded`: the source has new
+   * streams. `void`: the partitions have to forget them, and to refuse readers that still use them.
+   */
+  readonly earlier: "kept" | "superseded" | "void";
 }
 
 /** Reads the sources of one URI scheme. Refusals are thrown as `ServerError`. */
@@ -51,16 +67,18 @@ export interface SourceKind {
    * @param format of the cluster
    */
   check(wanted: NewSubscription, format: number): Promise<Pick<Subscription, "source" | "options">>;
+  /** Where a subscription starts that is being created; undefined if its first reader decides. */
+  begin?(subscription: NewSubscription): Promise<Placement | undefined>;
   /**
    * Starts to read, and keeps trying until it is stopped. After a seek, the source is stopped and
    * started with the new generation; after a pause, it is stopped.
    */
   start(subscription: Subscription, intake: Intake): RunningSource;
   /**
-   * The `startOffsets` of the next generation, for all streams: those that the seek does not move
-   * start where they are. The subscription is paused meanwhile. Left out if it cannot seek.
+   * The place of the next generation, with all streams: those that the seek does not move start
+   * where they are. The subscription is paused meanwhile. Left out if it cannot seek.
    */
-  seek?(subscription: Subscription, target: SeekTarget): Promise<Record<string, number>>;
+  seek?(subscription: Subscription, target: SeekTarget, progress: Progress): Promise<Placement>;
   /** The lag while no node reads, as during a pause. */
   measure?(subscription: Subscription, progress: Progress): Promise<readonly StreamStatus[]>;
 }
@@ -120,16 +138,34 @@ export interface Poison {
   readonly message: string;
 }
 
-/** What the partitions know of the streams of a subscription. */
-export interface Progress {
-  /**
-   * An offset before which the partitions have all records of the stream, by their own tables;
-   * undefined if one of them has never heard of it. A restore sets this back with the calls.
-   */
-  resumeOffset(stream: string): Promise<number | undefined>;
+/** How far a stream is read. */
+export interface Place {
+  /** The records before it are durable, or not to be read. */
+  readonly offset: number;
+  /** By what the source recognizes the last of them; a few dozen characters. */
+  readonly landmark?: string | undefined;
 }
 
-/** What the node offers to a running source. */
+/** What the partitions know of a stream, by their own tables. A restore sets it back. */
+export interface Standing {
+  /** They have all records before it; undefined if one of them has never heard of the stream. */
+  readonly resumeOffset: number | undefined;
+  /** Of the records that have become calls. */
+  readonly highestOffset: number | undefined;
+  /** Of the last place that each has heard of. */
+  readonly landmarks: readonly string[];
+}
+
+/** What the partitions know of the streams of a subscription. */
+export interface Progress {
+  standing(stream: string): Promise<Standing>;
+  /** The streams that they have heard of; undefined while no leader is of a build that tells. */
+  streams(): Promise<readonly string[] | undefined>;
+  /** The format of the cluster. */
+  format(): number;
+}
+
+/** What the node offers to a running source. Questions to partitions wait as `deliver` does. */
 export interface Intake extends Progress {
   /**
    * Turns records into calls, each at most once however often and by whomever it is handed over.
@@ -144,18 +180,22 @@ export interface Intake extends Progress {
   deliver(stream: string, records: readonly StreamRecord[]): Promise<Poison | undefined>;
   /** Those of the records that cannot become calls at present, to set many aside at once. */
   findPoison(records: readonly StreamRecord[]): Promise<readonly Poison[]>;
-  /** The highest offset of the stream that any partition has taken; waits as `deliver` does. */
-  highestOffset(stream: string): Promise<number | undefined>;
   /**
    * Says that the records before an offset are durable, or not to be read. A source that keeps its
-   * records says so when it starts a stream and every few seconds, for `resumeOffset`.
+   * records says so when it starts a stream and every few seconds, for `standing`.
    */
-  reached(stream: string, offset: number): void;
+  reached(stream: string, place: Place): void;
+  /** As `reached` when a source lets go of a stream: tells the partitions at once. Never rejects. */
+  leave(stream: string, place: Place): Promise<void>;
+  /** Stores a place, unless another was stored since the start. All sources then start again. */
+  settle(placement: Placement): Promise<void>;
+  /** Whether any node that answers reads streams of the subscription. */
+  isBeingRead(): Promise<boolean>;
   /** Says what keeps a stream, or with "" the whole source, from going on; undefined when over. */
   trouble(stream: string, problem: string | undefined): void;
   /** Counts a poison record that the source has set aside. */
   skipped(stream: string): void;
-  /** Pauses the subscription on all nodes, until an operator resumes it; never rejects. */
+  /** Pauses it on all nodes, unless it has another place by now; never rejects. */
   pause(reason: string): Promise<void>;
   /** Aborted just before `stop` is called. */
   readonly signal: AbortSignal;

@@ -7,10 +7,12 @@ import { formatResourceId, ULID_RANDOM_BYTES, ulidFromParts } from "#model";
 import { allows } from "#records/formats";
 import type { SchemaView } from "#schema";
 import { pause } from "../pause.ts";
+import { GROUP } from "./after-restore.ts";
 import { type NodeReport, statusOf } from "./describe.ts";
 import { ANY, typeOfSink } from "./sink.ts";
 import type {
   Options,
+  Placement,
   Progress,
   SeekTarget,
   SourceKind,
@@ -89,12 +91,14 @@ export class SubscriptionDesk {
     const kind = await kindOf(request.source);
     const sinkType = typeOfSink(sink, await schema(), kind.namesTargets);
     const { source, options } = await kind.check({ ...request, id, sink }, format());
+    const placed = await kind.begin?.({ id, source, sink, options });
     const created = await registry.change((document) => {
       requireRoom(document, { id, source }, kind);
       const epoch = this.#nextEpoch(document);
       const subscription: StoredSubscription = {
         ...{ id, source, sink, sinkType, options: seal(options), createdAtMs, epoch },
         ...{ generation: 1, startOffsets: {}, soughtStreams: {} },
+        ...(placed && { startOffsets: placed.startOffsets, identity: placed.identity }),
         ...{ isPaused: false, pauseReason: undefined },
       };
       return { epoch, subscriptions: [...document.subscriptions, subscription] };
@@ -132,16 +136,40 @@ export class SubscriptionDesk {
       const text = `These options would change the source of ${id}: create another subscription`;
       throw new ServerError("SUBSCRIPTION_CONFLICT", text);
     }
+    // The offsets that another group has say nothing about this subscription.
+    const step = Number(options[GROUP] !== present.options[GROUP]);
     return this.#update(id, (latest) => {
-      if (isDeepStrictEqual(latest.options, stored.options)) return { options: seal(options) };
+      if (isDeepStrictEqual(latest.options, stored.options)) {
+        return { options: seal(options), generation: latest.generation + step };
+      }
       const text = `Another request has just changed the options of ${id}: try again`;
       throw new ServerError("SUBSCRIPTION_CONFLICT", text);
     });
   }
 
-  /** @param reason given by a source that cannot go on */
-  pause(id: string, reason?: string): Promise<StoredSubscription> {
-    return this.#update(id, () => ({ isPaused: true, pauseReason: reason }));
+  pause(id: string): Promise<StoredSubscription> {
+    return this.#update(id, () => ({ isPaused: true, pauseReason: undefined }));
+  }
+
+  /** Pauses for a source that cannot go on, unless the subscription has another place by now. */
+  halt(read: Subscription, reason: string): Promise<StoredSubscription> {
+    return this.#update(read.id, (present) =>
+      hasSamePlace(present, read) ? { isPaused: true, pauseReason: reason } : {},
+    );
+  }
+
+  /** Stores the place that a source has found. Of several nodes that find one, the first counts. */
+  async settle(read: Subscription, { earlier, ...place }: Placement): Promise<void> {
+    await this.#update(read.id, (present, epoch) => {
+      if (present.isPaused || !hasSamePlace(present, read)) return {};
+      const generation = present.generation + Number(earlier !== "kept");
+      return { ...place, generation, ...(earlier === "void" && { epoch, soughtStreams: {} }) };
+    });
+  }
+
+  async isBeingRead(id: string): Promise<boolean> {
+    const reports = await this.#options.reports();
+    return reports.some((report) => report.id === id && report.streams.length > 0);
   }
 
   resume(id: string): Promise<StoredSubscription> {
@@ -150,7 +178,7 @@ export class SubscriptionDesk {
 
   /** Lets streams go on elsewhere; records from there on become calls, whether or not they have. */
   async seek(id: string, target: SeekTarget): Promise<Subscription> {
-    const { kindOf, open, schema } = this.#options;
+    const { kindOf, open, schema, progressOf } = this.#options;
     const before = await this.get(id);
     const kind = await kindOf(before.source);
     if (kind.seek === undefined) {
@@ -161,10 +189,11 @@ export class SubscriptionDesk {
     try {
       const paused = before.isPaused ? before : await this.pause(id);
       await this.#whenStopped(id);
-      const startOffsets = await kind.seek(open(paused), target);
+      const { earlier, ...place } = await kind.seek(open(paused), target, progressOf(paused));
       await this.#update(id, ({ generation: last, soughtStreams }, epoch) => {
-        const moved = { generation: last + 1, startOffsets };
+        const moved = { generation: last + 1, ...place };
         if (stream === undefined) return { ...moved, epoch, sinkType, soughtStreams: {} };
+        if (earlier === "void") return { ...moved, epoch, soughtStreams: {} };
         // The other streams keep their offsets in the partitions, so that none of them repeats.
         return { ...moved, soughtStreams: { ...soughtStreams, [stream]: moved.generation } };
       });
@@ -248,6 +277,10 @@ function find({ subscriptions }: SubscriptionDocument, id: string): StoredSubscr
   if (found !== undefined) return found;
   const text = `The requested subscription '${id}' does not exist`;
   throw new ServerError("SUBSCRIPTION_NOT_FOUND", text);
+}
+
+function hasSamePlace(one: Subscription, other: Subscription): boolean {
+  return one.generation === other.generation && isDeepStrictEqual(one.identity, other.identity);
 }
 
 function requireRoom(

@@ -11,9 +11,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Admin } from "@platformatic/kafka";
+import { systemClock, systemScheduler } from "#cluster";
 import { findFreePorts } from "#fixtures/free-ports";
+import type { KafkaRecord } from "../../src/kafka/client/batch-reader.ts";
 import { Brokers } from "../../src/kafka/client/brokers.ts";
-import { fetchRecords, type KafkaRecord } from "../../src/kafka/client/fetch-records.ts";
+import { fetchRecords } from "../../src/kafka/client/fetch-records.ts";
 import { EARLIEST, LATEST, listOffsets } from "../../src/kafka/client/offsets.ts";
 import { Producer } from "../../src/kafka/client/producer.ts";
 import { bootstrapOf } from "../../src/kafka/properties.ts";
@@ -25,6 +27,8 @@ const POM = fileURLToPath(new URL("pom.xml", import.meta.url));
 /** Starts fast and needs little memory. */
 const JAVA = ["-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 const OUTPUT_KEPT = 8_000;
+
+export const REAL_TIME = { clock: systemClock, scheduler: systemScheduler };
 
 export type ReadRecord = KafkaRecord & { readonly partition: number };
 
@@ -108,6 +112,41 @@ export class TestBroker {
     });
   }
 
+  /** Starts MirrorMaker 2 for a topic and the group of its name; the returned function ends it. */
+  async mirrorTo(target: TestBroker, topic: string): Promise<() => Promise<void>> {
+    const internal = ["checkpoints.topic", "heartbeats.topic", "offset-syncs.topic"];
+    const storage = ["offset.storage", "status.storage", "config.storage"];
+    const settings = join(this.#folder, "mirror.properties");
+    const lines = [
+      ...[
+        "clusters=a,b",
+        `a.bootstrap.servers=${this.address}`,
+        `b.bootstrap.servers=${target.address}`,
+      ],
+      ...[
+        "a->b.enabled=true",
+        `topics=${topic}`,
+        `groups=${topic}`,
+        "emit.heartbeats.enabled=false",
+      ],
+      "replication.policy.class=org.apache.kafka.connect.mirror.IdentityReplicationPolicy",
+      ...[
+        "sync.group.offsets.enabled=true",
+        "sync.topic.acls.enabled=false",
+        "replication.factor=1",
+      ],
+      ...["sync.group.offsets", "emit.checkpoints"].map((name) => `${name}.interval.seconds=1`),
+      ...[...internal, ...storage].map((name) => `${name}.replication.factor=1`),
+      ...["offset.storage.partitions=1", "status.storage.partitions=1"],
+    ];
+    await writeFile(settings, lines.join("\n"));
+    const words = [...this.#java, "org.apache.kafka.connect.mirror.MirrorMaker", settings];
+    const child = spawn("java", words, { stdio: "ignore" });
+    return async () => {
+      if (child.kill("SIGKILL")) await once(child, "exit");
+    };
+  }
+
   async kill(): Promise<void> {
     const child = this.#process;
     if (child?.kill("SIGKILL") === true) await once(child, "exit");
@@ -151,7 +190,7 @@ export class TestBroker {
   /** The caller closes it. */
   connect(): Brokers {
     const bootstrap = bootstrapOf({ "bootstrap.servers": this.address });
-    return new Brokers({ clientId: "tests", bootstrap });
+    return new Brokers({ clientId: "tests", bootstrap, world: REAL_TIME });
   }
 
   async write(topic: string, messages: readonly KafkaMessage[]): Promise<void> {
@@ -173,10 +212,14 @@ export class TestBroker {
           const [fetched] = await fetchRecords(brokers, topic, {
             positions: [{ partition, offset }],
             waitMs: 0,
+            batchBytesMax: 2 ** 30,
           });
           if (fetched?.error !== undefined) throw new Error(fetched.error);
-          for (const record of fetched?.records ?? []) found.push({ ...record, partition });
-          offset = fetched?.nextOffset ?? offset;
+          while (fetched?.batches.isDone === false) {
+            const { records, nextOffset } = await fetched.batches.next();
+            for (const record of records) found.push({ ...record, partition });
+            offset = nextOffset;
+          }
         }
       }
       return found;

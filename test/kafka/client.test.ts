@@ -9,7 +9,7 @@ import type { AwsHost } from "#aws";
 import type { KafkaMessage, Properties } from "#kafka";
 import { AddressRules, ProxyRules, proxySettingsOf } from "#outbound";
 import { Sender } from "../../src/kafka/client/sender.ts";
-import { startBroker, type TestBroker } from "./broker.ts";
+import { REAL_TIME, startBroker, type TestBroker } from "./broker.ts";
 import { type BrokerAddresses, certificatePath, USER } from "./broker-settings.ts";
 
 let broker: TestBroker;
@@ -34,6 +34,7 @@ async function send(sending: Sending): Promise<void> {
     proxies: new ProxyRules(proxySettingsOf({})),
     trustSystem: () => undefined,
     aws: {} as AwsHost,
+    world: REAL_TIME,
   });
   const properties = { "bootstrap.servers": broker.addresses[port], ...sending.properties };
   const cluster = { name: "c", createdAtMs: 0, properties };

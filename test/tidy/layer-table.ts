@@ -239,7 +239,17 @@ export const LAYERS: readonly Layer[] = [
   { folder: "src/contracts", imports: [base, errors, "src/schema"] },
   {
     folder: "src/kafka",
-    imports: [base, errors, outbound, aws, "src/schema", "src/subscriptions", sourceTypes],
+    imports: [
+      base,
+      errors,
+      formats,
+      pause,
+      outbound,
+      aws,
+      "src/schema",
+      subscriptions,
+      sourceTypes,
+    ],
   },
   { folder: authority, imports: [base, errors, "src/config", "src/schema"] },
   { folder: "src/state-machine", imports: [base, model] },

@@ -147,13 +147,16 @@ function switchRoute(verb: "pause" | "resume", summary: string): Route {
 }
 
 const positionSchema = z.union(
-  [z.enum(["earliest", "latest"]), z.int().min(0), z.iso.datetime({ offset: true })],
-  { error: 'expected "earliest", "latest", an offset, or a time such as 2026-03-01T09:00:00Z' },
+  [z.enum(["earliest", "latest", "group"]), z.int().min(0), z.iso.datetime({ offset: true })],
+  {
+    error:
+      'expected "earliest", "latest", "group", an offset, or a time such as 2026-03-01T09:00:00Z',
+  },
 );
 
 function positionOf(to: z.output<typeof positionSchema>): SeekTarget["to"] {
   if (typeof to === "number") return { offset: to };
-  return to === "earliest" || to === "latest" ? to : { timeMs: Date.parse(to) };
+  return to === "earliest" || to === "latest" || to === "group" ? to : { timeMs: Date.parse(to) };
 }
 
 const seek = route({

@@ -208,16 +208,24 @@ function switchCommand(verb: "pause" | "resume", description: string, outcome: s
 function seekCommand(): Command {
   const command = changingCommand("seek", "repeat or skip records of a Kafka topic")
     .argument(...ID)
-    .argument("<position>", "earliest, latest, an offset, or a time such as 2026-03-01T09:00:00Z")
-    .option("--stream <partition>", "move only this partition of the topic");
+    .argument(
+      "<position>",
+      "earliest, latest, group (its offsets), an offset, or a time such as 2026-03-01T09:00:00Z",
+    )
+    .option(
+      "--stream <partition>",
+      "move only this partition, or with unknown those whose place Stet asks for",
+    );
   return runs<{ readonly stream?: string }>(withRequestTimeout(command, "60s"), async (run) => {
     const [, position = ""] = run.parameters;
     const { id, source } = await run.client.call<SubscriptionBody>(pathOf(run));
     const { stream } = run.options;
     const body = { to: /^\d+$/.test(position) ? Number(position) : position, stream };
+    const part = stream === "unknown" ? "the partitions without a place" : `partition ${stream}`;
+    const start = position === "group" ? "the offsets of its group" : position;
     const text = () =>
-      `${id} will read ${stream === undefined ? "" : `partition ${stream} of `}${source} from ` +
-      `${position}. Records from there on become calls again; unread ones before it are skipped.`;
+      `${id} will read ${stream === undefined ? "" : `${part} of `}${source} from ` +
+      `${start}. Records from there on become calls again; unread ones before it are skipped.`;
     if (!(await run.agreeTo({ id, ...body }, text, "Seek?"))) return 0;
     const answer = await run.client.call<{ offsets: Record<string, number> }>(
       `/stet${pathOf(run)}/seek`,

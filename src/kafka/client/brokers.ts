@@ -1,85 +1,64 @@
-import { isIP } from "node:net";
 import * as kafka from "@platformatic/kafka";
+import {
+  type Address,
+  type KafkaWorld,
+  nameOf,
+  type Request,
+  type RequestName,
+  type Response,
+  SocketWire,
+  type Wire,
+  type WireSettings,
+} from "./wire.ts";
 
-export type Address = kafka.Broker;
+/** The id of every topic before Kafka 2.8. */
+export const NO_ID = "00000000-0000-0000-0000-000000000000";
 
-/** The versions of each request that we use, lowest and highest, and its types. */
-const REQUESTS = {
-  Metadata: [4, 12, kafka.metadataV12],
-  Produce: [3, 11, kafka.produceV11],
-  Fetch: [4, 17, kafka.fetchV17],
-  ListOffsets: [2, 9, kafka.listOffsetsV9],
-  FindCoordinator: [1, 6, kafka.findCoordinatorV6],
-  JoinGroup: [2, 9, kafka.joinGroupV9],
-  SyncGroup: [1, 5, kafka.syncGroupV5],
-  Heartbeat: [1, 4, kafka.heartbeatV4],
-  LeaveGroup: [1, 5, kafka.leaveGroupV5],
-  OffsetCommit: [3, 9, kafka.offsetCommitV9],
-  OffsetFetch: [3, 9, kafka.offsetFetchV9],
-} as const;
-
-type RequestName = keyof typeof REQUESTS;
-type Codec<Name extends RequestName> = (typeof REQUESTS)[Name][2];
-type Request<Name extends RequestName> = Parameters<Codec<Name>["createRequest"]>;
-type Response<Name extends RequestName> = ReturnType<Codec<Name>["parseResponse"]>;
-type Versions = kafka.apiVersionsV3.ApiVersionsResponse["apiKeys"];
-type Api = { async(connection: kafka.Connection, ...request: unknown[]): Promise<unknown> };
-
-/** A broker answers the requests of a connection in turn, so those that wait have their own. */
-const LANES: Partial<Record<RequestName, string>> = { Fetch: "fetch", JoinGroup: "join" };
-
-export interface BrokerSettings {
-  readonly clientId: string;
+export interface BrokerSettings extends WireSettings {
   readonly bootstrap: readonly Address[];
-  readonly connection?: kafka.ConnectionOptions;
-  /** Rejects if the node must not connect to this host. */
-  readonly admit?: (host: string) => Promise<void>;
+  readonly world: KafkaWorld;
 }
 
 export interface Topic {
   readonly name: string;
-  /** Tells a topic from an earlier one of its name; all zeros before Kafka 2.8. */
+  /** Tells a topic from an earlier one of its name, unless it is `NO_ID`. */
   readonly id: string;
+  readonly clusterId: string;
   /** By partition; undefined while it has none. */
   readonly leaders: readonly (Address | undefined)[];
 }
 
 export class UnknownTopicError extends Error {
-  constructor(name: string) {
+  readonly clusterId: string;
+
+  constructor(name: string, clusterId: string) {
     super(`The topic '${name}' does not exist`);
+    this.clusterId = clusterId;
   }
 }
 
 /** Sends requests to the brokers of one cluster, in the newest version that both sides know. */
 export class Brokers {
+  readonly world: KafkaWorld;
   readonly #settings: BrokerSettings;
-  readonly #pools = new Map<string, kafka.ConnectionPool>();
-  readonly #versions = new WeakMap<kafka.Connection, Versions>();
+  readonly #wire: Wire;
   /** Whom to ask about the cluster; the last one that answered comes first. */
   #contacts: readonly Address[];
-  #isClosed = false;
 
   constructor(settings: BrokerSettings) {
+    this.world = settings.world;
     this.#settings = settings;
+    this.#wire = settings.world.openWire?.(settings) ?? new SocketWire(settings);
     this.#contacts = settings.bootstrap;
   }
 
   /** Rejects if the answer has an error for any of its parts. */
-  async ask<Name extends RequestName>(
+  ask<Name extends RequestName>(
     address: Address,
     name: Name,
     ...request: Request<Name>
   ): Promise<Response<Name>> {
-    const { connection, version } = await this.#connect(address, name);
-    const codecs = kafka as unknown as Record<string, { api: Api }>;
-    const codec = codecs[`${name.charAt(0).toLowerCase()}${name.slice(1)}V${version}`];
-    try {
-      return (await codec?.api.async(connection, ...request)) as Response<Name>;
-    } catch (error) {
-      // Later requests would wait behind the one that got no answer.
-      if (error instanceof kafka.TimeoutError) connection.socket.destroy();
-      throw error;
-    }
+    return this.#wire.ask(address, name, request);
   }
 
   /** As `ask`, but leaves the error codes in the answer to the caller. */
@@ -110,13 +89,13 @@ export class Brokers {
     throw failure;
   }
 
-  async versionOf(address: Address, name: RequestName): Promise<number> {
-    return (await this.#connect(address, name)).version;
+  versionOf(address: Address, name: RequestName): Promise<number> {
+    return this.#wire.versionOf(address, name);
   }
 
   /** @throws UnknownTopicError */
   async describe(name: string): Promise<Topic> {
-    const { brokers, topics } = await this.askAny((address) =>
+    const { brokers, topics, clusterId } = await this.askAny((address) =>
       this.askLeniently(address, "Metadata", [name], false, false),
     );
     const addresses = new Map(brokers.map(({ nodeId, host, port }) => [nodeId, { host, port }]));
@@ -124,45 +103,17 @@ export class Brokers {
     this.#contacts = distinct([...latest, ...this.#settings.bootstrap, ...addresses.values()]);
     const [topic] = topics;
     if (topic === undefined || errorName(topic.errorCode) === "UNKNOWN_TOPIC_OR_PARTITION") {
-      throw new UnknownTopicError(name);
+      throw new UnknownTopicError(name, clusterId ?? "");
     }
     if (topic.errorCode !== 0) throw new kafka.ProtocolError(topic.errorCode);
     const partitions = topic.partitions.toSorted((a, b) => a.partitionIndex - b.partitionIndex);
     const leaders = partitions.map(({ leaderId }) => addresses.get(leaderId));
-    return { name, id: topic.topicId, leaders };
+    return { name, id: topic.topicId, clusterId: clusterId ?? "", leaders };
   }
 
   /** Fails the requests that wait. */
-  async close(): Promise<void> {
-    this.#isClosed = true;
-    const closing = [...this.#pools.values()].map((pool) => {
-      // A broker that hangs would never take what is left to write.
-      for (const [, connection] of pool) connection.socket?.destroy();
-      return pool.close();
-    });
-    await Promise.allSettled(closing);
-  }
-
-  async #connect(address: Address, name: RequestName) {
-    const { clientId, connection: options, admit } = this.#settings;
-    // Hosted clusters route TLS by this name, and an IP address must not be sent as one.
-    const tlsServerName = isIP(address.host) === 0;
-    const lane = `${LANES[name]} ${tlsServerName}`;
-    const pool =
-      this.#pools.get(lane) ?? new kafka.ConnectionPool(clientId, { ...options, tlsServerName });
-    this.#pools.set(lane, pool);
-    if (!pool.has(address)) await admit?.(address.host);
-    if (this.#isClosed) throw new Error("The client is closed");
-    const connection = await pool.get(address);
-    const versions =
-      this.#versions.get(connection) ??
-      (await kafka.apiVersionsV3.api.async(connection, "stet", "1")).apiKeys;
-    this.#versions.set(connection, versions);
-    const [lowest, highest] = REQUESTS[name];
-    const { minVersion = 0, maxVersion = -1 } = versions.find((each) => each.name === name) ?? {};
-    const version = Math.min(highest, maxVersion);
-    if (version >= Math.max(lowest, minVersion)) return { connection, version };
-    throw new Error(`The broker ${nameOf(address)} knows no version of ${name} that Stet knows`);
+  close(): Promise<void> {
+    return this.#wire.close();
   }
 }
 
@@ -175,10 +126,6 @@ export function leaderOf({ name, leaders }: Topic, partition: number): Address {
   const leader = leaders[partition];
   if (leader === undefined) throw new Error(`Partition ${partition} of '${name}' has no leader`);
   return leader;
-}
-
-export function nameOf({ host, port }: Address): string {
-  return `${host}:${port}`;
 }
 
 function distinct(addresses: readonly Address[]): Address[] {

@@ -17,6 +17,7 @@ import {
 } from "../properties.ts";
 import { Brokers } from "./brokers.ts";
 import { tokenSource } from "./oauth-token.ts";
+import type { KafkaWorld } from "./wire.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
 const FILE_BYTES_MAX = 4 * 1024 * 1024;
@@ -27,6 +28,7 @@ export interface Outbound {
   readonly proxies: ProxyRules;
   readonly trustSystem: () => void;
   readonly aws: AwsHost;
+  readonly world: KafkaWorld;
 }
 
 /**
@@ -49,6 +51,7 @@ export async function openBrokers(
   return new Brokers({
     clientId: textOf(properties, "client.id") ?? "restate",
     bootstrap,
+    world: outbound.world,
     admit,
     connection: {
       connectTimeout: CONNECT_TIMEOUT_MS,

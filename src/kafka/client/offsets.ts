@@ -1,4 +1,5 @@
-import { type Brokers, leaderOf, nameOf, type Topic } from "./brokers.ts";
+import { type Brokers, leaderOf, type Topic } from "./brokers.ts";
+import { nameOf } from "./wire.ts";
 
 export const EARLIEST = -2;
 export const LATEST = -1;

@@ -1,6 +1,6 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { type CompressionAlgorithmValue, type MessageRecord, murmur2 } from "@platformatic/kafka";
 import { ServerError } from "#errors";
+import { pause } from "../../pause.ts";
 import type { KafkaMessage } from "../sender-types.ts";
 import { type Brokers, leaderOf, type Topic } from "./brokers.ts";
 import { brokerErrorOf, describeFailure } from "./failure.ts";
@@ -88,17 +88,18 @@ export class Producer {
         const delayMs = RETRY_DELAYS_MS[attempt];
         if (delayMs === undefined || !MOVED.test(reason)) throw error;
         this.#topics.delete(name);
-        await sleep(delayMs);
+        await pause(this.#brokers.world.scheduler, delayMs);
       }
     }
   }
 
   async #describe(name: string): Promise<Topic> {
+    const { clock } = this.#brokers.world;
     const known = this.#topics.get(name);
-    if (known && performance.now() - known.atMs < TOPIC_AGE_MAX_MS) return known.topic;
+    if (known && clock.monotonicMs() - known.atMs < TOPIC_AGE_MAX_MS) return known.topic;
     const topic = await this.#brokers.describe(name);
     if (this.#topics.size >= TOPICS_KEPT_MAX) this.#topics.clear();
-    this.#topics.set(name, { topic, atMs: performance.now() });
+    this.#topics.set(name, { topic, atMs: clock.monotonicMs() });
     return topic;
   }
 }

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import type { ScheduledCall } from "#base/clock";
 import { hasCode } from "#errors";
 import type { KafkaCluster } from "../cluster-registry.ts";
 import { choiceOf, type Properties } from "../properties.ts";
@@ -14,7 +15,7 @@ interface Client {
   readonly properties: Properties;
   readonly opened: Promise<{ readonly brokers: Brokers; readonly producer: Producer }>;
   users: number;
-  idleTimer?: NodeJS.Timeout;
+  idleTimer?: ScheduledCall;
 }
 
 /** Keeps a producer for each cluster that is written to, with its present properties. */
@@ -32,7 +33,7 @@ export class Sender {
   async send(cluster: KafkaCluster, topic: string, messages: readonly KafkaMessage[]) {
     const { name } = cluster;
     const client = this.#clientOf(cluster);
-    clearTimeout(client.idleTimer);
+    client.idleTimer?.cancel();
     client.users += 1;
     try {
       await (await client.opened).producer.send(topic, messages);
@@ -43,7 +44,7 @@ export class Sender {
       throw unavailable(name, error);
     } finally {
       client.users -= 1;
-      if (client.users === 0) this.#closeLater(name, client);
+      if (client.users === 0 && this.#open.has(client)) this.#closeLater(name, client);
     }
   }
 
@@ -70,11 +71,11 @@ export class Sender {
       if (isCurrent()) this.#current.delete(name);
       void this.#close(client);
     };
-    client.idleTimer = setTimeout(close, isCurrent() ? IDLE_MAX_MS : 0).unref();
+    client.idleTimer = this.#outbound.world.scheduler.after(isCurrent() ? IDLE_MAX_MS : 0, close);
   }
 
   async #close(client: Client): Promise<void> {
-    clearTimeout(client.idleTimer);
+    client.idleTimer?.cancel();
     this.#open.delete(client);
     await client.opened.then(({ brokers }) => brokers.close()).catch(() => undefined);
   }

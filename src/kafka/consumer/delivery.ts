@@ -1,11 +1,12 @@
 /** Hands the records of a partition over, and deals with those that cannot become calls. */
 import type { Intake, Poison } from "#subscriptions/source";
+import type { KafkaRecord, UnreadableBatchError } from "../client/batch-reader.ts";
 import type { Topic } from "../client/brokers.ts";
 import { describeFailure } from "../client/failure.ts";
-import type { KafkaRecord } from "../client/fetch-records.ts";
 import { Producer } from "../client/producer.ts";
 import { choiceOf, textOf } from "../properties.ts";
-import { type Link, streamOf } from "./positions.ts";
+import { streamOf } from "./identity.ts";
+import type { Link } from "./link.ts";
 import { streamRecordOf } from "./stream-record.ts";
 
 /** Records in one call of `deliver`. */
@@ -29,28 +30,43 @@ export class Delivery {
     this.#producer = new Producer(link.brokers, choiceOf(link.properties, "compression.type"));
   }
 
+  /** Resolves with why the partition cannot go on. Such a batch cannot become dead letters. */
+  async refuse(partition: number, { message, nextOffset }: UnreadableBatchError): Promise<string> {
+    const { subscription, properties } = this.#link;
+    const skip = `stet subscriptions seek ${subscription.id} ${nextOffset} --stream ${partition}`;
+    const problem = `Partition ${partition} cannot be read: ${message}. "${skip}" skips it`;
+    if (choiceOf(properties, "stet.poison") === "stop") await this.#intake.pause(problem);
+    return problem;
+  }
+
   /**
    * Rejects only when the subscription stops.
    *
-   * @param onProgress hears the offset before which everything is durable
+   * @param onProgress hears the record up to which everything is durable
    */
   async deliver(
     { topic, partition }: { readonly topic: Topic; readonly partition: number },
     records: readonly KafkaRecord[],
-    onProgress: (offset: number) => void,
+    onProgress: (last: KafkaRecord) => void,
   ): Promise<Obstacle | undefined> {
     const origin = { subscriptionId: this.#link.subscription.id, topic: topic.name, partition };
     for (let index = 0; index < records.length; ) {
       const part = records.slice(index, index + RECORDS_MAX);
       const calls = part.map((record) => streamRecordOf(record, origin));
-      const poison = await this.#intake.deliver(streamOf(topic, partition), calls);
+      const poison = await this.#intake.deliver(
+        streamOf(this.#link.subscription, partition),
+        calls,
+      );
       const done = part.findLastIndex(({ offset }) => offset <= (poison?.offset ?? offset));
       const last = part[done] as KafkaRecord;
       if (poison !== undefined) {
         const problem = await this.#setAside(last, poison, origin);
-        if (problem !== undefined) return { offset: poison.offset, problem };
+        if (problem !== undefined) {
+          if (done > 0) onProgress(part[done - 1] as KafkaRecord);
+          return { offset: poison.offset, problem };
+        }
       }
-      onProgress(last.offset + 1);
+      onProgress(last);
       index += done + 1;
     }
     return undefined;

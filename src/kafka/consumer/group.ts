@@ -5,8 +5,9 @@ import {
   encodeConsumerProtocolSubscription,
   ProtocolError,
 } from "@platformatic/kafka";
-import { type Address, type Brokers, errorName, type Topic } from "../client/brokers.ts";
+import { type Brokers, errorName, type Topic } from "../client/brokers.ts";
 import { brokerErrorOf } from "../client/failure.ts";
+import type { Address } from "../client/wire.ts";
 
 const GROUP_KEY = 0;
 /** One that librdkafka offers too, so that its consumers and ours can hand a group over. */

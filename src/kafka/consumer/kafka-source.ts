@@ -3,6 +3,7 @@ import { invalidSubscription } from "#subscriptions/sink";
 import type {
   Intake,
   NewSubscription,
+  Placement,
   Progress,
   RunningSource,
   SeekTarget,
@@ -13,7 +14,6 @@ import type {
 import type { Topic } from "../client/brokers.ts";
 import { type Outbound, openBrokers } from "../client/client-settings.ts";
 import { unavailable } from "../client/failure.ts";
-import { EARLIEST, LATEST } from "../client/offsets.ts";
 import type { KafkaCluster, KafkaClusters } from "../cluster-registry.ts";
 import {
   checkProperties,
@@ -24,8 +24,11 @@ import {
   type Properties,
 } from "../properties.ts";
 import { Consumer } from "./consumer.ts";
+import { placeAtEnd, startsEarliest } from "./first-place.ts";
 import { Group, type Membership } from "./group.ts";
-import { findPositions, type Link, offsetsAt, streamOf } from "./positions.ts";
+import type { Connections, Link } from "./link.ts";
+import { measure, seek } from "./seek.ts";
+import { within } from "./within.ts";
 
 const SOURCE = /^kafka:\/\/([\w.~-]+)\/([\w.-]{1,249})$/;
 /**
@@ -36,6 +39,8 @@ const OF_CLUSTER = /servers$|broker\.list$|\.url$|\.location$|oauthbearer\.confi
 /** With these it could have a cluster that uses TLS send its password unprotected. */
 const OF_TLS = /certificate\.verification$|identification\.algorithm$|ca\.pem$/;
 const TOPIC = /^[\w.-]{1,249}$/;
+/** How long the creation of a subscription waits for the brokers. */
+const BEGIN_WAIT_MS = 5_000;
 
 /** Subscriptions to `kafka://cluster/topic`. */
 export class KafkaSource implements SourceKind {
@@ -73,44 +78,31 @@ export class KafkaSource implements SourceKind {
     return new Consumer({
       topic: partsOf(subscription.source).topic,
       intake,
-      connect: (member) => this.#connect(subscription, intake, member),
+      world: this.#outbound.world,
+      connect: async (member) => {
+        return { ...(await this.#connect(subscription, member)), subscription, progress: intake };
+      },
       properties: () => this.#clusterOf(subscription).properties,
     });
   }
 
-  seek(subscription: Subscription, { to, stream }: SeekTarget): Promise<Record<string, number>> {
-    // A seek has to work while partitions refuse the subscription. What they know of the streams
-    // that it does not move counts all the same, when a reader starts.
-    const progress = { resumeOffset: async () => undefined };
-    return this.#ask(subscription, progress, async (link, topic) => {
-      const all = [...topic.leaders.keys()];
-      const moved = all.filter((partition) => stream === undefined || stream === `${partition}`);
-      if (moved.length === 0) {
-        throw badSeek(`The topic '${topic.name}' has the partitions 0 to ${all.length - 1}`);
-      }
-      const offsets = await findPositions(link, topic);
-      for (const [partition, offset] of await resolveTarget(link, topic, to, moved)) {
-        offsets.set(partition, offset);
-      }
-      return Object.fromEntries(
-        [...offsets].map(([each, offset]) => [streamOf(topic, each), offset]),
-      );
-    });
+  /** `latest` is the end of each partition now, whenever a node begins to read. */
+  async begin(subscription: NewSubscription): Promise<Placement | undefined> {
+    if (startsEarliest(this.#clusterOf(subscription))) return undefined;
+    // The readers report what is wrong with the cluster.
+    const connections = await this.#connect(subscription).catch(() => undefined);
+    const placed = connections && placeAtEnd(connections, partsOf(subscription.source).topic);
+    const placement = await within(this.#outbound.world.scheduler, BEGIN_WAIT_MS, placed);
+    await connections?.brokers.close();
+    return placement;
+  }
+
+  seek(subscription: Subscription, target: SeekTarget, progress: Progress): Promise<Placement> {
+    return this.#ask(subscription, progress, (link, topic) => seek(link, topic, target));
   }
 
   measure(subscription: Subscription, progress: Progress): Promise<readonly StreamStatus[]> {
-    return this.#ask(subscription, progress, async (link, topic) => {
-      const offsets = await findPositions(link, topic);
-      const ends = await offsetsAt(link, topic, LATEST);
-      return topic.leaders.map((_leader, partition) => {
-        const offset = offsets.get(partition) ?? 0;
-        return {
-          stream: `${partition}`,
-          offset,
-          lag: Math.max(0, (ends.get(partition) ?? 0) - offset),
-        };
-      });
-    });
+    return this.#ask(subscription, progress, measure);
   }
 
   /** With connections of its own, and without joining the group. */
@@ -120,7 +112,7 @@ export class KafkaSource implements SourceKind {
     ask: (link: Link, topic: Topic) => Promise<Result>,
   ): Promise<Result> {
     const { cluster, topic } = partsOf(subscription.source);
-    const link = await this.#connect(subscription, progress);
+    const link = { ...(await this.#connect(subscription)), subscription, progress };
     try {
       return await ask(link, await link.brokers.describe(topic));
     } catch (error) {
@@ -130,16 +122,12 @@ export class KafkaSource implements SourceKind {
     }
   }
 
-  async #connect(
-    subscription: Subscription,
-    progress: Progress,
-    member?: Membership,
-  ): Promise<Link> {
+  async #connect(subscription: NewSubscription, member?: Membership): Promise<Connections> {
     const cluster = this.#clusterOf(subscription);
     const { properties } = cluster;
     const brokers = await openBrokers(cluster, this.#outbound);
     const group = new Group(brokers, properties["group.id"] ?? subscription.id, member);
-    return { subscription, properties, brokers, group, progress };
+    return { properties, brokers, group };
   }
 
   /** The cluster, with the options of the subscription over its properties. */
@@ -187,26 +175,4 @@ function checkPoisonPolicy(properties: Properties, topic: string): void {
   const target = properties["stet.dead.letter.topic"] ?? "";
   if (TOPIC.test(target) && target !== topic) return;
   throw invalidProperty("stet.dead.letter.topic", "has to name a topic other than the source");
-}
-
-async function resolveTarget(
-  link: Link,
-  topic: Topic,
-  to: SeekTarget["to"],
-  partitions: readonly number[],
-): Promise<Map<number, number>> {
-  const at = (time: number) => offsetsAt(link, topic, time, partitions);
-  if (typeof to === "string") return at(to === "earliest" ? EARLIEST : LATEST);
-  if ("timeMs" in to) return at(Math.max(0, Math.floor(to.timeMs)));
-  const [firsts, ends] = [await at(EARLIEST), await at(LATEST)];
-  for (const partition of partitions) {
-    const [first = 0, end = 0] = [firsts.get(partition), ends.get(partition)];
-    if (to.offset >= first && to.offset <= end) continue;
-    throw badSeek(`Partition ${partition} takes offsets from ${first} to ${end}, not ${to.offset}`);
-  }
-  return new Map(partitions.map((partition) => [partition, to.offset]));
-}
-
-function badSeek(message: string): ServerError {
-  return new ServerError("INVALID_ARGUMENT", message);
 }

@@ -1,85 +1,95 @@
-/** Where a subscription reads on in each partition. */
-import type { Progress, Subscription } from "#subscriptions/source";
-import type { Brokers, Topic } from "../client/brokers.ts";
-import { EARLIEST, listOffsets } from "../client/offsets.ts";
-import { choiceOf, type Properties } from "../properties.ts";
-import type { Group } from "./group.ts";
+/** Where a subscription reads on in each partition of the topic that it is placed in. */
+import type { Progress, Standing, Subscription } from "#subscriptions/source";
+import type { Topic } from "../client/brokers.ts";
+import { EARLIEST } from "../client/offsets.ts";
+import type { Commit } from "./group.ts";
+import { idOfMark, markOf, streamIdOf, streamOf } from "./identity.ts";
+import { finalLandmark, type Landmark, latestLandmark } from "./landmark.ts";
+import { type Link, offsetsAt, partitionsOf } from "./link.ts";
 
-/** A subscription with its connections. */
-export interface Link {
-  readonly subscription: Subscription;
-  /** Those of the cluster, and over them the options of the subscription. */
-  readonly properties: Properties;
-  readonly brokers: Brokers;
-  readonly group: Group;
-  /** Asked only for subscriptions that were restored. */
-  readonly progress: Progress;
+/** Each question costs a record in the log of every partition of Stet. */
+const QUESTIONS_AT_ONCE = 32;
+
+export interface Position {
+  readonly offset: number;
+  /** A record that was read, and has to be the same still. */
+  readonly landmark?: Landmark | undefined;
+  /** No other record lies between the landmark and the offset. */
+  readonly isAtLandmark?: boolean;
+  /** Where Stet stood, if another program has moved the group's offset ahead of that. */
+  readonly movedFrom?: number | undefined;
 }
 
-/** Under which offsets are deduplicated: a topic that is created again starts at 0 again. */
-export function streamOf(topic: Topic, partition: number): string {
-  return `${partition}@${topic.id}`;
+/** By partition. */
+export async function findStandings(
+  progress: Progress,
+  subscription: Pick<Subscription, "identity">,
+  partitions: readonly number[],
+): Promise<Map<number, Standing>> {
+  const standings = new Map<number, Standing>();
+  for (let at = 0; at < partitions.length; at += QUESTIONS_AT_ONCE) {
+    const asked = partitions.slice(at, at + QUESTIONS_AT_ONCE).map(async (partition) => {
+      return [partition, await progress.standing(streamOf(subscription, partition))] as const;
+    });
+    for (const [partition, standing] of await Promise.all(asked))
+      standings.set(partition, standing);
+  }
+  return standings;
 }
 
-/** The metadata of our commits. */
-export function markOf({ id, generation, restoredIn }: Subscription, topic: Topic): string {
-  const cluster = restoredIn === undefined ? "" : `${restoredIn} `;
-  return `stet ${id} ${generation} ${cluster}${topic.id}`;
-}
-
-export function readsUncommitted({ properties }: Link): boolean {
-  return choiceOf(properties, "isolation.level") === "read_uncommitted";
-}
-
-/** For each partition, or for some, the offset of the first record from `at` on. */
-export function offsetsAt(
-  link: Link,
-  topic: Topic,
-  at: number,
-  partitions: readonly number[] = [...topic.leaders.keys()],
-): Promise<Map<number, number>> {
-  const question = { partitions, at, readsUncommitted: readsUncommitted(link) };
-  return listOffsets(link.brokers, topic, question);
-}
-
-/**
- * Where to read on. Too early an offset is harmless, since the log drops what it has.
- *
- * A restored cluster trusts only its own commits: any other may be ahead of what it has.
- *
- * @param isNew whether a partition has appeared since the consumer started
- */
+/** Too early an offset is harmless within a stream, since the log drops what it has. */
 export async function findPositions(
   link: Link,
   topic: Topic,
-  partitions: readonly number[] = [...topic.leaders.keys()],
-  isNew: (partition: number) => boolean = () => false,
-): Promise<Map<number, number>> {
-  const { subscription, properties, group } = link;
+  partitions: readonly number[] = partitionsOf(topic),
+): Promise<Map<number, Position>> {
+  const { subscription, group, progress } = link;
+  // First: a reader that still runs commits only what the partitions have by then.
   const commits = await group.committed(topic);
-  const reset = choiceOf(properties, "auto.offset.reset");
-  const startsEarliest = ["earliest", "smallest", "beginning"].includes(reset);
-  const positions = new Map<number, number>();
-  const fromStart: number[] = [];
-  const fromCreation: number[] = [];
-  for (const partition of partitions) {
-    const stream = streamOf(topic, partition);
-    const sought = subscription.startOffsets[stream];
-    const { offset, metadata = "" } = commits.get(partition) ?? {};
-    const isOwn = metadata === markOf(subscription, topic);
-    const isTrusted = isOwn || subscription.restoredIn === undefined;
-    const resumed = isTrusted ? undefined : await link.progress.resumeOffset(stream);
-    const isOfEarlierTopic = metadata.startsWith("stet ") && !metadata.endsWith(topic.id);
-    const committed = isTrusted && !isOfEarlierTopic ? offset : undefined;
-    const known = resumed ?? (isOwn ? undefined : sought) ?? committed;
-    if (known !== undefined) positions.set(partition, known);
-    else if (startsEarliest || isOfEarlierTopic || isNew(partition)) fromStart.push(partition);
-    // Not the present end: records may have arrived before the first node got here.
-    else fromCreation.push(partition);
+  const positions = new Map<number, Position>();
+  for (const [partition, standing] of await findStandings(progress, subscription, partitions)) {
+    const position = positionOf(subscription, partition, standing, commits.get(partition));
+    if (position !== undefined) positions.set(partition, position);
   }
-  return new Map([
-    ...positions,
-    ...(await offsetsAt(link, topic, EARLIEST, fromStart)),
-    ...(await offsetsAt(link, topic, subscription.createdAtMs, fromCreation)),
-  ]);
+  // These start at 0, or were added since the subscription was placed.
+  const others = partitions.filter((partition) => !positions.has(partition));
+  for (const [partition, offset] of await offsetsAt(link, topic, EARLIEST, others)) {
+    positions.set(partition, { offset });
+  }
+  return positions;
+}
+
+/** Undefined if neither the partitions, nor the group, nor the subscription know of one. */
+export function positionOf(
+  subscription: Subscription,
+  partition: number,
+  standing: Standing,
+  commit: Commit | undefined,
+): Position | undefined {
+  const { resumeOffset, highestOffset = -1 } = standing;
+  const own = commit?.metadata === markOf(subscription) ? commit.offset : undefined;
+  const others = own === undefined && follows(subscription, commit) ? commit?.offset : undefined;
+  if (resumeOffset === undefined) {
+    const offset = own ?? others ?? subscription.startOffsets[streamOf(subscription, partition)];
+    return offset === undefined ? undefined : { offset };
+  }
+  // Even our own commit is too late if the partitions have lost calls, as on an old copy of a disk.
+  const reached = Math.max(resumeOffset, own !== undefined && own <= highestOffset + 1 ? own : 0);
+  const offset = Math.max(reached, others ?? 0);
+  return {
+    offset,
+    landmark: latestLandmark(standing),
+    isAtLandmark: offset === resumeOffset && finalLandmark(standing) !== undefined,
+    movedFrom: offset > reached ? reached : undefined,
+  };
+}
+
+/**
+ * Whether another program's commit counts. It does in the group and the topic with which the
+ * subscription began, so that consumers can hand a group over, but not after a seek or a restore.
+ */
+function follows(subscription: Subscription, commit: Commit | undefined): boolean {
+  if (subscription.generation > 1 || subscription.restoredIn !== undefined) return false;
+  const streamId = streamIdOf(subscription);
+  return (idOfMark(subscription, commit?.metadata ?? "") ?? streamId) === streamId;
 }

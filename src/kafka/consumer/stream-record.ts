@@ -1,6 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import type { StreamRecord } from "#subscriptions/source";
-import type { KafkaRecord } from "../client/fetch-records.ts";
+import type { KafkaRecord } from "../client/batch-reader.ts";
 
 const EMPTY = new Uint8Array();
 

@@ -1,16 +1,23 @@
-import type { Intake, StreamStatus } from "#subscriptions/source";
-import { nameOf, type Topic } from "../client/brokers.ts";
+import type { ScheduledCall } from "#base/clock";
+import type { Intake, Place, StreamStatus } from "#subscriptions/source";
+import {
+  type BatchReader,
+  type KafkaRecord,
+  UnreadableBatchError,
+} from "../client/batch-reader.ts";
+import type { Topic } from "../client/brokers.ts";
 import { describeFailure } from "../client/failure.ts";
-import { type Fetched, fetchRecords } from "../client/fetch-records.ts";
+import type { Fetched } from "../client/fetch-records.ts";
 import { EARLIEST, LATEST } from "../client/offsets.ts";
-import { numberOf } from "../properties.ts";
+import { nameOf } from "../client/wire.ts";
 import { Delivery } from "./delivery.ts";
-import { type Link, offsetsAt, readsUncommitted } from "./positions.ts";
+import { isRecordOf, type Landmark, landmarkOf, printLandmark } from "./landmark.ts";
+import { fetchAt, type Link, offsetsAt } from "./link.ts";
+import type { Position } from "./positions.ts";
+import { Unpacking } from "./unpacking.ts";
 
-/** No fetch starts while more than this waits to become durable. */
+/** No fetch starts while more than this, as it was fetched, waits to become durable. */
 const HELD_BYTES_MAX = 16 * 1024 * 1024;
-/** What a record takes in memory beside its contents. */
-const RECORD_BYTES = 512;
 const IDLE_WAIT_MS = 500;
 /** While others are handed over: they can only be fetched again when this fetch has ended. */
 const BUSY_WAIT_MS = 20;
@@ -22,18 +29,24 @@ interface Cursor {
   readonly partition: number;
   /** Everything before it is durable. */
   offset: number;
+  /** The last record before the offset. */
+  last: Landmark | undefined;
+  /** A record that the partition must still have, if it has any at that offset. */
+  expected: Landmark | undefined;
+  /** Offsets to look at before reading goes on: to check `expected`, and to find `last`. */
+  probes: number[];
   end: number | undefined;
   /** It is being fetched or handed over, or waits after a failure. */
   isTaken: boolean;
   failures: number;
-  timer?: NodeJS.Timeout;
+  timer?: ScheduledCall;
 }
 
 export interface TopicReaderOptions {
   readonly link: Link;
   readonly intake: Intake;
   readonly topic: Topic;
-  readonly positions: ReadonlyMap<number, number>;
+  readonly positions: ReadonlyMap<number, Position>;
   /** The deliveries under way by partition, also those of earlier readers; they never reject. */
   readonly deliveries: Map<number, Promise<void>>;
 }
@@ -44,6 +57,7 @@ export class TopicReader {
   isStale = false;
   readonly #options: TopicReaderOptions;
   readonly #delivery: Delivery;
+  readonly #unpacking: Unpacking;
   /** Those that got records last come last, so that all get their turn in a full answer. */
   readonly #cursors = new Map<number, Cursor>();
   readonly #fetching = new Set<string>();
@@ -55,9 +69,16 @@ export class TopicReader {
     this.#options = options;
     this.#topic = options.topic;
     this.#delivery = new Delivery(options.link, options.intake);
-    for (const [partition, offset] of options.positions) {
-      const cursor = { partition, offset, end: undefined, isTaken: true, failures: 0 };
-      this.#cursors.set(partition, cursor);
+    this.#unpacking = new Unpacking(options.link.brokers.world.scheduler);
+    for (const [partition, { offset, landmark, isAtLandmark }] of options.positions) {
+      const last = isAtLandmark === true ? landmark : undefined;
+      // The offset before may be that of a transaction's marker.
+      const before = last ? [] : [offset - 1, offset - 2].filter((each) => each >= 0);
+      const probes = [...(landmark ? [landmark.offset] : []), ...before];
+      this.#cursors.set(partition, {
+        ...{ partition, offset, last, expected: landmark, probes },
+        ...{ end: undefined, isTaken: true, failures: 0 },
+      });
     }
   }
 
@@ -72,7 +93,7 @@ export class TopicReader {
   async stop(): Promise<void> {
     this.#isStopped = true;
     for (const { partition, timer } of this.#cursors.values()) {
-      clearTimeout(timer);
+      timer?.cancel();
       this.#options.intake.trouble(String(partition), undefined);
     }
     await Promise.all(this.#options.deliveries.values());
@@ -80,6 +101,18 @@ export class TopicReader {
 
   offsets(): Map<number, number> {
     return new Map([...this.#cursors].map(([partition, { offset }]) => [partition, offset]));
+  }
+
+  /** Without partitions whose landmark is unchecked: a new place would replace it. */
+  places(): Map<number, Place> {
+    const checked = [...this.#cursors.values()].filter(
+      ({ expected, last }) => expected === undefined || expected === last,
+    );
+    return new Map(
+      checked.map(({ partition, offset, last }) => {
+        return [partition, { offset, landmark: last && printLandmark(last) }];
+      }),
+    );
   }
 
   streams(): StreamStatus[] {
@@ -127,12 +160,11 @@ export class TopicReader {
     const { link } = this.#options;
     this.#fetching.add(leader);
     for (const cursor of cursors) cursor.isTaken = true;
-    const answer = await fetchRecords(link.brokers, this.#topic, {
-      positions: cursors,
-      waitMs: this.#heldBytes > 0 ? BUSY_WAIT_MS : IDLE_WAIT_MS,
-      partitionBytes: numberOf(link.properties, "max.partition.fetch.bytes"),
-      readsUncommitted: readsUncommitted(link),
-    }).catch(describeFailure);
+    const positions = cursors.map(({ partition, offset, probes }) => {
+      return { partition, offset: probes[0] ?? offset };
+    });
+    const waitMs = this.#heldBytes > 0 ? BUSY_WAIT_MS : IDLE_WAIT_MS;
+    const answer = await fetchAt(link, this.#topic, positions, waitMs).catch(describeFailure);
     this.#fetching.delete(leader);
     if (this.#isStopped) return;
     const parts = new Map(typeof answer === "string" ? [] : answer.map((it) => [it.partition, it]));
@@ -142,54 +174,128 @@ export class TopicReader {
       // A broker that throttles us answers for no partition.
       else if (fetched === undefined) this.#retryLater(cursor, IDLE_WAIT_MS);
       else if (fetched.error === undefined) this.#take(cursor, fetched);
-      else if (fetched.error === "OFFSET_OUT_OF_RANGE") void this.#findRange(cursor);
-      else this.#fail(cursor, `The broker answers ${fetched.error}`);
+      else if (fetched.error !== "OFFSET_OUT_OF_RANGE") {
+        this.#fail(cursor, `The broker answers ${fetched.error}`);
+      } else if (cursor.probes.length > 0) this.#take(cursor, fetched);
+      else void this.#findRange(cursor);
     }
     this.#fetchWhatIsFree();
   }
 
-  #take(cursor: Cursor, { records, nextOffset, endOffset }: Fetched): void {
-    const { partition } = cursor;
-    cursor.end = endOffset;
-    if (records.length === 0) {
-      this.#succeed(cursor, nextOffset);
+  #take(cursor: Cursor, { batches, bytes, endOffset, error }: Fetched): void {
+    const { partition, probes } = cursor;
+    if (error === undefined) cursor.end = endOffset;
+    const [probe] = probes;
+    if (batches.isDone) {
+      if (probe === undefined) this.#clearTrouble(cursor);
+      // Otherwise other partitions have filled the answer.
+      else if (error !== undefined || probe >= endOffset) endProbe(cursor, undefined);
+      this.#release(cursor);
       return;
     }
     this.#cursors.delete(partition);
     this.#cursors.set(partition, cursor);
-    const bytes = records.reduce(
-      (sum, { key, value }) => sum + RECORD_BYTES + (key?.length ?? 0) + (value?.length ?? 0),
-      0,
-    );
     this.#heldBytes += bytes;
-    const onProgress = (offset: number) => {
-      cursor.offset = offset;
-    };
-    const delivered = this.#delivery
-      .deliver({ topic: this.#topic, partition }, records, onProgress)
-      .catch((error: unknown) => ({ offset: cursor.offset, problem: describeFailure(error) }))
-      .then((obstacle) => {
-        this.#heldBytes -= bytes;
-        if (obstacle === undefined) return this.#succeed(cursor, nextOffset);
-        // Its records are fetched again later, and take no memory meanwhile.
-        cursor.offset = obstacle.offset;
-        cursor.failures = Math.max(cursor.failures, QUIET_FAILURES);
-        this.#fail(cursor, obstacle.problem);
-        return this.#fetchWhatIsFree();
-      });
-    this.#options.deliveries.set(partition, delivered);
+    const work =
+      probe === undefined ? this.#deliver(cursor, batches) : this.#probe(cursor, batches);
+    const ended = work.catch(describeFailure).then((problem) => {
+      this.#heldBytes -= bytes;
+      if (problem === undefined) {
+        return probe === undefined ? this.#succeed(cursor) : this.#release(cursor);
+      }
+      // Its records are fetched again later, and take no memory meanwhile.
+      cursor.failures = Math.max(cursor.failures, QUIET_FAILURES);
+      this.#fail(cursor, problem);
+      return this.#fetchWhatIsFree();
+    });
+    this.#options.deliveries.set(partition, ended);
   }
 
-  #succeed(cursor: Cursor, offset: number): void {
-    cursor.offset = offset;
+  /** Resolves with why the partition cannot go on, or with undefined. */
+  async #deliver(cursor: Cursor, batches: BatchReader): Promise<string | undefined> {
+    const place = { topic: this.#topic, partition: cursor.partition };
+    const onProgress = (last: KafkaRecord) => {
+      cursor.offset = last.offset + 1;
+      cursor.last = landmarkOf(last);
+    };
+    try {
+      for await (const { records, nextOffset } of this.#unpacking.slices(batches)) {
+        if (this.#isStopped) break;
+        const obstacle = await this.#delivery.deliver(place, records, onProgress);
+        cursor.offset = obstacle?.offset ?? nextOffset;
+        if (obstacle !== undefined) return obstacle.problem;
+        // A large batch may take long, and what held up the partition is over.
+        if (records.length > 0) this.#clearTrouble(cursor);
+      }
+    } catch (error) {
+      if (!(error instanceof UnreadableBatchError)) throw error;
+      return this.#delivery.refuse(cursor.partition, error);
+    }
+    return undefined;
+  }
+
+  /** Looks at the record under the first probe; resolves as `#deliver`. */
+  async #probe(cursor: Cursor, batches: BatchReader): Promise<string | undefined> {
+    const {
+      expected,
+      probes: [offset = 0],
+    } = cursor;
+    let record: KafkaRecord | undefined;
+    try {
+      for await (const { records, nextOffset } of this.#unpacking.slices(batches)) {
+        record = records.find((each) => each.offset === offset);
+        if (nextOffset > offset || this.#isStopped) break;
+      }
+    } catch (error) {
+      // A seek has skipped this batch.
+      if (!(error instanceof UnreadableBatchError)) throw error;
+    }
+    if (this.#isStopped) return undefined;
+    if (record !== undefined && expected !== undefined && !isRecordOf(expected, record)) {
+      return this.#halt(
+        cursor,
+        `has another record at offset ${offset} than the one that was read`,
+      );
+    }
+    endProbe(cursor, record);
+    return undefined;
+  }
+
+  /** New records under offsets that were read would be dropped as duplicates. */
+  async #halt({ partition }: Cursor, finding: string): Promise<string> {
+    const { link, intake } = this.#options;
+    const problem =
+      `Partition ${partition} ${finding}: Kafka has lost records, and uses their offsets again. ` +
+      `To choose the place, run "stet subscriptions seek ${link.subscription.id} POSITION ` +
+      `--stream ${partition}" with an offset or a time, then resume`;
+    if ((await this.#isSameTopic()) && !this.#isStopped) await intake.pause(problem);
+    return problem;
+  }
+
+  async #isSameTopic(): Promise<boolean> {
+    const { name, id, clusterId } = this.#topic;
+    const present = await this.#options.link.brokers.describe(name);
+    return present.id === id && present.clusterId === clusterId;
+  }
+
+  #succeed(cursor: Cursor): void {
+    this.#clearTrouble(cursor);
+    this.#release(cursor);
+  }
+
+  #clearTrouble(cursor: Cursor): void {
     if (cursor.failures > 0) this.#options.intake.trouble(String(cursor.partition), undefined);
     cursor.failures = 0;
-    this.#release(cursor);
   }
 
   #fail(cursor: Cursor, problem: string): void {
     if (this.#isStopped) return;
     this.isStale = true;
+    // Another leader may have other records under the offsets that were read.
+    if (cursor.last !== undefined) {
+      cursor.expected = cursor.last;
+      cursor.probes = [cursor.last.offset];
+    }
     const delayMs = Math.min(RETRY_DELAY_MS.first * 2 ** cursor.failures, RETRY_DELAY_MS.max);
     cursor.failures += 1;
     const { intake } = this.#options;
@@ -198,7 +304,9 @@ export class TopicReader {
   }
 
   #retryLater(cursor: Cursor, delayMs: number): void {
-    cursor.timer = setTimeout(() => this.#release(cursor), delayMs);
+    cursor.timer = this.#options.link.brokers.world.scheduler.after(delayMs, () =>
+      this.#release(cursor),
+    );
   }
 
   /** The partition does not have the offset: retention has deleted it, or the log was cut back. */
@@ -211,20 +319,28 @@ export class TopicReader {
     };
     try {
       const [first, end] = [await ask(EARLIEST), await ask(LATEST)];
-      const isSameTopic = (await link.brokers.describe(this.#topic.name)).id === this.#topic.id;
-      if (isSameTopic && offset < first) {
+      if (offset < first && (await this.#isSameTopic())) {
         const fields = { topic: this.#topic.name, partition, from: offset, to: first };
         intake.logger.warn("Kafka has deleted records before they were read", fields);
-        return this.#succeed(cursor, first);
+        cursor.offset = first;
+        cursor.last = undefined;
+        return this.#succeed(cursor);
       }
-      const problem =
-        `Partition ${partition} ends at offset ${end}, but was read up to ${offset}: Kafka has ` +
-        "lost records, and will use their offsets again. Seek to where reading should go on";
-      // New records with those offsets would be dropped as duplicates.
-      if (isSameTopic && offset > end && !this.#isStopped) await intake.pause(problem);
-      this.#fail(cursor, problem);
+      if (offset <= end) return this.#fail(cursor, "The broker answers OFFSET_OUT_OF_RANGE");
+      const finding = `ends at offset ${end}, but was read up to ${offset}`;
+      this.#fail(cursor, await this.#halt(cursor, finding));
     } catch (error) {
       this.#fail(cursor, describeFailure(error));
     }
+  }
+}
+
+/** @param record the one under the probe, if there is any */
+function endProbe(cursor: Cursor, record: KafkaRecord | undefined): void {
+  cursor.probes.shift();
+  if (cursor.expected !== undefined) cursor.expected = undefined;
+  else if (record !== undefined) {
+    cursor.last = landmarkOf(record);
+    cursor.probes = [];
   }
 }

@@ -237,7 +237,7 @@ export async function startAdmin(
       kindOf: () => Promise.reject(new Error("Nothing is read here")),
       seal: (given) => given,
       open: (stored) => stored,
-      progressOf: () => ({ resumeOffset: async () => undefined }),
+      progressOf: () => ({}) as never,
       isHeld: () => false,
       reports: async () => [],
     }),

@@ -1,11 +1,14 @@
 // What a real broker does not do on demand: an endless backlog, and logs that lose their ends.
+import { createRecordsBatch } from "@platformatic/kafka";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { systemClock, systemScheduler } from "#cluster";
 import type { Intake } from "#subscriptions/source";
-import type { Link } from "../../../src/kafka/consumer/positions.ts";
+import type { Link } from "../../../src/kafka/consumer/link.ts";
 import { TopicReader } from "../../../src/kafka/consumer/topic-reader.ts";
 
 const MIB = 1024 * 1024;
-const VALUE = Buffer.alloc(MIB);
+const BATCH = createRecordsBatch([{ topic: "t", value: Buffer.alloc(MIB) }]).buffer;
+const NONE = Buffer.alloc(0);
 const OUT_OF_RANGE = 1;
 
 beforeEach(() => void vi.useFakeTimers());
@@ -19,26 +22,28 @@ interface Asked {
 /** Reads from a broker whose partitions have records of 1 MiB from `first` to `end`. */
 async function read(log: { partitions: number; first: bigint; end: bigint }, from: number) {
   const leaders = Array.from({ length: log.partitions }, () => ({ host: "broker", port: 1 }));
-  const topic = { name: "t", id: "id", leaders };
+  const topic = { name: "t", id: "id", clusterId: "c", leaders };
   const answerFor = ({ partition, fetchOffset }: Asked, index: number) => {
-    const record = { offsetDelta: 0, timestampDelta: 0n, key: null, value: VALUE, headers: [] };
-    const batch = { firstOffset: fetchOffset, lastOffsetDelta: 0, firstTimestamp: 0n };
+    const batches = Buffer.from(BATCH);
+    batches.writeBigInt64BE(fetchOffset);
     return {
-      partitionIndex: partition,
+      partition,
       errorCode: fetchOffset < log.first || fetchOffset > log.end ? OUT_OF_RANGE : 0,
-      lastStableOffset: log.end,
+      lastStableOffset: Number(log.end),
+      aborted: [],
       // The first partition fills the answer.
-      records: index === 0 ? [{ ...batch, records: [record] }] : [],
+      batches: index === 0 && fetchOffset >= log.first && fetchOffset < log.end ? batches : NONE,
     };
   };
   const brokers = {
     versionOf: async () => 17,
     describe: async () => topic,
-    async askLeniently(...request: unknown[]) {
-      const [wanted] = request.at(-3) as [{ partitions: Asked[] }];
-      return { errorCode: 0, responses: [{ partitions: wanted.partitions.map(answerFor) }] };
-    },
+    world: { clock: systemClock, scheduler: systemScheduler },
     async ask(...request: unknown[]) {
+      if (request[1] === "Fetch") {
+        const [{ partitions }] = request.at(-3) as [{ partitions: Asked[] }];
+        return { errorCode: 0, parts: partitions.map(answerFor) };
+      }
       const [wanted] = request.at(-1) as [{ partitions: [{ timestamp: bigint }] }];
       const offset = wanted.partitions[0].timestamp === -2n ? log.first : log.end;
       return { topics: [{ partitions: [{ partitionIndex: 0, offset }] }] };
@@ -51,14 +56,18 @@ async function read(log: { partitions: number; first: bigint; end: bigint }, fro
     });
   const intake = { deliver, trouble: vi.fn(), pause: vi.fn(), logger: { warn: vi.fn() } };
   const reader = new TopicReader({
-    link: { subscription: { id: "sub_1" }, properties: {}, brokers } as unknown as Link,
+    link: {
+      subscription: { id: "sub_1", identity: { topic: "id" } },
+      properties: {},
+      brokers,
+    } as unknown as Link,
     intake: intake as unknown as Intake,
     topic,
-    positions: new Map(leaders.map((_leader, partition) => [partition, from])),
+    positions: new Map(leaders.map((_leader, partition) => [partition, { offset: from }])),
     deliveries: new Map(),
   });
   reader.start();
-  await vi.advanceTimersByTimeAsync(0);
+  await vi.advanceTimersByTimeAsync(100);
   return { reader, waiting, intake };
 }
 
@@ -68,7 +77,7 @@ test("a backlog takes bounded memory, and its partitions take turns", async () =
   expect(reader.offsets().get(0)).toBe(0);
 
   waiting[0]?.finish();
-  await vi.advanceTimersByTimeAsync(0);
+  await vi.advanceTimersByTimeAsync(100);
 
   expect(waiting.slice(16).map(({ stream }) => stream)).toEqual(["16@id"]);
   expect(reader.offsets().get(0)).toBe(1);

@@ -69,7 +69,13 @@ async function twoPartitions() {
     const command = { ...batch, requestId: requestId(1) } as CommandOf<"ingest">;
     return repliesOf(await both[id as 0 | 1].apply(command))[0] as PartitionReply;
   };
-  const partitions = { ids: () => [0, 1], ledIds: () => [], partitionOf: () => 0, request };
+  const partitions = {
+    ids: () => [0, 1],
+    ledIds: () => [],
+    partitionOf: () => 0,
+    format: () => 5,
+    request,
+  };
   const linkOf = (change: object = {}) => new ProducerLink({ ...topic, ...change }, partitions);
   return { both, linkOf };
 }
@@ -78,16 +84,36 @@ test("a stream is read on where the partition that is furthest behind ends", asy
   const { both, linkOf } = await twoPartitions();
   const link = linkOf();
   await both[0].apply(ingest([7, 20]));
-  expect(await link.resumeOffset("0")).toBeUndefined();
+  expect((await link.standing("0")).resumeOffset).toBeUndefined();
 
-  await link.setFloor("0", 0);
-  expect(await link.resumeOffset("0")).toBe(0);
+  await link.setFloor("0", { offset: 0 });
+  expect((await link.standing("0")).resumeOffset).toBe(0);
   await both[1].apply(ingest([8]));
-  expect(await link.resumeOffset("0")).toBe(9);
-  await link.setFloor("0", 15);
-  await link.setFloor("0", 10);
-  expect(await link.resumeOffset("0")).toBe(15);
-  expect(await link.highestOffset("0")).toBe(20);
+  expect((await link.standing("0")).resumeOffset).toBe(9);
+  await link.setFloor("0", { offset: 15 });
+  await link.setFloor("0", { offset: 10 });
+  expect((await link.standing("0")).resumeOffset).toBe(15);
+  expect((await link.standing("0")).highestOffset).toBe(20);
+});
+
+test("a floor may get its landmark later, and a higher floor replaces both", async () => {
+  const link = (await twoPartitions()).linkOf();
+  const landmarks: (readonly string[])[] = [];
+  expect(await link.streams()).toEqual([]);
+
+  for (const place of [
+    { offset: 5 },
+    { offset: 5, landmark: "a" },
+    { offset: 5 },
+    { offset: 4, landmark: "b" },
+    { offset: 6 },
+  ]) {
+    await link.setFloor("0@t", place);
+    landmarks.push((await link.standing("0@t")).landmarks);
+  }
+
+  expect(landmarks).toEqual([[], ["a"], ["a"], ["a"], []]);
+  expect(await link.streams()).toEqual(["0@t"]);
 });
 
 test.each([
@@ -95,13 +121,13 @@ test.each([
   ["all streams", { epoch: 2 }],
 ])("after a seek of %s, the floor from before does not count", async (_, change) => {
   const { linkOf } = await twoPartitions();
-  await linkOf().setFloor("0", 50);
+  await linkOf().setFloor("0", { offset: 50 });
 
-  expect(await linkOf(change).resumeOffset("0")).toBeUndefined();
-  await linkOf(change).setFloor("0", 3);
+  expect((await linkOf(change).standing("0")).resumeOffset).toBeUndefined();
+  await linkOf(change).setFloor("0", { offset: 3 });
 
-  await expect(linkOf().setFloor("0", 60)).rejects.toThrow("sought");
-  expect(await linkOf(change).resumeOffset("0")).toBe(3);
+  await expect(linkOf().setFloor("0", { offset: 60 })).rejects.toThrow("sought");
+  expect((await linkOf(change).standing("0")).resumeOffset).toBe(3);
 });
 
 test("floors are set at the start, then by how much a stream moves, and again after a failure", async () => {
@@ -110,7 +136,7 @@ test("floors are set at the start, then by how much a stream moves, and again af
   const floors = new Floors({
     clock: { nowMs: () => nowMs, monotonicMs: () => nowMs },
     signal: new AbortController().signal,
-    setFloor: async (_stream, offset) => {
+    setFloor: async (_stream, { offset }) => {
       if (offset === 4) throw new Error("no leader");
       told.push(offset);
     },
@@ -127,7 +153,7 @@ test("floors are set at the start, then by how much a stream moves, and again af
 
   for (const [seconds = 0, offset = 0] of reports) {
     nowMs = seconds * 1_000;
-    floors.reached("0", offset);
+    floors.reached("0", { offset });
     await new Promise(setImmediate);
   }
 

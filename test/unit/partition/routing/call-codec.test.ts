@@ -25,7 +25,7 @@ const PROMISE = {
 const REQUESTS: Readonly<Record<PartitionRequest["kind"], PartitionRequest>> = {
   ingest: {
     kind: "ingest",
-    ...{ subscriptionId: "sub_1", epoch: 2, stream: "3", generation: 4 },
+    ...{ subscriptionId: "sub_1", epoch: 2, stream: "3", generation: 4, floor: 1, landmark: "l" },
     calls: [{ offset: 2 ** 52, request: request(invocationId) }],
   },
   "list-producers": {
@@ -110,7 +110,14 @@ const REQUESTS: Readonly<Record<PartitionRequest["kind"], PartitionRequest>> = {
 };
 const failure = { code: 500, message: "no", metadata: [["k", "v"]] as const, stacktrace: "at x" };
 const REPLIES: Readonly<Record<PartitionReply["kind"], PartitionReply>> = {
-  ingested: { kind: "ingested", takenCount: 1, highestOffset: 0, resumeOffset: 1 },
+  ingested: {
+    kind: "ingested",
+    takenCount: 1,
+    highestOffset: 0,
+    resumeOffset: 1,
+    landmark: "l",
+    streams: [],
+  },
   fenced: { kind: "fenced" },
   result: {
     kind: "result",

@@ -1,0 +1,54 @@
+/** The answer to a fetch, with its batches as they are: the library would unpack all at once. */
+import { createAPI, type fetchV17, type Reader } from "@platformatic/kafka";
+
+const FETCH_KEY = 1;
+/** The first version of Fetch that has each of these. */
+export const FETCH_SINCE = { logStart: 5, session: 7, replica: 11, compact: 12, ids: 13 };
+
+export interface FetchedPart {
+  readonly partition: number;
+  readonly errorCode: number;
+  readonly highWatermark: number;
+  readonly lastStableOffset: number;
+  readonly aborted: readonly { readonly producerId: bigint; readonly firstOffset: number }[];
+  /** The last one may be cut off. */
+  readonly batches: Buffer;
+}
+
+/** For one topic. */
+export interface FetchAnswer {
+  readonly errorCode: number;
+  readonly parts: readonly FetchedPart[];
+}
+
+export function fetchApi(version: number, createRequest: typeof fetchV17.createRequest) {
+  const isCompact = version >= FETCH_SINCE.compact;
+  const parse = (_id: number, _key: number, _version: number, reader: Reader) =>
+    readAnswer(reader, version);
+  return createAPI(FETCH_KEY, version, createRequest, parse, isCompact, isCompact);
+}
+
+function readAnswer(reader: Reader, version: number): FetchAnswer {
+  const isCompact = version >= FETCH_SINCE.compact;
+  const list = <Item>(read: () => Item) => reader.readArray(read, isCompact, isCompact);
+  const offset = () => Number(reader.readInt64());
+  const readPart = (): FetchedPart => {
+    const [partition, errorCode] = [reader.readInt32(), reader.readInt16()];
+    const [highWatermark, lastStableOffset] = [offset(), offset()];
+    if (version >= FETCH_SINCE.logStart) reader.readInt64();
+    const aborted = list(() => ({ producerId: reader.readInt64(), firstOffset: offset() }));
+    if (version >= FETCH_SINCE.replica) reader.readInt32();
+    const batches = reader.readBytes(isCompact);
+    return { partition, errorCode, highWatermark, lastStableOffset, aborted, batches };
+  };
+  // How long the broker has throttled us.
+  reader.readInt32();
+  const [errorCode = 0] =
+    version >= FETCH_SINCE.session ? [reader.readInt16(), reader.readInt32()] : [];
+  const [parts = []] = list(() => {
+    if (version >= FETCH_SINCE.ids) reader.readUUID();
+    else reader.readString(isCompact);
+    return list(readPart);
+  });
+  return { errorCode, parts };
+}

@@ -1,0 +1,128 @@
+/** Requests to brokers and their answers, on sockets. A simulation brings its own. */
+import { isIP } from "node:net";
+import * as kafka from "@platformatic/kafka";
+import type { Clock, Scheduler } from "#base/clock";
+import { type FetchAnswer, fetchApi } from "./fetch-answer.ts";
+
+export type Address = kafka.Broker;
+
+/** The versions of each request that we use, lowest and highest, and its types. */
+const REQUESTS = {
+  Metadata: [4, 12, kafka.metadataV12],
+  Produce: [3, 11, kafka.produceV11],
+  Fetch: [4, 17, kafka.fetchV17],
+  ListOffsets: [2, 9, kafka.listOffsetsV9],
+  FindCoordinator: [1, 6, kafka.findCoordinatorV6],
+  JoinGroup: [2, 9, kafka.joinGroupV9],
+  SyncGroup: [1, 5, kafka.syncGroupV5],
+  Heartbeat: [1, 4, kafka.heartbeatV4],
+  LeaveGroup: [1, 5, kafka.leaveGroupV5],
+  OffsetCommit: [3, 9, kafka.offsetCommitV9],
+  OffsetFetch: [3, 9, kafka.offsetFetchV9],
+} as const;
+
+export type RequestName = keyof typeof REQUESTS;
+type Codec<Name extends RequestName> = (typeof REQUESTS)[Name][2];
+export type Request<Name extends RequestName> = Parameters<Codec<Name>["createRequest"]>;
+export type Response<Name extends RequestName> = Name extends "Fetch"
+  ? FetchAnswer
+  : ReturnType<Codec<Name>["parseResponse"]>;
+type Versions = kafka.apiVersionsV3.ApiVersionsResponse["apiKeys"];
+type Api = { async(connection: kafka.Connection, ...request: unknown[]): Promise<unknown> };
+
+/** A broker answers the requests of a connection in turn, so those that wait have their own. */
+const LANES: Partial<Record<RequestName, string>> = { Fetch: "fetch", JoinGroup: "join" };
+
+/** The connections of one client. */
+export interface Wire {
+  /** The newest version that both sides know. */
+  versionOf(address: Address, name: RequestName): Promise<number>;
+  /** Rejects with a `ResponseError` if the answer has an error for any of its parts. */
+  ask<Name extends RequestName>(
+    address: Address,
+    name: Name,
+    request: Request<Name>,
+  ): Promise<Response<Name>>;
+  /** Fails the requests that wait. */
+  close(): Promise<void>;
+}
+
+export interface WireSettings {
+  readonly clientId: string;
+  readonly connection?: kafka.ConnectionOptions;
+  /** Rejects if the node must not connect to this host. */
+  readonly admit?: (host: string) => Promise<void>;
+}
+
+/** The way to the brokers, and the time in which they live. */
+export interface KafkaWorld {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  /** Left out, clients use sockets. */
+  readonly openWire?: (settings: WireSettings) => Wire;
+}
+
+export class SocketWire implements Wire {
+  readonly #settings: WireSettings;
+  readonly #pools = new Map<string, kafka.ConnectionPool>();
+  readonly #versions = new WeakMap<kafka.Connection, Versions>();
+  #isClosed = false;
+
+  constructor(settings: WireSettings) {
+    this.#settings = settings;
+  }
+
+  async versionOf(address: Address, name: RequestName): Promise<number> {
+    return (await this.#connect(address, name)).version;
+  }
+
+  async ask<Name extends RequestName>(address: Address, name: Name, request: Request<Name>) {
+    const { connection, version } = await this.#connect(address, name);
+    const codecs = kafka as unknown as Record<string, Codec<"Fetch">>;
+    const codec = codecs[`${name.charAt(0).toLowerCase()}${name.slice(1)}V${version}`];
+    const api = codec && name === "Fetch" ? fetchApi(version, codec.createRequest) : codec?.api;
+    try {
+      return (await (api as Api).async(connection, ...request)) as Response<Name>;
+    } catch (error) {
+      // Later requests would wait behind the one that got no answer.
+      if (error instanceof kafka.TimeoutError) connection.socket.destroy();
+      throw error;
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    const closing = [...this.#pools.values()].map((pool) => {
+      // A broker that hangs would never take what is left to write.
+      for (const [, connection] of pool) connection.socket?.destroy();
+      return pool.close();
+    });
+    await Promise.allSettled(closing);
+  }
+
+  async #connect(address: Address, name: RequestName) {
+    const { clientId, connection: options, admit } = this.#settings;
+    // Hosted clusters route TLS by this name, and an IP address must not be sent as one.
+    const tlsServerName = isIP(address.host) === 0;
+    const lane = `${LANES[name]} ${tlsServerName}`;
+    const pool =
+      this.#pools.get(lane) ?? new kafka.ConnectionPool(clientId, { ...options, tlsServerName });
+    this.#pools.set(lane, pool);
+    if (!pool.has(address)) await admit?.(address.host);
+    if (this.#isClosed) throw new Error("The client is closed");
+    const connection = await pool.get(address);
+    const versions =
+      this.#versions.get(connection) ??
+      (await kafka.apiVersionsV3.api.async(connection, "stet", "1")).apiKeys;
+    this.#versions.set(connection, versions);
+    const [lowest, highest] = REQUESTS[name];
+    const { minVersion = 0, maxVersion = -1 } = versions.find((each) => each.name === name) ?? {};
+    const version = Math.min(highest, maxVersion);
+    if (version >= Math.max(lowest, minVersion)) return { connection, version };
+    throw new Error(`The broker ${nameOf(address)} knows no version of ${name} that Stet knows`);
+  }
+}
+
+export function nameOf({ host, port }: Address): string {
+  return `${host}:${port}`;
+}
