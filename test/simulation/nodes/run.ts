@@ -9,6 +9,7 @@ import { DISASTERS, type Disaster, DisasterSimulation } from "./disaster-simulat
 import { NodeSimulation } from "./node-simulation.ts";
 import { RecoverySimulation } from "./recovery-simulation.ts";
 import { partOf, ScheduleSimulation, SMALL_LOAD, WHOLE_LOAD } from "./schedule-simulation.ts";
+import { SubscriptionSimulation } from "./subscription-simulation.ts";
 
 const HELP = `Usage: node test/simulation/nodes/run.ts [options]
 
@@ -22,12 +23,13 @@ Options:
   --kind KIND    nodes: whole nodes with invocations; raft: bare groups; schedules: due times of
                  an hour and some weeks; disasters: restores and unsafe recoveries; recovery:
                  majorities lost for good, and operators who recover the rest; backups: restores
-                 of 100 random moments (default: nodes and raft)
+                 of 100 random moments; subscriptions: a Kafka that changes (default: nodes and
+                 raft)
   --whole        with --kind schedules: 1,000 schedules a minute for an hour, 20 a day for a year;
                  one seed unless --seeds says more; takes some minutes, and says how far it is
   --part N/M     with --whole: only the Nth of M parts, of both the hour and the year
-  --threads N    with --kind nodes, disasters, recovery or backups: nodes per machine, which fail
-                 together or one by one (default: 1)
+  --threads N    with --kind nodes, disasters, recovery, backups or subscriptions: nodes per
+                 machine, which fail together or one by one (default: 1)
   --once         end with the first seed that fails
   --trace        print what happens, for whole nodes
   --help         print this text
@@ -37,7 +39,7 @@ Exit code: 0 when every seed passes, 1 otherwise, 2 on wrong usage.
 /** With at most so many seeds each prints what it did. */
 const REPORTED_SEEDS_MAX = 10;
 /** Simulations of whole machines. */
-const MACHINE_KINDS = new Set(["nodes", "disasters", "recovery", "backups"]);
+const MACHINE_KINDS = new Set(["nodes", "disasters", "recovery", "backups", "subscriptions"]);
 const PROGRESS_SEEDS = 100;
 
 type Simulate = (seed: number) => Promise<{ readonly events: number }>;
@@ -140,11 +142,12 @@ function simulationsOf({
     ["disasters", (seed) => new DisasterSimulation(seed, disasterOf(seed), paired).run()],
     ["recovery", (seed) => new RecoverySimulation(seed, paired).run()],
     ["backups", (seed) => new BackupSimulation(seed, paired).run()],
+    ["subscriptions", (seed) => new SubscriptionSimulation(seed, paired).run()],
     ["schedules", (seed) => new ScheduleSimulation(seed + number - 1, load, options).run()],
   ];
   const chosen = all.filter(([name]) => (kind ?? "nodes raft").split(" ").includes(name));
   if (chosen.length === 0) {
-    const kinds = "nodes, raft, disasters, recovery, backups or schedules";
+    const kinds = "nodes, raft, disasters, recovery, backups, subscriptions or schedules";
     throw new UsageError(`--kind is ${kinds}, not "${kind}"`);
   }
   return chosen;

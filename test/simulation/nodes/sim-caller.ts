@@ -124,6 +124,14 @@ export class SimCaller {
     if (answer.status > 299) this.#refused("the registration", answer);
   }
 
+  /** Sends a request such as `GET /subscriptions` to the admin API; rejects with a refusal. */
+  async administer<Answer>(line: string, json?: object): Promise<Answer> {
+    const [method = "", path = ""] = line.split(" ");
+    const answer = await this.#request({ port: "admin", method, path, json } as HttpRequest);
+    if (answer.status > 299) throw new Error(new TextDecoder().decode(answer.body));
+    return (answer.body.length > 0 ? jsonOf(answer) : undefined) as Answer;
+  }
+
   /** Creates the schedules of a set, or finds them as they are to be. */
   async putSchedules(set: string, schedules: readonly object[]): Promise<void> {
     const request = { method: "PUT", path: `/stet/schedule-sets/${set}`, json: { schedules } };

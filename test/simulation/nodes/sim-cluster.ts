@@ -6,6 +6,7 @@ import type { SimWorld } from "../sim-world.ts";
 import { checkLeaders, compareReplicas, isMetadataLed, leaderOf } from "./node-checks.ts";
 import { NodeFaults } from "./node-faults.ts";
 import type { SimDeployment } from "./sim-deployment.ts";
+import type { SimKafka } from "./sim-kafka.ts";
 import type { SimLedger } from "./sim-ledger.ts";
 import { addressOf, type Switchboard } from "./sim-node-transport.ts";
 import {
@@ -24,6 +25,8 @@ export interface SimClusterOptions {
   /** Settings that are not left to chance. */
   readonly settings?: Partial<ServerSettings>;
   readonly archive?: SimArchive;
+  /** The brokers that subscriptions, events and the change feed reach. */
+  readonly kafka?: SimKafka;
   /** Hears of everything that nodes log, with virtual time. */
   readonly onLine?: ((line: string) => void) | undefined;
 }
@@ -72,6 +75,7 @@ export class SimCluster {
       seeds: Array.from({ length: 3 }, (_, i) => addressOf(i + 1)),
       settings: { ...drawSettings(random), ...settings },
       archive,
+      kafka: options.kafka,
       onEnded: (server, error) => this.#noteEnd(server, error),
       onDigestReport: (server, { partitionId, index, verdict }) => {
         this.digestChecks++;
@@ -111,6 +115,11 @@ export class SimCluster {
       await import("../../../src/node/backups.ts");
       await import("../../../src/node/restore.ts");
       await import("../../../src/node/resize.ts");
+    }
+    if (this.#environment.kafka !== undefined) {
+      await import("#aws");
+      await import("#kafka/client/sender");
+      await import("#kafka/consumer/kafka-source");
     }
     for (let i = 0; i < machines; i++) this.#addMachine();
     const areReady = (): boolean => this.servers.every(({ host }) => host !== undefined);

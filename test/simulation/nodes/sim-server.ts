@@ -14,6 +14,7 @@ import { configurationOf } from "./sim-configuration.ts";
 import type { SimDeployment } from "./sim-deployment.ts";
 import { SimEngine, SimStorage } from "./sim-engine.ts";
 import { SimFiles } from "./sim-files.ts";
+import type { SimKafka } from "./sim-kafka.ts";
 import { SimNodeTransport, type Switchboard } from "./sim-node-transport.ts";
 import { type HttpAnswer, type HttpRequest, SimPorts } from "./sim-ports.ts";
 import { remoteStore, type StoreFaults } from "./sim-store.ts";
@@ -30,6 +31,7 @@ export interface ServerEnvironment {
   readonly settings: ServerSettings;
   /** Where snapshots are kept, and whether a new cluster starts from them. */
   readonly archive: SimArchive | undefined;
+  readonly kafka?: SimKafka | undefined;
   /** A process ended by itself, or refused to start. */
   onEnded(server: SimServer, error: Error): void;
   onDigestReport(server: SimServer, report: DigestReport): void;
@@ -271,12 +273,13 @@ export class SimServer {
   }
 
   #worldOf(run: ServerRun): NodeWorld {
-    const { world, network, switchboard, deployment, archive } = this.environment;
+    const { world, network, switchboard, deployment, archive, kafka } = this.environment;
     const { process } = run;
     const { store, faults } = archive ?? {};
     const reached = store && faults ? remoteStore(store, { world, process, faults }) : store;
     return {
       ...(reached === undefined ? {} : { openObjectStore: () => reached }),
+      ...(kafka && { kafka: kafka.worldOf(process) }),
       clock: process.clock,
       scheduler: process.scheduler,
       random: world.random.fork(),
