@@ -185,7 +185,7 @@ export interface Intake extends Progress {
    * records says so when it starts a stream and every few seconds, for `standing`.
    */
   reached(stream: string, place: Place): void;
-  /** As `reached` when a source lets go of a stream: tells the partitions at once. Never rejects. */
+  /** As `reached`, for a stream that the source lets go of; tells at once, and never rejects. */
   leave(stream: string, place: Place): Promise<void>;
   /** Stores a place, unless another was stored since the start. All sources then start again. */
   settle(placement: Placement): Promise<void>;
