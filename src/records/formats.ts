@@ -55,6 +55,12 @@ const FIRST_FORMATS = {
   lineages: 5,
   /** A rerun notes that its kept steps have to agree with the state when it starts. */
   "checked-reruns": 5,
+  /** The source of an outbox may name several hosts. */
+  "outbox-hosts": 5,
+  /** The floor of a stream describes the last record before it. */
+  landmarks: 5,
+  /** The streams of a Kafka topic keep their names when the topic gets an id. */
+  "kept-stream-names": 5,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;
