@@ -48,6 +48,7 @@ export {
 export { formatTime } from "./format-time.ts";
 export type { Combinator, Future } from "./future.ts";
 export { futureJson } from "./future-json.ts";
+export type { IfContents } from "./has-contents.ts";
 export type { DeploymentId, InvocationId } from "./ids.ts";
 export {
   INVOCATION_ID_BYTES,

@@ -1,6 +1,7 @@
 import { type Belongings, describeRefusal, isWithin, type Limits } from "#access/limits";
 import { ServerError } from "#errors";
 import type { PartitionClient, PartitionReply, PartitionRequest } from "./client.ts";
+import { kindOf } from "./rpc/request-kinds.ts";
 
 /**
  * Reaches only what is within the limits of a token. Other requests reject with `ServerError` code
@@ -51,19 +52,7 @@ export function outsideLimits(limits: Limits): ServerError {
 
 /** What a request says itself that it is about; undefined if it names only an invocation. */
 function belongingsOf(request: PartitionRequest, limits: Limits): Belongings | undefined {
-  switch (request.kind) {
-    case "append-invocation":
-      return request.request.target;
-    case "peek-promise":
-    case "complete-promise":
-      return request.instance;
-    case "patch-state":
-      return request;
-    // Their names say nothing of what they call.
-    case "put-schedule":
-    case "change-schedule":
-      throw outsideLimits(limits);
-    default:
-      return undefined;
-  }
+  const owner = kindOf(request).owner(request);
+  if (owner === "cluster") throw outsideLimits(limits);
+  return "service" in owner ? owner : undefined;
 }

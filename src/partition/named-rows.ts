@@ -7,7 +7,8 @@ import {
   isWorkflowRun,
 } from "#model";
 import type { PartitionStore } from "#partition-store";
-import { type Command, type LogRecord, receiverOf, standingOf } from "#state-machine";
+import { forEachInvocation } from "#records/command-kinds";
+import { type Command, type LogRecord, standingOf } from "#state-machine";
 import { loadScheduled, namesSchedules } from "./scheduled-rows.ts";
 
 type Records = readonly { readonly record: LogRecord }[];
@@ -92,40 +93,4 @@ function isMinted(request: {
 }): boolean {
   const { target, idempotencyKey } = request;
   return idempotencyKey === undefined && !isWorkflowRun(target) && !isEventService(target.service);
-}
-
-/** Invocations whose status a command certainly looks at. */
-function forEachInvocation(command: Command, visit: (id: InvocationId) => void): void {
-  switch (command.kind) {
-    case "invoke":
-      visit(command.request.id);
-      return;
-    case "fire-timers":
-      for (const timer of command.timers) if ("invocationId" in timer) visit(timer.invocationId);
-      return;
-    case "deliver":
-      for (const { message } of command.items) visit(receiverOf(message));
-      return;
-    case "purge-expired":
-      for (const { invocationId } of command.expiries) visit(invocationId);
-      return;
-    case "ingest":
-      for (const { request } of command.calls) visit(request.id);
-      return;
-    case "list-producers":
-    case "truncate-outbox":
-    case "append-audit":
-    case "patch-state":
-    case "update-rules":
-    case "fire-schedules":
-    case "configure-changes":
-    case "move-change-sink":
-    case "put-schedule":
-    case "change-schedule":
-    case "mark-cut":
-    case "check-digest":
-      return;
-    default:
-      visit(command.invocationId);
-  }
 }

@@ -55,12 +55,8 @@ import { LogCompaction } from "./log-compaction.ts";
 import { type PartitionMetrics, requestStatusOf } from "./partition-metrics.ts";
 import { type PartitionImages, PartitionProcessor } from "./processor.ts";
 import { RetainedCounter } from "./retained-counter.ts";
-import {
-  isToldByTarget,
-  type PartitionPeers,
-  PartitionRouter,
-} from "./routing/partition-router.ts";
-import { requireFormat } from "./rpc/require-format.ts";
+import { type PartitionPeers, PartitionRouter } from "./routing/partition-router.ts";
+import { kindOf, requireFormat } from "./rpc/request-kinds.ts";
 
 export interface PartitionHostOptions extends Pick<LeaderServices, "tracer"> {
   readonly engine: KeyValueEngine;
@@ -459,7 +455,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     leaving: Caller | undefined,
   ): Promise<PartitionReply> {
     requireFormat(request, this.#format());
-    const deduplicationId = isToldByTarget(request) ? undefined : this.#mintId();
+    const deduplicationId = kindOf(request).isRepeatable(request) ? undefined : this.#mintId();
     const processor = this.#processors.get(partitionId);
     const { scheduler, acceptMs = ACCEPT_MS } = this.#options;
     const caller = leaving && acceptedFirst(leaving, scheduler, acceptMs);

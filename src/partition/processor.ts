@@ -5,7 +5,7 @@ import { ServerError } from "#errors";
 import type { InvocationId } from "#model";
 import type { Cut, PartitionImage, PartitionStore } from "#partition-store";
 import { decodeRecord, encodeRecord } from "#records/command-codec";
-import { payloadBytesOf } from "#records/payload-bytes";
+import { payloadBytesOf } from "#records/command-kinds";
 import { apply, type Command, type CommandOf, type Effect, type LogRecord } from "#state-machine";
 import type { LogTap } from "./backup/log-tap.ts";
 import type { Caller } from "./caller.ts";

@@ -29,6 +29,7 @@ import type {
 } from "#state-machine";
 import { auditBatchFields } from "./audit-codec.ts";
 import { configureChangesFields, moveChangeSinkFields } from "./change-codec.ts";
+import { payloadBytesOf } from "./command-kinds.ts";
 import { allows, NEWEST_FORMAT } from "./formats.ts";
 import { journalCommandCodec } from "./journal-command.ts";
 import { LEAN_BYTES_MIN, type LeanEvent, leanCommand, wholeEvent } from "./lean-command.ts";
@@ -45,7 +46,6 @@ import {
   retentionCodec,
   signalIdCodec,
 } from "./model-codec.ts";
-import { payloadBytesOf } from "./payload-bytes.ts";
 import { ingestBatchFields, producerListFields } from "./producer-codec.ts";
 import {
   outboxMessageCodec,

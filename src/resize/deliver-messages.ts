@@ -4,8 +4,8 @@
  */
 import { applyRecord } from "#partition/backup/restore-image";
 import { cacheRooms, PartitionStore, PartitionTables, StoreFlusher } from "#partition-store";
+import { messageBytesOf } from "#records/command-kinds";
 import { NEWEST_FORMAT } from "#records/formats";
-import { messageBytesOf } from "#records/payload-bytes";
 import { type RecordPosition, receiverOf } from "#state-machine";
 import { partitionIn, partitionOf, type Side } from "./transfer.ts";
 

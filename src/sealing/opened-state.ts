@@ -1,9 +1,25 @@
+import type { IfContents } from "#model";
 import type { PartitionState } from "#state-machine";
 import type { ContentOpener } from "./open-contents.ts";
 
+/** The members of the state from which contents can be read. */
+type WithContents = {
+  [Name in keyof PartitionState]: IfContents<PartitionState[Name], Name, never>;
+}[keyof PartitionState];
+
+/** A new one does not compile until it is opened here, or is known to be read only as stored. */
+type Openers = { readonly [Name in WithContents]: PartitionState[Name] | "stored" };
+
 /** The tables of a partition for those who read contents: as they are, but with all opened. */
 export function openedState(state: PartitionState, opener: ContentOpener): PartitionState {
-  const opened: Partial<PartitionState> = {
+  const opened: Openers = {
+    // Readers ask these for ids, counts and types.
+    inbox: "stored",
+    inboxHead: "stored",
+    journalIndex: "stored",
+    // Only the state machine reads these.
+    endedRequests: "stored",
+    rememberedReply: "stored",
     invocation: (id) => {
       const status = state.invocation(id);
       return status && opener.status(status);
@@ -35,8 +51,8 @@ export function openedState(state: PartitionState, opener: ContentOpener): Parti
   };
   return new Proxy(state, {
     get(target, name) {
-      const own = opened[name as keyof PartitionState];
-      if (own !== undefined) return own;
+      const own = opened[name as WithContents] ?? "stored";
+      if (own !== "stored") return own;
       const member: unknown = Reflect.get(target, name, target);
       return typeof member === "function" ? member.bind(target) : member;
     },

@@ -2,6 +2,7 @@ import type { InvocationId } from "#model";
 import type { PartitionStore } from "#partition-store";
 import type { Effect, Expiry, PartitionState, Timer } from "#state-machine";
 import type { PartitionRequest } from "../client.ts";
+import { kindOf } from "../rpc/request-kinds.ts";
 import { pausedRefusal } from "./refusals.ts";
 
 /**
@@ -23,23 +24,15 @@ export class Hold {
 
   /** Rejects with `CLUSTER_PAUSED` if this is a call, a signal or a wait for a held service. */
   async admit(request: PartitionRequest): Promise<void> {
-    let service: string | undefined;
-    switch (request.kind) {
-      case "append-invocation":
-        service = request.request.target.service;
-        break;
-      case "complete-promise":
-        service = request.instance.service;
-        break;
-      case "attach-invocation":
-      case "append-signal":
-        service = await this.#store.readStored((state) => serviceOf(state, request.invocationId));
-        // An unknown invocation gets the usual answer, unless nothing runs at all.
-        if (service === undefined && this.released.size > 0) return;
-        break;
-      default:
-        return;
-    }
+    const kind = kindOf(request);
+    const owner = kind.owner(request);
+    if (!kind.isHeld || owner === "cluster") return;
+    const service =
+      "service" in owner
+        ? owner.service
+        : await this.#store.readStored((state) => serviceOf(state, owner.invocationId));
+    // An unknown invocation gets the usual answer, unless nothing runs at all.
+    if (service === undefined && this.released.size > 0) return;
     if (!this.#runs(service)) throw pausedRefusal(this.#store.partitionId, service);
   }
 

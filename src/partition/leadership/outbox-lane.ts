@@ -1,5 +1,5 @@
 import type { ScheduledCall } from "#base/clock";
-import { messageBytesOf } from "#records/payload-bytes";
+import { messageBytesOf } from "#records/command-kinds";
 import type { DeliveredMessage } from "#state-machine";
 import type { WaitingBudget } from "./waiting-budget.ts";
 

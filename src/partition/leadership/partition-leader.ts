@@ -12,7 +12,7 @@ import {
   type ScheduleTrouble,
 } from "#model";
 import type { PartitionStore } from "#partition-store";
-import { payloadBytesOf } from "#records/payload-bytes";
+import { payloadBytesOf } from "#records/command-kinds";
 import type {
   Command,
   CommandOf,
@@ -27,6 +27,7 @@ import type { PartitionReply, PartitionRequest } from "../client.ts";
 import type { DigestVerdict } from "../digest/compare-digests.ts";
 import { type BuiltCommand, buildCommand, type LoggedRequest } from "../rpc/build-command.ts";
 import { findAnswer } from "../rpc/find-answer.ts";
+import { sealRequest } from "../rpc/request-kinds.ts";
 import { attemptInput, NO_SCOPE, openedInput } from "./attempt-input.ts";
 import { Cleaner } from "./cleaner.ts";
 import { DigestCheck } from "./digest-check.ts";
@@ -42,7 +43,6 @@ import { aborted, refusalOf } from "./refusals.ts";
 import { LARGE_BYTES, RoomQueue } from "./room-queue.ts";
 import { ScheduleRunner } from "./schedule-runner.ts";
 import { ScheduleTroubles } from "./schedule-troubles.ts";
-import { sealRequest } from "./seal-request.ts";
 import { selectState } from "./select-state.ts";
 import { tellInvoker } from "./tell-invoker.ts";
 import { TimerQueue } from "./timer-queue.ts";

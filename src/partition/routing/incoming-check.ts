@@ -6,6 +6,7 @@ import { WireFormatError } from "#base/byte-reader";
 import { type InvocationId, NOTIFICATION_TYPES, type ResponseSink } from "#model";
 import { type CommandOf, type OutboxMessage, receiverOf } from "#state-machine";
 import type { PartitionRequest } from "../client.ts";
+import { kindOf } from "../rpc/request-kinds.ts";
 
 const INVOCATION_ID = /^inv_1[0-9A-Za-z]{33}$/;
 /** Notifications have higher types. */
@@ -18,27 +19,7 @@ export function checkDelivery({ items }: CommandOf<"deliver">): void {
 
 /** Checks a request that another node has taken; throws `WireFormatError`. */
 export function checkRequest(request: PartitionRequest): void {
-  switch (request.kind) {
-    case "append-invocation":
-      checkId(request.request.id);
-      return;
-    case "ingest":
-      for (const call of request.calls) checkId(call.request.id);
-      return;
-    case "list-producers":
-      return;
-    case "change-schedule":
-      checkId(request.scheduleId);
-      return;
-    case "append-audit":
-    case "patch-state":
-    case "configure-changes":
-    case "move-change-sink":
-    case "put-schedule":
-      return;
-    default:
-      checkId(request.invocationId);
-  }
+  for (const id of kindOf(request).ids(request)) checkId(id);
 }
 
 function checkMessage(message: OutboxMessage): void {

@@ -235,18 +235,3 @@ export interface SubmissionFacts {
 
 /** Longest time between two looks at whether a partition is led. */
 const LED_POLL_MS = 1_000;
-
-/** True if a request can be repeated without its own id; others could take effect twice. */
-export function isToldByTarget(request: PartitionRequest): boolean {
-  switch (request.kind) {
-    case "append-invocation":
-      return request.fresh;
-    case "append-audit":
-    case "attach-invocation":
-    case "get-invocation-output":
-    case "peek-promise":
-      return true;
-    default:
-      return false;
-  }
-}

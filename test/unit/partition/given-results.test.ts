@@ -4,7 +4,7 @@ import { FakeCluster, idIn } from "#fixtures/partition-cluster";
 import { bytes, request, target } from "#fixtures/partition-commands";
 import { decodeInput, sealedKindOf } from "#model";
 import type { PartitionRequest } from "#partition";
-import { requireFormat } from "../../../src/partition/rpc/require-format.ts";
+import { requireFormat } from "../../../src/partition/rpc/request-kinds.ts";
 import { createKeyBook, ringOf } from "../../../src/sealing/key-book.ts";
 import { Sealing } from "../../../src/sealing/sealing.ts";
 

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { invocationIdFromBytes, type JournalCommand } from "#model";
 import type { LogRecord } from "#state-machine";
 import { decodeRecord, encodeRecord } from "../../../src/records/command-codec.ts";
-import { payloadBytesOf } from "../../../src/records/payload-bytes.ts";
+import { payloadBytesOf } from "../../../src/records/command-kinds.ts";
 
 const FIRST_FORMAT = 2;
 const HEAD_BYTES = 7;

@@ -13,7 +13,7 @@ import {
 } from "#fixtures/partition-commands";
 import type { AttemptEvent, NotificationResult } from "#model";
 import { encodeRecord } from "#records/command-codec";
-import { payloadBytesOf } from "#records/payload-bytes";
+import { payloadBytesOf } from "#records/command-kinds";
 import type { Command, OutboxMessage } from "#state-machine";
 
 const TEXT = "x".repeat(50_000);

@@ -1,3 +1,4 @@
+/** Encrypts the contents of requests, as they go into a record. All may throw `KEY_DESTROYED`. */
 import {
   contentScopeOf,
   decodeInput,
@@ -8,60 +9,40 @@ import {
 import type { PartitionStore } from "#partition-store";
 import type { Sealing } from "#sealing";
 import { headersForNewInput } from "#state-machine";
-import type { LoggedRequest } from "../rpc/build-command.ts";
-import { problemOfEvent } from "./attempt-input.ts";
+import { problemOfEvent } from "../leadership/attempt-input.ts";
+import type { LoggedRequest } from "./build-command.ts";
 
 type RequestOf<Kind> = Extract<LoggedRequest, { readonly kind: Kind }>;
 
 const NO_INPUT = { input: undefined, inputType: undefined };
 
-/**
- * The same request with its contents sealed, as they go into a record.
- *
- * @throws ServerError `KEY_DESTROYED`
- */
-export function sealRequest(
-  request: LoggedRequest,
+export function sealSignal(
+  request: RequestOf<"append-signal">,
   sealing: Sealing,
   store: Pick<PartitionStore, "readStored">,
 ): LoggedRequest | Promise<LoggedRequest> {
-  switch (request.kind) {
-    case "append-invocation":
-      return sealCall(request, sealing);
-    case "ingest":
-      return { ...request, calls: request.calls.map((call) => sealCall(call, sealing)) };
-    case "append-signal": {
-      if (request.result.kind === "void") return request;
-      const { invocationId } = request;
-      const seal = (scope: string | undefined) => {
-        return { ...request, result: sealing.for(scope).result(request.result) };
-      };
-      const scope = store.readStored(
-        (state) => state.invocation(invocationId)?.metadata.target.scope,
-      );
-      return scope instanceof Promise ? scope.then(seal) : seal(scope);
-    }
-    case "complete-promise": {
-      const { scope } = request.instance;
-      sealing.requireKey(scope);
-      return { ...request, result: sealing.for(scope).result(request.result) };
-    }
-    case "resume-invocation":
-    case "restart-invocation":
-      return sealGiven(request, sealing, store);
-    case "patch-state":
-      return sealPatch(request, sealing, store);
-    case "put-schedule": {
-      const { scope } = request.definition.call;
-      sealing.requireKey(scope);
-      return { ...request, definition: sealing.for(scope).schedule(request.definition) };
-    }
-    default:
-      return request;
-  }
+  if (request.result.kind === "void") return request;
+  const { invocationId } = request;
+  const seal = (scope: string | undefined) => {
+    return { ...request, result: sealing.for(scope).result(request.result) };
+  };
+  const scope = store.readStored((state) => state.invocation(invocationId)?.metadata.target.scope);
+  return scope instanceof Promise ? scope.then(seal) : seal(scope);
 }
 
-function sealCall<Call extends { readonly request: InvocationRequest }>(
+export function sealPromise(request: RequestOf<"complete-promise">, sealing: Sealing) {
+  const { scope } = request.instance;
+  sealing.requireKey(scope);
+  return { ...request, result: sealing.for(scope).result(request.result) };
+}
+
+export function sealSchedule(request: RequestOf<"put-schedule">, sealing: Sealing) {
+  const { scope } = request.definition.call;
+  sealing.requireKey(scope);
+  return { ...request, definition: sealing.for(scope).schedule(request.definition) };
+}
+
+export function sealCall<Call extends { readonly request: InvocationRequest }>(
   call: Call,
   sealing: Sealing,
 ): Call {
@@ -71,7 +52,7 @@ function sealCall<Call extends { readonly request: InvocationRequest }>(
 }
 
 /** What an operator has entered for an invocation. A new input keeps the headers of the old one. */
-function sealGiven(
+export function sealGiven(
   request: RequestOf<"resume-invocation" | "restart-invocation">,
   sealing: Sealing,
   store: Pick<PartitionStore, "readStored">,
@@ -109,7 +90,7 @@ function sealGiven(
  * Clients say which state they expect by a fingerprint of what they can read; replicas compare that
  * of the sealed values.
  */
-function sealPatch(
+export function sealPatch(
   request: RequestOf<"patch-state">,
   sealing: Sealing,
   store: Pick<PartitionStore, "readStored">,
