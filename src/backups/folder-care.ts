@@ -1,4 +1,5 @@
 import { type BackupHost, isAutomatic } from "./backup-host.ts";
+import { readOwner } from "./folder-book.ts";
 import type { Ownership } from "./ownership.ts";
 import { findExpired, without, withoutRunning } from "./retention.ts";
 
@@ -87,9 +88,11 @@ export class FolderCare {
   }
 
   async #load(): Promise<void> {
-    const { editor } = this.#ownership.own;
-    await editor.load();
-    if (editor.isStored) await this.#ownership.check();
+    const { editor, store } = this.#ownership.own;
+    const { backups } = await editor.load();
+    // A cluster that has inherited a folder owns one as well, also before its first backup.
+    const isUsed = editor.isStored || backups.length > 0 || (await readOwner(store)).owner;
+    if (isUsed) await this.#ownership.check();
   }
 
   async #saveKeys(): Promise<string | undefined> {
@@ -103,11 +106,7 @@ export class FolderCare {
   }
 
   #inherit(): void {
-    const ownership = this.#ownership;
-    const inherit = async () => {
-      if (await ownership.inherit(this.#options.signal)) await ownership.check();
-    };
-    this.#inheriting ??= inherit().catch(() => {
+    this.#inheriting ??= this.#ownership.inherit(this.#options.signal).catch(() => {
       this.#inheriting = undefined;
     });
   }

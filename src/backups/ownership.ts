@@ -68,14 +68,14 @@ export class Ownership {
 
   /**
    * Lets a restored cluster decide, once, whether it replaces its original: it does if that has the
-   * same name and destination, and has stopped. Resolves with whether it has inherited folders.
+   * same name and destination, and has stopped.
    */
-  async inherit(signal: AbortSignal): Promise<boolean> {
+  async inherit(signal: AbortSignal): Promise<void> {
     const { root, cluster, origin } = this.#host;
     const original = await seedOriginOf(cluster.metadata);
-    if (original === undefined) return false;
+    if (original === undefined) return;
     const { book } = await readFolderBook(cluster.metadata);
-    if (book.inherited !== undefined) return book.inherited.some(({ isRemoved }) => !isRemoved);
+    if (book.inherited !== undefined) return;
     const store = folderOf(root, original);
     const isAdopted = (await readOwner(store)).owner?.clusterFingerprint === this.own.fingerprint;
     const isReplaced =
@@ -86,7 +86,6 @@ export class Ownership {
     signal.throwIfAborted();
     if (isReplaced) await this.adopt(original);
     else await editFolderBook(cluster.metadata, (now) => ({ inherited: [], ...now }));
-    return isReplaced;
   }
 
   /**

@@ -55,6 +55,18 @@ async function release(bank: BackedUpBank): Promise<void> {
   await bank.world.runFor(40_000);
 }
 
+async function restart(bank: BackedUpBank, disks?: SimServer): Promise<void> {
+  const server = bank.cluster.servers[0] as SimServer;
+  server.crash();
+  if (disks !== undefined) await server.copyDisksFrom(disks);
+  await bank.cluster.until(
+    () => server.host !== undefined,
+    60_000,
+    () => "it does not start",
+  );
+  await bank.world.runFor(5_000);
+}
+
 async function destroy(bank: BackedUpBank) {
   const { receipt } = await bank.operate<{ receipt: string }>("keys.destroy", { scope: "acme" });
   return JSON.parse(receipt) as { readonly not_reached: readonly string[] };
@@ -196,6 +208,18 @@ describe("a restored cluster", () => {
     for (const { world } of [copy, bank]) await world.runFor(25_000);
     expect(await isDestroyedIn(copy, "original")).toBe(true);
     expect(bank.conditions).toEqual(["BACKUP_FOLDER_TAKEN"]);
+  });
+
+  test("keeps up its folders after a restart, also without a backup of its own", async () => {
+    const bank = await backedUp();
+    const { clusterFingerprint: fingerprint } = await bank.list();
+    const heir = await replace(bank, 2);
+    await heir.operate("backups.takeOver", { fingerprint });
+
+    await restart(heir);
+
+    expect((await destroy(heir)).not_reached).toEqual([]);
+    expect(await isDestroyedIn(heir, "original")).toBe(true);
   });
 
   test("has the newest secrets of webhooks and revoked certificates, whatever the moment", async () => {
