@@ -14,12 +14,14 @@ export class KeptFolder {
   readonly newest: NewestCopy;
   readonly #isOwn: boolean;
 
-  constructor({ root, origin, scheduler, cluster }: BackupHost, fingerprint: string) {
+  /** @param confirm resolves if the folder may get other keys and tokens */
+  constructor(host: BackupHost, fingerprint: string, confirm: () => Promise<void>) {
+    const { root, origin, scheduler, cluster } = host;
     this.fingerprint = fingerprint;
     this.store = folderOf(root, fingerprint);
     const named = { ...origin, clusterFingerprint: fingerprint };
     this.editor = new CatalogEditor(this.store, named, scheduler);
-    this.newest = new NewestCopy(this.store, cluster.metadata);
+    this.newest = new NewestCopy(this.store, cluster.metadata, confirm);
     this.#isOwn = fingerprint === origin.clusterFingerprint;
   }
 

@@ -69,12 +69,19 @@ export async function readFollowed(metadata: Pick<Metadata, "get">) {
 export class NewestCopy {
   readonly #store: ObjectStore;
   readonly #metadata: Pick<Metadata, "get" | "getLatest">;
+  readonly #prepare: () => Promise<void>;
   #savedVersions = "";
   #saving: Promise<unknown> = Promise.resolve();
 
-  constructor(store: ObjectStore, metadata: Pick<Metadata, "get" | "getLatest">) {
+  /** @param prepare is called before each write, and rejects to prevent it */
+  constructor(
+    store: ObjectStore,
+    metadata: Pick<Metadata, "get" | "getLatest">,
+    prepare: () => Promise<void>,
+  ) {
     this.#store = store;
     this.#metadata = metadata;
+    this.#prepare = prepare;
   }
 
   /**
@@ -103,6 +110,7 @@ export class NewestCopy {
     }
     const file = encodeFile(latest.map(encodeDocument));
     if (before === undefined || Buffer.compare(before.bytes, file) !== 0) {
+      await this.#prepare();
       await this.#store.put(KEYS_KEY, file, { replaces: { version: before?.version } });
     }
     this.#savedVersions = versionsOf(latest);

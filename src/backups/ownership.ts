@@ -32,10 +32,12 @@ export class Ownership {
   #checkedMs = Number.NEGATIVE_INFINITY;
   #checking: Promise<void> | undefined;
   #isProbed = false;
+  /** Why the store has not taken the last token. */
+  #refusal: unknown;
 
   constructor(host: BackupHost) {
     this.#host = host;
-    this.own = new KeptFolder(host, host.origin.clusterFingerprint);
+    this.own = this.#keep(host.origin.clusterFingerprint);
   }
 
   /** Those that the keeper writes to now, the cluster's own one last. */
@@ -140,6 +142,21 @@ export class Ownership {
     }));
   }
 
+  /**
+   * Each change of keys or tokens gets a new token before it reaches a folder. So a disk from
+   * before that change cannot undo it there, however young it is.
+   */
+  #keep(fingerprint: string): KeptFolder {
+    return new KeptFolder(this.#host, fingerprint, async () => {
+      await this.#checking?.catch(() => undefined);
+      this.#checkedMs = Number.NEGATIVE_INFINITY;
+      await this.require();
+      if (this.#refusal !== undefined) throw this.#refusal;
+      if (this.folders.some((folder) => folder.fingerprint === fingerprint)) return;
+      throw new Error("This cluster no longer keeps that folder");
+    });
+  }
+
   async #renew({ isForced }: { readonly isForced: boolean }): Promise<void> {
     const { cluster, clock, random, logger } = this.#host;
     const { store } = this.own;
@@ -151,7 +168,9 @@ export class Ownership {
       this.#isProbed = true;
       const token = this.#newToken();
       await this.#note(isKnown ? owner?.token : undefined, token);
+      this.#refusal = undefined;
       await this.#write(store, token, version).catch((error: unknown) => {
+        this.#refusal = error;
         // A store that is full still lets its owner remove backups.
         if (owner === undefined || !isKnown || hasCode(error, "OBJECT_CHANGED")) throw error;
       });
@@ -188,7 +207,7 @@ export class Ownership {
     const found: KeptFolder[] = [];
     for (const fingerprint of new Set(listed.map((each) => each.fingerprint))) {
       const known = this.inherited.find((each) => each.fingerprint === fingerprint);
-      const folder = known ?? new KeptFolder(this.#host, fingerprint);
+      const folder = known ?? this.#keep(fingerprint);
       const { owner } = await readOwner(folder.store);
       if (owner?.clusterFingerprint !== this.own.fingerprint) continue;
       if (known === undefined) await folder.editor.load();

@@ -149,6 +149,23 @@ describe("while the store is away", () => {
   });
 });
 
+describe("a node that starts from a disk of before a destruction", () => {
+  async function setBack() {
+    const bank = await backedUp();
+    const disks = await bank.cluster.servers[0]?.copyDisks();
+    await destroy(bank);
+    await restart(bank, disks);
+    return bank;
+  }
+
+  test("does not give the key back to the backups, however young the disk is", async () => {
+    const bank = await setBack();
+
+    expect(await isDestroyedIn(bank, "original")).toBe(true);
+    expect(bank.conditions).toEqual(["BACKUP_FOLDER_TAKEN"]);
+  });
+});
+
 describe("a restored cluster", () => {
   test("keeps up the keys of the folders that it has inherited, also after a resize", async () => {
     const second = await replace(await backedUp(), 2);

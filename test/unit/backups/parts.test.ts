@@ -60,7 +60,8 @@ test("the store has the keys of the cluster, whatever a node knew, and after a r
       : undefined;
   };
   const save = async (known: number, latest: number) => {
-    await new NewestCopy(store, { get: read(known), getLatest: read(latest) }).save();
+    const metadata = { get: read(known), getLatest: read(latest) };
+    await new NewestCopy(store, metadata, async () => undefined).save();
     const [{ base64 }] = store.json("keys.json")["contents"] as [{ base64: string }];
     return JSON.parse(atob(base64));
   };
