@@ -60,6 +60,16 @@ export function hasOtherKeys(stored: Documents, own: Documents): boolean {
   return idOf(stored) !== undefined && idOf(stored) !== idOf(own);
 }
 
+/** The scopes whose keys a folder has lost, and this cluster still has. */
+export function findUndestroyed(stored: Documents, own: Documents): string[] {
+  type Book = { readonly destroyed: readonly { readonly scope: string }[] };
+  const scopesOf = (documents: Documents) => {
+    const found = documents.find(({ name }) => name === KEY_DOCUMENT);
+    return new Set(found && decodeJson<Book>(found.contents).destroyed.map(({ scope }) => scope));
+  };
+  return [...scopesOf(stored).difference(scopesOf(own))];
+}
+
 export async function readFollowed(metadata: Pick<Metadata, "get">) {
   const documents = await Promise.all(FOLLOWED_DOCUMENTS.map((name) => metadata.get(name)));
   return documents.filter((document) => document !== undefined);

@@ -7,7 +7,7 @@ import type { BackupHost } from "./backup-host.ts";
 import { readCatalog } from "./catalog.ts";
 import { editFolderBook, folderOf, knowsToken, readFolderBook, readOwner } from "./folder-book.ts";
 import { KeptFolder } from "./kept-folder.ts";
-import { hasOtherKeys, readFollowed, readNewest } from "./newest-documents.ts";
+import { findUndestroyed, hasOtherKeys, readFollowed, readNewest } from "./newest-documents.ts";
 
 const RENEW_MS = 20_000;
 const TOKEN_BYTES = 12;
@@ -62,8 +62,13 @@ export class Ownership {
     throw new ServerError("BACKUP_FOLDER_TAKEN", text);
   }
 
-  /** Makes this copy the owner of its folder, whoever has written there last. */
+  /**
+   * Makes this copy the owner of its folder, whoever has written there last.
+   *
+   * @throws ServerError `BACKUP_CONFLICT`
+   */
   async takeOver(): Promise<void> {
+    await this.#requireSameKeys(this.own.store);
     await this.#checking?.catch(() => undefined);
     await this.#renew({ isForced: true });
   }
@@ -84,7 +89,7 @@ export class Ownership {
       isAdopted ||
       ((await readCatalog(store)).catalog?.clusterName === origin.clusterName &&
         (await hasStopped(store, book.heartbeat, this.#host)) &&
-        !(await this.#hasOtherKeys(store)));
+        (await this.#findKeyConflict(store)) === undefined);
     signal.throwIfAborted();
     if (isReplaced) await this.adopt(original);
     else await editFolderBook(cluster.metadata, (now) => ({ inherited: [], ...now }));
@@ -102,10 +107,7 @@ export class Ownership {
     if ((await readCatalog(named)).catalog === undefined) {
       throw new ServerError("BACKUP_NOT_FOUND", `There are no backups in ${named.location}`);
     }
-    if (await this.#hasOtherKeys(named)) {
-      const text = `The backups in ${named.location} have the keys of another cluster`;
-      throw new ServerError("BACKUP_CONFLICT", text);
-    }
+    await this.#requireSameKeys(named);
     const ownerOf = async (name: string) =>
       (await readOwner(folderOf(root, name))).owner?.clusterFingerprint ?? name;
     const owners = [await ownerOf(fingerprint), this.own.fingerprint];
@@ -216,9 +218,25 @@ export class Ownership {
     this.inherited = found;
   }
 
-  async #hasOtherKeys(store: ObjectStore): Promise<boolean> {
+  async #requireSameKeys(store: ObjectStore): Promise<void> {
+    const conflict = await this.#findKeyConflict(store);
+    if (conflict !== undefined) throw new ServerError("BACKUP_CONFLICT", conflict);
+  }
+
+  /** Why the keys of this cluster must not replace those of a folder; undefined if they may. */
+  async #findKeyConflict(store: ObjectStore): Promise<string | undefined> {
     const { documents } = await readNewest(store);
-    return hasOtherKeys(documents, await readFollowed(this.#host.cluster.metadata));
+    const { metadata } = this.#host.cluster;
+    const own = await readFollowed({ get: (name) => metadata.getLatest(name) });
+    const backups = `The backups in ${store.location}`;
+    if (hasOtherKeys(documents, own)) return `${backups} have the keys of another cluster`;
+    const scopes = findUndestroyed(documents, own);
+    if (scopes.length === 0) return undefined;
+    const more = scopes.length > 1 ? ` and ${scopes.length - 1} more` : "";
+    return (
+      `${backups} would get back the destroyed key of "${scopes[0]}"${more}. Run ` +
+      `"stet keys destroy ${scopes[0]}" in this cluster first, or set another backup.destination`
+    );
   }
 
   #newToken(): string {

@@ -103,8 +103,12 @@ export const SNAPSHOT_ERRORS = defineErrors({
   },
   BACKUP_CONFLICT: {
     status: 409,
-    meaning: "A backup is under way, or one has that name already",
-    advice: 'Wait until "stet backup list" shows it, or choose another name',
+    meaning:
+      "A backup is under way, or one has that name already; or a folder that the cluster is to " +
+      "take over has other keys",
+    advice:
+      'Wait until "stet backup list" shows the backup, or choose another name. For a folder, do ' +
+      "what the message says",
   },
   BACKUP_FOLDER_TAKEN: {
     status: 409,

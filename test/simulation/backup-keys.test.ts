@@ -164,6 +164,17 @@ describe("a node that starts from a disk of before a destruction", () => {
     expect(await isDestroyedIn(bank, "original")).toBe(true);
     expect(bank.conditions).toEqual(["BACKUP_FOLDER_TAKEN"]);
   });
+
+  test("takes its folder over only after it has destroyed the key again", async () => {
+    const bank = await setBack();
+
+    await expect(bank.operate("backups.takeOver")).rejects.toThrow('"stet keys destroy acme"');
+    await destroy(bank);
+    await bank.operate("backups.takeOver");
+
+    await bank.world.runFor(5_000);
+    expect([bank.conditions, await isDestroyedIn(bank, "original")]).toEqual([[], true]);
+  });
 });
 
 describe("a restored cluster", () => {
@@ -225,6 +236,21 @@ describe("a restored cluster", () => {
     for (const { world } of [copy, bank]) await world.runFor(25_000);
     expect(await isDestroyedIn(copy, "original")).toBe(true);
     expect(bank.conditions).toEqual(["BACKUP_FOLDER_TAKEN"]);
+  });
+
+  test("does not give back a key that its original has destroyed since", async () => {
+    const bank = await backedUp();
+    const { clusterFingerprint: fingerprint } = await bank.list();
+    const restore = { restore: "paused", wallMs: bank.world.wallMs } as const;
+    const copy = await start({ seed: 2, store: bank.store, restore });
+    await destroy(bank);
+
+    await release(copy);
+
+    expect(await isDestroyedIn(copy, "original")).toBe(true);
+    await expect(copy.operate("backups.takeOver", { fingerprint })).rejects.toMatchObject({
+      code: "BACKUP_CONFLICT",
+    });
   });
 
   test("keeps up its folders after a restart, also without a backup of its own", async () => {
