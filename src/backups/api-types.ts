@@ -130,6 +130,8 @@ export interface FolderBook {
   readonly inherited?: readonly InheritedFolder[];
   /** The heartbeat of the original when the restore began. */
   readonly heartbeat?: { readonly version: string; readonly seenAtMs: number } | undefined;
+  /** A hash of its keys, tokens and revocations then. Earlier releases have noted none. */
+  readonly keysDigest?: string | undefined;
 }
 
 /** What the answer to `cluster.status` has about backups. */

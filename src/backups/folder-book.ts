@@ -1,8 +1,9 @@
 /** What a cluster knows of its folders in the store, and what those say of their owner. */
+import type { Clock } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Metadata } from "#cluster";
 import { hasCode } from "#errors";
-import { FolderStore, type ObjectStore } from "../snapshots/index.ts";
+import { FolderStore, type ObjectStore, seeBeat } from "../snapshots/index.ts";
 import { FOLDERS_DOCUMENT, type FolderBook } from "./api-types.ts";
 import {
   CLUSTERS_FOLDER,
@@ -12,6 +13,7 @@ import {
   type Owner,
   ownerSchema,
 } from "./backup-format.ts";
+import { digestKeys } from "./newest-documents.ts";
 
 const EDIT_TRIES_MAX = 5;
 
@@ -19,11 +21,12 @@ export function folderOf(root: ObjectStore, fingerprint: string): ObjectStore {
   return new FolderStore(root, `${CLUSTERS_FOLDER}/${fingerprint}`);
 }
 
-/** The document that a restored cluster starts with. */
-export function firstFolderBook(heartbeat: FolderBook["heartbeat"]) {
+/** The document that a cluster starts with, which is about to be restored from this folder. */
+export async function firstFolderBook(store: ObjectStore, clock: Clock) {
+  const [heartbeat, keysDigest] = [await seeBeat(store, clock), await digestKeys(store)];
   return {
     name: FOLDERS_DOCUMENT,
-    contents: encodeJson({ tokens: {}, heartbeat } satisfies FolderBook),
+    contents: encodeJson({ tokens: {}, heartbeat, keysDigest } satisfies FolderBook),
   };
 }
 

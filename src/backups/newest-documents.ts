@@ -6,7 +6,7 @@ import { decodeJson } from "#base/json-bytes";
 import type { ClusterSeed, Metadata } from "#cluster";
 import { hasCode } from "#errors";
 import { withNewestWebhooks } from "#events";
-import { FOLLOWED_DOCUMENTS, type MergedDocumentName } from "#schema";
+import { FOLLOWED_DOCUMENTS, type MergedDocumentName, takesNewest } from "#schema";
 import { type ObjectStore, versionsOf } from "../snapshots/index.ts";
 import {
   decodeDocument,
@@ -16,6 +16,7 @@ import {
   encodeFile,
   getObject,
   KEYS_KEY,
+  sha256Of,
 } from "./backup-format.ts";
 
 type Documents = ClusterSeed["documents"];
@@ -48,6 +49,12 @@ export async function readNewest(store: ObjectStore) {
     if (hasCode(error, "BACKUP_DAMAGED")) return { object, documents: [] };
     throw error;
   }
+}
+
+/** Changes with the keys, tokens and revocations of a folder. */
+export async function digestKeys(store: ObjectStore): Promise<string> {
+  const documents = (await readNewest(store)).documents.filter(({ name }) => takesNewest(name));
+  return sha256Of(documents.map(({ name, contents }) => `${name} ${sha256Of(contents)}`).join());
 }
 
 /** Whether the backups of a folder are encrypted with other keys than those of this cluster. */

@@ -1,13 +1,19 @@
 import { seedOriginOf } from "#cluster";
 import { hasCode, ServerError } from "#errors";
 import { hasStopped, type ObjectStore, requireConditionalWrites } from "../snapshots/index.ts";
-import type { InheritedFolder } from "./api-types.ts";
+import type { FolderBook, InheritedFolder } from "./api-types.ts";
 import { CLUSTERS_FOLDER, encodeFile, OWNER_KEY, type Owner } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
 import { readCatalog } from "./catalog.ts";
 import { editFolderBook, folderOf, knowsToken, readFolderBook, readOwner } from "./folder-book.ts";
 import { KeptFolder } from "./kept-folder.ts";
-import { findUndestroyed, hasOtherKeys, readFollowed, readNewest } from "./newest-documents.ts";
+import {
+  digestKeys,
+  findUndestroyed,
+  hasOtherKeys,
+  readFollowed,
+  readNewest,
+} from "./newest-documents.ts";
 
 const RENEW_MS = 20_000;
 const TOKEN_BYTES = 12;
@@ -75,24 +81,27 @@ export class Ownership {
 
   /**
    * Lets a restored cluster decide, once, whether it replaces its original: it does if that has the
-   * same name and destination, and has stopped.
+   * same name and destination, and nothing speaks against it.
    */
   async inherit(signal: AbortSignal): Promise<void> {
-    const { root, cluster, origin } = this.#host;
+    const { root, cluster, origin, logger } = this.#host;
     const original = await seedOriginOf(cluster.metadata);
     if (original === undefined) return;
     const { book } = await readFolderBook(cluster.metadata);
     if (book.inherited !== undefined) return;
     const store = folderOf(root, original);
     const isAdopted = (await readOwner(store)).owner?.clusterFingerprint === this.own.fingerprint;
-    const isReplaced =
-      isAdopted ||
-      ((await readCatalog(store)).catalog?.clusterName === origin.clusterName &&
-        (await hasStopped(store, book.heartbeat, this.#host)) &&
-        (await this.#findKeyConflict(store)) === undefined);
+    const isNamesake = (await readCatalog(store)).catalog?.clusterName === origin.clusterName;
+    const reason = isNamesake && !isAdopted ? await this.#findObjection(store, book) : undefined;
     signal.throwIfAborted();
-    if (isReplaced) await this.adopt(original);
-    else await editFolderBook(cluster.metadata, (now) => ({ inherited: [], ...now }));
+    if (isAdopted || (isNamesake && reason === undefined)) return this.adopt(original);
+    await editFolderBook(cluster.metadata, (now) => ({ inherited: [], ...now }));
+    if (reason === undefined) return;
+    logger.warn(
+      "This cluster does not inherit the backups of its original. If it replaces that cluster, " +
+        `run "stet backup take-over ${original}"`,
+      { reason },
+    );
   }
 
   /**
@@ -216,6 +225,15 @@ export class Ownership {
       found.push(folder);
     }
     this.inherited = found;
+  }
+
+  /** Why only an operator can give this cluster the folder of its original. */
+  async #findObjection(store: ObjectStore, book: FolderBook): Promise<string | undefined> {
+    if (!(await hasStopped(store, book.heartbeat, this.#host))) return "The original still works";
+    if (book.keysDigest !== undefined && book.keysDigest !== (await digestKeys(store))) {
+      return "The original has changed its keys or tokens since the restore";
+    }
+    return this.#findKeyConflict(store);
   }
 
   async #requireSameKeys(store: ObjectStore): Promise<void> {

@@ -12,13 +12,7 @@ import {
   type RestorePoint,
 } from "../backups/index.ts";
 import { partitionIn } from "../resize/transfer.ts";
-import {
-  findLatest,
-  isStillWorking,
-  type ObjectStore,
-  readSeed,
-  seeBeat,
-} from "../snapshots/index.ts";
+import { findLatest, isStillWorking, type ObjectStore, readSeed } from "../snapshots/index.ts";
 import { scratchFolderOf } from "./join-cluster.ts";
 import { openStore } from "./object-stores.ts";
 import { pauseDocument } from "./pause.ts";
@@ -112,7 +106,7 @@ export class NodeRestore implements SeedSource {
           "worker.snapshots.restore-from",
       );
     }
-    const folders = firstFolderBook(await seeBeat(point.store, clock));
+    const folders = await firstFolderBook(point.store, clock);
     const seed = backupSeed(point, {
       spoolFolder: join(scratchFolderOf(configuration), SPOOL_FOLDER),
       addedDocuments: [folders, ...(await this.#pause(point.store))],

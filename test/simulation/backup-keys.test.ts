@@ -253,6 +253,21 @@ describe("a restored cluster", () => {
     });
   });
 
+  test("does not give back a token that its original has revoked since", async () => {
+    const bank = await backedUp();
+    for (const name of ["root", "leaked"])
+      await bank.manage("POST", TOKENS, { name, roles: ["admin"] });
+    await bank.world.runFor(3_000);
+    const restore = { restore: "paused", wallMs: bank.world.wallMs } as const;
+    const copy = await start({ seed: 2, store: bank.store, restore });
+    await bank.manage("DELETE", `${TOKENS}/leaked`);
+
+    await release(copy);
+
+    const { json } = await (await copy.restored({})).manage("GET", TOKENS);
+    expect(json).toMatchObject({ tokens: [{ name: "root" }] });
+  });
+
   test("keeps up its folders after a restart, also without a backup of its own", async () => {
     const bank = await backedUp();
     const { clusterFingerprint: fingerprint } = await bank.list();
