@@ -233,6 +233,12 @@ export class Ownership {
     if (book.keysDigest !== undefined && book.keysDigest !== (await digestKeys(store))) {
       return "The original has changed its keys or tokens since the restore";
     }
+    if (book.keysDigest === undefined) {
+      // The restore may be long ago, and an original that still works may be down for its upgrade.
+      const last = (await readCatalog(store)).catalog?.backups.at(-1);
+      const [first] = this.own.editor.catalog.backups;
+      if (last && first && last.id > first.id) return "Both have made backups side by side";
+    }
     return this.#findKeyConflict(store);
   }
 

@@ -6,8 +6,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 
-import { decodeJson } from "#base/json-bytes";
+import { assertPresent } from "#base/assert";
+import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { KeyReport } from "#sealing";
+import { FOLDERS_DOCUMENT } from "../../src/backups/api-types.ts";
 import { chooseRestorePoint, listBackups } from "../../src/backups/index.ts";
 import type { EventBook } from "../../src/events/event-book.ts";
 import { BackedUpBank, type BankOptions, movedBy } from "./nodes/backed-up-bank.ts";
@@ -266,6 +268,26 @@ describe("a restored cluster", () => {
 
     const { json } = await (await copy.restored({})).manage("GET", TOKENS);
     expect(json).toMatchObject({ tokens: [{ name: "root" }] });
+  });
+
+  test("of an earlier release inherits nothing of an original that has worked beside it", async () => {
+    const bank = await backedUp();
+    const restore = { restore: "paused", wallMs: bank.world.wallMs } as const;
+    const staging = await start({ seed: 2, store: bank.store, restore });
+    const { metadata } = assertPresent(staging.cluster.servers[0]?.cluster, "the node runs");
+    await staging.world.settle(metadata.put(FOLDERS_DOCUMENT, encodeJson({ tokens: {} }), 1));
+    await staging.backUp({ name: "staging" });
+    await bank.world.runFor(60_000);
+    await bank.backUp({ name: "later" });
+    // Both are being upgraded.
+    await bank.world.settle(bank.cluster.servers[0]?.stop() ?? Promise.reject());
+
+    await release(staging);
+
+    for (const name of ["a", "b"]) await staging.backUp({ name });
+    await staging.world.runFor(5_000);
+    const names = (await listBackups(bank.store)).map(({ backups }) => backups.map((it) => it.name));
+    expect(names).toContainEqual(["original", "later"]);
   });
 
   test("keeps up its folders after a restart, also without a backup of its own", async () => {
