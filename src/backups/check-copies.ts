@@ -2,10 +2,13 @@
 import { type Metadata, seedOriginOf } from "#cluster";
 import type { FollowedDocumentName } from "#schema";
 import type { ObjectStore } from "../snapshots/index.ts";
-import type { Origin } from "./backup-format.ts";
+import { CLUSTERS_FOLDER, type Origin } from "./backup-format.ts";
 import { readCatalog } from "./catalog.ts";
 import { folderOf, knowsToken, readFolderBook, readOwner } from "./folder-book.ts";
-import { readNewest } from "./newest-documents.ts";
+import { keysIdOf, readFollowed, readNewest } from "./newest-documents.ts";
+import { forAll } from "./parts.ts";
+
+const FOLDERS_AT_ONCE = 8;
 
 /** Where a cluster keeps its backups. */
 export interface BackupPlace {
@@ -45,4 +48,19 @@ export async function checkCopies(
     copies.set(store.location, 'the cluster takes them over after "stet cluster release"');
   }
   return copies;
+}
+
+/**
+ * Locations of all folders that have a version of this cluster's keys: its own, and those of any
+ * cluster that it descends from, or that was restored from it.
+ */
+export async function findKeyHolders(root: ObjectStore, metadata: Metadata): Promise<string[]> {
+  const id = keysIdOf(await readFollowed(metadata));
+  const names = id === undefined ? [] : await root.listFolders(CLUSTERS_FOLDER);
+  const found: string[] = [];
+  await forAll(names, FOLDERS_AT_ONCE, async (name) => {
+    const store = folderOf(root, name);
+    if (keysIdOf((await readNewest(store)).documents) === id) found.push(store.location);
+  });
+  return found.sort();
 }

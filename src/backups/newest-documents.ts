@@ -59,12 +59,13 @@ export async function digestKeys(store: ObjectStore): Promise<string> {
 
 /** Whether the backups of a folder are encrypted with other keys than those of this cluster. */
 export function hasOtherKeys(stored: Documents, own: Documents): boolean {
-  // The key for receipts is made with the others, and never changes.
-  const idOf = (documents: Documents) => {
-    const found = documents.find(({ name }) => name === KEY_DOCUMENT);
-    return found && decodeJson<{ readonly publicKey: string }>(found.contents).publicKey;
-  };
-  return idOf(stored) !== undefined && idOf(stored) !== idOf(own);
+  return keysIdOf(stored) !== undefined && keysIdOf(stored) !== keysIdOf(own);
+}
+
+/** The key for receipts, which is made with the others and never changes. */
+export function keysIdOf(documents: Documents): string | undefined {
+  const found = documents.find(({ name }) => name === KEY_DOCUMENT);
+  return found && decodeJson<{ readonly publicKey: string }>(found.contents).publicKey;
 }
 
 /** The scopes whose keys a folder has lost, and this cluster still has. */

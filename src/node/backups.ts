@@ -6,6 +6,7 @@ import {
   BackupNode,
   type BackupStatus,
   checkCopies,
+  findKeyHolders,
   folderOf,
   type KeptCopies,
 } from "../backups/index.ts";
@@ -53,6 +54,10 @@ export class NodeBackups {
   checkCopies(cluster: Cluster, name: FollowedDocumentName): Promise<KeptCopies> {
     const place = { root: this.#root, origin: this.#originOf(cluster) };
     return checkCopies(place, cluster.metadata, name);
+  }
+
+  findKeyHolders({ metadata }: Cluster): Promise<readonly string[]> {
+    return findKeyHolders(this.#root, metadata);
   }
 
   start(cluster: Cluster, partitions: PartitionHost): void {

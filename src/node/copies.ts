@@ -12,6 +12,8 @@ import type { NodeWorld } from "./world.ts";
 interface Destination {
   readonly location: string;
   checkCopies(cluster: Cluster, name: FollowedDocumentName): Promise<KeptCopies>;
+  /** Folders that have the keys of the cluster, whoever keeps them. */
+  findKeyHolders?(cluster: Cluster): Promise<readonly string[]>;
 }
 
 /** Less than commands wait for an answer. */
@@ -26,6 +28,14 @@ export function openCopies(
   const follow = async (name: FollowedDocumentName): Promise<CopyReport> => {
     const ended = new AbortController();
     const found = new Map<Destination, KeptCopies>();
+    const holders = new Map<Destination, readonly string[]>();
+    const search = async (destination: Destination): Promise<void> => {
+      if (name !== "schema/keys" || destination.findKeyHolders === undefined) return;
+      // Unless the search comes to an end, any folder there may have them.
+      const anywhere = [destination.location];
+      holders.set(destination, anywhere);
+      holders.set(destination, await destination.findKeyHolders(cluster).catch(() => anywhere));
+    };
     const watch = async (destination: Destination): Promise<void> => {
       const failed = (reason: string) => new Map([[destination.location, reason]]);
       found.set(destination, failed("the store does not answer"));
@@ -33,7 +43,7 @@ export function openCopies(
         const checking = destination.checkCopies(cluster, name);
         const copies = await checking.catch((error: Error) => failed(error.message));
         found.set(destination, copies);
-        if (copies.values().every((reason) => reason === undefined)) return;
+        if (copies.values().every((reason) => reason === undefined)) return search(destination);
         await pause(scheduler, LOOK_MS, ended.signal);
       }
     };
@@ -42,8 +52,8 @@ export function openCopies(
     ended.abort();
     const kept = new Map([...found.values()].flatMap((copies) => [...copies]));
     const pending = [...kept].flatMap(([place, why]) => (why ? [`${place} (${why})`] : []));
-    const known = await knownPlaces(cluster.metadata);
-    return { pending, notReached: known.filter((place) => !kept.has(place)) };
+    const known = new Set([await knownPlaces(cluster.metadata), ...holders.values()].flat());
+    return { pending, notReached: [...known].filter((place) => !kept.has(place)) };
   };
   return { follow };
 }

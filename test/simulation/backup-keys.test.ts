@@ -286,8 +286,23 @@ describe("a restored cluster", () => {
 
     for (const name of ["a", "b"]) await staging.backUp({ name });
     await staging.world.runFor(5_000);
-    const names = (await listBackups(bank.store)).map(({ backups }) => backups.map((it) => it.name));
+    const names = (await listBackups(bank.store)).map(({ backups }) =>
+      backups.map((it) => it.name),
+    );
     expect(names).toContainEqual(["original", "later"]);
+  });
+
+  test("names in its receipt a folder with its keys that it has never heard of", async () => {
+    const bank = await backedUp();
+    const { location } = await bank.list();
+    // The second cluster is lost before its release, and has inherited nothing.
+    const second = await replace(bank, 2);
+    await second.backUp({ name: "second" });
+    const third = await replace(second, 3, { restoreBackup: "second" });
+    await (await start({ seed: 4, store: bank.store })).backUp({ name: "unrelated" });
+    await release(third);
+
+    expect((await destroy(third)).not_reached).toEqual([location]);
   });
 
   test("keeps up its folders after a restart, also without a backup of its own", async () => {
