@@ -50,6 +50,8 @@ export class BackupKeeper {
   #pausedUntilMs = 0;
   /** Backups that were given up since the last one that has succeeded. */
   #givenUp = 0;
+  /** The last chain for whose gap this keeper has begun a backup. */
+  #notedChain: number | undefined;
   /** Nodes that have said that they know nothing of backups. */
   strangers: readonly number[] = [];
 
@@ -226,11 +228,18 @@ export class BackupKeeper {
     if (hasBase && !isDue) return;
     const name = nameAt(nowMs);
     if (backups.some(({ summary }) => summary.name === name)) return;
-    const hasGap = !hasBase && backups.some(({ log }) => log !== undefined);
-    const reason = archiver?.gapReason ?? "its last records or its last segment were lost";
-    const notes = hasGap ? { gap: { time: isoTime(nowMs), reason } } : {};
-    const isRepair = (hasGap && !isDue) || undefined;
-    this.#begin({ name, isFull: false, isRepair }, notes).catch(() => undefined);
+    const gap = this.#gapBefore(chain);
+    if (gap !== undefined) this.#notedChain = chain;
+    const isRepair = (gap !== undefined && !isDue) || undefined;
+    this.#begin({ name, isFull: false, isRepair }, gap && { gap }).catch(() => undefined);
+  }
+
+  /** The gap that lies before a chain, as long as no backup leads to that. */
+  #gapBefore(chain: number | undefined): Catalog["gap"] {
+    const chains = this.#editor.catalog.backups.flatMap(({ log }) => log?.chain ?? []);
+    if (chain === undefined || chains.length === 0 || chains.includes(chain)) return undefined;
+    const reason = this.#archiver?.gapReason ?? "its last records or its last segment were lost";
+    return { time: isoTime(this.#host.clock.nowMs()), reason };
   }
 
   /** Resolves when the catalog says that the backup is under way; it goes on by itself. */
@@ -318,13 +327,19 @@ export class BackupKeeper {
         throw error;
       });
       this.#givenUp = 0;
+      // The archive may have begun anew since this backup was ordered.
+      const isNoted = isRepair || entry.log?.chain === this.#notedChain;
+      const gap = isNoted ? undefined : this.#gapBefore(entry.log?.chain);
       await this.#editor.edit((catalog) => {
         if (catalog.backups.some((backup) => backup.id === id)) return catalog;
         const hasParent = parentId === undefined || catalog.backups.at(-1)?.id === parentId;
         if (catalog.running?.id !== id || !hasParent) throw new Error("Another node took over");
         const backups = [...catalog.backups, entry];
         const added = { ...catalog, backups, running: undefined, failure: undefined };
-        return without(added, findExpired(backups, settings, clock.nowMs()));
+        return without(
+          { ...added, gap: gap ?? catalog.gap },
+          findExpired(backups, settings, clock.nowMs()),
+        );
       });
       this.#succeed(entry);
     } finally {

@@ -12,6 +12,7 @@ import {
   chooseRestorePoint,
   verifyRestorePoint,
 } from "../../src/backups/index.ts";
+import { unavailable } from "../unit/snapshots/memory-store.ts";
 import { BackedUpBank, type BankOptions, movedBy } from "./nodes/backed-up-bank.ts";
 import type { SimServer } from "./nodes/sim-server.ts";
 
@@ -194,4 +195,22 @@ test("a gap is reported, and its repair removes no backup that the user has want
   for (const name of ["wednesday", "thursday"]) await bank.backUp({ name });
   await bank.world.runFor(3_000);
   expect([await names(), bank.conditions]).toEqual([["wednesday", "thursday"], []]);
+});
+
+test("a gap is also reported if a backup that was under way repairs it", async () => {
+  const { bank, server } = await start(CONTINUOUS);
+  const put = bank.store.put.bind(bank.store);
+  // One attempt fails before the crash, and one after it.
+  let refusals = 2;
+  bank.store.put = (key, ...rest) =>
+    key.includes("/manifests/") && refusals-- > 0
+      ? Promise.reject(unavailable())
+      : put(key, ...rest);
+  await bank.operate("backups.create", { name: "slow" });
+  await bank.world.runFor(500);
+
+  await tear(bank, server);
+
+  const { backups, windows } = await bank.list();
+  expect([backups.length, windows.length, bank.conditions]).toEqual([2, 2, ["BACKUP_GAP"]]);
 });
