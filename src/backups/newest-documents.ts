@@ -6,7 +6,7 @@ import { decodeJson } from "#base/json-bytes";
 import type { ClusterSeed, Metadata } from "#cluster";
 import { hasCode } from "#errors";
 import { withNewestWebhooks } from "#events";
-import { FOLLOWED_DOCUMENTS, type MergedDocumentName } from "#schema";
+import { FOLLOWED_DOCUMENTS, type MergedDocumentName, takesNewest } from "#schema";
 import { type ObjectStore, versionsOf } from "../snapshots/index.ts";
 import {
   decodeDocument,
@@ -16,6 +16,7 @@ import {
   encodeFile,
   getObject,
   KEYS_KEY,
+  sha256Of,
 } from "./backup-format.ts";
 
 type Documents = ClusterSeed["documents"];
@@ -50,14 +51,31 @@ export async function readNewest(store: ObjectStore) {
   }
 }
 
+/** Changes with the keys, tokens and revocations of a folder. */
+export async function digestKeys(store: ObjectStore): Promise<string> {
+  const documents = (await readNewest(store)).documents.filter(({ name }) => takesNewest(name));
+  return sha256Of(documents.map(({ name, contents }) => `${name} ${sha256Of(contents)}`).join());
+}
+
 /** Whether the backups of a folder are encrypted with other keys than those of this cluster. */
 export function hasOtherKeys(stored: Documents, own: Documents): boolean {
-  // The key for receipts is made with the others, and never changes.
-  const idOf = (documents: Documents) => {
+  return keysIdOf(stored) !== undefined && keysIdOf(stored) !== keysIdOf(own);
+}
+
+/** The key for receipts, which is made with the others and never changes. */
+export function keysIdOf(documents: Documents): string | undefined {
+  const found = documents.find(({ name }) => name === KEY_DOCUMENT);
+  return found && decodeJson<{ readonly publicKey: string }>(found.contents).publicKey;
+}
+
+/** The scopes whose keys a folder has lost, and this cluster still has. */
+export function findUndestroyed(stored: Documents, own: Documents): string[] {
+  type Book = { readonly destroyed: readonly { readonly scope: string }[] };
+  const scopesOf = (documents: Documents) => {
     const found = documents.find(({ name }) => name === KEY_DOCUMENT);
-    return found && decodeJson<{ readonly publicKey: string }>(found.contents).publicKey;
+    return new Set(found && decodeJson<Book>(found.contents).destroyed.map(({ scope }) => scope));
   };
-  return idOf(stored) !== undefined && idOf(stored) !== idOf(own);
+  return [...scopesOf(stored).difference(scopesOf(own))];
 }
 
 export async function readFollowed(metadata: Pick<Metadata, "get">) {
@@ -69,12 +87,19 @@ export async function readFollowed(metadata: Pick<Metadata, "get">) {
 export class NewestCopy {
   readonly #store: ObjectStore;
   readonly #metadata: Pick<Metadata, "get" | "getLatest">;
+  readonly #prepare: () => Promise<void>;
   #savedVersions = "";
   #saving: Promise<unknown> = Promise.resolve();
 
-  constructor(store: ObjectStore, metadata: Pick<Metadata, "get" | "getLatest">) {
+  /** @param prepare is called before each write, and rejects to prevent it */
+  constructor(
+    store: ObjectStore,
+    metadata: Pick<Metadata, "get" | "getLatest">,
+    prepare: () => Promise<void>,
+  ) {
     this.#store = store;
     this.#metadata = metadata;
+    this.#prepare = prepare;
   }
 
   /**
@@ -103,6 +128,7 @@ export class NewestCopy {
     }
     const file = encodeFile(latest.map(encodeDocument));
     if (before === undefined || Buffer.compare(before.bytes, file) !== 0) {
+      await this.#prepare();
       await this.#store.put(KEYS_KEY, file, { replaces: { version: before?.version } });
     }
     this.#savedVersions = versionsOf(latest);

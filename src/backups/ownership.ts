@@ -1,13 +1,19 @@
 import { seedOriginOf } from "#cluster";
 import { hasCode, ServerError } from "#errors";
 import { hasStopped, type ObjectStore, requireConditionalWrites } from "../snapshots/index.ts";
-import type { InheritedFolder } from "./api-types.ts";
+import type { FolderBook, InheritedFolder } from "./api-types.ts";
 import { CLUSTERS_FOLDER, encodeFile, OWNER_KEY, type Owner } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
 import { readCatalog } from "./catalog.ts";
 import { editFolderBook, folderOf, knowsToken, readFolderBook, readOwner } from "./folder-book.ts";
 import { KeptFolder } from "./kept-folder.ts";
-import { hasOtherKeys, readFollowed, readNewest } from "./newest-documents.ts";
+import {
+  digestKeys,
+  findUndestroyed,
+  hasOtherKeys,
+  readFollowed,
+  readNewest,
+} from "./newest-documents.ts";
 
 const RENEW_MS = 20_000;
 const TOKEN_BYTES = 12;
@@ -32,10 +38,12 @@ export class Ownership {
   #checkedMs = Number.NEGATIVE_INFINITY;
   #checking: Promise<void> | undefined;
   #isProbed = false;
+  /** Why the store has not taken the last token. */
+  #refusal: unknown;
 
   constructor(host: BackupHost) {
     this.#host = host;
-    this.own = new KeptFolder(host, host.origin.clusterFingerprint);
+    this.own = this.#keep(host.origin.clusterFingerprint);
   }
 
   /** Those that the keeper writes to now, the cluster's own one last. */
@@ -60,33 +68,40 @@ export class Ownership {
     throw new ServerError("BACKUP_FOLDER_TAKEN", text);
   }
 
-  /** Makes this copy the owner of its folder, whoever has written there last. */
+  /**
+   * Makes this copy the owner of its folder, whoever has written there last.
+   *
+   * @throws ServerError `BACKUP_CONFLICT`
+   */
   async takeOver(): Promise<void> {
+    await this.#requireSameKeys(this.own.store);
     await this.#checking?.catch(() => undefined);
     await this.#renew({ isForced: true });
   }
 
   /**
    * Lets a restored cluster decide, once, whether it replaces its original: it does if that has the
-   * same name and destination, and has stopped. Resolves with whether it has inherited folders.
+   * same name and destination, and nothing speaks against it.
    */
-  async inherit(signal: AbortSignal): Promise<boolean> {
-    const { root, cluster, origin } = this.#host;
+  async inherit(signal: AbortSignal): Promise<void> {
+    const { root, cluster, origin, logger } = this.#host;
     const original = await seedOriginOf(cluster.metadata);
-    if (original === undefined) return false;
+    if (original === undefined) return;
     const { book } = await readFolderBook(cluster.metadata);
-    if (book.inherited !== undefined) return book.inherited.some(({ isRemoved }) => !isRemoved);
+    if (book.inherited !== undefined) return;
     const store = folderOf(root, original);
     const isAdopted = (await readOwner(store)).owner?.clusterFingerprint === this.own.fingerprint;
-    const isReplaced =
-      isAdopted ||
-      ((await readCatalog(store)).catalog?.clusterName === origin.clusterName &&
-        (await hasStopped(store, book.heartbeat, this.#host)) &&
-        !(await this.#hasOtherKeys(store)));
+    const isNamesake = (await readCatalog(store)).catalog?.clusterName === origin.clusterName;
+    const reason = isNamesake && !isAdopted ? await this.#findObjection(store, book) : undefined;
     signal.throwIfAborted();
-    if (isReplaced) await this.adopt(original);
-    else await editFolderBook(cluster.metadata, (now) => ({ inherited: [], ...now }));
-    return isReplaced;
+    if (isAdopted || (isNamesake && reason === undefined)) return this.adopt(original);
+    await editFolderBook(cluster.metadata, (now) => ({ inherited: [], ...now }));
+    if (reason === undefined) return;
+    logger.warn(
+      "This cluster does not inherit the backups of its original. If it replaces that cluster, " +
+        `run "stet backup take-over ${original}"`,
+      { reason },
+    );
   }
 
   /**
@@ -101,10 +116,7 @@ export class Ownership {
     if ((await readCatalog(named)).catalog === undefined) {
       throw new ServerError("BACKUP_NOT_FOUND", `There are no backups in ${named.location}`);
     }
-    if (await this.#hasOtherKeys(named)) {
-      const text = `The backups in ${named.location} have the keys of another cluster`;
-      throw new ServerError("BACKUP_CONFLICT", text);
-    }
+    await this.#requireSameKeys(named);
     const ownerOf = async (name: string) =>
       (await readOwner(folderOf(root, name))).owner?.clusterFingerprint ?? name;
     const owners = [await ownerOf(fingerprint), this.own.fingerprint];
@@ -141,6 +153,21 @@ export class Ownership {
     }));
   }
 
+  /**
+   * Each change of keys or tokens gets a new token before it reaches a folder. So a disk from
+   * before that change cannot undo it there, however young it is.
+   */
+  #keep(fingerprint: string): KeptFolder {
+    return new KeptFolder(this.#host, fingerprint, async () => {
+      await this.#checking?.catch(() => undefined);
+      this.#checkedMs = Number.NEGATIVE_INFINITY;
+      await this.require();
+      if (this.#refusal !== undefined) throw this.#refusal;
+      if (this.folders.some((folder) => folder.fingerprint === fingerprint)) return;
+      throw new Error("This cluster no longer keeps that folder");
+    });
+  }
+
   async #renew({ isForced }: { readonly isForced: boolean }): Promise<void> {
     const { cluster, clock, random, logger } = this.#host;
     const { store } = this.own;
@@ -152,7 +179,9 @@ export class Ownership {
       this.#isProbed = true;
       const token = this.#newToken();
       await this.#note(isKnown ? owner?.token : undefined, token);
+      this.#refusal = undefined;
       await this.#write(store, token, version).catch((error: unknown) => {
+        this.#refusal = error;
         // A store that is full still lets its owner remove backups.
         if (owner === undefined || !isKnown || hasCode(error, "OBJECT_CHANGED")) throw error;
       });
@@ -189,7 +218,7 @@ export class Ownership {
     const found: KeptFolder[] = [];
     for (const fingerprint of new Set(listed.map((each) => each.fingerprint))) {
       const known = this.inherited.find((each) => each.fingerprint === fingerprint);
-      const folder = known ?? new KeptFolder(this.#host, fingerprint);
+      const folder = known ?? this.#keep(fingerprint);
       const { owner } = await readOwner(folder.store);
       if (owner?.clusterFingerprint !== this.own.fingerprint) continue;
       if (known === undefined) await folder.editor.load();
@@ -198,9 +227,40 @@ export class Ownership {
     this.inherited = found;
   }
 
-  async #hasOtherKeys(store: ObjectStore): Promise<boolean> {
+  /** Why only an operator can give this cluster the folder of its original. */
+  async #findObjection(store: ObjectStore, book: FolderBook): Promise<string | undefined> {
+    if (!(await hasStopped(store, book.heartbeat, this.#host))) return "The original still works";
+    if (book.keysDigest !== undefined && book.keysDigest !== (await digestKeys(store))) {
+      return "The original has changed its keys or tokens since the restore";
+    }
+    if (book.keysDigest === undefined) {
+      // The restore may be long ago, and an original that still works may be down for its upgrade.
+      const last = (await readCatalog(store)).catalog?.backups.at(-1);
+      const [first] = this.own.editor.catalog.backups;
+      if (last && first && last.id > first.id) return "Both have made backups side by side";
+    }
+    return this.#findKeyConflict(store);
+  }
+
+  async #requireSameKeys(store: ObjectStore): Promise<void> {
+    const conflict = await this.#findKeyConflict(store);
+    if (conflict !== undefined) throw new ServerError("BACKUP_CONFLICT", conflict);
+  }
+
+  /** Why the keys of this cluster must not replace those of a folder; undefined if they may. */
+  async #findKeyConflict(store: ObjectStore): Promise<string | undefined> {
     const { documents } = await readNewest(store);
-    return hasOtherKeys(documents, await readFollowed(this.#host.cluster.metadata));
+    const { metadata } = this.#host.cluster;
+    const own = await readFollowed({ get: (name) => metadata.getLatest(name) });
+    const backups = `The backups in ${store.location}`;
+    if (hasOtherKeys(documents, own)) return `${backups} have the keys of another cluster`;
+    const scopes = findUndestroyed(documents, own);
+    if (scopes.length === 0) return undefined;
+    const more = scopes.length > 1 ? ` and ${scopes.length - 1} more` : "";
+    return (
+      `${backups} would get back the destroyed key of "${scopes[0]}"${more}. Run ` +
+      `"stet keys destroy ${scopes[0]}" in this cluster first, or set another backup.destination`
+    );
   }
 
   #newToken(): string {

@@ -6,8 +6,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 
-import { decodeJson } from "#base/json-bytes";
+import { assertPresent } from "#base/assert";
+import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { KeyReport } from "#sealing";
+import { FOLDERS_DOCUMENT } from "../../src/backups/api-types.ts";
 import { chooseRestorePoint, listBackups } from "../../src/backups/index.ts";
 import type { EventBook } from "../../src/events/event-book.ts";
 import { BackedUpBank, type BankOptions, movedBy } from "./nodes/backed-up-bank.ts";
@@ -53,6 +55,18 @@ async function replace(bank: BackedUpBank, seed: number, wish: object = {}) {
 async function release(bank: BackedUpBank): Promise<void> {
   await bank.operate("cluster.release");
   await bank.world.runFor(40_000);
+}
+
+async function restart(bank: BackedUpBank, disks?: SimServer): Promise<void> {
+  const server = bank.cluster.servers[0] as SimServer;
+  server.crash();
+  if (disks !== undefined) await server.copyDisksFrom(disks);
+  await bank.cluster.until(
+    () => server.host !== undefined,
+    60_000,
+    () => "it does not start",
+  );
+  await bank.world.runFor(5_000);
 }
 
 async function destroy(bank: BackedUpBank) {
@@ -137,6 +151,34 @@ describe("while the store is away", () => {
   });
 });
 
+describe("a node that starts from a disk of before a destruction", () => {
+  async function setBack() {
+    const bank = await backedUp();
+    const disks = await bank.cluster.servers[0]?.copyDisks();
+    await destroy(bank);
+    await restart(bank, disks);
+    return bank;
+  }
+
+  test("does not give the key back to the backups, however young the disk is", async () => {
+    const bank = await setBack();
+
+    expect(await isDestroyedIn(bank, "original")).toBe(true);
+    expect(bank.conditions).toEqual(["BACKUP_FOLDER_TAKEN"]);
+  });
+
+  test("takes its folder over only after it has destroyed the key again", async () => {
+    const bank = await setBack();
+
+    await expect(bank.operate("backups.takeOver")).rejects.toThrow('"stet keys destroy acme"');
+    await destroy(bank);
+    await bank.operate("backups.takeOver");
+
+    await bank.world.runFor(5_000);
+    expect([bank.conditions, await isDestroyedIn(bank, "original")]).toEqual([[], true]);
+  });
+});
+
 describe("a restored cluster", () => {
   test("keeps up the keys of the folders that it has inherited, also after a resize", async () => {
     const second = await replace(await backedUp(), 2);
@@ -196,6 +238,83 @@ describe("a restored cluster", () => {
     for (const { world } of [copy, bank]) await world.runFor(25_000);
     expect(await isDestroyedIn(copy, "original")).toBe(true);
     expect(bank.conditions).toEqual(["BACKUP_FOLDER_TAKEN"]);
+  });
+
+  test("does not give back a key that its original has destroyed since", async () => {
+    const bank = await backedUp();
+    const { clusterFingerprint: fingerprint } = await bank.list();
+    const restore = { restore: "paused", wallMs: bank.world.wallMs } as const;
+    const copy = await start({ seed: 2, store: bank.store, restore });
+    await destroy(bank);
+
+    await release(copy);
+
+    expect(await isDestroyedIn(copy, "original")).toBe(true);
+    await expect(copy.operate("backups.takeOver", { fingerprint })).rejects.toMatchObject({
+      code: "BACKUP_CONFLICT",
+    });
+  });
+
+  test("does not give back a token that its original has revoked since", async () => {
+    const bank = await backedUp();
+    for (const name of ["root", "leaked"])
+      await bank.manage("POST", TOKENS, { name, roles: ["admin"] });
+    await bank.world.runFor(3_000);
+    const restore = { restore: "paused", wallMs: bank.world.wallMs } as const;
+    const copy = await start({ seed: 2, store: bank.store, restore });
+    await bank.manage("DELETE", `${TOKENS}/leaked`);
+
+    await release(copy);
+
+    const { json } = await (await copy.restored({})).manage("GET", TOKENS);
+    expect(json).toMatchObject({ tokens: [{ name: "root" }] });
+  });
+
+  test("of an earlier release inherits nothing of an original that has worked beside it", async () => {
+    const bank = await backedUp();
+    const restore = { restore: "paused", wallMs: bank.world.wallMs } as const;
+    const staging = await start({ seed: 2, store: bank.store, restore });
+    const { metadata } = assertPresent(staging.cluster.servers[0]?.cluster, "the node runs");
+    await staging.world.settle(metadata.put(FOLDERS_DOCUMENT, encodeJson({ tokens: {} }), 1));
+    await staging.backUp({ name: "staging" });
+    await bank.world.runFor(60_000);
+    await bank.backUp({ name: "later" });
+    // Both are being upgraded.
+    await bank.world.settle(bank.cluster.servers[0]?.stop() ?? Promise.reject());
+
+    await release(staging);
+
+    for (const name of ["a", "b"]) await staging.backUp({ name });
+    await staging.world.runFor(5_000);
+    const names = (await listBackups(bank.store)).map(({ backups }) =>
+      backups.map((it) => it.name),
+    );
+    expect(names).toContainEqual(["original", "later"]);
+  });
+
+  test("names in its receipt a folder with its keys that it has never heard of", async () => {
+    const bank = await backedUp();
+    const { location } = await bank.list();
+    // The second cluster is lost before its release, and has inherited nothing.
+    const second = await replace(bank, 2);
+    await second.backUp({ name: "second" });
+    const third = await replace(second, 3, { restoreBackup: "second" });
+    await (await start({ seed: 4, store: bank.store })).backUp({ name: "unrelated" });
+    await release(third);
+
+    expect((await destroy(third)).not_reached).toEqual([location]);
+  });
+
+  test("keeps up its folders after a restart, also without a backup of its own", async () => {
+    const bank = await backedUp();
+    const { clusterFingerprint: fingerprint } = await bank.list();
+    const heir = await replace(bank, 2);
+    await heir.operate("backups.takeOver", { fingerprint });
+
+    await restart(heir);
+
+    expect((await destroy(heir)).not_reached).toEqual([]);
+    expect(await isDestroyedIn(heir, "original")).toBe(true);
   });
 
   test("has the newest secrets of webhooks and revoked certificates, whatever the moment", async () => {
