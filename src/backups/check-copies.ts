@@ -22,27 +22,36 @@ export async function checkCopies(
   metadata: Metadata,
   name: FollowedDocumentName,
 ): Promise<KeptCopies> {
-  const own = folderOf(root, origin.clusterFingerprint);
-  const { owner } = await readOwner(own);
+  const { inherited } = (await readFolderBook(metadata)).book;
+  const original = inherited === undefined ? await seedOriginOf(metadata) : undefined;
+  const kept = (inherited ?? []).filter(({ isRemoved }) => !isRemoved);
+  const read = async (fingerprint: string) => {
+    const store = folderOf(root, fingerprint);
+    const reads = [readOwner(store), readCatalog(store), readNewest(store)] as const;
+    const [{ owner }, { catalog }, { documents }] = await Promise.all(reads);
+    return { location: store.location, owner, catalog, documents };
+  };
+  // All at once, so that a slow store answers while the command waits.
+  const [own, replaced, ...others] = await Promise.all([
+    read(origin.clusterFingerprint),
+    original === undefined ? undefined : read(original),
+    ...kept.map(({ fingerprint }) => read(fingerprint)),
+  ]);
   const { book } = await readFolderBook(metadata);
   const copies = new Map<string, string | undefined>();
-  if (!knowsToken(book, owner)) return copies;
+  if (!knowsToken(book, own.owner)) return copies;
   const latest = await metadata.get(name);
-  const check = async (store: ObjectStore) => {
-    const stored = (await readNewest(store)).documents.find((each) => each.name === name);
+  const check = ({ location, documents }: typeof own) => {
+    const stored = documents.find((each) => each.name === name);
     const isSame = latest === undefined || stored?.contents.equals(latest.contents) === true;
-    copies.set(store.location, isSame ? undefined : "the cluster has not written the change yet");
+    copies.set(location, isSame ? undefined : "the cluster has not written the change yet");
   };
-  if (owner !== undefined || (await readCatalog(own)).catalog !== undefined) await check(own);
-  for (const { fingerprint } of book.inherited ?? []) {
-    const store = folderOf(root, fingerprint);
-    const heir = (await readOwner(store)).owner?.clusterFingerprint;
-    if (heir === origin.clusterFingerprint) await check(store);
+  if (own.owner !== undefined || own.catalog !== undefined) check(own);
+  for (const folder of others) {
+    if (folder.owner?.clusterFingerprint === origin.clusterFingerprint) check(folder);
   }
-  const original = book.inherited === undefined ? await seedOriginOf(metadata) : undefined;
-  const store = original === undefined ? undefined : folderOf(root, original);
-  if (store && (await readCatalog(store)).catalog?.clusterName === origin.clusterName) {
-    copies.set(store.location, 'the cluster takes them over after "stet cluster release"');
+  if (replaced?.catalog?.clusterName === origin.clusterName) {
+    copies.set(replaced.location, 'the cluster takes them over after "stet cluster release"');
   }
   return copies;
 }

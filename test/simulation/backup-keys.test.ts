@@ -154,6 +154,17 @@ describe("a restored cluster", () => {
     ]);
   });
 
+  test("gets its receipt from a store that takes seconds for each request", async () => {
+    const heir = await replace(await backedUp(), 2);
+    await release(heir);
+    Object.assign(heir.storeFaults, { delayMsMin: 2_500, delayMsMax: 2_500 });
+
+    await expect(destroy(heir)).rejects.toMatchObject({ code: "BACKUP_PENDING" });
+    await heir.world.runFor(30_000);
+
+    expect((await destroy(heir)).not_reached).toEqual([]);
+  });
+
   test("is the default of commands, and its retention removes the folder before", async () => {
     const heir = await replace(await backedUp(), 2);
     await release(heir);

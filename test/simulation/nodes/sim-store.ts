@@ -7,6 +7,7 @@ export interface StoreFaults {
   /** One in so many requests fails, half of them after they have taken effect; 0 for none. */
   failOneIn: number;
   delayMsMax: number;
+  delayMsMin?: number;
 }
 
 /** A store as a process reaches it: a request may take effect after that process has ended. */
@@ -20,7 +21,7 @@ export function remoteStore(
       const fails = faults.failOneIn > 0 && random.oneIn(faults.failOneIn);
       const refuse = () => process.after(1, () => reject(unavailable()));
       if (fails && random.oneIn(2)) return void refuse();
-      world.after(random.between(0, faults.delayMsMax), () => {
+      world.after(random.between(faults.delayMsMin ?? 0, faults.delayMsMax), () => {
         request().then(
           (answer) => (fails ? refuse() : process.after(1, () => resolve(answer))),
           (error: unknown) => process.after(1, () => reject(error)),
