@@ -16,6 +16,8 @@ export interface BackupPlace {
 /** Folders that the cluster keeps up, by location, with the reason if one is behind. */
 export type KeptCopies = ReadonlyMap<string, string | undefined>;
 
+const MISSING = 'the backups are missing there: mount the folder, or run "stet backup create"';
+
 /** Rejects while the store or the metadata does not answer. */
 export async function checkCopies(
   { root, origin }: BackupPlace,
@@ -46,7 +48,9 @@ export async function checkCopies(
     const isSame = latest === undefined || stored?.contents.equals(latest.contents) === true;
     copies.set(location, isSame ? undefined : "the cluster has not written the change yet");
   };
-  if (own.owner !== undefined || own.catalog !== undefined) check(own);
+  // A folder that is not mounted looks empty, and has its backups all the same.
+  if (own.catalog === undefined && own.location in book.tokens) copies.set(own.location, MISSING);
+  else if (own.owner !== undefined || own.catalog !== undefined) check(own);
   for (const folder of others) {
     if (folder.owner?.clusterFingerprint === origin.clusterFingerprint) check(folder);
   }

@@ -8,6 +8,9 @@ export interface FolderCareOptions {
   announce(): Promise<void>;
 }
 
+/** The store can lose a write: a folder that was not mounted comes back as it was before. */
+const REREAD_KEYS_MS = 60_000;
+
 /** What the keeper does for its folders between backups: their keys, their owner, their remains. */
 export class FolderCare {
   /** Why a folder lacks the newest keys or tokens, if one does. */
@@ -20,11 +23,13 @@ export class FolderCare {
   #cleaning: Promise<void> = Promise.resolve();
   #isLooking = false;
   #announcedCount = 0;
+  #rereadMs: number;
 
   constructor(host: BackupHost, ownership: Ownership, options: FolderCareOptions) {
     this.#host = host;
     this.#ownership = ownership;
     this.#options = options;
+    this.#rereadMs = host.clock.monotonicMs() + REREAD_KEYS_MS;
   }
 
   /** Resolves when the catalog was read once, and it is known whether the folder is taken. */
@@ -94,7 +99,12 @@ export class FolderCare {
 
   async #saveKeys(): Promise<string | undefined> {
     let failure: string | undefined;
+    const nowMs = this.#host.clock.monotonicMs();
+    const rereads = nowMs >= this.#rereadMs;
+    if (rereads) this.#rereadMs = nowMs + REREAD_KEYS_MS;
     for (const { store, newest } of this.#ownership.folders) {
+      // A failed read does not show that the folder is behind.
+      if (rereads) await newest.save(true).catch(() => undefined);
       await newest.save().catch((error: Error) => {
         failure ??= `${store.location}: ${error.message}`;
       });

@@ -103,6 +103,7 @@ export class NewestCopy {
     }
     const file = encodeFile(latest.map(encodeDocument));
     if (before === undefined || Buffer.compare(before.bytes, file) !== 0) {
+      this.#savedVersions = "";
       await this.#store.put(KEYS_KEY, file, { replaces: { version: before?.version } });
     }
     this.#savedVersions = versionsOf(latest);

@@ -97,6 +97,8 @@ export class Ownership {
   async adopt(fingerprint: string): Promise<void> {
     const { root, cluster, logger } = this.#host;
     await this.require();
+    // Nodes take a folder of their own without a catalog for one that is not mounted.
+    if (!this.own.editor.isStored) await this.own.editor.edit((catalog) => catalog);
     const named = folderOf(root, fingerprint);
     if ((await readCatalog(named)).catalog === undefined) {
       throw new ServerError("BACKUP_NOT_FOUND", `There are no backups in ${named.location}`);

@@ -84,6 +84,37 @@ describe("while the store is away", () => {
     expect(await isDestroyedIn(bank, "original")).toBe(true);
   });
 
+  test("a folder that is not mounted gives no receipt, and gets the keys when it is back", async () => {
+    const bank = await backedUp();
+    const { objects } = bank.store;
+    const mounted = [...objects];
+    objects.clear();
+
+    await expect(destroy(bank)).rejects.toThrow("mount the folder");
+    // The keeper writes to the empty folder meanwhile.
+    await bank.world.runFor(30_000);
+    await expect(destroy(bank)).rejects.toThrow("mount the folder");
+
+    objects.clear();
+    for (const [key, object] of mounted) objects.set(key, object);
+    await bank.world.runFor(65_000);
+    expect(await isDestroyedIn(bank, "original")).toBe(true);
+    expect((await destroy(bank)).not_reached).toEqual([]);
+  });
+
+  test("keys that have not changed are not reported as behind", async () => {
+    const bank = await backedUp();
+    bank.storeFaults.failOneIn = 1;
+
+    const conditions = new Set<string>();
+    for (let second = 0; second < 70; second++) {
+      await bank.world.runFor(1_000);
+      for (const code of bank.conditions) conditions.add(code);
+    }
+
+    expect([...conditions]).toEqual([]);
+  });
+
   test("a token is revoked on the nodes, and the answer says that the backups have it", async () => {
     const bank = await backedUp();
     for (const name of ["root", "leaked"])
