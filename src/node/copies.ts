@@ -42,8 +42,11 @@ export function openCopies(
     ended.abort();
     const kept = new Map([...found.values()].flatMap((copies) => [...copies]));
     const pending = [...kept].flatMap(([place, why]) => (why ? [`${place} (${why})`] : []));
+    // A destination that has not answered stands for the folders in it.
+    const isPending = (place: string) =>
+      kept.entries().some(([folder, why]) => why && place.startsWith(folder.replace(/\/?$/, "/")));
     const known = await knownPlaces(cluster.metadata);
-    return { pending, notReached: known.filter((place) => !kept.has(place)) };
+    return { pending, notReached: known.filter((place) => !kept.has(place) && !isPending(place)) };
   };
   return { follow };
 }

@@ -76,7 +76,7 @@ describe("while the store is away", () => {
 
     await expect(destroy(bank)).rejects.toMatchObject({ code: "BACKUP_PENDING" });
     const report = await bank.operate<KeyReport>("keys.list");
-    expect([report.destroyed, report.destroying]).toEqual([[], ["acme"]]);
+    expect(report).toMatchObject({ destroyed: [], destroying: ["acme"], notReached: [] });
     expect(bank.conditions).toEqual(["BACKUP_KEYS_BEHIND"]);
 
     bank.storeFaults.failOneIn = 0;

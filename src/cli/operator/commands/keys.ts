@@ -72,7 +72,7 @@ function describe({ state, reason, sinceMs = 0, masterKey, ...reply }: KeysReply
   return [
     `Data since ${since} is encrypted, under the master key ${masterKey}.`,
     ...(reason === undefined
-      ? pending.map((place) => `The last change of the keys is still pending at ${place}.`)
+      ? pending.map((place) => `These backups may lack the last change of the keys: ${place}.`)
       : [`A new master key waits for this: ${reason}. Keep the previous one until then.`]),
     ...notReached.map((place) => `${place} keeps the keys and the master key of its time.`),
     rows.length === 0 ? "All scopes have their first key." : renderTable(["SCOPE", "KEY"], rows),
