@@ -23,7 +23,7 @@ export function openCopies(
   cluster: Cluster,
   destinations: readonly Destination[],
 ): DocumentCopies {
-  const follow = async (name: FollowedDocumentName): Promise<CopyReport> => {
+  const follow = async (name: FollowedDocumentName, looksOnce = false): Promise<CopyReport> => {
     const ended = new AbortController();
     const found = new Map<Destination, KeptCopies>();
     const watch = async (destination: Destination): Promise<void> => {
@@ -33,7 +33,7 @@ export function openCopies(
         const checking = destination.checkCopies(cluster, name);
         const copies = await checking.catch((error: Error) => failed(error.message));
         found.set(destination, copies);
-        if (copies.values().every((reason) => reason === undefined)) return;
+        if (looksOnce || copies.values().every((reason) => reason === undefined)) return;
         await pause(scheduler, LOOK_MS, ended.signal);
       }
     };

@@ -19,6 +19,10 @@ export function requireFollowed({ pending }: CopyReport, done: string): void {
 
 /** Backups and snapshots, for a command that must not report success before they have followed. */
 export interface DocumentCopies {
-  /** Waits until no copy is pending, but only for a few seconds. Never rejects. */
-  follow(name: FollowedDocumentName): Promise<CopyReport>;
+  /**
+   * Waits until no copy is pending, but only for a few seconds. Never rejects.
+   *
+   * @param looksOnce for a caller that asks again by itself
+   */
+  follow(name: FollowedDocumentName, looksOnce?: boolean): Promise<CopyReport>;
 }

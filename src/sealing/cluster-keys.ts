@@ -234,7 +234,7 @@ export class ClusterKeys {
       destroyed: book.destroyed.filter(isSigned),
       ...(destroying.length > 0 && { destroying }),
       state: isActive ? "active" : "waiting",
-      reason: this.#reason ?? (formerMasterKey && "the backups get it"),
+      reason: this.#reason ?? (formerMasterKey && "the backups lack it"),
     };
   }
 
@@ -301,8 +301,8 @@ export class ClusterKeys {
     }
   }
 
-  #follow() {
-    return (this.#copies as DocumentCopies).follow(KEY_DOCUMENT_NAME);
+  #follow({ looksOnce = false } = {}) {
+    return (this.#copies as DocumentCopies).follow(KEY_DOCUMENT_NAME, looksOnce);
   }
 
   #state(): KeyState {
@@ -360,8 +360,8 @@ export class ClusterKeys {
 
   /** The former master key may go when the backups open with the new one. */
   async #finishMasterKey(id: string): Promise<"changed" | { readonly waitsFor: string }> {
-    const { pending } = await this.#follow();
-    if (pending.length > 0) return { waitsFor: `these backups get it: ${pending.join(", ")}` };
+    const { pending } = await this.#follow({ looksOnce: true });
+    if (pending.length > 0) return { waitsFor: `these backups lack it: ${pending.join(", ")}` };
     await this.#document.change((stored) => {
       const book = active(stored);
       const isWaiting = book.masterKey === id && book.formerMasterKey !== undefined;

@@ -10,6 +10,7 @@ import { decodeJson } from "#base/json-bytes";
 import type { KeyReport } from "#sealing";
 import { chooseRestorePoint, listBackups } from "../../src/backups/index.ts";
 import type { EventBook } from "../../src/events/event-book.ts";
+import { unavailable } from "../unit/snapshots/memory-store.ts";
 import { BackedUpBank, type BankOptions, movedBy } from "./nodes/backed-up-bank.ts";
 import type { SimServer } from "./nodes/sim-server.ts";
 
@@ -52,6 +53,18 @@ async function replace(bank: BackedUpBank, seed: number, wish: object = {}) {
 
 async function release(bank: BackedUpBank): Promise<void> {
   await bank.operate("cluster.release");
+  await bank.world.runFor(40_000);
+}
+
+async function restartWithSecondKey(bank: BackedUpBank, encryption: object): Promise<void> {
+  const server = bank.cluster.servers[0] as SimServer;
+  server.crash();
+  Object.assign(encryption, { masterKeyFile: SECOND, previousMasterKeyFile: FIRST });
+  await bank.cluster.until(
+    () => server.host !== undefined,
+    60_000,
+    () => "it does not start",
+  );
   await bank.world.runFor(40_000);
 }
 
@@ -142,16 +155,8 @@ describe("while the store is away", () => {
     const encryption: Record<string, string | undefined> = { masterKeyFile: FIRST };
     const bank = await backedUp({ encryption });
     const { masterKey: first } = await bank.operate<KeyReport>("keys.list");
-    const server = bank.cluster.servers[0] as SimServer;
     bank.storeFaults.failOneIn = 1;
-    server.crash();
-    Object.assign(encryption, { masterKeyFile: SECOND, previousMasterKeyFile: FIRST });
-    await bank.cluster.until(
-      () => server.host !== undefined,
-      60_000,
-      () => "it does not start",
-    );
-    await bank.world.runFor(40_000);
+    await restartWithSecondKey(bank, encryption);
 
     const waiting = await bank.operate<KeyReport>("keys.list");
     expect([waiting.masterKey, waiting.reason]).toEqual([
@@ -165,6 +170,20 @@ describe("while the store is away", () => {
     expect((await bank.operate<KeyReport>("keys.list")).masterKey).not.toBe(first);
     Object.assign(encryption, { previousMasterKeyFile: undefined });
     expect(movedBy(bank.orders, await (await bank.restored({})).finish())).toHaveLength(2);
+  });
+
+  test("a new master key that cannot be written does not have the store read all the time", async () => {
+    const encryption: Record<string, string | undefined> = { masterKeyFile: FIRST };
+    const bank = await backedUp({ encryption });
+    bank.store.onPut = () => Promise.reject(unavailable());
+    await restartWithSecondKey(bank, encryption);
+
+    let reads = 0;
+    bank.store.onGet = (key) => void (key.endsWith("/keys.json") && reads++);
+    await bank.world.runFor(60_000);
+
+    expect(bank.conditions).toContain("ENCRYPTION_WAITS");
+    expect(reads).toBeLessThanOrEqual(60);
   });
 });
 
