@@ -14,6 +14,7 @@ import {
   VersionedDocument,
 } from "#schema";
 import {
+  completeReceipt,
   createKeyBook,
   type Destruction,
   decodeKeyBook,
@@ -25,7 +26,6 @@ import {
   type KeyBook,
   ringOf,
   rotateKey,
-  signReceipt,
 } from "./key-book.ts";
 import type { KeySecrets } from "./key-ring.ts";
 import type { MasterKey } from "./master-key.ts";
@@ -226,12 +226,11 @@ export class ClusterKeys {
     const book = this.#book;
     if (book === undefined) return { state: "waiting", reason: this.#reason };
     const { secrets: _, isActive, formerMasterKey, ...facts } = book;
-    const isSigned = ({ signature }: Destruction) => signature !== "";
-    const destroying = book.destroyed.filter((each) => !isSigned(each)).map(({ scope }) => scope);
+    const destroying = book.destroyed.filter(({ isDraft }) => isDraft).map(({ scope }) => scope);
     return {
       ...facts,
       masterKey: formerMasterKey ?? book.masterKey,
-      destroyed: book.destroyed.filter(isSigned),
+      destroyed: book.destroyed.filter(({ isDraft }) => !isDraft),
       ...(destroying.length > 0 && { destroying }),
       state: isActive ? "active" : "waiting",
       reason: this.#reason ?? (formerMasterKey && "the backups lack it"),
@@ -266,17 +265,19 @@ export class ClusterKeys {
     const name = checked(scope);
     const { membership } = this.#peers as Peers;
     const nowMs = this.#options.clock.nowMs();
-    const { signature } = await this.#changeReceipt(name, (book) =>
+    const { isDraft } = await this.#changeReceipt(name, (book) =>
       destroyKey(book, name, membership, nowMs),
     );
     const [pendingNodes, copies] = await Promise.all([
       this.#nodesBehind().then(dropCaches),
-      signature === "" ? this.#follow() : { pending: [], notReached: [] },
+      isDraft ? this.#follow() : { pending: [], notReached: [] },
     ]);
     requireFollowed(copies, `The key of "${name}" is destroyed`);
     const nodes = pendingNodes.map((nodeId) => `node ${nodeId}, until it can be reached`);
     const notReached = [...copies.notReached, ...nodes];
-    const signed = await this.#changeReceipt(name, (book) => signReceipt(book, name, notReached));
+    const signed = await this.#changeReceipt(name, (book) =>
+      completeReceipt(book, name, notReached),
+    );
     return { ...signed, pendingNodes };
   }
 

@@ -11,8 +11,13 @@ export interface Destruction {
   readonly scope: string;
   /** JSON with scope, time and cluster; its bytes are signed. */
   readonly receipt: string;
-  /** Ed25519, in base64; empty until the backups have lost the key, too. */
+  /** Ed25519, in base64. */
   readonly signature: string;
+  /**
+   * The backups may still have the key, so the receipt is not handed out. It is signed all the
+   * same: nodes of earlier releases know no drafts, and hand out what is stored.
+   */
+  readonly isDraft?: true | undefined;
 }
 
 /** The keys of a cluster. */
@@ -35,7 +40,7 @@ export interface KeyBook {
 /** Name of the document; those with this beginning go into the backup of the cluster. */
 export const KEY_DOCUMENT_NAME = "schema/keys";
 export const KEY_BOOK_BYTES_MAX = 8 * 1024 * 1024;
-/** Each takes some 5 KB in the document. */
+/** Each takes some 7 KB in the document. */
 const DESTROYED_MAX = 1_000;
 const ROTATIONS_MAX = 65_535;
 const ROTATED_SCOPES_MAX = 10_000;
@@ -57,7 +62,14 @@ const documentSchema = z.object({
   masterKey: z.string(),
   formerMasterKey: z.string().optional(),
   rotations: z.record(z.string(), z.number()),
-  destroyed: z.array(z.object({ scope: z.string(), receipt: z.string(), signature: z.string() })),
+  destroyed: z.array(
+    z.object({
+      scope: z.string(),
+      receipt: z.string(),
+      signature: z.string(),
+      isDraft: z.literal(true).optional(),
+    }),
+  ),
   publicKey: z.string(),
   /** Key of the secrets, which the master key has wrapped. */
   wrappedKey: z.string(),
@@ -144,7 +156,7 @@ export interface KeyOwner {
 }
 
 /**
- * Forgets all keys of a scope. The receipt is not signed yet.
+ * Forgets all keys of a scope. The receipt is a draft.
  *
  * @throws ServerError `KEYS_NOT_CHANGED`
  */
@@ -174,26 +186,36 @@ export function destroyKey(
   return {
     ...book,
     rotations,
-    destroyed: [...book.destroyed, { scope, receipt, signature: "" }],
+    destroyed: [...book.destroyed, { ...signed(book, scope, receipt), isDraft: true }],
     secrets: { ...book.secrets, tree },
   };
 }
 
 /**
- * Completes the receipt of a destruction, unless it is signed already.
+ * Completes the receipt of a destruction, unless it is complete already.
  *
  * @param notReached places that may still have the key
  */
-export function signReceipt(book: KeyBook, scope: string, notReached: readonly string[]): KeyBook {
+export function completeReceipt(
+  book: KeyBook,
+  scope: string,
+  notReached: readonly string[],
+): KeyBook {
   const found = findDestruction(book, scope);
-  if (found?.signature !== "") return book;
+  if (found?.isDraft !== true) return book;
   const facts = { ...JSON.parse(found.receipt), not_reached: notReached, not_covered: NOT_COVERED };
-  const receipt = JSON.stringify(facts);
-  const key = Buffer.from(book.secrets.signing, "base64");
+  const complete = signed(book, scope, JSON.stringify(facts));
+  return { ...book, destroyed: book.destroyed.map((each) => (each === found ? complete : each)) };
+}
+
+function signed({ secrets }: KeyBook, scope: string, receipt: string): Destruction {
+  const key = Buffer.from(secrets.signing, "base64");
   const signingKey = createPrivateKey({ key, type: "pkcs8", format: "der" });
-  const signature = sign(null, Buffer.from(receipt), signingKey).toString("base64");
-  const signed = { scope, receipt, signature };
-  return { ...book, destroyed: book.destroyed.map((each) => (each === found ? signed : each)) };
+  return {
+    scope,
+    receipt,
+    signature: sign(null, Buffer.from(receipt), signingKey).toString("base64"),
+  };
 }
 
 export function findDestruction({ destroyed }: KeyBook, scope: string): Destruction | undefined {

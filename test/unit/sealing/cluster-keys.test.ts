@@ -1,13 +1,15 @@
 // Keys are made when all nodes can use them, and no node ever meets data that it cannot read.
-import { randomBytes } from "node:crypto";
+import { randomBytes, verify } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { decodeJson } from "#base/json-bytes";
 import type { Membership, NodeCalls } from "#cluster";
 import type { CopyReport, DocumentStore, StoredDocument } from "#schema";
 import { ClusterKeys } from "../../../src/sealing/cluster-keys.ts";
+import type { KeyBook } from "../../../src/sealing/key-book.ts";
 import { openMasterKeys } from "../../../src/sealing/master-key.ts";
 import { MemoryDocuments, SILENT_LOGGER } from "../../integration/admin/admin-harness.ts";
 
@@ -241,4 +243,19 @@ test("a file that holds no key is refused with what to do", () => {
   expect(() => openMasterKeys({ ...settings, masterKeyFile: file })).toThrow(
     /encryption\.master-key-file: .* does not hold 32 bytes .*openssl rand/,
   );
+});
+
+test("a receipt that waits for the backups has a valid signature for earlier releases", async () => {
+  const nodes = new Nodes();
+  const keys = await nodes.start(1, FIRST);
+  nodes.copies = { pending: ["s3://bucket"], notReached: [] };
+
+  await expect(keys?.destroy("a")).rejects.toMatchObject({ code: "BACKUP_PENDING" });
+
+  const stored = await nodes.documents.get("schema/keys");
+  const { destroyed, publicKey } = decodeJson<KeyBook>(stored?.contents ?? new Uint8Array());
+  const checks = destroyed.map(({ receipt, signature }) =>
+    verify(null, Buffer.from(receipt), publicKey, Buffer.from(signature, "base64")),
+  );
+  expect([checks, keys?.report().destroyed]).toEqual([[true], []]);
 });
