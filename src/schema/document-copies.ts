@@ -13,7 +13,7 @@ export interface CopyReport {
 export function requireFollowed({ pending }: CopyReport, done: string): void {
   if (pending.length === 0) return;
   const places = pending.join(", ");
-  const text = `${done} on the nodes, but a restore from here would undo that: ${places}`;
+  const text = `${done} on the nodes, but a restore could undo that: ${places}`;
   throw new ServerError("BACKUP_PENDING", text);
 }
 

@@ -144,6 +144,10 @@ describe("while the store is away", () => {
       503,
     ]);
 
+    expect((await bank.manage("DELETE", `${TOKENS}/leaked`)).json["message"]).toContain(
+      '"leaked" is revoked or unknown on the nodes, but a restore could undo that',
+    );
+
     bank.storeFaults.failOneIn = 0;
     expect([await revoke(), await tokensIn(await bank.restored({}))]).toMatchObject([
       404,

@@ -93,7 +93,7 @@ const revokeToken = route({
     };
     await tokens.remove(name, query.open).catch(async (error: unknown) => {
       // An operator who repeats the request wants to know whether the backups have followed.
-      if (hasCode(error, "NOT_FOUND")) await whenFollowed(`There is no token "${name}"`);
+      if (hasCode(error, "NOT_FOUND")) await whenFollowed(`"${name}" is revoked or unknown`);
       throw error;
     });
     await whenFollowed(`"${name}" is revoked`);
