@@ -118,9 +118,9 @@ export const SNAPSHOT_ERRORS = defineErrors({
     meaning:
       "A key is destroyed or an access revoked on the nodes, but backups or snapshots still have " +
       "it, and a restore would bring it back",
-    advice: 
-      "The cluster keeps trying. Remove the cause that the message names, and repeat the command. " +
-      "A token is gone from the backups when that ends with NOT_FOUND",
+    advice:
+      "The cluster keeps trying. Remove the cause that the message names, and repeat the " +
+      "command. A token is gone from the backups when that ends with NOT_FOUND",
   },
   BACKUP_KEY_MISMATCH: {
     status: 409,

@@ -273,7 +273,7 @@ export class ClusterKeys {
       isDraft ? this.#follow() : { pending: [], notReached: [] },
     ]);
     requireFollowed(copies, `The key of "${name}" is destroyed`);
-    const nodes = pendingNodes.map((nodeId) => `node ${nodeId}, until it can be reached`);
+    const nodes = pendingNodes.map((nodeId) => `node ${nodeId}, which has not confirmed it`);
     const notReached = [...copies.notReached, ...nodes];
     const signed = await this.#changeReceipt(name, (book) =>
       completeReceipt(book, name, notReached),

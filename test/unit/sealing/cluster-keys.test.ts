@@ -259,3 +259,16 @@ test("a receipt that waits for the backups has a valid signature for earlier rel
   );
   expect([checks, keys?.report().destroyed]).toEqual([[true], []]);
 });
+
+test("a receipt does not call a node unreachable that only cannot drop its caches", async () => {
+  const nodes = new Nodes();
+  const first = await nodes.start(1, FIRST);
+  await nodes.start(2, FIRST);
+  await nodes.lookAgain();
+
+  const report = await first?.destroy("a", async () => [2]);
+
+  expect(JSON.parse(report?.receipt ?? "").not_reached).toEqual([
+    "node 2, which has not confirmed it",
+  ]);
+});

@@ -168,10 +168,13 @@ function describeDestroyed(
     `The key of ${scope} is destroyed.`,
     ...(places.length === 0
       ? []
-      : [`When the receipt was signed, these still had it: ${places.join("; ")}.`]),
+      : [`When the receipt was signed, these may still have had it: ${places.join("; ")}.`]),
     ...(pendingNodes.length === 0
       ? []
-      : [`These nodes forget it when they can be reached: ${pendingNodes.join(", ")}.`]),
+      : [
+          `These nodes do not answer, or run an earlier release: ${pendingNodes.join(", ")}. ` +
+            "They forget the key and its data when they are back, or upgraded.",
+        ]),
     file === undefined ? receipt : `The receipt is in ${file}, signed in ${file}.sig.`,
   ].join("\n");
 }
