@@ -149,7 +149,10 @@ export class Ownership {
     const startMs = clock.monotonicMs();
     const { owner, version } = await readOwner(store);
     const isKnown = knowsToken((await readFolderBook(cluster.metadata)).book, owner);
-    if (isKnown || isForced) {
+    // A folder that is not mounted keeps its token, which new ones would push out of the book.
+    const isMissing = this.isOwner && !owner && (await readCatalog(store)).catalog === undefined;
+    if (isMissing) await this.#findInherited();
+    else if (isKnown || isForced) {
       if (!this.#isProbed) await requireConditionalWrites(store, "probes", random);
       this.#isProbed = true;
       const token = this.#newToken();

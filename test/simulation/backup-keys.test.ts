@@ -105,7 +105,7 @@ describe("while the store is away", () => {
 
     await expect(destroy(bank)).rejects.toThrow("mount the folder");
     // The keeper writes to the empty folder meanwhile.
-    await bank.world.runFor(30_000);
+    await bank.world.runFor(400_000);
     await expect(destroy(bank)).rejects.toThrow("mount the folder");
 
     objects.clear();
