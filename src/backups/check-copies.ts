@@ -19,33 +19,46 @@ export interface BackupPlace {
 /** Folders that the cluster keeps up, by location, with the reason if one is behind. */
 export type KeptCopies = ReadonlyMap<string, string | undefined>;
 
+const MISSING = 'the backups are missing there: mount the folder, or run "stet backup create"';
+
 /** Rejects while the store or the metadata does not answer. */
 export async function checkCopies(
   { root, origin }: BackupPlace,
   metadata: Metadata,
   name: FollowedDocumentName,
 ): Promise<KeptCopies> {
-  const own = folderOf(root, origin.clusterFingerprint);
-  const { owner } = await readOwner(own);
+  const { inherited } = (await readFolderBook(metadata)).book;
+  const original = inherited === undefined ? await seedOriginOf(metadata) : undefined;
+  const kept = (inherited ?? []).filter(({ isRemoved }) => !isRemoved);
+  const read = async (fingerprint: string) => {
+    const store = folderOf(root, fingerprint);
+    const reads = [readOwner(store), readCatalog(store), readNewest(store)] as const;
+    const [{ owner }, { catalog }, { documents }] = await Promise.all(reads);
+    return { location: store.location, owner, catalog, documents };
+  };
+  // All at once, so that a slow store answers while the command waits.
+  const [own, replaced, ...others] = await Promise.all([
+    read(origin.clusterFingerprint),
+    original === undefined ? undefined : read(original),
+    ...kept.map(({ fingerprint }) => read(fingerprint)),
+  ]);
   const { book } = await readFolderBook(metadata);
   const copies = new Map<string, string | undefined>();
-  if (!knowsToken(book, owner)) return copies;
+  if (!knowsToken(book, own.owner)) return copies;
   const latest = await metadata.get(name);
-  const check = async (store: ObjectStore) => {
-    const stored = (await readNewest(store)).documents.find((each) => each.name === name);
+  const check = ({ location, documents }: typeof own) => {
+    const stored = documents.find((each) => each.name === name);
     const isSame = latest === undefined || stored?.contents.equals(latest.contents) === true;
-    copies.set(store.location, isSame ? undefined : "the cluster has not written the change yet");
+    copies.set(location, isSame ? undefined : "the cluster has not written the change yet");
   };
-  if (owner !== undefined || (await readCatalog(own)).catalog !== undefined) await check(own);
-  for (const { fingerprint } of book.inherited ?? []) {
-    const store = folderOf(root, fingerprint);
-    const heir = (await readOwner(store)).owner?.clusterFingerprint;
-    if (heir === origin.clusterFingerprint) await check(store);
+  // A folder that is not mounted looks empty, and has its backups all the same.
+  if (own.catalog === undefined && own.location in book.tokens) copies.set(own.location, MISSING);
+  else if (own.owner !== undefined || own.catalog !== undefined) check(own);
+  for (const folder of others) {
+    if (folder.owner?.clusterFingerprint === origin.clusterFingerprint) check(folder);
   }
-  const original = book.inherited === undefined ? await seedOriginOf(metadata) : undefined;
-  const store = original === undefined ? undefined : folderOf(root, original);
-  if (store && (await readCatalog(store)).catalog?.clusterName === origin.clusterName) {
-    copies.set(store.location, 'the cluster takes them over after "stet cluster release"');
+  if (replaced?.catalog?.clusterName === origin.clusterName) {
+    copies.set(replaced.location, 'the cluster takes them over after "stet cluster release"');
   }
   return copies;
 }
@@ -54,13 +67,20 @@ export async function checkCopies(
  * Locations of all folders that have a version of this cluster's keys: its own, and those of any
  * cluster that it descends from, or that was restored from it.
  */
-export async function findKeyHolders(root: ObjectStore, metadata: Metadata): Promise<string[]> {
+export async function findKeyHolders(
+  { root, origin }: BackupPlace,
+  metadata: Metadata,
+): Promise<string[]> {
   const id = keysIdOf(await readFollowed(metadata));
   const names = id === undefined ? [] : await root.listFolders(CLUSTERS_FOLDER);
+  const { inherited = [] } = (await readFolderBook(metadata)).book;
+  // These need not be read, which a slow store would not do in time.
+  const known = [origin.clusterFingerprint, ...inherited.map(({ fingerprint }) => fingerprint)];
   const found: string[] = [];
   await forAll(names, FOLDERS_AT_ONCE, async (name) => {
     const store = folderOf(root, name);
-    if (keysIdOf((await readNewest(store)).documents) === id) found.push(store.location);
+    const hasKeys = known.includes(name) || keysIdOf((await readNewest(store)).documents) === id;
+    if (hasKeys) found.push(store.location);
   });
   return found.sort();
 }

@@ -112,6 +112,8 @@ export class Ownership {
   async adopt(fingerprint: string): Promise<void> {
     const { root, cluster, logger } = this.#host;
     await this.require();
+    // Nodes take a folder of their own without a catalog for one that is not mounted.
+    if (!this.own.editor.isStored) await this.own.editor.edit((catalog) => catalog);
     const named = folderOf(root, fingerprint);
     if ((await readCatalog(named)).catalog === undefined) {
       throw new ServerError("BACKUP_NOT_FOUND", `There are no backups in ${named.location}`);
@@ -174,7 +176,10 @@ export class Ownership {
     const startMs = clock.monotonicMs();
     const { owner, version } = await readOwner(store);
     const isKnown = knowsToken((await readFolderBook(cluster.metadata)).book, owner);
-    if (isKnown || isForced) {
+    // A folder that is not mounted keeps its token, which new ones would push out of the book.
+    const isMissing = this.isOwner && !owner && (await readCatalog(store)).catalog === undefined;
+    if (isMissing) await this.#findInherited();
+    else if (isKnown || isForced) {
       if (!this.#isProbed) await requireConditionalWrites(store, "probes", random);
       this.#isProbed = true;
       const token = this.#newToken();

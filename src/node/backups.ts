@@ -56,8 +56,8 @@ export class NodeBackups {
     return checkCopies(place, cluster.metadata, name);
   }
 
-  findKeyHolders({ metadata }: Cluster): Promise<readonly string[]> {
-    return findKeyHolders(this.#root, metadata);
+  findKeyHolders(cluster: Cluster): Promise<readonly string[]> {
+    return findKeyHolders({ root: this.#root, origin: this.#originOf(cluster) }, cluster.metadata);
   }
 
   start(cluster: Cluster, partitions: PartitionHost): void {

@@ -25,12 +25,12 @@ export function openCopies(
   cluster: Cluster,
   destinations: readonly Destination[],
 ): DocumentCopies {
-  const follow = async (name: FollowedDocumentName): Promise<CopyReport> => {
+  const follow = async (name: FollowedDocumentName, looksOnce = false): Promise<CopyReport> => {
     const ended = new AbortController();
     const found = new Map<Destination, KeptCopies>();
     const holders = new Map<Destination, readonly string[]>();
     const search = async (destination: Destination): Promise<void> => {
-      if (name !== "schema/keys" || destination.findKeyHolders === undefined) return;
+      if (name !== "schema/keys" || looksOnce || destination.findKeyHolders === undefined) return;
       // Unless the search comes to an end, any folder there may have them.
       const anywhere = [destination.location];
       holders.set(destination, anywhere);
@@ -43,17 +43,20 @@ export function openCopies(
         const checking = destination.checkCopies(cluster, name);
         const copies = await checking.catch((error: Error) => failed(error.message));
         found.set(destination, copies);
-        if (copies.values().every((reason) => reason === undefined)) return search(destination);
+        if (looksOnce || copies.values().every((reason) => reason === undefined)) return;
         await pause(scheduler, LOOK_MS, ended.signal);
       }
     };
-    const watching = Promise.all(destinations.map(watch));
+    const watching = Promise.all([...destinations.map(watch), ...destinations.map(search)]);
     await Promise.race([watching, pause(scheduler, PATIENCE_MS, ended.signal)]);
     ended.abort();
     const kept = new Map([...found.values()].flatMap((copies) => [...copies]));
     const pending = [...kept].flatMap(([place, why]) => (why ? [`${place} (${why})`] : []));
-    const known = new Set([await knownPlaces(cluster.metadata), ...holders.values()].flat());
-    return { pending, notReached: [...known].filter((place) => !kept.has(place)) };
+    // A destination that has not answered stands for the folders in it.
+    const isPending = (place: string) =>
+      kept.entries().some(([folder, why]) => why && place.startsWith(folder.replace(/\/?$/, "/")));
+    const known = [...new Set([await knownPlaces(cluster.metadata), ...holders.values()].flat())];
+    return { pending, notReached: known.filter((place) => !kept.has(place) && !isPending(place)) };
   };
   return { follow };
 }

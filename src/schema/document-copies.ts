@@ -13,12 +13,16 @@ export interface CopyReport {
 export function requireFollowed({ pending }: CopyReport, done: string): void {
   if (pending.length === 0) return;
   const places = pending.join(", ");
-  const text = `${done} on the nodes, but a restore from here would undo that: ${places}`;
+  const text = `${done} on the nodes, but a restore could undo that: ${places}`;
   throw new ServerError("BACKUP_PENDING", text);
 }
 
 /** Backups and snapshots, for a command that must not report success before they have followed. */
 export interface DocumentCopies {
-  /** Waits until no copy is pending, but only for a few seconds. Never rejects. */
-  follow(name: FollowedDocumentName): Promise<CopyReport>;
+  /**
+   * Waits until no copy is pending, but only for a few seconds. Never rejects.
+   *
+   * @param looksOnce for a caller that asks again by itself
+   */
+  follow(name: FollowedDocumentName, looksOnce?: boolean): Promise<CopyReport>;
 }

@@ -12,6 +12,7 @@ import type { KeyReport } from "#sealing";
 import { FOLDERS_DOCUMENT } from "../../src/backups/api-types.ts";
 import { chooseRestorePoint, listBackups } from "../../src/backups/index.ts";
 import type { EventBook } from "../../src/events/event-book.ts";
+import { unavailable } from "../unit/snapshots/memory-store.ts";
 import { BackedUpBank, type BankOptions, movedBy } from "./nodes/backed-up-bank.ts";
 import type { SimServer } from "./nodes/sim-server.ts";
 
@@ -69,6 +70,12 @@ async function restart(bank: BackedUpBank, disks?: SimServer): Promise<void> {
   await bank.world.runFor(5_000);
 }
 
+async function restartWithSecondKey(bank: BackedUpBank, encryption: object): Promise<void> {
+  Object.assign(encryption, { masterKeyFile: SECOND, previousMasterKeyFile: FIRST });
+  await restart(bank);
+  await bank.world.runFor(35_000);
+}
+
 async function destroy(bank: BackedUpBank) {
   const { receipt } = await bank.operate<{ receipt: string }>("keys.destroy", { scope: "acme" });
   return JSON.parse(receipt) as { readonly not_reached: readonly string[] };
@@ -90,12 +97,43 @@ describe("while the store is away", () => {
 
     await expect(destroy(bank)).rejects.toMatchObject({ code: "BACKUP_PENDING" });
     const report = await bank.operate<KeyReport>("keys.list");
-    expect([report.destroyed, report.destroying]).toEqual([[], ["acme"]]);
+    expect(report).toMatchObject({ destroyed: [], destroying: ["acme"], notReached: [] });
     expect(bank.conditions).toEqual(["BACKUP_KEYS_BEHIND"]);
 
     bank.storeFaults.failOneIn = 0;
     expect((await destroy(bank)).not_reached).toEqual([]);
     expect(await isDestroyedIn(bank, "original")).toBe(true);
+  });
+
+  test("a folder that is not mounted gives no receipt, and gets the keys when it is back", async () => {
+    const bank = await backedUp();
+    const { objects } = bank.store;
+    const mounted = [...objects];
+    objects.clear();
+
+    await expect(destroy(bank)).rejects.toThrow("mount the folder");
+    // The keeper writes to the empty folder meanwhile.
+    await bank.world.runFor(400_000);
+    await expect(destroy(bank)).rejects.toThrow("mount the folder");
+
+    objects.clear();
+    for (const [key, object] of mounted) objects.set(key, object);
+    await bank.world.runFor(65_000);
+    expect(await isDestroyedIn(bank, "original")).toBe(true);
+    expect((await destroy(bank)).not_reached).toEqual([]);
+  });
+
+  test("keys that have not changed are not reported as behind", async () => {
+    const bank = await backedUp();
+    bank.storeFaults.failOneIn = 1;
+
+    const conditions = new Set<string>();
+    for (let second = 0; second < 70; second++) {
+      await bank.world.runFor(1_000);
+      for (const code of bank.conditions) conditions.add(code);
+    }
+
+    expect([...conditions]).toEqual([]);
   });
 
   test("a token is revoked on the nodes, and the answer says that the backups have it", async () => {
@@ -114,6 +152,10 @@ describe("while the store is away", () => {
       503,
     ]);
 
+    expect((await bank.manage("DELETE", `${TOKENS}/leaked`)).json["message"]).toContain(
+      '"leaked" is revoked or unknown on the nodes, but a restore could undo that',
+    );
+
     bank.storeFaults.failOneIn = 0;
     expect([await revoke(), await tokensIn(await bank.restored({}))]).toMatchObject([
       404,
@@ -125,16 +167,8 @@ describe("while the store is away", () => {
     const encryption: Record<string, string | undefined> = { masterKeyFile: FIRST };
     const bank = await backedUp({ encryption });
     const { masterKey: first } = await bank.operate<KeyReport>("keys.list");
-    const server = bank.cluster.servers[0] as SimServer;
     bank.storeFaults.failOneIn = 1;
-    server.crash();
-    Object.assign(encryption, { masterKeyFile: SECOND, previousMasterKeyFile: FIRST });
-    await bank.cluster.until(
-      () => server.host !== undefined,
-      60_000,
-      () => "it does not start",
-    );
-    await bank.world.runFor(40_000);
+    await restartWithSecondKey(bank, encryption);
 
     const waiting = await bank.operate<KeyReport>("keys.list");
     expect([waiting.masterKey, waiting.reason]).toEqual([
@@ -148,6 +182,20 @@ describe("while the store is away", () => {
     expect((await bank.operate<KeyReport>("keys.list")).masterKey).not.toBe(first);
     Object.assign(encryption, { previousMasterKeyFile: undefined });
     expect(movedBy(bank.orders, await (await bank.restored({})).finish())).toHaveLength(2);
+  });
+
+  test("a new master key that cannot be written does not have the store read all the time", async () => {
+    const encryption: Record<string, string | undefined> = { masterKeyFile: FIRST };
+    const bank = await backedUp({ encryption });
+    bank.store.onPut = () => Promise.reject(unavailable());
+    await restartWithSecondKey(bank, encryption);
+
+    let reads = 0;
+    bank.store.onGet = (key) => void (key.endsWith("/keys.json") && reads++);
+    await bank.world.runFor(60_000);
+
+    expect(bank.conditions).toContain("ENCRYPTION_WAITS");
+    expect(reads).toBeLessThanOrEqual(60);
   });
 });
 
@@ -194,6 +242,17 @@ describe("a restored cluster", () => {
       true,
       true,
     ]);
+  });
+
+  test("gets its receipt from a store that takes seconds for each request", async () => {
+    const heir = await replace(await backedUp(), 2);
+    await release(heir);
+    Object.assign(heir.storeFaults, { delayMsMin: 2_500, delayMsMax: 2_500 });
+
+    await expect(destroy(heir)).rejects.toMatchObject({ code: "BACKUP_PENDING" });
+    await heir.world.runFor(30_000);
+
+    expect((await destroy(heir)).not_reached).toEqual([]);
   });
 
   test("is the default of commands, and its retention removes the folder before", async () => {

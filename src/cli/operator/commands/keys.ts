@@ -72,7 +72,7 @@ function describe({ state, reason, sinceMs = 0, masterKey, ...reply }: KeysReply
   return [
     `Data since ${since} is encrypted, under the master key ${masterKey}.`,
     ...(reason === undefined
-      ? pending.map((place) => `The last change of the keys is still pending at ${place}.`)
+      ? pending.map((place) => `These backups may lack the last change of the keys: ${place}.`)
       : [`A new master key waits for this: ${reason}. Keep the previous one until then.`]),
     ...notReached.map((place) => `${place} keeps the keys and the master key of its time.`),
     rows.length === 0 ? "All scopes have their first key." : renderTable(["SCOPE", "KEY"], rows),
@@ -168,10 +168,13 @@ function describeDestroyed(
     `The key of ${scope} is destroyed.`,
     ...(places.length === 0
       ? []
-      : [`When the receipt was signed, these still had it: ${places.join("; ")}.`]),
+      : [`When the receipt was signed, these may still have had it: ${places.join("; ")}.`]),
     ...(pendingNodes.length === 0
       ? []
-      : [`These nodes forget it when they can be reached: ${pendingNodes.join(", ")}.`]),
+      : [
+          `These nodes do not answer, or run an earlier release: ${pendingNodes.join(", ")}. ` +
+            "They forget the key and its data when they are back, or upgraded.",
+        ]),
     file === undefined ? receipt : `The receipt is in ${file}, signed in ${file}.sig.`,
   ].join("\n");
 }
