@@ -17,7 +17,11 @@ import { systemWorld } from "../../../src/node/system-world.ts";
 const isPassedOn = (name: string) => name.startsWith("relayed.");
 
 /** Answered by nodes that issue certificates, or encrypt data. */
-const ON_DEMAND: ReadonlySet<string> = new Set(["access.renew", "encryption.state"]);
+const ON_DEMAND: ReadonlySet<string> = new Set([
+  "access.renew",
+  "encryption.state",
+  "encryption.drop-caches",
+]);
 
 /** Names of the services that are for somebody; `test/tidy/surface.txt` has them for review. */
 function servicesFor(callers: Callers): readonly string[] {
