@@ -8,7 +8,7 @@ import type {
   NotificationResult,
 } from "#model";
 import { COMMAND_TYPES, NOTIFICATION_TYPES } from "#model";
-import type { Command, OutboxMessage, PinChange, Timer } from "#state-machine";
+import type { Command, OutboxMessage, PartitionRule, PinChange, Timer } from "#state-machine";
 import { TABLES } from "../../src/partition-store/keys.ts";
 
 type Every<Kind extends string> = Readonly<Record<Kind, true>>;
@@ -83,6 +83,12 @@ const MESSAGES: Every<OutboxMessage["kind"]> = {
   "start-waiters": true,
 };
 const PIN_CHANGES: Every<PinChange["kind"]> = { keep: true, unpin: true, move: true };
+const RULES: Every<PartitionRule["kind"]> = {
+  limit: true,
+  pause: true,
+  event: true,
+  lineage: true,
+};
 const TIMERS: Every<Timer["kind"]> = { sleep: true, start: true, schedule: true };
 const STATUSES: Every<InvocationStatus["kind"]> = {
   scheduled: true,
@@ -107,6 +113,8 @@ const RESULTS: Every<NotificationResult["kind"]> = {
   "state-keys": true,
 };
 const BY_HAND = ["input", "result of resume-invocation", "result of restart-invocation"];
+/** Optional fields that some row has to have in the end. */
+const METADATA_FIELDS = ["lineage", "senderScope", "checkedCommands"] as const;
 /** Results that never leave an invocation. */
 const INNER_RESULTS: ReadonlySet<string> = new Set(["invocation-id", "state-keys"]);
 
@@ -136,6 +144,8 @@ function requirements(): string[] {
     ...every("message", MESSAGES),
     ...every("pin change", PIN_CHANGES),
     ...BY_HAND.map((what) => `by hand ${what}`),
+    ...every("rule", RULES),
+    ...[...METADATA_FIELDS, "landmark"].map((name) => `field ${name}`),
     ...every("timer", TIMERS),
     ...every("status", STATUSES),
     ...every("invoked by", INVOKED_BY),
@@ -160,6 +170,9 @@ function seeCommand(command: Command, see: See): void {
     case "deliver":
       for (const { message } of command.items) seeMessage(message, see);
       return;
+    case "update-rules":
+      for (const { kind } of command.rules) see("rule", kind);
+      return;
     case "resume-invocation":
     case "restart-invocation":
       see("pin change", command.pinChange.kind);
@@ -180,7 +193,11 @@ async function seeTables(partition: TestPartition, see: See): Promise<void> {
   for await (const [, status] of tables.invocations()) {
     see("status", status.kind);
     see("invoked by", status.metadata.invokedBy.kind);
+    for (const name of METADATA_FIELDS) if (status.metadata[name] !== undefined) see("field", name);
   }
+  const producers = await partition.read((state) => [...state.producers.rows.values()]);
+  const floors = producers.flatMap((row) => row.floors);
+  if (floors.some(({ landmark }) => landmark !== undefined)) see("field", "landmark");
   const typeNames = new Map<number, [category: string, name: string]>();
   for (const [name, type] of Object.entries(COMMAND_TYPES)) typeNames.set(type, ["journal", name]);
   for (const [name, type] of Object.entries(NOTIFICATION_TYPES)) {

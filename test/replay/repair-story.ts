@@ -2,11 +2,13 @@
 import type { TestPartition } from "#fixtures/partition";
 import {
   bytes,
+  command,
   END,
   invoke,
   KEPT,
   local,
   OTHER_DEPLOYMENT,
+  objectTarget,
   output,
   PIN,
   requestId,
@@ -47,4 +49,19 @@ export async function repairs(partition: TestPartition): Promise<void> {
     await partition.apply({ ...restart, newInvocationId: local(name), ...edit });
   }
   await partition.attempt(local("other-result"), output(), END);
+}
+
+/** Reruns of an object keep a write of its state: one starts at once, and one waits for the key. */
+export async function checkedReruns(partition: TestPartition): Promise<void> {
+  const id = local("to-check");
+  await partition.apply(invoke(id, { target: objectTarget("checked") }));
+  const write = command({ kind: "set-state", key: "balance", value: bytes("10") });
+  await partition.attempt(id, PIN, write, output(), END);
+  const of = { invocationId: id, requestId: requestId(42) } as const;
+  const rerun = { ...of, pinChange: KEEP, retention: KEPT, from: 1, checksState: true } as const;
+  const reruns = [local("checked-first"), local("checked-waiting")];
+  for (const newInvocationId of reruns) {
+    await partition.apply({ kind: "restart-invocation", ...rerun, newInvocationId });
+  }
+  for (const each of reruns) await partition.attempt(each, output(), END);
 }

@@ -15,4 +15,11 @@ export async function audit(partition: TestPartition): Promise<void> {
 export async function subscriptions(partition: TestPartition): Promise<void> {
   const records = [ingest([1, 2]), ingest([2, 3]), listProducers(2, { sub_1: 2 }), ingest([4])];
   for (const record of [...records, ingest([1], { epoch: 2 })]) await partition.apply(record);
+  // A floor gets its landmark later, and then both move on.
+  const floors = [
+    { floor: 2 },
+    { floor: 2, landmark: "1 1000000 77" },
+    { floor: 5, landmark: "4 1000040 78" },
+  ];
+  for (const floor of floors) await partition.apply(ingest([], { epoch: 2, ...floor }));
 }

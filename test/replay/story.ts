@@ -32,10 +32,10 @@ import {
 import { actionsArbitrary, Scenario } from "#fixtures/partition-scenario";
 import type { AttemptEvent, Failure, InvocationId, NotificationResult } from "#model";
 import { COMMAND_TYPES, NOTIFICATION_TYPES, SCHEDULE_RESULT } from "#model";
-import { type OutboxMessage, receiverOf } from "#state-machine";
+import { LINEAGE_RULE, type OutboxMessage, receiverOf } from "#state-machine";
 import { changeFeed } from "./change-feed-story.ts";
-import { events } from "./event-story.ts";
-import { repairs } from "./repair-story.ts";
+import { events, lineages } from "./event-story.ts";
+import { checkedReruns, repairs } from "./repair-story.ts";
 import { audit, subscriptions } from "./side-chapters.ts";
 
 /** Partition that messages come from. */
@@ -79,6 +79,7 @@ export async function liveStory(partition: TestPartition): Promise<void> {
     operators,
     restarts,
     repairs,
+    checkedReruns,
     retention,
     limits,
     pages,
@@ -87,6 +88,7 @@ export async function liveStory(partition: TestPartition): Promise<void> {
     subscriptions,
     changeFeed,
     events,
+    lineages,
     atRandom,
     whatStaysOpen,
   ];
@@ -560,7 +562,8 @@ async function atRandom(partition: TestPartition): Promise<void> {
 
 /** Leaves something behind in every table, in every status. */
 async function whatStaysOpen(partition: TestPartition): Promise<void> {
-  const rules = [{ kind: "limit" as const, pattern: "open", concurrency: 1 }];
+  const limit = { kind: "limit", pattern: "open", concurrency: 1 } as const;
+  const rules = [limit, { kind: "pause", path: "#1" } as const, LINEAGE_RULE];
   await partition.apply({ kind: "update-rules", rules });
   const scoped = { target: target({ scope: "open" }), limitKey: "team" };
   const [running, waiting] = [local("open-running"), local("open-waiting")];
