@@ -121,6 +121,23 @@ describe("while the store is away", () => {
     ]);
   });
 
+  test("a webhook gets its new secret, and the answer says which backups lack it", async () => {
+    const bank = await backedUp();
+    const path = "/stet/events/destinations/shop";
+    await bank.manage("PUT", path, { url: "http://shop.test/" });
+    const rotate = async () => (await bank.manage("POST", `${path}/rotate-secret`, {})).json;
+
+    bank.storeFaults.failOneIn = 1;
+    expect(await rotate()).toMatchObject({
+      secret: expect.stringContaining("whsec_"),
+      backups_pending: [expect.stringContaining("memory")],
+    });
+
+    bank.storeFaults.failOneIn = 0;
+    await bank.world.runFor(10_000);
+    expect(await rotate()).not.toHaveProperty("backups_pending");
+  });
+
   test("a new master key shows only when the backups open with it", async () => {
     const encryption: Record<string, string | undefined> = { masterKeyFile: FIRST };
     const bank = await backedUp({ encryption });

@@ -13,7 +13,7 @@ import {
 import { eventServiceOf, isEventService } from "#model";
 import { invalidField, serviceNotFound } from "../admin-error.ts";
 import { durationSchema } from "../duration-schema.ts";
-import { type RouteReply, route } from "../route.ts";
+import { route } from "../route.ts";
 
 export const DESTINATIONS = "/stet/events/destinations";
 const RULES = "/stet/events/rules";
@@ -101,9 +101,8 @@ function destinationBody(destination: Destination, desk: EventDesk, nowMs: numbe
   };
 }
 
-function changedReply(changed: ChangedDestination, desk: EventDesk, nowMs: number): RouteReply {
-  const body = destinationBody(changed.destination, desk, nowMs);
-  return { status: changed.isNew ? 201 : 200, json: { ...body, secret: changed.generatedSecret } };
+function changedBody(changed: ChangedDestination, desk: EventDesk, nowMs: number) {
+  return { ...destinationBody(changed.destination, desk, nowMs), secret: changed.generatedSecret };
 }
 
 const listDestinations = route({
@@ -171,7 +170,7 @@ const setDestination = route({
     const { url, secret, kafka } = body;
     const desk = await events();
     const changed = await desk.setDestination(name, { url, headers, secret, kafka, settings });
-    return changedReply(changed, desk, clock.nowMs());
+    return { status: changed.isNew ? 201 : 200, json: changedBody(changed, desk, clock.nowMs()) };
   },
 });
 
@@ -189,10 +188,14 @@ const rotateSecret = route({
   replies: { 200: "The destination; a generated secret is shown only here" },
   errors: [400, 404],
 
-  async handle({ params, body: { secret, overlap: overlapMs = DAY_MS } }, { events, clock }) {
+  async handle({ params, body: { secret, overlap: overlapMs = DAY_MS } }, services) {
+    const { events, clock, copies } = services;
     const desk = await events();
     const changed = await desk.rotateSecret(params["name"] ?? "", { secret, overlapMs });
-    return changedReply(changed, desk, clock.nowMs());
+    // Unlike a revocation, this cannot end with `BACKUP_PENDING`: the secret is shown only here.
+    const { pending } = await copies.follow("schema/events");
+    const behind = pending.length > 0 && { backups_pending: pending };
+    return { status: 200, json: { ...changedBody(changed, desk, clock.nowMs()), ...behind } };
   },
 });
 

@@ -25,6 +25,7 @@ interface DestinationBody {
   readonly retry_for: string;
   readonly retention: string;
   readonly secret?: string;
+  readonly backups_pending?: readonly string[];
 }
 
 /** The path of the destination that a command names first. */
@@ -144,6 +145,9 @@ function rotateCommand(): Command {
     );
     const text = `${rotated.name} has a new secret; the old one signs as well for ${overlap}`;
     run.report(rotated, text + secretLine(rotated));
+    for (const place of rotated.backups_pending ?? []) {
+      run.note(`A restore from ${place} would still bring the old secret back.`);
+    }
   });
 }
 
