@@ -152,6 +152,12 @@ export class LogArchiver {
         await this.#put({ chain: end.chain, segment: end.segment + 1 }, { end, cuts, records });
         return;
       }
+      // While this node stood still, another keeper may have archived and released the records.
+      const newest = await this.#findEnd();
+      if (newest?.chain !== end.chain || newest.segment !== end.segment) {
+        [this.#end, this.#documents] = [undefined, undefined];
+        return;
+      }
       this.#giveUp(end, records);
     }
     const first = this.#waiting.at(-1) as WholeCut;

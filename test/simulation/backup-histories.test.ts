@@ -14,6 +14,7 @@ import {
 } from "../../src/backups/index.ts";
 import { unavailable } from "../unit/snapshots/memory-store.ts";
 import { BackedUpBank, type BankOptions, movedBy } from "./nodes/backed-up-bank.ts";
+import { leaderOf } from "./nodes/node-checks.ts";
 import type { SimServer } from "./nodes/sim-server.ts";
 
 const CONTINUOUS = { intervalMs: undefined, archiveIntervalMs: 1_000 };
@@ -181,6 +182,30 @@ describe("partitions that move", () => {
       [1, 1],
     ]);
   });
+});
+
+test("a keeper that wakes up after its successor has archived more leaves no gap", async () => {
+  const settings = { partitionCount: 1, compactionBytes: 2_048, groupLimits: { keptTailBytes: 0 } };
+  const { bank } = await start(
+    { ...CONTINUOUS, archiveIntervalMs: 100 },
+    { machines: 3, settings },
+  );
+  const keeper = leaderOf(bank.cluster.servers, 0) as SimServer;
+  let isWorking = true;
+  const working = bank.work(() => isWorking);
+  bank.cluster.delay([1, 60]);
+  await bank.world.runFor(1_000);
+
+  keeper.freeze();
+  await bank.world.runFor(15_000);
+  keeper.thaw();
+  await bank.world.runFor(3_000);
+
+  isWorking = false;
+  await bank.world.settle(working, 60_000);
+  const chains = new Set(bank.store.keys().flatMap((key) => /\/log\/(\d+)\//.exec(key)?.[1] ?? []));
+  // The next keeper would take even the first object of another chain for the end of the archive.
+  expect(chains.size).toBe(1);
 });
 
 test("a gap is reported, and its repair removes no backup that the user has wanted", async () => {
