@@ -274,7 +274,11 @@ export class SimServer {
       }),
       world: this.#worldOf(run),
       logger,
-      metrics: createMetrics({ clusterName: "simulated", nodeName: name, version: "1" }),
+      // Watching the process takes a real timer, which would outlive the simulation.
+      metrics: createMetrics({
+        ...{ clusterName: "simulated", nodeName: name, version: "1" },
+        watchesProcess: false,
+      }),
       conditions: run.conditions,
       version: "1",
       tuning: {
