@@ -109,7 +109,7 @@ test.each([
   await bank.world.runFor(25_000);
   const before = new Map(bank.store.objects);
 
-  const staging = await bank.cloned(disks);
+  const staging = await bank.cloned([disks]);
   await staging.world.runFor(60_000);
   await staging.world.settle(staging.cluster.servers[0]?.stop() ?? Promise.reject());
 

@@ -34,8 +34,9 @@ test.each([0, 1])("a backup balances though its mark reaches partition %i late",
     for (let from = 0; from < 6; from++) {
       const name = `transfer-${orders.length}`;
       const input = { name, from: `a${from}`, to: `a${from + 1}`, amount: 1 };
-      orders.push({ ...input, askedMs: 0, id: undefined });
-      await caller.invoke({ name: "Ledger/append", key: "payer", input }, "call");
+      const call = { name: "Ledger/append", key: "payer", input };
+      orders.push({ ...input, call, askedMs: 0, id: undefined });
+      await caller.invoke(call, "call");
     }
   };
   const inspect = keeper.inspect.bind(keeper);

@@ -41,8 +41,12 @@ const CHECKS: readonly Check[] = [
     command: [SIMULATION, "--kind", "schedules", "--seeds", "4", "--once"],
   },
   {
+    name: "simulated features",
+    command: [SIMULATION, "--kind", "features", "--seeds", "3", "--once"],
+  },
+  {
     name: "simulated backups",
-    command: [SIMULATION, "--kind", "backups", "--seeds", "2", "--once"],
+    command: [SIMULATION, "--kind", "backups", "--seeds", "1"],
   },
   {
     name: "scenarios",
@@ -77,7 +81,7 @@ const HELP = `Usage: node test/simulation/planted-bugs.ts [options]
 
 Plants known defects one by one into a copy of the sources, and runs the checks against it. First
 the checks have to pass without any, unless --only names some defects. Prints which check finds
-each. The whole takes about ten minutes.
+each. The whole takes about twenty minutes.
 
 Options:
   --only PATTERN   the defects whose name matches
@@ -175,6 +179,7 @@ async function plant(copy: string, defect: PlantedDefect): Promise<readonly stri
 
 function closestTo(file: string): string {
   if (file.includes("schedule")) return "simulated schedules";
+  if (/backup|change-feed|sealing|kafka|document-table/.test(file)) return "simulated features";
   return file.startsWith("cluster/") ? "simulated groups" : "simulated nodes";
 }
 

@@ -341,4 +341,58 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     from: "entries.with(place, entry)",
     to: "entries",
   },
+  {
+    name: "records of a topic are stored without encryption",
+    file: "src/partition/rpc/request-kinds.ts",
+    from: "request.calls.map((call) => sealCall(call, sealing))",
+    to: "request.calls.map((call) => (sealing ? call : sealCall(call, sealing)))",
+  },
+  {
+    name: "the contents of an event are encrypted anew for its repeat",
+    file: "src/sealing/seal-contents.ts",
+    from: 'if ("call" in command) return isEventService(command.call.target.service);',
+    to: 'if ("call" in command) return false;',
+  },
+  {
+    name: "an event does not get the key of its sender's scope",
+    file: "src/sealing/seal-contents.ts",
+    from: "isEventService(call.target.service) ? this.#scope : undefined",
+    to: "undefined",
+  },
+  {
+    name: "a receipt is signed before the backups have lost the key",
+    file: "src/sealing/cluster-keys.ts",
+    from: 'signature === "" ? this.#follow() :',
+    to: 'signature === "-" ? this.#follow() :',
+  },
+  {
+    name: "a cursor from an undone history works again when new changes have passed it",
+    file: "src/change-feed/read-partition.ts",
+    from: '(isOtherHistory ? "foreign" : undefined)',
+    to: "undefined",
+  },
+  {
+    name: "a restored subscription follows the offsets of its original's group",
+    file: "src/kafka/consumer/positions.ts",
+    from: "subscription.generation > 1 || subscription.restoredIn !== undefined",
+    to: "subscription.generation > 1",
+  },
+  {
+    name: "a copy of the disks takes the folder of its original for its own",
+    file: "src/backups/ownership.ts",
+    from: "const isKnown = knowsToken((await readFolderBook(cluster.metadata)).book, owner);",
+    to: "const isKnown = true;",
+  },
+  {
+    name: "a replica leaves before the archive has its log",
+    file: "src/backups/move-gate.ts",
+    from: "return isStuck || !this.waitsFor(partitionId);",
+    to: "return true;",
+  },
+  {
+    name: "a restore brings back the secrets that webhooks had at its moment",
+    file: "src/backups/newest-documents.ts",
+    from: '"schema/events": withNewestWebhooks,',
+    to: '"schema/events": (restored) => restored,',
+  },
 ];

@@ -7,15 +7,18 @@ import type { BackupList, BackupStatus } from "../../../src/backups/index.ts";
 import { MemoryStore } from "../../unit/snapshots/memory-store.ts";
 import { SimWorld } from "../sim-world.ts";
 import { leaderOf } from "./node-checks.ts";
-import { decodeValue, SimAttempt } from "./sim-attempt.ts";
+import { decodeValue, type Handler, SimAttempt } from "./sim-attempt.ts";
 import { BANK_HANDLERS, MOVES, type Moves, type Transfer } from "./sim-bank.ts";
-import { SimCaller } from "./sim-caller.ts";
+import { type SimCall, SimCaller } from "./sim-caller.ts";
 import { SimCluster } from "./sim-cluster.ts";
-import { SimDeployment } from "./sim-deployment.ts";
+import { type Receiver, SimDeployment } from "./sim-deployment.ts";
 import { manifestOf } from "./sim-handlers.ts";
+import type { SimKafka } from "./sim-kafka.ts";
 import { SimLedger } from "./sim-ledger.ts";
 import type { ServerSettings, SimServer } from "./sim-server.ts";
 import type { StoreFaults } from "./sim-store.ts";
+
+type Snapshots = StetConfiguration["snapshots"];
 
 export interface BankOptions {
   readonly seed: number;
@@ -25,16 +28,24 @@ export interface BankOptions {
   readonly backup?: Partial<StetConfiguration["backup"]>;
   readonly encryption?: Partial<StetConfiguration["encryption"]>;
   /** Restores that, in a world whose time begins at `wallMs`. */
-  readonly restore?: Partial<StetConfiguration["snapshots"]> & { readonly wallMs: number };
+  readonly restore?: Partial<Snapshots> & { readonly wallMs: number };
   readonly onLine?: ((line: string) => void) | undefined;
+  /** Left out, the cluster has a world of its own. */
+  readonly world?: SimWorld;
+  readonly kafka?: SimKafka;
+  readonly receiver?: Receiver;
+  /** In place of those of the bank. */
+  readonly handlers?: ReadonlyMap<string, Handler>;
 }
 
 /** A transfer that a client has asked for, with the true times of what it was told. */
 export interface Order extends Transfer {
+  /** By which the client repeats it. */
+  readonly call: SimCall;
   readonly askedMs: number;
   readonly id: InvocationId | undefined;
-  acknowledgedMs?: number;
-  completedMs?: number;
+  acknowledgedMs?: number | undefined;
+  completedMs?: number | undefined;
 }
 
 const NONE = new Uint8Array(0);
@@ -53,6 +64,8 @@ export class BackedUpBank {
   readonly orders: Order[] = [];
   /** Invocations of which a handler has begun an attempt. */
   readonly attempted = new Set<InvocationId>();
+  /** The settings of the restore; each start of a node reads them. */
+  readonly snapshots: { -readonly [Key in keyof Snapshots]?: Snapshots[Key] };
   readonly #options: BankOptions;
 
   static async start(options: BankOptions): Promise<BackedUpBank> {
@@ -66,7 +79,7 @@ export class BackedUpBank {
 
   private constructor(options: BankOptions) {
     const { seed, store = new MemoryStore(), settings, backup, restore, onLine } = options;
-    const world = new SimWorld(seed);
+    const { world = new SimWorld(seed), kafka, handlers: given = BANK_HANDLERS } = options;
     if (restore !== undefined) world.leap(restore.wallMs - world.wallMs);
     const ledger = new SimLedger(world);
     [this.#options, this.world, this.ledger, this.store] = [options, world, ledger, store];
@@ -76,8 +89,8 @@ export class BackedUpBank {
       options: { ...retention, retryPolicyInitialInterval: 50, retryPolicyMaxInterval: 2_000 },
       workflowCompletionRetentionMs: DAY_MS,
     });
-    const handlers = new Map(BANK_HANDLERS);
-    for (const [name, handler] of BANK_HANDLERS) {
+    const handlers = new Map<string, Handler>();
+    for (const [name, handler] of given) {
       handlers.set(name, (attempt, input) => {
         this.attempted.add(attempt.invocationId);
         return handler(attempt, input);
@@ -86,16 +99,18 @@ export class BackedUpBank {
     const deployment = new SimDeployment(world, manifest, (itself) => (connection) => {
       return new SimAttempt(itself, connection, { ledger, handlers });
     });
+    deployment.receiver = options.receiver;
+    this.snapshots = { destination: undefined, restoreFrom: "memory", ...restore };
     const archive = {
       store,
       faults: this.storeFaults,
       restore: restore === undefined ? "off" : "new-cluster",
-      snapshots: { destination: undefined, restoreFrom: "memory", ...restore },
+      snapshots: this.snapshots,
       encryption: options.encryption,
       backup: backup && { destination: "memory", ...backup },
     } as const;
     const random = world.random.fork();
-    const parts = { world, random, ledger, deployment, archive, onLine };
+    const parts = { world, random, ledger, deployment, archive, onLine, ...(kafka && { kafka }) };
     this.cluster = new SimCluster({ ...parts, settings: { nodeCopies: 2, ...settings } });
     world.afterEvent = () => this.cluster.check();
   }
@@ -141,7 +156,7 @@ export class BackedUpBank {
       const way = random.pick(WAYS);
       const identity = way === "Flow/run" ? { key: name } : { idempotencyKey: name };
       const call = { name: way, input, ...identity };
-      const order: Order = { ...input, askedMs: world.wallMs, id: caller.idOf(call) };
+      const order: Order = { ...input, call, askedMs: world.wallMs, id: caller.idOf(call) };
       this.orders.push(order);
       const mode = way === "Flow/run" || random.oneIn(2) ? "send" : "call";
       await caller.invoke(call, mode);
@@ -162,29 +177,33 @@ export class BackedUpBank {
   }
 
   /** A cluster of one other machine, which starts from what the store has now. */
-  restored(wish: Partial<StetConfiguration["snapshots"]>): Promise<BackedUpBank> {
+  restored(wish: Partial<Snapshots>, more: Partial<BankOptions> = {}): Promise<BackedUpBank> {
     const store = new MemoryStore();
     // As if this cluster were gone.
-    for (const [key, object] of this.store.objects) {
+    for (const [key, object] of (more.store ?? this.store).objects) {
       if (!key.endsWith("/alive.json")) store.objects.set(key, object);
     }
     const restore = { ...wish, wallMs: this.world.wallMs };
     const settings = { digestIntervalMs: 0, concurrentAttemptsMax: 1_000 };
     const { seed, encryption = {} } = this.#options;
-    return BackedUpBank.start({ seed, machines: 1, store, settings, restore, encryption });
+    return BackedUpBank.start({ seed, machines: 1, settings, restore, encryption, ...more, store });
   }
 
   /** Another cluster with the same configuration and store, which starts from copied disks. */
-  async cloned(disks: SimServer): Promise<BackedUpBank> {
+  async cloned(
+    disks: readonly SimServer[],
+    more: Partial<BankOptions> = {},
+  ): Promise<BackedUpBank> {
     const { seed, ...options } = this.#options;
-    const clone = new BackedUpBank({ ...options, seed: seed + 1, store: this.store });
+    const clone = new BackedUpBank({ ...options, seed: seed + 1, store: this.store, ...more });
     clone.world.leap(this.world.wallMs - clone.world.wallMs);
-    clone.cluster.grow();
-    const [server] = clone.cluster.servers as [SimServer];
-    server.crash();
-    await server.copyDisksFrom(disks);
+    const { servers } = clone.cluster;
+    while (servers.length < disks.length) clone.cluster.grow();
+    for (const server of servers) server.crash();
+    for (const [at, server] of servers.entries())
+      await server.copyDisksFrom(disks[at] as SimServer);
     await clone.cluster.until(
-      () => server.host !== undefined,
+      () => servers.every(({ host }) => host !== undefined),
       START_MS,
       () => "it does not start",
     );

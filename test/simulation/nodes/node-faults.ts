@@ -100,6 +100,14 @@ export class NodeFaults {
     if (this.kinds.length > 0) this.#inject(random.pick(this.kinds));
   }
 
+  /** Moves the partitions of a node to the others, unless it is the last one that takes any. */
+  drain({ nodeId }: SimServer): void {
+    const { servers, operate } = this.#targets;
+    if (nodeId === 0 || servers().length - this.drained.size <= 1) return;
+    operate("nodes.setWorkerState", { nodeId, workerState: "draining" });
+    this.drained.add(nodeId);
+  }
+
   /** Takes everything back. */
   heal(): void {
     const { network, deployment, servers } = this.#targets;
@@ -266,8 +274,7 @@ export class NodeFaults {
       operate("nodes.setWorkerState", { nodeId, workerState: "active" });
       this.drained.delete(nodeId);
     } else if (servers().length - this.drained.size > 1 && random.oneIn(2)) {
-      operate("nodes.setWorkerState", { nodeId, workerState: "draining" });
-      this.drained.add(nodeId);
+      this.drain(server);
     }
   }
 

@@ -3,8 +3,8 @@ import process from "node:process";
 import { parseArgs } from "node:util";
 
 import { explainUsage, readFlags, UsageError, wholeNumber } from "../../fixtures/usage-error.ts";
+import { FeatureSimulation } from "../features/feature-simulation.ts";
 import { RaftSimulation } from "../raft-simulation.ts";
-import { BackupSimulation } from "./backup-simulation.ts";
 import { DISASTERS, type Disaster, DisasterSimulation } from "./disaster-simulation.ts";
 import { NodeSimulation } from "./node-simulation.ts";
 import { RecoverySimulation } from "./recovery-simulation.ts";
@@ -22,14 +22,15 @@ Options:
   --seconds N    stop after this time; 0 for no limit (default: 0)
   --kind KIND    nodes: whole nodes with invocations; raft: bare groups; schedules: due times of
                  an hour and some weeks; disasters: restores and unsafe recoveries; recovery:
-                 majorities lost for good, and operators who recover the rest; backups: restores
-                 of 100 random moments; subscriptions: a Kafka that changes (default: nodes and
-                 raft)
+                 majorities lost for good, and operators who recover the rest; features:
+                 encryption, Kafka, events and the change feed through faults and restores;
+                 backups: the same, with drills of 100 random moments; subscriptions: a Kafka that
+                 changes (default: nodes and raft)
   --whole        with --kind schedules: 1,000 schedules a minute for an hour, 20 a day for a year;
                  one seed unless --seeds says more; takes some minutes, and says how far it is
   --part N/M     with --whole: only the Nth of M parts, of both the hour and the year
-  --threads N    with --kind nodes, disasters, recovery, backups or subscriptions: nodes per
-                 machine, which fail together or one by one (default: 1)
+  --threads N    with any --kind but raft and schedules: nodes per machine, which fail together or
+                 one by one (default: 1)
   --once         end with the first seed that fails
   --trace        print what happens, for whole nodes
   --help         print this text
@@ -39,7 +40,14 @@ Exit code: 0 when every seed passes, 1 otherwise, 2 on wrong usage.
 /** With at most so many seeds each prints what it did. */
 const REPORTED_SEEDS_MAX = 10;
 /** Simulations of whole machines. */
-const MACHINE_KINDS = new Set(["nodes", "disasters", "recovery", "backups", "subscriptions"]);
+const MACHINE_KINDS = new Set([
+  "nodes",
+  "disasters",
+  "recovery",
+  "features",
+  "backups",
+  "subscriptions",
+]);
 const PROGRESS_SEEDS = 100;
 
 type Simulate = (seed: number) => Promise<{ readonly events: number }>;
@@ -141,13 +149,14 @@ function simulationsOf({
     ["raft", (seed) => new RaftSimulation(seed).run()],
     ["disasters", (seed) => new DisasterSimulation(seed, disasterOf(seed), paired).run()],
     ["recovery", (seed) => new RecoverySimulation(seed, paired).run()],
-    ["backups", (seed) => new BackupSimulation(seed, paired).run()],
+    ["features", (seed) => new FeatureSimulation(seed, paired).run()],
+    ["backups", (seed) => new FeatureSimulation(seed, { ...paired, drills: 100 }).run()],
     ["subscriptions", (seed) => new SubscriptionSimulation(seed, paired).run()],
     ["schedules", (seed) => new ScheduleSimulation(seed + number - 1, load, options).run()],
   ];
   const chosen = all.filter(([name]) => (kind ?? "nodes raft").split(" ").includes(name));
   if (chosen.length === 0) {
-    const kinds = "nodes, raft, disasters, recovery, backups, subscriptions or schedules";
+    const kinds = "nodes, raft, disasters, recovery, features, backups, subscriptions or schedules";
     throw new UsageError(`--kind is ${kinds}, not "${kind}"`);
   }
   return chosen;

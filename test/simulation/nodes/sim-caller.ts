@@ -68,7 +68,7 @@ export class SimCaller {
     const target = [service, ...(key === undefined ? [] : [key]), handler].join("/");
     const delay = delayMs === undefined ? "" : `?delay=${delayMs}ms`;
     const expected = this.idOf(call);
-    const answer = await this.#request(
+    const answer = await this.request(
       {
         port: "ingress",
         method: "POST",
@@ -95,13 +95,13 @@ export class SimCaller {
     mode: "attach" | "output",
   ): Promise<InvocationResult | undefined> {
     const path = `/restate/invocation/${id}/${mode}`;
-    return this.#resultOf(await this.#request({ port: "ingress", method: "GET", path }), id);
+    return this.#resultOf(await this.request({ port: "ingress", method: "GET", path }), id);
   }
 
   /** Lets an operator change an invocation; returns what the admin API answers. */
   async operate(id: InvocationId, operation: string): Promise<unknown> {
     const path = `/invocations/${id}/${operation}`;
-    const answer = await this.#request({ port: "admin", method: "PATCH", path });
+    const answer = await this.request({ port: "admin", method: "PATCH", path });
     return answer.status === 200 && answer.body.length > 0 ? jsonOf(answer) : undefined;
   }
 
@@ -112,7 +112,7 @@ export class SimCaller {
     json: object,
   ): Promise<T | undefined> {
     const path = `/stet/invocations/${id}/${how}`;
-    const answer = await this.#request({ port: "admin", method: "POST", path, json });
+    const answer = await this.request({ port: "admin", method: "POST", path, json });
     return answer.status === 200 ? (jsonOf(answer) as T) : undefined;
   }
 
@@ -120,14 +120,14 @@ export class SimCaller {
   async register(host: string): Promise<void> {
     const json = { uri: `http://${host}:9080`, force: true };
     const request = { port: "admin", method: "POST", path: "/deployments", json } as const;
-    const answer = await this.#request(request);
+    const answer = await this.request(request);
     if (answer.status > 299) this.#refused("the registration", answer);
   }
 
   /** Sends a request such as `GET /subscriptions` to the admin API; rejects with a refusal. */
   async administer<Answer>(line: string, json?: object): Promise<Answer> {
     const [method = "", path = ""] = line.split(" ");
-    const answer = await this.#request({ port: "admin", method, path, json } as HttpRequest);
+    const answer = await this.request({ port: "admin", method, path, json } as HttpRequest);
     if (answer.status > 299) throw new Error(new TextDecoder().decode(answer.body));
     return (answer.body.length > 0 ? jsonOf(answer) : undefined) as Answer;
   }
@@ -135,7 +135,7 @@ export class SimCaller {
   /** Creates the schedules of a set, or finds them as they are to be. */
   async putSchedules(set: string, schedules: readonly object[]): Promise<void> {
     const request = { method: "PUT", path: `/stet/schedule-sets/${set}`, json: { schedules } };
-    const answer = await this.#request({ port: "admin", ...request });
+    const answer = await this.request({ port: "admin", ...request });
     if (answer.status > 299) this.#refused(`schedules ${set}`, answer);
   }
 
@@ -144,7 +144,7 @@ export class SimCaller {
     const states: string[] = [];
     for (let after: string | null = ""; after !== null; ) {
       const path = `/stet/schedules?limit=1000${after === "" ? "" : `&after=${after}`}`;
-      const page = jsonOf(await this.#request({ port: "admin", method: "GET", path }));
+      const page = jsonOf(await this.request({ port: "admin", method: "GET", path }));
       const { schedules, next_page } = page as SchedulePage;
       states.push(...schedules.map(({ state }) => state));
       after = next_page;
@@ -172,7 +172,7 @@ export class SimCaller {
   }
 
   /** Asks until there is an answer, unless that could do something twice. */
-  async #request(request: HttpRequest, isOnce = false): Promise<HttpAnswer> {
+  async request(request: HttpRequest, isOnce = false): Promise<HttpAnswer> {
     this.doing = `${request.method} ${request.path}`;
     for (;;) {
       const open = this.#environment.servers().filter(({ isOpen }) => isOpen);

@@ -122,6 +122,7 @@ export class SimCluster {
       await import("#aws");
       await import("#kafka/client/sender");
       await import("#kafka/consumer/kafka-source");
+      await import("#change-feed/change-feed");
     }
     for (let i = 0; i < machines; i++) this.#addMachine();
     const areReady = (): boolean => this.servers.every(({ host }) => host !== undefined);

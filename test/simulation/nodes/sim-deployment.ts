@@ -46,6 +46,12 @@ export interface HandlerRunner {
 /** Makes what runs the handler of a request. */
 export type StartHandler = (connection: HandlerConnection) => HandlerRunner;
 
+/** Another server that nodes reach by HTTP, as for webhooks. */
+export interface Receiver {
+  readonly path: string;
+  open(process: SimProcess, request: OpenRequest, handlers: StreamHandlers): RequestStream;
+}
+
 /** Milliseconds until the end of a connection is noticed, at most. */
 const NOTICED_MS = 1_500;
 const MANIFEST_HEADERS = new Map([
@@ -59,6 +65,8 @@ export class SimDeployment {
   readonly random: SimRandom;
   /** Attempts so far. */
   attemptCount = 0;
+  /** Gets the requests to its path. */
+  receiver: Receiver | undefined;
   /** What it answers to discovery. */
   readonly #manifest: Uint8Array;
   readonly #start: (deployment: SimDeployment) => StartHandler;
@@ -82,6 +90,8 @@ export class SimDeployment {
     return {
       open: (request, handlers) => {
         if (request.path === DISCOVERY_PATH) return this.#describe(process, handlers);
+        const { receiver } = this;
+        if (request.path === receiver?.path) return receiver.open(process, request, handlers);
         this.attemptCount++;
         const stream = new SimStream({ deployment: this, process, request, handlers });
         streams.add(stream);
