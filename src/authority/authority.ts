@@ -174,16 +174,17 @@ export class Authority {
   async #issue(request: string, { name, hosts, kind }: Subject): Promise<string> {
     const subject = { name, kind, hosts: checkHosts(hosts) };
     const asked = await understand(request);
+    const validity = this.#validityFor(name, ...hosts);
     // Servers show the authority as well: new nodes know it by its hash.
-    return (await issue(this.#root, asked, subject, this.#validityFor(name))) + this.#root.cert;
+    return (await issue(this.#root, asked, subject, validity)) + this.#root.cert;
   }
 
-  #validityFor(name: string): Validity {
+  #validityFor(...names: readonly string[]): Validity {
     const { clock, lifetimeMs, revokedAtMs } = this.#options;
     const nowMs = clock.nowMs();
     const earlyMs = nowMs - Math.min(SKEW_MS, lifetimeMs / 10);
     // Certificates have whole seconds; a new one has to begin behind those that are revoked.
-    const fromMs = Math.max(earlyMs, (revokedAtMs(name) ?? 0) + 1_000);
+    const fromMs = Math.max(earlyMs, ...names.map((name) => (revokedAtMs(name) ?? 0) + 1_000));
     return { fromMs, untilMs: nowMs + lifetimeMs };
   }
 

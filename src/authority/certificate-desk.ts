@@ -25,6 +25,8 @@ export interface CertificateDeskOptions {
 export interface DeskSurroundings {
   /** Undefined while this node runs without a certificate. */
   readonly revocations: RevocationRegistry | undefined;
+  /** Reads the list for such a node: a restored cluster has one before it has certificates. */
+  readRevocations?(): Promise<RevocationRegistry>;
   /** URL of the node port. */
   address(): string;
   /** Lets the node use the certificate in its folder at once. */
@@ -136,22 +138,23 @@ export class CertificateDesk {
     return this.#surroundings?.revocations?.list() ?? [];
   }
 
-  #authorityOptions(): AuthorityOptions {
-    const revokedAtMs = (name: string) => this.#surroundings?.revocations?.revokedAtMs(name);
-    return { ...this.#options, revokedAtMs };
+  async #authorityOptions(): Promise<AuthorityOptions> {
+    const surroundings = this.#surroundings;
+    const revocations = surroundings?.revocations ?? (await surroundings?.readRevocations?.());
+    return { ...this.#options, revokedAtMs: (name) => revocations?.revokedAtMs(name) };
   }
 
   async #createAuthority(): Promise<void> {
     const { Authority } = await import("./authority.ts");
     const node = { name: this.#options.nodeName, hosts: this.#options.hosts() };
-    await Authority.found(this.#authorityOptions(), node);
+    await Authority.found(await this.#authorityOptions(), node);
   }
 
   /** Loads what can issue certificates only where the key is, which may come and go. */
   async #findAuthority(): Promise<Authority | undefined> {
     if (this.#options.folder.read("authorityKey") === undefined) return undefined;
     const { Authority } = await import("./authority.ts");
-    return Authority.open(this.#authorityOptions());
+    return Authority.open(await this.#authorityOptions());
   }
 
   async #requireAuthority(): Promise<Authority> {

@@ -45,17 +45,24 @@ export async function openCertificates(
 ): Promise<() => void> {
   const { transport } = cluster;
   const address = () => transport.identity.advertisedAddress;
+  const logger = parent.child({ component: "access" });
+  const openRevocations = () =>
+    RevocationRegistry.open({
+      documents: measuredMetadata(cluster.metadata, metrics),
+      clock: world.clock,
+      logger,
+      onChange: (revoked) => certificates?.revocations.update(revoked),
+    });
   if (certificates === undefined) {
-    desk.open({ revocations: undefined, address });
+    const readRevocations = async () => {
+      const registry = await openRevocations();
+      registry.close();
+      return registry;
+    };
+    desk.open({ revocations: undefined, readRevocations, address });
     return () => undefined;
   }
-  const logger = parent.child({ component: "access" });
-  const revocations = await RevocationRegistry.open({
-    documents: measuredMetadata(cluster.metadata, metrics),
-    clock: world.clock,
-    logger,
-    onChange: (revoked) => certificates.revocations.update(revoked),
-  });
+  const revocations = await openRevocations();
   desk.open({ revocations, address, reload: () => certificates.refresh() });
   transport.register(SERVICE, async (question) => {
     const { certificate = "", isProbe = false } = decodeJson<Renewed>(question);

@@ -1,7 +1,7 @@
 // An open cluster becomes a protected one while clients call it, by commands alone; then strangers,
 // tools and a revoked node try what nodes may. Needs the built server.
 import { execFile } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { request } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -91,6 +91,11 @@ test("clients see no error while all nodes change over", { timeout: TIMEOUT_MS }
   const keys = Array.from({ length: CLIENTS }, (_, index) => `key-${index}`);
   const calls = Promise.all(keys.map((key) => callUntil(over.signal, client, key)));
 
+  // A restored cluster has such a list before its first certificate, which must not fall under it.
+  const revoked = [{ name: first().name, atMs: Date.now() - 2_000 }];
+  writeFileSync(join(folder, "revoked.json"), JSON.stringify({ version: 1, revoked }));
+  const put = "metadata put access/revoked-certificates --version 0 --file revoked.json --yes";
+  expect(await stet(...put.split(" "))).toContain("version 1");
   const { token, ca } = JSON.parse(await stet("access", "init", "--yes", "--json"));
   Object.assign(variables, { RESTATE_AUTH_TOKEN: token, NODE_EXTRA_CA_CERTS: ca });
   await restart(first(), {});

@@ -110,9 +110,12 @@ test("a certificate is renewed with its key and names, until it expires or is re
   await expect(other.renew(first)).rejects.toThrow("Another authority");
 });
 
-test("a node that is invited again after its certificates were revoked gets a valid one", async () => {
-  revoked.set("node-2", nowMs);
-  const { secret } = authority.invite("node-2", HOUR_MS);
-  const certificate = new X509Certificate(await authority.admit(await introduce(secret)));
-  expect(Date.parse(certificate.validFrom)).toBeGreaterThan(nowMs);
-});
+test.each(["node-2", "node-2.test"])(
+  "a node gets a valid one after %s was revoked",
+  async (name) => {
+    revoked.set(name, nowMs);
+    const { secret } = authority.invite("node-2", HOUR_MS);
+    const certificate = new X509Certificate(await authority.admit(await introduce(secret)));
+    expect(Date.parse(certificate.validFrom)).toBeGreaterThan(nowMs);
+  },
+);
