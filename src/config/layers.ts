@@ -35,6 +35,10 @@ export const WELL_KNOWN_VARIABLES: ReadonlyMap<string, string> = new Map([
 /** Read elsewhere (the file's path) or by other tools, not configuration keys. */
 const NOT_KEYS = new Set(["STET_CONFIG", "RESTATE_CONFIG", "STET_PRESET_CONFIG", "STET_ADDRESS"]);
 
+/** Commands read these. The manual has users export them, and start nodes in the same shell. */
+const OF_COMMANDS =
+  /^RESTATE_((ADMIN|INGRESS)_URL|AUTH_TOKEN|ENVIRONMENT|HOST(_SCHEME)?|CLI_CONFIG(_HOME)?)$/;
+
 /** Kubernetes announces a service called `stet` or `restate` with such variables. */
 const SERVICE_LINK =
   /^(?:STET|RESTATE)(?:_[A-Z0-9_]+)?_(?:SERVICE_(?:HOST|PORT.*)|PORT(?:_\d+_.*)?)$/;
@@ -85,7 +89,7 @@ export function readEnvironmentLayer(
   };
 
   const variables = Object.keys(environment)
-    .filter((name) => !NOT_KEYS.has(name))
+    .filter((name) => !NOT_KEYS.has(name) && !OF_COMMANDS.test(name))
     .sort();
   for (const prefix of prefixes) {
     for (const variable of variables) {

@@ -20,8 +20,6 @@ export interface NodeSettings {
 const OF_ANOTHER_START = [
   /^(metadata-client\.|join-token$|auto-provision$)/,
   /^worker\.snapshots\.restore/,
-  // Variables of the command itself, such as RESTATE_ADMIN_URL.
-  /^(admin-url|ingress-url|auth-token|environment|host|host-scheme|cli-config(-home)?)$/,
 ];
 
 const OF_PRODUCTION = [

@@ -293,14 +293,26 @@ describe("unknown keys", () => {
   test("variables of other programs with the same prefix are left alone", () => {
     const { notices } = load({
       environment: {
-        RESTATE_ADMIN_URL: "http://localhost:9070",
+        RESTATE_WEBHOOK_URL: "http://localhost:9070",
         RESTATE_PORT: "tcp://10.0.0.1:8080",
         RESTATE_SERVICE_HOST: "10.0.0.1",
         STET_PORT_8080_TCP_ADDR: "10.0.0.1",
       },
     });
 
-    expect(notices.map(({ key }) => key)).toEqual(["admin-url"]);
+    expect(notices.map(({ key }) => key)).toEqual(["webhook-url"]);
+  });
+
+  test("a node says nothing about the variables of commands in the same shell", () => {
+    const { notices } = load({
+      environment: {
+        RESTATE_ADMIN_URL: "https://localhost:9070",
+        RESTATE_AUTH_TOKEN: "stet_token",
+        RESTATE_HOST: "localhost",
+      },
+    });
+
+    expect(notices).toEqual([]);
   });
 });
 
