@@ -31,9 +31,12 @@ const RUNS_AT_ONCE =
   "Without --paused the restored cluster works at once: it calls the deployments, and reads and " +
   "writes the other systems, that the backup names.";
 
+const ONE_COPY = ", whatever the old cluster had. To survive the loss of a node: --replication 2";
+
 const REPLACING = [
-  "  Protect it     The tokens of the old cluster work here; backups have no certificates",
-  "  Other nodes    Start them with empty folders: they join this one",
+  "  Protect it     The tokens of the old cluster work here; backups have no certificates. If it",
+  '                 issued its own, run "stet access init", and start this node again',
+  "  Other nodes    Start them with empty folders, and with a join token or this node's address",
 ];
 
 export function restoreCommand(): Command {
@@ -68,11 +71,12 @@ export function restoreCommand(): Command {
     const folder = resolve(configuration.node.baseFolder);
     refuseData(folder, configuration.node);
     const plan = { ...origin, folder, omitted };
+    const description = describePlan(run, plan, configuration.node);
     if (dryRun) {
-      run.report({ ...plan, dry_run: true }, describePlan(run, plan));
+      run.report({ ...plan, dry_run: true }, description);
       return 0;
     }
-    run.show(describePlan(run, plan));
+    run.show(description);
     if (!isPaused) await run.confirm(RUNS_AT_ONCE);
     return await restore(run, plan, { settings, node: configuration.node });
   });
@@ -109,13 +113,20 @@ function refuseData(folder: string, { folderName }: StetConfiguration["node"]): 
   );
 }
 
-function describePlan({ options }: Run<RestoreOptions>, plan: Plan): string {
+function describePlan(
+  { options }: Run<RestoreOptions>,
+  plan: Plan,
+  { defaultReplication }: StetConfiguration["node"],
+): string {
+  const warning = defaultReplication.nodeCopies === 1 ? ONE_COPY : "";
+  const replication = `Replication: ${formatReplication(defaultReplication)}${warning}`;
   const present = readPresent();
   const asked = options.at && formatMoment(parseMoment(options.at, present), present.zone);
   return [
     `Restoring ${describeOrigin(plan, present)}`,
     ...(asked ? [`You asked for ${asked}.`] : []),
     `Data: ${plan.folder}`,
+    ...(options.replace ? [replication] : []),
     ...(plan.omitted.length === 0
       ? []
       : [`Settings that it leaves out: ${plan.omitted.join(", ")}`]),

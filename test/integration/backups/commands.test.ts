@@ -193,6 +193,15 @@ test("a restore refuses production's folder, and does not run unpaused without a
   expect(existsSync(join(folder, "unasked"))).toBe(false);
 });
 
+test("a restore that replaces a cluster says how many copies the new one keeps", async () => {
+  const words = ["backup", "restore", "--replace", "--base-dir", "replaced", "--dry-run"];
+
+  const [usual, chosen] = await Promise.all([stet(...words), stet(...words, "--replication", "2")]);
+
+  expect(usual.output).toContain("Replication: {node: 1}, whatever the old cluster had");
+  expect(chosen.output).toContain("Replication: {node: 2}\n");
+});
+
 test("without a cluster, verify finds a damaged part, and a restore leaves no folder", async () => {
   await production.end();
   for (const part of globSync(join(store, "backups/*/parts/*/*"))) writeFileSync(part, "damaged");
