@@ -14,7 +14,7 @@ PURE = $(patsubst %/tsconfig.json,%,$(wildcard $(addsuffix /tsconfig.json, \
 SOURCES = $(shell find src cluster proto -type f \( -name '*.ts' -o -name '*.js' \) 2>/dev/null)
 
 .DEFAULT_GOAL := help
-.PHONY: tracing backup-drill
+.PHONY: tracing backup-drill everything
 .PHONY: .build/revision help setup dev cluster build check format test replay-record test-raft packages newcomer manifests h2spec grpc ui web-ui integration connectors conformance \
   ordinary sql-compat soak sdk kafka examples crash crash-ingestion crash-outbox bench failover-bench linearizability upgrade proto generate verify clean
 
@@ -146,7 +146,7 @@ examples: setup ## the examples of docs/examples in all languages do what they s
 
 kafka: setup test/conformance/node_modules/.stet-setup ## a real broker: clients, subscriptions, and a million records under faults; needs Java with Maven
 	@$(VITEST) --project kafka
-	@$(NODE) test/kafka/run.ts $(ARGS)
+	@$(NODE) test/everything/run.ts --mode kafka $(ARGS)
 
 crash: setup ## SIGKILL under load, again and again; nothing lost, nothing twice
 	@$(NODE) test/crash/run.ts $(ARGS)
@@ -155,10 +155,13 @@ crash-ingestion: setup ## a stream of sends while nodes are killed; each takes e
 	@$(NODE) test/crash/ingestion/run.ts $(ARGS)
 
 crash-outbox: setup ## rows of an outbox while nodes and PostgreSQL fail; each takes effect once, in order
-	@$(NODE) test/crash/outbox/run.ts $(ARGS)
+	@$(NODE) test/everything/run.ts --mode outbox $(ARGS)
 
-backup-drill: setup ## backups to an S3 server while nodes are killed; each is restored and balances; needs Python
-	@$(NODE) test/backups/run.ts $(ARGS)
+everything: setup ## all features at once, through faults and a restore; needs Java with Maven, Python
+	@$(NODE) test/everything/run.ts $(ARGS)
+
+backup-drill: setup ## backups to an S3 server while nodes are killed; restored copies balance; needs Python
+	@$(NODE) test/everything/run.ts --mode drill $(ARGS)
 
 bench: setup test/conformance/node_modules/.stet-setup ## the original server and Stet in alternating rounds on this machine
 	@$(NODE) test/bench/run.ts $(ARGS)

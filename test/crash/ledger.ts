@@ -1,4 +1,5 @@
 /** What happened, as seen from outside: the memory of this process, not of the server. */
+import { Checks } from "./checks.ts";
 import type { DeploymentReport } from "./deployment-report.ts";
 
 /** A counter of the run. */
@@ -15,26 +16,8 @@ export interface CountedAddition {
   readonly count: number;
 }
 
-/** A property the run checks, with how often it was looked at. */
-export interface CheckResult {
-  readonly name: string;
-  readonly checked: number;
-  readonly violations: readonly string[];
-}
-
-const VIOLATIONS_KEPT_MAX = 20;
-
-/** A line for each property, and one for each violation below it. */
-export function formatChecks(checks: readonly CheckResult[]): readonly string[] {
-  return checks.flatMap(({ name, checked, violations }) => [
-    `${violations.length === 0 ? "ok  " : "FAIL"} ${name} (${checked})`,
-    ...violations.map((violation) => `       ${violation}`),
-  ]);
-}
-
 /** Collects observations; says at the end which properties hold. */
-export class Ledger {
-  readonly #checks = new Map<string, { checked: number; violations: string[] }>();
+export class Ledger extends Checks {
   /** Operations that must be on each counter, by `service/key`. */
   readonly #expected = new Map<string, Set<string>>();
   readonly #counted = new Map<string, CountedAddition[]>();
@@ -42,17 +25,6 @@ export class Ledger {
   readonly #fired = new Map<string, number>();
   readonly #delayed = new Map<string, number>();
   readonly #awakeables = new Map<string, PromiseWithResolvers<string>>();
-
-  /** Records one look at a property. */
-  check(name: string, holds: boolean, violation: () => string): void {
-    let entry = this.#checks.get(name);
-    if (entry === undefined) {
-      entry = { checked: 0, violations: [] };
-      this.#checks.set(name, entry);
-    }
-    entry.checked++;
-    if (!holds && entry.violations.length < VIOLATIONS_KEPT_MAX) entry.violations.push(violation());
-  }
 
   /** The operation was acknowledged, or something that was promises it. */
   expectAddition({ service, key }: CounterName, operation: string): void {
@@ -192,11 +164,6 @@ export class Ledger {
         return `${operation} fired at ${firedAtMs}, was answered to be due at ${dueAtMs}`;
       });
     }
-  }
-
-  /** All properties looked at, by name. */
-  results(): CheckResult[] {
-    return [...this.#checks].map(([name, check]) => ({ name, ...check }));
   }
 
   #valuesOf(operation: string): Set<string> {

@@ -6,7 +6,7 @@ import { parseArgs } from "node:util";
 import { explainUsage, readFlags, wholeNumber, wholeNumbers } from "../fixtures/usage-error.ts";
 import type { CampaignOptions, CampaignReport } from "./campaign.ts";
 import { runCampaign } from "./campaign.ts";
-import { formatChecks } from "./ledger.ts";
+import { formatChecks } from "./checks.ts";
 
 const HELP = `Usage: node test/crash/run.ts [options]
 

@@ -1,5 +1,5 @@
-// The service under load as a process: `node deployment.ts HOST`. Written with the official SDK
-// as a user would.
+// The service under load as a process: `node deployment.ts HOST [PORT [SERVICES]]`. Written with
+// the official SDK as a user would.
 import { once } from "node:events";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
@@ -82,7 +82,7 @@ const walk = restate.service({
 
 const host = process.argv[2] ?? "127.0.0.1";
 const handler = restate.createEndpointHandler({
-  services: [cell, sequence, walk],
+  services: process.argv[4] ? (await import(process.argv[4])).services : [cell, sequence, walk],
   // Faults break streams; that is what this is about, not worth a line each.
   logger: () => {},
 });

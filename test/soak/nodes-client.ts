@@ -8,12 +8,15 @@ const PAUSE_MS = 50;
 /** Calls any of the nodes until one has answered; repeats are the same request by their key. */
 export class NodesClient {
   readonly #ingresses: readonly string[];
+  readonly #attemptMs: number | undefined;
   #next = 0;
   #keys = 0;
   /** Attempts that another one had to follow, by what came back. */
   readonly repeats = new Map<string, number>();
 
-  constructor(ingresses: readonly string[]) {
+  /** @param attemptMs after that time, a node counts as frozen */
+  constructor(ingresses: readonly string[], attemptMs?: number) {
+    this.#attemptMs = attemptMs;
     this.#ingresses = ingresses;
   }
 
@@ -30,15 +33,23 @@ export class NodesClient {
       headers: { "content-type": "application/json", "idempotency-key": key, ...headers },
       body: JSON.stringify(body),
     };
+    const { status, text } = await this.ask(path, init);
+    if (status >= 200 && status < 300) return text;
+    throw new Error(`${path} answered ${status}: ${text.slice(0, 300)}`);
+  }
+
+  /** Repeats a request while that may help, for up to two minutes or until its signal ends it. */
+  async ask(path: string, init: RequestInit): Promise<{ status: number; text: string }> {
     const giveUpAtMs = performance.now() + PATIENCE_MS;
     for (;;) {
       this.#next = (this.#next + 1) % this.#ingresses.length;
-      const { status, text } = await send(`${this.#ingresses[this.#next]}/${path}`, init);
-      if (status >= 200 && status < 300) return text;
+      const signals = [init.signal, this.#attemptMs && AbortSignal.timeout(this.#attemptMs)];
+      const signal = AbortSignal.any(signals.filter((each) => each instanceof AbortSignal));
+      const url = `${this.#ingresses[this.#next]}/${path}`;
+      const { status, text } = await send(url, { ...init, signal });
       const isRepeatable = status === 0 || status === 429 || status === 503;
-      if (!isRepeatable || performance.now() > giveUpAtMs) {
-        throw new Error(`${path} answered ${status}: ${text.slice(0, 300)}`);
-      }
+      const isOver = performance.now() > giveUpAtMs || init.signal?.aborted;
+      if (!isRepeatable || isOver) return { status, text };
       const reason = status === 0 ? "no answer" : String(status);
       this.repeats.set(reason, (this.repeats.get(reason) ?? 0) + 1);
       await sleep(PAUSE_MS);

@@ -1,8 +1,8 @@
 /** Three nodes under load that change to another build one after the other, and back. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Aftermath } from "../crash/aftermath.ts";
+import type { CheckResult } from "../crash/checks.ts";
 import { DeploymentProcess } from "../crash/deployment-process.ts";
-import type { CheckResult } from "../crash/ledger.ts";
 import { Ledger } from "../crash/ledger.ts";
 import { SeededRandom } from "../crash/seeded-random.ts";
 import { Workload } from "../crash/workload.ts";

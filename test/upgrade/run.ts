@@ -1,7 +1,7 @@
 // `make upgrade`: nodes under load change to this build one after the other, and back again.
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { formatChecks } from "../crash/ledger.ts";
+import { formatChecks } from "../crash/checks.ts";
 import { findMissing } from "../failover/cluster.ts";
 import {
   explainUsage,

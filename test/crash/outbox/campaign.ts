@@ -12,8 +12,6 @@ export interface OutboxOptions {
   readonly keys: number;
   /** In turn: the reading node is killed, the database crashes, the reading node freezes. */
   readonly faults: number;
-  /** The nodes reach the database through PgBouncer, which pools by transaction. */
-  readonly isPooled: boolean;
   readonly onProgress: (line: string) => void;
 }
 
@@ -54,11 +52,10 @@ class Campaign {
   }
 
   async run(): Promise<readonly string[]> {
-    const { rows, keys, faults, isPooled, onProgress } = this.#options;
+    const { rows, keys, faults, onProgress } = this.#options;
     const postgres = this.#postgres;
     await postgres.query(defineTable("outbox") ?? "");
-    const source = postgres.url("outbox", isPooled ? await postgres.startPooler() : postgres.port);
-    await this.#admin("/subscriptions", { source });
+    await this.#admin("/subscriptions", { source: postgres.url("outbox") });
     for (let round = 0; round <= faults; round++) {
       const reader = await this.#reader();
       const end = (number: number) => Math.floor((rows * number) / (faults + 1));

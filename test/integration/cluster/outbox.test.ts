@@ -1,4 +1,4 @@
-// A short run of `make crash-outbox`. Needs the built server.
+// The faults of `make crash-outbox`, on an open cluster. Needs the built server.
 import { expect, test } from "vitest";
 import { runOutbox } from "../../crash/outbox/campaign.ts";
 
@@ -15,7 +15,6 @@ test("committed rows take effect once and in order, though nodes and the databas
     rows: 2_000,
     keys: 20,
     faults: 3,
-    isPooled: false,
     onProgress,
   });
 
