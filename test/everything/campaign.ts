@@ -15,6 +15,8 @@ import { HttpSource, type KafkaSource, type OutboxSource, type Source } from "./
 
 /** Then a client takes a node for frozen, and asks the next one. */
 const ATTEMPT_MS = 10_000;
+/** What an order that waits may add to a bound for hangs. */
+const ORDER_MS_MAX = 20;
 const FEED_PAUSE_MS = 500;
 
 export interface Parts {
@@ -79,8 +81,8 @@ export class Campaign {
     this.#reading = new AbortController();
   }
 
-  /** Waits until a new transfer of each source has gone through. */
-  async whenWorking(sources = this.sources): Promise<void> {
+  /** Waits until a new transfer of each source has gone through, behind so many orders. */
+  async whenWorking(backlog = 0): Promise<void> {
     const sinceMs = Date.now();
     const isWorking = ({ entries }: Source) =>
       entries.some(([, orders]) =>
@@ -88,10 +90,13 @@ export class Campaign {
           .slice(-50)
           .some(({ askedMs, acknowledgedMs }) => askedMs > sinceMs && acknowledgedMs),
       );
-    await until(async () => {
-      const idle = sources.find((source) => !isWorking(source));
-      return idle !== undefined && `no order of ${idle.name} has gone through`;
-    }, 100);
+    await until(
+      async () => {
+        const idle = this.sources.find((source) => !isWorking(source));
+        return idle !== undefined && `no order of ${idle.name} has gone through`;
+      },
+      { pauseMs: 100, extraMs: backlog * ORDER_MS_MAX },
+    );
   }
 
   /** For a token, a scope or the like. */
@@ -150,11 +155,14 @@ export class Campaign {
       WHERE target_service_name IN ('Teller', 'Bank', 'Account') AND status != 'completed' LIMIT 3`;
     let quietLooks = 0;
     // One look can miss a call on its way between two partitions.
-    await until(async () => {
-      const open = await this.parts.machines.json<unknown[]>("sql", sql, ...flags);
-      quietLooks = open.length === 0 ? quietLooks + 1 : 0;
-      return quietLooks < 2 && `invocations do not end: ${JSON.stringify(open)}`;
-    }, 1_000);
+    await until(
+      async () => {
+        const open = await this.parts.machines.json<unknown[]>("sql", sql, ...flags);
+        quietLooks = open.length === 0 ? quietLooks + 1 : 0;
+        return quietLooks < 2 && `invocations do not end: ${JSON.stringify(open)}`;
+      },
+      { pauseMs: 1_000 },
+    );
     const taken = await this.values<Runs>("Teller", ...flags);
     return { taken, balances: await this.values<number>("Account", ...flags) };
   }

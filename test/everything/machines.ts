@@ -13,11 +13,15 @@ const MACHINES = 3;
 const PATIENCE_MS = 180_000;
 
 /** Repeats a look until it finds nothing wrong. @throws Error with the last finding */
-export async function until(findProblem: () => Promise<string | false>, pauseMs = 500) {
-  for (const giveUpAtMs = Date.now() + PATIENCE_MS; ; await sleep(pauseMs)) {
+export async function until(
+  findProblem: () => Promise<string | false>,
+  { pauseMs = 500, extraMs = 0 } = {},
+) {
+  for (const giveUpAtMs = Date.now() + PATIENCE_MS + extraMs; ; await sleep(pauseMs)) {
     const problem = await findProblem();
     if (problem === false) return;
-    if (Date.now() > giveUpAtMs) throw new Error(`For three minutes: ${problem}`);
+    if (Date.now() > giveUpAtMs)
+      throw new Error(`It has waited for minutes, and still: ${problem}`);
   }
 }
 
@@ -169,16 +173,19 @@ export class Machines {
   /** Waits until all nodes are there, and `stet cluster health` names no other problem. */
   async whenHealthy(accepted?: RegExp): Promise<void> {
     const count = this.all.reduce((sum, { threads }) => sum + threads, 0);
-    await until(async () => {
-      const { results, output } = await this.attempt("cluster health --json");
-      if (results === "") return output;
-      const { outages, weaknesses } = JSON.parse(results);
-      const found: string[] = [...outages, ...weaknesses];
-      if (found.some((each) => accepted?.test(each) !== true)) return found.join("\n");
-      const { nodes } = await this.json<{ nodes: { isAlive: boolean }[] }>("cluster status");
-      const isWhole = nodes.length === count && nodes.every(({ isAlive }) => isAlive);
-      return !isWhole && `the cluster has ${nodes.length} nodes, and not ${count} that are alive`;
-    }, 1_000);
+    await until(
+      async () => {
+        const { results, output } = await this.attempt("cluster health --json");
+        if (results === "") return output;
+        const { outages, weaknesses } = JSON.parse(results);
+        const found: string[] = [...outages, ...weaknesses];
+        if (found.some((each) => accepted?.test(each) !== true)) return found.join("\n");
+        const { nodes } = await this.json<{ nodes: { isAlive: boolean }[] }>("cluster status");
+        const isWhole = nodes.length === count && nodes.every(({ isAlive }) => isAlive);
+        return !isWhole && `the cluster has ${nodes.length} nodes, and not ${count} that are alive`;
+      },
+      { pauseMs: 1_000 },
+    );
   }
 
   /** Configures a new master key, and the present one as the previous one. */

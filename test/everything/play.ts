@@ -41,6 +41,8 @@ export interface Options extends Plan {
   readonly onProgress: (line: string) => void;
 }
 
+/** The SDK gets several times slower after some 100,000 calls, so its process starts anew. */
+const LARGE_BURST = 10_000;
 const BANK = join(import.meta.dirname, "bank.ts");
 
 /**
@@ -146,8 +148,9 @@ async function strike(campaign: Campaign, name: FaultName, { burst, systems }: O
   const victim = hasVictim ? await chooseVictim(campaign, readerChance) : machines.first;
   onProgress(`fault: ${name}${hasVictim ? ` (${victim.server.name})` : ""}`);
   await Promise.all([kafka?.burst(burst), outbox?.burst(burst)]);
-  await FAULTS[name](campaign, victim, () => campaign.whenWorking());
-  await campaign.whenWorking();
+  await FAULTS[name](campaign, victim, () => campaign.whenWorking(burst));
+  await campaign.whenWorking(burst);
+  if (burst >= LARGE_BURST) await FAULTS.deployment(campaign);
   await machines.whenHealthy();
 }
 
@@ -180,7 +183,13 @@ async function closeBooks(campaign: Campaign, disaster: Disaster | undefined): P
   await disaster?.checkEnd();
   await checkArchive(campaign);
   await machines.stet(`backup verify --start -c ${machines.configuration}`);
-  await machines.stet("partitions verify");
+  // It knows nothing of a partition whose leader changes meanwhile.
+  await until(async () => {
+    const { code, output } = await machines.attempt("partitions verify");
+    if (code !== 0 && output.includes("unknown")) return output;
+    ledger.check("the replicas are equal", code === 0, () => output);
+    return false;
+  });
   const { stdout } = spawnSync("grep", ["-rlE", "reportTo|confidential", machines.folder]);
   ledger.same("no file has a payload in plain text", `${stdout}`, "");
   const orders = [...ledger.entries.values()].reduce((sum, { length }) => sum + length, 0);

@@ -190,7 +190,9 @@ export class OutboxSource extends Source {
   override async burst(count: number): Promise<void> {
     await super.burst(count);
     const sql = "SELECT FROM stet_outbox HAVING count(*) = 0 OR count(stet_offset) > 0";
-    await until(async () => (await this.postgres.query(sql)).length === 0 && "no row is read", 20);
+    await until(async () => (await this.postgres.query(sql)).length === 0 && "no row is read", {
+      pauseMs: 20,
+    });
   }
 
   /** The number of the first row that waits, by teller. */
