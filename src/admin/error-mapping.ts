@@ -1,3 +1,4 @@
+import { PathSegmentError } from "#base/url-path";
 import { ERRORS, type ErrorCode, findErrorDefinition, ServerError } from "#errors";
 import { AdminError, restateCodeOf } from "./admin-error.ts";
 
@@ -12,6 +13,7 @@ const ROUTING_CODES: ReadonlySet<ErrorCode> = new Set([
 /** Gives every error that a route may throw its code and body; undefined: a defect. */
 export function toAdminError(error: unknown): AdminError | undefined {
   if (error instanceof AdminError) return error;
+  if (error instanceof PathSegmentError) return new AdminError("INVALID_ARGUMENT", error.message);
   if (error instanceof ServerError) return ofServerError(error);
   return error instanceof Error && "code" in error ? ofClusterError(error) : undefined;
 }

@@ -1,5 +1,6 @@
 /** Calls of handlers by others than the ports of the ingress, such as the console. */
 
+import { encodeSegment } from "#base/url-path";
 import { HandlerCache, type HandlerEntry } from "#calls/handler-cache";
 import type { NamedCall, PayloadRules } from "#calls/named-call";
 import { ServerError } from "#errors";
@@ -108,5 +109,5 @@ async function send(
 /** The path under which the same call comes over HTTP. */
 function pathOf({ service, key, handler }: NamedCall): string {
   const parts = key === undefined ? [service, handler] : [service, key, handler];
-  return `/${parts.map(encodeURIComponent).join("/")}/send`;
+  return `/${parts.map(encodeSegment).join("/")}/send`;
 }

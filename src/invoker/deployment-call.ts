@@ -1,3 +1,4 @@
+import { urlPath } from "#base/url-path";
 import {
   type DeploymentId,
   type InvocationId,
@@ -105,7 +106,7 @@ function pathOf(cached: CachedDeployment, service: string, handler: string): str
 }
 
 function suffixOf(service: string, handler: string): string {
-  return `/invoke/${service}/${handler}`;
+  return urlPath`/invoke/${service}/${handler}`;
 }
 
 function encodeKey(key: string): string {

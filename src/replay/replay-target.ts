@@ -1,3 +1,4 @@
+import { urlPath } from "#base/url-path";
 import type { Transport } from "#invoker";
 import { createTransport, deploymentPath, encodeReplay, fetchOnce } from "#invoker";
 import type { Manifest, ServiceType, Uint64Halves } from "#model";
@@ -131,7 +132,7 @@ export class ReplayTarget {
     const body = Buffer.concat(encodeReplay(id, input, { version, state, retryCount: 0, nowMs }));
     const contentType = invocationContentType(version);
     const answer = await this.#exchange({
-      path: `/invoke/${target.service}/${target.handler}`,
+      path: urlPath`/invoke/${target.service}/${target.handler}`,
       headers: [
         ["content-type", contentType],
         ["accept", contentType],

@@ -1,3 +1,4 @@
+import { urlPath } from "#base/url-path";
 import { stateVersion } from "#model";
 import type { PartitionScanner } from "#partition";
 import type { Serde } from "./api.ts";
@@ -67,7 +68,7 @@ export class ServerState {
   async #write(state: ReadonlyMap<string, Uint8Array>, version?: string): Promise<boolean> {
     const { adminUrl, service, key } = this.#options;
     const newState = Object.fromEntries([...state].map(([name, value]) => [name, [...value]]));
-    const response = await fetch(new URL(`services/${service}/state?wait=10s`, adminUrl), {
+    const response = await fetch(new URL(urlPath`services/${service}/state?wait=10s`, adminUrl), {
       method: "POST",
       headers: { "content-type": "application/json" },
       body: JSON.stringify({ object_key: key, new_state: newState, version }),

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { Limits } from "#access/limits";
 import { ROLE_NAMES, type Role } from "#access/roles";
+import { isSegment } from "#base/url-path";
 import { hasCode } from "#errors";
 import { createSecret, hashOf, type StoredToken } from "#gate/token-book";
 import { type ConnectionFacts, isFromHere } from "#listener/connection-facts";
@@ -42,7 +43,10 @@ const createToken = route({
   access: "change",
   summary: "Create a token of the admin API; the first one closes it to requests without a token",
   body: z.object({
-    name: z.string().regex(NAME, "has 1 to 100 letters, digits, or . _ @ + -"),
+    name: z
+      .string()
+      .regex(NAME, "has 1 to 100 letters, digits, or . _ @ + -")
+      .refine(isSegment, "no URL could name it to revoke it"),
     roles: z
       .array(z.enum(ROLE_NAMES as [Role, ...Role[]]))
       .min(1)

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { maskSecrets } from "#base/secret-options";
+import { isSegment } from "#base/url-path";
 import { findIneffective, type KafkaCluster } from "#kafka";
 import { subscriptionBody } from "#subscriptions/describe";
 import { AdminError } from "../admin-error.ts";
@@ -15,7 +16,8 @@ const flag = z.enum(["true", "false"]).optional();
 const properties = z.record(z.string(), z.string());
 const name = z
   .string()
-  .regex(/^[\w.~-]{1,253}$/, "the name must be a valid host name, such as my-cluster");
+  .regex(/^[\w.~-]{1,253}$/, "the name must be a valid host name, such as my-cluster")
+  .refine(isSegment, "no URL could name it to change or remove it");
 
 function clusterBody({ name, properties, createdAtMs, isConfigured }: KafkaCluster) {
   const notes = [...(isConfigured ? [CONFIGURED] : []), ...findIneffective(properties)];

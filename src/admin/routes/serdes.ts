@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { joinSegments } from "#base/url-path";
 import { parseDeploymentId } from "#model";
 import type { SchemaSnapshot, StoredDeployment } from "#schema";
 import { AdminError, deploymentNotFound } from "../admin-error.ts";
@@ -58,9 +59,8 @@ export const serdes: readonly Route[] = Object.entries(DIRECTIONS).map(
         const { service = "", serde = "" } = params;
         const deployment = deploymentOf(registry.view(), service, query.deployment);
         const { uri, httpVersion, lambda, additionalHeaders } = deployment;
-        const path = ["", "serdes", service, direction, ...serde.split("/")]
-          .map(encodeURIComponent)
-          .join("/");
+        // Some servers take a backslash for a slash, also an encoded one.
+        const path = `/${joinSegments(["serdes", service, direction, ...serde.split(/[/\\]/)])}`;
         let answer: DiscoverResponse;
         try {
           answer = await post({

@@ -1,5 +1,6 @@
 import { formatDuration } from "#base/duration";
 import { isJson, JsonText } from "#base/json-text";
+import { encodeSegment } from "#base/url-path";
 import {
   DUE_PLACEHOLDER,
   type Firing,
@@ -24,7 +25,7 @@ export function printDefinition(definition: ScheduleDefinition): ScheduleBody {
     name,
     set,
     call: [call.service, ...(call.key === undefined ? [] : [call.key]), call.handler]
-      .map((segment) => encodeURIComponent(segment).replaceAll("%7Bdue%7D", DUE_PLACEHOLDER))
+      .map((segment) => encodeSegment(segment).replaceAll("%7Bdue%7D", DUE_PLACEHOLDER))
       .join("/"),
     ...printInput(definition),
     scope: call.scope,

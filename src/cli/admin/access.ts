@@ -1,6 +1,7 @@
 import { type Command, Option } from "commander";
 import { describeLimits, LIMIT_KINDS, type Limits } from "#access/limits";
 import { ROLE_NAMES, ROLES, type Role } from "#access/roles";
+import { urlPath } from "#base/url-path";
 import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../command.ts";
 import {
   certificateCommand,
@@ -181,7 +182,7 @@ function revokeCommand(): Command {
     if (certificate === true) return await revokeCertificates(run, name);
     const question = `Revoke the access of "${name}"?`;
     if (!(await run.agreeTo({ name }, () => `Would revoke "${name}"`, question))) return 0;
-    const path = `${TOKENS}/${encodeURIComponent(name)}`;
+    const path = TOKENS + urlPath`/${name}`;
     await run.client.call(path, { method: "DELETE", query: { open } });
     run.report({ name }, `"${name}" is revoked`);
     return 0;

@@ -33,7 +33,7 @@ export interface AdminClientOptions {
   readonly onAnswer?: (line: string) => void;
 }
 
-/** A request of the admin API; names in its path are encoded by the caller. */
+/** A request of the admin API; the caller puts names into its path with `urlPath`. */
 export interface AdminRequest {
   readonly method?: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>>;

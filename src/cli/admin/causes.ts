@@ -1,5 +1,7 @@
 /** What is wrong or stuck, as on the first page of the console. */
+
 import type { Command } from "commander";
+import { urlPath } from "#base/url-path";
 import type { Cause, KnownNote, Summary } from "#console/list-types";
 import type { FailingSchedule, Outlook } from "#console/overview-types";
 import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../command.ts";
@@ -125,5 +127,5 @@ function pick<T extends { readonly fingerprint: string }>(
 }
 
 function pathOf(fingerprint: string): string {
-  return `/stet/known-causes/${encodeURIComponent(fingerprint)}`;
+  return urlPath`/stet/known-causes/${fingerprint}`;
 }

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { urlPath } from "#base/url-path";
 import {
   adminCommand,
   changingCommand,
@@ -162,7 +163,7 @@ function deleteCommand(): Command {
 }
 
 function pathOf(name: string): string {
-  return `/kafka-clusters/${encodeURIComponent(name)}`;
+  return urlPath`/kafka-clusters/${name}`;
 }
 
 function fetchCluster({ client, parameters: [name = ""] }: Run): Promise<Cluster> {

@@ -1,4 +1,5 @@
 /** Deployments and services as the admin API describes them. */
+import { urlPath } from "#base/url-path";
 import type { AdminClient } from "./admin-client.ts";
 
 export interface DeploymentReply {
@@ -66,11 +67,11 @@ export async function readServices(client: AdminClient): Promise<readonly Servic
 }
 
 export function readService(client: AdminClient, name: string): Promise<ServiceReply> {
-  return client.call<ServiceReply>(`/services/${encodeURIComponent(name)}`);
+  return client.call<ServiceReply>(urlPath`/services/${name}`);
 }
 
 export function readDeployment(client: AdminClient, id: string): Promise<DeploymentReply> {
-  return client.call<DeploymentReply>(`/deployments/${encodeURIComponent(id)}`);
+  return client.call<DeploymentReply>(urlPath`/deployments/${id}`);
 }
 
 export function handlerRows(service: Pick<ServiceReply, "handlers">): readonly string[][] {

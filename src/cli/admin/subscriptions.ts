@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { urlPath } from "#base/url-path";
 import type { SubscriptionBody, SubscriptionStatus } from "#subscriptions/status-types";
 import { DEFAULT_TABLE, defineTable, TABLE_NAME_RULE } from "../../outbox/table-definition.ts";
 import {
@@ -45,7 +46,7 @@ export function subscriptionsCommands(): Command {
 }
 
 function pathOf({ parameters: [id = ""] }: Run): string {
-  return `/subscriptions/${encodeURIComponent(id)}`;
+  return urlPath`/subscriptions/${id}`;
 }
 
 interface OptionFlags {

@@ -1,5 +1,7 @@
 /** Views of the console that are saved under a name, for everyone. */
+
 import type { Command } from "commander";
+import { urlPath } from "#base/url-path";
 import { parseFilter } from "#filter-words";
 import type { SavedView } from "../../admin/board/board-types.ts";
 import { adminCommand, changingCommand, commandGroup, type Run, runs } from "../command.ts";
@@ -131,10 +133,10 @@ async function requireView(run: Run): Promise<SavedView> {
 }
 
 function pathOf(name: string): string {
-  return `${PATH}/${encodeURIComponent(name)}`;
+  return PATH + urlPath`/${name}`;
 }
 
 /** Opens whatever the view shows by then. */
 function addressOf({ client }: Run, name: string): string {
-  return `${client.url.replace(/\/$/, "")}/ui/views/${encodeURIComponent(name)}`;
+  return client.url.replace(/\/$/, "") + urlPath`/ui/views/${name}`;
 }

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { urlPath } from "#base/url-path";
 import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../command.ts";
 import { notFound } from "../operator/operator-error.ts";
 import { parseCount } from "../operator/operator-values.ts";
@@ -72,7 +73,7 @@ function changeCommands(): Command[] {
       const isDryRun = options.dryRun === true;
       if (!isDryRun) {
         await run.confirm(`${verb === "pause" ? "Pause" : "Resume"} the queue ${id}?`);
-        await client.call(`/vqueues/${encodeURIComponent(id)}/${verb}`, { method: "POST" });
+        await client.call(urlPath`/vqueues/${id}/${verb}`, { method: "POST" });
       }
       const text = isDryRun ? `This would ${verb} the queue ${id}` : `${done} the queue ${id}`;
       run.report({ id, queue_is_paused: verb === "pause", dry_run: isDryRun }, text);

@@ -1,3 +1,4 @@
+import { urlPath } from "#base/url-path";
 import type { NodeReply, OperatorReplies, StatusReply } from "#cluster";
 import { ADMIN, type Place } from "../admin/admin-address.ts";
 import type { AdminClient, AdminRequest } from "../admin/admin-client.ts";
@@ -179,7 +180,7 @@ export class ClusterClient {
 
   #askAdmin(service: string, request: AdminRequest): Promise<unknown> {
     const { openAdmin } = this.#opened();
-    return openAdmin().call(`/stet/cluster/${service}`, { method: "POST", ...request });
+    return openAdmin().call(urlPath`/stet/cluster/${service}`, { method: "POST", ...request });
   }
 
   async #askNode(

@@ -1,3 +1,4 @@
+import { PathSegmentError } from "#base/url-path";
 import { type ErrorCode, findErrorDefinition } from "#errors";
 
 /**
@@ -71,6 +72,10 @@ export function describeFailure(error: unknown): {
   readonly hint: string | undefined;
   readonly exitCode: ExitCode;
 } {
+  if (error instanceof PathSegmentError) {
+    const hint = 'If something has this name, send the request with "curl --path-as-is"';
+    return { code: "USAGE", message: error.message, hint, exitCode: 2 };
+  }
   const { code, exitCode = 1, advice } = error as Partial<OperatorError>;
   const message = error instanceof Error ? error.message : String(error);
   // Without a code, it has happened in the command: the log of no node knows more.

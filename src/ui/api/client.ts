@@ -1,6 +1,8 @@
 /** Requests to the admin API of the node that serves the page. */
+
 import { signal } from "@preact/signals";
 import { parseJsonAround, printJson } from "#base/json-text";
+import { joinSegments, PathSegmentError } from "#base/url-path";
 import { doubtConnection, noteAnswer } from "../frame/connection.ts";
 import { isCrowded } from "../frame/neighbours.ts";
 import { API } from "../frame/place.ts";
@@ -115,9 +117,9 @@ async function send(path: readonly string[], options: RequestOptions): Promise<R
   throw new Refusal(response.status, sentence ?? `The node answers ${response.status}`, code);
 }
 
-/** Address of a route, for requests and links to files. */
+/** Address of a route, for requests and links to files. @throws PathSegmentError */
 export function addressOf(path: readonly string[], query: RequestOptions["query"] = {}): string {
-  const url = new URL(path.map(encodeURIComponent).join("/"), API);
+  const url = new URL(joinSegments(path), API);
   for (const [name, value] of Object.entries(query)) {
     if (value !== undefined) url.searchParams.set(name, value);
   }

@@ -1,5 +1,7 @@
 /** Where the page is: every view is an address, so that it can be sent to a colleague. */
+
 import { batch, signal } from "@preact/signals";
+import { isSegment, joinSegments } from "#base/url-path";
 
 /** Where the console is served, with a slash at the end: a proxy may put anything before it. */
 const ROOT = new URL("./", import.meta.url);
@@ -17,12 +19,16 @@ export interface Place {
 
 export const place = signal<Place>(read());
 
-/** What a path below the console is called in links. Parts are encoded. */
+/**
+ * What a path below the console is called in links. Parts are encoded. A name that no URL can
+ * hold, such as the key "..", leads to the list that it is in.
+ */
 export function to(
   path: readonly string[],
   query: Readonly<Record<string, string | undefined>> = {},
 ): string {
-  const url = new URL(path.map(encodeURIComponent).join("/"), ROOT);
+  const end = path.findIndex((part) => !isSegment(part));
+  const url = new URL(joinSegments(end < 0 ? path : path.slice(0, end)), ROOT);
   for (const [name, value] of Object.entries(query)) {
     if (value !== undefined && value !== "") url.searchParams.set(name, value);
   }

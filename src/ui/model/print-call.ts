@@ -1,5 +1,7 @@
 /** A call as others would make it: in a shell, or in a program. */
+
 import { layOutJson, readJsonText } from "#base/json-text";
+import { encodeSegment, isSegment } from "#base/url-path";
 import type { TargetView } from "../../admin/console/api-types.ts";
 
 export interface Call extends TargetView {
@@ -15,7 +17,9 @@ export function printCurl(call: Call): string {
   const { ingress, service, key, handler, scope, input, file } = call;
   const prefix = scope === null ? [] : ["restate", "scope", scope, "call"];
   const path = [...prefix, service, ...(key === null ? [] : [key]), handler];
-  const url = quote(`${ingress.replace(/\/$/, "")}/${path.map(encodeURIComponent).join("/")}`);
+  const address = quote(`${ingress.replace(/\/$/, "")}/${path.map(encodeSegment).join("/")}`);
+  // Otherwise curl resolves a key such as "..", and calls something else.
+  const url = path.every(isSegment) ? address : `--path-as-is ${address}`;
   if (input === "") return `curl -X POST ${url}`;
   const json = jsonOf(input);
   const isJson = json !== undefined || file.endsWith(".json");

@@ -17,7 +17,7 @@ const LINE_CHARACTERS = 40;
 interface PayloadViewProps {
   readonly payload: Payload;
   /** Where all of it can be had as a file. */
-  readonly file?: { readonly href: string; readonly name: string };
+  readonly file?: { readonly href: string; readonly name: string } | undefined;
 }
 
 /** A value as its user wrote it: text stays text. */

@@ -60,6 +60,28 @@ describe("conversions", () => {
     expect((await convert("S/serdes/encode/")).status).toBe(404);
   });
 
+  test.each([
+    "..%2F..%2F..%2Fadmin",
+    "a%2F%2E%2E%2Fb",
+    "a%2F.",
+    "a%2F%2Fb",
+    "a//b",
+    "..%5C..%5Cadmin",
+  ])("the name %s leads to no other path of the deployment", async (name) => {
+    await start(200);
+    const response = await convert(`S/serdes/encode/${name}`);
+
+    expect([response.status, admin.posts]).toEqual([400, []]);
+    expect(await response.text()).toContain("cannot be part of a URL");
+  });
+
+  test("a name that is encoded twice stays one segment", async () => {
+    await start(200);
+    await convert("S/serdes/encode/%252e%252e%252Fa%3Fb%23c");
+
+    expect(admin.posts[0]?.path).toBe("/serdes/S/encode/%252e%252e%252Fa%3Fb%23c");
+  });
+
   test("a deployment that cannot do it is a failure with its answer", async () => {
     await start();
     const response = await convert("S/serdes/decode/x");

@@ -19,6 +19,15 @@ function wordsOf(command: string): string[] {
 }
 
 describe("a call for a shell", () => {
+  test("keeps a key that curl would resolve", () => {
+    const words = wordsOf(printCurl({ ...CALL, key: ".." }));
+
+    expect(words.slice(0, 2)).toEqual([
+      "--path-as-is",
+      "http://localhost:8080/Inventory/../reserve",
+    ]);
+  });
+
   test("has its words as they are", () => {
     const input = `{ "text": "'; exit\\n\u001b[201~\u202e", "id": 12345678901234567890 }`;
 

@@ -1,5 +1,7 @@
 /** `stet resolve` and `stet reject`: give an invocation what it waits for. */
+
 import type { Command } from "commander";
+import { urlPath } from "#base/url-path";
 import type { CompleteBody, Completed, InvocationView } from "#console/api-types";
 import { parseAwakeableId } from "#model";
 import { changingCommand, type Run, runs } from "../../command.ts";
@@ -50,7 +52,7 @@ async function complete(run: CompleteRun, verb: string, result: CompleteBody): P
   const [what = ""] = run.parameters;
   const { id, ...named } = await find(run, what);
   const body = { ...named, ...result };
-  const view = await run.client.call<InvocationView>(`/stet/invocations/${id}`);
+  const view = await run.client.call<InvocationView>(urlPath`/stet/invocations/${id}`);
   const { promise } = named;
   const isAwaited = view.waiting_for.some((wait) => "promise" in wait && wait.promise === promise);
   if (promise !== undefined && !isAwaited) {
@@ -60,7 +62,7 @@ async function complete(run: CompleteRun, verb: string, result: CompleteBody): P
     `${printTarget(view)} (${id}): ${view.sentence.map(({ text }) => text).join("")}`;
   const question = `${verb} ${nameOf(named)}? This cannot be undone.`;
   if (!(await run.agreeTo({ id, ...body }, plan, question))) return;
-  const path = `/stet/invocations/${id}/complete`;
+  const path = urlPath`/stet/invocations/${id}/complete`;
   const { completed } = await run.client.call<Completed>(path, { method: "POST", body });
   const [kind, name] = Object.entries(completed)[0] ?? [];
   const done = result.failure === undefined ? "resolved" : "rejected";

@@ -1,6 +1,8 @@
 /** Inputs and results, as people type and read them. */
+
 import { isUtf8 } from "node:buffer";
 import { type JsonText, readJsonText } from "#base/json-text";
+import { urlPath } from "#base/url-path";
 import type { InvocationOutcome } from "#console/api-types";
 import { usageError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
@@ -36,7 +38,7 @@ export function printPayload(bytes: Buffer): string {
 }
 
 export function readOutcome(client: AdminClient, id: string): Promise<InvocationOutcome> {
-  return client.call(`/stet/invocations/${id}/result`);
+  return client.call(urlPath`/stet/invocations/${id}/result`);
 }
 
 export function resultOf({ value_base64: encoded = "" }: InvocationOutcome): Buffer {

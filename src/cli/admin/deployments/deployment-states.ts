@@ -18,7 +18,7 @@ export async function readNeeds(
   { client, note }: Asking,
   ids?: readonly string[],
 ): Promise<NeedsReport | undefined> {
-  const query = ids === undefined ? "" : `?ids=${encodeURIComponent(ids.join(","))}`;
+  const query = ids === undefined ? "" : `?${new URLSearchParams({ ids: ids.join(",") })}`;
   const report = await client.find<NeedsReport>(`/stet/deployments/needs${query}`);
   if (report === undefined) note(STARTED_CALLS_ONLY);
   return report;

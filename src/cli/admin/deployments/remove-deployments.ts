@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { urlPath } from "#base/url-path";
 import { changingCommand, runs } from "../../command.ts";
 import { OperatorError } from "../../operator/operator-error.ts";
 import { addressOf, readDeployment } from "../registry.ts";
@@ -47,7 +48,7 @@ export function removeDeploymentsCommand(): Command {
     // The node looks again, since the answer may have taken long.
     const query = { force: true, ...(options.force !== true && { require_drained: true }) };
     for (const { id } of found) {
-      const path = `/deployments/${encodeURIComponent(id)}`;
+      const path = urlPath`/deployments/${id}`;
       await client.call(path, { method: "DELETE", query });
     }
     run.report({ deployments }, `Removed ${found.map((each) => each.id).join(", ")}`);

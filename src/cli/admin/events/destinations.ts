@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { urlPath } from "#base/url-path";
 import {
   adminCommand,
   changingCommand,
@@ -29,7 +30,7 @@ interface DestinationBody {
 
 /** The path of the destination that a command names first. */
 export function destinationPath({ parameters: [name = ""] }: Run): string {
-  return `${PATH}/${encodeURIComponent(name)}`;
+  return PATH + urlPath`/${name}`;
 }
 
 export function destinationsCommands(): Command {

@@ -1,4 +1,5 @@
 import { type Command, Option } from "commander";
+import { urlPath } from "#base/url-path";
 import {
   adminCommand,
   changingCommand,
@@ -102,7 +103,7 @@ async function readRules({ client }: Run): Promise<readonly RuleBody[]> {
 }
 
 function pathOf({ parameters: [name = ""] }: Run): string {
-  return `${PATH}/${encodeURIComponent(name)}`;
+  return PATH + urlPath`/${name}`;
 }
 
 function sentenceOf({ name, service, handler, on, destination }: RuleBody): string {

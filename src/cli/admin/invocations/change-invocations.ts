@@ -1,5 +1,7 @@
 /** Commands that cancel, kill, purge, pause, resume and restart invocations. */
+
 import type { Command } from "commander";
+import { urlPath } from "#base/url-path";
 import { changingCommand, type Run, runs } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { changeMany } from "./change-many.ts";
@@ -108,7 +110,7 @@ async function applyToAll(
   let doneCount = 0;
   const work = async () => {
     for (const [position, { id, target }] of waiting) {
-      const path = `/invocations/${id}/${verb.name}`;
+      const path = urlPath`/invocations/${id}/${verb.name}`;
       outcomes[position] = await client
         .call<object | undefined>(path, { method: "PATCH", query })
         .then((answer) => ({ id, target, ...answer }))

@@ -1,4 +1,5 @@
 /** Finds the invocations that a command is to change. */
+import { urlPath } from "#base/url-path";
 import { parseFilter } from "#filter-words";
 import type { Run } from "../../command.ts";
 import { notFound, type OperatorError, usageError } from "../../operator/operator-error.ts";
@@ -40,7 +41,7 @@ export async function choiceOf(words: readonly string[], client: AdminClient): P
 }
 
 async function isNoService(name: string, client: AdminClient): Promise<boolean> {
-  return (await client.find(`/services/${encodeURIComponent(name)}`)) === undefined;
+  return (await client.find(urlPath`/services/${name}`)) === undefined;
 }
 
 /** The first of those that a verb is for. */

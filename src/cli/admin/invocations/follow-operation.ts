@@ -1,4 +1,5 @@
 /** Shows how far an operation of the server is, until it is over. */
+import { urlPath } from "#base/url-path";
 import type { Operation } from "../../../admin/console/operation-types.ts";
 import type { Run } from "../../command.ts";
 import { OperatorError } from "../../operator/operator-error.ts";
@@ -23,7 +24,7 @@ export async function followOperation(run: Run, begun: Operation): Promise<Opera
       terminal.status(progressOf(operation));
       const next = await Promise.race([interruption.happened, environment.pause(LOOK_MS)]);
       if (next === "interrupted") throw leftAlone(operation);
-      operation = await client.call<Operation>(`${OPERATIONS_PATH}/${operation.id}`);
+      operation = await client.call<Operation>(OPERATIONS_PATH + urlPath`/${operation.id}`);
     }
     return operation;
   } finally {

@@ -1,4 +1,5 @@
 import { Argument, type Command } from "commander";
+import { urlPath } from "#base/url-path";
 import type { Operation } from "../../../admin/console/operation-types.ts";
 import { adminCommand, commandGroup, runs } from "../../command.ts";
 import {
@@ -52,5 +53,5 @@ function listCommand(): Command {
 }
 
 function pathOf({ parameters }: { readonly parameters: readonly string[] }): string {
-  return `${OPERATIONS_PATH}/${encodeURIComponent(parameters[0] ?? "")}`;
+  return OPERATIONS_PATH + urlPath`/${parameters[0] ?? ""}`;
 }

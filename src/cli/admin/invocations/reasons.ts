@@ -1,4 +1,5 @@
 /** What invocations do, and why: a word and a sentence for each, as the console says them. */
+import { urlPath } from "#base/url-path";
 import { STATE_WORDS } from "#filter-words";
 import type { Run } from "../../command.ts";
 import type { AdminClient } from "../admin-client.ts";
@@ -86,7 +87,7 @@ export async function findExplained(
   const [id] = ids;
   if (id !== undefined && ids.length === 1) {
     // It is there without the index as well.
-    const view = await run.client.find<Viewed>(`/stet/invocations/${id}`);
+    const view = await run.client.find<Viewed>(urlPath`/stet/invocations/${id}`);
     if (view === undefined) return new Map();
     const { state, sentence } = view;
     return new Map([[id, { state, reason: sentence.map(({ text }) => text).join("") }]]);

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { urlPath } from "#base/url-path";
 import type { Rerun, RerunBody } from "#console/api-types";
 import { changingCommand, runs } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
@@ -46,7 +47,7 @@ export function rerunCommand(): Command {
     const body = { ...steps, ...(await givenInput({ text, file }, handler, contentType)) };
     const plan = () => `${target} runs again as a new invocation. ${describe(run.options)}`;
     if (!(await run.agreeTo({ id, ...body }, plan, `Run ${id} again?`))) return;
-    const path = `/stet/invocations/${id}/rerun`;
+    const path = urlPath`/stet/invocations/${id}/rerun`;
     const made = await run.client.call<Rerun>(path, { method: "POST", body });
     run.report({ id: made.id, restarted_from: id }, made.id);
   });

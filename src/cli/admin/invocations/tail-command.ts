@@ -1,6 +1,8 @@
 /** `stet tail`: a line for each invocation that arrives or changes its state. */
+
 import type { Command } from "commander";
 import { printJson } from "#base/json-text";
+import { urlPath } from "#base/url-path";
 import { parseFilter } from "#filter-words";
 import type { ListedInvocation } from "../../../admin/console/list-types.ts";
 import { adminCommand, type Run, runs } from "../../command.ts";
@@ -60,8 +62,8 @@ export function tailCommand(): Command {
 async function filterOf({ client, parameters }: Run): Promise<string> {
   const [first = "", ...rest] = parameters;
   const [name = ""] = first.split("/");
-  const service = /^[\w.]+$/.test(name)
-    ? await client.find<{ readonly ty: string }>(`/services/${name}`)
+  const service = /^\w[\w.]*$/.test(name)
+    ? await client.find<{ readonly ty: string }>(urlPath`/services/${name}`)
     : undefined;
   const isKey = service?.ty !== "Service" && first.split("/").length === 2;
   const target = service && meaningsOfQuery(first)[isKey ? 1 : 0];

@@ -1,6 +1,8 @@
 /** Where the time goes: of one invocation, and of a handler. */
+
 import type { Command } from "commander";
 import { formatElapsed } from "#base/elapsed";
+import { urlPath } from "#base/url-path";
 import type { HandlerSteps, InvocationView, SpentOn, TimingView } from "#console/api-types";
 import { runs, watchedCommand } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
@@ -25,8 +27,8 @@ export function invocationTimingCommand(): Command {
   return runs(command, async (run) => {
     const { id } = await findInvocation(run);
     const [view, timing] = await Promise.all([
-      run.client.call<InvocationView>(`/stet/invocations/${id}`),
-      run.client.call<TimingView>(`/stet/invocations/${id}/timing`),
+      run.client.call<InvocationView>(urlPath`/stet/invocations/${id}`),
+      run.client.call<TimingView>(urlPath`/stet/invocations/${id}/timing`),
     ]);
     const sentence = [view, timing]
       .map((each) => each.sentence.map(({ text }) => text).join(""))
@@ -58,8 +60,8 @@ export function handlerTimingCommand(): Command {
     if (service === undefined || handler === undefined) {
       throw usageError(`"${target}" names no handler: write Service/handler, without a key`);
     }
-    const path = ["services", service, "handlers", handler, "steps"].map(encodeURIComponent);
-    const found = await run.client.call<HandlerSteps>(`/stet/${path.join("/")}`);
+    const path = urlPath`/stet/services/${service}/handlers/${handler}/steps`;
+    const found = await run.client.call<HandlerSteps>(path);
     const { sampled, median_ms: medianMs, steps } = found;
     const headers = ["STEP", "OF THE TIME", "USUAL", "95 %", "PER RUN", "FAILED TRIES"];
     const rows = steps.map((step) => [

@@ -1,8 +1,10 @@
 /** `stet schedules apply`: schedules as a file declares them. */
+
 import { basename, extname } from "node:path";
 import type { Command } from "commander";
 import { decodeText } from "#base/decode-text";
 import { parseJsonAround } from "#base/json-text";
+import { urlPath } from "#base/url-path";
 import { type ErrorCode, findErrorDefinition } from "#errors";
 import { adminCommand, type Run, runs, withConfirmation } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
@@ -86,7 +88,7 @@ async function apply(
     if (done !== undefined) terminal.status(`${done} of ${all} changes are made`);
   };
   try {
-    const answer = await client.fetch(`/stet/schedule-sets/${encodeURIComponent(set)}`, {
+    const answer = await client.fetch(urlPath`/stet/schedule-sets/${set}`, {
       method: "PUT",
       query: { dry_run: dryRun, force, replace },
       body,

@@ -1,5 +1,6 @@
 import { type Command, Option } from "commander";
 import { readJsonText } from "#base/json-text";
+import { urlPath } from "#base/url-path";
 import {
   adminCommand,
   changingCommand,
@@ -22,7 +23,7 @@ import { callSchedule, ROUTE, readSchedules } from "./read-schedules.ts";
 /** Names that people read. */
 const SHOWN_MAX = 10;
 
-const pathOf = (name: string) => `${ROUTE}/${encodeURIComponent(name)}`;
+const pathOf = (name: string) => ROUTE + urlPath`/${name}`;
 
 export function schedulesCommands(): Command {
   return commandGroup("schedules", "calls at set times", [

@@ -1,5 +1,6 @@
 import { Argument, type Command, Option } from "commander";
 import { parse as parseToml, stringify as printToml } from "smol-toml";
+import { urlPath } from "#base/url-path";
 import { SERVICE_SETTINGS } from "#model";
 import { adminCommand, changingCommand, commandGroup, type Run, runs } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
@@ -86,7 +87,7 @@ async function applyChanges(
   }
   run.show(run.table(["SETTING", "NOW", "THEN"], rows));
   await run.confirm(`Change ${service.name}?`);
-  const path = `/services/${encodeURIComponent(service.name)}`;
+  const path = urlPath`/services/${service.name}`;
   const changed = await run.client.call<ServiceReply>(path, { method: "PATCH", body });
   run.report(changed, `${service.name} is changed`);
   return 0;

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { urlPath } from "#base/url-path";
 import type { PastValue, StateHistory } from "#console/api-types";
 import { adminCommand, runs } from "../../command.ts";
 import { findInvocation, SUBJECT } from "../invocations/describe-invocation.ts";
@@ -24,7 +25,9 @@ export function stateBeforeCommand(): Command {
     // The index names the other invocations of the key.
     await listPage(run, { limit: 1 });
     const query = { preview: PREVIEW_BYTES[run.options.json === true ? "json" : "table"] };
-    const history = await run.client.call<StateHistory>(`/stet/invocations/${id}/state`, { query });
+    const history = await run.client.call<StateHistory>(urlPath`/stet/invocations/${id}/state`, {
+      query,
+    });
     const { before, changes } = history;
     const rows = before.map(({ name, value, source, invocation }) => {
       const last = changes.findLast((change) => change.name === name || change.name === null);

@@ -1,8 +1,10 @@
 /** State of objects and workflows, as commands read and write it. */
+
 import { isUtf8 } from "node:buffer";
 import { setTimeout as sleep } from "node:timers/promises";
 import { decodeText } from "#base/decode-text";
 import { type JsonText, layOutJson, readJsonText, splitObject } from "#base/json-text";
+import { urlPath } from "#base/url-path";
 import { stateVersion } from "#model";
 import type { Run } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
@@ -146,18 +148,15 @@ const LOOK_MS = 100;
 export async function writeState(client: AdminClient, change: StateChange): Promise<void> {
   const { service, key, before, after, force } = change;
   const waitMs = Math.max(0, Math.min(WAIT_MS_MAX, client.timeoutMs - ANSWER_MS));
-  const written = await client.call<object | undefined>(
-    `/services/${encodeURIComponent(service)}/state`,
-    {
-      method: "POST",
-      query: { wait: `${waitMs}ms` },
-      body: {
-        version: force ? null : stateVersion(before),
-        object_key: key,
-        new_state: Object.fromEntries([...after].map(([name, value]) => [name, sent(value)])),
-      },
+  const written = await client.call<object | undefined>(urlPath`/services/${service}/state`, {
+    method: "POST",
+    query: { wait: `${waitMs}ms` },
+    body: {
+      version: force ? null : stateVersion(before),
+      object_key: key,
+      new_state: Object.fromEntries([...after].map(([name, value]) => [name, sent(value)])),
     },
-  );
+  });
   if (written !== undefined || (await isWritten(client, change))) return;
   const text = `The state of ${service}/${key} is not written yet: a call for this key is running`;
   throw new OperatorError("STATE_CHANGE_WAITS", text);

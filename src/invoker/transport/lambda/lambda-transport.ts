@@ -1,7 +1,9 @@
 /** The transport for AWS Lambda functions: each request is one signed, synchronous call. */
+
 import { hash } from "node:crypto";
 import { type CredentialProvider, CredentialsError, signRequest } from "#aws";
 import type { Clock, Scheduler } from "#base/clock";
+import { urlPath } from "#base/url-path";
 import { deploymentPath, targetOf } from "../deployment-target.ts";
 import { type FetchedResponse, fetchOnce } from "../fetch-once.ts";
 import {
@@ -143,7 +145,7 @@ export class LambdaTransport implements Transport {
       const message = "the endpoint of Lambda does not start with http:// or https://";
       throw new TransportError("LAMBDA_REFUSED", `${message}: check AWS_ENDPOINT_URL`);
     }
-    const suffix = `/2015-03-31/functions/${encodeURIComponent(arn)}/invocations`;
+    const suffix = urlPath`/2015-03-31/functions/${arn}/invocations`;
     const path = deploymentPath(endpoint, suffix);
     return { path, host: targetOf(endpoint).authority, transport: this.#options.connect(endpoint) };
   }

@@ -1,5 +1,6 @@
 import { useSignal } from "@preact/signals";
 import { isJson, layOutJson, splitObject } from "#base/json-text";
+import { isSegment } from "#base/url-path";
 import type { ObjectView, StateValue } from "../../../admin/console/api-types.ts";
 import { addressOf } from "../../api/client.ts";
 import { changeState } from "../../api/objects.ts";
@@ -83,6 +84,9 @@ function Value({ value, object, hear }: ValueProps) {
   /** The object as it was when editing began: its version has to be the same when it is saved. */
   const edited = useSignal<ObjectView | undefined>(undefined);
   const path = ["stet", "objects", object.service, object.key, "state", name];
+  const file = path.every(isSegment)
+    ? { href: addressOf(path, { scope: object.scope ?? undefined }), name: "state" }
+    : undefined;
   const canChange = is_text && is_whole && isJson(text);
   const seen = edited.value;
   return (
@@ -111,10 +115,7 @@ function Value({ value, object, hear }: ValueProps) {
       </dt>
       <dd>
         {seen === undefined ? (
-          <PayloadView
-            payload={{ text, byteCount: bytes, isWhole: is_whole }}
-            file={{ href: addressOf(path, { scope: object.scope ?? undefined }), name: "state" }}
-          />
+          <PayloadView payload={{ text, byteCount: bytes, isWhole: is_whole }} file={file} />
         ) : (
           <ValueEditor
             object={seen}

@@ -1,0 +1,45 @@
+/**
+ * The one place where users' text becomes part of the path of a URL, for nodes, commands and the
+ * console. A tidy test finds paths that are built elsewhere.
+ */
+
+/** A text that would lead a request to another path. */
+export class PathSegmentError extends Error {
+  override readonly name = "PathSegmentError";
+
+  constructor(text: string) {
+    const what = text === "" ? "An empty name" : `The name "${text}"`;
+    super(`${what} cannot be part of a URL: clients and proxies would take it for another path`);
+  }
+}
+
+/** Clients, proxies and servers resolve `.` and `..`, also encoded, and drop empty segments. */
+export function isSegment(text: string): boolean {
+  return text !== "" && text !== "." && text !== "..";
+}
+
+/** Encodes any text, for paths that nothing resolves: those that are shown, or passed on as text. */
+export function encodeSegment(text: string): string {
+  // Half of a surrogate pair has no encoding.
+  return encodeURIComponent(text.replace(/\p{Surrogate}/gu, "\uFFFD"));
+}
+
+/**
+ * A path with one segment for each text, without a slash at its start.
+ *
+ * @throws PathSegmentError
+ */
+export function joinSegments(texts: readonly string[]): string {
+  const wrong = texts.find((text) => !isSegment(text));
+  if (wrong !== undefined) throw new PathSegmentError(wrong);
+  return texts.map(encodeSegment).join("/");
+}
+
+/**
+ * Tag for templates in which each value is one segment: urlPath`/services/${name}/state`.
+ *
+ * @throws PathSegmentError
+ */
+export function urlPath(fixed: TemplateStringsArray, ...texts: readonly string[]): string {
+  return String.raw(fixed, ...texts.map((text) => joinSegments([text])));
+}

@@ -1,0 +1,39 @@
+// Users' text gets into the path of a URL only through `cluster/base/url-path.ts`.
+import { expect, test } from "vitest";
+import { readSources } from "./source-files.ts";
+
+/** Files that encode by themselves, and what. */
+const OTHERS = new Map([
+  ["cluster/base/url-path.ts", "the one place"],
+  ["src/admin/cookies.ts", "values of cookies"],
+  ["src/admin/web-ui/index-page.ts", "our icon"],
+  ["src/aws/sign-request.ts", "keys of objects, as signatures need them; nothing resolves them"],
+  ["src/events/webhook.ts", "a header"],
+  ["src/invoker/deployment-call.ts", "a header"],
+  ["src/model/schedule.ts", "a header"],
+  ["src/snapshots/object-store/object-store.ts", "a location that is shown"],
+]);
+
+/** Folders that send requests to the admin API or to deployments. */
+const SENDERS = ["cli", "dev", "endpoint", "invoker", "replay", "testing", "ui"];
+/** A template without the tag that begins like a route, and has a value as a segment. */
+const PLAIN_PATH =
+  /(?<!urlPath)`\/?(?:stet|services|deployments|invocations|invoke|subscriptions|kafka-clusters|vqueues)\/(?:[\w-]+\/)*\$\{\w+(?:\.\w+)*\}[/`?]/;
+
+test("nobody else encodes parts of a path", () => {
+  const found = readSources("cluster", "src").filter(({ code }) => /\bencodeURI/.test(code));
+
+  expect(found.map(({ path }) => path).filter((path) => !OTHERS.has(path))).toEqual([]);
+});
+
+test("values get into the paths of requests with urlPath", () => {
+  const files = readSources(...SENDERS.map((folder) => `src/${folder}`));
+
+  const found = files.flatMap(({ path, text }) =>
+    text
+      .split("\n")
+      .flatMap((line, index) => (PLAIN_PATH.test(line) ? `${path}:${index + 1}` : [])),
+  );
+
+  expect(found).toEqual([]);
+});

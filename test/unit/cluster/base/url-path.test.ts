@@ -1,0 +1,22 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { isSegment, PathSegmentError, urlPath } from "#base/url-path";
+
+test.each(["", ".", ".."])("%j is refused", (text) => {
+  expect(() => urlPath`/a/${text}/b`).toThrow(PathSegmentError);
+});
+
+test("any other text is one segment to a parser of URLs, and comes out as it went in", () => {
+  const unit = fc.constantFrom(".", "/", "\\", "%2e", "%2F", "?", "#", ";", " ", "\t", "é", "😀");
+  fc.assert(
+    fc.property(fc.string({ unit }).filter(isSegment), (text) => {
+      const { pathname } = new URL(urlPath`/a/${text}/b`, "http://node");
+
+      expect(pathname.split("/").map(decodeURIComponent)).toEqual(["", "a", text, "b"]);
+    }),
+  );
+});
+
+test("half of a surrogate pair is replaced", () => {
+  expect(urlPath`/${"\ud83d"}`).toBe("/%EF%BF%BD");
+});
