@@ -42,6 +42,28 @@ export function decodeText(bytes: Uint8Array, declared?: string): string {
   }
 }
 
+/**
+ * The same for a long text, piece by piece. Its errors do not name the place.
+ *
+ * @throws {TextEncodingError}
+ */
+export function* decodePieces(
+  bytes: Uint8Array,
+  declared: string | undefined,
+  pieceBytes: number,
+): Generator<string> {
+  const encoding = encodingOf(bytes, declared);
+  const decoder = new TextDecoder(encoding, { fatal: true });
+  for (let at = 0; at < bytes.length; at += pieceBytes) {
+    const end = at + pieceBytes;
+    try {
+      yield decoder.decode(bytes.subarray(at, end), { stream: end < bytes.length });
+    } catch {
+      throw new TextEncodingError(`it is not valid ${encoding.toUpperCase()}`);
+    }
+  }
+}
+
 function encodingOf(bytes: Uint8Array, declared: string | undefined): Encoding {
   const [first = 0, second = 0, third = 0, fourth = 0] = bytes;
   const isMarkedLittle = first === 0xff && second === 0xfe;
@@ -78,21 +100,13 @@ function describeDamage(bytes: Uint8Array): string {
 
 /** Offset of the first byte that belongs to no character. */
 function findDamage(bytes: Uint8Array): number {
+  // Up to the damage, a lenient decoder gives the same bytes back.
+  const mended = new TextEncoder().encode(
+    new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes),
+  );
   let offset = 0;
-  while (offset < bytes.length) {
-    const first = bytes[offset] ?? 0;
-    const length = first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
-    if (length > 1 && !isCharacter(bytes.subarray(offset, offset + length))) return offset;
-    offset += length;
-  }
+  while (offset < bytes.length && bytes[offset] === mended[offset]) offset++;
+  // The damage may begin like the character that replaces it.
+  while (((mended[offset] ?? 0) & 0xc0) === 0x80) offset--;
   return offset;
-}
-
-function isCharacter(bytes: Uint8Array): boolean {
-  try {
-    new TextDecoder("utf-8", { fatal: true }).decode(bytes);
-    return true;
-  } catch {
-    return false;
-  }
 }

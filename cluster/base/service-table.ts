@@ -133,6 +133,9 @@ export type ServiceName =
   | keyof typeof FOR_TOOLS
   | keyof typeof FOR_MEMBERS;
 
+/** Each of these also says what it takes and records, in `tool-requests.ts`. */
+export type ToolServiceName = keyof typeof FOR_TOOLS;
+
 /** A service of the node port: an operation that only some may call. */
 export interface Service extends Operation {
   readonly name: ServiceName;

@@ -3,7 +3,7 @@ import { ClusterError } from "#base/cluster-error";
 import { CALL_BYTES_MAX } from "#base/size-limits";
 import type { CallLimits } from "./call-client.ts";
 import type { Caller } from "./callers.ts";
-import { readCallBatch, writeFailure, writeReply } from "./calls-codec.ts";
+import { type CallBatchVisitor, readCallBatch, writeFailure, writeReply } from "./calls-codec.ts";
 import { FrameQueue, type FrameSink } from "./frame-queue.ts";
 import type { LocalServices } from "./local-services.ts";
 import type { IncomingCall } from "./node-calls.ts";
@@ -27,6 +27,8 @@ interface WaitingAnswer {
 const LARGE_BYTES = 64 * 1024;
 /** While answers of so many times the bound wait for room, no further calls are let in. */
 const WAITING_FACTOR = 4;
+/** Calls in one message of a tool, or of a node that joins; a message is read without a pause. */
+const TOOL_BATCH_CALLS_MAX = 1_024;
 
 /**
  * Answers the calls that come over one stream, for as long as it lasts.
@@ -66,12 +68,14 @@ export class CallServer {
 
   /** Takes what the stream brings; throws `WireFormatError`. */
   receive(batch: Uint8Array): void {
-    readCallBatch(batch, {
+    const visitor: CallBatchVisitor = {
       request: (id, service, payload) => this.#start(id, service, payload),
       abandoned: (id) => this.#abandon(id),
       reply: () => undefined,
       failure: () => undefined,
-    });
+    };
+    const isMember = this.#options.caller.kind === "members";
+    readCallBatch(batch, visitor, isMember ? undefined : TOOL_BATCH_CALLS_MAX);
   }
 
   /** The caller is gone: handlers hear of it, and their answers are dropped. */

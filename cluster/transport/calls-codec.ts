@@ -4,7 +4,7 @@
  * Services go by name, so that nodes of different versions need not agree on numbers. JSON occurs
  * in the details of errors only.
  */
-import { ByteReader } from "#base/byte-reader";
+import { ByteReader, WireFormatError } from "#base/byte-reader";
 import type { ByteWriter } from "#base/byte-writer";
 import { CLUSTER_ERROR_CODES, ClusterError, type ClusterErrorCode } from "#base/cluster-error";
 import { bytes, decode, encode, field, message, optional, string, uint } from "#base/wire-codec";
@@ -87,9 +87,14 @@ export function writeAbandoned(writer: ByteWriter, id: number): void {
 }
 
 /** Reads a batch and hands out its parts in order; throws `WireFormatError`. */
-export function readCallBatch(batch: Uint8Array, visitor: CallBatchVisitor): void {
+export function readCallBatch(
+  batch: Uint8Array,
+  visitor: CallBatchVisitor,
+  partsMax = Number.POSITIVE_INFINITY,
+): void {
   const reader = new ByteReader(batch);
-  while (reader.hasMore) {
+  for (let count = 1; reader.hasMore; count++) {
+    if (count > partsMax) throw new WireFormatError(`A batch has more than ${partsMax} calls`);
     const tag = reader.readVarint();
     if (tag === REQUEST_TAG) {
       const { id, service, payload } = callRequest.read(reader);

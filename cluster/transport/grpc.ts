@@ -202,6 +202,7 @@ export class GrpcAcceptor {
     this.#grpc = grpc;
     this.#server = new grpc.Server(COMMON_OPTIONS);
     widenWindows(this.#server);
+    unpackNothing(this.#server);
     for (const purpose of Object.keys(PATHS) as LinkPurpose[]) {
       this.#server.register(
         PATHS[purpose],
@@ -287,6 +288,19 @@ function widenWindows(server: GrpcLibrary.Server): void {
   const create = internals.createHttp2Server.bind(server);
   internals.createHttp2Server = (credentials) =>
     create(credentials).on("session", (session) => session.setLocalWindowSize(WINDOW_BYTES));
+}
+
+/**
+ * Neither nodes nor commands compress messages. grpc-js would unpack a few kilobytes of another
+ * client to the largest message that nodes may send; without the header it leaves them unreadable.
+ */
+function unpackNothing(server: GrpcLibrary.Server): void {
+  const internals = server as unknown as ServerInternals;
+  const create = internals.createHttp2Server.bind(server);
+  internals.createHttp2Server = (credentials) =>
+    create(credentials).prependListener("stream", (_stream, headers) => {
+      delete headers["grpc-encoding"];
+    });
 }
 
 type ServerCall = GrpcLibrary.ServerDuplexStream<Buffer, Uint8Array>;

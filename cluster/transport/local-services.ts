@@ -3,6 +3,7 @@ import { ClusterError } from "#base/cluster-error";
 import { SERVICES, type Service, type ServiceName } from "#base/service-table";
 import { type Caller, refusalOf } from "./callers.ts";
 import type { IncomingCall, NodeCallHandler } from "./node-calls.ts";
+import { readToolRequest } from "./tool-request.ts";
 import type { ToolWitness } from "./tool-witness.ts";
 
 interface Registered {
@@ -24,7 +25,7 @@ export class LocalServices {
   /**
    * Runs the handler of a service for a caller that may use it.
    *
-   * Rejects with `SERVICE_UNKNOWN`, `CALLER_REFUSED`, or as the handler does.
+   * Rejects with `SERVICE_UNKNOWN`, `CALLER_REFUSED`, `INVALID_REQUEST`, or as the handler does.
    */
   async run(
     { service: name, caller }: { readonly service: string; readonly caller: Caller },
@@ -45,7 +46,11 @@ export class LocalServices {
       throw refusal;
     }
     const run = () => handler(payload, caller.nodeId, call);
-    if (caller.kind !== "tools" || this.witness === undefined) return run();
-    return this.witness.carryOut({ operation, connection, payload }, run);
+    if (operation.callers === "members") return run();
+    const request = readToolRequest(operation, payload);
+    // Members pass on what their admin API has recorded.
+    const isOfTool = operation.callers === "tools" && caller.kind !== "members";
+    if (!isOfTool || this.witness === undefined) return run();
+    return this.witness.carryOut({ operation, connection, request }, run);
   }
 }

@@ -1,5 +1,6 @@
 import type { Duplex } from "node:stream";
 import type { Operation } from "#base/operation";
+import type { ToolMembers } from "./tool-request.ts";
 
 /** What a tool asks for: a `stet` command, or another program that speaks the protocol. */
 export interface ToolCall {
@@ -12,7 +13,7 @@ export interface ToolCall {
 export interface ToolWitness {
   /** Has a call carried out that is allowed. */
   carryOut(
-    call: ToolCall & { readonly payload: Uint8Array },
+    call: ToolCall & { readonly request: ToolMembers },
     run: () => Promise<Uint8Array>,
   ): Promise<Uint8Array>;
   /** Told of callers that were refused because of what they are. */

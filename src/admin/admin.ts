@@ -8,26 +8,25 @@ import { AdminError } from "./admin-error.ts";
 import type { AdminServices } from "./admin-services.ts";
 import { Board } from "./board/board.ts";
 import type { SharedListOptions } from "./board/shared-list.ts";
+import {
+  type BodyHold,
+  BodyRoom,
+  CHANGES_HELD_BYTES_MAX,
+  READS_HELD_BYTES_MAX,
+} from "./body-size.ts";
 import { CauseTrends } from "./console/cause-trends.ts";
 import { StreamPlaces } from "./console/event-stream.ts";
 import { LiveAnswers } from "./console/live-answers.ts";
 import { OutlookDesk } from "./console/outlook-desk.ts";
 import { toAdminError } from "./error-mapping.ts";
-import {
-  emptyAnswer,
-  errorAnswer,
-  jsonAnswer,
-  readBody,
-  sendAnswer,
-  sendStream,
-} from "./exchange.ts";
+import { emptyAnswer, errorAnswer, jsonAnswer, sendAnswer, sendStream } from "./exchange.ts";
 import { isOfForeignPage } from "./foreign-pages.ts";
 import { adminOpenApi } from "./openapi-document.ts";
 import { OperationDirectory, type Peers } from "./operations/operation-directory.ts";
+import { readRequest } from "./read-request.ts";
 import { answerRecorded, requestIdOf } from "./record-request.ts";
 import { type CallInventory, RemovedDeployments } from "./removed-deployments.ts";
-import { parseBody, parseQuery } from "./request-body.ts";
-import type { Route, RouteReply, RouteRequest } from "./route.ts";
+import type { RouteReply, RouteRequest } from "./route.ts";
 import { type RouteMatch, Router } from "./router.ts";
 import { ALL_ROUTES } from "./routes/all-routes.ts";
 import { health } from "./routes/server.ts";
@@ -106,7 +105,11 @@ export function createAdmin(options: AdminOptions): Admin {
   return {
     handle: (...exchange) => server.accept(...exchange),
     answerPeer: (question) => operations.answer(question),
-    held: () => ({ adminRequests: server.requestCount, adminStreams: services.streams.taken }),
+    held: () => ({
+      adminRequests: server.requestCount,
+      adminBodyBytes: server.bodyBytes,
+      adminStreams: services.streams.taken,
+    }),
     close() {
       unfollow();
       board.close();
@@ -122,6 +125,7 @@ const GONE = new DOMException("The client has left", "AbortError");
 /** What a request says of its client beside its head. */
 type Client = Pick<Asked, "connection" | "signal">;
 type Asked = RouteRequest<unknown, unknown>;
+type Unread = { readonly search: string; readonly hold: BodyHold };
 
 /** Takes requests through routing, validation, handler and error mapping. */
 class AdminServer {
@@ -130,6 +134,8 @@ class AdminServer {
   readonly #webUi: WebUi;
   readonly #gate: Gate;
   readonly #requestsMax: number;
+  readonly #roomOfReads = new BodyRoom(READS_HELD_BYTES_MAX);
+  readonly #roomOfChanges = new BodyRoom(CHANGES_HELD_BYTES_MAX);
   #requestCount = 0;
 
   constructor(
@@ -153,6 +159,11 @@ class AdminServer {
   /** Requests under way, answers that are being sent included. */
   get requestCount(): number {
     return this.#requestCount;
+  }
+
+  /** Of the large bodies of these requests. */
+  get bodyBytes(): number {
+    return this.#roomOfReads.heldBytes + this.#roomOfChanges.heldBytes;
   }
 
   /** Serves a request; never throws. */
@@ -208,8 +219,10 @@ class AdminServer {
       requestId: this.#nameRequest(request, response),
     };
     const identity = await this.#gate.admit(operation, credentials);
-    const asked = await this.#read(request, match, { search, identity, ...client });
-    const reply = await answerRecorded(this.#services, { route, identity, credentials }, asked);
+    const hold = (operation.access === "change" ? this.#roomOfChanges : this.#roomOfReads).hold();
+    const reply = await this.#read(request, match, { search, hold, identity, ...client })
+      .then((asked) => answerRecorded(this.#services, { route, identity, credentials }, asked))
+      .finally(hold.release);
     const { stream } = reply;
     const watched = stream && {
       ...reply,
@@ -237,10 +250,9 @@ class AdminServer {
   async #read(
     request: HttpRequest,
     { route, params, apiVersion }: Extract<RouteMatch, { readonly kind: "route" }>,
-    { search, ...client }: { readonly search: string } & Client & Pick<Asked, "identity">,
+    { search, hold, ...client }: Unread & Client & Pick<Asked, "identity">,
   ): Promise<Asked> {
-    const query = parseQuery(route, new URLSearchParams(search));
-    const body = await bodyOf(request, route);
+    const { query, body } = await readRequest(request, route, { search, hold });
     const { headers: credentials } = request;
     const { accept, "user-agent": userAgent, "if-none-match": ifNoneMatch } = credentials;
     const lastEventId = request.headers["last-event-id"]?.toString();
@@ -261,16 +273,6 @@ class AdminServer {
     }
     await sendAnswer(request, response, errorAnswer(refusal));
   }
-}
-
-async function bodyOf(request: HttpRequest, route: Route): Promise<unknown> {
-  if (route.body === undefined && route.takes === "json") {
-    request.resume();
-    return undefined;
-  }
-  const bytes = await readBody(request);
-  if (route.takes === "bytes") return bytes;
-  return parseBody(route, { contentType: request.headers["content-type"], bytes });
 }
 
 async function sendReply(

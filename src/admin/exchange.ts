@@ -3,13 +3,16 @@ import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { ByteGatherer } from "#base/byte-gatherer";
 import { printJson } from "#base/json-text";
+import { takeTurn } from "#listener/body-turns";
 import type { HttpRequest, HttpResponse } from "#listener/http-server";
 import { AdminError } from "./admin-error.ts";
-import { REQUEST_BODY_BYTES_MAX } from "./request-body.ts";
+import { type BodyHold, tooLarge } from "./body-size.ts";
 import type { ReplyStream } from "./route.ts";
 
 /** Bodies below are not worth compressing. */
 const COMPRESSED_BYTES_MIN = 1024;
+/** A body is put together in blocks of about this size. */
+const BLOCK_BYTES = 1024 * 1024;
 const gzipAsync = promisify(gzip);
 /** Bodies that are sent to several clients are compressed once. */
 const compressed = new WeakMap<Uint8Array, Promise<Uint8Array>>();
@@ -20,33 +23,52 @@ export interface Answer {
   readonly body: Uint8Array;
 }
 
+export interface BodyBounds {
+  readonly bytesMax: number;
+  readonly hold: BodyHold;
+  /** Whether calls go first while a large body is put together. */
+  readonly takesTurns: boolean;
+}
+
 /**
- * Collects the body of a request.
+ * Collects the body of a request as it was sent: a compressed one is never unpacked.
  *
- * @throws AdminError when it is larger than `REQUEST_BODY_BYTES_MAX`, or the client leaves
+ * @throws AdminError when it is too large, there is no room for it, or the client leaves
  */
-export async function readBody(request: HttpRequest): Promise<Uint8Array> {
+export async function readBody(
+  request: HttpRequest,
+  { bytesMax, hold, takesTurns }: BodyBounds,
+): Promise<Uint8Array> {
+  if (Number(request.headers["content-length"]) > bytesMax) throw tooLarge(`${bytesMax} bytes`);
   const gathered = new ByteGatherer();
-  if (Number(request.headers["content-length"]) > REQUEST_BODY_BYTES_MAX) throw tooLarge();
+  const blocks: Uint8Array[] = [];
+  let byteCount = 0;
   // Leaving early must not take the connection down before the refusal is sent.
   const body = request.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>;
   try {
     for await (const chunk of body) {
+      byteCount += chunk.length;
+      if (byteCount > bytesMax) throw tooLarge(`${bytesMax} bytes`);
+      hold.growTo(byteCount);
       gathered.add(chunk);
-      if (gathered.byteCount > REQUEST_BODY_BYTES_MAX) throw tooLarge();
+      if (gathered.byteCount < BLOCK_BYTES) continue;
+      if (takesTurns) await takeTurn();
+      blocks.push(gathered.take());
     }
   } catch (cause) {
     if (cause instanceof AdminError) throw cause;
     // The client has gone and cannot read this, and nothing of ours has failed.
     throw new AdminError("REQUEST_ABORTED", "The request was aborted", { form: "empty", cause });
   }
-  return gathered.take();
-}
-
-/** The rest of the body is not read, so that the connection cannot be used again. */
-function tooLarge(): AdminError {
-  const headers = { connection: "close" };
-  return new AdminError("PAYLOAD_TOO_LARGE", "length limit exceeded", { form: "text", headers });
+  if (blocks.length === 0) return gathered.take();
+  const whole = new Uint8Array(byteCount);
+  let at = 0;
+  for (const block of [...blocks, gathered.take()]) {
+    if (takesTurns) await takeTurn();
+    whole.set(block, at);
+    at += block.length;
+  }
+  return whole;
 }
 
 export function jsonAnswer(

@@ -1,4 +1,5 @@
-import { isDryRun, namesIn } from "#audit/names-in";
+import type { AuditEnd } from "#audit/audit-log";
+import { printFacts } from "#audit/facts";
 import { NO_AUDIT } from "#audit/no-audit";
 import type { Random } from "#base/random";
 import type { Credentials, Identity } from "#gate/identity";
@@ -6,6 +7,7 @@ import type { HttpRequest } from "#listener/http-server";
 import type { AdminServices } from "./admin-services.ts";
 import { toAdminError } from "./error-mapping.ts";
 import { servicesFor } from "./limit-services.ts";
+import { isDryRun } from "./read-request.ts";
 import type { Route, RouteReply, RouteRequest } from "./route.ts";
 
 const REQUEST_ID_BYTES = 12;
@@ -27,22 +29,25 @@ export async function answerRecorded(
 ): Promise<RouteReply> {
   const { audit = NO_AUDIT } = services;
   const handle = async () => route.handle(request, servicesFor(services, identity));
+  const { operation, records } = route;
   // The first token turns the log on, and is in it.
-  if (!audit.isOn && route.operation.access !== "change") return handle();
-  const { body, query } = request;
-  // What only shows what would happen changes nothing.
-  const access = isDryRun(body) || isDryRun(query) ? "read" : route.operation.access;
-  const operation = { ...route.operation, access };
+  if (!audit.isOn && operation.access !== "change") return handle();
+  const { target = [], ...details } =
+    typeof records === "function" ? await records(request, services) : {};
   const { connection, requestId } = credentials;
-  // Other members of a query may be words of a search, which can quote payloads.
-  const { ids } = (query ?? {}) as { readonly ids?: unknown };
-  const names = [credentials.target, namesIn(ids), namesIn(body)];
-  const target = names.filter(Boolean).join("/") || undefined;
-  const event = { operation, identity, target, address: connection.remoteAddress, requestId };
+  const event = {
+    operation,
+    // Anyone may send these, so the gate has asked nobody.
+    identity: operation.access === "read" && operation.subject === "server" ? undefined : identity,
+    ...printFacts({ ...details, target: [credentials.target, ...target] }),
+    isDryRun: isDryRun(route, request),
+    address: connection.remoteAddress,
+    requestId,
+  };
   return audit.record(event, handle, (outcome) =>
     "error" in outcome
       ? { error: toAdminError(outcome.error)?.code ?? "INTERNAL" }
-      : { target: createdBy(outcome.value) },
+      : endOf(route, outcome.value),
   );
 }
 
@@ -52,7 +57,9 @@ interface Admitted {
   readonly credentials: Credentials;
 }
 
-/** Id of what a request has created. */
-function createdBy({ headers }: RouteReply): string | undefined {
-  return headers?.["location"]?.split("/").at(-1);
+function endOf({ operation }: Route, { headers, recorded = {} }: RouteReply): AuditEnd {
+  const { facts = {}, ...end } = recorded;
+  // The id of what the request has created.
+  const created = operation.access === "change" && headers?.["location"]?.split("/").at(-1);
+  return { ...end, ...printFacts({ target: [created || undefined], ...facts }) };
 }

@@ -1,16 +1,12 @@
 import { z } from "zod";
-import { decodeText, TextEncodingError } from "#base/decode-text";
+import { decodePieces, decodeText, TextEncodingError } from "#base/decode-text";
 import { keepText } from "#base/json-text";
-import { isDeeperThan } from "#model";
+import { REQUEST_BYTES_MAX } from "#base/tool-requests";
 import { AdminError, textError } from "./admin-error.ts";
+import { BODY_SIZES } from "./body-size.ts";
+import { parseBounded, parseLongStrings } from "./bounded-json.ts";
 import type { Route } from "./route.ts";
 import { describeIssue, describeProblem } from "./shape-problem.ts";
-
-/** Largest request body, in bytes; a larger one is refused with 413. */
-export const REQUEST_BODY_BYTES_MAX = 32 * 1024 * 1024;
-
-/** Levels of a request body; no request needs more than a few. */
-const DEPTH_MAX = 128;
 
 export interface RawBody {
   readonly contentType: string | undefined;
@@ -20,20 +16,36 @@ export interface RawBody {
 /**
  * Parses and validates a JSON body.
  *
+ * @param look is shown the JSON before the route's shape drops unknown members; it may throw
  * @throws AdminError when it is not JSON or not of the route's shape
  */
-export function parseBody(route: Route, raw: RawBody): unknown {
-  if (route.refusesBodyIn === "text") return parse(route, raw);
+export async function parseBody(
+  route: Route,
+  raw: RawBody,
+  look: (json: unknown) => void,
+): Promise<unknown> {
   try {
-    return parse(route, raw);
+    return await parse(route, raw, look);
   } catch (error) {
-    if (!(error instanceof AdminError)) throw error;
+    if (route.refusesBodyIn === "text" || !(error instanceof AdminError)) throw error;
     const code = error.code === "UNPROCESSABLE" ? "INVALID_ARGUMENT" : error.code;
     throw new AdminError(code, `Invalid request body: ${error.message}`, { cause: error });
   }
 }
 
-function parse(route: Route, raw: RawBody): unknown {
+/** The members of a body that its route does not take. Of a form or the like, only that for a dry run. */
+export function parseUnwanted(bytes: Uint8Array): unknown {
+  if (bytes.length === 0) return undefined;
+  try {
+    return parseBounded(decodeText(bytes), BODY_SIZES.small.valuesMax);
+  } catch (error) {
+    if (error instanceof AdminError) throw error;
+    const word = /dry[-_. ]?run(?!\W{1,4}false)/i.exec(new TextDecoder().decode(bytes))?.[0];
+    return word && { [word]: true };
+  }
+}
+
+async function parse(route: Route, raw: RawBody, look: (json: unknown) => void): Promise<unknown> {
   if (route.body === undefined) return undefined;
   if (!isJson(raw.contentType)) {
     throw textError(
@@ -41,7 +53,9 @@ function parse(route: Route, raw: RawBody): unknown {
       "Expected request with `Content-Type: application/json`",
     );
   }
-  const parsed = route.body.safeParse(parseJson(raw, route.keeps), { error: describeIssue });
+  const json = await parseJson(raw, route);
+  look(json);
+  const parsed = route.body.safeParse(json, { error: describeIssue });
   if (parsed.success) return parsed.data;
   const detail = describeProblem(parsed.error);
   throw textError(
@@ -79,19 +93,22 @@ export function isJson(contentType: string | undefined): boolean {
   return essence === "application/json" || /^application\/[^;]*\+json$/.test(essence);
 }
 
-function parseJson({ contentType, bytes }: RawBody, kept: Route["keeps"]): unknown {
-  const text = readText(bytes, charsetOf(contentType));
-  if (text.trim() === "") {
-    throw notJson(`EOF while parsing a value at line 1 column ${text.length}`);
-  }
-  let json: unknown;
+async function parseJson({ contentType, bytes }: RawBody, route: Route): Promise<unknown> {
+  const { valuesMax } = BODY_SIZES[route.bodySize];
+  const charset = charsetOf(contentType);
   try {
-    json = JSON.parse(text);
+    if (route.bodySize === "text" && bytes.length > REQUEST_BYTES_MAX) {
+      return await parseLongStrings(decodePieces(bytes, charset, REQUEST_BYTES_MAX), valuesMax);
+    }
+    const text = decodeText(bytes, charset);
+    if (text.trim() === "") {
+      throw notJson(`EOF while parsing a value at line 1 column ${text.length}`);
+    }
+    return keepText(parseBounded(text, valuesMax), text, route.keeps);
   } catch (error) {
-    throw notJson(error instanceof Error ? error.message : String(error));
+    const isUnreadable = error instanceof SyntaxError || error instanceof TextEncodingError;
+    throw isUnreadable ? notJson(error.message) : error;
   }
-  if (isDeeperThan(json, DEPTH_MAX)) throw notJson(`nested deeper than ${DEPTH_MAX} levels`);
-  return keepText(json, text, kept);
 }
 
 function notJson(reason: string): AdminError {
@@ -100,13 +117,4 @@ function notJson(reason: string): AdminError {
 
 function charsetOf(contentType: string | undefined): string | undefined {
   return /;\s*charset\s*=\s*"?([\w-]+)/i.exec(contentType ?? "")?.[1];
-}
-
-function readText(bytes: Uint8Array, charset: string | undefined): string {
-  try {
-    return decodeText(bytes, charset);
-  } catch (error) {
-    if (!(error instanceof TextEncodingError)) throw error;
-    throw notJson(error.message);
-  }
 }

@@ -1,8 +1,11 @@
 import type { z } from "zod";
+import type { AuditEnd } from "#audit/audit-log";
+import type { AuditFacts } from "#audit/facts";
 import type { Access, Operation, Subject } from "#base/operation";
 import type { Credentials, Identity } from "#gate/identity";
 import type { ConnectionFacts } from "#listener/connection-facts";
 import type { AdminServices } from "./admin-services.ts";
+import type { BodySize } from "./body-size.ts";
 
 /** Methods of admin routes. HEAD is served wherever GET is. */
 export type RouteMethod = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
@@ -44,6 +47,30 @@ export interface RouteReply {
   readonly headers?: Readonly<Record<string, string>>;
   /** What the browser has to keep. */
   readonly cookies?: readonly string[];
+  /** For the audit log, what only the handler knows: who has signed in, or why nobody has. */
+  readonly recorded?: Pick<AuditEnd, "identity" | "error"> & { readonly facts?: AuditFacts };
+}
+
+/**
+ * What the audit log says of a request, besides who has sent it and how it ended. The target of an
+ * entry always begins with the parameters of the path.
+ *
+ * - `"path"`: no more than that.
+ * - A function: the facts that it picks, before the handler runs.
+ * - `"nothing"`: no entry unless the request is refused. Only for routes that show no payloads and
+ *   change nothing.
+ * - `"identity"`: the same, and an entry if the reply names who has signed in or out.
+ */
+type Records<Needs extends Access, Request> = Needs extends "read"
+  ? "nothing" | "identity"
+  : "path" | ((request: Request, services: AdminServices) => AuditFacts | Promise<AuditFacts>);
+
+type SizeFor<Needs extends Access> = Needs extends "change" ? BodySize : "small" | "text";
+
+/** The member that asks a route for its dry run. */
+interface DryRun {
+  readonly in: "body" | "query";
+  readonly as: "dry_run" | "isDryRun";
 }
 
 /** A body that is produced while it is sent. */
@@ -69,6 +96,9 @@ export interface Route {
   readonly body: z.ZodType | undefined;
   readonly keeps: readonly string[] | undefined;
   readonly takes: "json" | "bytes";
+  readonly bodySize: BodySize;
+  readonly dryRun: DryRun | undefined;
+  readonly records: Records<Access, RouteRequest<unknown, unknown>>;
   readonly refusesBodyIn: "json" | "text";
   readonly replies: Readonly<Record<number, string>>;
   readonly errors: readonly number[];
@@ -83,12 +113,13 @@ export interface RouteDefinition<
   Query extends z.ZodType,
   Body extends z.ZodType,
   Takes extends "json" | "bytes",
+  Needs extends Access,
 > {
   readonly method: RouteMethod;
   readonly path: string;
   readonly takesRest?: boolean;
   readonly operationId: string;
-  readonly access: Access;
+  readonly access: Needs;
   readonly subject: Subject;
   readonly withholdsPayloads?: true;
   readonly keepsLimits?: boolean;
@@ -100,6 +131,11 @@ export interface RouteDefinition<
   readonly keeps?: readonly string[];
   /** `bytes`: the body as it comes, of whatever type; without `body`. */
   readonly takes?: Takes;
+  /** `small` if left out. Routes that readers or strangers may use parse no large structures. */
+  readonly bodySize?: SizeFor<NoInfer<Needs>>;
+  /** A request that asks for a dry run in any other way, or of a route without one, is refused. */
+  readonly dryRun?: DryRun | undefined;
+  readonly records: Records<NoInfer<Needs>, RouteRequest<z.output<Query>, z.output<Body>>>;
   /** How a body is refused that does not fit `body`; as the original does it for the route. */
   readonly refusesBodyIn?: "json" | "text";
   readonly replies: Readonly<Record<number, string>>;
@@ -114,6 +150,7 @@ export interface RouteDefinition<
 export function route<
   Query extends z.ZodType,
   Body extends z.ZodType,
+  Needs extends Access,
   Takes extends "json" | "bytes" = "json",
 >({
   operationId: name,
@@ -123,7 +160,7 @@ export function route<
   withholdsPayloads,
   keepsLimits,
   ...definition
-}: RouteDefinition<Query, Body, Takes>): Route {
+}: RouteDefinition<Query, Body, Takes, Needs>): Route {
   return {
     ...definition,
     operation: { port: "admin", name, access, subject, text, withholdsPayloads, keepsLimits },
@@ -131,6 +168,9 @@ export function route<
     body: definition.body,
     keeps: definition.keeps,
     takes: definition.takes ?? "json",
+    bodySize: definition.bodySize ?? "small",
+    dryRun: definition.dryRun,
+    records: definition.records as Route["records"],
     refusesBodyIn: definition.refusesBodyIn ?? "text",
     errors: definition.errors ?? [],
     // The server validates with `query` and `body` before it calls, so that the types hold.

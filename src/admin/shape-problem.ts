@@ -11,13 +11,16 @@ const EXPECTED: Readonly<Record<string, string>> = {
   string: "a string",
 };
 
+/** Messages are cut at this length anyway. */
+const QUOTED_LENGTH_MAX = 8 * 1024;
+
 /** Prints a value of a request as the original names it in its messages. */
 export function describeValue(value: unknown): string {
   if (value === null) return "null";
   if (Array.isArray(value)) return "sequence";
   switch (typeof value) {
     case "string":
-      return `string ${JSON.stringify(value)}`;
+      return `string ${JSON.stringify(value.slice(0, QUOTED_LENGTH_MAX))}`;
     case "number":
       return Number.isInteger(value) ? `integer \`${value}\`` : `floating point \`${value}\``;
     case "boolean":

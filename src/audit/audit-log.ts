@@ -1,13 +1,8 @@
 import { findErrorDefinition } from "#errors";
 import type { Refusal } from "#gate/gate";
 import { AuditQueue, type AuditQueueOptions } from "./audit-queue.ts";
-import {
-  type AuditEvent,
-  type AuditOutcome,
-  eventText,
-  outcomeText,
-  TEXT_LENGTH_MAX,
-} from "./entry.ts";
+import { type AuditEvent, type AuditOutcome, eventText, outcomeText } from "./entry.ts";
+import { type PrintedFacts, TEXT_LENGTH_MAX } from "./facts.ts";
 import { RefusalBudget } from "./refusal-budget.ts";
 import { Repeats } from "./repeats.ts";
 
@@ -19,9 +14,9 @@ export interface AuditLogOptions extends AuditQueueOptions {
 }
 
 /** What is known of a request when it has ended. */
-export interface AuditEnd {
-  /** What it was about, if that is known only now. */
-  readonly target?: string | undefined;
+export interface AuditEnd extends PrintedFacts {
+  /** Who has signed in or out. That gives an entry to a request that anyone may send. */
+  readonly identity?: AuditEvent["identity"];
   /** Code of the error that it was answered with. */
   readonly error?: string | undefined;
 }
@@ -136,18 +131,27 @@ export class AuditLog {
 
   async #end(
     event: AuditEvent & { readonly timeMs: number },
-    { target = event.target, error }: AuditEnd,
+    { target = event.target, details, identity, error }: AuditEnd,
     begunId: number | undefined,
   ): Promise<void> {
     const isRefused = error !== undefined && REFUSED.has(findErrorDefinition(error)?.status);
     const result = error === undefined ? "done" : isRefused ? "refused" : "failed";
-    const ended = { ...event, target, result, error } as const;
+    const ended = {
+      ...event,
+      identity: identity ?? event.identity,
+      target,
+      details: details === undefined ? event.details : { ...event.details, ...details },
+      result,
+      error,
+    } as const;
     const { access } = event.operation;
     if (access === "change") {
       // The first token turns the log on, and is in it.
       if (begunId !== undefined || this.isOn) await this.#add(ended, begunId);
     } else if (isRefused) void this.#refusals.add(kindOf(ended), ended);
-    else if (access === "read-payloads") await this.#reads.add(kindOf(ended), ended);
+    else if (access === "read-payloads" || identity !== undefined) {
+      await this.#reads.add(kindOf(ended), ended);
+    }
   }
 
   #addRefusal(refused: Ended, count: number): Promise<void> {
@@ -175,7 +179,7 @@ export class AuditLog {
   }
 }
 
-function kindOf({ identity, operation, address, target, result, error }: Ended): string {
+function kindOf({ identity, operation, address, target, details, result, error }: Ended): string {
   const who = [identity?.name, identity?.proof, address];
-  return JSON.stringify([...who, operation.port, operation.name, target, result, error]);
+  return JSON.stringify([...who, operation.port, operation.name, target, details, result, error]);
 }

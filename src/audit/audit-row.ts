@@ -14,6 +14,10 @@ export interface AuditRow {
   readonly roles?: string;
   readonly address?: string;
   readonly target?: string;
+  /** What else the operation records, such as the roles of a new token. */
+  readonly details?: Readonly<Record<string, string>>;
+  /** The request only asked what would happen. */
+  readonly dry_run?: true;
   readonly request_id?: string;
   /** Of the operation `restore_cluster`: from where, as of when, and of which cluster. */
   readonly restored_place?: string;
@@ -31,4 +35,19 @@ export interface AuditPage {
   readonly entries: readonly AuditRow[];
   /** Where to go on; null if nothing older is left. */
   readonly next_before: number | null;
+}
+
+/** Entries that stand for no single request: a restore, and refusals beyond the budget. */
+const WITHOUT_CLIENT: ReadonlySet<string> = new Set(["restore_cluster", "others"]);
+
+/** Where the request came from; undefined if the entry has no client. */
+export function originOf({ address, operation }: AuditRow): string | undefined {
+  return address ?? (WITHOUT_CLIENT.has(operation) ? undefined : "socket");
+}
+
+/** The details in one line, such as `roles: reader; services: Shop*`. */
+export function printDetails({ details = {} }: AuditRow): string {
+  return Object.entries(details)
+    .map(([name, text]) => `${name}: ${text}`)
+    .join("; ");
 }

@@ -1,15 +1,15 @@
 import type { Operation } from "#base/operation";
 import type { Identity } from "#gate/identity";
+import { type PrintedFacts, TEXT_LENGTH_MAX } from "./facts.ts";
 
 /** A request of which the audit log says how it ended. */
-export interface AuditEvent {
+export interface AuditEvent extends PrintedFacts {
   /** Undefined if they did not prove who they are. */
   readonly identity: Pick<Identity, "name" | "proof" | "roles"> | undefined;
   readonly operation: Pick<Operation, "port" | "name" | "access">;
   /** IP address; undefined for a Unix socket of the node. */
   readonly address: string | undefined;
-  /** What it is about, such as an invocation id; never anything of a body but names. */
-  readonly target: string | undefined;
+  readonly isDryRun?: boolean | undefined;
   readonly requestId?: string | undefined;
 }
 
@@ -22,12 +22,9 @@ export interface AuditOutcome {
   readonly count?: number | undefined;
 }
 
-/** Clients choose names and addresses: longer ones are cut. */
-export const TEXT_LENGTH_MAX = 256;
-
 /** The first members of an entry, before its result is known. */
 export function eventText(event: AuditEvent, timeMs: number, node: number): string {
-  const { identity, operation, address, target, requestId } = event;
+  const { identity, operation, address, target, details, isDryRun, requestId } = event;
   return membersOf({
     time: new Date(timeMs).toISOString(),
     node,
@@ -39,6 +36,8 @@ export function eventText(event: AuditEvent, timeMs: number, node: number): stri
     roles: identity?.roles.join(" "),
     address,
     target,
+    details,
+    dry_run: isDryRun || undefined,
     request_id: requestId,
   });
 }
@@ -77,18 +76,22 @@ export function outcomeText({ result, error, count }: AuditOutcome): string {
   return membersOf({ result, error, count: count === 1 ? undefined : count });
 }
 
-const CONTROLS = /[\u007F-\u009F]/g;
+/** With the separators of lines and paragraphs, at which checks of earlier releases would stop. */
+const CONTROLS = /[\u007F-\u009F\u2028\u2029]/g;
 
 function escapeControl(character: string): string {
-  return `\\u00${character.charCodeAt(0).toString(16)}`;
+  return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
 }
 
-function membersOf(values: Readonly<Record<string, string | number | undefined>>): string {
-  const text = JSON.stringify(values, (_, value) =>
+function membersOf(values: Readonly<Record<string, unknown>>): string {
+  // Details have their own bounds.
+  const members = Object.entries(values).map(([name, value]) => [
+    name,
     typeof value === "string" && value.length > TEXT_LENGTH_MAX
       ? `${value.slice(0, TEXT_LENGTH_MAX)}…`
       : value,
-  );
+  ]);
+  const text = JSON.stringify(Object.fromEntries(members));
   // Terminals would escape the rest of the controls when they print the line, which has a hash.
   return text.slice(1, -1).replace(CONTROLS, escapeControl);
 }

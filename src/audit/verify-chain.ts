@@ -20,7 +20,7 @@ export interface AuditFault {
   readonly problem: string;
 }
 
-const LINE = /^(\{"number":(\d+),"previous":"([0-9a-f]{64})",.*),"hash":"([0-9a-f]{64})"\}$/u;
+const LINE = /^(\{"number":(\d+),"previous":"([0-9a-f]{64})",.*),"hash":"([0-9a-f]{64})"\}$/su;
 /** No text of a client can contain this, since its quotes are escaped. */
 const RESTORE = ',"operation":"restore_cluster",';
 

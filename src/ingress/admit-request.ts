@@ -44,7 +44,10 @@ export function admitRequest(
       gate.tellRefusal({ operation, credentials, identity, code: "ROLE_INSUFFICIENT" });
     });
     const { audit } = environment;
-    if (audit === undefined) return answer(allowed);
+    // The change feed records its readers by itself.
+    if (audit === undefined || operation === INGRESS_OPERATIONS.follow_changes) {
+      return answer(allowed);
+    }
     const { target, connection } = credentials;
     const event = { operation, identity, target, address: connection.remoteAddress };
     return audit.record(event, () => answer(allowed), describeEnd);

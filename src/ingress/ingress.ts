@@ -74,6 +74,8 @@ export interface IngressOptions {
   readonly problemOfScope?: ((scope: string | undefined) => ServerError | undefined) | undefined;
   /** Records every request that the gate lets in. */
   readonly audit?: Audit | undefined;
+  /** Records readers of the change feed, with or without a gate. */
+  readonly feedAudit?: Audit | undefined;
   /** Which HTTP/2 server to use: the own one, or that of Node. */
   readonly http2?: "own" | "node";
   /** Lets an address speak TLS, too. */
@@ -257,6 +259,7 @@ function requestHandlerOf(
       contracts: options.contracts,
       gate: options.gate,
       audit: options.audit,
+      feedAudit: options.feedAudit,
       limits: undefined,
       tracer: options.tracer,
       problemOfScope: options.problemOfScope,

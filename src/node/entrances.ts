@@ -121,6 +121,7 @@ export function openIngress(
     problemOfScope: keys && ((scope) => keys.sealing.problemOf(scope)),
     gate: ingress.requiresToken ? openGate(options, { access, audit }, "ingress") : undefined,
     audit: configuration.audit.includesCalls ? audit.log : undefined,
+    feedAudit: audit.log,
   });
 }
 

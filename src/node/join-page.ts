@@ -1,15 +1,18 @@
 import { z } from "zod";
+import { REQUEST_BYTES_MAX } from "#base/tool-requests";
 import { ServerError } from "#errors";
+import { FREE_BYTES, takeTurn } from "#listener/body-turns";
 import type { ConnectionFacts } from "#listener/connection-facts";
 import type { HttpRequest, HttpResponse } from "#listener/http-server";
 import type { NodePortsOptions } from "./world.ts";
 
-const BODY_BYTES_MAX = 64 * 1024;
+/** Each wrong one would cost an error of its own. */
+const HOSTS_MAX = 1_000;
 
 const newNode = z.object({
   secret: z.string(),
   name: z.string(),
-  hosts: z.array(z.string()),
+  hosts: z.array(z.unknown()).max(HOSTS_MAX).pipe(z.array(z.string())),
   request: z.string(),
 });
 
@@ -34,15 +37,17 @@ export async function answerJoin(
 
 /** Undefined if it is none, or too long. */
 async function readJson(request: HttpRequest): Promise<unknown> {
+  if (Number(request.headers["content-length"]) > REQUEST_BYTES_MAX) return undefined;
   const chunks: Buffer[] = [];
   let bytes = 0;
   // Leaving early must not take the connection down before the refusal is sent.
   const body = request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>;
   for await (const chunk of body) {
     bytes += chunk.length;
-    if (bytes > BODY_BYTES_MAX) return undefined;
+    if (bytes > REQUEST_BYTES_MAX) return undefined;
     chunks.push(chunk);
   }
+  if (bytes > FREE_BYTES) await takeTurn();
   try {
     return JSON.parse(Buffer.concat(chunks).toString());
   } catch {

@@ -1,8 +1,8 @@
 import { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { AuditLog } from "#audit/audit-log";
-import { isDryRun, namesIn } from "#audit/names-in";
-import { decodeJson } from "#base/json-bytes";
+import { printFacts } from "#audit/facts";
+import { factsOfTool } from "#audit/tool-facts";
 import type { ToolCall, ToolWitness } from "#cluster";
 import type { Identity } from "#gate/identity";
 import { readFacts } from "#listener/connection-facts";
@@ -10,12 +10,16 @@ import { readFacts } from "#listener/connection-facts";
 /** Records what commands ask on the node port, past the admin API. */
 export function toolWitness(log: AuditLog): ToolWitness {
   return {
-    carryOut({ operation, connection, payload }, run) {
-      const asked = log.isOn ? read(payload) : undefined;
-      if (asked === undefined || isDryRun(asked)) return run();
+    carryOut({ operation, connection, request }, run) {
+      // Services without a dry run have refused the word.
+      const isDryRun = request["isDryRun"] === true;
+      // Every command asks this to find a member. A node with an audit log is one, and refuses it.
+      const isProbe = isDryRun && operation.name === "cluster.provision";
+      if (!log.isOn || isProbe) return run();
+      const facts = { ...printFacts(factsOfTool(operation.name, request)), isDryRun };
       const address = factsOf(connection).remoteAddress;
       const event = { operation, identity: identityOf(connection), address };
-      return log.record({ ...event, target: namesIn(asked) || undefined }, run, (outcome) =>
+      return log.record({ ...event, ...facts }, run, (outcome) =>
         "error" in outcome ? { error: codeOf(outcome.error) } : {},
       );
     },
@@ -43,15 +47,6 @@ function identityOf(connection: ToolCall["connection"]): Identity {
 
 function hasCertificate(connection: ToolCall["connection"]): connection is TLSSocket {
   return connection instanceof TLSSocket && connection.authorized;
-}
-
-function read(payload: Uint8Array): unknown {
-  try {
-    return payload.length === 0 ? {} : decodeJson(payload);
-  } catch {
-    // The service refuses what is no JSON.
-    return {};
-  }
 }
 
 function codeOf(error: unknown): string {

@@ -142,6 +142,101 @@ test("changes, refusals and reads of payloads are recorded, with who asked", asy
     );
 });
 
+/** The entries that some requests cause. */
+async function entriesOf(count: number, requests: () => Promise<unknown>): Promise<AuditRow[]> {
+  const { length } = await readLog();
+  await requests();
+  await expect.poll(async () => (await readLog()).length - length).toBe(count);
+  return (await readLog()).slice(length);
+}
+
+test(
+  "a dry run is recorded as one on both ports, and refused where there is none",
+  async () => {
+    const entries = await entriesOf(2, async () => {
+      const body = { scope: "acme", dry_run: true };
+      const refused = await ask(0, "POST", "/stet/cluster/keys.destroy", { body });
+      expect([refused.status, await refused.text()]).toEqual([
+        400,
+        expect.stringContaining("has no dry run"),
+      ]);
+      await ask(0, "POST", "/stet/cluster/config.set", { body: { nodeCopies: 2, isDryRun: true } });
+      await stet([
+        "config",
+        "set",
+        "--replication",
+        "1",
+        "--dry-run",
+        "--address",
+        nodes[1]?.node ?? "",
+      ]);
+    });
+
+    const dryRun = { operation: "config.set", dry_run: true, result: "done" };
+    expect(entries).toMatchObject([
+      { ...dryRun, port: "admin", details: { node_copies: "2" } },
+      { ...dryRun, port: "node", details: { node_copies: "1" } },
+    ]);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "entries say what was read, where data goes and what a token got, and keep no secret",
+  async () => {
+    const query = "SELECT value FROM state WHERE service_key = 'ada' AND value_utf8 = 'hunter2'";
+    const headers = { "x-key": "hunter2" };
+    // The node port of this cluster is no deployment, so these fail there.
+    const place = `${nodes[2]?.node}/new`;
+    const limits = { services: ["Shop*"], keys: ["a", "b"] };
+
+    const entries = await entriesOf(7, async () => {
+      await ask(0, "POST", TOKENS, { body: { name: "shop", roles: ["caller"], limits } });
+      await ask(0, "POST", "/query", { body: { query } });
+      await ask(0, "POST", "/query", { body: { query: "SELECT * FROM sys_promise" } });
+      const replay = {
+        uri: `${place}?code=hunter2`,
+        additional_headers: headers,
+        use_http_11: true,
+      };
+      await ask(0, "POST", "/stet/replay", { body: replay });
+      const destination = { url: `${place}/hunter2`, headers };
+      await ask(0, "PUT", "/stet/events/destinations/crm", { body: destination });
+      for (const token of [secrets.get("ada"), "hunter2"]) {
+        await ask(0, "POST", "/stet/access/session", { as: "stranger", body: { token } });
+      }
+    });
+
+    expect(
+      entries.map(({ operation, identity, details }) => [operation, identity, details]),
+    ).toEqual([
+      [
+        "create_token",
+        "admin",
+        { roles: "caller", services: "Shop*", keys: "a b", expires_in: "never" },
+      ],
+      [
+        "query",
+        "admin",
+        { tables: "state", columns: "value value_utf8 service_key", names: "service_key=ada" },
+      ],
+      ["query", "admin", { tables: "sys_promise", columns: "*" }],
+      ["replay_calls", "admin", { to: place, headers: "x-key" }],
+      ["set_event_destination", "admin", { to: nodes[2]?.node, headers: "x-key" }],
+      ["sign_in", "ada", undefined],
+      ["sign_in", undefined, undefined],
+    ]);
+    expect(JSON.stringify(entries)).not.toContain("hunter2");
+    const { output } = await stet(["audit", "list"]);
+    expect(output).toMatch(/create_token +shop .*roles: caller; services: Shop\*/);
+    expect(output).toContain("config.set (dry run)");
+    const body = { query: "SELECT details FROM sys_audit WHERE dry_run ORDER BY number LIMIT 1" };
+    const rows = await ask(0, "POST", "/query", { body, headers: { accept: "application/json" } });
+    expect(await rows.json()).toEqual({ rows: [{ details: '{"node_copies":"2"}' }] });
+  },
+  TIMEOUT_MS,
+);
+
 test("only admins read the log, also with SQL", async () => {
   await create("op", "operator");
   const sql = { body: { query: "SELECT operation FROM SYS_AUDIT ORDER BY number LIMIT 1" } };

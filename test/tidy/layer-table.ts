@@ -26,6 +26,8 @@ const backupTypes = "src/backups/api-types.ts";
 /** Opens a destination with the credentials of a configuration, for commands as well. */
 const objectStores = "src/node/object-stores.ts";
 const auditRow = "src/audit/audit-row.ts";
+/** What the audit log says of a SQL statement. */
+const whatIsRead = "src/introspection/what-is-read.ts";
 const chain = "src/audit/verify-chain.ts";
 /** Certificates that the cluster issues to its own nodes. */
 const authority = "src/authority";
@@ -337,8 +339,10 @@ export const LAYERS: readonly Layer[] = [
       "src/schedules",
       "src/replay",
       replayReport,
+      whatIsRead,
     ],
   },
+  { folder: whatIsRead, imports: ["src/introspection", "src/listener"] },
   // Types alone, which pages read as well.
   { folder: listTypes, imports: [filterWords] },
   { folder: overviewTypes, imports: [listTypes] },

@@ -108,7 +108,8 @@ export function changesOfOperations(operations: readonly Operation[]): readonly 
 export function withAudit(changes: readonly Change[], entries: readonly AuditRow[]): Change[] {
   const kindOf = ({ operation }: AuditRow) => DESCRIBED.find(([, is]) => is.test(operation))?.[0];
   const made = entries.filter(
-    ({ access, operation }) => access === "change" && !HARMLESS.test(operation),
+    ({ access, operation, dry_run }) =>
+      access === "change" && !dry_run && !HARMLESS.test(operation),
   );
   const signed = changes.map((each) => {
     const distance = ({ time }: AuditRow) => Math.abs(Date.parse(time) - Date.parse(each.at));

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { Limits } from "#access/limits";
 import { ROLE_NAMES, type Role } from "#access/roles";
+import { formatDuration } from "#base/duration";
 import { isSegment } from "#base/url-path";
 import { hasCode } from "#errors";
 import { createSecret, hashOf, type StoredToken } from "#gate/token-book";
@@ -26,6 +27,7 @@ const listTokens = route({
   replies: {
     200: "Names, roles, limits and dates. Without tokens, the admin API is open to everyone",
   },
+  records: "nothing",
   handle: (_request, { tokens, signOn }) => ({
     status: 200,
     json: {
@@ -56,6 +58,15 @@ const createToken = route({
   }),
   replies: { 201: "The token. This is the only answer that contains its secret" },
   errors: [409],
+  bodySize: "lists",
+  records: ({ body }) => ({
+    target: [body.name],
+    roles: body.roles,
+    services: body.limits?.services,
+    scopes: body.limits?.scopes,
+    keys: body.limits?.keys,
+    expires_in: body.expires_in === undefined ? "never" : formatDuration(body.expires_in),
+  }),
 
   async handle({ body, connection }, services) {
     refuseOthers(connection, services);
@@ -86,6 +97,7 @@ const revokeToken = route({
   query: z.object({ open: z.stringbool().default(false) }),
   replies: { 204: "The token is not accepted any more" },
   errors: [404, 409, 503],
+  records: ({ query }) => ({ open: query.open || undefined }),
 
   async handle({ params, query }, { tokens, signOn, copies }) {
     const { name = "" } = params;
@@ -120,6 +132,7 @@ const signIn = route({
   }),
   replies: { 200: "What the token is called, and its roles" },
   errors: [401],
+  records: "identity",
 
   handle({ body, connection }, { tokens }) {
     const token = tokens.find(body.token.trim());
@@ -128,7 +141,8 @@ const signIn = route({
     }
     const isEncrypted = connection.isEncrypted === true || body.address.startsWith("https:");
     const cookies = keepSignedIn(body.token.trim(), token.name, { isEncrypted });
-    return { status: 200, json: print(token), cookies };
+    const identity = { name: token.name, roles: token.roles, proof: "token" } as const;
+    return { status: 200, json: print(token), cookies, recorded: { identity } };
   },
 });
 

@@ -1,4 +1,4 @@
-import type { AuditPage, AuditRow } from "#audit/audit-row";
+import { type AuditPage, type AuditRow, printDetails } from "#audit/audit-row";
 import type { AuditStore } from "#partition";
 
 export interface WantedEntries {
@@ -61,6 +61,8 @@ function isWanted(row: AuditRow, { access, result, text, sinceMs }: WantedEntrie
   if (Date.parse(row.time) < sinceMs) return false;
   if (text === undefined) return true;
   const { identity, address, operation, target, error, request_id: requestId } = row;
-  const said = [identity, address, operation, target, error, requestId].join("\n").toLowerCase();
+  const said = [identity, address, operation, target, printDetails(row), error, requestId]
+    .join("\n")
+    .toLowerCase();
   return said.includes(text.trim().toLowerCase());
 }

@@ -22,10 +22,15 @@ const listAudit = route({
     since: z.string().optional().describe("Time of the oldest entry that is wanted, in ISO 8601"),
     result: z.enum(["done", "refused", "failed", "unknown"]).optional(),
     access: z.enum(["change", "read-payloads"]).optional().describe("What the operation needs"),
-    text: z.string().max(200).optional().describe("Part of a name, target, address or operation"),
+    text: z
+      .string()
+      .max(200)
+      .optional()
+      .describe("Part of a name, target, detail, address or operation"),
   }),
   replies: { 200: "Entries, and next_before unless these are the last" },
   errors: [400, 503],
+  records: "nothing",
 
   async handle({ query: { since, ...query } }, { auditStore }) {
     const wanted = { ...query, sinceMs: timeOf(since) };
@@ -45,6 +50,7 @@ const readAudit = route({
   }),
   replies: { 200: "Lines of JSON; each contains the hash of the one before" },
   errors: [400, 503],
+  records: "nothing",
 
   async handle({ query: { after, since, limit = Infinity } }, { auditStore }) {
     const sinceMs = timeOf(since);
@@ -64,6 +70,7 @@ const auditHead = route({
   summary: "See where the audit log begins and ends, with the hashes of both places",
   replies: { 200: "Number and hash of the last removed entry and of the newest one" },
   errors: [503],
+  records: "nothing",
 
   async handle(_request, { auditStore }) {
     const segments = await auditStore.segments();

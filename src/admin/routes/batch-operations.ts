@@ -30,6 +30,8 @@ export const batchOperations: readonly Route[] = Object.entries<MakeRequest>(VER
       body: bodySchema,
       replies: { 200: "What succeeded, and what failed with the reason" },
       errors: [400, 422],
+      bodySize: "lists",
+      records: ({ body }) => ({ target: [body.invocation_ids, body.deployment] }),
 
       async handle({ body }, services) {
         const { invocation_ids: ids } = body;

@@ -41,6 +41,7 @@ const listViews = route({
   access: "read",
   summary: "List the saved views of the console",
   replies: { 200: "The views, in the order of their names" },
+  records: "nothing",
 
   async handle(_request, { board }) {
     return { status: 200, json: { views: await board.views() } };
@@ -65,6 +66,7 @@ const saveView = route({
   }),
   replies: { 200: "The view" },
   errors: [400, 409, 422],
+  records: "path",
 
   async handle({ params, body: { link, description, replace }, identity }, { board, clock }) {
     const name = checkedName("name", params["name"]);
@@ -83,6 +85,7 @@ const deleteView = route({
   summary: "Delete a saved view",
   replies: { 204: "Deleted" },
   errors: [404],
+  records: "path",
 
   async handle({ params }, { board }) {
     await board.deleteView(params["name"] ?? "");
@@ -98,6 +101,7 @@ const listKnown = route({
   access: "read",
   summary: "List the causes that are marked as known",
   replies: { 200: "The fingerprints of the causes, with their notes" },
+  records: "nothing",
 
   async handle(_request, { board }) {
     return { status: 200, json: { known_causes: await board.knownCauses() } };
@@ -121,6 +125,7 @@ const markKnown = route({
   }),
   replies: { 200: "The mark" },
   errors: [400, 409, 422],
+  records: "path",
 
   async handle({ params, body, identity }, { board, clock }) {
     const nowMs = clock.nowMs();
@@ -143,6 +148,7 @@ const unmarkKnown = route({
   access: "change",
   summary: "Remove the mark of a known cause",
   replies: { 204: "The cause has no mark" },
+  records: "path",
 
   async handle({ params }, { board }) {
     await board.unmarkKnown(params["fingerprint"] ?? "");

@@ -31,6 +31,8 @@ export const callHandler = route({
   keeps: ["input"],
   replies: { 202: "The id of the invocation" },
   errors: [400, 404, 413, 422, 503],
+  bodySize: "payloads",
+  records: ({ body }) => ({ target: [body.service, body.handler, body.key, body.scope] }),
 
   async handle({ body }, { sendCall, clock }) {
     const { invocationId: id, isNew: is_new } = await sendCall({

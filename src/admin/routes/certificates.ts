@@ -20,6 +20,7 @@ const createAuthority = route({
       "The file with the certificate that clients have to trust, and whether it is new: a node " +
       "that has certificates keeps them",
   },
+  records: "path",
 
   async handle({ connection }, services) {
     refuseOthers(connection, services);
@@ -37,6 +38,7 @@ const replaceAuthority = route({
   summary: "Create a new authority on this node, after the key of the one before was lost",
   replies: { 200: "The file with the certificate that clients have to trust from now on" },
   errors: [400],
+  records: "path",
 
   async handle({ connection }, services) {
     refuseOthers(connection, services);
@@ -53,6 +55,7 @@ const createJoinToken = route({
   body: z.object({ node: name, expires_in: durationSchema() }),
   replies: { 201: "The token. This is the only answer that contains it" },
   errors: [409],
+  records: ({ body }) => ({ target: [body.node] }),
 
   async handle({ body, connection }, services) {
     refuseOthers(connection, services);
@@ -73,6 +76,7 @@ const createCertificate = route({
   body: z.object({ name, request: z.string().max(16_384) }),
   replies: { 201: "The certificate, followed by that of the authority" },
   errors: [409],
+  records: ({ body }) => ({ target: [body.name] }),
 
   async handle({ body, connection }, services) {
     refuseOthers(connection, services);
@@ -90,6 +94,7 @@ const listRevoked = route({
   operationId: "list_revoked_certificates",
   summary: "List the names whose certificates are revoked",
   replies: { 200: "Names and dates; certificates that were issued later are valid" },
+  records: "nothing",
 
   handle(_request, { certificates }) {
     const revoked = certificates.listRevoked().map(({ name, atMs }) => ({
@@ -109,6 +114,7 @@ const revokeCertificate = route({
   body: z.object({ name: z.string().min(1).max(253) }),
   replies: { 204: "Nodes do not accept them any more" },
   errors: [409, 503],
+  records: ({ body }) => ({ target: [body.name] }),
 
   async handle({ body, connection }, services) {
     refuseOthers(connection, services);

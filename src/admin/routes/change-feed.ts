@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { feedFacts } from "#audit/facts";
 import type { PageEnd } from "#change-feed/api-types";
 import { printEvent } from "#change-feed/feed-event";
 import type { FeedReader } from "#change-feed/feed-reader";
@@ -35,6 +36,7 @@ const getStatus = route({
   summary: "See the settings of the change feed, what it keeps, and how far its destinations are",
   replies: { 200: "The status" },
   errors: [503],
+  records: "nothing",
   handle: async (_request, { changeFeed }) => ({
     status: 200,
     json: await (await changeFeed()).status(),
@@ -93,6 +95,13 @@ const enable = route({
   refusesBodyIn: "json",
   replies: { 200: "The status; every partition records changes from now on" },
   errors: [400, 404, 409, 503],
+  bodySize: "lists",
+  records: ({ body }) => ({
+    services: body.services === null ? "*" : body.services,
+    open_ingress: body.open_ingress,
+    kafka: body.kafka === null ? "off" : body.kafka && `${body.kafka.cluster}/${body.kafka.topic}`,
+    export: body.export === null ? "off" : body.export?.destination,
+  }),
 
   async handle({ body }, { changeFeed }) {
     const {
@@ -119,6 +128,7 @@ const disable = route({
   summary: "Turn the change feed off, and remove its changes and settings",
   replies: { 204: "It is off" },
   errors: [503],
+  records: "path",
 
   async handle(_request, { changeFeed }) {
     await (await changeFeed()).disable();
@@ -131,6 +141,10 @@ const whereToRead = z.object({
   services: z.string().optional().describe("Only these services, separated by commas"),
 });
 
+function readingFacts({ query, lastEventId }: RouteRequest<z.output<typeof whereToRead>, unknown>) {
+  return feedFacts(lastEventId || query.cursor, query.services ? query.services.split(",") : []);
+}
+
 const streamChanges = route({
   ...reading,
   path: `${PATH}/events`,
@@ -139,6 +153,7 @@ const streamChanges = route({
   query: whereToRead,
   replies: { 200: "Events whose ids are cursors; last-event-id wins over cursor" },
   errors: [400, 409, 410, 429],
+  records: readingFacts,
 
   async handle(request, services) {
     try {
@@ -161,6 +176,7 @@ const readChanges = route({
   }),
   replies: { 200: "Lines of JSON; the last one has the cursor of the next page" },
   errors: [400, 409, 410, 429, 503],
+  records: readingFacts,
 
   async handle(request, services) {
     const { clock } = services;
@@ -190,6 +206,9 @@ const exportChanges = route({
   query: z.object({ until: z.string().optional().describe("From the answer before") }),
   replies: { 200: "The files; repeat the request with its until as long as that is not null" },
   errors: [400, 409, 410, 503],
+  records: async (_request, { changeFeed }) => ({
+    to: (await (await changeFeed()).latest()).settings?.export?.destination,
+  }),
   handle: async ({ query }, { changeFeed }) => ({
     status: 200,
     json: await (await changeFeed()).export(query.until),
@@ -205,6 +224,7 @@ const skipLost = route({
   summary: "Let Kafka and the export go on after changes that the retention removed too early",
   replies: { 200: "How many changes were skipped" },
   errors: [409, 503],
+  records: "path",
   handle: async (_request, { changeFeed }) => ({
     status: 200,
     json: { skipped: await (await changeFeed()).skipLost() },

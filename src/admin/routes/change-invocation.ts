@@ -39,6 +39,7 @@ function plainChange({ verb, kind, ...texts }: PlainChange): Route {
     path: `${PATH}/${verb}`,
     operationId: kind.replace("-", "_"),
     errors: [400, 404, 409, 503],
+    records: "path",
 
     async handle({ params }, services) {
       const invocationId = invocationIdOf(params["invocation_id"]);
@@ -59,6 +60,7 @@ const resumeInvocation = route({
   }),
   replies: { 200: "Resumed, with fresh retries" },
   errors: [400, 404, 409, 425, 503],
+  records: ({ query }) => ({ deployment: query.deployment }),
 
   async handle({ params, query }, services) {
     const invocationId = invocationIdOf(params["invocation_id"]);
@@ -86,6 +88,7 @@ const restartInvocation = route({
   }),
   replies: { 200: "A new invocation runs with the same input" },
   errors: [400, 404, 409, 410, 422, 425, 503],
+  records: ({ query }) => ({ from: query.from || undefined, deployment: query.deployment }),
 
   async handle({ params, query: { from, deployment: wanted } }, services) {
     const invocationId = invocationIdOf(params["invocation_id"]);
@@ -122,6 +125,7 @@ const deleteInvocation = route({
   }),
   replies: { 202: "Accepted" },
   errors: [400, 503],
+  records: ({ query }) => ({ mode: query.mode }),
 
   async handle({ params, query }, { partitions }) {
     const invocationId = invocationIdOf(params["invocation_id"]);

@@ -1,6 +1,8 @@
 import { z } from "zod";
+import { factsOfTool } from "#audit/tool-facts";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import { SERVICES } from "#base/service-table";
+import { TOOL_REQUESTS } from "#base/tool-requests";
 import type { StatusReply } from "#cluster";
 import { findPause, viewCluster } from "#cluster-status";
 import { type ErrorCode, findErrorDefinition } from "#errors";
@@ -19,6 +21,7 @@ const clusterHealth = route({
   tag: "cluster_health",
   replies: { 200: "Name and metadata members of the cluster" },
   errors: [503],
+  records: "nothing",
 
   handle(_request, services) {
     const { clusterName: cluster_name, metadataMembers: members } = services.clusterHealth();
@@ -36,6 +39,7 @@ const clusterStatus = route({
   tag: "cluster",
   replies: { 200: "The cluster" },
   errors: [503],
+  records: "nothing",
 
   async handle({ signal }, { askService }) {
     const options = { signal, timeoutMs: STATUS_TIMEOUT_MS };
@@ -62,9 +66,10 @@ const operatorServices: readonly Route[] = [...SERVICES.values()]
       query: z.object({
         node: z.coerce.number().int().min(1).optional().describe("Id of the node that answers"),
       }),
-      body: z.looseObject({}).describe("As the command sends it"),
+      ...takenBy(service.name),
       replies: { 200: "As the command reads it" },
       errors: [400, 404, 409, 503],
+      records: ({ body, query: { node } }) => ({ ...factsOfTool(service.name, body), node }),
 
       async handle({ body, query: { node }, signal }, { askService }) {
         const question = encodeJson(body);
@@ -74,6 +79,17 @@ const operatorServices: readonly Route[] = [...SERVICES.values()]
       },
     }),
   );
+
+/** What a service has declared for the node port holds here as well. */
+function takenBy(service: string) {
+  const { hasDryRun, isLarge } = TOOL_REQUESTS.get(service) ?? {};
+  const shape = hasDryRun ? { isDryRun: z.boolean().nullish() } : {};
+  return {
+    body: z.looseObject(shape).describe("As the command sends it"),
+    bodySize: isLarge ? "payloads" : "small",
+    dryRun: hasDryRun && ({ in: "body", as: "isDryRun" } as const),
+  } as const;
+}
 
 /** Says the same as the node port. */
 function refuse(error: Error & { readonly code?: string }): never {

@@ -35,6 +35,8 @@ export const completeWait = route({
   keeps: ["value"],
   replies: { 200: "What was completed" },
   errors: [400, 404, 409, 413, 422, 503],
+  bodySize: "payloads",
+  records: ({ body }) => ({ awakeable: body.awakeable, promise: body.promise, step: body.step }),
 
   async handle({ params, body }, services) {
     const id = invocationIdOf(params["invocation_id"]);

@@ -32,6 +32,9 @@ const putContract = route({
   takes: "bytes",
   replies: { 200: "The contract, as it is, or would be" },
   errors: [400, 409, 413],
+  bodySize: "payloads",
+  dryRun: { in: "query", as: "dry_run" },
+  records: ({ query }) => ({ protobuf_service: query.protobuf_service, force: query.force }),
 
   async handle({ params, query, body }, { contracts }) {
     const request = {
@@ -57,6 +60,7 @@ const getContract = route({
   summary: "Get the contract of a service",
   replies: { 200: "The contract, and the handlers behind its methods" },
   errors: [404],
+  records: "nothing",
 
   async handle({ params }, { contracts }) {
     return { status: 200, json: contractBody(await contracts.show(params["service"] ?? "")) };
@@ -72,6 +76,7 @@ const deleteContract = route({
   summary: "Remove the contract of a service",
   replies: { 204: "gRPC clients of the contract are refused; the service itself stays" },
   errors: [404],
+  records: "path",
 
   async handle({ params }, { contracts }) {
     await contracts.remove(params["service"] ?? "");
@@ -87,6 +92,7 @@ const listContracts = route({
   access: "read",
   summary: "List all contracts",
   replies: { 200: "The contracts, in the order of their services" },
+  records: "nothing",
 
   async handle(_request, { contracts }) {
     return { status: 200, json: { contracts: (await contracts.list()).map(contractBody) } };

@@ -69,6 +69,7 @@ const listDeadLetters = route({
   query: z.object({ limit: z.coerce.number().int().min(1).max(PAGE_MAX).default(100) }),
   replies: { 200: "The dead letters, and whether there are more" },
   errors: [400, 404],
+  records: "path",
 
   async handle({ params, query: { limit }, signal }, services) {
     const selection = { name: params["name"], limit: limit + 1 };
@@ -98,6 +99,8 @@ const resendDeadLetters = route({
     200: "How many were sent again or dropped, which were refused, and whether there are more",
   },
   errors: [400, 404],
+  bodySize: "lists",
+  records: ({ body }) => ({ target: [body.ids] }),
 
   async handle({ params, body, signal }, services) {
     // Those that fail again meanwhile are not sent a second time.
@@ -136,6 +139,7 @@ const sendTestEvent = route({
   summary: "Send a test event to a destination",
   replies: { 202: "The id of the event, which is that of its invocation" },
   errors: [404, 503],
+  records: "path",
 
   async handle({ params }, { events, partitions, clock, random }) {
     const { name, retentionMs } = await (await events()).destination(params["name"] ?? "");

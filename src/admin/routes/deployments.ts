@@ -23,6 +23,7 @@ export const listDeployments = route({
   keepsLimits: true,
   summary: "List deployments",
   replies: { 200: "All registered deployments" },
+  records: "nothing",
 
   handle({ identity }, { registry }) {
     const { deployments } = registry.view().document;
@@ -41,6 +42,7 @@ export const getDeployment = route({
   summary: "Get deployment",
   replies: { 200: "The deployment with its services" },
   errors: [400, 404],
+  records: "nothing",
 
   handle({ params, identity }, { registry }) {
     const id = deploymentIdOf(params["deployment"]);
@@ -65,6 +67,7 @@ export const listNeeds = route({
   query: z.object({ ids: z.string().optional().describe("Only these invocations, with commas") }),
   replies: { 200: "The state of each deployment, and what needs which of its handlers" },
   errors: [400, 503],
+  records: "nothing",
 
   async handle(request, services) {
     const ids = request.query.ids?.split(",").map((id) => invocationIdOf(id));
@@ -85,6 +88,7 @@ export const deleteDeployment = route({
   }),
   replies: { 202: "Removed for new calls; those accepted before still finish there" },
   errors: [400, 404, 409, 501],
+  records: "path",
 
   async handle(request, services) {
     const { params, query } = request;
@@ -113,6 +117,8 @@ export const bulkDeleteDeployments = route({
   refusesBodyIn: "json",
   replies: { 200: "What was removed, and what was not with the reason" },
   errors: [400, 409, 501],
+  bodySize: "lists",
+  records: ({ body }) => ({ target: [body.deployment_ids] }),
 
   async handle(request, services) {
     const { body } = request;

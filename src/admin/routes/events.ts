@@ -1,5 +1,7 @@
 /** Destinations of outgoing events, and the rules that send events when invocations end. */
+
 import { z } from "zod";
+import { withoutCredentials } from "#audit/facts";
 import { formatDuration } from "#base/duration";
 import {
   type ChangedDestination,
@@ -114,6 +116,7 @@ const listDestinations = route({
   access: "read",
   summary: "List the destinations of events",
   replies: { 200: "The destinations, without their secrets" },
+  records: "nothing",
 
   async handle(_request, { events, clock }) {
     const desk = await events();
@@ -132,6 +135,7 @@ const getDestination = route({
   summary: "Get a destination of events",
   replies: { 200: "The destination, without its secrets" },
   errors: [404],
+  records: "nothing",
 
   async handle({ params }, { events, clock }) {
     const desk = await events();
@@ -150,6 +154,12 @@ const setDestination = route({
   body: destinationSchema,
   replies: { 200: "Changed", 201: "Created; a generated secret is shown only here" },
   errors: [400, 404, 409, 422],
+  bodySize: "lists",
+  records: ({ body }) => ({
+    to: withoutCredentials(body.url),
+    kafka: body.kafka && `${body.kafka.cluster}/${body.kafka.topic}`,
+    headers: body.headers && Object.keys(body.headers),
+  }),
 
   async handle({ params, body }, { events, clock }) {
     const name = newName(params);
@@ -188,6 +198,7 @@ const rotateSecret = route({
   }),
   replies: { 200: "The destination; a generated secret is shown only here" },
   errors: [400, 404],
+  records: "path",
 
   async handle({ params, body: { secret, overlap: overlapMs = DAY_MS } }, { events, clock }) {
     const desk = await events();
@@ -205,6 +216,7 @@ const deleteDestination = route({
   summary: "Delete a destination of events",
   replies: { 204: "Deleted; undelivered events wait until it is created again" },
   errors: [404, 409],
+  records: "path",
 
   async handle({ params }, { events }) {
     await (await events()).deleteDestination(params["name"] ?? "");
@@ -226,6 +238,7 @@ const listRules = route({
   access: "read",
   summary: "List the rules that send events",
   replies: { 200: "The rules" },
+  records: "nothing",
 
   async handle(_request, { events }) {
     const { rules } = await (await events()).read();
@@ -255,6 +268,12 @@ const setRule = route({
   }),
   replies: { 200: "The rule, which all partitions follow" },
   errors: [400, 404, 422, 503],
+  records: ({ body }) => ({
+    target: [body.service, body.handler],
+    destination: body.destination,
+    on: body.on,
+    include_result: body.include_result,
+  }),
 
   async handle({ params, body }, { events, registry }) {
     const [service, handler] = [body.service, body.handler].map((name) =>
@@ -293,6 +312,7 @@ const deleteRule = route({
   summary: "Delete a rule that sends events",
   replies: { 204: "Deleted; the events that it has sent are still delivered" },
   errors: [404, 503],
+  records: "path",
 
   async handle({ params }, { events }) {
     await (await events()).deleteRule(params["name"] ?? "");

@@ -12,6 +12,7 @@ import type { InvocationList, Summary } from "../console/list-types.ts";
 import type { Traffic } from "../console/overview-types.ts";
 import { queryNumber } from "../request-body.ts";
 import { route } from "../route.ts";
+import { printFilter } from "../route-facts.ts";
 import { NOT_MODIFIED, replyLive, wait } from "./reply-live.ts";
 
 const LIMIT_DEFAULT = 100;
@@ -41,6 +42,7 @@ const getSummary = route({
     200: "Counts, pace of handlers, deployments in use, and causes of trouble",
     304: NOT_MODIFIED,
   },
+  records: "nothing",
 
   handle(request, services) {
     const answer = async (isRenewal: boolean) => {
@@ -62,6 +64,7 @@ const getOutlook = route({
   operationId: "get_outlook",
   summary: "See which timers and schedules are due, and what has changed lately",
   replies: { 200: "Sleeps and calls of schedules by minute, failing schedules, and changes" },
+  records: "nothing",
 
   async handle({ identity }, services) {
     const outlook = await services.outlook.answer(services, viewOf(identity));
@@ -77,6 +80,7 @@ const getTraffic = route({
   summary: "See who calls which service, and where calls are blocked",
   query: z.object({ wait }),
   replies: { 200: "Calls from each source to each service", 304: NOT_MODIFIED },
+  records: "nothing",
 
   handle(request, services) {
     const answer = (isRenewal: boolean) =>
@@ -115,6 +119,7 @@ const listInvocations = route({
     200: "Invocations, how many match, and next_page unless these are the last",
     304: NOT_MODIFIED,
   },
+  records: ({ query }) => ({ show: printFilter(query.show) }),
 
   handle(request, services) {
     const { show, sort, after, limit } = request.query;

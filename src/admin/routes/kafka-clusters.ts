@@ -6,6 +6,7 @@ import { subscriptionBody } from "#subscriptions/describe";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { route } from "../route.ts";
+import { kafkaFacts } from "../route-facts.ts";
 
 const about = { subject: "kafka", tag: "kafka_cluster" } as const;
 const one = { ...about, path: "/kafka-clusters/{name}" } as const;
@@ -54,6 +55,7 @@ const listClusters = route({
   access: "read",
   summary: "List Kafka clusters",
   replies: { 200: "The clusters, with *** in place of secrets" },
+  records: "nothing",
 
   async handle(_request, { kafkaClusters }) {
     await kafkaClusters.refresh();
@@ -71,6 +73,8 @@ const createCluster = route({
   body: z.object({ name, properties }),
   replies: { 201: "The cluster; info names the properties that have no effect" },
   errors: [400, 409, 422],
+  bodySize: "lists",
+  records: ({ body }) => ({ target: [body.name], ...kafkaFacts(body.properties) }),
 
   async handle({ body }, { kafkaClusters }) {
     const created = await kafkaClusters.create(body.name, body.properties);
@@ -88,6 +92,7 @@ const getCluster = route({
   query: z.object({ include_subscriptions: flag }),
   replies: { 200: "The cluster, with *** in place of secrets" },
   errors: [404],
+  records: "nothing",
 
   async handle({ params, query }, services) {
     await services.kafkaClusters.refresh();
@@ -107,6 +112,8 @@ const updateCluster = route({
   body: z.object({ properties }),
   replies: { 200: "The cluster; its subscriptions connect again" },
   errors: [400, 404, 409, 422],
+  bodySize: "lists",
+  records: ({ body }) => kafkaFacts(body.properties),
 
   async handle({ params, body }, { kafkaClusters }) {
     const updated = await kafkaClusters.update(params["name"] ?? "", body.properties);
@@ -123,6 +130,7 @@ const deleteCluster = route({
   query: z.object({ force: flag }),
   replies: { 202: "Removed" },
   errors: [404, 409],
+  records: "path",
 
   async handle({ params, query }, services) {
     const name = params["name"] ?? "";

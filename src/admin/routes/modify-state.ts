@@ -82,6 +82,8 @@ export const modifyState = route({
     202: "Queued behind the work on the key; skipped if the version does not match",
   },
   errors: [400, 404, 409, 422, 503],
+  bodySize: "payloads",
+  records: ({ body }) => ({ target: [body.object_key, body.version, body.scope] }),
 
   async handle(
     { params, query: { wait }, body, signal, userAgent = "" },

@@ -11,6 +11,7 @@ import type { Selection } from "../operations/selection.ts";
 import { type MakeRequest, runOne, VERBS } from "../operations/verbs.ts";
 import { deploymentChoiceOf } from "../path-parameters.ts";
 import { route } from "../route.ts";
+import { printFilter } from "../route-facts.ts";
 
 const PATH = "/stet/operations";
 const IDS_MAX = 10_000;
@@ -45,6 +46,16 @@ const startOperation = route({
   body: bodySchema,
   replies: { 200: "What would happen", 202: "It has begun, or waits for the one before it" },
   errors: [400, 404, 409, 429, 503],
+  bodySize: "lists",
+  dryRun: { in: "body", as: "dry_run" },
+  // The id of the operation becomes the target.
+  records: ({ body }) => ({
+    verb: body.verb,
+    show: printFilter(body.show),
+    ids: body.ids,
+    failed_in: body.failed_in,
+    deployment: body.deployment,
+  }),
 
   async handle({ body }, services) {
     const { verb, deployment, at_most: most = Number.POSITIVE_INFINITY } = body;
@@ -89,6 +100,7 @@ const listOperations = route({
   access: "read",
   summary: "List operations, the latest first",
   replies: { 200: "Those that run or wait, and the last 100 of each node that are over" },
+  records: "nothing",
 
   async handle(_request, { operations }) {
     return { status: 200, json: { operations: await operations.list() } };
@@ -105,6 +117,7 @@ const getOperation = route({
   summary: "Get the progress of an operation, and its refusals",
   replies: { 200: "The operation" },
   errors: [404, 503],
+  records: "nothing",
 
   async handle({ params }, { operations }) {
     return { status: 200, json: await operations.find("view", params["id"] ?? "") };
@@ -121,6 +134,7 @@ const stopOperation = route({
   summary: "Stop an operation, without undoing its changes",
   replies: { 200: "The operation" },
   errors: [404, 503],
+  records: "path",
 
   async handle({ params }, { operations }) {
     return { status: 200, json: await operations.find("stop", params["id"] ?? "") };

@@ -16,6 +16,11 @@ export const query = route({
   body: z.object({ query: z.string().describe("One SQL statement") }),
   replies: { 200: "Rows: JSON if exactly that is accepted, else an Arrow IPC stream" },
   errors: [400, 422, 500, 503],
+  bodySize: "text",
+  records: async ({ body }) => {
+    const { whatIsRead } = await import("../../introspection/what-is-read.ts");
+    return { ...(await whatIsRead(body.query)) };
+  },
 
   async handle({ body, accept, signal }, { introspection }) {
     if (introspection === undefined) {

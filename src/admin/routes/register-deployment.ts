@@ -11,6 +11,7 @@ import {
 import { discoverDeployment } from "../discovery.ts";
 import { requireReplay } from "../replay-check.ts";
 import { type RouteReply, route } from "../route.ts";
+import { connectionFacts } from "../route-facts.ts";
 
 type Outcome = Awaited<ReturnType<AdminServices["registry"]["registerDeployment"]>>;
 
@@ -49,6 +50,9 @@ export const registerDeployment = route({
     201: "The deployment was created and its services discovered",
   },
   errors: [400, 409, 422, 500],
+  bodySize: "lists",
+  dryRun: { in: "body", as: "dry_run" },
+  records: ({ body }) => ({ ...connectionFacts(body), force: body.force || undefined }),
 
   async handle(request, services) {
     const { body, apiVersion } = request;

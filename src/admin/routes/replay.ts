@@ -6,6 +6,7 @@ import { discoverDeployment } from "../discovery.ts";
 import { deploymentIdOf, invocationIdOf } from "../path-parameters.ts";
 import { checkReplay, REPLAYED_CALLS, type ReplayCheck } from "../replay-check.ts";
 import { route } from "../route.ts";
+import { connectionFacts, placeOf } from "../route-facts.ts";
 
 const SAMPLE_MAX = 10_000;
 const IDS_MAX = 1_000;
@@ -38,6 +39,14 @@ export const replay = route({
   body: bodySchema,
   replies: { 200: "For each handler, how many calls were replayed, and where they would fail" },
   errors: [400, 404, 422, 429, 500],
+  bodySize: "lists",
+  records: ({ body }, { registry }) => ({
+    target: [body.deployment],
+    ...connectionFacts(body),
+    ...(body.deployment && { to: placeOf(registry.view().storedDeployment(body.deployment)?.uri) }),
+    services: body.services,
+    invocations: body.invocations,
+  }),
 
   async handle(request, services) {
     const { body } = request;

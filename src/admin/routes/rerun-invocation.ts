@@ -44,6 +44,15 @@ export const rerunInvocation = route({
   keeps: ["value|input"],
   replies: { 200: "The id of the new invocation" },
   errors: [400, 404, 409, 410, 413, 422, 425, 503],
+  bodySize: "payloads",
+  records: ({ body }) => ({
+    target: [body.deployment],
+    step: body.step,
+    given: (["input", "input_base64", "value", "failure"] as const).filter(
+      (name) => body[name] !== undefined,
+    ),
+    force: body.force || undefined,
+  }),
 
   async handle({ params, body }, services) {
     const id = invocationIdOf(params["invocation_id"]);

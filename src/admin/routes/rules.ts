@@ -50,6 +50,8 @@ const putRules = route({
   body: z.array(ruleSchema),
   replies: { 200: "The rules as they are now, in the order of the request" },
   errors: [409, 422],
+  bodySize: "lists",
+  records: ({ body }) => ({ target: [body.map(({ pattern }) => pattern)] }),
 
   async handle({ body }, { rules }) {
     const writes = body.map(({ pattern, limits, description, disabled, precondition }) => ({
@@ -89,6 +91,8 @@ const deleteRules = route({
   body: z.array(z.object({ pattern: patternSchema, expected_version: z.int().min(0).nullish() })),
   replies: { 200: "The patterns that were removed" },
   errors: [409, 422],
+  bodySize: "lists",
+  records: ({ body }) => ({ target: [body.map(({ pattern }) => pattern)] }),
 
   async handle({ body }, { rules }) {
     const deletions = body.map(({ pattern, expected_version: version }) => ({
@@ -107,6 +111,7 @@ const listPausedQueues = route({
   access: "read",
   summary: "List the paused queues; SQL has the others",
   replies: { 200: "Their ids" },
+  records: "nothing",
 
   async handle(_request, { rules }) {
     return { status: 200, json: { paused: rules.view().pausedQueues } };
@@ -126,6 +131,7 @@ const changeQueue = (["pause", "resume"] as const).map((verb) =>
         : "Resume a queue",
     replies: { 202: "Recorded; partitions hear of it in a moment" },
     errors: [400, 409, 503],
+    records: "path",
 
     async handle({ params }, { rules }) {
       const id = params["vqueue_id"] ?? "";

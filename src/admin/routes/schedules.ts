@@ -38,6 +38,7 @@ const listSchedules = route({
   }),
   replies: { 200: "Schedules, and next_page unless these are the last" },
   errors: [400, 503],
+  records: "path",
 
   async handle({ query: { limit, after }, identity }, { schedules }) {
     const parsed = after === undefined ? undefined : parseInvocationId(after);
@@ -66,6 +67,7 @@ const getSchedule = route({
   summary: "Get a schedule with its next time and last results",
   replies: { 200: "The schedule" },
   errors: [404, 503],
+  records: "path",
 
   async handle({ params, identity }, services) {
     const status = await find(services, params["name"] ?? "");
@@ -94,6 +96,8 @@ const createSchedule = route({
   keeps: ["json"],
   replies: { 201: "The schedule" },
   errors: [400, 404, 409, 503],
+  bodySize: "payloads",
+  records: ({ body }) => ({ target: [body.name, body.scope], call: body.call }),
 
   async handle({ body, query }, services) {
     await put(services, readSchedule(body, contextOf(services, query.force)), 0);
@@ -119,6 +123,8 @@ const replaceSchedule = route({
   keeps: ["json"],
   replies: { 200: "The schedule" },
   errors: [400, 404, 409, 503],
+  bodySize: "payloads",
+  records: ({ body }) => ({ target: [body.name, body.scope], call: body.call }),
 
   async handle({ params, body, query }, services) {
     const { name = "" } = params;
@@ -140,6 +146,7 @@ const deleteSchedule = route({
   summary: "Delete a schedule; running calls continue",
   replies: { 204: "It is gone" },
   errors: [404, 503],
+  records: "path",
 
   async handle({ params }, services) {
     await change(services, params["name"] ?? "", { kind: "delete" });
@@ -162,6 +169,7 @@ const pauses = (["pause", "resume"] as const).map((kind) =>
     summary: SUMMARIES[kind],
     replies: { 200: "The schedule" },
     errors: [404, 503],
+    records: "path",
 
     async handle({ params }, services) {
       const { name = "" } = params;
@@ -187,6 +195,7 @@ const jointPauses = (["pause", "resume"] as const).map((kind) =>
     query: z.object({ set: z.string().optional().describe("All if absent") }),
     replies: { 200: "Names of those that it changed, and of others that are paused" },
     errors: [503],
+    records: ({ query }) => ({ target: [query.set] }),
 
     async handle({ query: { set }, signal }, services) {
       return { status: 200, json: await pauseMany(services, { kind, set }, { signal }) };
@@ -203,6 +212,7 @@ const triggerSchedule = route({
   summary: "Call the handler of a schedule now, in addition to its times",
   replies: { 200: "The id of the call", 202: "It waits for the end of the call before" },
   errors: [404, 409, 503],
+  records: "path",
 
   async handle({ params }, services) {
     const reply = await change(services, params["name"] ?? "", { kind: "trigger" });
@@ -229,6 +239,7 @@ const backfillSchedule = route({
   }),
   replies: { 202: "The schedule: calls begin now" },
   errors: [400, 404, 409, 503],
+  records: ({ body }) => ({ start: body.start, end: body.end }),
 
   async handle({ params, body }, services) {
     const { name = "" } = params;
@@ -272,6 +283,12 @@ const putScheduleSet = route({
       `With accept: ${LINES_TYPE} lines say how far it is`,
   },
   errors: [400, 404, 409, 503],
+  bodySize: "payloads",
+  dryRun: { in: "query", as: "dry_run" },
+  records: ({ body, query }) => ({
+    target: [body.schedules.map(({ name }) => name)],
+    replace: query.replace,
+  }),
 
   async handle({ params, body, query, accept, signal }, services) {
     const { set = "" } = params;

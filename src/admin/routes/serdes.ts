@@ -54,6 +54,8 @@ export const serdes: readonly Route[] = Object.entries(DIRECTIONS).map(
       takes: "bytes",
       replies: { 200: "What the deployment answered" },
       errors: [400, 404, 500],
+      bodySize: "text",
+      records: "nothing",
 
       async handle({ params, query, body }, { registry, post }) {
         const { service = "", serde = "" } = params;

@@ -10,6 +10,7 @@ export const health = route({
   summary: "Health check",
   tag: "health",
   replies: { 200: "The admin API is ready" },
+  records: "nothing",
   handle: () => ({ status: 200 }),
 });
 
@@ -20,6 +21,7 @@ export const version = route({
   summary: "Admin version information",
   tag: "version",
   replies: { 200: "Versions of the server and of this API" },
+  records: "nothing",
 
   handle(_request, { versionInfo }) {
     return {
@@ -43,5 +45,6 @@ export const openApi = route({
   summary: "OpenAPI specification",
   tag: "openapi",
   replies: { 200: "OpenAPI 3.1 of this API" },
+  records: "nothing",
   handle: (_request, { adminOpenApi }) => ({ status: 200, json: adminOpenApi() }),
 });

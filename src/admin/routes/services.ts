@@ -26,6 +26,7 @@ export const listServices = route({
   summary: "List services",
   replies: { 200: "The latest revision of every service" },
   errors: [],
+  records: "nothing",
 
   handle(_request, { registry }) {
     const snapshot = registry.view();
@@ -41,6 +42,7 @@ export const getService = route({
   operationId: "get_service",
   summary: "Get service",
   replies: { 200: "The latest revision of the service" },
+  records: "nothing",
 
   handle({ params }, { registry }) {
     const snapshot = registry.view();
@@ -84,6 +86,7 @@ export const modifyService = route({
   body: z.object(settings),
   replies: { 200: "The service with the changes; its revision stays" },
   errors: [400, 404, 422],
+  records: ({ body }) => body,
 
   async handle({ params, body }, { registry }) {
     const name = params["service"] ?? "";
@@ -104,6 +107,7 @@ export const getServiceOpenApi = route({
   operationId: "get_service_openapi",
   summary: "Get service OpenAPI",
   replies: { 200: "OpenAPI 3.1 of the service on the ingress" },
+  records: "nothing",
 
   handle({ params }, { registry, openApiOf }) {
     const latest = findService(registry.view(), params["service"]);
@@ -119,6 +123,7 @@ export const listHandlers = route({
   summary: "List service handlers",
   tag: "service_handler",
   replies: { 200: "The handlers of the latest revision" },
+  records: "nothing",
 
   handle({ params }, { registry }) {
     const snapshot = registry.view();
@@ -138,6 +143,7 @@ export const getHandler = route({
   summary: "Get service handler",
   tag: "service_handler",
   replies: { 200: "The handler of the latest revision" },
+  records: "nothing",
 
   handle({ params }, { registry }) {
     const { service = "", handler = "" } = params;
@@ -161,6 +167,7 @@ export const viewSettings = route({
   operationId: "view_service_settings",
   summary: "Get the settings of a service, each with its origin",
   replies: { 200: "The settings of the latest revision" },
+  records: "nothing",
 
   handle({ params }, { registry }) {
     const snapshot = registry.view();

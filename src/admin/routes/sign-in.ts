@@ -20,6 +20,7 @@ const listProviders = route({
   operationId: "list_identity_providers",
   summary: "List the identity providers at which people can sign in",
   replies: { 200: "Their names, and what people call them" },
+  records: "nothing",
   handle: (_request, { signOn }) => ({
     status: 200,
     json: { providers: signOn?.desk.list() ?? [] },
@@ -41,6 +42,7 @@ const beginSignIn = route({
   }),
   replies: { 200: "Where to go with the browser, which has to bring back the cookie" },
   errors: [401, 404, 429, 503],
+  records: "nothing",
 
   async handle({ body }, services) {
     const { provider, address } = body;
@@ -74,6 +76,7 @@ const finishSignIn = route({
     303: "For browsers: the console, which shows why if it did not succeed",
   },
   errors: [401, 403, 404, 429, 503],
+  records: "identity",
 
   async handle({ query, credentials, accept }, services) {
     const given = Object.entries(query).filter(([, value]) => value !== undefined);
@@ -82,16 +85,22 @@ const finishSignIn = route({
     try {
       const finished = await deskOf(services).finish(attemptIn(credentials.cookie), answer);
       const { session, secret, page, isEncrypted } = finished;
-      if (!isBrowser) return { status: 200, json: print(finished) };
+      if (!isBrowser) return { status: 200, json: print(finished), recorded: signedIn(finished) };
       const seconds = Math.floor((session.expiresAtMs - session.createdAtMs) / 1_000);
       const cookies = keepSignedIn(secret, session.name, { seconds, isEncrypted });
-      return { status: 303, headers: { location: consolePage(page) }, cookies };
+      return {
+        status: 303,
+        headers: { location: consolePage(page) },
+        cookies,
+        recorded: signedIn(finished),
+      };
     } catch (error) {
       if (!isBrowser || !(error instanceof ServerError)) throw error;
       return {
         status: 303,
         headers: { location: consolePage("") },
         cookies: [tellProblem(error.message)],
+        recorded: { error: error.code },
       };
     }
   },
@@ -106,6 +115,7 @@ const beginOnDevice = route({
   body: z.object({ provider: name }),
   replies: { 200: "What to enter, and where" },
   errors: [401, 404, 429, 501, 503],
+  records: "nothing",
 
   async handle({ body }, services) {
     const begun = await deskOf(services).beginOnDevice(body.provider);
@@ -132,12 +142,13 @@ const finishOnDevice = route({
   body: z.object({ provider: name, device_code: z.string().max(10_000) }),
   replies: { 200: "The token, and whose it is", 202: "Not yet; slow_down: ask less often" },
   errors: [401, 403, 404, 429, 503],
+  records: "identity",
 
   async handle({ body }, services) {
     const desk = deskOf(services);
     const finished = await desk.finishOnDevice(body.provider, body.device_code);
     if (typeof finished === "string") return { status: 202, json: { reason: finished } };
-    return { status: 200, json: print(finished) };
+    return { status: 200, json: print(finished), recorded: signedIn(finished) };
   },
 });
 
@@ -148,10 +159,12 @@ const signOut = route({
   operationId: "sign_out",
   summary: "Sign out: the session ends on all nodes, and the browser forgets its token",
   replies: { 204: "Nobody is signed in here any more" },
+  records: "identity",
 
-  async handle({ credentials }, { signOn }) {
+  async handle({ credentials, connection }, { signOn }) {
+    const identity = await signOn?.sessions.identify({ headers: credentials, connection });
     await signOn?.sessions.endOf(credentials);
-    return { status: 204, cookies: forgetSignedIn() };
+    return { status: 204, cookies: forgetSignedIn(), recorded: { identity } };
   },
 });
 
@@ -172,6 +185,10 @@ function deskOf({ signOn }: AdminServices) {
 function print({ session, secret }: FinishedSignIn) {
   const { name, roles, expiresAtMs } = session;
   return { name, roles, token: secret, expires_at: new Date(expiresAtMs).toISOString() };
+}
+
+function signedIn({ session: { name, roles, provider } }: FinishedSignIn) {
+  return { identity: { name, roles, proof: "provider" }, facts: { provider } } as const;
 }
 
 /** Relative, since a proxy may have put anything before it; never out of the console. */

@@ -26,6 +26,7 @@ const list = route({
   summary: "List subscriptions",
   query: z.object({ sink: z.string().optional(), source: z.string().optional() }),
   replies: { 200: "The subscriptions with exactly that source and sink" },
+  records: "nothing",
   async handle({ query }, { subscriptions }) {
     const found = (await subscriptions.list()).filter(
       ({ source, sink }) => source === (query.source ?? source) && sink === (query.sink ?? sink),
@@ -49,10 +50,14 @@ const create = route({
   }),
   replies: { 201: "The subscription, with the options that were filled in" },
   errors: [400, 409, 422],
+  bodySize: "lists",
+  // The reply adds the source, once its password is taken out.
+  records: ({ body }) => ({ sink: body.sink, options: Object.keys(body.options ?? {}) }),
   async handle({ body: { id, source, sink, options } }, { subscriptions }) {
     const request = { id: id ?? undefined, source, sink, options: options ?? {} };
     const json = subscriptionBody(await subscriptions.create(request));
-    return { status: 201, json, headers: { location: `subscriptions/${json.id}` } };
+    const recorded = { facts: { source: json.source } };
+    return { status: 201, json, headers: { location: `subscriptions/${json.id}` }, recorded };
   },
 });
 
@@ -65,6 +70,7 @@ const get = route({
   summary: "Get a subscription",
   replies: { 200: "The subscription" },
   errors: [404],
+  records: "nothing",
   async handle({ params }, { subscriptions }) {
     return { status: 200, json: subscriptionBody(await subscriptions.get(idIn(params))) };
   },
@@ -79,6 +85,7 @@ const remove = route({
   summary: "Delete a subscription; the calls that it has made go on",
   replies: { 202: "It is deleted" },
   errors: [404],
+  records: "path",
   async handle({ params }, { subscriptions }) {
     await subscriptions.remove(idIn(params));
     return { status: 202 };
@@ -93,6 +100,7 @@ const listStatuses = route({
   access: "read",
   summary: "List subscriptions with their state, lag and trouble",
   replies: { 200: "All subscriptions" },
+  records: "nothing",
   async handle(_request, { subscriptions }) {
     const statuses = await subscriptions.statuses(await subscriptions.list());
     return { status: 200, json: { subscriptions: statuses } };
@@ -108,6 +116,7 @@ const getStatus = route({
   summary: "Get the state, lag and trouble of a subscription",
   replies: { 200: "The subscription with its streams" },
   errors: [404],
+  records: "nothing",
   async handle({ params }, { subscriptions }) {
     const [json] = await subscriptions.statuses([await subscriptions.get(idIn(params))]);
     return { status: 200, json };
@@ -124,6 +133,8 @@ const changeOptions = route({
   body: z.strictObject({ options: z.record(z.string(), z.string().nullable()) }),
   replies: { 200: "The subscription" },
   errors: [400, 404, 409, 422],
+  bodySize: "lists",
+  records: ({ body }) => ({ options: Object.keys(body.options) }),
   async handle({ params, body }, { subscriptions }) {
     const changed = await subscriptions.changeOptions(idIn(params), body.options);
     return { status: 200, json: subscriptionBody(changed) };
@@ -140,6 +151,7 @@ function switchRoute(verb: "pause" | "resume", summary: string): Route {
     summary,
     replies: { 200: "The subscription" },
     errors: [404],
+    records: "path",
     async handle({ params }, { subscriptions }) {
       return { status: 200, json: subscriptionBody(await subscriptions[verb](idIn(params))) };
     },
@@ -169,6 +181,7 @@ const seek = route({
   body: z.strictObject({ to: positionSchema, stream: z.string().optional() }),
   replies: { 200: "The subscription, and the offset at which each stream goes on" },
   errors: [400, 404, 422, 501],
+  records: ({ body }) => ({ position: body.to, stream: body.stream }),
   async handle({ params, body: { to, stream } }, { subscriptions }) {
     const sought = await subscriptions.seek(idIn(params), { to: positionOf(to), stream });
     const offsets = Object.fromEntries(

@@ -11,6 +11,7 @@ import { discoverDeployment } from "../discovery.ts";
 import { deploymentIdOf } from "../path-parameters.ts";
 import { requireReplay } from "../replay-check.ts";
 import { type RouteReply, type RouteRequest, route } from "../route.ts";
+import { connectionFacts } from "../route-facts.ts";
 
 const bodySchema = z.object({
   uri: z.string().nullish().describe("New address"),
@@ -38,6 +39,9 @@ export const updateDeployment = route({
   operationId: "update_deployment",
   access: "change",
   subject: "deployments",
+  bodySize: "lists",
+  dryRun: { in: "body", as: "dry_run" },
+  records: ({ body }) => ({ ...connectionFacts(body), overwrite: body.overwrite || undefined }),
   handle(request, services) {
     return update(request, services);
   },
@@ -50,6 +54,9 @@ export const putDeployment = route({
   operationId: "update_deployment_deprecated",
   access: "change",
   subject: "deployments",
+  bodySize: "lists",
+  dryRun: { in: "body", as: "dry_run" },
+  records: ({ body }) => ({ ...connectionFacts(body), overwrite: body.overwrite || undefined }),
   handle(request, services) {
     if (request.apiVersion > 2) {
       const headers = { allow: "GET,HEAD,PATCH,DELETE" };

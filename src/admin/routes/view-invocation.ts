@@ -42,6 +42,7 @@ export const viewInvocation = route({
   tag: "invocation",
   replies: { 200: "The invocation" },
   errors: [400, 404, 503],
+  records: "nothing",
 
   async handle({ params }, { inspection, introspection }) {
     const id = invocationIdOf(params["invocation_id"]);

@@ -36,6 +36,7 @@ const viewJournal = route({
       .describe("Bytes of each payload; fewer steps are answered at a time if they are many"),
   }),
   replies: { 200: "Steps, failed attempts, and next unless these are the last" },
+  records: "path",
 
   async handle({ params, query: { from, limit, preview: previewBytes } }, { inspection }) {
     const id = invocationIdOf(params["invocation_id"]);
@@ -54,6 +55,7 @@ const payloadOf = (part: "input" | "result", summary: string): Route =>
     operationId: `get_step_${part}`,
     summary,
     replies: { 200: "The bytes" },
+    records: "path",
 
     async handle({ params }, { inspection }) {
       const id = invocationIdOf(params["invocation_id"]);

@@ -43,6 +43,7 @@ const listObjects = route({
     304: NOT_MODIFIED,
   },
   errors: [400, 404, 429, 503],
+  records: "nothing",
 
   async handle(request, services) {
     const { prefix, scope: wanted = null, limit, after } = request.query;
@@ -130,6 +131,7 @@ const viewObject = route({
   }),
   replies: { 200: "The object; an empty one if it was never used" },
   errors: [400, 404, 503],
+  records: ({ query }) => ({ scope: query.scope }),
 
   async handle({ params, query }, { inspection, registry }) {
     const service = keyedServiceOf(params["service"], registry);
@@ -157,6 +159,7 @@ const getStateValue = route({
   query: z.object({ scope }),
   replies: { 200: "The bytes" },
   errors: [400, 404, 503],
+  records: ({ query }) => ({ scope: query.scope }),
 
   async handle({ params, query }, { inspection, registry }) {
     const service = keyedServiceOf(params["service"], registry);

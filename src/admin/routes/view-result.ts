@@ -22,6 +22,7 @@ export const viewResult = route({
   tag: "invocation",
   replies: { 200: "Its value or its failure; neither while it has not ended" },
   errors: [400, 404, 503],
+  records: "path",
 
   async handle({ params }, { partitions }) {
     const invocationId = invocationIdOf(params["invocation_id"]);
@@ -55,6 +56,7 @@ export const viewPayloads = route({
   }),
   replies: { 200: "Payloads in base64 by id, and the ids to ask for again" },
   errors: [400, 503],
+  records: ({ query }) => ({ target: [query.ids] }),
 
   async handle({ query }, { inspection }) {
     const all = query.ids.map((id) => invocationIdOf(id, "ids"));

@@ -30,6 +30,7 @@ export const viewStateHistory = route({
   }),
   replies: { 200: "Each value, with how it is known" },
   errors: [400, 404, 429, 503],
+  records: "path",
 
   async handle({ params, query }, services) {
     const { inspection } = services;

@@ -21,6 +21,7 @@ const getTiming = route({
   summary: "Get the critical path of an invocation and of those that it called, and what is usual",
   tag: "invocation",
   replies: { 200: "A sentence and the path; both are empty without a journal" },
+  records: "nothing",
 
   async handle({ params }, services) {
     const id = invocationIdOf(params["invocation_id"]);
@@ -36,6 +37,7 @@ const getSteps = route({
   summary: "Get the steps of a handler with their usual times, the most time-consuming first",
   tag: "service",
   replies: { 200: "Steps of the latest invocations that have succeeded" },
+  records: "nothing",
 
   async handle({ params: { service = "", handler = "" } }, services) {
     const schema = services.registry.view();

@@ -25,6 +25,7 @@ export const watchChanges = route({
     204: "The invocation has ended, and the client was told",
   },
   errors: [400, 404, 429, 503],
+  records: ({ query }) => ({ target: [query.invocation] }),
 
   async handle({ query, lastEventId, signal: client }, services) {
     const { inspection, changes, streams } = services;

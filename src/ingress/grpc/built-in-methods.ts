@@ -63,7 +63,7 @@ const METHODS: Readonly<Record<string, BuiltInMethod>> = {
   },
   [`/${INGRESS_SERVICE}/FollowChanges`]: {
     operation: INGRESS_OPERATIONS.follow_changes,
-    stream: ({ environment }, read, signal) => followChanges(read(), environment, signal),
+    stream: (call, read, signal) => followChanges(read(), call, signal),
   },
   [RESTATE_INGEST_PATH]: {
     operation: records,

@@ -1,8 +1,12 @@
 /** The change feed over gRPC. */
+import { INGRESS_OPERATIONS } from "#access/ingress-operations";
+import { feedFacts, printFacts } from "#audit/facts";
+import { NO_AUDIT } from "#audit/no-audit";
 import type { FeedEvent } from "#change-feed/feed-event";
 import { ServerError } from "#errors";
 import { EMPTY_BODY } from "#listener/server-exchange";
 import type { RouteEnvironment } from "../http/environment.ts";
+import type { IngressRequest } from "../http/ingress-request.ts";
 import { shuttingDown } from "../http/routing-failure.ts";
 import { IngressError } from "../ingress-error.ts";
 import { ingressMessage } from "./ingress-message.ts";
@@ -21,12 +25,18 @@ const requestMessage = ingressMessage<{
 }>("FollowChangesRequest");
 const responseMessage = ingressMessage<{ cursor: string; change: object }>("FollowChangesResponse");
 
+interface Asked {
+  readonly request: IngressRequest;
+  readonly environment: RouteEnvironment;
+}
+
 /** @throws IngressError */
 export async function* followChanges(
   messages: AsyncIterator<Uint8Array>,
-  { changeFeed, gate, limits, stopping }: RouteEnvironment,
+  call: Asked,
   client: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
+  const { changeFeed, gate, limits, stopping } = call.environment;
   const { value } = await messages.next();
   const { cursor, services, maxValueBytes } = requestMessage.decode(value ?? EMPTY_BODY);
   const ended = new AbortController();
@@ -38,8 +48,11 @@ export async function* followChanges(
     // An ingress is often public, and the feed shows the state of every object.
     const isAllowed = (): boolean =>
       gate !== undefined || feed.document.settings?.isIngressOpen !== false;
-    if (!isAllowed()) throw needsTokens();
-    const reader = await feed.follow({ cursor: cursor || "now", services, limits, signal });
+    const asked = { cursor: cursor || "now", services, limits, signal };
+    const reader = await recordReader(call, asked, () => {
+      if (!isAllowed()) throw needsTokens();
+      return feed.follow(asked);
+    });
     let isQuiet = true;
     while (!reader.isOver) {
       if (isQuiet) yield responseMessage.encode({ cursor: reader.cursor });
@@ -59,6 +72,28 @@ export async function* followChanges(
   }
   // The client goes on at another node.
   if (!client.aborted) throw shuttingDown();
+}
+
+/** The feed shows all state, so its readers are in the audit log even if calls are not. */
+async function recordReader<T>(
+  { request, environment: { feedAudit = NO_AUDIT } }: Asked,
+  { cursor, services = [] }: { readonly cursor: string; readonly services: string[] | undefined },
+  open: () => Promise<T>,
+): Promise<T> {
+  const identity = request.pass?.identity;
+  const event = {
+    operation: INGRESS_OPERATIONS.follow_changes,
+    identity: identity ?? ({ name: "anyone", proof: "open", roles: [] } as const),
+    address: request.exchange.connection.remoteAddress,
+    // Strangers could cause entries without a bound, with other names each time.
+    ...(identity && printFacts(feedFacts(cursor, services))),
+  };
+  return await feedAudit.record(event, open, (outcome) => {
+    if (!("error" in outcome)) return {};
+    const { error } = outcome;
+    const isKnown = error instanceof ServerError || error instanceof IngressError;
+    return { error: isKnown ? error.code : "INTERNAL" };
+  });
 }
 
 function changeOf(event: FeedEvent, valueBytesMax: number): object {

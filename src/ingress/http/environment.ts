@@ -78,6 +78,8 @@ export interface RouteEnvironment {
   readonly problemOfScope?: ((scope: string | undefined) => ServerError | undefined) | undefined;
   /** Records every request that is let in; undefined: only refusals are recorded. */
   readonly audit: Audit | undefined;
+  /** Records readers of the change feed, with or without a gate. */
+  readonly feedAudit?: Audit | undefined;
 }
 
 /** A response that is complete, or made while it is sent. */

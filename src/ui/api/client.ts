@@ -2,7 +2,7 @@
 
 import { signal } from "@preact/signals";
 import { parseJsonAround, printJson } from "#base/json-text";
-import { joinSegments, PathSegmentError } from "#base/url-path";
+import { joinSegments } from "#base/url-path";
 import { doubtConnection, noteAnswer } from "../frame/connection.ts";
 import { isCrowded } from "../frame/neighbours.ts";
 import { API } from "../frame/place.ts";

@@ -7,6 +7,7 @@ import {
   type Post,
   type QueryRunner,
 } from "#admin";
+import type { Audit } from "#audit/no-audit";
 import { AccessFolder } from "#authority/access-folder";
 import { CertificateDesk } from "#authority/certificate-desk";
 import type { Clock } from "#base/clock";
@@ -188,6 +189,7 @@ export async function startAdmin(
     readonly introspection?: QueryRunner;
     readonly discoverError?: () => Error | undefined;
     readonly concurrentRequestsMax?: number;
+    readonly audit?: Audit;
     readonly openSignOn?: (documents: DocumentStore, clock: Clock) => Promise<SignOn>;
     /** What deployments answer when they are to convert a value; 404 if missing. */
     readonly converted?: DiscoverResponse;
@@ -245,6 +247,7 @@ export async function startAdmin(
     }),
     caches: new ContentCaches(),
     changeFeed: () => Promise.reject(new ServerError("CHANGE_FEED_OFF", "The feed is off")),
+    ...(options.audit && { audit: options.audit }),
     auditStore: { segments: async () => [], lines: async function* () {} },
     rules,
     documents,

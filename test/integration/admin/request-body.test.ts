@@ -1,9 +1,11 @@
 // Bodies of admin requests that do not arrive as they should.
+
 import { createServer as createHttp1Server, request as requestHttp1 } from "node:http";
 import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
 import type { AddressInfo, Server } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { AdminError } from "../../../src/admin/admin-error.ts";
+import { BodyRoom } from "../../../src/admin/body-size.ts";
 import { readBody } from "../../../src/admin/exchange.ts";
 import type { HttpRequest } from "../../../src/listener/http-server.ts";
 
@@ -19,7 +21,8 @@ async function start(
   const body = Promise.withResolvers<Uint8Array>();
   const arrived = Promise.withResolvers<void>();
   const server = create((request) => {
-    readBody(request).then(body.resolve, body.reject);
+    const hold = new BodyRoom(0).hold();
+    readBody(request, { bytesMax: 1_024, hold, takesTurns: true }).then(body.resolve, body.reject);
     request.once("data", () => arrived.resolve());
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));

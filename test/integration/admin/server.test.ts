@@ -159,6 +159,7 @@ describe("the server", () => {
     expect(json.paths["/deployments/{deployment}"].delete.parameters).toMatchObject([
       { name: "deployment", in: "path" },
       { name: "force", in: "query" },
+      { name: "require_drained", in: "query" },
     ]);
   });
 

@@ -1,9 +1,11 @@
 // The change feed of one node that encrypts and may ask for tokens. Needs the built server.
+
 import { randomBytes } from "node:crypto";
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import type { AuditPage } from "#audit/audit-row";
 import { NodeProcess } from "#fixtures/node-process";
 import { FakeS3, S3_BUCKET, S3_KEY, S3_REGION, S3_SECRET } from "#fixtures/s3-server";
 import { filesWith } from "../encryption/encrypted.ts";
@@ -277,4 +279,19 @@ test("readers need a role that sees state, and get only what their token's limit
     { method: "PATCH", token: await create("operator", "operator") },
   );
   expect(changed.status).toBe(403);
+
+  await send(`${node.admin}${FEED}/export`, undefined, { token: admin });
+  const asAdmin = { method: "GET", token: admin };
+  const log = await send(`${node.admin}/stet/audit?limit=1000`, undefined, asAdmin);
+  const { entries } = (await log.json()) as AuditPage;
+  // Calls are not in this log, but readers of the feed are.
+  expect(
+    entries.find(({ operation, result }) => operation === "follow_changes" && result === "done"),
+  ).toMatchObject({
+    identity: "limited",
+    details: { from: "cursor", services: "*" },
+  });
+  expect(entries.find(({ operation }) => operation === "export_change_feed")?.details).toEqual({
+    to: expect.stringMatching(/^(s3|file):\/\//),
+  });
 });

@@ -1,9 +1,11 @@
 // People sign in at a real identity provider: with the browser's part played by hand, so that every
 // step can go wrong.
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { type Audit, NO_AUDIT } from "#audit/no-audit";
 import {
   CLIENT,
   type LocalIdentityProvider,
@@ -22,7 +24,22 @@ let provider: LocalIdentityProvider;
 let first: AdminHarness;
 let second: AdminHarness;
 
+/** What the nodes have told the audit log about who has signed in or out, or has failed to. */
+const recorded: string[] = [];
+const audit: Audit = {
+  ...NO_AUDIT,
+  isOn: true,
+  async record({ operation }, work, describe) {
+    const value = await work();
+    const { identity, error, details } = describe({ value });
+    const said = [identity?.name, error, details?.["provider"]].filter(Boolean);
+    if (said.length > 0) recorded.push([operation.name, ...said].join(" "));
+    return value;
+  },
+};
+
 beforeEach(async () => {
+  recorded.length = 0;
   provider = await startIdentityProvider([CALLBACK]);
   folder = mkdtempSync(join(tmpdir(), "stet-sign-in-"));
   const clientSecretFile = join(folder, "secret");
@@ -33,8 +50,8 @@ beforeEach(async () => {
   const clock = { nowMs: () => Date.now(), monotonicMs: () => performance.now() };
   const open = () => openSignOn({ providers, documents, clock, ...QUIETLY });
   [first, second] = await Promise.all([
-    startAdmin({ openSignOn: open }),
-    startAdmin({ openSignOn: open }),
+    startAdmin({ openSignOn: open, audit }),
+    startAdmin({ openSignOn: open, audit }),
   ]);
 });
 
@@ -94,6 +111,7 @@ test("a sign-in begins on one node and ends on another, behind a proxy with a pa
   for (const node of [first, second]) {
     expect((await fetch(`${urlOf(node)}/services`, kept)).status).toBe(401);
   }
+  expect(recorded).toEqual(["finish_sign_in ada@example.com company", "sign_out ada@example.com"]);
 });
 
 /** What the console tells someone who did not get in. */
@@ -108,6 +126,7 @@ test("the console says why someone did not get in", async () => {
   expect(problemOf(await comeBack(target, cookie))).toBe(
     'eve@example.com has no role here. Example says groups: "visitors"',
   );
+  expect(recorded).toEqual(["finish_sign_in ROLE_INSUFFICIENT"]);
 
   const state = new URL(location).searchParams.get("state");
   const denied = `${CALLBACK}?error=access_denied&state=${state}&iss=${provider.issuer}`;

@@ -9,10 +9,12 @@ const LAUNCHER = join(import.meta.dirname, "..", "..", "..", "src", "cli", "laun
 const PATIENT = { timeout: 60_000, interval: 50 };
 const lab = SnapshotLab.use();
 
-function verify({ addresses }: TestNode, ...words: readonly string[]) {
+const verify = (node: TestNode, ...words: readonly string[]) => runAudit(node, "verify", ...words);
+
+function runAudit({ addresses }: TestNode, ...words: readonly string[]) {
   const env = { PATH: process.env["PATH"] ?? "", RESTATE_ADMIN_URL: addresses.admin };
   return new Promise<{ readonly exitCode: number; readonly output: string }>((resolve) => {
-    execFile(LAUNCHER, ["audit", "verify", ...words], { env }, (error, stdout, stderr) => {
+    execFile(LAUNCHER, ["audit", ...words], { env }, (error, stdout, stderr) => {
       resolve({ exitCode: error === null ? 0 : Number(error.code), output: stdout + stderr });
     });
   });
@@ -69,10 +71,12 @@ test("each restore gets one entry before all new ones, which explains the places
     restored_cluster: `${original.cluster.membership.clusterFingerprint}`,
     restored_moment: expect.stringMatching(/^\d{4}-.*Z$/),
   });
-  const [kept, undone] = await Promise.all([
+  const [shown, kept, undone] = await Promise.all([
+    runAudit(copy, "list"),
     verify(copy, "--json", "--known", placeOf(before.at(-1))),
     verify(copy, "--known", placeOf(after.at(-1))),
   ]);
+  expect(shown.output).toMatch(/the cluster +-? +restore_cluster/);
   expect([kept.exitCode, undone.exitCode]).toEqual([0, 9]);
   expect(undone.output).toContain("lay after the restored moment");
   const { last } = JSON.parse(kept.output) as { last: string };

@@ -138,8 +138,29 @@ const EVENTS: readonly Limit[] = [
 const ADMIN: readonly Limit[] = [
   [
     "body of a request",
-    ["src/admin/request-body.ts", "REQUEST_BODY_BYTES_MAX"],
+    ["cluster/base/tool-requests.ts", "REQUEST_BYTES_MAX"],
     "PAYLOAD_TOO_LARGE",
+  ],
+  [
+    "body with SQL, lists, options or payloads",
+    ["src/admin/body-size.ts", "LARGE_BODY_BYTES_MAX"],
+    "PAYLOAD_TOO_LARGE",
+  ],
+  ["values of JSON in a body", ["src/admin/body-size.ts", "VALUES_MAX"], "PAYLOAD_TOO_LARGE"],
+  [
+    "the same with lists or options, not with payloads",
+    ["src/admin/body-size.ts", "LIST_VALUES_MAX"],
+    "PAYLOAD_TOO_LARGE",
+  ],
+  [
+    "large bodies of reads at a time, on one node",
+    ["src/admin/body-size.ts", "READS_HELD_BYTES_MAX"],
+    "TOO_MANY_REQUESTS",
+  ],
+  [
+    "large bodies of changes at a time, on one node",
+    ["src/admin/body-size.ts", "CHANGES_HELD_BYTES_MAX"],
+    "TOO_MANY_REQUESTS",
   ],
   ["a file that a command reads", ["src/cli/read-input.ts", "FILE_BYTES_MAX"], "it is refused"],
   [

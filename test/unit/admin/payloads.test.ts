@@ -15,8 +15,12 @@ const INPUT =
   '{ "id": 3544790567247868102, "price":1.10, "far":1e400, "zero":-0, "a":1, "a":2, "9":"é" }';
 const CONTEXT = { schema: undefined, nowMs: Date.parse("2027-01-01T00:00:00Z") };
 
-const bodyOf = (route: Route | undefined, text: string): unknown =>
-  parseBody(route as Route, { contentType: "application/json", bytes: Buffer.from(text) });
+const bodyOf = (route: Route | undefined, text: string): Promise<unknown> =>
+  parseBody(
+    route as Route,
+    { contentType: "application/json", bytes: Buffer.from(text) },
+    () => undefined,
+  );
 
 test("a call gets its input as it was written", async () => {
   const sent: string[] = [];
@@ -24,8 +28,8 @@ test("a call gets its input as it was written", async () => {
     sent.push(Buffer.from(payload).toString());
     return Promise.resolve({ invocationId: "inv_1", isNew: true });
   };
-  const call = (input: string) => {
-    const body = bodyOf(callHandler, `{"service":"S","handler":"h"${input}}`);
+  const call = async (input: string) => {
+    const body = await bodyOf(callHandler, `{"service":"S","handler":"h"${input}}`);
     const services = { sendCall } as unknown as AdminServices;
     return callHandler.handle({ body } as RouteRequest<unknown, unknown>, services);
   };
@@ -40,16 +44,16 @@ describe("a schedule", () => {
   const START = '{"name":"n","call":"S/h","every":"1h","headers":{"json":"x"},"json"';
   const read = (body: unknown) => readSchedule(body as ScheduleBody, CONTEXT);
 
-  test.each(["create_schedule", "put_schedule"])("of %s keeps its input", (operation) => {
-    const definition = read(bodyOf(find(operation), `${START}:${INPUT}}`));
+  test.each(["create_schedule", "put_schedule"])("of %s keeps its input", async (operation) => {
+    const definition = read(await bodyOf(find(operation), `${START}:${INPUT}}`));
     const answer = jsonAnswer(200, { definition: printDefinition(definition) });
 
     expect(Buffer.from(definition.call.payload).toString()).toBe(INPUT);
     expect(Buffer.from(answer.body).toString()).toContain(`"json":${INPUT}`);
   });
 
-  test("of a set keeps its input", () => {
-    const set = bodyOf(find("put_schedule_set"), `{"schedules":[${START}:${INPUT}}]}`);
+  test("of a set keeps its input", async () => {
+    const set = await bodyOf(find("put_schedule_set"), `{"schedules":[${START}:${INPUT}}]}`);
     const { schedules } = set as { readonly schedules: readonly ScheduleBody[] };
 
     expect(schedules.map((body) => printJson(body.json))).toEqual([INPUT]);

@@ -81,3 +81,9 @@ test("what a client has named is no restore", () => {
 
   expect(verdict(lines, placeIn(ORIGINAL, 4))).toBe("entry 4 was replaced");
 });
+
+test("an entry holds whose target has a separator of lines, which JSON need not escape", () => {
+  const lines = chainOf(change(1), change(2, { target: "a\u2028b" }));
+
+  expect(verdict(lines, placeIn(lines, 1))).toBe("fine");
+});

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { AuditPage, AuditRow } from "#audit/audit-row";
+import { type AuditPage, type AuditRow, originOf, printDetails } from "#audit/audit-row";
 import { parseDurationMs } from "#base/duration";
 import { adminCommand, type Run, runs } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
@@ -14,6 +14,7 @@ interface ListOptions {
 /** What people see without `--since`. */
 const LATEST = 50;
 const FOLLOW_MS = 1_000;
+const HEADS = ["TIME", "WHO", "FROM", "OPERATION", "TARGET", "RESULT", "COUNT", "DETAILS"];
 
 export function listCommand(): Command {
   const command = adminCommand("list", "show entries of the audit log, the newest last")
@@ -66,13 +67,14 @@ function print(run: Run<ListOptions>, rows: readonly AuditRow[], hasHead: boolea
   const cells = rows.map((row) => [
     times.at(row.time),
     row.identity ?? "unknown",
-    row.address ?? "socket",
-    row.operation,
+    originOf(row),
+    row.dry_run ? `${row.operation} (dry run)` : row.operation,
     row.target,
     row.error ?? row.result,
     row.count ?? 1,
+    printDetails(row) || undefined,
   ]);
-  const table = run.table(["TIME", "WHO", "FROM", "OPERATION", "TARGET", "RESULT", "COUNT"], cells);
+  const table = run.table(HEADS, cells);
   run.terminal.print(hasHead ? table.slice(table.indexOf("\n") + 1) : table);
 }
 

@@ -1,4 +1,4 @@
-import type { AuditRow } from "../../../audit/audit-row.ts";
+import { type AuditRow, originOf, printDetails } from "../../../audit/audit-row.ts";
 import { oneLine, shortenIds } from "../../model/format.ts";
 import { Mark } from "../../parts/mark.tsx";
 import { Time } from "../../parts/time.tsx";
@@ -12,7 +12,7 @@ const MARKS: Readonly<Record<AuditRow["result"], string>> = {
 };
 
 export function AuditLine(row: AuditRow) {
-  const { time, target = "", address, result, error, count } = row;
+  const { time, target = "", result, error, count } = row;
   return (
     <>
       <span class="what">
@@ -22,8 +22,9 @@ export function AuditLine(row: AuditRow) {
         {nameOf(row)} <span class="soft">{oneLine(shortenIds(target), 120)}</span>
         {error !== undefined && <span class="tone-failed"> {error}</span>}
         {count !== undefined && ` ${count} times`}
+        <span class="soft"> {oneLine(shortenIds(printDetails(row)), 160)}</span>
       </span>
-      <span class="from soft users">{oneLine(address ?? "socket", 60)}</span>
+      <span class="from soft users">{oneLine(originOf(row) ?? "", 60)}</span>
       <span class="took number">
         <Time at={time} />
       </span>
@@ -37,6 +38,6 @@ export function who({ identity, proof }: AuditRow): string {
 }
 
 /** An operation in words: `cancel invocation`. */
-export function nameOf({ operation }: Pick<AuditRow, "operation">): string {
-  return operation.replaceAll("_", " ");
+export function nameOf({ operation, dry_run }: AuditRow): string {
+  return `${operation.replaceAll("_", " ")}${dry_run ? " (dry run)" : ""}`;
 }

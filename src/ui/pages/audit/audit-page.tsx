@@ -98,7 +98,9 @@ function describe(
   hasOlder: boolean,
 ): Sentence & { readonly lead?: string } {
   const refused = rows.find(({ result }) => result === "refused");
-  const change = rows.find(({ access, result }) => access === "change" && result === "done");
+  const change = rows.find(
+    ({ access, result, dry_run }) => access === "change" && result === "done" && !dry_run,
+  );
   const said = change ?? refused;
   if (said === undefined) {
     const lead = "Stet records changes when the cluster has tokens, or with audit.enable.";

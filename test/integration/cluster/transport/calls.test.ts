@@ -1,9 +1,12 @@
 // Method: real sockets on the loopback interface. Varied: size, number, time and end of calls, and
 // what happens to the connection meanwhile.
+import { Client, compressionAlgorithms, credentials, Metadata } from "@grpc/grpc-js";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-
+import { ByteWriter } from "#base/byte-writer";
 import { ClusterError } from "#base/cluster-error";
 import { type IncomingCall, type LinkSecurity, RemoteCallError } from "#transport";
+import { writeRequest } from "../../../../cluster/transport/calls-codec.ts";
+import { createHello, encodeHello } from "../../../../cluster/transport/hello.ts";
 import { appendOf, FINGERPRINT, Journal, TestNode } from "./transport-harness.ts";
 
 let nodes: TestNode[];
@@ -179,11 +182,11 @@ describe("calls", () => {
   });
 
   test("of many megabytes do not hold up Raft messages and pings", async () => {
-    second.transport.register("contracts.list", async (payload) => payload.slice());
+    second.transport.register("partition.rows", async (payload) => payload.slice());
     const payload = Buffer.alloc(20 * 1024 * 1024, "p");
 
     const big = Promise.all(
-      [1, 2].map(() => first.transport.call({ nodeId: 2, service: "contracts.list" }, payload, {})),
+      [1, 2].map(() => first.transport.call({ nodeId: 2, service: "partition.rows" }, payload, {})),
     );
     let isBigDone = false;
     void big.then(() => {
@@ -292,4 +295,37 @@ test("HTTP/1 and gRPC share the port", async () => {
 
   expect(await answer.text()).toBe("http /health");
   expect(first.transport.isAlive(2)).toBe(true);
+});
+
+test.each([
+  ["identity", "answered"],
+  ["gzip", "ended"],
+] as const)("a tool whose messages have the encoding %s is %s", async (encoding, fate) => {
+  second.transport.register("contracts.list", async () => text("{}"));
+  const client = new Client(second.address.replace("http://", ""), credentials.createInsecure(), {
+    "grpc.default_compression_algorithm": compressionAlgorithms[encoding],
+    "grpc.enable_http_proxy": 0,
+  });
+  const tool = {
+    clusterName: "",
+    clusterFingerprint: 0n,
+    nodeId: 0,
+    generation: 0,
+    advertisedAddress: "",
+  };
+  const metadata = new Metadata();
+  metadata.set("stet-hello-bin", Buffer.from(encodeHello(createHello(tool, 0))));
+  const same = (bytes: Buffer) => bytes;
+  const stream = client.makeBidiStreamRequest("/stet.node.v1.NodeLink/Calls", same, same, metadata);
+  const batch = new ByteWriter();
+  writeRequest(batch, { id: 1, service: "contracts.list", payload: text("{}") });
+
+  stream.write(Buffer.from(batch.finish()));
+
+  const found = await new Promise((resolve) => {
+    stream.on("data", () => resolve("answered")).on("error", () => resolve("ended"));
+  });
+  stream.cancel();
+  client.close();
+  expect(found).toBe(fate);
 });

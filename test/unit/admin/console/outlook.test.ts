@@ -84,9 +84,10 @@ test("the audit log names who made a change, and adds other actions", () => {
   const entries = [
     { operation: "create_deployment", identity: "pipeline", access: "change", time },
     { operation: "kill_invocation", identity: "ada", target: "inv_1", access: "change", time },
+    { operation: "config.set", identity: "ada", access: "change", dry_run: true, time },
     { operation: "save_view", identity: "ada", access: "change", time },
     { operation: "get_invocation", identity: "ada", access: "read", time },
-  ] as AuditRow[];
+  ] as Partial<AuditRow>[] as AuditRow[];
 
   expect(withAudit([change], entries).map(({ text, by }) => [text, by])).toEqual([
     ["New", "pipeline"],

@@ -38,6 +38,12 @@ test.each<[string, Uint8Array, string | undefined, string]>([
     undefined,
     'line 1 is not UTF-8: byte 0xE2 after "ü€😀"',
   ],
+  [
+    "a cut replacement character after a whole one",
+    Buffer.concat([Buffer.from("a\uFFFD"), Uint8Array.of(0xef, 0xbf, 0x61)]),
+    undefined,
+    'byte 0xEF after "a\uFFFD"',
+  ],
   ["half a character of UTF-16", utf16("\uFEFFab").subarray(0, 5), undefined, "not valid UTF-16LE"],
   ["UTF-32", Uint8Array.of(0xff, 0xfe, 0, 0, 0x61, 0, 0, 0), undefined, "save it as UTF-8"],
   ["an unknown encoding", Buffer.from("a"), "ebcdic", "its encoding 'ebcdic' is not known here"],

@@ -244,3 +244,15 @@ describe("a call", () => {
     expect(heard).toEqual(["begun", "abandoned"]);
   });
 });
+
+test("a message of a tool has at most 1,024 parts, and that of a member any number", () => {
+  const caller = { nodeId: 0, kind: "tools" } as const;
+  const forTool = new CallServer({ services, caller, defer: now, limits });
+  // Each part says that the call 1 was given up.
+  const batchOf = (count: number) => Buffer.alloc(2 * count, Uint8Array.of(3 * 8, 1));
+
+  forTool.receive(batchOf(1_024));
+  server.receive(batchOf(1_025));
+
+  expect(() => forTool.receive(batchOf(1_025))).toThrow("more than 1024 calls");
+});

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { encodeJson } from "#base/json-bytes";
 import type { Callers, ServiceName } from "#base/service-table";
 import { callerOf } from "../../../../cluster/transport/callers.ts";
 import type { NodeIdentity } from "../../../../cluster/transport/hello.ts";
@@ -58,4 +59,54 @@ test("a refusal says who may call", async () => {
       '"cluster.join" may be called by a member of this cluster or a node that joins, ' +
       "and this caller is a tool",
   });
+});
+
+/** What becomes of a request: its refusal, or who has seen it. */
+async function fateOf(service: ServiceName, request: object, from = TOOL): Promise<string> {
+  const services = new LocalServices();
+  const seen: string[] = [];
+  services.register(service, async (payload) => {
+    seen.push("handler");
+    return payload;
+  });
+  services.witness = {
+    refused: () => undefined,
+    carryOut(_call, run) {
+      seen.push("witness");
+      return run();
+    },
+  };
+  const answer = services.run({ service, caller: callerOf(from) }, encodeJson(request), UNHEARD);
+  await answer.catch((error: Error) => seen.push(error.message));
+  return seen.join(" ");
+}
+
+test.each([{ dry_run: true }, { isDryRun: true }, { dryRun: 1 }, { "Dry-Run": "yes" }])(
+  "a service without a dry run refuses %j, from whomever",
+  async (request) => {
+    for (const from of [TOOL, NEWCOMER, MEMBER]) {
+      expect(await fateOf("keys.destroy", request, from)).toMatch(/^Nothing .* has no dry run/);
+    }
+  },
+);
+
+test("a service with a dry run takes only its own word for it", async () => {
+  expect(await fateOf("config.set", { isDryRun: true })).toBe("witness handler");
+  expect(await fateOf("config.set", { dry_run: true })).toMatch(/^Nothing .*"isDryRun": true$/);
+  expect(await fateOf("config.set", { isDryRun: "true" })).toMatch(/^Nothing was done/);
+  expect(await fateOf("keys.destroy", { isDryRun: false })).toBe("witness handler");
+});
+
+test("a tool that greets as a node that joins is recorded as well", async () => {
+  expect(await fateOf("keys.destroy", {}, NEWCOMER)).toBe("witness handler");
+  expect(await fateOf("keys.destroy", {}, MEMBER)).toBe("handler");
+});
+
+test("a request has 64 KiB, unless its service has declared more", async () => {
+  const sized = (bytes: number) => ({ a: "x".repeat(bytes - '{"a":""}'.length) });
+
+  expect(await fateOf("keys.list", sized(65_536))).toBe("witness handler");
+  expect(await fateOf("keys.list", sized(65_537))).toMatch(/^keys.list takes at most 65536/);
+  expect(await fateOf("cluster.join", sized(65_537), NEWCOMER)).toMatch(/at most 65536/);
+  expect(await fateOf("metadata.put", sized(65_537))).toBe("witness handler");
 });

@@ -1,0 +1,36 @@
+import { ClusterError } from "#base/cluster-error";
+import { explainStrayDryRun, findStrayDryRun } from "#base/dry-run";
+import { decodeJson } from "#base/json-bytes";
+import type { Service } from "#base/service-table";
+import { REQUEST_BYTES_MAX, TOOL_REQUESTS } from "#base/tool-requests";
+
+/** The members of a request, unchecked. */
+export type ToolMembers = Readonly<Record<string, unknown>>;
+
+/**
+ * Holds a request of a tool, or of a node that joins, to what its service has declared.
+ *
+ * @throws ClusterError `INVALID_REQUEST`
+ */
+export function readToolRequest({ name }: Service, payload: Uint8Array): ToolMembers {
+  const { hasDryRun, isLarge } = TOOL_REQUESTS.get(name) ?? {};
+  if (payload.length > REQUEST_BYTES_MAX && !isLarge) {
+    const text = `${name} takes at most ${REQUEST_BYTES_MAX} bytes, and got ${payload.length}`;
+    throw new ClusterError("INVALID_REQUEST", text);
+  }
+  const members = membersOf(payload);
+  const isUnderstood = hasDryRun && typeof members["isDryRun"] === "boolean";
+  const stray = findStrayDryRun(members, isUnderstood ? "isDryRun" : undefined);
+  if (stray === undefined) return members;
+  const way = hasDryRun && '"isDryRun": true';
+  throw new ClusterError("INVALID_REQUEST", explainStrayDryRun(name, stray, way));
+}
+
+function membersOf(payload: Uint8Array): ToolMembers {
+  try {
+    return decodeJson<ToolMembers | null>(payload) ?? {};
+  } catch {
+    // A service that reads its request refuses what is no JSON.
+    return {};
+  }
+}
