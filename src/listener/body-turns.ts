@@ -1,7 +1,7 @@
 import { setImmediate as nextRound, setTimeout as sleep } from "node:timers/promises";
 
 /** Less work than this needs no turn: it costs about as much as any request. */
-export const FREE_BYTES = 4 * 1024;
+export const FREE_BYTES = 1024;
 /** A turn that is shorter needs no pause behind it. */
 const SHORT_MS = 2;
 const PAUSE_MS_MAX = 50;

@@ -218,7 +218,7 @@ test(
       [
         "query",
         "admin",
-        { tables: "state", columns: "value value_utf8 service_key", names: "service_key=ada" },
+        { tables: "state", columns: "value_utf8 value service_key", names: "service_key=ada" },
       ],
       ["query", "admin", { tables: "sys_promise", columns: "*" }],
       ["replay_calls", "admin", { to: place, headers: "x-key" }],

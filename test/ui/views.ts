@@ -139,7 +139,12 @@ export function viewsOf(shop: Shop): readonly View[] {
       says: ["Last change: pause subscription", "create deployment", "any result"],
       keys: ["j", "j"],
     },
-    { name: "audit-some", path: "audit?text=deployment&result=done", says: ["create deployment"] },
+    {
+      name: "audit-some",
+      path: "audit?text=deployment&result=done",
+      says: ["create deployment", "to: http://"],
+      keys: ["j"],
+    },
     {
       name: "find",
       path: "sql",

@@ -280,6 +280,12 @@ test("readers need a role that sees state, and get only what their token's limit
   );
   expect(changed.status).toBe(403);
 
+  const destination = `file://${folder}/audited`;
+  await send(
+    `${node.admin}${FEED}`,
+    { export: { destination } },
+    { method: "PATCH", token: admin },
+  );
   await send(`${node.admin}${FEED}/export`, undefined, { token: admin });
   const asAdmin = { method: "GET", token: admin };
   const log = await send(`${node.admin}/stet/audit?limit=1000`, undefined, asAdmin);
@@ -292,6 +298,6 @@ test("readers need a role that sees state, and get only what their token's limit
     details: { from: "cursor", services: "*" },
   });
   expect(entries.find(({ operation }) => operation === "export_change_feed")?.details).toEqual({
-    to: expect.stringMatching(/^(s3|file):\/\//),
+    to: destination,
   });
 });

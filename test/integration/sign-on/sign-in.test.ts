@@ -126,7 +126,7 @@ test("the console says why someone did not get in", async () => {
   expect(problemOf(await comeBack(target, cookie))).toBe(
     'eve@example.com has no role here. Example says groups: "visitors"',
   );
-  expect(recorded).toEqual(["finish_sign_in ROLE_INSUFFICIENT"]);
+  expect(recorded).toEqual(["finish_sign_in ROLE_MISSING"]);
 
   const state = new URL(location).searchParams.get("state");
   const denied = `${CALLBACK}?error=access_denied&state=${state}&iss=${provider.issuer}`;
