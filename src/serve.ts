@@ -145,7 +145,7 @@ export async function serve(request: ServerRequest, companion?: Companion): Prom
 /** Lets a node that was invited look for its cluster where the join token comes from. */
 function withJoinAddress(configuration: StetConfiguration): StetConfiguration {
   const { node, tls } = configuration;
-  const token = readJoinToken(tls.joinToken ?? "");
+  const token = readJoinToken(tls.joinToken?.reveal() ?? "");
   if (token === undefined) return configuration;
   const seedAddresses = [...node.seedAddresses, token.address];
   return { ...configuration, node: { ...node, seedAddresses } };
@@ -165,7 +165,7 @@ async function joinProtectedCluster(
   const stopping = new AbortController();
   void stopped.then(() => stopping.abort());
   await joinWithToken({
-    token: tls.joinToken,
+    token: tls.joinToken.reveal(),
     folder,
     nodeName: node.nodeName,
     hosts: ownHosts(configuration),

@@ -1,6 +1,10 @@
-/** Options that no answer shows, and that are stored encrypted where the cluster has keys. */
+/** Options of Kafka and of subscriptions, of which some are secrets. */
+import { HIDDEN, Secret } from "./secret.ts";
 
 type Options = Readonly<Record<string, string>>;
+
+/** Options as a node keeps them, until a client needs them. */
+export type GuardedOptions = Readonly<Record<string, string | Secret>>;
 
 const SECRET_NAMES = [
   /pass(word|phrase)|secret|token|credential|\bkey(store)?\b|key(_pem)?$/i,
@@ -8,14 +12,11 @@ const SECRET_NAMES = [
   /jaas|user(name|\.info)|bearer\.config/i,
 ];
 
-/** Stands for a secret in answers. */
-export const HIDDEN = "***";
-
 /** The options with each secret value changed. */
-export function mapSecrets(
-  options: Options,
-  change: (value: string, name: string) => string,
-): Options {
+export function mapSecrets<Value, Changed>(
+  options: Readonly<Record<string, Value>>,
+  change: (value: Value, name: string) => Changed,
+): Readonly<Record<string, Value | Changed>> {
   return Object.fromEntries(
     Object.entries(options).map(([name, value]) => [
       name,
@@ -24,6 +25,27 @@ export function mapSecrets(
   );
 }
 
-export function maskSecrets(options: Options): Options {
-  return mapSecrets(options, () => HIDDEN);
+export function guardOptions(options: GuardedOptions): GuardedOptions {
+  return mapSecrets(options, (value) => (typeof value === "string" ? new Secret(value) : value));
+}
+
+export function revealOptions(options: GuardedOptions): Options {
+  return Object.fromEntries(
+    Object.entries(options).map(([name, value]) => [
+      name,
+      typeof value === "string" ? value : value.reveal(),
+    ]),
+  );
+}
+
+export function maskSecrets(options: GuardedOptions): Options {
+  return revealOptions(mapSecrets(options, () => HIDDEN));
+}
+
+/** Changes the secrets of guarded options, for the document that stores them. */
+export function changeSecrets(
+  options: GuardedOptions,
+  change: (secret: Secret) => Secret,
+): GuardedOptions {
+  return mapSecrets(options, (value) => change(value as Secret));
 }

@@ -1,4 +1,5 @@
-import type { SchemaSnapshot, StoredDeployment } from "#schema";
+import type { Secret } from "#base/secret";
+import { revealUri, type SchemaSnapshot, type StoredDeployment } from "#schema";
 import { formatNanoTimestamp } from "./nano-timestamp.ts";
 import { serviceBody } from "./service-body.ts";
 
@@ -8,26 +9,22 @@ const PROTOCOL_TYPES = {
 } as const;
 const HTTP_VERSIONS = { http1: "HTTP/1.1", h2: "HTTP/2.0" } as const;
 
-/** Instead of the value of a header. */
-const WITHHELD = "(hidden)";
-
 /**
  * Prints a deployment; services by name and revision, or complete.
  *
- * @param hidesHeaders their values may be secrets
+ * @param hidesSecrets prints `***` for values of headers, the query of the address, and the role
  */
 export function deploymentBody(
   deployment: StoredDeployment,
   services: readonly unknown[],
-  hidesHeaders = false,
+  hidesSecrets = false,
 ): Readonly<Record<string, unknown>> {
-  const shown = deployment.additionalHeaders.map(([name, value]) => [
-    name,
-    hidesHeaders ? WITHHELD : value,
-  ]);
-  const headers = Object.fromEntries(shown);
+  const show = (secret: Secret) => (hidesSecrets ? secret : secret.reveal());
+  const headers = Object.fromEntries(
+    deployment.additionalHeaders.map(([name, value]) => [name, show(value)]),
+  );
   return {
-    ...addressFields(deployment),
+    ...addressFields(deployment, hidesSecrets ? deployment.uri : revealUri(deployment), show),
     additional_headers: Object.keys(headers).length === 0 ? undefined : headers,
     metadata: Object.keys(deployment.metadata).length === 0 ? undefined : deployment.metadata,
     created_at: formatNanoTimestamp(deployment.createdAtMs),
@@ -38,10 +35,15 @@ export function deploymentBody(
   };
 }
 
-function addressFields({ id, uri, lambda, protocolMode, httpVersion }: StoredDeployment) {
+function addressFields(
+  { id, lambda, protocolMode, httpVersion }: StoredDeployment,
+  uri: string,
+  show: (secret: Secret) => Secret | string,
+) {
   if (lambda !== undefined) {
     const compression = lambda.compression === undefined ? undefined : "Zstd";
-    return { type: "lambda", id, arn: uri, assume_role_arn: lambda.assumeRoleArn, compression };
+    const role = lambda.assumeRoleArn && show(lambda.assumeRoleArn);
+    return { type: "lambda", id, arn: uri, assume_role_arn: role, compression };
   }
   const protocol = PROTOCOL_TYPES[protocolMode];
   return {
@@ -55,18 +57,18 @@ function addressFields({ id, uri, lambda, protocolMode, httpVersion }: StoredDep
 
 export function deploymentSummary(
   deployment: StoredDeployment,
-  hidesHeaders: boolean,
+  hidesSecrets: boolean,
 ): Readonly<Record<string, unknown>> {
   const services = deployment.services.map(({ name, revision }) => ({ name, revision }));
-  return deploymentBody(deployment, services, hidesHeaders);
+  return deploymentBody(deployment, services, hidesSecrets);
 }
 
 export function deploymentDetails(
   deployment: StoredDeployment,
   snapshot: SchemaSnapshot,
-  hidesHeaders = false,
+  hidesSecrets = false,
 ): Readonly<Record<string, unknown>> {
-  return deploymentBody(deployment, servicesOf(deployment, snapshot), hidesHeaders);
+  return deploymentBody(deployment, servicesOf(deployment, snapshot), hidesSecrets);
 }
 
 export function servicesOf(

@@ -1,5 +1,12 @@
 import { z } from "zod";
-import { type DeploymentConnection, readDeploymentAddress, readFunctionArn } from "#schema";
+import { Secret } from "#base/secret";
+import {
+  type DeploymentConnection,
+  guardUri,
+  readDeploymentAddress,
+  readFunctionArn,
+  revealUri,
+} from "#schema";
 import { AdminError, invalidField } from "./admin-error.ts";
 
 const HEADER_NAME = /^[!#$%&'*+\-.^_`|~0-9a-zA-Z]+$/;
@@ -22,7 +29,9 @@ export const additionalHeadersSchema = z
   .nullish()
   .transform((headers) => {
     if (headers === null || headers === undefined) return undefined;
-    return Object.entries(headers).map(([name, value]) => [name.toLowerCase(), value] as const);
+    return Object.entries(headers).map(
+      ([name, value]) => [name.toLowerCase(), new Secret(value)] as const,
+    );
   });
 
 export const requireReplaySchema = z
@@ -56,7 +65,7 @@ export function connectionOf(
       ? storedAddress("uri", uri)
       : typeof arn === "string"
         ? storedAddress("arn", arn)
-        : (present?.uri ?? "");
+        : revealUri(present ?? { uri: "" });
   if (address.startsWith("arn:")) {
     if (typeof useHttp11 === "boolean" && typeof arn !== "string")
       throw otherType("lambda", "http");
@@ -67,7 +76,11 @@ export function connectionOf(
   }
   if (typeof role === "string" && present !== undefined) throw otherType("http", "lambda");
   const wasHttp1 = present?.httpVersion === "http1" && present.lambda === undefined;
-  return { uri: address, httpVersion: (useHttp11 ?? wasHttp1) ? "http1" : "h2", additionalHeaders };
+  return {
+    ...guardUri(address),
+    httpVersion: (useHttp11 ?? wasHttp1) ? "http1" : "h2",
+    additionalHeaders,
+  };
 }
 
 function storedAddress(field: "uri" | "arn", text: string): string {
@@ -77,10 +90,10 @@ function storedAddress(field: "uri" | "arn", text: string): string {
 }
 
 /** An empty text stands for no role, as a form sends it. */
-function roleOf(text: string): string | undefined {
+function roleOf(text: string): Secret | undefined {
   const arn = text.trim();
   if (arn === "") return undefined;
-  if (ROLE_ARN.test(arn)) return arn;
+  if (ROLE_ARN.test(arn)) return new Secret(arn);
   const example = "arn:aws:iam::123456789012:role/invoker";
   throw invalidField("assume_role_arn", `It is not the ARN of a role, which looks like ${example}`);
 }

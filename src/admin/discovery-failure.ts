@@ -71,7 +71,7 @@ export function statusFailure(response: DiscoverResponse): DiscoveryFailure {
 
 export function transportFailure(
   cause: unknown,
-  { uri, httpVersion }: Omit<DiscoverRequest, "headers">,
+  { uri, httpVersion }: Pick<DiscoverRequest, "uri" | "httpVersion">,
 ): DiscoveryFailure {
   const transportCode = codeOf(cause);
   const isHttp1Peer = httpVersion === "h2" && HTTP_2_FAILURES.has(transportCode);

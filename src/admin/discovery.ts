@@ -1,5 +1,6 @@
 import type { Clock } from "#base/clock";
-import type { DiscoveredDeployment, LambdaSettings } from "#schema";
+import { revealHeaders, type Secret } from "#base/secret";
+import type { DeploymentConnection, DiscoveredDeployment, LambdaSettings } from "#schema";
 import { DISCOVERY_ACCEPT, parseManifest } from "#service-protocol";
 import { AdminError } from "./admin-error.ts";
 import {
@@ -14,6 +15,8 @@ import {
 export interface DiscoverRequest {
   /** Absolute address of the deployment; `/discover` goes behind its path. */
   readonly uri: string;
+  /** The same, if `uri` hides a part of it. */
+  readonly secretUri: Secret | undefined;
   readonly httpVersion: "http1" | "h2";
   /** Present if the address is the ARN of a Lambda function. */
   readonly lambda?: LambdaSettings | undefined;
@@ -93,17 +96,15 @@ const COMMAND_LINE_PATIENCE_MS = 10_000;
  */
 export async function discoverDeployment(
   { discover, clock, pause }: DiscoveryTools,
-  target: Omit<DiscoverRequest, "headers"> & {
-    readonly additionalHeaders: DiscoverRequest["headers"];
-  },
+  target: DeploymentConnection,
   client: DiscoveryClient,
 ): Promise<DiscoveredDeployment> {
-  const { uri, httpVersion, lambda, additionalHeaders } = target;
-  const headers = [["accept", DISCOVERY_ACCEPT] as const, ...additionalHeaders];
+  const { uri, secretUri, httpVersion, lambda, additionalHeaders } = target;
+  const headers = [["accept", DISCOVERY_ACCEPT] as const, ...revealHeaders(additionalHeaders)];
   const startedAtMs = clock.monotonicMs();
   let delayMs = FIRST_DELAY_MS;
   for (;;) {
-    const outcome = await ask(discover, { uri, httpVersion, lambda, headers });
+    const outcome = await ask(discover, { uri, secretUri, httpVersion, lambda, headers });
     if (!("error" in outcome)) return outcome;
     const elapsedMs = clock.monotonicMs() - startedAtMs;
     const restMs = patienceOf(outcome.kind, client) - elapsedMs;

@@ -1,5 +1,7 @@
 /** Replays recorded calls against a deployment, as the nodes reach it. */
+
 import { seesPayloads } from "#access/roles";
+import { revealHeaders } from "#base/secret";
 import type { InvocationId } from "#model";
 import {
   type DeploymentConnection,
@@ -56,8 +58,8 @@ export async function checkReplay(
     throw new AdminError("TOO_MANY_REQUESTS", text, { headers: { "retry-after": "5" } });
   }
   running.set(clock, others + 1);
-  const { uri, httpVersion, lambda, additionalHeaders, discovered, ...choice } = check;
-  const place = { uri, httpVersion, lambda: lambdaSettingsOf({ lambda }, discovered) };
+  const { uri, secretUri, httpVersion, lambda, additionalHeaders, discovered, ...choice } = check;
+  const place = { uri, secretUri, httpVersion, lambda: lambdaSettingsOf({ lambda }, discovered) };
   const endMs = clock.monotonicMs() + REPLAY_CHECK_MS_MAX;
   const ended = new AbortController();
   const series = AbortSignal.any([signal, ended.signal]);
@@ -69,7 +71,12 @@ export async function checkReplay(
       count: choice.count ?? REPLAYED_CALLS,
       ask: askThrough(introspection, series),
       target: new ReplayTarget(discovered, ({ headers, ...request }) =>
-        post({ ...request, ...place, series, headers: [...headers, ...additionalHeaders] }),
+        post({
+          ...request,
+          ...place,
+          series,
+          headers: [...headers, ...revealHeaders(additionalHeaders)],
+        }),
       ),
       journalBytesMax: REPLAYED_JOURNAL_BYTES_MAX,
       isOver: () => signal.aborted || clock.monotonicMs() > endMs,

@@ -1,3 +1,4 @@
+import type { Secret } from "#base/secret";
 import { folderOf } from "./leaf.ts";
 import { PORTS, resolveListener } from "./listener.ts";
 import { accessFolderOf } from "./own-certificate.ts";
@@ -295,4 +296,10 @@ function freeze<T extends object>(value: T): Frozen<T> {
   return Object.freeze(value) as Frozen<T>;
 }
 
-type Frozen<T> = { readonly [Key in keyof T]: T[Key] extends object ? Frozen<T[Key]> : T[Key] };
+type Frozen<T> = {
+  readonly [Key in keyof T]: T[Key] extends Secret
+    ? Secret
+    : T[Key] extends object
+      ? Frozen<T[Key]>
+      : T[Key];
+};

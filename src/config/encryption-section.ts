@@ -1,5 +1,6 @@
 import { z } from "zod";
-import { text, texts } from "./leaf.ts";
+import { text } from "./leaf.ts";
+import { secretCommand } from "./secret-leaf.ts";
 
 /** `[encryption]`: of what users' calls and objects contain, on disks and in backups. */
 export const encryptionSection = z
@@ -11,7 +12,7 @@ export const encryptionSection = z
           "With it, the cluster encrypts contents on its disks and in snapshots. Keep a copy " +
           "elsewhere: without the key, the data is lost.",
       ),
-    "master-key-command": texts("words")
+    "master-key-command": secretCommand()
       .optional()
       .describe(
         "Program that knows a key service, with its arguments, instead of the file. It is run " +

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { duration, leaf, text, texts } from "./leaf.ts";
 import { rolesByName } from "./roles-leaf.ts";
+import { secret } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
 
 const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/;
@@ -37,7 +38,7 @@ const identityProvider = z
     "client-id": text()
       .optional()
       .describe("What the provider calls this cluster; people can sign in when it is set."),
-    "client-secret": text()
+    "client-secret": secret()
       .optional()
       .describe("Secret of the cluster at the provider; best set as a variable."),
     "client-secret-file": text().optional().describe("File that contains this secret, instead."),

@@ -2,6 +2,7 @@ import { z } from "zod";
 import { kafkaClusters } from "./kafka-clusters-leaf.ts";
 import { byteSize, choice, duration, integer, text, toggle } from "./leaf.ts";
 import { listenerShape, requestsLimit, requireTls } from "./listener-section.ts";
+import { secret } from "./secret-leaf.ts";
 
 /** `[ingress]`: how requests enter. */
 export const ingressSection = z
@@ -45,7 +46,7 @@ export const ingressSection = z
         "Requests that a client may have open on one HTTP/2 connection. Raise it for clients " +
           "that wait for many results over few connections.",
       ),
-    "dial-in-secret": text()
+    "dial-in-secret": secret()
       .optional()
       .describe(
         "Secret with which handlers that no node can reach dial in (`stet connect`). A process " +

@@ -1,3 +1,4 @@
+import { Secret } from "#base/secret";
 import { MESSAGE_BYTES_MAX } from "#base/size-limits";
 import type { ConfigurationNotice } from "./load.ts";
 import { type Surroundings, settleTls } from "./own-certificate.ts";
@@ -43,7 +44,7 @@ export function inherit(given: FileValues, surroundings: Surroundings): FileValu
         ),
         "per-invocation-memory-limit": invoker["per-invocation-memory-limit"] ?? messageLimit,
         "additional-request-headers": invoker["additional-request-headers"] ?? {
-          "x-restate-cluster-name": values["cluster-name"],
+          "x-restate-cluster-name": new Secret(values["cluster-name"], values["cluster-name"]),
         },
       },
     },

@@ -1,6 +1,7 @@
 import { z } from "zod";
-import { byteSize, choice, decimal, duration, integer, text, textMap } from "./leaf.ts";
+import { byteSize, choice, decimal, duration, integer, text } from "./leaf.ts";
 import { hostPatterns, proxyAddress, proxyExemptions } from "./proxy-leaf.ts";
+import { secret, secretHeaders } from "./secret-leaf.ts";
 
 /** `[worker.invoker]`: streams to deployments. */
 export const invokerSection = z
@@ -134,7 +135,7 @@ export const invokerSection = z
         "Profile in the files of the AWS tools with which the node calls Lambda functions. When " +
           "unset, the node finds credentials as those tools do.",
       ),
-    "aws-assume-role-external-id": text()
+    "aws-assume-role-external-id": secret()
       .optional()
       .describe(
         "External id that the node sends when it assumes the role of a Lambda deployment, if the " +
@@ -146,7 +147,7 @@ export const invokerSection = z
         "Size from which the node compresses requests to Lambda functions whose SDK supports " +
           "it. It also compresses smaller ones that Lambda would refuse otherwise.",
       ),
-    "additional-request-headers": textMap()
+    "additional-request-headers": secretHeaders()
       .optional()
       .describe("Headers of every request to a deployment."),
     "request-identity-private-key-pem-file": text()

@@ -1,4 +1,7 @@
-import { leaf, text, texts } from "./leaf.ts";
+import { HIDDEN } from "#base/secret";
+import { type GuardedOptions, guardOptions } from "#base/secret-options";
+import { leaf, texts } from "./leaf.ts";
+import { secret } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
 
 const ACCEPTED = "a list of tables, each with its own name, brokers, and properties of librdkafka";
@@ -6,7 +9,7 @@ const SHOWN = /^(name|brokers|security\.protocol|sasl\.mechanisms?|\w+\.id|.*\.(
 
 export interface ConfiguredCluster {
   readonly name: string;
-  readonly properties: Readonly<Record<string, string>>;
+  readonly properties: GuardedOptions;
 }
 
 /** `[[ingress.kafka-clusters]]`. It prints only properties that are known to be no secret. */
@@ -33,7 +36,7 @@ function readCluster(table: unknown): ConfiguredCluster {
   if (!properties["metadata.broker.list"] && !properties["bootstrap.servers"]) {
     throw new ValueError(ACCEPTED, `${name} without brokers`);
   }
-  return { name, properties };
+  return { name, properties: guardOptions(properties) };
 }
 
 /** TOML reads `sasl.username = …` without quotes as a table in a table. */
@@ -49,7 +52,7 @@ function flatten(table: object, prefix: string): [string, string][] {
           ? ""
           : [value]
               .flat()
-              .map((each) => text().parse(each))
+              .map((each) => secret().parse(each).reveal())
               .join(","),
       ],
     ];
@@ -58,7 +61,11 @@ function flatten(table: object, prefix: string): [string, string][] {
 
 function printCluster({ name, properties }: ConfiguredCluster): object {
   const { "metadata.broker.list": list, ...others } = properties;
-  const all = Object.entries({ name, ...(list && { brokers: list.split(",") }), ...others });
+  const all = Object.entries({
+    name,
+    ...(list && { brokers: String(list).split(",") }),
+    ...others,
+  });
   const isShown = (key: string) => SHOWN.test(key) || key === "bootstrap.servers";
-  return Object.fromEntries(all.map(([key, value]) => [key, isShown(key) ? value : "(hidden)"]));
+  return Object.fromEntries(all.map(([key, value]) => [key, isShown(key) ? value : HIDDEN]));
 }

@@ -10,7 +10,7 @@ const FOLDER_NAME_MAX = 255;
 // One codec per kind of value: decoding reads what people write in files, variables and flags;
 // encoding gives it back for `--dump-config`. Variables and flags are text, so all kinds read text.
 
-type Leaf<T> = z.ZodCodec<z.ZodUnknown, z.ZodType<T>>;
+export type Leaf<T> = z.ZodCodec<z.ZodUnknown, z.ZodType<T>>;
 
 /** What each kind of value takes, in words for people. */
 const ACCEPTED = new WeakMap<z.ZodType, string>();

@@ -1,3 +1,4 @@
+import { revealedJson } from "#base/secret";
 import type { StetConfiguration } from "./configuration.ts";
 import { toConfiguration } from "./configuration.ts";
 import { ConfigurationError } from "./configuration-error.ts";
@@ -163,7 +164,7 @@ function noticesWithoutEffect(
 function printAt(values: FileValues, key: string): string {
   let value: unknown = values;
   for (const name of key.split(".")) value = (value as Table | undefined)?.[name];
-  return JSON.stringify(value) ?? "";
+  return revealedJson(value ?? null);
 }
 
 interface SortedKeys {

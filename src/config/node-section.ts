@@ -1,5 +1,6 @@
 import { duration, folderName, integer, leaf, list, text, toggle } from "./leaf.ts";
 import { listenerShape } from "./listener-section.ts";
+import { secret } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
 
 /** Components that a process may run, by the names of the original. */
@@ -110,7 +111,7 @@ export const nodeShape = {
       "Folder for all data; each node uses a subfolder of its name. Choose a fast " +
         "local disk that keeps what it has synced: every step waits for it.",
     ),
-  "join-token": text()
+  "join-token": secret()
     .optional()
     .describe(
       "Lets a new node into a protected cluster: it gets its certificate with it, and looks for " +

@@ -1,16 +1,17 @@
 import { parseHostPattern, parseProxyUrl } from "#outbound";
 import type { Setting } from "./layers.ts";
 import { leaf, texts } from "./leaf.ts";
+import { secretAddress } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
 
 /** The address of an HTTP proxy; empty for none. */
-export function proxyAddress(): ReturnType<typeof leaf<string>> {
+export function proxyAddress(): ReturnType<typeof secretAddress> {
   const accepted = "the address of an HTTP proxy, such as http://proxy:3128";
   const parse = (value: unknown): string => {
     if (typeof value === "string" && isProxyAddress(value)) return value;
     throw new ValueError(accepted, value);
   };
-  return leaf(accepted, parse, withoutCredentials);
+  return secretAddress(leaf(accepted, parse));
 }
 
 /** Targets that need no proxy: a list, or a text with commas. */
@@ -39,11 +40,6 @@ export function hostPatterns(): ReturnType<typeof texts> {
 export function isForeignProxy({ key, value, mayBeForeign }: Setting): boolean {
   const isProxy = key === "worker.invoker.http-proxy" || key === "worker.invoker.https-proxy";
   return mayBeForeign && isProxy && !(typeof value === "string" && isProxyAddress(value));
-}
-
-/** What is printed of the configuration may be seen by many. */
-export function withoutCredentials(address: string): string {
-  return address.replace(/[^/@]+@/, "(hidden)@");
 }
 
 function isProxyAddress(text: string): boolean {

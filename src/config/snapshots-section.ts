@@ -1,5 +1,7 @@
 import { z } from "zod";
+import { maskAddress } from "#base/secret";
 import { choice, decimal, duration, integer, leaf, text, toggle } from "./leaf.ts";
+import { secret } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
 
 const retryPolicy = z.strictObject({
@@ -41,9 +43,9 @@ export const bucketShape = {
       "Key for the bucket. When unset, the node finds credentials as the AWS tools do: in " +
         "their variables or a profile, or from the role of its pod, container or instance.",
     ),
-  "aws-secret-access-key": text().optional().describe("Secret of that key."),
-  "aws-session-token": text().optional().describe("Token that belongs to a temporary key."),
-  "aws-endpoint-url": text()
+  "aws-secret-access-key": secret().optional().describe("Secret of that key."),
+  "aws-session-token": secret().optional().describe("Token that belongs to a temporary key."),
+  "aws-endpoint-url": leaf("a text", (value) => text().parse(value), maskAddress)
     .optional()
     .describe("Address of another store that is compatible with S3, such as http://minio:9000."),
   "aws-allow-http": toggle().default(false).describe("Allow such an address without encryption."),
@@ -133,13 +135,17 @@ function moment() {
 }
 
 export function destination() {
-  return leaf("s3://bucket/prefix or file:///path", (value) => {
-    const url = typeof value === "string" ? URL.parse(value) : null;
-    const isBucket = url?.protocol === "s3:" && url.hostname !== "";
-    const isFolder = url?.protocol === "file:" && url.hostname === "" && url.pathname.length > 1;
-    if (typeof value !== "string" || !(isBucket || isFolder)) {
-      throw new ValueError("s3://bucket/prefix or file:///path", value);
-    }
-    return value;
-  });
+  return leaf(
+    "s3://bucket/prefix or file:///path",
+    (value) => {
+      const url = typeof value === "string" ? URL.parse(value) : null;
+      const isBucket = url?.protocol === "s3:" && url.hostname !== "";
+      const isFolder = url?.protocol === "file:" && url.hostname === "" && url.pathname.length > 1;
+      if (typeof value !== "string" || !(isBucket || isFolder)) {
+        throw new ValueError("s3://bucket/prefix or file:///path", value);
+      }
+      return value;
+    },
+    maskAddress,
+  );
 }

@@ -1,5 +1,5 @@
-import { choice, decimal, leaf, text, textMap, toggle } from "./leaf.ts";
-import { withoutCredentials } from "./proxy-leaf.ts";
+import { choice, decimal, leaf, text, toggle } from "./leaf.ts";
+import { secretAddress, secretHeaders } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
 
 /** Logs, metrics and traces; root section. */
@@ -27,21 +27,21 @@ export const telemetryShape = {
       "Give metrics only to clients with a token: see `stet access create`, role metrics. " +
         "Prometheus sends it with `authorization: {credentials: stet_…}`.",
     ),
-  "tracing-endpoint": collectorAddress()
+  "tracing-endpoint": secretAddress()
     .optional()
     .describe(
       "Address of the OpenTelemetry collector that gets the traces. http://host:4317 is OTLP " +
         "over gRPC, otlp+http://host:4318 is protobuf over HTTP, otlp+json+http://host:4318 is " +
         "JSON; write https for TLS. When unset, OTEL_EXPORTER_OTLP_ENDPOINT applies.",
     ),
-  "tracing-services-endpoint": collectorAddress()
+  "tracing-services-endpoint": secretAddress()
     .optional()
     .describe("The same as tracing-endpoint, and wins over it."),
-  "tracing-runtime-endpoint": collectorAddress()
+  "tracing-runtime-endpoint": secretAddress()
     .optional()
     .describe("Address of a collector for the spans of the server itself."),
   "tracing-filter": text().default("info").describe("Which spans are recorded."),
-  "tracing-headers": textMap().default({}).describe("Headers of requests to the collector."),
+  "tracing-headers": secretHeaders().default({}).describe("Headers of requests to the collector."),
   "tracing-sample-ratio": decimal({ min: 0, max: 1 })
     .optional()
     .describe(
@@ -56,10 +56,6 @@ export const telemetryShape = {
         "Stet fills in {trace_id} and {invocation_id}.",
     ),
 };
-
-function collectorAddress() {
-  return leaf("a text", (value) => text().parse(value), withoutCredentials);
-}
 
 function linkTemplate() {
   const accepted =

@@ -13,9 +13,11 @@ const LOOKALIKES: readonly (readonly [RegExp, string])[] = [
 export function describeTomlProblem(error: unknown, text: string): string {
   const reason = error instanceof Error ? error.message : String(error);
   if (!(error instanceof TomlError)) return reason;
+  // The library quotes the lines around the fault, which may have secrets in them.
+  const problem = `${reason.split("\n", 1)[0]}, at line ${error.line}, column ${error.column}`;
   const line = text.split(/\r?\n/)[error.line - 1] ?? "";
   const lookalike = LOOKALIKES.find(([pattern]) => pattern.test(line));
   return lookalike === undefined
-    ? reason.trimEnd()
-    : `${reason.trimEnd()}\nLine ${error.line} contains ${lookalike[1]}`;
+    ? problem
+    : `${problem}\nLine ${error.line} contains ${lookalike[1]}`;
 }

@@ -1,10 +1,12 @@
 /** Attempts to deliver events: to which receiver, with which secrets, and what follows. */
+
 import type { Clock, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
+import { revealHeaders, type Secret } from "#base/secret";
 import { hasCode } from "#errors";
 import type { Transport } from "#invoker";
 import type { KafkaSender } from "#kafka";
-import { failureOf } from "#model";
+import { ANSWER_METADATA, failureOf } from "#model";
 import { deliveryTransport, type Outcome } from "./delivery-transport.ts";
 import {
   type Destination,
@@ -33,8 +35,6 @@ export interface DeliveryOptions {
   readonly kafka: KafkaSender;
   /** Connections that obey the allowed addresses, proxies and trust anchors of the node. */
   connect(origin: string): Transport;
-  /** The plain text of a secret of the document. */
-  unseal(text: string): string;
   onAttempt(report: AttemptReport): void;
 }
 
@@ -42,7 +42,7 @@ export class Deliveries {
   readonly #options: DeliveryOptions;
   readonly #book: () => EventBook;
   /** By destination, so that one cannot use up the connections of another. */
-  readonly #pools = new Map<string, { readonly url: string; readonly transport: Transport }>();
+  readonly #pools = new Map<string, { readonly url: Secret; readonly transport: Transport }>();
 
   constructor(options: DeliveryOptions, book: () => EventBook) {
     this.#options = options;
@@ -60,7 +60,7 @@ export class Deliveries {
   async retain(destinations: readonly Destination[]): Promise<void> {
     const unused = [...this.#pools].filter(([name, { url }]) => {
       const receiver = destinations.find((each) => each.name === name)?.receiver;
-      return receiver?.type !== "webhook" || receiver.url !== url;
+      return receiver?.type !== "webhook" || receiver.url.reveal() !== url.reveal();
     });
     for (const [name] of unused) this.#pools.delete(name);
     await Promise.all(unused.map(([, { transport }]) => transport.close()));
@@ -83,9 +83,11 @@ export class Deliveries {
     if (refusal !== undefined) {
       const failure = failureOf(refusal.code, `Not delivered to '${name}': ${refusal.message}`);
       const delayMs = nextDelayMs(refusal, { ...progress, ageMs }, destination, random);
+      // The metadata of a failure is in the journal, which needs the right to read payloads.
+      const metadata = refusal.answer ? [[ANSWER_METADATA, refusal.answer] as const] : undefined;
       outcome =
         delayMs === undefined
-          ? { kind: "dead_letter", failure }
+          ? { kind: "dead_letter", failure: { ...failure, metadata } }
           : { kind: "retried", failure, delayMs };
     }
     if (!signal.aborted) onAttempt({ destination: name, outcome: outcome.kind, durationMs, ageMs });
@@ -97,13 +99,13 @@ export class Deliveries {
     event: OutgoingEvent,
     signal: AbortSignal,
   ): Promise<Refusal | undefined> {
-    const { clock, connect, unseal } = this.#options;
+    const { clock, connect } = this.#options;
     const { name, timeoutMs } = webhook;
-    const url = new URL(unseal(webhook.url));
+    const url = new URL(webhook.url.reveal());
     const transport = this.#pools.get(name)?.transport ?? connect(url.origin);
     this.#pools.set(name, { url: webhook.url, transport });
-    const headers = webhook.headers.map(([field, value]) => [field, unseal(value)] as const);
-    const secrets = validSecrets(webhook, clock.nowMs()).map(({ text }) => unseal(text));
+    const headers = revealHeaders(webhook.headers);
+    const secrets = validSecrets(webhook, clock.nowMs()).map(({ text }) => text.reveal());
     const attempt = { transport, url, headers, secrets, timeoutMs, signal };
     return postWebhook(event, attempt, this.#options);
   }

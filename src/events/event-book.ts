@@ -1,5 +1,6 @@
 /** The document with destinations and rules, and what changes do to it. */
 import { decodeJson, encodeJson } from "#base/json-bytes";
+import type { Secret, SecretHeader } from "#base/secret";
 import { ServerError } from "#errors";
 import type { EventRule } from "#state-machine";
 
@@ -8,20 +9,19 @@ const RULES_MAX = 64;
 /** Each one adds a signature to every request. */
 const OLD_SECRETS_MAX = 4;
 
-/** A signing secret, sealed if the cluster encrypts. */
-export interface Secret {
-  readonly text: string;
+export interface SigningSecret {
+  readonly text: Secret;
   /** Undefined for the current one. */
   readonly expiresAtMs?: number | undefined;
 }
 
 export interface Webhook {
   readonly type: "webhook";
-  /** Sealed if the cluster encrypts, like the values of headers: many contain a token. */
-  readonly url: string;
-  readonly headers: readonly (readonly [name: string, value: string])[];
+  /** Many contain a token. */
+  readonly url: Secret;
+  readonly headers: readonly SecretHeader[];
   /** The current one first. */
-  readonly secrets: readonly Secret[];
+  readonly secrets: readonly SigningSecret[];
 }
 
 export interface KafkaTopic {
@@ -68,9 +68,20 @@ export interface EventBook {
 export const EVENT_BOOK_FORMAT = {
   empty: { destinations: [], rules: [] } as EventBook,
   bytesMax: 4 * 1024 * 1024,
-  encode: encodeJson,
-  decode: decodeJson<EventBook>,
 };
+
+/** The book with each secret of its webhooks changed. */
+export function changeSecrets(book: EventBook, change: (secret: Secret) => Secret): EventBook {
+  const destinations = book.destinations.map((destination): Destination => {
+    const { receiver } = destination;
+    if (receiver.type !== "webhook") return destination;
+    const url = change(receiver.url);
+    const headers = receiver.headers.map(([name, value]) => [name, change(value)] as const);
+    const secrets = receiver.secrets.map((each) => ({ ...each, text: change(each.text) }));
+    return { ...destination, receiver: { ...receiver, url, headers, secrets } };
+  });
+  return { ...book, destinations };
+}
 
 /** @throws ServerError `DESTINATION_NOT_FOUND` */
 export function findDestination({ destinations }: EventBook, name: string): Destination {
@@ -114,10 +125,10 @@ export function withoutRule(book: EventBook, name: string): EventBook {
 
 /** Puts a new secret first. No earlier one signs for longer than the overlap. */
 export function rotated(
-  secrets: readonly Secret[],
-  text: string,
+  secrets: readonly SigningSecret[],
+  text: Secret,
   { nowMs, overlapMs }: { readonly nowMs: number; readonly overlapMs: number },
-): readonly Secret[] {
+): readonly SigningSecret[] {
   const endMs = nowMs + overlapMs;
   const old = secrets
     .map((secret) => ({ ...secret, expiresAtMs: Math.min(secret.expiresAtMs ?? endMs, endMs) }))
@@ -130,18 +141,19 @@ export function rotated(
  * newest version: the receivers have not gone back with the cluster.
  */
 export function withNewestWebhooks(restored: Uint8Array, newest: Uint8Array): Uint8Array {
-  const { decode, encode } = EVENT_BOOK_FORMAT;
+  // Secrets move as they are stored.
+  const decode = decodeJson<EventBook>;
   const [book, { destinations: later }] = [decode(restored), decode(newest)];
   const destinations = book.destinations.map((destination) => {
     const receiver = later.find(({ name }) => name === destination.name)?.receiver;
     const isWebhook = destination.receiver.type === "webhook" && receiver?.type === "webhook";
     return isWebhook ? { ...destination, receiver } : destination;
   });
-  return encode({ ...book, destinations });
+  return encodeJson({ ...book, destinations });
 }
 
 /** The secrets that sign now. */
-export function validSecrets({ secrets }: Webhook, nowMs: number): readonly Secret[] {
+export function validSecrets({ secrets }: Webhook, nowMs: number): readonly SigningSecret[] {
   return secrets.filter(({ expiresAtMs = Number.POSITIVE_INFINITY }) => expiresAtMs > nowMs);
 }
 

@@ -1,5 +1,7 @@
 /** Destinations and rules on a node: follows their document, and changes it for the admin API. */
+import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
+import { Secret, type SecretHeader } from "#base/secret";
 import { ServerError } from "#errors";
 import type { Transport } from "#invoker";
 import { eventServiceOf, type Header } from "#model";
@@ -7,6 +9,7 @@ import { allows } from "#records/formats";
 import {
   type DocumentName,
   type DocumentStore,
+  type SecretKeeper,
   type StoredDeployment,
   VersionedDocument,
 } from "#schema";
@@ -14,6 +17,7 @@ import type { EventRule } from "#state-machine";
 import { deploymentOf } from "./built-in-deployment.ts";
 import { Deliveries, type DeliveryOptions } from "./deliveries.ts";
 import {
+  changeSecrets,
   DEFAULT_SETTINGS,
   type DeliverySettings,
   type Destination,
@@ -38,8 +42,7 @@ export interface EventDeskOptions extends DeliveryOptions {
   readonly logger: Logger;
   /** Format that the cluster has released. */
   format(): number;
-  /** Seals a secret, if the cluster encrypts. */
-  seal(text: string): string;
+  readonly secrets: SecretKeeper;
   /** Whether a registered deployment has a service of this name. */
   isRegistered(service: string): boolean;
   onChange(deployments: readonly StoredDeployment[], rules: readonly EventRule[]): void;
@@ -73,10 +76,18 @@ export class EventDesk {
   constructor(options: EventDeskOptions) {
     this.#options = options;
     this.#deliveries = new Deliveries(options, () => this.#book);
+    const codec = options.secrets.codecFor(options.documentName, changeSecrets);
+    options.secrets.onRenew(() => this.#document.renew());
     this.#document = new VersionedDocument<EventBook>({
       store: options.documents,
       logger: options.logger,
-      format: { ...EVENT_BOOK_FORMAT, name: options.documentName },
+      format: {
+        ...EVENT_BOOK_FORMAT,
+        name: options.documentName,
+        encode: (book) => encodeJson(codec.write(book)),
+        decode: (contents) => codec.read(decodeJson(contents)),
+        settle: codec.settle,
+      },
       onChange: (book) => this.#install(book),
     });
   }
@@ -104,7 +115,7 @@ export class EventDesk {
 
   /** The address of a webhook without path and query, which may contain a token. */
   originOf({ url }: Webhook): string {
-    return new URL(this.#options.unseal(url)).origin;
+    return new URL(url.reveal()).origin;
   }
 
   /** For a deployment that `onChange` has named. */
@@ -148,13 +159,13 @@ export class EventDesk {
     name: string,
     { secret, overlapMs }: { readonly secret: string | undefined; readonly overlapMs: number },
   ): Promise<ChangedDestination> {
-    const { clock, random, seal } = this.#options;
+    const { clock, random } = this.#options;
     const text = secret ?? generateSecret(random);
     return this.#document.change((book) => {
       const old = findDestination(book, name);
       if (old.receiver.type !== "webhook") throw invalid(`'${name}' is no webhook`);
       const times = { nowMs: Math.floor(clock.nowMs()), overlapMs };
-      const secrets = rotated(old.receiver.secrets, seal(text), times);
+      const secrets = rotated(old.receiver.secrets, new Secret(text), times);
       const destination = { ...old, receiver: { ...old.receiver, secrets } };
       const generatedSecret = secret === undefined ? text : undefined;
       const result = { destination, isNew: false, generatedSecret };
@@ -186,7 +197,6 @@ export class EventDesk {
     change: DestinationChange,
     secret: string,
   ): Destination["receiver"] {
-    const { seal, unseal } = this.#options;
     const topic = change.kafka ?? (old?.type === "kafka" && !change.url ? old : undefined);
     if (topic !== undefined) {
       if ((change.url ?? change.headers ?? change.secret) === undefined) {
@@ -195,23 +205,25 @@ export class EventDesk {
       throw invalid("A Kafka topic has no URL, headers or secret");
     }
     const webhook = old?.type === "webhook" ? old : undefined;
-    const url = change.url === undefined ? webhook?.url : seal(change.url);
+    const url = change.url === undefined ? webhook?.url : new Secret(change.url);
     if (url === undefined) throw invalid("A new destination needs a URL or a Kafka topic");
     const current = webhook?.secrets[0]?.text;
-    if (current !== undefined && change.secret !== undefined && unseal(current) !== secret) {
+    if (current !== undefined && change.secret !== undefined && current.reveal() !== secret) {
       throw invalid("The destination has another secret; rotate the secret to change it");
     }
     const headers = change.headers?.map(
-      ([name, value]): Header => [name.toLowerCase(), seal(value)],
+      ([name, value]): SecretHeader => [name.toLowerCase(), new Secret(value)],
     );
-    const secrets = webhook?.secrets ?? [{ text: seal(secret) }];
+    const secrets = webhook?.secrets ?? [{ text: new Secret(secret) }];
     return { type: "webhook", url, headers: headers ?? webhook?.headers ?? [], secrets };
   }
 
   #install(book: EventBook): void {
     this.#book = book;
     this.#byService = new Map(book.destinations.map((each) => [eventServiceOf(each.name), each]));
-    void this.#deliveries.retain(book.destinations);
+    this.#deliveries.retain(book.destinations).catch((error: unknown) => {
+      this.#options.logger.warn("Connections to former webhooks stay open", { error });
+    });
     this.#options.onChange(book.destinations.map(deploymentOf), partitionRulesOf(book));
   }
 }

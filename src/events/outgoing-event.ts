@@ -15,7 +15,10 @@ export interface OutgoingEvent {
 export interface Refusal {
   /** An HTTP status. */
   readonly code: number;
+  /** Every role can read it, so it never quotes the receiver. */
   readonly message: string;
+  /** The start of what the receiver has said. It may repeat the event, so it is a payload. */
+  readonly answer?: string;
   /** Another attempt cannot help. */
   readonly isFinal?: boolean;
   readonly retryAfterMs?: number | undefined;

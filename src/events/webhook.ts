@@ -2,6 +2,7 @@
 import { createHmac } from "node:crypto";
 import type { Clock, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
+import { HIDDEN } from "#base/secret";
 import { parseRetryAfter, type Transport } from "#invoker";
 import type { Header } from "#model";
 import type { OutgoingEvent, Refusal } from "./outgoing-event.ts";
@@ -114,22 +115,23 @@ function refusalOf(
 ): Refusal | undefined {
   if (status >= 200 && status < 300) return undefined;
   const isRedirect = status >= 300 && status < 400;
-  const said = isRedirect ? "redirects are not followed; set the final URL" : readAnswer();
+  const hint = isRedirect ? ": redirects are not followed; set the final URL" : "";
   return {
     code: status >= 400 && status < 600 ? status : 502,
-    message: `the receiver answered ${status}${said === "" ? "" : `: ${said}`}`,
+    message: `the receiver answered ${status}${hint}`,
+    answer: isRedirect ? "" : readAnswer(),
     isFinal: FINAL_STATUSES.has(status),
     retryAfterMs,
   };
 }
 
-/** The start of an answer, for an error. Many error pages repeat the request, with its tokens. */
+/** The start of an answer. Many error pages repeat the request, with its tokens. */
 function quote(answer: Buffer, { url, headers }: WebhookAttempt): string {
   const given = [url.pathname, url.search, ...headers.map(([, value]) => value)];
   const tokens = given
     .flatMap((text) => text.split(/[\s/?&=]/))
     .filter(({ length }) => length >= TOKEN_LENGTH_MIN);
-  const text = tokens.reduce((rest, token) => rest.replaceAll(token, "***"), answer.toString());
+  const text = tokens.reduce((rest, token) => rest.replaceAll(token, HIDDEN), answer.toString());
   return text
     .replace(/[\s\p{Cc}]+/gu, " ")
     .trim()

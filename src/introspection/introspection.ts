@@ -211,7 +211,8 @@ class WorkerIntrospection implements Introspection {
     signal?: AbortSignal,
     view = WHOLE_VIEW,
   ): Promise<QueryAnswer> {
-    const shown = { view, sources: limitSources(this.#sources, view.limits) };
+    const sources = { ...limitSources(this.#sources, view.limits), revealsSecrets: view.seesAudit };
+    const shown = { view, sources };
     const { statement, pieces } = await this.#lookUp(sql, format, shown);
     if (pieces === undefined) return this.#ask(statement, { format, signal, ...shown });
     const whole = Buffer.concat(pieces);

@@ -46,7 +46,7 @@ export interface TableFacts {
   /** Version of the server, as `created_using_restate_version` prints it. */
   readonly serverVersion: string;
   /** Set where errors are not shown as they are stored. */
-  readonly showError?: (failure: Failure) => Failure;
+  readonly showError?: (failure: Failure, isStored: boolean) => Failure;
 }
 
 /** Where rows come from. */
@@ -54,6 +54,8 @@ export interface TableSources {
   readonly scanner: PartitionScanner;
   readonly schema: () => SchemaSnapshot;
   readonly rules: () => RuleBook;
+  /** Set for admins, who see the whole address of a deployment. */
+  readonly revealsSecrets?: boolean;
 }
 
 /** Columns whose equality with a constant can be handed down to the scan. */

@@ -1,10 +1,11 @@
+import { revealHeaders } from "#base/secret";
 import {
   type DeploymentId,
   type InvocationId,
   type InvocationTarget,
   traceHeadersOf,
 } from "#model";
-import type { ResolvedDeployment } from "#schema";
+import { type ResolvedDeployment, revealUri } from "#schema";
 import { invocationContentType } from "#service-protocol";
 import type { RequestIdentity } from "./request-identity.ts";
 import { deploymentPath } from "./transport/deployment-target.ts";
@@ -84,7 +85,7 @@ export class DeploymentCalls {
       ["content-type", contentType],
       ["accept", contentType],
       ["x-restate-cluster-name", this.#clusterName],
-      ...cached.deployment.additionalHeaders,
+      ...revealHeaders(cached.deployment.additionalHeaders),
     ];
     cached.headers.set(version, headers);
     return headers;
@@ -99,7 +100,7 @@ function pathOf(cached: CachedDeployment, service: string, handler: string): str
   }
   const known = paths.get(handler);
   if (known !== undefined) return known;
-  const path = deploymentPath(cached.deployment.uri, suffixOf(service, handler));
+  const path = deploymentPath(revealUri(cached.deployment), suffixOf(service, handler));
   paths.set(handler, path);
   return path;
 }

@@ -1,9 +1,14 @@
 import type { Clock } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
-import { mapSecrets } from "#base/secret-options";
+import {
+  changeSecrets,
+  type GuardedOptions,
+  guardOptions,
+  revealOptions,
+} from "#base/secret-options";
 import { ServerError } from "#errors";
-import { type DocumentStore, VersionedDocument } from "#schema";
+import { type DocumentStore, SecretKeeper, VersionedDocument } from "#schema";
 import { checkProperties, type Properties, textOf, unmaskSecrets } from "./properties.ts";
 
 const DOCUMENT_NAME = "schema/kafka-clusters";
@@ -18,15 +23,20 @@ export interface KafkaCluster {
   readonly isConfigured?: true;
 }
 
+/** A cluster as a node keeps and lists it. */
+export interface GuardedCluster extends Omit<KafkaCluster, "properties"> {
+  readonly properties: GuardedOptions;
+}
+
 interface Content {
-  readonly clusters: readonly KafkaCluster[];
+  readonly clusters: readonly GuardedCluster[];
 }
 
 export interface KafkaClustersOptions {
   readonly documents: DocumentStore;
-  readonly configured: readonly Pick<KafkaCluster, "name" | "properties">[];
-  /** Encrypts secrets, where the cluster encrypts contents. */
-  readonly secrets?: { seal(text: string): string; open(text: string): string } | undefined;
+  readonly configured: readonly Pick<GuardedCluster, "name" | "properties">[];
+  /** Without it, secrets are stored as they are. */
+  readonly secrets?: SecretKeeper;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -34,9 +44,9 @@ export interface KafkaClustersOptions {
 /** The Kafka clusters that have a name: those of the configuration, and those of the API. */
 export class KafkaClusters {
   readonly #options: KafkaClustersOptions;
-  readonly #configured: readonly KafkaCluster[];
+  readonly #configured: readonly GuardedCluster[];
   readonly #document: VersionedDocument<Content>;
-  #stored: readonly KafkaCluster[] = [];
+  #stored: readonly GuardedCluster[] = [];
 
   private constructor(options: KafkaClustersOptions) {
     this.#options = options;
@@ -44,6 +54,14 @@ export class KafkaClusters {
     this.#configured = options.configured.map((each) => {
       return { ...each, createdAtMs, isConfigured: true };
     });
+    const { secrets = new SecretKeeper() } = options;
+    const codec = secrets.codecFor<Content>(DOCUMENT_NAME, (content, change) => ({
+      ...content,
+      clusters: content.clusters.map((each) => {
+        return { ...each, properties: changeSecrets(each.properties, change) };
+      }),
+    }));
+    secrets.onRenew(() => this.#document.renew());
     this.#document = new VersionedDocument<Content>({
       store: options.documents,
       logger: options.logger,
@@ -51,8 +69,9 @@ export class KafkaClusters {
         name: DOCUMENT_NAME,
         empty: { clusters: [] },
         bytesMax: DOCUMENT_BYTES_MAX,
-        encode: encodeJson,
-        decode: decodeJson<Content>,
+        encode: (content) => encodeJson(codec.write(content)),
+        decode: (contents) => codec.read(decodeJson(contents)),
+        settle: codec.settle,
       },
       onChange: ({ clusters }) => {
         this.#stored = clusters;
@@ -72,16 +91,20 @@ export class KafkaClusters {
     await this.#document.refresh().catch(() => undefined);
   }
 
-  list(): readonly KafkaCluster[] {
+  list(): readonly GuardedCluster[] {
     const names = new Set([...this.#configured, ...this.#stored].map(({ name }) => name));
-    return [...names].sort().flatMap((name) => this.find(name) ?? []);
+    return [...names].sort().flatMap((name) => this.#find(name) ?? []);
+  }
+
+  /** For a client, with its secrets revealed. */
+  find(name: string): KafkaCluster | undefined {
+    const found = this.#find(name);
+    return found && { ...found, properties: revealOptions(found.properties) };
   }
 
   /** A registered cluster hides a configured one of the same name. */
-  find(name: string): KafkaCluster | undefined {
-    const stored = this.#stored.find((each) => each.name === name);
-    if (stored === undefined) return this.#configured.find((each) => each.name === name);
-    return { ...stored, properties: this.#withSecrets(stored.properties, "open") };
+  #find(name: string): GuardedCluster | undefined {
+    return [...this.#stored, ...this.#configured].find((each) => each.name === name);
   }
 
   /** @throws ServerError `KAFKA_CLUSTER_NOT_FOUND` */
@@ -129,7 +152,7 @@ export class KafkaClusters {
 
   #change(
     name: string,
-    change: (present: KafkaCluster | undefined) => KafkaCluster | undefined,
+    change: (present: GuardedCluster | undefined) => GuardedCluster | undefined,
   ): Promise<void> {
     return this.#document.change((content) => {
       const present = content.clusters.find((each) => each.name === name);
@@ -146,7 +169,7 @@ export class KafkaClusters {
   }
 
   /** The stored form of new properties. */
-  #keep(name: string, given: Properties, stored: Properties = {}): Properties {
+  #keep(name: string, given: Properties, stored: GuardedOptions = {}): GuardedOptions {
     if (textOf(given, "bootstrap.servers") === undefined) {
       throw new ServerError(
         "KAFKA_PROPERTIES_INVALID",
@@ -154,15 +177,9 @@ export class KafkaClusters {
           "'metadata.broker.list'",
       );
     }
-    const properties = unmaskSecrets(given, this.#withSecrets(stored, "open"));
+    const properties = unmaskSecrets(given, revealOptions(stored));
     checkProperties(properties);
-    return this.#withSecrets(properties, "seal");
-  }
-
-  #withSecrets(properties: Properties, how: "seal" | "open"): Properties {
-    const { secrets } = this.#options;
-    if (secrets === undefined) return properties;
-    return mapSecrets(properties, (value) => secrets[how](value));
+    return guardOptions(properties);
   }
 }
 

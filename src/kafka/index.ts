@@ -1,5 +1,5 @@
 /** Kafka clusters by name. `client/` and `consumer/` are loaded with their first use. */
 export type { KafkaWorld } from "./client/wire.ts";
-export { type KafkaCluster, KafkaClusters } from "./cluster-registry.ts";
+export { type GuardedCluster, type KafkaCluster, KafkaClusters } from "./cluster-registry.ts";
 export { findIneffective, type Properties } from "./properties.ts";
 export type { KafkaMessage, KafkaSender } from "./sender-types.ts";

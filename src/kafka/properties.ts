@@ -1,5 +1,6 @@
 /** The properties of Kafka clients, by the names of librdkafka: which count, and what they take. */
-import { HIDDEN, mapSecrets } from "#base/secret-options";
+import { HIDDEN } from "#base/secret";
+import { mapSecrets } from "#base/secret-options";
 import { ServerError } from "#errors";
 
 export type Properties = Readonly<Record<string, string>>;

@@ -113,6 +113,7 @@ export {
 export { decodeNotification, encodeCompletion, encodeSignal } from "./notification-codec.ts";
 export type { EndNotice } from "./outgoing-event.ts";
 export {
+  ANSWER_METADATA,
   contentScopeOf,
   END_ERROR_HEADER,
   END_NOTICE_HEADER,
@@ -180,6 +181,7 @@ export {
 } from "./schedule.ts";
 export type { ContentOwner } from "./sealed-form.ts";
 export {
+  isSealedText,
   markSealed,
   SEALED_BYTES_MIN,
   SEALED_KINDS,

@@ -9,6 +9,8 @@ export const EVENT_HANDLER = "send";
 export const END_NOTICE_HEADER = "stet-end";
 /** Header with the message of the failure, which may be sealed. */
 export const END_ERROR_HEADER = "stet-end-error";
+/** Metadata of the failure of a dead letter: what the receiver has answered. */
+export const ANSWER_METADATA = "answer";
 
 /** What a rule says about an invocation that has ended; the payload is its result. */
 export interface EndNotice {

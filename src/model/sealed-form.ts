@@ -19,6 +19,8 @@ export const SEALED_KINDS = {
   input: 0x49,
   /** A sealed value that gets the due time of a schedule; see `withDueTime`. */
   due: 0x44,
+  /** A password or the like, in a document of the metadata. It never opens as a content. */
+  secret: 0x53,
 } as const;
 
 /** Shortest sealed value: of an empty one. */
@@ -26,6 +28,12 @@ export const SEALED_BYTES_MIN = 44;
 
 /** What sealed texts begin with: the mark in URL-safe base64, behind a word for people. */
 export const SEALED_TEXT = "sealed:9VNFQUxU";
+const WHOLE_TEXT = new RegExp(`^${SEALED_TEXT}[\\w-]+$`);
+
+/** Whether a text as a whole has the form of a sealed one. A part of a text never counts. */
+export function isSealedText(text: string): boolean {
+  return text.startsWith(SEALED_TEXT) && WHOLE_TEXT.test(text);
+}
 
 /** The invocation whose reports are sealed. */
 export interface ContentOwner {
@@ -77,11 +85,17 @@ export function withDueTime(sealed: Uint8Array, time: DueTime): Uint8Array {
   return noted;
 }
 
-/** What `withDueTime` has put together. */
-export function splitDueTime(noted: Uint8Array): DueTime & { readonly sealed: Uint8Array } {
+/** What `withDueTime` has put together; undefined if these bytes only begin like that. */
+export function splitDueTime(
+  noted: Uint8Array,
+): (DueTime & { readonly sealed: Uint8Array }) | undefined {
   const [high = 0, low = 0] = noted.subarray(SEALED_MARK_BYTES);
   const end = NOTE_START + high * 256 + low;
-  const note = decoder.decode(noted.subarray(NOTE_START, end));
-  const [member, due] = JSON.parse(note) as [string, string];
-  return { member, due, sealed: noted.subarray(end) };
+  try {
+    const note = decoder.decode(noted.subarray(NOTE_START, end));
+    const [member, due] = JSON.parse(note) as [string, string];
+    return { member, due, sealed: noted.subarray(end) };
+  } catch {
+    return undefined;
+  }
 }

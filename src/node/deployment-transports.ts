@@ -86,7 +86,7 @@ function isSameAddress(a: ResolvedDeployment, b: ResolvedDeployment): boolean {
   return (
     a.uri === b.uri &&
     a.httpVersion === b.httpVersion &&
-    a.lambda?.assumeRoleArn === b.lambda?.assumeRoleArn &&
+    a.lambda?.assumeRoleArn?.reveal() === b.lambda?.assumeRoleArn?.reveal() &&
     a.lambda?.compression === b.lambda?.compression
   );
 }

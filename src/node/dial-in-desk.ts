@@ -45,7 +45,7 @@ export function openDialInDesk(parts: DeskParts, dialIns: DialIns): DialInDesk |
     findProblem(secret, { remoteAddress }) {
       if (dialsInFromLoopback && isLoopback(remoteAddress)) return undefined;
       if (secret === undefined) return "handlers need the secret of ingress.dial-in-secret";
-      const isKnown = dialInSecret !== undefined && isEqual(secret, dialInSecret);
+      const isKnown = dialInSecret !== undefined && isEqual(secret, dialInSecret.reveal());
       return isKnown
         ? undefined
         : "the secret of the handlers is not that of ingress.dial-in-secret";

@@ -3,6 +3,7 @@ import { brotliDecompress, gunzip, inflate, zstdDecompress } from "node:zlib";
 import type { Discover, DiscoverResponse, Post } from "#admin";
 import type { Scheduler } from "#base/clock";
 import { deploymentPath, fetchOnce, type RequestIdentity, type Transport } from "#invoker";
+import { revealUri } from "#schema";
 import { DISCOVERY_PATH } from "#service-protocol";
 
 /** Answers of a discovery request are cut off here. */
@@ -43,7 +44,7 @@ export function postThrough(connect: Connect, options: DiscoveryOptions): Post {
 }
 
 /** Where a deployment is, and how it is reached. */
-export type Place = Omit<Parameters<Discover>[0], "headers">;
+export type Place = Omit<Parameters<Discover>[0], "headers" | "secretUri">;
 
 type Connect = (place: Place) => Transport;
 type Question = Omit<Parameters<Post>[0], "body"> & {
@@ -59,11 +60,11 @@ function askOnce(...parts: Parameters<typeof ask>): Promise<DiscoverResponse> {
 async function ask(
   transport: Transport,
   { identity, clusterName, scheduler }: DiscoveryOptions,
-  { uri, headers, method, path, body, series }: Question,
+  { headers, method, path, body, series, ...place }: Question,
 ): Promise<DiscoverResponse> {
   const response = await fetchOnce(transport, {
     method,
-    path: deploymentPath(uri, path),
+    path: deploymentPath(revealUri(place), path),
     headers: [
       ...headers,
       ["x-restate-cluster-name", clusterName],

@@ -4,6 +4,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import { ServerError } from "#errors";
 import type { EventDesk } from "#events";
 import { allows } from "#records/formats";
+import type { SecretKeeper } from "#schema";
 import { type EventRule, eventRulesOf, LINEAGE_RULE } from "#state-machine";
 import { pause } from "../pause.ts";
 import type { Deployments } from "./deployments.ts";
@@ -19,7 +20,9 @@ const LOOK_MS = 20;
 const RULES_WAIT_MS = 10_000;
 const REFRESH_PAUSE_MS = 1_000;
 
-type Parts = Pick<Inside, "cluster" | "host" | "registry" | "keys" | "rules" | "kafka">;
+type Parts = Pick<Inside, "cluster" | "host" | "registry" | "rules" | "kafka"> & {
+  readonly secrets: SecretKeeper;
+};
 
 /** Also tells partitions their rules, which are those of events and of flow control together. */
 export class NodeEvents {
@@ -74,7 +77,7 @@ export class NodeEvents {
 
   async #openDesk(): Promise<EventDesk> {
     const { world, logger, metrics } = this.#options;
-    const { cluster, registry, keys, kafka } = this.#parts;
+    const { cluster, registry, secrets, kafka } = this.#parts;
     const deployments = this.#deployments;
     const { EventDesk } = await import("#events");
     const desk: EventDesk = new EventDesk({
@@ -87,8 +90,7 @@ export class NodeEvents {
       kafka: kafka.sender,
       format: () => cluster.format,
       connect: (origin) => deployments.connectTo(origin),
-      seal: (text) => keys?.sealing.secret(text) ?? text,
-      unseal: (text) => keys?.sealing.opener.text(text) ?? text,
+      secrets,
       isRegistered: (service) => registry.view().latestRevision(service) !== undefined,
       whenRulesApply: () => this.#whenRulesApply(),
       onChange: (builtIn, rules) => {

@@ -2,7 +2,7 @@
 import { type Cluster, systemClock, systemScheduler } from "#cluster";
 import { KafkaClusters, type KafkaSender } from "#kafka";
 import type { Sender } from "#kafka/client/sender";
-import type { ClusterKeys } from "#sealing";
+import type { SecretKeeper } from "#schema";
 import type { SourceKind } from "#subscriptions/source";
 import { measuredMetadata } from "./metrics/metrics.ts";
 import type { NodeOptions } from "./options.ts";
@@ -18,15 +18,12 @@ export interface NodeKafka {
 
 export async function openKafka(
   { configuration, environment = {}, mayAskInstance, world, logger, metrics }: NodeOptions,
-  { cluster, keys }: { readonly cluster: Cluster; readonly keys: ClusterKeys | undefined },
+  { cluster, secrets }: { readonly cluster: Cluster; readonly secrets: SecretKeeper },
 ): Promise<NodeKafka> {
   const clusters = await KafkaClusters.open({
     documents: measuredMetadata(cluster.metadata, metrics),
     configured: configuration.ingress.kafkaClusters,
-    secrets: keys && {
-      seal: (text) => keys.sealing.secret(text),
-      open: (text) => keys.sealing.opener.text(text),
-    },
+    secrets,
     clock: world.clock,
     logger: logger.child({ component: "kafka" }),
   });

@@ -3,7 +3,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ServiceName } from "#base/service-table";
 import type { Cluster, Metadata, StartedParts } from "#cluster";
 import { ServerError } from "#errors";
-import type { DocumentCopies } from "#schema";
+import type { DocumentCopies, SecretKeeper } from "#schema";
 import type { ClusterKeys, KeyReport } from "#sealing";
 import type { CacheDropper } from "./content-caches.ts";
 import type { EncryptReply, EncryptRequest } from "./encrypt-state.ts";
@@ -12,6 +12,8 @@ import type { NodeOptions } from "./options.ts";
 
 /** As `sealing/key-book.ts` has it, which is loaded only with a master key. */
 const KEY_DOCUMENT_NAME = "schema/keys";
+
+const RENEW_MS = 2_000;
 
 /** Whether contents may be encrypted: nothing on the disks of this node then has them plain. */
 export function encrypts({ configuration: { encryption } }: Pick<NodeOptions, "configuration">) {
@@ -44,6 +46,32 @@ export async function openKeys(
     format: () => cluster.format,
     onFatal,
   });
+}
+
+/**
+ * Encrypts secrets from before the keys or before format 5, and those of a node that has heard of
+ * either late. A look at documents that have not changed reads nothing.
+ *
+ * @returns what stops it
+ */
+export function renewSecrets(secrets: SecretKeeper, { world, logger }: NodeOptions): () => void {
+  let isStopped = false;
+  let hasFailed = false;
+  const renew = async (): Promise<void> => {
+    try {
+      await secrets.renew();
+      hasFailed = false;
+    } catch (error) {
+      if (!hasFailed) logger.warn("Earlier secrets are not encrypted yet; retrying", { error });
+      hasFailed = true;
+    }
+    if (!isStopped) timer = world.scheduler.after(RENEW_MS, () => void renew());
+  };
+  let timer = world.scheduler.after(0, () => void renew());
+  return () => {
+    isStopped = true;
+    timer.cancel();
+  };
 }
 
 /** A node that cannot read contents must neither show nor write any. */

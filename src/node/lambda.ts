@@ -44,7 +44,7 @@ export class LambdaFunctions {
     return new LambdaTransport({
       ...{ arn, region, connect, clock: world.clock, scheduler: world.scheduler },
       endpoint: endpointOf("lambda", region, this.#host.environment),
-      credentials: () => this.#credentials(region, assumeRoleArn),
+      credentials: () => this.#credentials(region, assumeRoleArn?.reveal()),
       compressFromBytes: compression === undefined ? undefined : compressionThresholdBytes,
       jitter: () => world.random.nextBelow(JITTER_STEPS) / JITTER_STEPS,
     });
@@ -57,7 +57,8 @@ export class LambdaFunctions {
     if (known !== undefined) return known;
     if (this.#identities.size >= IDENTITIES_MAX) this.#identities.clear();
     const host = this.#host;
-    const { awsProfile: profile, awsExternalId: externalId } = this.#options.configuration.invoker;
+    const { awsProfile: profile, awsExternalId } = this.#options.configuration.invoker;
+    const externalId = awsExternalId?.reveal();
     const provider =
       roleArn === undefined
         ? findCredentials({ profile, region }, host)

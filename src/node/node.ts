@@ -157,7 +157,7 @@ class StetNode {
     const cluster = await this.#joinCluster(advertisedAddress);
     const destinations = [this.#backups, this.#snapshots].filter((each) => each !== undefined);
     const copies = openCopies(this.#options.world, cluster, destinations);
-    const { host, registry, keys } = await this.#partitions.join(cluster, copies);
+    const { host, registry, keys, secrets } = await this.#partitions.join(cluster, copies);
     registry.onChange((view) => this.#deployments.retain(view));
     this.#closers.push(
       await openCertificates(this.#options, { cluster, desk: this.#certificateDesk }),
@@ -170,7 +170,7 @@ class StetNode {
     const [contracts, access, kafka] = await Promise.all([
       openContracts(this.#options, { cluster, registry }),
       openAccess(this.#options, cluster),
-      openKafka(this.#options, { cluster, keys }),
+      openKafka(this.#options, { cluster, secrets }),
     ]);
     this.#closers.push(() => kafka.close());
     this.#closers.push(() => contracts.close());
@@ -179,12 +179,12 @@ class StetNode {
     const kinds = { ...outboxKinds(this.#options), kafka: kafka.loadSource };
     const isPaused = () => this.#partitions.isPaused;
     const released = () => this.#partitions.released;
-    const parts = { cluster, host, registry, keys, kinds, released };
+    const parts = { cluster, host, registry, keys, secrets, kinds, released };
     const subscriptions = await openSubscriptions(this.#options, parts);
     this.#subscriptions = subscriptions;
     registerRestoreReport(cluster, lostWaits, subscriptions.desk);
     const known = { cluster, host, registry, keys, rules, kafka };
-    const events = new NodeEvents(this.#options, known, this.#deployments);
+    const events = new NodeEvents(this.#options, { ...known, secrets }, this.#deployments);
     this.#closers.push(() => events.close());
     await events.open();
     host.start();

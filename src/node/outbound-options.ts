@@ -17,7 +17,11 @@ export function outboundOptions(
   const { allowedAddresses: allowed, forbiddenAddresses: forbidden } = invoker;
   return {
     addresses: new AddressRules({ allowed, forbidden }),
-    proxies: new ProxyRules({ http: httpProxy, https: httpsProxy, exempt: noProxy }),
+    proxies: new ProxyRules({
+      http: httpProxy?.reveal(),
+      https: httpsProxy?.reveal(),
+      exempt: noProxy,
+    }),
     trustSystem: () => trustSystemCertificates(environment),
   };
 }

@@ -2,11 +2,11 @@ import { assertPresent } from "#base/assert";
 import type { Cluster, ClusterOptions, StartedParts } from "#cluster";
 import type { NodeInvoker } from "#invoker";
 import { PartitionHost } from "#partition";
-import { type DocumentCopies, SchemaRegistry, type SchemaSnapshot } from "#schema";
+import { type DocumentCopies, SchemaRegistry, type SchemaSnapshot, SecretKeeper } from "#schema";
 import type { ClusterKeys } from "#sealing";
 import { CacheDropper } from "./content-caches.ts";
 import { type EncryptRequest, encryptState } from "./encrypt-state.ts";
-import { openKeys, registerKeys } from "./keys.ts";
+import { openKeys, registerKeys, renewSecrets } from "./keys.ts";
 import { measuredMetadata, partitionMetrics, routingObserver } from "./metrics/metrics.ts";
 import type { CachingOptions } from "./options.ts";
 import { ClusterPause } from "./pause.ts";
@@ -34,6 +34,12 @@ export class NodePartitions {
   #registry: SchemaRegistry | undefined;
   #openingKeys: Promise<ClusterKeys | undefined> | undefined;
   #keys: ClusterKeys | undefined;
+  /** Nothing writes a secret before the cluster has started. */
+  readonly #secrets = new SecretKeeper({
+    cipher: () => this.#keys?.sealing.secrets,
+    format: () => assertPresent(this.#cluster, "the cluster has started").format,
+  });
+  #stopRenewing: (() => void) | undefined;
   #pause: ClusterPause | undefined;
   #cluster: Cluster | undefined;
 
@@ -85,6 +91,7 @@ export class NodePartitions {
     readonly host: PartitionHost;
     readonly registry: SchemaRegistry;
     readonly keys: ClusterKeys | undefined;
+    readonly secrets: SecretKeeper;
   }> {
     this.#cluster = cluster;
     const registry = await this.#openRegistry(cluster);
@@ -95,11 +102,13 @@ export class NodePartitions {
     const encrypt = (request: EncryptRequest) => encryptState(host, request, () => clock.nowMs());
     registerKeys(cluster, keys, { encrypt, copies, dropper });
     await keys?.join(cluster, copies);
-    return { host, registry, keys };
+    if (keys !== undefined) this.#stopRenewing = renewSecrets(this.#secrets, this.#node);
+    return { host, registry, keys, secrets: this.#secrets };
   }
 
   /** Ends what partitions read; they are closed before. */
   close(): void {
+    this.#stopRenewing?.();
     this.#pause?.close();
     this.#registry?.close();
     this.#keys?.close();
@@ -129,6 +138,7 @@ export class NodePartitions {
     const registry = await SchemaRegistry.open({
       documents: measuredMetadata(cluster.metadata, metrics),
       format: () => cluster.format,
+      secrets: this.#secrets,
       defaults: schemaDefaults(configuration),
       routingHeaders: configuration.admin.deploymentRoutingHeaders,
       clock: world.clock,

@@ -1,10 +1,9 @@
 /** Subscriptions on a node: the kinds of sources, and how they reach partitions and other nodes. */
 import { assertPresent } from "#base/assert";
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import { mapSecrets } from "#base/secret-options";
 import type { Cluster } from "#cluster";
 import type { PartitionHost } from "#partition";
-import type { SchemaRegistry } from "#schema";
+import type { SchemaRegistry, SecretKeeper } from "#schema";
 import type { ClusterKeys } from "#sealing";
 import type { NodeReport } from "#subscriptions/describe";
 import { type Partitions, ProducerLink } from "#subscriptions/producer-link";
@@ -36,6 +35,7 @@ interface Parts {
   readonly host: PartitionHost;
   readonly registry: SchemaRegistry;
   readonly keys: ClusterKeys | undefined;
+  readonly secrets: SecretKeeper;
   readonly kinds: SourceKinds;
   /** While the cluster is paused, the only services that run. */
   released(): ReadonlySet<string> | undefined;
@@ -52,14 +52,13 @@ export async function openSubscriptions(
   const logger = node.logger.child({ component: "subscriptions" });
   const documents = measuredMetadata(cluster.metadata, metrics);
   const fingerprint = cluster.membership.clusterFingerprint.toString();
-  const registry = await SubscriptionRegistry.open(documents, fingerprint, logger);
+  const registry = await SubscriptionRegistry.open(documents, fingerprint, logger, parts.secrets);
   const partitions = partitionsOf(parts);
   const shared = {
     registry,
     clock,
     scheduler,
     kindOf: kindFinder(parts.kinds),
-    ...secretsOf(keys),
     // A sink with `*` for the service waits for the whole cluster.
     isHeld: ({ sink }: Subscription) => parts.released()?.has(parseSink(sink).service) === false,
   };
@@ -113,16 +112,6 @@ function kindFinder(kinds: SourceKinds): DeskOptions["kindOf"] {
     const kind = loaded.get(scheme) ?? load();
     loaded.set(scheme, kind);
     return await kind;
-  };
-}
-
-function secretsOf(keys: ClusterKeys | undefined): Pick<DeskOptions, "seal" | "open"> {
-  return {
-    seal: (options) => mapSecrets(options, (value) => keys?.sealing.secret(value) ?? value),
-    open(subscription) {
-      const open = (value: string): string => keys?.sealing.opener.text(value) ?? value;
-      return { ...subscription, options: mapSecrets(subscription.options, open) };
-    },
   };
 }
 

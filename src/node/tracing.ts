@@ -1,3 +1,4 @@
+import { revealOptions } from "#base/secret-options";
 import { type InvocationId, type InvocationMetadata, isSampledIn, traceIdIn } from "#model";
 import type { Tracer } from "../tracing/tracer.ts";
 import { encrypts } from "./keys.ts";
@@ -10,13 +11,14 @@ import { outboundOptions } from "./outbound-options.ts";
  */
 export async function openTracing(options: NodeOptions): Promise<Tracer | undefined> {
   const { configuration, environment = {}, world, metrics, conditions } = options;
-  const { endpoint, headers, sampleRatio } = configuration.tracing;
+  const { headers, sampleRatio } = configuration.tracing;
+  const endpoint = configuration.tracing.endpoint?.reveal();
   if (!hasCollector(endpoint, environment)) return undefined;
   const { openTracer } = await import("../tracing/tracer.ts");
   const { clusterName, nodeName } = configuration.node;
   try {
     return await openTracer({
-      settings: { endpoint, headers, sampleRatio },
+      settings: { endpoint, headers: revealOptions(headers), sampleRatio },
       environment,
       route: outboundOptions(configuration, environment),
       node: { instance: `${clusterName}/${nodeName}`, version: options.version },

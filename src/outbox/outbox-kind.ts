@@ -26,10 +26,16 @@ export function outboxKind(options: OutboxOptions): SourceKind {
     namesTargets: true,
     async check(wanted, format) {
       const settings = readSettings(wanted);
-      if (settings.servers.length > 1 && !allows(format, "outbox-hosts")) {
-        const text =
-          'Several hosts need all nodes on this release: run "stet cluster finish-upgrade"';
-        throw new ServerError("UPGRADE_UNFINISHED", text);
+      const { servers, sslMode } = settings;
+      if (servers.length > 1 && !allows(format, "outbox-hosts")) throw tooEarly("Several hosts");
+      if ((sslMode === "allow" || sslMode === "prefer") && !allows(format, "outbox-fallbacks")) {
+        throw tooEarly("The modes allow and prefer of sslmode");
+      }
+      if (sslMode === "verify-ca" && settings.options["sslrootcert"] === undefined) {
+        throw invalidSubscription(
+          "sslmode=verify-ca needs sslrootcert, since anyone can get a certificate from a public " +
+            "authority. Give the certificate of your authority, or use verify-full",
+        );
       }
       await count(settings).catch((error: unknown) => {
         throw invalidSubscription(`cannot use ${settings.source}: ${reasonOf(error)}`);
@@ -41,4 +47,9 @@ export function outboxKind(options: OutboxOptions): SourceKind {
       return [{ stream: STREAM, offset: undefined, ...(await count(readSettings(subscription))) }];
     },
   };
+}
+
+function tooEarly(what: string): ServerError {
+  const text = `${what} need all nodes on this release: run "stet cluster finish-upgrade"`;
+  return new ServerError("UPGRADE_UNFINISHED", text);
 }

@@ -1,13 +1,16 @@
 /** Reads the source and the options of an outbox subscription. */
+import { revealOptions } from "#base/secret-options";
 import { invalidSubscription } from "#subscriptions/sink";
 import type { NewSubscription, Options } from "#subscriptions/source";
 import { DEFAULT_TABLE, quoteTable, TABLE_NAME_RULE } from "./table-definition.ts";
 
 const FORM = "postgres://<user>@<host>:<port>/<database>?table=<table>";
 const DEFAULT_PORT = 5432;
-const SSL_MODES = ["disable", "require", "verify-ca", "verify-full"] as const;
+const SSL_MODES = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"] as const;
 const PEM_OPTIONS = ["sslrootcert", "sslcert", "sslkey"];
 const OPTIONS = ["table", "password", "sslmode", ...PEM_OPTIONS, "poll.interval.ms"];
+/** As `sslrootcert`: the authorities that the system trusts. */
+const SYSTEM = "system";
 const POLL_MS = { usual: 100, min: 10, max: 60_000 };
 const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|::1)$/;
 /** What stands before the hosts of a URL, the hosts, and what follows. */
@@ -47,7 +50,7 @@ export function readSettings(wanted: Pick<NewSubscription, "source" | "options">
     ...(password && { password }),
     // As in psql, a plus sign is no space.
     ...Object.fromEntries(new URLSearchParams(url.search.replaceAll("+", "%2B"))),
-    ...wanted.options,
+    ...revealOptions(wanted.options),
   };
   requireKnown(given);
   // Connection strings with several hosts usually have it.
@@ -57,13 +60,22 @@ export function readSettings(wanted: Pick<NewSubscription, "source" | "options">
   if (servers.length > SERVERS_MAX) {
     throw invalidSubscription(`the source may name at most ${SERVERS_MAX} hosts`);
   }
-  const usualMode = servers.every(({ host }) => LOOPBACK.test(host)) ? "disable" : "verify-full";
-  const { table: tableName = DEFAULT_TABLE, sslmode = usualMode, ...rest }: Options = given;
+  const isLocal = servers.every(({ host }) => LOOPBACK.test(host));
+  const { sslrootcert: root, ...others }: Options = given;
+  const usualMode = isLocal && root !== SYSTEM ? "disable" : "verify-full";
+  const {
+    table: tableName = DEFAULT_TABLE,
+    sslmode = usualMode,
+    ...rest
+  }: Options = root === SYSTEM ? others : given;
   const table = quoteTable(tableName);
   if (table === undefined) throw invalidSubscription(TABLE_NAME_RULE);
   const sslMode = SSL_MODES.find((mode) => mode === sslmode);
   if (sslMode === undefined) {
     throw invalidSubscription(`sslmode must be one of ${SSL_MODES.join(", ")}`);
+  }
+  if (root === SYSTEM && sslMode !== "verify-full") {
+    throw invalidSubscription(`sslrootcert=${SYSTEM} needs sslmode=verify-full`);
   }
   const pollMs = Number(rest["poll.interval.ms"] ?? POLL_MS.usual);
   if (!(pollMs >= POLL_MS.min && pollMs <= POLL_MS.max)) {
@@ -107,7 +119,8 @@ function requireKnown(options: Options): void {
     if (!OPTIONS.includes(name)) {
       throw invalidSubscription(`an outbox has no option '${name}', only ${OPTIONS.join(", ")}`);
     }
-    if (PEM_OPTIONS.includes(name) && !value.includes("-----BEGIN ")) {
+    const isSystem = name === "sslrootcert" && value === SYSTEM;
+    if (PEM_OPTIONS.includes(name) && !isSystem && !value.includes("-----BEGIN ")) {
       throw invalidSubscription(`${name} must be the PEM text itself, not the name of a file`);
     }
   }

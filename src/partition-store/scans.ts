@@ -269,7 +269,9 @@ export class PartitionTables {
     const start = after === undefined ? prefix : prefixEnd(instancePrefix(prefix, after));
     let last: string | undefined;
     for await (const { key, value } of this.#largeRows(start, end)) {
-      if (value.length === 0 || sealedKindOf(value) !== undefined) continue;
+      // A value from before the keys may have the mark, too; the reader returns it as it is.
+      const isSealed = sealedKindOf(value) !== undefined && this.#contents?.value(value) !== value;
+      if (value.length === 0 || isSealed) continue;
       const { instance } = readInstanceKey(key);
       if (instance !== last) yield instance;
       last = instance;

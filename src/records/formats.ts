@@ -61,6 +61,10 @@ const FIRST_FORMATS = {
   landmarks: 5,
   /** The streams of a Kafka topic keep their names when the topic gets an id. */
   "kept-stream-names": 5,
+  /** All secrets of documents are encrypted, each in an object of its own. */
+  "encrypted-secrets": 5,
+  /** An outbox may fall back to or from TLS: `sslmode` may be `allow` or `prefer`. */
+  "outbox-fallbacks": 5,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

@@ -1,6 +1,7 @@
 import { ServerError } from "#errors";
 import type { DeploymentId, Manifest } from "#model";
 import { matcherOf } from "./deployment-address.ts";
+import { guardUri, revealUri } from "./deployment-secrets.ts";
 import { checkServices } from "./manifest-check.ts";
 import type {
   RemovedDeployment,
@@ -19,7 +20,7 @@ export interface DiscoveredDeployment extends Omit<Manifest, "lambdaCompression"
 /** How a deployment is reached and announced. */
 export type DeploymentConnection = Pick<
   StoredDeployment,
-  "uri" | "httpVersion" | "additionalHeaders" | "lambda"
+  "uri" | "secretUri" | "httpVersion" | "additionalHeaders" | "lambda"
 >;
 
 export interface DeploymentRegistration extends DeploymentConnection {
@@ -75,7 +76,9 @@ function findDeployments(
     .filter((deployment) => {
       if (!isSameAddress(deployment.uri)) return false;
       const present = new Map(deployment.additionalHeaders);
-      return routingHeaders.every((name) => present.get(name) === wanted.get(name));
+      return routingHeaders.every(
+        (name) => present.get(name)?.reveal() === wanted.get(name)?.reveal(),
+      );
     })
     .toSorted((left, right) => right.createdAtMs - left.createdAtMs);
 }
@@ -272,7 +275,7 @@ function storedConnection(
   discovered: DiscoveredDeployment,
 ): Omit<StoredDeployment, "id" | "metadata" | "createdAtMs" | "services"> {
   return {
-    uri: connection.uri,
+    ...guardUri(revealUri(connection)),
     lambda: lambdaSettingsOf(connection, discovered),
     httpVersion: connection.httpVersion,
     additionalHeaders: connection.additionalHeaders,

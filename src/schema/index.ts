@@ -16,6 +16,7 @@ export type {
   DiscoveredDeployment,
 } from "./deployment-changes.ts";
 export { findDeployment, lambdaSettingsOf } from "./deployment-changes.ts";
+export { guardUri, revealUri } from "./deployment-secrets.ts";
 export { type CopyReport, type DocumentCopies, requireFollowed } from "./document-copies.ts";
 export {
   type DocumentName,
@@ -30,9 +31,11 @@ export type { Rule, RuleBook, RulePrecondition, RuleWrite } from "./rule-book.ts
 export { findPatternProblem, findValueProblem } from "./rule-book.ts";
 export { RuleRegistry } from "./rule-registry.ts";
 export type { StoredDeployment, StoredHandler } from "./schema-document.ts";
+export { SCHEMA_DOCUMENT_NAME } from "./schema-document.ts";
 export { SchemaRegistry } from "./schema-registry.ts";
 export type { ServiceRevision } from "./schema-snapshot.ts";
 export { SchemaSnapshot } from "./schema-snapshot.ts";
+export { type SecretCipher, SecretKeeper } from "./secret-keeper.ts";
 export type {
   HandlerOptions,
   InputRule,

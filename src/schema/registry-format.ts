@@ -9,6 +9,7 @@ import { assert } from "#base/assert";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Random } from "#base/random";
 import { allows } from "#records/formats";
+import { deploymentCodec } from "./deployment-secrets.ts";
 import {
   decodeSchemaDocument,
   EMPTY_SCHEMA_DOCUMENT,
@@ -19,6 +20,7 @@ import {
   type SchemaDocument,
   type StoredDeployment,
 } from "./schema-document.ts";
+import { type SecretCodec, SecretKeeper } from "./secret-keeper.ts";
 import type { DocumentFormat, DocumentStore, StoredDocument } from "./versioned-document.ts";
 
 const FORMAT_VERSION = 2;
@@ -33,6 +35,7 @@ const NONCE_BYTES = 9;
 /** Documents that are read as this node has them, and removed. */
 export interface PartStore extends DocumentStore {
   get(name: string): Promise<StoredDocument | undefined>;
+  list(prefix: string): Promise<readonly string[]>;
   delete(name: string, expectedVersion: number): Promise<unknown>;
 }
 
@@ -42,6 +45,7 @@ export interface RegistryFormatOptions {
   readonly random: Random;
   /** Format that the cluster has released; the newest if nothing is said. */
   readonly format?: () => number;
+  readonly secrets?: SecretKeeper;
 }
 
 /** A deployment, or the name of its document: its id, a random part, and the bytes of its JSON. */
@@ -58,6 +62,7 @@ export class RegistryFormat implements DocumentFormat<SchemaDocument> {
   readonly name = SCHEMA_DOCUMENT_NAME;
   readonly empty = EMPTY_SCHEMA_DOCUMENT;
   readonly #options: RegistryFormatOptions;
+  readonly #codec: SecretCodec<StoredDeployment>;
   /** Those of the registry that was read or written last, by the names of their documents. */
   #parts = new Map<string, StoredDeployment>();
   readonly #names = new WeakMap<StoredDeployment, string>();
@@ -66,6 +71,7 @@ export class RegistryFormat implements DocumentFormat<SchemaDocument> {
 
   constructor(options: RegistryFormatOptions) {
     this.#options = options;
+    this.#codec = deploymentCodec(options.secrets ?? new SecretKeeper());
   }
 
   get bytesMax(): number {
@@ -84,9 +90,33 @@ export class RegistryFormat implements DocumentFormat<SchemaDocument> {
     return sizes.reduce((sum, size) => sum + size, contents.length);
   }
 
+  settle(document: SchemaDocument): SchemaDocument {
+    const { settle } = this.#codec;
+    const deployments = document.deployments.map(settle);
+    const removed = document.removed.map(settle) as RemovedDeployment[];
+    const isSame =
+      deployments.every((each, i) => each === document.deployments[i]) &&
+      removed.every((each, i) => each === document.removed[i]);
+    return isSame ? document : { ...document, deployments, removed };
+  }
+
+  /**
+   * The documents with unencrypted secrets that the registry does not name: a node has failed to
+   * remove them, or is registering them right now.
+   */
+  async findExposed(): Promise<readonly string[]> {
+    const exposed: string[] = [];
+    for (const path of await this.#options.documents.list(PART_PREFIX)) {
+      const name = path.slice(PART_PREFIX.length);
+      const part = this.#parts.has(name) ? undefined : await this.#read(name);
+      if (part !== undefined && this.#codec.settle(part) !== part) exposed.push(name);
+    }
+    return exposed;
+  }
+
   async encode(document: SchemaDocument): Promise<Uint8Array> {
     this.#added = new Map();
-    if (!this.#hasParts) return encodeSchemaDocument(document);
+    if (!this.#hasParts) return encodeSchemaDocument(document, this.#codec.write);
     const name = (deployment: StoredDeployment) => this.#nameOf(deployment);
     const [deployments, removed] = await Promise.all([
       Promise.all(document.deployments.map(name)),
@@ -99,7 +129,8 @@ export class RegistryFormat implements DocumentFormat<SchemaDocument> {
   /** Undefined if a newer registry has taken the place of this one. */
   async decode(contents: Uint8Array): Promise<SchemaDocument | undefined> {
     const stored = decodeJson<StoredRegistry>(contents);
-    if (stored.formatVersion !== FORMAT_VERSION) return decodeSchemaDocument(contents);
+    if (stored.formatVersion !== FORMAT_VERSION)
+      return decodeSchemaDocument(contents, this.#codec.read);
     const { formatVersion, deployments, removed = [], ...unknown } = stored;
     const names = namesOf(deployments, removed);
     const parts = new Map<string, StoredDeployment>();
@@ -116,7 +147,7 @@ export class RegistryFormat implements DocumentFormat<SchemaDocument> {
     }
     this.#parts = parts;
     const whole = <T extends StoredDeployment>(item: Item): T =>
-      (typeof item === "string" ? parts.get(item) : item) as T;
+      (typeof item === "string" ? parts.get(item) : this.#codec.read(item)) as T;
     return {
       ...unknown,
       deployments: deployments.map(whole<StoredDeployment>),
@@ -128,7 +159,7 @@ export class RegistryFormat implements DocumentFormat<SchemaDocument> {
   onWritten(before: Uint8Array | undefined, after: Uint8Array, isWritten: boolean): void {
     if (!isWritten) {
       for (const deployment of this.#added.values()) this.#names.delete(deployment);
-      this.#removeUnnamed([...this.#added.keys()]).catch(() => undefined);
+      this.removeUnnamed([...this.#added.keys()]).catch(() => undefined);
       return;
     }
     for (const [name, deployment] of this.#added) this.#parts.set(name, deployment);
@@ -142,7 +173,7 @@ export class RegistryFormat implements DocumentFormat<SchemaDocument> {
    * The answer to a write may have been lost, and another change have followed before it was asked
    * for again: then it counts as not written, and the registry names its documents all the same.
    */
-  async #removeUnnamed(names: readonly string[]): Promise<void> {
+  async removeUnnamed(names: readonly string[]): Promise<void> {
     const latest = await this.#options.documents.getLatest(this.name);
     const kept = new Set(latest === undefined ? [] : namesIn(latest.contents));
     for (const name of names) if (!kept.has(name)) this.#remove(name);
@@ -157,7 +188,7 @@ export class RegistryFormat implements DocumentFormat<SchemaDocument> {
     const known = this.#names.get(deployment);
     if (known !== undefined) return known;
     const { documents, random } = this.#options;
-    const json = Buffer.from(JSON.stringify(deployment));
+    const json = Buffer.from(JSON.stringify(this.#codec.write(deployment)));
     const nonce = Buffer.from(random.nextBytes(NONCE_BYTES)).toString("base64url");
     const name = `${deployment.id}~${nonce}.${json.length}`;
     this.#added.set(name, deployment);
@@ -170,7 +201,7 @@ export class RegistryFormat implements DocumentFormat<SchemaDocument> {
   async #read(name: string): Promise<StoredDeployment | undefined> {
     const document = await this.#options.documents.get(PART_PREFIX + name);
     if (document === undefined) return undefined;
-    const part = JSON.parse(gunzipSync(document.contents).toString()) as StoredDeployment;
+    const part = this.#codec.read(JSON.parse(gunzipSync(document.contents).toString()));
     this.#names.set(part, name);
     return part;
   }

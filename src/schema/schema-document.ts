@@ -48,11 +48,16 @@ export interface SchemaDocument {
 
 export const EMPTY_SCHEMA_DOCUMENT: SchemaDocument = { deployments: [], removed: [] };
 
-export function encodeSchemaDocument({ removed, ...document }: SchemaDocument): Uint8Array {
+/** @param write gives the stored form of a deployment */
+export function encodeSchemaDocument(
+  { removed, ...document }: SchemaDocument,
+  write: (deployment: StoredDeployment) => unknown,
+): Uint8Array {
   const stored = {
     formatVersion: FORMAT_VERSION,
     ...document,
-    removed: removed.length === 0 ? undefined : removed,
+    deployments: document.deployments.map(write),
+    removed: removed.length === 0 ? undefined : removed.map(write),
   };
   return encodeJson(stored);
 }
@@ -61,12 +66,19 @@ export function encodeSchemaDocument({ removed, ...document }: SchemaDocument): 
  * Decodes what `encodeSchemaDocument` wrote. Fields that only a newer build knows stay in the
  * document, and in all that it holds.
  */
-export function decodeSchemaDocument(contents: Uint8Array): SchemaDocument {
+export function decodeSchemaDocument(
+  contents: Uint8Array,
+  read: (stored: unknown) => StoredDeployment,
+): SchemaDocument {
   // Only this module writes the document, so that its shape is an invariant and not checked again.
   const stored = decodeJson(contents) as Partial<SchemaDocument> & {
     formatVersion: number;
   };
   const { formatVersion, deployments = [], removed = [], ...unknown } = stored;
   assert(formatVersion === FORMAT_VERSION, "the registry has a known format version");
-  return { ...unknown, deployments, removed };
+  return {
+    ...unknown,
+    deployments: deployments.map(read),
+    removed: removed.map(read) as RemovedDeployment[],
+  };
 }

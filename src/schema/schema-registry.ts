@@ -22,6 +22,7 @@ import {
   type StoredDeployment,
 } from "./schema-document.ts";
 import { SchemaSnapshot } from "./schema-snapshot.ts";
+import type { SecretKeeper } from "./secret-keeper.ts";
 import { modifyService, type ServiceModification } from "./service-changes.ts";
 import { VersionedDocument } from "./versioned-document.ts";
 
@@ -30,6 +31,8 @@ export interface SchemaRegistryOptions {
   readonly documents: PartStore;
   /** Format that the cluster has released; the newest if nothing is said. */
   readonly format?: () => number;
+  /** Without it, secrets are stored as they are. */
+  readonly secrets?: SecretKeeper;
   readonly defaults: SchemaDefaults;
   /** Headers that make two deployments at one address distinct (`deployment-routing-headers`). */
   readonly routingHeaders: readonly string[];
@@ -49,6 +52,9 @@ export interface RegistrationOutcome {
 export class SchemaRegistry {
   readonly #options: SchemaRegistryOptions;
   readonly #document: VersionedDocument<SchemaDocument>;
+  readonly #format: RegistryFormat;
+  /** Documents that deployments have left behind; undefined until this node has looked. */
+  #exposed: readonly string[] | undefined;
   readonly #listeners = new Set<(snapshot: SchemaSnapshot) => void>();
   #snapshot: SchemaSnapshot;
   #builtIn: readonly StoredDeployment[] = [];
@@ -56,10 +62,11 @@ export class SchemaRegistry {
   private constructor(options: SchemaRegistryOptions) {
     this.#options = options;
     this.#snapshot = new SchemaSnapshot(EMPTY_SCHEMA_DOCUMENT, 0, options.defaults);
+    this.#format = new RegistryFormat(options);
     this.#document = new VersionedDocument({
       store: options.documents,
       logger: options.logger,
-      format: new RegistryFormat(options),
+      format: this.#format,
       onChange: (document, version) => this.#install(document, version),
     });
   }
@@ -68,7 +75,19 @@ export class SchemaRegistry {
   static async open(options: SchemaRegistryOptions): Promise<SchemaRegistry> {
     const registry = new SchemaRegistry(options);
     await registry.#document.open();
+    options.secrets?.onRenew(() => registry.#renew());
     return registry;
+  }
+
+  /** Encrypts earlier secrets, and removes leftover documents that have some: backups copy those. */
+  async #renew(): Promise<void> {
+    await this.#document.renew();
+    if (this.#exposed?.length === 0) return;
+    this.#exposed = await this.#format.findExposed();
+    if (this.#exposed.length === 0) return;
+    // After a write, no registration that has begun before can still name one of them.
+    await this.#document.change((document) => ({ content: { ...document }, result: undefined }));
+    await this.#format.removeUnnamed(this.#exposed);
   }
 
   /** The registry as this node knows it: immutable, replaced with every change. */

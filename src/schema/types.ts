@@ -1,3 +1,4 @@
+import type { Secret, SecretHeader } from "#base/secret";
 import type { DeploymentId, HandlerType, ServiceOptions, ServiceType } from "#model";
 
 /** Retry policy of failed attempts, fully resolved. */
@@ -50,7 +51,7 @@ export interface ResolvedHandler {
 /** How a Lambda function is called. */
 export interface LambdaSettings {
   /** The role that nodes assume for the call; without it, they call as themselves. */
-  readonly assumeRoleArn?: string | undefined;
+  readonly assumeRoleArn?: Secret | undefined;
   /** What its SDK can read, as discovery has said. */
   readonly compression?: "zstd" | undefined;
 }
@@ -58,8 +59,10 @@ export interface LambdaSettings {
 /** Where and how a deployment is reached. */
 export interface ResolvedDeployment {
   readonly id: DeploymentId;
-  /** Absolute URI, possibly with a path prefix and a query; or the ARN of a Lambda function. */
+  /** Absolute URI, with `***` for its query; or the ARN of a Lambda function. */
   readonly uri: string;
+  /** The whole URI, if `uri` hides a part of it. Requests take `revealUri`. */
+  readonly secretUri?: Secret | undefined;
   /** Present if it is a Lambda function. */
   readonly lambda?: LambdaSettings | undefined;
   /** The node serves it itself, and no connection leads to the URI. Never stored. */
@@ -69,7 +72,7 @@ export interface ResolvedDeployment {
   readonly minProtocolVersion: number;
   readonly maxProtocolVersion: number;
   /** Names in lower case. */
-  readonly additionalHeaders: readonly (readonly [name: string, value: string])[];
+  readonly additionalHeaders: readonly SecretHeader[];
 }
 
 /**

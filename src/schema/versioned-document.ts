@@ -27,6 +27,8 @@ export interface DocumentFormat<Content> {
   encode(content: Content): Uint8Array | Promise<Uint8Array>;
   /** Undefined if it cannot be read any more, since a newer version is there. */
   decode(contents: Uint8Array): Decoded<Content>;
+  /** The content with its secrets encrypted as they should be; the same object if they are. */
+  settle?(content: Content): Content;
   /** What counts for `bytesMax`, if it is more than the document. */
   weigh?(contents: Uint8Array): number;
   /** Called after each write, with what it was to replace. */
@@ -78,6 +80,8 @@ export class VersionedDocument<Content> {
   #written: { readonly encoded: Uint8Array; readonly content: Content } | undefined;
   #announced: Announced | undefined;
   #isReading = false;
+  /** The last content in which `renew` has found nothing to do. */
+  #settled: Content | undefined;
   #unwatch: () => void = () => undefined;
 
   constructor(options: {
@@ -130,6 +134,18 @@ export class VersionedDocument<Content> {
     return this.change((content) => ({ content, result: undefined }));
   }
 
+  /** Stores the document again if it has secrets in an earlier form. */
+  async renew(): Promise<void> {
+    const present = this.#content;
+    if (present === this.#settled) return;
+    if (this.#settle(present) === present) this.#settled = present;
+    else await this.change((content) => ({ content: this.#settle(content), result: undefined }));
+  }
+
+  #settle(content: Content): Content {
+    return this.#format.settle?.(content) ?? content;
+  }
+
   close(): void {
     this.#unwatch();
   }
@@ -168,11 +184,12 @@ export class VersionedDocument<Content> {
       const version = document?.version ?? 0;
       const present = await this.#contentOf(document);
       if (present === undefined) continue;
-      const { content, settle } = applyAll(batch, present, version);
-      if (content === present) {
+      const { content: changed, answer } = applyAll(batch, present, version);
+      if (changed === present) {
         this.#install(version, present);
-        return settle();
+        return answer();
       }
+      const content = this.#settle(changed);
       const encoded = await this.#format.encode(content);
       const { bytesMax, name } = this.#format;
       const weight = this.#weigh(encoded);
@@ -192,7 +209,7 @@ export class VersionedDocument<Content> {
       this.#format.onWritten?.(document?.contents, encoded, written.isWritten);
       if (written.isWritten) {
         this.#install(written.version, content);
-        return settle();
+        return answer();
       }
     }
     throw new ServerError("REGISTRY_BUSY", `${this.#format.name} keeps changing; try again`);
@@ -258,7 +275,7 @@ function applyAll<Content>(
   batch: readonly WaitingChange<Content>[],
   present: Content,
   version: number,
-): { readonly content: Content; readonly settle: () => void } {
+): { readonly content: Content; readonly answer: () => void } {
   let content = present;
   const settlements = batch.map(({ change, resolve, reject }) => {
     try {
@@ -271,7 +288,7 @@ function applyAll<Content>(
   });
   return {
     content,
-    settle: () => {
+    answer: () => {
       for (const settle of settlements) settle();
     },
   };

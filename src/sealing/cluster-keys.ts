@@ -11,9 +11,11 @@ import {
   type DocumentStore,
   findValueProblem,
   requireFollowed,
+  SCHEMA_DOCUMENT_NAME,
   VersionedDocument,
 } from "#schema";
 import {
+  activateKeys,
   completeReceipt,
   createKeyBook,
   type Destruction,
@@ -97,7 +99,7 @@ export class ClusterKeys {
   readonly #listeners = new Set<() => void>();
   #book: KeyBook | undefined;
   #version = 0;
-  /** Without keys it refuses to open anything: they may exist, and not be known here yet. */
+  /** Without keys nothing is sealed. Nobody gets it before this node is certain of that. */
   #sealing = new Sealing(undefined, false);
   #peers: Peers | undefined;
   #copies: DocumentCopies | undefined;
@@ -334,7 +336,7 @@ export class ClusterKeys {
   }
 
   async #nextStep(): Promise<"done" | "changed" | { readonly waitsFor: string }> {
-    const { masters, clock, format } = this.#options;
+    const { masters, clock, format, documents } = this.#options;
     const { id } = masters[0] as MasterKey;
     const book = this.#book;
     if (book?.isActive && book.masterKey === id) {
@@ -352,8 +354,9 @@ export class ClusterKeys {
       const lack = isReading ? "have not read the keys" : "do not answer, or lack the master key";
       return { waitsFor: `these nodes ${lack}: ${others.join(", ")}` };
     }
+    const isFromStart = (await documents.getLatest(SCHEMA_DOCUMENT_NAME)) === undefined;
     await this.#document.change((stored) => {
-      const next = nextBook(stored.book, { before: book, id, nowMs: clock.nowMs() });
+      const next = nextBook(stored.book, { before: book, id, isFromStart, nowMs: clock.nowMs() });
       return { content: next === stored.book ? stored : { book: next }, result: undefined };
     });
     return "changed";
@@ -393,16 +396,18 @@ function nextBook(
   {
     before,
     id,
+    isFromStart,
     nowMs,
   }: {
     readonly before: KeyBook | undefined;
     readonly id: string;
+    readonly isFromStart: boolean;
     readonly nowMs: number;
   },
 ): KeyBook | undefined {
   if (present === undefined) return createKeyBook(id, nowMs);
   if (before === undefined) return present;
-  if (!before.isActive) return present.isActive ? present : { ...present, isActive: true };
+  if (!before.isActive) return present.isActive ? present : activateKeys(present, isFromStart);
   if (present.masterKey === id) return present;
   const formerMasterKey = present.formerMasterKey ?? present.masterKey;
   return { ...present, masterKey: id, formerMasterKey };

@@ -5,6 +5,6 @@ import { Sealer } from "./sealer.ts";
 
 /** Opens texts of errors in a thread of its own, which is told the keys. */
 export function errorOpener(keys: KeySecrets): (failure: Failure) => Failure {
-  const opener = new ContentOpener(new Sealer(new KeyRing(keys, new Map())));
+  const opener = new ContentOpener(new Sealer(new KeyRing(keys, new Map()), true));
   return (failure) => opener.failure(failure);
 }

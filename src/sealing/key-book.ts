@@ -90,8 +90,14 @@ export function createKeyBook(masterKey: string, nowMs: number): KeyBook {
       tree: KeyTree.plant(randomBytes(32)).store(),
       naming: randomBytes(32).toString("base64"),
       signing: privateKey.export({ type: "pkcs8", format: "der" }).toString("base64"),
+      isFromStart: true,
     },
   };
+}
+
+/** The same keys, in use. @param isFromStart as in `KeySecrets` */
+export function activateKeys(book: KeyBook, isFromStart: boolean): KeyBook {
+  return { ...book, isActive: true, secrets: { ...book.secrets, isFromStart } };
 }
 
 /** @param masters must have the one that the book names */

@@ -8,6 +8,8 @@ export interface KeySecrets {
   readonly naming: string;
   /** Private key for receipts (PKCS#8 in base64). */
   readonly signing: string;
+  /** No deployment was registered before the cluster encrypted, so no content is older. */
+  readonly isFromStart?: boolean;
 }
 
 /** The same secret gives one key for each cipher. */
@@ -32,14 +34,19 @@ const KEYS_MAX = 10_000;
 
 /** Keys of all scopes, computed when they are needed. */
 export class KeyRing {
+  /** As in `KeySecrets`. */
+  readonly isFromStart: boolean;
   readonly #tree: KeyTree;
   readonly #naming: Buffer;
   readonly #rotations: ReadonlyMap<string, number>;
   readonly #byScope = new Map<string, ScopeKey>();
   readonly #byNumber = new Map<string, CipherKeys | undefined>();
+  /** The scopes of `#byScope` by their leaves. */
+  readonly #byLeaf = new Map<string, string>();
 
   /** @param rotations how often the keys of scopes were rotated; `""` stands for no scope */
-  constructor({ tree, naming }: KeySecrets, rotations: ReadonlyMap<string, number>) {
+  constructor({ tree, naming, isFromStart }: KeySecrets, rotations: ReadonlyMap<string, number>) {
+    this.isFromStart = isFromStart === true;
     this.#tree = KeyTree.load(tree);
     this.#naming = Buffer.from(naming, "base64");
     this.#rotations = rotations;
@@ -51,7 +58,14 @@ export class KeyRing {
     const number = numberOf(this.leafOf(scope), this.#rotations.get(scope) ?? 0);
     const found = { number, key: this.ofNumber(number) };
     keep(this.#byScope, scope, found);
+    keep(this.#byLeaf, number.toString("latin1", 0, LEAF_BYTES), scope);
     return found;
+  }
+
+  /** The scope of a key, if it is `""` or this node has met it. Nobody can guess such a number. */
+  scopeOf(number: Buffer): string | undefined {
+    this.ofScope("");
+    return this.#byLeaf.get(number.toString("latin1", 0, LEAF_BYTES));
   }
 
   /** The key with which something was sealed; undefined if it was destroyed. */

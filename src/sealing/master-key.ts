@@ -1,6 +1,7 @@
 import { execFile } from "node:child_process";
 import { createCipheriv, createDecipheriv, createHash, createHmac, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
+import type { Secret } from "#base/secret";
 
 /** Protects the keys of the cluster, which are stored in no other form. */
 export interface MasterKey {
@@ -15,7 +16,7 @@ export interface MasterKey {
 export interface MasterKeySettings {
   readonly masterKeyFile: string | undefined;
   /** The program of a key service, with its arguments. */
-  readonly masterKeyCommand: readonly string[] | undefined;
+  readonly masterKeyCommand: readonly Secret[] | undefined;
   /** The one before, while nodes change over. */
   readonly previousMasterKeyFile: string | undefined;
 }
@@ -38,7 +39,9 @@ export function openMasterKeys(settings: MasterKeySettings): readonly MasterKey[
   const { masterKeyFile, masterKeyCommand, previousMasterKeyFile } = settings;
   return [
     ...(masterKeyFile === undefined ? [] : [fileKey("master-key-file", masterKeyFile)]),
-    ...(masterKeyCommand === undefined ? [] : [commandKey(masterKeyCommand)]),
+    ...(masterKeyCommand === undefined
+      ? []
+      : [commandKey(masterKeyCommand.map((word) => word.reveal()))]),
     ...(previousMasterKeyFile === undefined
       ? []
       : [fileKey("previous-master-key-file", previousMasterKeyFile)]),
@@ -84,7 +87,9 @@ function run(
   const limits = { timeout: COMMAND_MS_MAX, maxBuffer: ANSWER_BYTES_MAX };
   const child = execFile(file, [...words, task], limits, (error, answer, complaint) => {
     const text = `encryption.master-key-command: "${file} … ${task}" has failed`;
-    if (error !== null) reject(new Error(`${text}: ${complaint.trim() || error.message}`));
+    // The message of the error repeats the arguments.
+    const ending = `it has ended with ${error?.signal ?? error?.code}`;
+    if (error !== null) reject(new Error(`${text}: ${complaint.trim() || ending}`));
     else if (answer.trim() === "") reject(new Error(`${text}: it has printed nothing`));
     else resolve(answer.trim());
   });

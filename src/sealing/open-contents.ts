@@ -3,6 +3,7 @@ import { hasCode, type ServerError } from "#errors";
 import {
   type AttemptFailure,
   COMMAND_TYPES,
+  DUE_HEADER,
   decodeInput,
   decodeNotification,
   encodeCompletion,
@@ -14,19 +15,26 @@ import {
   type InvocationResult,
   type InvocationStatus,
   isNotificationType,
+  isSealedText,
   type JournalEntry,
   type NotificationResult,
   type ScheduleStatus,
   SEALED_KINDS,
+  SEALED_TEXT,
   sealedKindOf,
 } from "#model";
 import type { PartitionReply, PromiseStatus, StoredEvent } from "#state-machine";
-import { changeContents } from "./message-contents.ts";
+import { type ContentChange, changeContents } from "./message-contents.ts";
 import type { Sealer } from "./sealer.ts";
 
 /** What is shown in place of what nobody can read any more. */
 const LOST = "(encrypted, and its key was destroyed)";
+const DAMAGED = "(encrypted, and damaged)";
 const CUT = "(encrypted, and too long)";
+/** How a schedule notes a failed call: its code, the start of its message, and what it has cut. */
+const FAILED_CALL = new RegExp(
+  `^(\\[\\d+\\] )(${SEALED_TEXT}[\\w-]+)(… \\(\\d+ more characters\\))?$`,
+);
 const LOST_VALUE = new TextEncoder().encode(JSON.stringify(LOST));
 const LOST_INPUT = encodeInput([], LOST_VALUE);
 
@@ -48,8 +56,7 @@ export class ContentOpener {
     try {
       return this.#sealer.openText(text);
     } catch (error) {
-      // What a schedule keeps of a long error has no end.
-      if (hasCode(error, "SEALED_DATA_DAMAGED")) return CUT;
+      if (hasCode(error, "SEALED_DATA_DAMAGED")) return DAMAGED;
       if (hasCode(error, "KEY_DESTROYED")) return LOST;
       throw error;
     }
@@ -96,8 +103,9 @@ export class ContentOpener {
   /** @throws ServerError `KEY_DESTROYED` if a part of the input, as it is stored, is lost */
   requireInput({ body }: JournalEntry): void {
     const { headers, payload } = decodeInput(body);
-    this.#sealer.open(payload);
-    for (const [, text] of headers) this.#sealer.openText(text);
+    this.#sealer.open(payload, kindOfInput(payload));
+    const name = scheduleNameIn(headers);
+    for (const [, text] of headers) if (text !== name) this.#sealer.openText(text);
   }
 
   reply(reply: PartitionReply): PartitionReply {
@@ -127,7 +135,7 @@ export class ContentOpener {
     return {
       ...status,
       definition: { ...definition, call: opened },
-      results: results.map((each) => ({ ...each, reason: each.reason && this.text(each.reason) })),
+      results: results.map((each) => ({ ...each, reason: this.#reason(each.reason) })),
     };
   }
 
@@ -137,15 +145,31 @@ export class ContentOpener {
     return { ...stored, event: { ...event, cause: this.cause(event.cause) } };
   }
 
+  /** All other reasons are the words of the state machine, with names that users have chosen. */
+  #reason(reason: string | undefined): string | undefined {
+    const [, code, message = "", cut] = FAILED_CALL.exec(reason ?? "") ?? [];
+    if (code === undefined) return reason;
+    return cut === undefined ? code + this.text(message) : CUT;
+  }
+
   #body({ type, body }: JournalEntry): Uint8Array {
     if (isNotificationType(type)) return this.#notification(type, body);
-    if (type === COMMAND_TYPES.input) {
-      const { payload } = decodeInput(body);
-      const isWhole = sealedKindOf(payload) === SEALED_KINDS.input;
-      const open = () => this.#sealer.open(payload);
-      if (isWhole) return this.#orLost(open, LOST_INPUT);
+    return type === COMMAND_TYPES.input ? this.#input(body) : changeContents(type, body, this).body;
+  }
+
+  #input(body: Uint8Array): Uint8Array {
+    const { headers, payload } = decodeInput(body);
+    if (kindOfInput(payload) === SEALED_KINDS.input) {
+      const whole = this.#orLost(() => this.#sealer.open(payload, SEALED_KINDS.input), LOST_INPUT);
+      if (whole !== payload) return whole;
     }
-    return changeContents(type, body, this).body;
+    const name = scheduleNameIn(headers);
+    const change: ContentChange = {
+      value: (content) => this.value(content),
+      failure: (failure) => failure,
+      header: (header) => (header[1] === name ? header : this.header(header)),
+    };
+    return changeContents(COMMAND_TYPES.input, body, change).body;
   }
 
   /** A handler that waits for what nobody can read any more is told so. */
@@ -175,6 +199,21 @@ export class ContentOpener {
       throw error;
     }
   }
+}
+
+/** A call from outside has its headers in the payload. */
+function kindOfInput(payload: Uint8Array): number {
+  return sealedKindOf(payload) === SEALED_KINDS.input ? SEALED_KINDS.input : SEALED_KINDS.value;
+}
+
+/**
+ * The name of the schedule that has made a call. The state machine adds it and the due time as the
+ * last headers, and seals neither. If a handler passes them on, both are sealed.
+ */
+function scheduleNameIn(headers: readonly Header[]): string | undefined {
+  const [name, due = ""] = headers.at(-1) ?? [];
+  const isScheduled = name === DUE_HEADER && due !== "" && !isSealedText(due);
+  return isScheduled ? headers.at(-2)?.[1] : undefined;
 }
 
 function failedWith({ status, message }: ServerError): InvocationResult {

@@ -10,7 +10,7 @@ export function unknownKeys(): ServerError {
   return new ServerError("KEYS_UNKNOWN", "This node has not read the keys of the cluster yet");
 }
 
-export function unreadable(cause: unknown): ServerError {
+export function unreadable(): ServerError {
   const text = "Encrypted data is damaged, and cannot be read";
-  return new ServerError("SEALED_DATA_DAMAGED", text, { cause });
+  return new ServerError("SEALED_DATA_DAMAGED", text);
 }

@@ -7,11 +7,11 @@ import {
 } from "node:crypto";
 import { chacha20poly1305 } from "@noble/ciphers/chacha.js";
 import {
+  isSealedText,
   markSealed,
   SEALED_BYTES_MIN,
   SEALED_KINDS,
   SEALED_MARK_BYTES,
-  SEALED_TEXT,
   sealedKindOf,
   splitDueTime,
   withMember,
@@ -23,6 +23,7 @@ const CIPHER = "aes-256-gcm";
 /** Longer contents are encrypted with AES, whose fixed cost is several times as large. */
 const SHORT_BYTES_MAX = 512;
 const HEAD_BYTES = SEALED_MARK_BYTES + KEY_NUMBER_BYTES;
+const KIND_BYTE = SEALED_MARK_BYTES - 1;
 const SESSION_BYTES = 8;
 const NONCE_END = HEAD_BYTES + 12;
 const TAG_BYTES = 16;
@@ -38,22 +39,33 @@ const SHARED_BYTES_MAX = 1_024;
 const NO_TEXT = Uint8Array.of(0xff);
 
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
-const TOKENS = new RegExp(`${SEALED_TEXT}[\\w-]+`, "g");
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+const TEXT_PREFIX = "sealed:";
 
-/** Seals and opens single contents. */
+/**
+ * Seals and opens single contents.
+ *
+ * It opens a field as a whole, and only as the kind that the field holds. Users could store bytes
+ * with the mark before the cluster encrypted; they lack a valid tag, and stay as they are.
+ */
 export class Sealer {
   readonly #keys: KeyRing | undefined;
   readonly #recent: (Uint8Array | undefined)[] = new Array(RECENT_COUNT);
-  readonly #recentCounts = new Uint32Array(RECENT_COUNT);
+  readonly #recentSealed: (Uint8Array | undefined)[] = new Array(RECENT_COUNT);
+  /** Every content with the mark was sealed by this cluster. */
+  readonly #isAllSealed: boolean;
   readonly #head = new Uint8Array(HEAD_BYTES);
   /** Random bytes of this session, and the count. */
   readonly #nonce = new Uint8Array(NONCE_END - HEAD_BYTES);
   #count = 0;
 
-  /** @param keys undefined as long as the cluster has none, or this node does not know them */
-  constructor(keys: KeyRing | undefined) {
+  /**
+   * @param keys     undefined as long as the cluster has none
+   * @param isActive whether the cluster seals new contents
+   */
+  constructor(keys: KeyRing | undefined, isActive: boolean) {
     this.#keys = keys;
+    this.#isAllSealed = isActive && keys?.isFromStart === true;
     this.#nonce.set(randomBytes(SESSION_BYTES));
   }
 
@@ -83,7 +95,7 @@ export class Sealer {
     const nonce =
       series !== undefined && key
         ? nonceFrom(key.aes, series, plain)
-        : this.#nextNonce(key && plain);
+        : this.#nextNonce(key && plain, sealed);
     sealed.set(head);
     sealed.set(nonce, HEAD_BYTES);
     if (plain.length <= SHORT_BYTES_MAX) {
@@ -100,33 +112,64 @@ export class Sealer {
   }
 
   /**
-   * What a sealed value says; others as they are.
+   * What a sealed value of this kind says; the same array if it is not sealed.
    *
-   * @throws ServerError `KEY_DESTROYED`, `KEYS_UNKNOWN`, `SEALED_DATA_DAMAGED`
+   * @throws ServerError `KEY_DESTROYED`, `SEALED_DATA_DAMAGED`
    */
-  open(bytes: Uint8Array): Uint8Array {
+  open(bytes: Uint8Array, wanted: number = SEALED_KINDS.value): Uint8Array {
     const kind = sealedKindOf(bytes);
-    if (kind === undefined) return bytes;
-    if (kind === SEALED_KINDS.due) {
-      const { sealed, ...time } = splitDueTime(bytes);
-      return withMember(this.open(sealed), time);
-    }
-    return this.#findRecent(bytes) ?? this.#decrypt(asBuffer(bytes));
+    if (kind === undefined || this.#keys === undefined) return bytes;
+    const isNoted = kind === SEALED_KINDS.due && wanted === SEALED_KINDS.value;
+    const noted = isNoted ? splitDueTime(bytes) : undefined;
+    const sealed = noted?.sealed ?? bytes;
+    const plain = this.#tryToOpen(sealed, wanted);
+    if (plain !== undefined) return noted === undefined ? plain : withMember(plain, noted);
+    if (this.#isAllSealed || this.#scopeOf(sealed) !== undefined) throw unreadable();
+    return bytes;
   }
 
   sealText(scope: string | undefined, text: string, series?: string): string {
     if (text === "") return text;
     const sealed = asBuffer(this.seal(scope, encoder.encode(text), SEALED_KINDS.value, series));
-    return `sealed:${sealed.toString("base64url")}`;
+    return TEXT_PREFIX + sealed.toString("base64url");
   }
 
-  /** The same for texts, which may have a sealed one in them. */
+  /** The same as `open` for a text. */
   openText(text: string): string {
-    if (!text.includes(SEALED_TEXT)) return text;
-    return text.replace(TOKENS, (token) => {
-      const sealed = Buffer.from(token.slice("sealed:".length), "base64url");
-      return decoder.decode(this.open(sealed));
-    });
+    if (!isSealedText(text)) return text;
+    const sealed = bytesOfText(text);
+    const plain = this.open(sealed);
+    return plain === sealed ? text : decoder.decode(plain);
+  }
+
+  /** A secret in base64, which opens only with `openSecret` and for the same purpose. */
+  sealSecret(purpose: string, text: string): string {
+    const plain = encoder.encode(JSON.stringify([purpose, text]));
+    return asBuffer(this.seal(undefined, plain, SEALED_KINDS.secret)).toString("base64url");
+  }
+
+  /** @throws ServerError `KEYS_UNKNOWN`, `SEALED_DATA_DAMAGED` */
+  openSecret(purpose: string, sealed: string): string {
+    const plain = this.#tryToOpen(Buffer.from(sealed, "base64url"), SEALED_KINDS.secret);
+    const [found, text = ""] = plain ? (JSON.parse(decoder.decode(plain)) as string[]) : [];
+    if (found !== purpose) throw unreadable();
+    return text;
+  }
+
+  /** Before format 5, secrets are sealed as texts without a scope. Other texts stay as they are. */
+  openSecretText(text: string): string {
+    const isSealed = isSealedText(text) && this.#scopeOf(bytesOfText(text)) === "";
+    return isSealed ? this.openText(text) : text;
+  }
+
+  #scopeOf(sealed: Uint8Array): string | undefined {
+    return this.#keys?.scopeOf(numberOf(sealed));
+  }
+
+  /** Undefined unless this cluster has sealed these bytes as that kind. */
+  #tryToOpen(sealed: Uint8Array, kind: number): Uint8Array | undefined {
+    if (sealedKindOf(sealed) !== kind) return undefined;
+    return this.#findRecent(sealed) ?? this.#decrypt(asBuffer(sealed));
   }
 
   #requireKeys(): KeyRing {
@@ -134,7 +177,7 @@ export class Sealer {
     return this.#keys;
   }
 
-  #decrypt(sealed: Buffer): Uint8Array {
+  #decrypt(sealed: Buffer): Uint8Array | undefined {
     const key = this.#requireKeys().ofNumber(sealed.subarray(SEALED_MARK_BYTES, HEAD_BYTES));
     if (key === undefined) throw lostKey();
     const tagStart = sealed.length - TAG_BYTES;
@@ -145,14 +188,14 @@ export class Sealer {
     const plain = cipher.update(sealed.subarray(NONCE_END, tagStart));
     try {
       cipher.final();
-    } catch (cause) {
-      throw unreadable(cause);
+    } catch {
+      return undefined;
     }
     return new Uint8Array(plain.buffer, plain.byteOffset, plain.length);
   }
 
   /** The next one, which counts until the following call; notes what is sealed with it. */
-  #nextNonce(plain: Uint8Array | undefined): Uint8Array {
+  #nextNonce(plain: Uint8Array | undefined, sealed: Uint8Array): Uint8Array {
     if (this.#count === NONCES_MAX) {
       this.#nonce.set(randomBytes(SESSION_BYTES));
       this.#count = 0;
@@ -164,31 +207,34 @@ export class Sealer {
     // A copy: it may be a small part of what a client has sent.
     const isKept = plain !== undefined && plain.length <= RECENT_BYTES_MAX;
     this.#recent[place] = isKept ? new Uint8Array(plain) : undefined;
-    this.#recentCounts[place] = count;
+    this.#recentSealed[place] = isKept ? sealed : undefined;
     return nonce;
   }
 
+  /** Anyone can count nonces up, so the kind and the tag have to agree as well. */
   #findRecent(sealed: Uint8Array): Uint8Array | undefined {
     let count = 0;
     for (let i = NONCE_END - 4; i < NONCE_END; i++) count = count * 256 + (sealed[i] as number);
     const place = count % RECENT_COUNT;
-    const plain = this.#recent[place];
-    if (plain === undefined || this.#recentCounts[place] !== count) return undefined;
-    for (let i = 0; i < SESSION_BYTES; i++) {
-      if (sealed[HEAD_BYTES + i] !== this.#nonce[i]) return undefined;
+    const known = this.#recentSealed[place];
+    const { length } = sealed;
+    if (known?.length !== length) return undefined;
+    let difference = (known[KIND_BYTE] as number) ^ (sealed[KIND_BYTE] as number);
+    for (let i = length - TAG_BYTES; i < length; i++) {
+      difference |= (known[i] as number) ^ (sealed[i] as number);
     }
-    return plain;
+    return difference === 0 ? this.#recent[place] : undefined;
   }
 }
 
-function openShort(key: Uint8Array, sealed: Uint8Array): Uint8Array {
+function openShort(key: Uint8Array, sealed: Uint8Array): Uint8Array | undefined {
   const bytes = new Uint8Array(sealed);
   const head = bytes.subarray(0, HEAD_BYTES);
   const cipher = chacha20poly1305(key, bytes.subarray(HEAD_BYTES, NONCE_END), head);
   try {
     return cipher.decrypt(bytes.subarray(NONCE_END));
-  } catch (cause) {
-    throw unreadable(cause);
+  } catch {
+    return undefined;
   }
 }
 
@@ -209,6 +255,14 @@ function allocate(length: number): Uint8Array {
 
 function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+}
+
+function numberOf(sealed: Uint8Array): Buffer {
+  return asBuffer(sealed).subarray(SEALED_MARK_BYTES, HEAD_BYTES);
+}
+
+function bytesOfText(text: string): Buffer {
+  return Buffer.from(text.slice(TEXT_PREFIX.length), "base64url");
 }
 
 /** No other value of this key has the same. The series "" is for texts alone. */

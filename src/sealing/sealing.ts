@@ -1,5 +1,6 @@
 import type { ServerError } from "#errors";
 import type { AttemptEvent, ContentOwner } from "#model";
+import type { SecretCipher } from "#schema";
 import type { PartitionState } from "#state-machine";
 import type { KeyRing } from "./key-ring.ts";
 import { ContentOpener } from "./open-contents.ts";
@@ -17,7 +18,7 @@ export class Sealing {
   readonly #views = new WeakMap<PartitionState, PartitionState>();
 
   constructor(keys: KeyRing | undefined, isActive: boolean) {
-    this.#sealer = new Sealer(keys);
+    this.#sealer = new Sealer(keys, isActive);
     this.opener = new ContentOpener(this.#sealer);
     this.isActive = isActive;
   }
@@ -26,9 +27,16 @@ export class Sealing {
     return new ContentSealer(this.#sealer, scope);
   }
 
-  /** A password or the like, as it goes into a document; `opener.text` reads it. */
-  secret(text: string): string {
-    return this.isActive ? this.for(undefined).text(text) : text;
+  /** For passwords and the like, which documents of the metadata hold. */
+  get secrets(): SecretCipher {
+    const sealer = this.#sealer;
+    return {
+      isActive: this.isActive,
+      encrypt: (purpose, text) => sealer.sealSecret(purpose, text),
+      decrypt: (purpose, encrypted) => sealer.openSecret(purpose, encrypted),
+      encryptAsText: (text) => sealer.sealText(undefined, text),
+      decryptText: (text) => sealer.openSecretText(text),
+    };
   }
 
   /** What a handler of a scope reports, as it goes into the record. */

@@ -1,4 +1,5 @@
 import type { RolesByName } from "#access/match-roles";
+import type { Secret } from "#base/secret";
 
 /** An identity provider, as the configuration describes it. */
 export interface ProviderSettings {
@@ -12,7 +13,7 @@ export interface ProviderSettings {
   readonly audiences: readonly string[];
   /** What the provider calls this cluster; without it, nobody signs in there by hand. */
   readonly clientId: string | undefined;
-  readonly clientSecret: string | undefined;
+  readonly clientSecret: Secret | undefined;
   readonly clientSecretFile: string | undefined;
   /** What the cluster asks the provider for when people sign in. */
   readonly scopes: readonly string[];

@@ -277,7 +277,7 @@ export class SignInDesk {
   async #proofOf(provider: IdentityProvider): Promise<ClientAuth> {
     const { clientSecret, clientSecretFile } = provider.settings;
     const kept = clientSecretFile && decodeText(await readFile(clientSecretFile)).trim();
-    const secret = clientSecret ?? kept;
+    const secret = clientSecret?.reveal() ?? kept;
     if (secret === undefined) return None();
     const { server } = await provider.facts();
     const methods = server.token_endpoint_auth_methods_supported ?? ["client_secret_basic"];

@@ -18,7 +18,7 @@ export function inherit<Stored extends Subscription>(stored: Stored, fingerprint
   const { [GROUP]: group } = stored.options;
   const inherited = { ...stored, restoredIn: fingerprint };
   if (group === undefined) return { ...inherited, isPaused: true, pauseReason: SHARED_SOURCE };
-  const own = `${group.replace(GROUP_SUFFIX, "")}-restored-${fingerprint}`;
+  const own = `${String(group).replace(GROUP_SUFFIX, "")}-restored-${fingerprint}`;
   return { ...inherited, options: { ...stored.options, [GROUP]: own } };
 }
 

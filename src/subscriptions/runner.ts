@@ -1,5 +1,6 @@
 import type { ScheduledCall } from "#base/clock";
 import type { Conditions } from "#base/conditions";
+import { revealedJson } from "#base/secret";
 import { serviceBucketOf } from "#model";
 import { Reading, type ReadingOptions, type ReadingReport } from "./reading.ts";
 import type { SourceKind } from "./source.ts";
@@ -17,7 +18,6 @@ export interface RunnerOptions extends ReadingOptions {
   readonly conditions: Conditions;
   kindOf(source: string): Promise<SourceKind>;
   /** The same with its secrets readable. */
-  open(subscription: StoredSubscription): StoredSubscription;
   /** Whether a paused cluster holds its sink. */
   isHeld(subscription: StoredSubscription): boolean;
 }
@@ -84,13 +84,13 @@ export class Runner {
     const isActive = stored?.isPaused === false && !options.isHeld(stored);
     const kind = isActive ? await options.kindOf(stored.source) : undefined;
     const isOurs = kind?.runsOn === "every-node" || (isActive && led.has(this.#homeOf(id)));
-    const from = isOurs ? JSON.stringify(stored) : undefined;
+    const from = isOurs ? revealedJson(stored) : undefined;
     const known = this.#readings.get(id);
     if (known?.from === from) return;
     await known?.reading.stop();
     this.#readings.delete(id);
     if (!stored || !kind || from === undefined || this.#isClosed) return;
-    this.#readings.set(id, { reading: new Reading(options.open(stored), kind, options), from });
+    this.#readings.set(id, { reading: new Reading(stored, kind, options), from });
   }
 
   /** The partition whose leader reads a source that only one node should read. */

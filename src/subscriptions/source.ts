@@ -1,5 +1,6 @@
 /** What a kind of source, such as Kafka, does for subscriptions, and what it gets from the node. */
 import type { Logger } from "#base/logger";
+import type { GuardedOptions } from "#base/secret-options";
 import type { ErrorCode } from "#errors";
 import type { ServiceType } from "#model";
 
@@ -15,8 +16,8 @@ export interface Subscription {
   readonly sink: string;
   /** Of the sink when the subscription was made or last sought; undefined if the sink has a `*`. */
   readonly sinkType: ServiceType | undefined;
-  /** With their secrets. */
-  readonly options: Options;
+  /** A kind of source reveals their secrets where it connects. */
+  readonly options: GuardedOptions;
   /** Starts at 1. Rises with each seek, and when the source or the consumer group is another. */
   readonly generation: number;
   /** Where streams start of which the partitions know nothing yet. */

@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Clock, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
-import { HIDDEN } from "#base/secret-options";
+import { HIDDEN, revealedJson } from "#base/secret";
+import { guardOptions } from "#base/secret-options";
 import { ServerError } from "#errors";
 import { formatResourceId, ULID_RANDOM_BYTES, ulidFromParts } from "#model";
 import { allows } from "#records/formats";
@@ -44,8 +45,6 @@ export interface DeskOptions {
   format(): number;
   /** @throws ServerError `SUBSCRIPTION_INVALID` for an unknown scheme */
   kindOf(source: string): Promise<SourceKind>;
-  seal(options: Options): Options;
-  open(subscription: StoredSubscription): StoredSubscription;
   /** Whether a paused cluster holds its sink. */
   isHeld(subscription: Subscription): boolean;
   progressOf(subscription: StoredSubscription): Progress;
@@ -79,7 +78,7 @@ export class SubscriptionDesk {
   }
 
   async create(request: SubscriptionRequest): Promise<Subscription> {
-    const { registry, clock, random, format, kindOf, schema, seal } = this.#options;
+    const { registry, clock, random, format, kindOf, schema } = this.#options;
     if (!allows(format(), "subscriptions")) {
       const text =
         'Subscriptions need all nodes on this release: run "stet cluster finish-upgrade"';
@@ -96,7 +95,7 @@ export class SubscriptionDesk {
       requireRoom(document, { id, source }, kind);
       const epoch = this.#nextEpoch(document);
       const subscription: StoredSubscription = {
-        ...{ id, source, sink, sinkType, options: seal(options), createdAtMs, epoch },
+        ...{ id, source, sink, sinkType, options: guardOptions(options), createdAtMs, epoch },
         ...{ generation: 1, startOffsets: {}, soughtStreams: {} },
         ...(placed && { startOffsets: placed.startOffsets, identity: placed.identity }),
         ...{ isPaused: false, pauseReason: undefined },
@@ -119,9 +118,8 @@ export class SubscriptionDesk {
 
   /** Sets options, and removes those that are null; the offsets stay. */
   async changeOptions(id: string, changes: Readonly<Record<string, string | null>>) {
-    const { kindOf, open, seal, format } = this.#options;
-    const stored = await this.get(id);
-    const present = open(stored);
+    const { kindOf, format } = this.#options;
+    const present = await this.get(id);
     const wanted = new Map(Object.entries(present.options));
     for (const [name, value] of Object.entries(changes)) {
       if (value === null) wanted.delete(name);
@@ -139,8 +137,8 @@ export class SubscriptionDesk {
     // The offsets that another group has say nothing about this subscription.
     const step = Number(options[GROUP] !== present.options[GROUP]);
     return this.#update(id, (latest) => {
-      if (isDeepStrictEqual(latest.options, stored.options)) {
-        return { options: seal(options), generation: latest.generation + step };
+      if (revealedJson(latest.options) === revealedJson(present.options)) {
+        return { options: guardOptions(options), generation: latest.generation + step };
       }
       const text = `Another request has just changed the options of ${id}: try again`;
       throw new ServerError("SUBSCRIPTION_CONFLICT", text);
@@ -178,7 +176,7 @@ export class SubscriptionDesk {
 
   /** Lets streams go on elsewhere; records from there on become calls, whether or not they have. */
   async seek(id: string, target: SeekTarget): Promise<Subscription> {
-    const { kindOf, open, schema, progressOf } = this.#options;
+    const { kindOf, schema, progressOf } = this.#options;
     const before = await this.get(id);
     const kind = await kindOf(before.source);
     if (kind.seek === undefined) {
@@ -189,7 +187,7 @@ export class SubscriptionDesk {
     try {
       const paused = before.isPaused ? before : await this.pause(id);
       await this.#whenStopped(id);
-      const { earlier, ...place } = await kind.seek(open(paused), target, progressOf(paused));
+      const { earlier, ...place } = await kind.seek(paused, target, progressOf(paused));
       await this.#update(id, ({ generation: last, soughtStreams }, epoch) => {
         const moved = { generation: last + 1, ...place };
         if (stream === undefined) return { ...moved, epoch, sinkType, soughtStreams: {} };
@@ -228,9 +226,9 @@ export class SubscriptionDesk {
 
   /** The lag of a paused subscription; unknown if its source does not answer soon. */
   #measure(id: string): Promise<readonly StreamStatus[]> {
-    const { scheduler, kindOf, open, progressOf } = this.#options;
+    const { scheduler, kindOf, progressOf } = this.#options;
     const ask = async (): Promise<readonly StreamStatus[]> => {
-      const subscription = open(await this.get(id));
+      const subscription = await this.get(id);
       const kind = await kindOf(subscription.source);
       return (await kind.measure?.(subscription, progressOf(subscription))) ?? [];
     };

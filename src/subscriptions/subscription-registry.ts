@@ -1,10 +1,10 @@
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
-import { type DocumentStore, VersionedDocument } from "#schema";
+import { changeSecrets } from "#base/secret-options";
+import { type DocumentStore, SecretKeeper, VersionedDocument } from "#schema";
 import { inherit } from "./after-restore.ts";
 import type { Subscription } from "./source.ts";
 
-/** Secret options are sealed if the cluster encrypts contents. */
 export interface StoredSubscription extends Subscription {
   /** That of the document when it was created, or when all of its streams were last sought. */
   readonly epoch: number;
@@ -23,6 +23,7 @@ interface WrittenDocument extends SubscriptionDocument {
   readonly fingerprint?: string;
 }
 
+const DOCUMENT_NAME = "schema/subscriptions";
 const EMPTY: SubscriptionDocument = { epoch: 0, subscriptions: [] };
 const DOCUMENT_BYTES_MAX = 1024 * 1024;
 
@@ -32,16 +33,29 @@ export class SubscriptionRegistry {
   #content = EMPTY;
   #onChange = (): void => undefined;
 
-  private constructor(store: DocumentStore, fingerprint: string, logger: Logger) {
+  private constructor(
+    store: DocumentStore,
+    fingerprint: string,
+    logger: Logger,
+    secrets: SecretKeeper,
+  ) {
+    const codec = secrets.codecFor<WrittenDocument>(DOCUMENT_NAME, (content, change) => ({
+      ...content,
+      subscriptions: content.subscriptions.map((each) => {
+        return { ...each, options: changeSecrets(each.options, change) };
+      }),
+    }));
+    secrets.onRenew(() => this.#document.renew());
     this.#document = new VersionedDocument<SubscriptionDocument>({
       store,
       logger,
       format: {
-        name: "schema/subscriptions",
+        name: DOCUMENT_NAME,
         empty: EMPTY,
         bytesMax: DOCUMENT_BYTES_MAX,
-        encode: (content) => encodeJson({ ...content, fingerprint } satisfies WrittenDocument),
-        decode: (contents) => readDocument(decodeJson<WrittenDocument>(contents), fingerprint),
+        encode: (content) => encodeJson(codec.write({ ...content, fingerprint })),
+        decode: (contents) => readDocument(codec.read(decodeJson(contents)), fingerprint),
+        settle: codec.settle,
       },
       onChange: (content) => {
         this.#content = content;
@@ -55,8 +69,9 @@ export class SubscriptionRegistry {
     store: DocumentStore,
     fingerprint: string,
     logger: Logger,
+    secrets = new SecretKeeper(),
   ): Promise<SubscriptionRegistry> {
-    const registry = new SubscriptionRegistry(store, fingerprint, logger);
+    const registry = new SubscriptionRegistry(store, fingerprint, logger, secrets);
     await registry.#document.open();
     return registry;
   }

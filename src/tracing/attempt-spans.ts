@@ -205,7 +205,7 @@ function attemptAttributes({ plan, number }: BegunAttempt): Attributes {
     "stet.attempt": number,
     ...(plan && {
       "restate.deployment.id": plan.deployment.id,
-      "restate.deployment.address": plan.deployment.uri.replace(/\/\/[^/]*@/, "//"),
+      "restate.deployment.address": plan.deployment.uri,
       "restate.deployment.service_protocol_version": plan.version,
     }),
   };

@@ -62,7 +62,7 @@ beforeAll(async () => {
   await create("revoked", { roles: ["admin"] });
   await ask("DELETE", `${TOKENS}/revoked`);
   await create("shop", { roles: ["operator", "caller"], limits: { services: ["Sho*"] } });
-  const uri = `http://127.0.0.1:${(handlers.address() as AddressInfo).port}`;
+  const uri = `http://127.0.0.1:${(handlers.address() as AddressInfo).port}/?code=${HEADER}`;
   const body = { uri, additional_headers: { "x-own": HEADER } };
   expect((await ask("POST", "/deployments", { as: "deployer", body })).status).toBe(201);
 }, TIMEOUT_MS);
@@ -315,12 +315,16 @@ test("readers see schedules, and not what these send", async () => {
   }
 });
 
-test("only who may change deployments sees their headers", async () => {
+test("only who may change deployments sees their headers and the query of their address", async () => {
   const shown = async (as: string) => (await ask("GET", "/deployments", { as })).text();
-  expect(await shown("deployer")).toContain(HEADER);
+  const body = { query: "SELECT endpoint FROM sys_deployment" };
+  const queried = async (as: string) => (await ask("POST", "/query", { as, body })).text();
+  expect((await shown("deployer")).split(HEADER)).toHaveLength(3);
+  expect(await queried("admin")).toContain(`?code=${HEADER}`);
   for (const as of ["reader", "operator", "shop"]) {
     expect(await shown(as)).toContain("x-own");
     expect(await shown(as)).not.toContain(HEADER);
+    expect(await queried(as)).toContain("/?***");
   }
   const documents = await ask("POST", "/stet/cluster/metadata.get", { as: "operator", body: {} });
   expect(documents.status).toBe(403);

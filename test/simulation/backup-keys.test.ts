@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
 import { afterAll, describe, expect, test } from "vitest";
 
 import { assertPresent } from "#base/assert";
@@ -89,6 +90,46 @@ async function isDestroyedIn(bank: BackedUpBank, restoreBackup: string): Promise
     ({ code }) => code === "KEY_DESTROYED",
   );
 }
+
+/** The marked secrets in some objects of a store, also in base64 and compressed. */
+function secretsIn(objects: Iterable<{ readonly bytes: Uint8Array }>): readonly string[] {
+  const texts = [...objects].flatMap(({ bytes }) => {
+    const text = Buffer.from(bytes).toString("latin1");
+    const parts = (text.match(/[\w+/-]{16,}/g) ?? []).map((part) => Buffer.from(part, "base64"));
+    return [
+      text,
+      ...parts.map((part) => `${part.readUInt16BE() === 0x1f8b ? gunzipSync(part) : part}`),
+    ];
+  });
+  return [...new Set(texts.join().match(/hush-[a-z]+/g))].sort();
+}
+
+test("secrets from before the master key leave the backups by themselves, and survive a restore", async () => {
+  const encryption = {};
+  const bank = await start({ encryption });
+  const listed = async (each: BackedUpBank) =>
+    JSON.stringify(await each.manage("GET", "/deployments"));
+  const [id = ""] = /dp_\w+/.exec(await listed(bank)) ?? [];
+  const deployment = { additional_headers: { a: "hush-header" } };
+  await bank.manage("PATCH", `/deployments/${id}`, deployment);
+  const properties = { "bootstrap.servers": "kafka.test:1", "sasl.password": "hush-kafka" };
+  await bank.manage("POST", "/kafka-clusters", { name: "main", properties });
+  const webhook = { url: "http://shop.test/hush-path", headers: { a: "hush-token" } };
+  await bank.manage("PUT", "/stet/events/destinations/shop", webhook);
+  await bank.backUp();
+  const earlier = new Set(bank.store.objects.values());
+  expect(secretsIn(earlier)).toHaveLength(4);
+
+  Object.assign(encryption, { masterKeyFile: FIRST });
+  await restart(bank);
+  await bank.backUp();
+
+  expect(secretsIn(new Set(bank.store.objects.values()).difference(earlier))).toEqual([]);
+  const copy = await bank.restored({});
+  expect((await listed(copy)).match(/hush-\w+/g)).toEqual(["hush-header"]);
+  const shop = await copy.manage("GET", "/stet/events/destinations/shop");
+  expect(JSON.stringify(shop)).toContain("http://shop.test");
+});
 
 describe("while the store is away", () => {
   test("a destroyed key gets no receipt, until the backups have lost it too", async () => {

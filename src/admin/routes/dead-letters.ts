@@ -3,6 +3,7 @@ import { buffer } from "node:stream/consumers";
 import { z } from "zod";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import {
+  ANSWER_METADATA,
   eventServiceOf,
   eventTargetOf,
   type InvocationId,
@@ -30,6 +31,15 @@ interface DeadLetter {
   readonly error: string;
 }
 
+/** An Output, as `sys_journal` prints it. */
+interface OutputJson {
+  readonly Command?: { readonly Output: { readonly result: { readonly Failure?: FailureJson } } };
+}
+
+interface FailureJson {
+  readonly metadata?: readonly { readonly key: string; readonly value: string }[];
+}
+
 interface Selection {
   readonly name: string | undefined;
   readonly limit: number;
@@ -40,12 +50,11 @@ interface Selection {
 /** Oldest first, which for each key is the order in which they were sent. */
 async function findDeadLetters(
   { name = "", limit, ids, before }: Selection,
-  { events, introspection }: AdminServices,
+  services: AdminServices,
   signal: AbortSignal,
 ): Promise<readonly DeadLetter[]> {
   // Names of destinations, ids and times are checked, and contain no quotes.
-  await (await events()).destination(name);
-  if (introspection === undefined) throw new AdminError("NOT_SUPPORTED", "This node has no SQL");
+  await (await services.events()).destination(name);
   const listed = ids?.map((id) => `'${id}'`).join(", ");
   const sql = `SELECT id, coalesce(restarted_from, id) AS event_id, target_service_key AS key,
       completed_at AS failed_at, completion_failure AS error
@@ -54,8 +63,33 @@ async function findDeadLetters(
       ${listed === undefined ? "" : `AND (id IN (${listed}) OR restarted_from IN (${listed}))`}
       ${before === undefined ? "" : `AND completed_at <= '${new Date(before).toISOString()}'`}
     ORDER BY completed_at, created_at, id LIMIT ${limit}`;
+  return queryRows<DeadLetter>(sql, services, signal);
+}
+
+/** Adds what the receiver has answered to each error. Only the journal has it. */
+async function withAnswers(
+  letters: readonly DeadLetter[],
+  services: AdminServices,
+  signal: AbortSignal,
+): Promise<readonly DeadLetter[]> {
+  if (letters.length === 0) return letters;
+  const sql = `SELECT id, entry_json FROM sys_journal
+    WHERE id IN (${letters.map(({ id }) => `'${id}'`).join(", ")})
+      AND entry_type = 'Command: Output'`;
+  const rows = await queryRows<{ id: string; entry_json: string }>(sql, services, signal);
+  const outputs = new Map(rows.map(({ id, entry_json }) => [id, entry_json]));
+  return letters.map((letter) => {
+    const output: OutputJson = JSON.parse(outputs.get(letter.id) ?? "{}");
+    const metadata = output.Command?.Output.result.Failure?.metadata;
+    const answer = metadata?.find(({ key }) => key === ANSWER_METADATA)?.value;
+    return answer === undefined ? letter : { ...letter, error: `${letter.error}: ${answer}` };
+  });
+}
+
+async function queryRows<Row>(sql: string, { introspection }: AdminServices, signal: AbortSignal) {
+  if (introspection === undefined) throw new AdminError("NOT_SUPPORTED", "This node has no SQL");
   const { whole, chunks } = await introspection.query(sql, "json", signal);
-  return decodeJson<{ readonly rows: DeadLetter[] }>(whole ?? (await buffer(chunks))).rows;
+  return decodeJson<{ readonly rows: Row[] }>(whole ?? (await buffer(chunks))).rows;
 }
 
 const listDeadLetters = route({
@@ -73,7 +107,8 @@ const listDeadLetters = route({
   async handle({ params, query: { limit }, signal }, services) {
     const selection = { name: params["name"], limit: limit + 1 };
     const found = await findDeadLetters(selection, services, signal);
-    const json = { dead_letters: found.slice(0, limit), has_more: found.length > limit };
+    const page = await withAnswers(found.slice(0, limit), services, signal);
+    const json = { dead_letters: page, has_more: found.length > limit };
     return { status: 200, json };
   },
 });

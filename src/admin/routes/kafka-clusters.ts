@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { maskSecrets } from "#base/secret-options";
-import { findIneffective, type KafkaCluster } from "#kafka";
+import { findIneffective, type GuardedCluster } from "#kafka";
 import { subscriptionBody } from "#subscriptions/describe";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
@@ -17,11 +17,12 @@ const name = z
   .string()
   .regex(/^[\w.~-]{1,253}$/, "the name must be a valid host name, such as my-cluster");
 
-function clusterBody({ name, properties, createdAtMs, isConfigured }: KafkaCluster) {
-  const notes = [...(isConfigured ? [CONFIGURED] : []), ...findIneffective(properties)];
+function clusterBody({ name, properties, createdAtMs, isConfigured }: GuardedCluster) {
+  const shown = maskSecrets(properties);
+  const notes = [...(isConfigured ? [CONFIGURED] : []), ...findIneffective(shown)];
   return {
     name,
-    properties: maskSecrets(properties),
+    properties: shown,
     created_at: new Date(createdAtMs).toISOString(),
     info: notes.length === 0 ? undefined : notes.map((message) => ({ message })),
   };

@@ -68,6 +68,6 @@ function targetOf(
   const id = deploymentIdOf(body.deployment);
   const stored = registry.view().storedDeployment(id);
   if (stored === undefined) throw deploymentNotFound(id);
-  const { uri, httpVersion, lambda, additionalHeaders } = stored;
-  return { uri, httpVersion, lambda, additionalHeaders, exceptDeployment: id };
+  const { uri, secretUri, httpVersion, lambda, additionalHeaders } = stored;
+  return { uri, secretUri, httpVersion, lambda, additionalHeaders, exceptDeployment: id };
 }

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { revealHeaders } from "#base/secret";
 import { parseDeploymentId } from "#model";
 import type { SchemaSnapshot, StoredDeployment } from "#schema";
 import { AdminError, deploymentNotFound } from "../admin-error.ts";
@@ -57,7 +58,7 @@ export const serdes: readonly Route[] = Object.entries(DIRECTIONS).map(
       async handle({ params, query, body }, { registry, post }) {
         const { service = "", serde = "" } = params;
         const deployment = deploymentOf(registry.view(), service, query.deployment);
-        const { uri, httpVersion, lambda, additionalHeaders } = deployment;
+        const { uri, secretUri, httpVersion, lambda, additionalHeaders } = deployment;
         const path = ["", "serdes", service, direction, ...serde.split("/")]
           .map(encodeURIComponent)
           .join("/");
@@ -65,9 +66,10 @@ export const serdes: readonly Route[] = Object.entries(DIRECTIONS).map(
         try {
           answer = await post({
             uri,
+            secretUri,
             httpVersion,
             lambda,
-            headers: [...headers, PROTOCOL, ...additionalHeaders],
+            headers: [...headers, PROTOCOL, ...revealHeaders(additionalHeaders)],
             path,
             body,
           });

@@ -111,7 +111,7 @@ export class Mirror {
   /** It has shown to be too large for memory. */
   #isFile: boolean;
   /** Undefined as long as there are no keys, and no errors that need them. */
-  #openError: ShowError | undefined;
+  #openError: ((failure: Failure) => Failure) | undefined;
   /** After a beginning that has failed, as on a full disk. */
   #restsUntilMs = 0;
   #changedRows = 0;
@@ -246,7 +246,8 @@ export class Mirror {
     const { paths, facts } = this.#options;
     if (!this.#isFile) {
       await connection.run(`ATTACH ':memory:' AS ${MIRROR} (COMPRESS)`);
-      const showError = (failure: Failure) => this.#openError?.(failure) ?? failure;
+      const showError: ShowError = (failure, isStored) =>
+        (isStored && this.#openError?.(failure)) || failure;
       const store = new MirrorStore(connection, { ...facts, showError }, false);
       await store.create();
       return store;

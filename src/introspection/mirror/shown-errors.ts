@@ -1,8 +1,8 @@
 import type { Failure } from "#model";
 import type { InvocationRow } from "#partition";
 
-/** How an error is shown where contents are encrypted. */
-export type ShowError = (failure: Failure) => Failure;
+/** How an error is shown where contents are encrypted. Only stored ones are encrypted. */
+export type ShowError = (failure: Failure, isStored: boolean) => Failure;
 
 /** Stands for texts that would be on the disk in plain text. */
 const HIDDEN = "(encrypted: look at the invocation to read it)";
@@ -17,10 +17,10 @@ export function withShownErrors(row: InvocationRow, show: ShowError): Invocation
   const { completionFailure, attempt } = row;
   const last = attempt?.lastFailure;
   const shown = attempt &&
-    last && { ...attempt, lastFailure: { ...last, failure: show(last.failure) } };
+    last && { ...attempt, lastFailure: { ...last, failure: show(last.failure, false) } };
   return {
     ...row,
-    completionFailure: completionFailure && show(completionFailure),
+    completionFailure: completionFailure && show(completionFailure, true),
     attempt: shown ?? attempt,
   };
 }

@@ -1,4 +1,4 @@
-import type { StoredDeployment } from "#schema";
+import { revealUri, type StoredDeployment } from "#schema";
 import { columnsOf, table } from "../table.ts";
 
 export const sysDeployment = table<StoredDeployment>({
@@ -22,5 +22,9 @@ export const sysDeployment = table<StoredDeployment>({
     ["text-list services", "Names of its services", (row) => row.services.map(({ name }) => name)],
   ]),
   pushed: {},
-  scan: ({ schema }) => [schema().document.deployments],
+  scan({ schema, revealsSecrets }) {
+    const { deployments } = schema().document;
+    if (revealsSecrets !== true) return [deployments];
+    return [deployments.map((each) => ({ ...each, uri: revealUri(each) }))];
+  },
 });

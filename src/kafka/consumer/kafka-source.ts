@@ -1,3 +1,4 @@
+import { maskSecrets, revealOptions } from "#base/secret-options";
 import { ServerError } from "#errors";
 import { invalidSubscription } from "#subscriptions/sink";
 import type {
@@ -71,7 +72,7 @@ export class KafkaSource implements SourceKind {
     // Notes on the protocol are for the cluster, which has it.
     for (const note of findIneffective({
       "security.protocol": "sasl_ssl",
-      ...subscription.options,
+      ...maskSecrets(subscription.options),
     })) {
       intake.logger.warn("An option of the subscription has no effect", { note });
     }
@@ -139,7 +140,7 @@ export class KafkaSource implements SourceKind {
       const text = `Kafka cluster '${name}' not found. Available clusters: [${known.join(", ")}]`;
       throw new ServerError("INVALID_ARGUMENT", text);
     }
-    const properties = overlay(cluster.properties, options);
+    const properties = overlay(cluster.properties, revealOptions(options));
     const taken =
       Object.keys(options).find(
         (key) => OF_CLUSTER.test(key) || (usesTls(cluster.properties) && OF_TLS.test(key)),

@@ -57,6 +57,10 @@ export class MemoryDocuments implements DocumentStore {
     return [...this.#documents.keys()].sort();
   }
 
+  async list(prefix: string) {
+    return this.names.filter((name) => name.startsWith(prefix));
+  }
+
   async delete(name: string, expectedVersion: number): Promise<void> {
     if (this.#documents.get(name)?.version === expectedVersion) this.#documents.delete(name);
   }
@@ -237,8 +241,6 @@ export async function startAdmin(
       schema: () => registry.latest(),
       format: () => 3,
       kindOf: () => Promise.reject(new Error("Nothing is read here")),
-      seal: (given) => given,
-      open: (stored) => stored,
       progressOf: () => ({}) as never,
       isHeld: () => false,
       reports: async () => [],

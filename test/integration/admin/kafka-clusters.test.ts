@@ -74,7 +74,7 @@ test("a configured cluster is shown without its secret, and cannot be changed", 
     "sasl.password": "***",
   });
   expect(changes.map(([status]) => status)).toEqual([409, 409, 409]);
-  expect(dump).toContain('"sasl.password" = "(hidden)"');
+  expect(dump).toContain('"sasl.password" = "***"');
 });
 
 test.each([

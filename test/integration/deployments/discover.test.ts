@@ -22,7 +22,7 @@ async function discoverFrom(answer: (stream: ServerHttp2Stream) => void) {
   closers.push(() => server.close());
   const uri = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
   const discover = discoverThrough(() => createTransport({ uri, protocol: "h2" }), options);
-  return await discover({ uri, httpVersion: "h2", headers: [] });
+  return await discover({ uri, secretUri: undefined, httpVersion: "h2", headers: [] });
 }
 
 test.each([

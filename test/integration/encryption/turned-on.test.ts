@@ -10,12 +10,14 @@ import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { NodeProcess } from "#fixtures/node-process";
 import { unpackDirectory } from "../../replay/packed-directory.ts";
-import { callNode, filesWith, sendAdmin } from "./encrypted.ts";
+import { callNode, filesWith, queryNode, sendAdmin } from "./encrypted.ts";
 import { type Deployment, serveServices } from "./services.ts";
 
 const STET = fileURLToPath(new URL("../../../src/cli/launcher.js", import.meta.url));
 const RELEASED = new URL("../../replay/fixtures/v3/directory.json.gz", import.meta.url);
 const SECRET = `secret${randomBytes(12).toString("hex")}`;
+/** Bytes of a user that begin as encrypted ones do. */
+const MARKED = Buffer.from(`\xf5SEALT${"x".repeat(60)}`, "latin1");
 
 /** A key service: it turns the line around. */
 const KEY_SERVICE = `#!/bin/sh
@@ -67,14 +69,19 @@ const read = async () => (await callNode(node, "Vault/old/read")).answer;
 
 test("new data is encrypted from then on, and earlier data stays readable", async () => {
   await callNode(node, "Vault/old/put", "early");
+  const state = { object_key: "marked", new_state: { marked: [...MARKED] } };
+  await sendAdmin(node, "/services/Vault/state", state);
   expect(stet("keys", "list")).toContain("Nothing is encrypted");
 
   await restart({ ENCRYPTION__MASTER_KEY_FILE: keyFile });
   await untilKeys("is encrypted, under");
   expect(await read()).toBe("early-state");
+  const readMarked = () => queryNode(node, "SELECT value FROM state WHERE key = 'marked'");
+  expect(await readMarked()).toEqual([{ value: MARKED.toString("hex") }]);
   await callNode(node, "Vault/other/put", SECRET);
   expect(stet("keys", "encrypt")).toMatch(/The state of [1-9]\d* objects is encrypted now/);
   expect(stet("keys", "encrypt")).toContain("The state of 0 objects");
+  expect(await readMarked()).toEqual([{ value: MARKED.toString("hex") }]);
   expect(await read()).toBe("early-state");
   await callNode(node, "Vault/old/put", SECRET);
   expect(await read()).toBe(`${SECRET}-state`);

@@ -2,7 +2,7 @@
 // rules, and verified by the library of Standard Webhooks.
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { ServerResponse } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -233,6 +233,43 @@ test("a rule announces results, failures, cancellations and kills, and never its
     "last",
   ]);
   expect(filesWith(node.folder, "no-money")).toEqual([]);
+});
+
+test("a key that is a ciphertext from the disk is delivered as it is", async () => {
+  await create("thief");
+  await events("rules", "set", "thief", "Orders/fail", "--to", "thief");
+  await call("victim/fail", "for-the-victim");
+  const files = filesWith(node.folder, "sealed:9VNFQUxU");
+  const disk = files.map((file) => readFileSync(file, "latin1")).join();
+  const keys = [...new Set(disk.match(/sealed:9VNFQUxU[\w-]{70}/g))];
+  expect(keys).not.toEqual([]);
+
+  for (const key of keys) await call(`${key}/fail`, key);
+
+  const bodies = (await received("thief", keys.length + 1)).map(({ body }) => JSON.parse(body));
+  await events("rules", "delete", "thief", "--yes");
+  const stolen = bodies.map(({ data }) => [data.key, data.error.message]);
+  expect(new Map(stolen as [string, string][])).toEqual(
+    new Map([["victim", "for-the-victim"], ...keys.map((key) => [key, key] as const)]),
+  );
+});
+
+test("errors, which every role can read, do not quote a receiver that repeats the event", async () => {
+  const settings = { parrot: { retry_for: "0s" }, stutter: { retry_initial_interval: "1h" } };
+  for (const [name, more] of Object.entries(settings)) {
+    await create(name, more);
+    receiver.answers.set(name, (response, { body }) => response.writeHead(400).end(`Bad: ${body}`));
+    await call("p/emit", { to: name, events: ["card-number"] });
+  }
+
+  const [letter] = await deadLetters("parrot", 1);
+
+  expect(letter?.["error"]).toMatch(/answered 400: Bad: "card-number"$/);
+  const sql = `SELECT coalesce(completion_failure, last_failure) AS error FROM sys_invocation
+    WHERE target_service_name IN ('stet.events.parrot', 'stet.events.stutter')`;
+  const said = { error: expect.stringMatching(/the receiver answered 400$/) };
+  await expect.poll(() => queryNode(node, sql), PATIENTLY).toEqual([said, said]);
+  expect(node.log).not.toContain("card-number");
 });
 
 test("a receiver that hangs holds no more slots than its concurrency", async () => {

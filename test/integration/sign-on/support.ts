@@ -1,4 +1,5 @@
 import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { Secret } from "#base/secret";
 import { CLIENT, type LocalIdentityProvider } from "#fixtures/identity-provider";
 import type { ProviderSettings } from "#sign-on/provider-settings";
 import { ProxyRules } from "../../../src/outbound/index.ts";
@@ -20,7 +21,7 @@ export function settingsOf({ issuer }: LocalIdentityProvider): ProviderSettings 
     issuer,
     audiences: [CLIENT.id],
     clientId: CLIENT.id,
-    clientSecret: CLIENT.secret,
+    clientSecret: new Secret(CLIENT.secret),
     clientSecretFile: undefined,
     scopes: ["openid", "profile", "email"],
     sessionMs: 3_600_000,

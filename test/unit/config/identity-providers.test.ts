@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { revealedJson } from "#base/secret";
 import { dumpConfiguration, loadConfiguration } from "../../../src/config/index.ts";
 
 const FILE = `
@@ -22,7 +23,7 @@ test("a secret comes from the environment, and is in no dump", () => {
     STET_IDENTITY_PROVIDERS__COMPANY__CLIENT_SECRET: "s3cret",
   });
 
-  expect(configuration.identityProviders).toMatchObject([
+  expect(JSON.parse(revealedJson(configuration.identityProviders))).toMatchObject([
     {
       name: "company",
       title: "company",

@@ -1,5 +1,7 @@
 // Layers, units, foreign keys and refusals of the whole loader; nothing is read from the machine.
+
 import { describe, expect, test } from "vitest";
+import { revealedJson } from "#base/secret";
 import { SERVER_FLAGS } from "../../../src/cli/server-flags.ts";
 import { dumpConfiguration } from "../../../src/config/dump.ts";
 import { IGNORED_KEYS, RENAMED_KEYS } from "../../../src/config/foreign-keys.ts";
@@ -62,7 +64,7 @@ describe("layers", () => {
       abortTimeoutMs: 600_000,
     });
     expect(configuration.invoker.messageBytesMax).toBe(33_554_432);
-    expect(values.worker.invoker["additional-request-headers"]).toEqual({
+    expect(JSON.parse(revealedJson(values.worker.invoker["additional-request-headers"]))).toEqual({
       "x-restate-cluster-name": "localcluster",
     });
   });
@@ -163,7 +165,9 @@ describe("layers", () => {
     expect(configuration.ingress.listener.port).toBe(18_080);
     expect(configuration.invocation.serviceOptions.abortTimeoutMs).toBe(90_000);
     expect(configuration.node.roles).toEqual(["worker", "admin"]);
-    expect(values["tracing-headers"]).toEqual({ authorization: "Bearer x" });
+    expect(JSON.parse(revealedJson(values["tracing-headers"]))).toEqual({
+      authorization: "Bearer x",
+    });
     expect(configuration.telemetry.logFilter).toBe("debug");
     expect(values["rocksdb-total-memory-size"]).toBe(1_073_741_824);
     expect(configuration.invocation.retryPolicy).toMatchObject({
@@ -194,12 +198,12 @@ describe("layers", () => {
 
     const { configuration, values } = load({ environment });
 
-    expect(configuration.invoker).toMatchObject({
+    expect(JSON.parse(revealedJson(configuration.invoker))).toMatchObject({
       httpProxy: "http://proxy:1",
       httpsProxy: "me:secret@proxy:2",
       noProxy: "[::1]:80,.internal",
     });
-    expect(dumpConfiguration(values)).toContain('https-proxy = "(hidden)@proxy:2"');
+    expect(dumpConfiguration(values)).toContain('https-proxy = "***@proxy:2"');
   });
 
   test("a proxy for other programs is left to them, but not one that is meant for us", () => {
@@ -400,7 +404,9 @@ describe("keys of the original", () => {
       requestIdentityKeyFile: "/key.pem",
       eagerStateBytesMax: 0,
     });
-    expect(values.worker.invoker["additional-request-headers"]).toEqual({ "x-tenant": "a" });
+    expect(JSON.parse(revealedJson(values.worker.invoker["additional-request-headers"]))).toEqual({
+      "x-tenant": "a",
+    });
     expect(notices.every(({ level }) => level === "warn")).toBe(true);
   });
 
@@ -466,7 +472,7 @@ test("a value that has no effect is noticed, unless it is the default", () => {
 test("a dump names headers, and not what they prove", () => {
   const file = '[worker.invoker.additional-request-headers]\nx-team = "a"\nauthorization = "b"';
   const dumped = dumpConfiguration(load({ file }).values);
-  expect(dumped).toContain('x-team = "a"\nauthorization = "(hidden)"');
+  expect(dumped).toContain('x-team = "***"\nauthorization = "***"');
 });
 
 test("what is dumped loads to the same configuration", () => {

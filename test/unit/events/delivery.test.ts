@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { revealedJson, Secret } from "#base/secret";
 import { END_NOTICE_HEADER } from "#model";
 import { DEFAULT_SETTINGS, rotated } from "../../../src/events/event-book.ts";
 import { eventOf } from "../../../src/events/outgoing-event.ts";
@@ -51,9 +52,10 @@ test("a handler sets headers, except those of the node and malformed ones", () =
 });
 
 test("a rotation drops expired secrets, and never prolongs one", () => {
-  const secrets = [{ text: "c" }, { text: "b", expiresAtMs: 150 }, { text: "a", expiresAtMs: 100 }];
+  const [a, b, c, d] = [new Secret("a"), new Secret("b"), new Secret("c"), new Secret("d")];
+  const secrets = [{ text: c }, { text: b, expiresAtMs: 150 }, { text: a, expiresAtMs: 100 }];
 
-  expect(rotated(secrets, "d", { nowMs: 100, overlapMs: 100 })).toEqual([
+  expect(JSON.parse(revealedJson(rotated(secrets, d, { nowMs: 100, overlapMs: 100 })))).toEqual([
     { text: "d" },
     { text: "c", expiresAtMs: 200 },
     { text: "b", expiresAtMs: 150 },

@@ -1,4 +1,5 @@
 /** An invoker with a hand-driven clock, transport and partition: nothing happens by itself. */
+import { Secret } from "#base/secret";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import {
   type AttemptInput,
@@ -95,7 +96,7 @@ export class FakeSchema implements SchemaView {
       protocolMode: "bidi-stream",
       minProtocolVersion: 5,
       maxProtocolVersion: 7,
-      additionalHeaders: [["x-extra", "1"]],
+      additionalHeaders: [["x-extra", new Secret("1")]],
       ...overrides,
     };
     this.deployments.set(deployment.id, deployment);

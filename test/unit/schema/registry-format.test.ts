@@ -1,5 +1,7 @@
 // Deployments have documents of their own, so that a registration writes one and not all.
+
 import { beforeEach, expect, test } from "vitest";
+import { Secret } from "#base/secret";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { type DeploymentRegistration, SchemaRegistry } from "#schema";
 import {
@@ -152,7 +154,7 @@ test("a registration whose answer was lost keeps its deployment when another one
 
 test("a Lambda function is stored only once the upgrade is finished", async () => {
   const uri = "arn:aws:lambda:eu-west-1:123456789012:function:shop:1";
-  const function1 = { ...registration(1), uri, lambda: { assumeRoleArn: "role" } };
+  const function1 = { ...registration(1), uri, lambda: { assumeRoleArn: new Secret("role") } };
   const old = await open(3);
   const { id } = (await old.registerDeployment(registration(1), false)).deployment;
   const update = { ...function1, id, isOverwriting: false };
@@ -162,5 +164,6 @@ test("a Lambda function is stored only once the upgrade is finished", async () =
   await expect(old.updateDeployment(update, false)).rejects.toMatchObject(refusal);
   await (await open(4)).updateDeployment(update, false);
 
-  expect((await open(4)).view().deployment(id)).toMatchObject({ uri, lambda: function1.lambda });
+  const stored = (await open(4)).view().deployment(id);
+  expect([stored?.uri, stored?.lambda?.assumeRoleArn?.reveal()]).toEqual([uri, "role"]);
 });

@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
+import { revealedJson, Secret } from "#base/secret";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import type { ManifestService } from "#model";
 import {
@@ -238,7 +239,7 @@ describe("registration", () => {
   test("routing headers tell deployments at one address apart", async () => {
     const registry = await open({ routingHeaders: ["x-tenant"] });
     async function register(tenant: string): Promise<string> {
-      const additionalHeaders = [["x-tenant", tenant]] as const;
+      const additionalHeaders = [["x-tenant", new Secret(tenant)]] as const;
       const outcome = await registry.registerDeployment(
         registration("http://a/", [service("S")], { additionalHeaders }),
         false,
@@ -462,14 +463,15 @@ describe("updates", () => {
     const update = {
       ...registration("http://b/", [service("S", { type: "workflow" }), service("T")]),
       id: deployment.id,
-      additionalHeaders: [["x-a", "1"]] as const,
+      additionalHeaders: [["x-a", new Secret("1")]] as const,
     };
     const moved = await registry.updateDeployment({ ...update, isOverwriting: false }, false);
     expect(moved.deployment).toEqual({
       ...deployment,
       uri: "http://b/",
-      additionalHeaders: [["x-a", "1"]],
+      additionalHeaders: update.additionalHeaders,
     });
+    expect(revealedJson(moved.deployment.additionalHeaders)).toBe('[["x-a","1"]]');
     const replaced = await registry.updateDeployment({ ...update, isOverwriting: true }, false);
     expect(replaced.deployment).toMatchObject({
       createdAtMs: deployment.createdAtMs,

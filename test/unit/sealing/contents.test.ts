@@ -301,10 +301,4 @@ describe("keys", () => {
     changed[30] = (changed[30] as number) ^ 1;
     expect(() => opener.value(changed)).toThrow("Encrypted data is damaged");
   });
-
-  test("a node that does not know the keys passes nothing on", () => {
-    const lost = new Sealing(undefined, false);
-    expect(() => lost.opener.value(seal(book, "a"))).toThrow("has not read the keys");
-    expect(lost.opener.value(bytes)).toBe(bytes);
-  });
 });

@@ -1,0 +1,59 @@
+/**
+ * Settings that are secrets, or have some in them. Their values print as `***`, in `--dump-config`
+ * as everywhere else, and no error quotes them.
+ */
+import { HIDDEN, maskAddress, Secret } from "#base/secret";
+import { acceptedBy, type Leaf, leaf, text, textMap, texts } from "./leaf.ts";
+import { ValueError } from "./value-error.ts";
+
+/** A password, a token or a key. */
+export function secret(): Leaf<Secret> {
+  return guarded(text(), (value) => new Secret(value), String);
+}
+
+/** Any header may prove who sends it, so only the names are printed. */
+export function secretHeaders(): Leaf<Readonly<Record<string, Secret>>> {
+  return guarded(
+    textMap(),
+    (headers) => mapValues(headers, (value) => new Secret(value)),
+    (headers) => mapValues(headers, String),
+  );
+}
+
+/** An address that may have a user, a password or a query; the rest is printed. */
+export function secretAddress(address: Leaf<string> = text()): Leaf<Secret> {
+  // People leave out the scheme of a proxy, and do not escape the slashes in a password.
+  const mask = (value: string) =>
+    maskAddress(value.replace(/^([\w+.-]+:\/\/)?.*@/s, `$1${HIDDEN}@`));
+  return guarded(address, (value) => new Secret(value, mask(value)), String);
+}
+
+/** A program, whose arguments may have a token in them. */
+export function secretCommand(): Leaf<readonly Secret[]> {
+  return guarded(
+    texts("words"),
+    (words) => words.map((word, index) => new Secret(word, index === 0 ? word : HIDDEN)),
+    (words) => words.map(String),
+  );
+}
+
+function guarded<Plain, Guarded>(
+  plain: Leaf<Plain>,
+  guard: (value: Plain) => Guarded,
+  print: (value: Guarded) => unknown,
+): Leaf<Guarded> {
+  const accepted = acceptedBy(plain);
+  const parse = (value: unknown): Guarded => {
+    const parsed = plain.safeParse(value);
+    if (!parsed.success) throw new ValueError(accepted, value === "" ? value : HIDDEN);
+    return guard(parsed.data);
+  };
+  return leaf(accepted, parse, print);
+}
+
+function mapValues<From, To>(
+  table: Readonly<Record<string, From>>,
+  change: (value: From) => To,
+): Record<string, To> {
+  return Object.fromEntries(Object.entries(table).map(([name, value]) => [name, change(value)]));
+}
