@@ -68,6 +68,17 @@ test("errors can be read and searched", async () => {
   expect(listed?.["completion_failure"]).toBe(`[418] ${SECRET}-failure`);
 });
 
+test("the error of an attempt is not decrypted, whatever it looks like", async () => {
+  const text = `sealed:9VNFQUxU${"A".repeat(70)}`;
+  const { invocationId } = (await call("Echo/refuse/send", text)).answer;
+
+  const sql = "SELECT last_failure FROM sys_invocation WHERE target_handler_name = 'refuse'";
+  await expect
+    .poll(() => rows(sql), { timeout: 60_000 })
+    .toEqual([{ last_failure: expect.stringContaining(`] ${text}\n`) }]);
+  await fetch(`${node.admin}/invocations/${invocationId}/kill`, { method: "PATCH" });
+});
+
 test("a value that comes later reaches the handler that waits", async () => {
   const answer = call("Echo/wait", "x");
   while (waiting.length === 0) await sleep(10);

@@ -31,6 +31,9 @@ const echo = restate.service({
       stumbled.add(id);
       throw new Error(`${text}-stumbled`);
     },
+    refuse: async (_: restate.Context, text: string) => {
+      throw new Error(text);
+    },
     wait: async (context: restate.Context, _: string) => {
       const { id, promise } = context.awakeable<string>();
       await context.run("tell", () => void waiting.push(id));
