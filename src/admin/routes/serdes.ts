@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { revealHeaders } from "#base/secret";
 import { joinSegments } from "#base/url-path";
 import { parseDeploymentId } from "#model";
 import type { SchemaSnapshot, StoredDeployment } from "#schema";
@@ -60,16 +61,17 @@ export const serdes: readonly Route[] = Object.entries(DIRECTIONS).map(
       async handle({ params, query, body }, { registry, post }) {
         const { service = "", serde = "" } = params;
         const deployment = deploymentOf(registry.view(), service, query.deployment);
-        const { uri, httpVersion, lambda, additionalHeaders } = deployment;
+        const { uri, secretUri, httpVersion, lambda, additionalHeaders } = deployment;
         // Some servers take a backslash for a slash, also an encoded one.
         const path = `/${joinSegments(["serdes", service, direction, ...serde.split(/[/\\]/)])}`;
         let answer: DiscoverResponse;
         try {
           answer = await post({
             uri,
+            secretUri,
             httpVersion,
             lambda,
-            headers: [...headers, PROTOCOL, ...additionalHeaders],
+            headers: [...headers, PROTOCOL, ...revealHeaders(additionalHeaders)],
             path,
             body,
           });
