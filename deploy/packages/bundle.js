@@ -101,6 +101,7 @@ async function bundleServer() {
     ...COMMON,
     entryPoints: {
       "query-worker": "src/introspection/queries/query-worker.ts",
+      "statement-thread": "src/introspection/queries/statement-thread.ts",
       client: "src/client/index.ts",
       endpoint: "src/endpoint/index.ts",
       testing: "src/testing/index.ts",

@@ -1,4 +1,3 @@
-import type { Limits } from "#access/limits";
 import type { View } from "#access/view";
 import type { Audit } from "#audit/no-audit";
 import type { CertificateDesk } from "#authority/certificate-desk";
@@ -62,28 +61,27 @@ export interface QueryReply {
   readonly release?: (chunk: Uint8Array) => void;
 }
 
+/** Who asks. Routes give the signal; `servicesFor` adds the rest. */
+export interface Asker {
+  /** Clients share the places for requests evenly. */
+  readonly client?: string;
+  /** What the answer may show; everything when left out. */
+  readonly view?: View;
+  /** Ends the request when its client has left. */
+  readonly signal?: AbortSignal | undefined;
+}
+
 /** Runs SQL over the state of the cluster; implemented by introspection. */
 export interface QueryRunner {
   /**
    * Runs one statement.
    *
    * @param format `json`, or `arrow`: an Arrow IPC stream
-   * @param signal ends a query whose answer has not started when its client has left
-   * @param view what the answer may show; everything when left out
    * @throws an error with `status` and `message` when the statement is refused
    */
-  query(
-    sql: string,
-    format: "json" | "arrow",
-    signal: AbortSignal,
-    view?: View,
-  ): Promise<QueryReply>;
-  /**
-   * Answers what pages and commands ask of all invocations: JSON, as `list-types.ts` says.
-   *
-   * @param limits of the token that asks
-   */
-  ask(question: Question, limits?: Limits): Promise<Uint8Array>;
+  query(sql: string, format: "json" | "arrow", asker: Asker): Promise<QueryReply>;
+  /** Answers what pages and commands ask of all invocations: JSON, as `list-types.ts` says. */
+  ask(question: Question, asker?: Asker): Promise<Uint8Array>;
   /** As `ask`, if the answer is there in a moment; else undefined. Begins no index. */
   glance(question: Question, patienceMs: number): Promise<Uint8Array | undefined>;
   /** Loads the query engine, since a client is about to ask. Begins no index. */
@@ -140,6 +138,8 @@ export interface AdminServices {
   readonly operations: OperationDirectory;
   /** Undefined on nodes without a query engine. */
   readonly introspection: QueryRunner | undefined;
+  /** Time for one query, list or search. */
+  readonly queryTimeoutMs: number;
   readonly discover: Discover;
   readonly post: Post;
   readonly pause: (durationMs: number) => Promise<void>;

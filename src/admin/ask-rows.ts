@@ -7,7 +7,8 @@ import type { QueryRunner } from "./admin-services.ts";
 export function askThrough(runner: QueryRunner, signal: AbortSignal): AskRows {
   return async <T>(query: string): Promise<readonly T[]> => {
     const answer = new ByteGatherer();
-    for await (const chunk of (await runner.query(query, "json", signal)).chunks) answer.add(chunk);
+    const { chunks } = await runner.query(query, "json", { signal });
+    for await (const chunk of chunks) answer.add(chunk);
     return decodeJson<{ readonly rows: readonly T[] }>(answer.take()).rows;
   };
 }

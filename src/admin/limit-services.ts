@@ -1,6 +1,5 @@
 import { isWithin, type Limits, mayConcern } from "#access/limits";
 import { type View, viewOf } from "#access/view";
-import { decodeJson, encodeJson } from "#base/json-bytes";
 import { isPayloadField, type Question } from "#filter-words";
 import type { Identity } from "#gate/identity";
 import type { InvocationId } from "#model";
@@ -16,7 +15,7 @@ import { AdminError } from "./admin-error.ts";
 import type { AdminServices, QueryRunner } from "./admin-services.ts";
 import { CauseTrends } from "./console/cause-trends.ts";
 import type { Questions } from "./console/inspectors.ts";
-import type { ObjectsAnswer } from "./console/object-list.ts";
+import { listWithin } from "./console/object-list.ts";
 
 /**
  * The services as a client may use them: they show nothing that it may not see, and change nothing
@@ -25,8 +24,9 @@ import type { ObjectsAnswer } from "./console/object-list.ts";
 export function servicesFor(services: AdminServices, identity: Identity): AdminServices {
   const view = viewOf(identity);
   const { limits } = view;
-  if (limits === undefined && view.seesAudit) return services;
-  const introspection = services.introspection && limitQueries(services.introspection, view);
+  const client = `${identity.proof} ${identity.name}`;
+  const introspection =
+    services.introspection && limitQueries(services.introspection, client, view);
   if (limits === undefined) return { ...services, introspection };
   const { registry, live, sendCall, schedules, changes } = services;
   const partitions = limitClient(services.partitions, limits);
@@ -62,12 +62,16 @@ export function servicesFor(services: AdminServices, identity: Identity): AdminS
   };
 }
 
-function limitQueries(runner: QueryRunner, view: View): QueryRunner {
+function limitQueries(runner: QueryRunner, client: string, view: View): QueryRunner {
   const { limits } = view;
   return {
-    query: (sql, format, signal) => runner.query(sql, format, signal, view),
-    ask: async (question) =>
-      runner.ask(view.seesPayloads ? question : withoutPayloads(question), limits),
+    query: (sql, format, { signal }) => runner.query(sql, format, { client, view, signal }),
+    ask: async (question, { signal } = {}) =>
+      runner.ask(view.seesPayloads ? question : withoutPayloads(question), {
+        client,
+        view,
+        signal,
+      }),
     glance: async (question, patienceMs) =>
       limits === undefined ? runner.glance(question, patienceMs) : undefined,
     prepare: () => runner.prepare(),
@@ -142,15 +146,8 @@ function limitInspection(
             throw outsideLimits(limits);
           }
           return inspection.inspect(asked);
-        case "console.objects": {
-          const answer = await inspection.inspect(asked);
-          if (answer === undefined) return undefined;
-          const { objects, next } = decodeJson<ObjectsAnswer>(answer);
-          const shown = objects.filter((object) =>
-            isWithin(limits, { service, key: object.key, scope: object.scope ?? undefined }),
-          );
-          return encodeJson({ objects: shown, next });
-        }
+        case "console.objects":
+          return listWithin(inspection, asked, limits);
         // Their ids are from lists, which keep to the limits.
         case "console.lines":
         case "console.about":

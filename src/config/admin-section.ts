@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { byteSize, list, text, toggle } from "./leaf.ts";
+import { byteSize, duration, list, text, toggle } from "./leaf.ts";
 import { listenerShape, requestsLimit } from "./listener-section.ts";
 import { rolesByName } from "./roles-leaf.ts";
 
@@ -40,8 +40,15 @@ export const adminSection = z
         "memory-size": byteSize()
           .default(1_073_741_824)
           .describe(
-            "Memory for all SQL queries together. A query that needs more fails; raise it for " +
-              "joins over many invocations.",
+            "Memory for all SQL queries, lists and searches together. A query that needs more " +
+              "fails; raise it for joins over many invocations. The process that runs them " +
+              "takes up to 512 MiB on top of it, and is restarted if it exceeds that.",
+          ),
+        timeout: duration({ min: 1, max: 86_400_000 })
+          .default(60_000)
+          .describe(
+            "Time for one SQL query, list or search. A query that takes longer fails. The time " +
+              "in which a query waits for the index to be built does not count.",
           ),
         "tmp-dir": text().optional().describe("Folder to which large queries are spilled."),
       })

@@ -48,6 +48,7 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
       searchesPayloads: !values.admin["disable-payload-search"],
       deploymentRoutingHeaders: values.admin["deployment-routing-headers"],
       queryMemoryBytesMax: values.admin["query-engine"]["memory-size"],
+      queryTimeoutMs: values.admin["query-engine"].timeout,
     },
     audit: {
       // Undefined: as soon as the cluster has tokens.

@@ -1,11 +1,11 @@
 /**
  * SQL over the live state of the cluster: virtual tables, read when they are asked for.
  *
- * Runs statements in a thread of its own, which is started by the first query. It changes nothing,
+ * Runs statements in a process of its own, which is started by the first query. It changes nothing,
  * and it does not know how partitions store what it reads.
  */
 
-export type { Introspection, IntrospectionOptions, MirrorSource } from "./introspection.ts";
+export type { Asker, Introspection, IntrospectionOptions, MirrorSource } from "./introspection.ts";
 export { createIntrospection } from "./introspection.ts";
 export type { QueryAnswer } from "./queries/query-handle.ts";
 export type { QueryFormat } from "./queries/worker-protocol.ts";

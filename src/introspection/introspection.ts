@@ -1,6 +1,5 @@
 import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Limits } from "#access/limits";
 import { type View, WHOLE_VIEW } from "#access/view";
 import type { Logger } from "#base/logger";
 import type { Question } from "#filter-words";
@@ -8,30 +7,36 @@ import type { InvocationFeed, PartitionScanner } from "#partition";
 import { bytesOf, type LostWaits } from "#partition/lost-waits/lost-waits";
 import type { RuleBook, SchemaSnapshot } from "#schema";
 import type { KeySecrets } from "#sealing";
-import { Turns } from "./engine/turns.ts";
 import { limitSources } from "./limit-sources.ts";
 import { MirrorLink } from "./mirror/mirror-link.ts";
 import { mirrorPaths } from "./mirror/mirror-paths.ts";
+import { Places } from "./process/places.ts";
+import { QueryProcess } from "./process/query-process.ts";
+import { CANCELLED, notStarted, UNAVAILABLE } from "./process/refusals.ts";
+import { type Request, Supervisor } from "./process/supervisor.ts";
 import type { LookedUp } from "./queries/look-up.ts";
 import { PageGate } from "./queries/page-gate.ts";
-import { type QueryAnswer, QueryHandle } from "./queries/query-handle.ts";
-import { QueryThread } from "./queries/query-thread.ts";
+import { type QueryAnswer, QueryHandle, type QueryHandleOptions } from "./queries/query-handle.ts";
 import {
   CONTENT_TYPES,
   type FoundLost,
-  type FromWorker,
+  machineMs,
   type QueryFormat,
   type ToMirror,
 } from "./queries/worker-protocol.ts";
 import { QueryError } from "./query-error.ts";
 import type { TableSources } from "./table.ts";
 
-/** Queries that run at a time, unless configured. */
+/** Queries of one client that run at a time, unless configured. */
 const QUERIES_MAX = 4;
-/** Queries that wait for others to finish; beyond, a query is refused with 429. */
+/** Further places, which that leaves to other clients. */
+const SPARE_PLACES = 2;
+/** Queries of one client that wait for others to finish; beyond, a query is refused with 429. */
 const QUEUE_MAX = 64;
-/** Questions that wait; beyond, one is refused with 429. */
+/** Questions of one client that wait; beyond, one is refused with 429. */
 const QUESTIONS_MAX = 64;
+/** All clients together may have so many times as many that wait. */
+const CLIENTS_FACTOR = 4;
 /** The other places are for those who cannot do without an answer. */
 const GLANCES_MAX = 32;
 /** Statements that the event loop answers by itself at a time. */
@@ -54,6 +59,8 @@ const LOOK_MS = 30_000;
 const BUSY_SHARE = 0.5;
 /** Between two looks at readers while others wait. */
 const STALL_CHECKS = 5;
+/** The client of what the node asks by itself. */
+const NODE = "";
 
 /** What the copy of all invocations is made from. */
 export interface MirrorSource {
@@ -88,19 +95,30 @@ export interface IntrospectionOptions {
   readonly mirror?: MirrorSource | undefined;
   /** Invocations that wait in vain; without it there are none. */
   readonly lostWaits?: LostWaits;
-  /** The query thread's module; a bundle puts it elsewhere. */
+  /** The query process's module; a bundle puts it elsewhere. */
   readonly workerUrl?: URL;
   /** Memory of the engine, in bytes; all queries share it. */
   readonly memoryBytesMax?: number;
   /** Rows that one query may read of one table; beyond, it fails. */
   readonly rowsMax?: number;
+  /** Queries of one client that run at a time. */
   readonly queriesMax?: number;
-  /** A query that runs longer is cancelled. */
+  /** A query or question that runs longer is cancelled. */
   readonly queryTimeoutMs?: number;
-  /** The query thread, with the engine, is released after that long without a query. */
+  /** The query process, with the engine, is released after that long without a query. */
   readonly idleTimeoutMs?: number;
   /** If a client stops reading for that long, its query is ended when others wait. */
   readonly stallTimeoutMs?: number;
+}
+
+/** Who asks. */
+export interface Asker {
+  /** Clients share the places for requests evenly; the node itself when left out. */
+  readonly client?: string;
+  /** What the answer may show; everything when left out. */
+  readonly view?: View;
+  /** Ends the request when the client has gone. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Answers SQL over the state of the cluster. */
@@ -108,34 +126,31 @@ export interface Introspection {
   /**
    * Runs one statement. Rows are read, and the answer is made, while it is consumed.
    *
-   * @param signal ends the query when the client has gone
-   * @param view what the answer may show; everything when left out
    * @throws QueryError when the statement is refused, or fails before its first row
    */
-  query(sql: string, format: QueryFormat, signal?: AbortSignal, view?: View): Promise<QueryAnswer>;
+  query(sql: string, format: QueryFormat, asker?: Asker): Promise<QueryAnswer>;
   /**
    * Answers what pages and commands ask of all invocations, in JSON.
    *
-   * @param limits of the token that asks
    * @throws QueryError
    */
-  ask(question: Question, limits?: Limits): Promise<Uint8Array>;
+  ask(question: Question, asker?: Asker): Promise<Uint8Array>;
   /** As `ask`, if the answer is there in a moment; else undefined. Begins no index. */
   glance(question: Question, patienceMs: number): Promise<Uint8Array | undefined>;
   /** Loads the engine, since a client is about to ask. Begins no index. */
   prepare(): void;
   /**
-   * Ends the query thread with its keys and all that it has read, which may have what nobody may
-   * read any more. Queries that run fail; the next one starts another thread.
+   * Ends the query process with its keys and all that it has read, which may have what nobody may
+   * read any more. Queries that run fail; the next one starts another process.
    */
   forget(): void;
   /** How many queries and questions have a place, or wait for one; all 0 at rest. */
   held(): Readonly<Record<string, number>>;
-  /** Cancels what runs and releases the query thread; idempotent. */
+  /** Cancels what runs and releases the query process; idempotent. */
   close(): Promise<void>;
 }
 
-/** Builds introspection; the engine is loaded with the first query, in a thread of its own. */
+/** Builds introspection; the engine is loaded with the first query, in a process of its own. */
 export function createIntrospection(options: IntrospectionOptions): Introspection {
   return new WorkerIntrospection(options);
 }
@@ -146,44 +161,68 @@ interface Shown {
   readonly sources: TableSources;
 }
 
-interface Asked extends Shown {
-  readonly format: QueryFormat;
-  readonly signal: AbortSignal | undefined;
-}
-
 class WorkerIntrospection implements Introspection {
   readonly #options: IntrospectionOptions;
   readonly #sources: TableSources;
-  readonly #handles = new Map<number, QueryHandle>();
-  readonly #questions = new Map<number, PromiseWithResolvers<Uint8Array>>();
-  readonly #places: Turns;
+  readonly #places: Places;
   readonly #gate = new PageGate();
   readonly #mirror: MirrorLink | undefined;
-  #thread: QueryThread | undefined;
-  /** Of the threads that `forget` has ended; the next one uses the same files. */
-  #stopped: Promise<unknown> | undefined;
-  #threadCount = 0;
-  #idleTimer: NodeJS.Timeout | undefined;
+  readonly #supervisor: Supervisor;
+  #processCount = 0;
   #beginTimer: NodeJS.Timeout | undefined;
   #lookTimer: NodeJS.Timeout | undefined;
-  #lastQueryId = 0;
   #lookUpCount = 0;
   #isClosed = false;
 
   constructor(options: IntrospectionOptions) {
     this.#options = options;
     const { scanner, schema, rules, queriesMax = QUERIES_MAX } = options;
-    this.#places = new Turns(queriesMax);
+    this.#places = new Places({ inAll: queriesMax + SPARE_PLACES, perClient: queriesMax });
     this.#sources = { scanner, schema, rules };
     const { mirror, logger } = options;
-    const post = (message: ToMirror): void => this.#thread?.post(message);
+    const post = (message: ToMirror): void => this.#supervisor.post(message);
     const { keys } = options;
     this.#mirror = mirror && new MirrorLink({ feed: mirror.feed, logger, keys, post });
+    this.#supervisor = this.#supervise();
     // Clients have sent queries to the process before this one, and will send more.
     if (mirror !== undefined && mirrorPaths(mirror.folder).some((path) => existsSync(path))) {
       this.#beginTimer = setTimeout(() => this.#beginMirror(), BEGIN_DELAY_MS).unref();
     } else this.#mirror?.forget();
     if (mirror?.isLarge !== undefined) this.#watchSize(mirror.isLarge, mirror.lookMs ?? LOOK_MS);
+  }
+
+  #supervise(): Supervisor {
+    const { serverVersion, logger, mirror, isSecret = false } = this.#options;
+    const { memoryBytesMax = MEMORY_BYTES_MAX, idleTimeoutMs = IDLE_TIMEOUT_MS } = this.#options;
+    const settings = {
+      serverVersion,
+      memoryBytesMax,
+      folder: mirror?.folder,
+      isSecret,
+      memoryRowsMax: mirror?.memoryRowsMax ?? MEMORY_ROWS_MAX,
+      searchesPayloads: mirror?.searchesPayloads !== false,
+    };
+    return new Supervisor({
+      spawn: (told, mayResume) => {
+        const url =
+          this.#options.workerUrl ?? new URL("./queries/query-worker.ts", import.meta.url);
+        const isReplacement = this.#processCount++ > 0 && mayResume;
+        return new QueryProcess({
+          url,
+          settings: { ...settings, mayResume, isReplacement },
+          ...told,
+        });
+      },
+      timeoutMs: this.#timeoutMs,
+      memoryBytesMax,
+      idleTimeoutMs,
+      logger,
+      mirror: this.#mirror,
+    });
+  }
+
+  get #timeoutMs(): number {
+    return this.#options.queryTimeoutMs ?? QUERY_TIMEOUT_MS;
   }
 
   #beginMirror(): void {
@@ -205,15 +244,11 @@ class WorkerIntrospection implements Introspection {
     }, lookMs).unref();
   }
 
-  async query(
-    sql: string,
-    format: QueryFormat,
-    signal?: AbortSignal,
-    view = WHOLE_VIEW,
-  ): Promise<QueryAnswer> {
+  async query(sql: string, format: QueryFormat, asker: Asker = {}): Promise<QueryAnswer> {
+    const { client = NODE, view = WHOLE_VIEW, signal } = asker;
     const shown = { view, sources: limitSources(this.#sources, view.limits) };
     const { statement, pieces } = await this.#lookUp(sql, format, shown);
-    if (pieces === undefined) return this.#ask(statement, { format, signal, ...shown });
+    if (pieces === undefined) return this.#run({ client, statement, format, ...shown }, signal);
     const whole = Buffer.concat(pieces);
     return { contentType: CONTENT_TYPES[format], chunks: each([whole]), whole };
   }
@@ -227,60 +262,73 @@ class WorkerIntrospection implements Introspection {
       return await lookUp(sql, format, { facts, ...shown });
     } catch (error) {
       if (error instanceof QueryError) throw error;
-      // The query thread meets the same failure, and has words for it.
+      // The query process meets the same failure, and has words for it.
       return { statement: sql };
     } finally {
       this.#lookUpCount--;
     }
   }
 
-  async #ask(
-    statement: LookedUp["statement"],
-    { format, signal, ...shown }: Asked,
+  async #run(
+    asked: Shown & Pick<QueryHandleOptions, "client" | "statement" | "format">,
+    signal: AbortSignal | undefined,
   ): Promise<QueryAnswer> {
     if (this.#isClosed) throw UNAVAILABLE;
-    const endPlace = await this.#takePlace(signal);
-    if (this.#stopped !== undefined) await this.#stopped;
-    if (this.#isClosed || signal?.aborted) {
-      endPlace();
-      throw this.#isClosed ? UNAVAILABLE : CANCELLED;
-    }
-    const queryId = ++this.#lastQueryId;
-    const thread = this.#ensureThread();
-    const handle = new QueryHandle({
-      ...shown,
-      queryId,
+    const endPlace = await this.#takePlace(asked.client, signal);
+    const handle: QueryHandle = new QueryHandle({
+      ...asked,
       facts: { serverVersion: this.#options.serverVersion },
       rowsMax: this.#options.rowsMax ?? ROWS_MAX,
       gate: this.#gate,
-      post: (message) => thread.post(message),
-      onDone: () => this.#release(queryId, endPlace),
+      onLeft: () => this.#supervisor.cancel(handle, CANCELLED),
+      onGone: endPlace,
     });
-    this.#handles.set(queryId, handle);
-    signal?.addEventListener("abort", () => handle.cancel());
-    return handle.start(statement, format);
+    this.#hand(handle, signal);
+    return handle.answer();
   }
 
-  async ask(question: Question, limits?: Limits): Promise<Uint8Array> {
+  /** Gives a request to the query process, for as long as its client is there. */
+  #hand(request: Request, signal: AbortSignal | undefined): void {
+    if (this.#isClosed || signal?.aborted) {
+      request.fail(this.#isClosed ? UNAVAILABLE : CANCELLED);
+      request.onGone();
+      return;
+    }
+    this.#supervisor.run(request, signal);
+  }
+
+  async ask(question: Question, asker: Asker = {}): Promise<Uint8Array> {
     if (this.#isClosed || this.#mirror === undefined) throw UNAVAILABLE;
-    if (this.#questions.size >= QUESTIONS_MAX) {
+    const { client = NODE, view, signal } = asker;
+    const askedAtMs = machineMs();
+    const lost = isAboutLost(question) ? await this.#findLost() : undefined;
+    const waiting = this.#supervisor.requests("question");
+    if (
+      isTooMany(
+        waiting.filter((each) => each.client === client).length,
+        waiting.length,
+        QUESTIONS_MAX,
+      )
+    ) {
       throw new QueryError("TOO_MANY_REQUESTS", "Too many ask for lists of invocations");
     }
-    const askedAtMs = performance.timeOrigin + performance.now();
-    const lost = isAboutLost(question) ? await this.#findLost() : undefined;
-    if (this.#stopped !== undefined) await this.#stopped;
-    if (this.#isClosed) throw UNAVAILABLE;
-    const questionId = ++this.#lastQueryId;
-    const answer = Promise.withResolvers<Uint8Array>();
-    this.#questions.set(questionId, answer);
-    const asked = { questionId, question, limits, askedAtMs, lost };
-    this.#ensureThread().post({ kind: "question", ...asked });
-    try {
-      return await answer.promise;
-    } finally {
-      this.#questions.delete(questionId);
-      if (this.#places.runningCount === 0 && !this.#isClosed) this.#restWhenIdle();
-    }
+    const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>();
+    const asked = { question, client, limits: view?.limits, askedAtMs, lost };
+    const request: Request = {
+      kind: "question",
+      client,
+      isRepeatable: true,
+      start: (queryId, post) => post({ kind: "question", queryId, ...asked }),
+      accept(message) {
+        if (message.kind === "answer") resolve(message.bytes);
+        if (message.kind !== "failed") return;
+        reject(new QueryError(message.failure.code, message.failure.message));
+      },
+      fail: reject,
+      onGone: () => undefined,
+    };
+    this.#hand(request, signal);
+    return promise;
   }
 
   async #findLost(): Promise<FoundLost> {
@@ -293,21 +341,19 @@ class WorkerIntrospection implements Introspection {
   }
 
   async glance(question: Question, patienceMs: number): Promise<Uint8Array | undefined> {
-    if (this.#mirror?.isFollowing !== true || this.#questions.size >= GLANCES_MAX) return undefined;
+    if (this.#mirror?.isFollowing !== true) return undefined;
+    if (this.#supervisor.requests("question").length >= GLANCES_MAX) return undefined;
     const answer = this.ask(question).catch(() => undefined);
     return Promise.race([answer, sleep(patienceMs, undefined, { ref: false })]);
   }
 
   prepare(): void {
-    if (this.#isClosed) return;
-    this.#ensureThread().post({ kind: "prepare" });
-    if (this.#places.runningCount === 0 && this.#questions.size === 0) this.#restWhenIdle();
+    if (!this.#isClosed) this.#supervisor.prepare();
   }
 
   forget(): void {
-    if (this.#thread === undefined) return;
-    this.#failAll();
-    this.#stopped = Promise.all([this.#stopped, this.#stopThread()]);
+    if (this.#processCount === 0) return;
+    void this.#supervisor.stop();
     this.#mirror?.forget();
   }
 
@@ -317,110 +363,48 @@ class WorkerIntrospection implements Introspection {
     clearTimeout(this.#beginTimer);
     clearInterval(this.#lookTimer);
     // Waiting queries get a place now, and fail because there are no answers any more.
-    this.#failAll();
-    await Promise.all([this.#stopped, this.#stopThread()]);
+    await this.#supervisor.stop();
   }
 
   held(): Readonly<Record<string, number>> {
     return {
       queries: this.#places.runningCount,
-      openQueries: this.#handles.size,
+      openQueries: this.#supervisor.requests("statement").length,
       waitingQueries: this.#places.waitingCount,
       lookUps: this.#lookUpCount,
-      questions: this.#questions.size,
+      questions: this.#supervisor.requests("question").length,
     };
   }
 
   /** Waits for the place of a query that ends; refuses when too many wait already. */
-  async #takePlace(signal: AbortSignal | undefined): Promise<() => void> {
-    if (this.#places.waitingCount >= QUEUE_MAX) {
+  async #takePlace(client: string, signal: AbortSignal | undefined): Promise<() => void> {
+    const places = this.#places;
+    if (!places.isFullFor(client)) return places.take(client);
+    if (isTooMany(places.countWaiting(client), places.waitingCount, QUEUE_MAX)) {
       throw new QueryError("TOO_MANY_REQUESTS", "Rate limited");
     }
     const stallMs = this.#options.stallTimeoutMs ?? STALL_TIMEOUT_MS;
     const timer = setInterval(() => {
-      [...this.#handles.values()].find((handle) => handle.isStalled(stallMs))?.cancel();
+      const handles = this.#supervisor.requests("statement") as readonly QueryHandle[];
+      const stalled = handles.find((handle) => handle.isStalled(stallMs));
+      if (stalled !== undefined) this.#supervisor.cancel(stalled, CANCELLED);
     }, stallMs / STALL_CHECKS);
+    // Those that run have ended by then, unless they wait for the index.
+    const late = new AbortController();
+    const lateTimer = setTimeout(() => late.abort(), 2 * this.#timeoutMs);
     try {
-      return await this.#places.take(signal);
+      return await places.take(client, AbortSignal.any([late.signal, ...(signal ? [signal] : [])]));
     } catch {
-      throw CANCELLED;
+      throw late.signal.aborted ? notStarted(this.#timeoutMs) : CANCELLED;
     } finally {
       clearInterval(timer);
+      clearTimeout(lateTimer);
     }
   }
+}
 
-  #release(queryId: number, endPlace: () => void): void {
-    if (!this.#handles.delete(queryId)) return;
-    endPlace();
-    if (this.#places.runningCount === 0 && !this.#isClosed) this.#restWhenIdle();
-  }
-
-  /** Releases the thread after a while without queries, unless it keeps a copy up to date. */
-  #restWhenIdle(): void {
-    clearTimeout(this.#idleTimer);
-    if (this.#mirror?.isFollowing === true) return;
-    const idleTimeoutMs = this.#options.idleTimeoutMs ?? IDLE_TIMEOUT_MS;
-    this.#idleTimer = setTimeout(() => void this.#stopThread(), idleTimeoutMs).unref();
-  }
-
-  #ensureThread(): QueryThread {
-    clearTimeout(this.#idleTimer);
-    if (this.#thread !== undefined) return this.#thread;
-    const { memoryBytesMax = MEMORY_BYTES_MAX } = this.#options;
-    const thread = new QueryThread({
-      url: this.#options.workerUrl ?? new URL("./queries/query-worker.ts", import.meta.url),
-      settings: {
-        serverVersion: this.#options.serverVersion,
-        memoryBytesMax: memoryBytesMax,
-        queryTimeoutMs: this.#options.queryTimeoutMs ?? QUERY_TIMEOUT_MS,
-        folder: this.#options.mirror?.folder,
-        isSecret: this.#options.isSecret === true,
-        memoryRowsMax: this.#options.mirror?.memoryRowsMax ?? MEMORY_ROWS_MAX,
-        searchesPayloads: this.#options.mirror?.searchesPayloads !== false,
-        isFirst: this.#threadCount++ === 0,
-      },
-      onMessage: (message) => {
-        if (this.#thread === thread) this.#accept(message);
-      },
-      onEnd: (error) => this.#threadEnded(thread, error),
-    });
-    this.#thread = thread;
-    return thread;
-  }
-
-  #accept(message: FromWorker): void {
-    if ("queryId" in message) this.#handles.get(message.queryId)?.accept(message);
-    else if (message.kind === "answer") {
-      const { questionId, answer } = message;
-      const asked = this.#questions.get(questionId);
-      if (answer instanceof Uint8Array) asked?.resolve(answer);
-      else asked?.reject(new QueryError(answer.code, answer.message));
-    } else {
-      this.#mirror?.accept(message);
-      if (message.kind === "mirror-ended" && this.#handles.size === 0) this.#restWhenIdle();
-    }
-  }
-
-  #threadEnded(thread: QueryThread, error: unknown): void {
-    if (this.#thread !== thread) return;
-    this.#thread = undefined;
-    this.#mirror?.detach();
-    if (error !== undefined) this.#options.logger.error("The query thread failed", { error });
-    this.#failAll();
-  }
-
-  #failAll(): void {
-    for (const handle of this.#handles.values()) handle.fail(UNAVAILABLE);
-    for (const asked of this.#questions.values()) asked.reject(UNAVAILABLE);
-  }
-
-  async #stopThread(): Promise<void> {
-    clearTimeout(this.#idleTimer);
-    const thread = this.#thread;
-    this.#thread = undefined;
-    this.#mirror?.detach();
-    await thread?.stop();
-  }
+function isTooMany(ofClient: number, ofAll: number, most: number): boolean {
+  return ofClient >= most || ofAll >= CLIENTS_FACTOR * most;
 }
 
 function isAboutLost(question: Question): boolean {
@@ -431,6 +415,3 @@ function isAboutLost(question: Question): boolean {
 async function* each(pieces: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
   yield* pieces;
 }
-
-const CANCELLED = new QueryError("QUERY_FAILED", "The query was cancelled");
-const UNAVAILABLE = new QueryError("QUERY_UNAVAILABLE", "Query service not available");

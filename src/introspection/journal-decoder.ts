@@ -56,7 +56,7 @@ const FIRST_JSON_BYTES = 4 * 1024;
 /** Bytes of the last entries, which wait until the end of the journal is known. */
 const TAIL_BYTES_MAX = 256 * 1024 * 1024;
 
-/** Makes rows of stored journals. It runs in the query thread, to spare the event loop. */
+/** Makes rows of stored journals. It runs in the query process, to spare the event loop. */
 export class JournalDecoder {
   /** Has the memory of the JSON of rows. */
   readonly writer = new JsonWriter(FIRST_JSON_BYTES);

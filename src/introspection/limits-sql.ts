@@ -1,5 +1,5 @@
 import type { Limits } from "#access/limits";
-import { quote } from "./engine/query-engine.ts";
+import { fitsSql } from "./pattern-sql.ts";
 
 /** Columns of the mirror that limits are about. */
 const COLUMNS = {
@@ -14,13 +14,8 @@ export function withinSql(limits: Limits | undefined): string | undefined {
   const conditions = kinds.flatMap(([kind, column]) => {
     const patterns = limits?.[kind];
     if (patterns === undefined) return [];
-    const fits = patterns.map((pattern) => `coalesce(${column}, '') LIKE ${likeOf(pattern)}`);
+    const fits = patterns.map((pattern) => fitsSql(`coalesce(${column}, '')`, pattern.split("*")));
     return [`(${fits.join(" OR ") || "false"})`];
   });
   return conditions.length === 0 ? undefined : conditions.join(" AND ");
-}
-
-function likeOf(pattern: string): string {
-  const escaped = pattern.replace(/[\\%_]/g, "\\$&").replaceAll("*", "%");
-  return `${quote(escaped)} ESCAPE '\\'`;
 }

@@ -171,6 +171,7 @@ export async function openIntrospection(
     serverVersion: RESTATE_VERSION,
     logger: logger.child({ component: "introspection" }),
     memoryBytesMax: configuration.admin.queryMemoryBytesMax,
+    queryTimeoutMs: configuration.admin.queryTimeoutMs,
     isSecret,
     keys: () => keys?.secrets,
     mirror:
@@ -190,7 +191,7 @@ export async function openIntrospection(
     ...(IS_BUNDLE ? { workerUrl: new URL("./query-worker.mjs", import.meta.url) } : {}),
   });
   options.caches.onDrop(() => introspection.forget());
-  // A thread that has started before there were keys cannot open errors.
+  // A query process that has started before there were keys cannot open errors.
   keys?.onChange(() => keys.report().destroyed?.length === 0 && introspection.forget());
   return introspection;
 }
@@ -252,6 +253,7 @@ export async function openAdmin(
     tokens: access.tokens,
     copies,
     partitions: host,
+    queryTimeoutMs: admin.queryTimeoutMs,
     ...createCaller({
       requestBytesMax: configuration.ingress.requestBytesMax,
       tracer: options.tracer,

@@ -1,4 +1,5 @@
 import type { PeerCertificate } from "node:tls";
+import { fitsPattern } from "#access/limits";
 import type { Trust } from "#cluster";
 
 /** Names that certificates may have; `*` stands for any text. */
@@ -13,12 +14,13 @@ export const SERVER_PURPOSE = "1.3.6.1.5.5.7.3.1";
 
 /** Tells whose certificate it is, if an authority of the cluster has issued it. */
 export function createTrust(allowed: AllowedNames): (certificate: PeerCertificate) => Trust {
-  const nodes = allowed.nodes.map(toPattern);
-  const tools = allowed.tools.map(toPattern);
+  const { nodes, tools } = allowed;
   return (certificate) => {
     const names = namesOf(certificate);
-    const isAmong = (patterns: readonly RegExp[]) =>
-      names.some((name) => patterns.some((pattern) => pattern.test(name)));
+    const isAmong = (patterns: readonly string[]) =>
+      names.some((name) =>
+        patterns.some((each) => fitsPattern(each.toLowerCase(), name.toLowerCase())),
+      );
     const { ext_key_usage: purposes = [SERVER_PURPOSE] } = certificate;
     if (isAmong(nodes)) return purposes.includes(SERVER_PURPOSE) ? "node" : "tool";
     if (isAmong(tools)) return "tool";
@@ -32,10 +34,4 @@ export function namesOf({ subject, subjectaltname = "" }: PeerCertificate): read
   const common = [subject?.CN ?? []].flat();
   const others = subjectaltname.split(", ").map((name) => name.replace(/^[A-Za-z ]+:/, ""));
   return [...common, ...others.filter((name) => name !== "")];
-}
-
-/** `*` stands for anything, dots too. */
-function toPattern(glob: string): RegExp {
-  const parts = glob.split("*").map((part) => part.replace(/[\\^$.|?+()[\]{}]/g, "\\$&"));
-  return new RegExp(`^${parts.join(".*")}$`, "i");
 }

@@ -55,11 +55,11 @@ export class EmptyEngine {
     }
   }
 
-  async *#rowsOf({ sql, reading }: PreparedStatement): AsyncGenerator<RowChunk> {
-    const result = await this.#database.run(sql, reading.hasLongSteps);
+  async *#rowsOf({ sql }: PreparedStatement): AsyncGenerator<RowChunk> {
+    const result = await this.#database.run(sql);
     for (;;) {
       const chunk = await this.#database.fetch(result);
-      if (chunk === null || chunk.rowCount === 0) return;
+      if (chunk === undefined) return;
       yield* chunksIn(chunk);
     }
   }

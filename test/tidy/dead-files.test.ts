@@ -6,6 +6,7 @@ import { importsOf, readSources } from "./source-files.ts";
 const ENTRY_POINTS = new Set([
   "src/main.ts",
   "src/introspection/queries/query-worker.ts",
+  "src/introspection/queries/statement-thread.ts",
   "src/endpoint/index.ts",
   "src/client/index.ts",
   "src/testing/index.ts",

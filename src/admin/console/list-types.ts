@@ -5,7 +5,7 @@ import type { State } from "#filter-words";
 export interface Indexing {
   /** From 0 to 1. */
   readonly part: number;
-  /** Invocations that were read so far. */
+  /** Invocations that were read so far; 0 for a token with limits. */
   readonly invocations: number;
 }
 

@@ -20,8 +20,11 @@ export interface LiveQuestion {
   readonly name: string;
   /** After this time its answer is made anew, although nothing has happened; a minute if absent. */
   readonly ageMsMax?: number;
-  /** @param isRenewal it is asked again and again: what costs much may be some seconds old */
-  readonly answer: (isRenewal: boolean) => Promise<object>;
+  /**
+   * @param isRenewal it is asked again and again: what costs much may be some seconds old
+   * @param signal aborts when all who wait for the answer have left
+   */
+  readonly answer: (isRenewal: boolean, signal: AbortSignal) => Promise<object>;
 }
 
 /** A client that waits for the next answer. */
@@ -57,6 +60,8 @@ interface Topic {
   /** How long the last answers took that were made for clients who waited. */
   costsMs: readonly number[];
   clientCount: number;
+  /** Ends what is made for them when the last one has left. */
+  wanted: AbortController;
   usedAtMs: number;
   /** The next answer, for all who wait. */
   next: Promise<void> | undefined;
@@ -79,6 +84,7 @@ const TOPICS_MAX = 64;
 /** Clients come back at once, or not at all. */
 const USED_MS = 2_000;
 const UNUSED_MS = 10_000;
+const STAYS = new AbortController().signal;
 const AS_OF = /"as_of":"[^"]*",?/;
 
 /**
@@ -111,10 +117,11 @@ export class LiveAnswers {
    *
    * @param goesOn the client will want to know what changes: it gets what others have on their
    *               screens, if nothing has changed since
+   * @param signal aborts when the client leaves
    */
-  async answer(question: LiveQuestion, goesOn: boolean): Promise<LiveAnswer> {
+  async answer(question: LiveQuestion, goesOn: boolean, signal = STAYS): Promise<LiveAnswer> {
     if (!goesOn) {
-      const made = await this.#make(question, false);
+      const made = await this.#make(question, false, signal);
       // The client must not get an older answer after this one.
       const known = this.#topics.get(question.name);
       if (known !== undefined) keepNewest(known, made);
@@ -123,7 +130,9 @@ export class LiveAnswers {
     const topic = this.#topicOf(question);
     const { latest } = topic;
     if (latest !== undefined && this.#isCurrent(latest)) return latest;
-    return this.#renew(topic, question, false);
+    const made = await this.#make(question, false, signal);
+    keepNewest(topic, made);
+    return made;
   }
 
   #isCurrent({ isWhole, changeCount, staleAtMs }: Made): boolean {
@@ -142,6 +151,7 @@ export class LiveAnswers {
       const message = `${CLIENTS_MAX} clients wait for changes at this node; close some pages`;
       throw new AdminError("TOO_MANY_REQUESTS", message, { headers: { "retry-after": "10" } });
     }
+    if (client.signal.aborted) return undefined;
     const topic = this.#topicOf(question);
     const isOver = AbortSignal.any([client.signal, AbortSignal.timeout(client.waitMs)]);
     const over = new Promise<void>((resolve) => {
@@ -151,9 +161,12 @@ export class LiveAnswers {
     const isKept = topic.clientCount > 0 || topic.usedAtMs + USED_MS > performance.now();
     this.#clientCount++;
     topic.clientCount++;
+    const left = new Promise<undefined>((resolve) => {
+      client.signal.addEventListener("abort", () => resolve(undefined), { once: true });
+    });
     try {
       // An answer that was not asked for lately may be old, and so may be the client's.
-      if (!isKept) await this.#makeSince(topic, askedOrder);
+      if (!isKept) await Promise.race([this.#makeSince(topic, askedOrder), left]);
       while (!isOver.aborted) {
         const { latest } = topic;
         if (latest !== undefined && !isKnown(latest, client.known)) return latest;
@@ -163,12 +176,16 @@ export class LiveAnswers {
         await Promise.race([topic.next, over]);
       }
       if (client.signal.aborted) return undefined;
-      const last = await this.#makeSince(topic, askedOrder);
-      return isKnown(last, client.known) ? undefined : last;
+      const last = await Promise.race([this.#makeSince(topic, askedOrder), left]);
+      return last === undefined || isKnown(last, client.known) ? undefined : last;
     } finally {
       this.#clientCount--;
       topic.clientCount--;
       topic.usedAtMs = performance.now();
+      if (topic.clientCount === 0) {
+        topic.wanted.abort();
+        topic.wanted = new AbortController();
+      }
     }
   }
 
@@ -195,7 +212,7 @@ export class LiveAnswers {
     const { latest } = topic;
     if (latest !== undefined && (latest.order > order || this.#isCurrent(latest))) return latest;
     if (topic.urgent === undefined || topic.urgent.order <= order) {
-      const made = this.#renew(topic, topic.question, true);
+      const made = this.#renew(topic);
       topic.urgent = { order: this.#lastOrder, made };
     }
     return topic.urgent.made;
@@ -214,6 +231,7 @@ export class LiveAnswers {
       latest: undefined,
       costsMs: [],
       clientCount: 0,
+      wanted: new AbortController(),
       usedAtMs: Number.NEGATIVE_INFINITY,
       next: undefined,
       urgent: undefined,
@@ -233,7 +251,7 @@ export class LiveAnswers {
       }
     }
     await this.#nextTurn();
-    if (topic.clientCount > 0) await this.#renew(topic, topic.question, true);
+    if (topic.clientCount > 0) await this.#renew(topic);
   }
 
   /** Answers are made together, which costs less, and not too often. */
@@ -253,25 +271,33 @@ export class LiveAnswers {
     return this.#turn;
   }
 
-  async #renew(topic: Topic, question: LiveQuestion, isRenewal: boolean): Promise<Made> {
-    const made = await this.#make(question, isRenewal);
-    if (isRenewal) topic.costsMs = [...topic.costsMs.slice(1 - COSTS), made.costMs];
-    keepNewest(topic, made);
-    return made;
+  /** Makes an answer for all who wait. */
+  async #renew(topic: Topic): Promise<Made> {
+    const { signal } = topic.wanted;
+    try {
+      const made = await this.#make(topic.question, true, signal);
+      topic.costsMs = [...topic.costsMs.slice(1 - COSTS), made.costMs];
+      keepNewest(topic, made);
+      return made;
+    } catch (error) {
+      // Others have come since, and wait for this one.
+      if (signal.aborted && topic.clientCount > 0) return this.#renew(topic);
+      throw error;
+    }
   }
 
-  async #make(question: LiveQuestion, isRenewal: boolean): Promise<Made> {
+  async #make(question: LiveQuestion, isRenewal: boolean, signal: AbortSignal): Promise<Made> {
     const { answer, ageMsMax = AGE_MS_MAX } = question;
     const order = ++this.#lastOrder;
     const changeCount = this.#changeCount;
     const startMs = performance.now();
     const isForgotten = () => order <= this.#forgottenUpTo;
     // The index gives up its questions when it forgets, too.
-    const found = await answer(isRenewal).catch((error: unknown) => {
+    const found = await answer(isRenewal, signal).catch((error: unknown) => {
       if (!isForgotten()) throw error;
       return {};
     });
-    if (isForgotten()) return this.#make(question, isRenewal);
+    if (isForgotten()) return this.#make(question, isRenewal, signal);
     const { renew_in_ms = ageMsMax, waited_ms = 0, ...json }: Pace = found;
     const text = JSON.stringify(json);
     const digest = createHash("sha1").update(text.replace(AS_OF, "")).digest("base64url");

@@ -1,5 +1,7 @@
 /** Objects of a service, read page by page from one partition. */
-import type { InspectedPartition } from "#partition";
+import { isWithin, type Limits } from "#access/limits";
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import type { InspectedPartition, PartitionInspection } from "#partition";
 import { splitInstance } from "#partition";
 import type { ListedObject } from "./api-types.ts";
 import type { Moment } from "./invocation-view.ts";
@@ -14,12 +16,16 @@ export interface ObjectsQuestion {
   /** `next` of the answer before: the name of an instance. */
   readonly after: string | null;
   readonly limit: number;
+  /** Of the token that asks. */
+  readonly limits?: Limits | undefined;
 }
 
 export interface ObjectsAnswer {
   readonly objects: readonly ListedObject[];
   /** Null: nothing follows in this partition. */
   readonly next: string | null;
+  /** `next` names an object outside of the limits: it must not leave the cluster. */
+  readonly isNextOutside?: boolean;
 }
 
 /** Objects that are looked at for one answer: most may be of other services. */
@@ -29,7 +35,7 @@ const STATE_BYTES_MAX = 16 * 1024 * 1024;
 
 export async function listObjects(
   partition: InspectedPartition,
-  { service, prefix, scope, after, limit }: ObjectsQuestion,
+  { service, prefix, scope, after, limit, limits }: ObjectsQuestion,
   { queues }: Moment,
 ): Promise<ObjectsAnswer> {
   const tables = await partition.tables();
@@ -44,12 +50,31 @@ export async function listObjects(
     last = instance;
     const named = splitInstance(instance);
     if (named.service !== service || !named.key.startsWith(prefix)) continue;
-    if (scope !== null && named.scope !== scope) continue;
+    if ((scope !== null && named.scope !== scope) || !isWithin(limits, named)) continue;
     const object = await lineOf(partition, instance, queues);
     if (object !== undefined) objects.push(object);
     bytes += object?.state_bytes ?? 0;
   }
   return { objects, next: null };
+}
+
+/** Has a leader list the objects within some limits, also one of an earlier release. */
+export async function listWithin(
+  inspection: PartitionInspection,
+  asked: Parameters<PartitionInspection["inspect"]>[0],
+  limits: Limits,
+): Promise<Uint8Array | undefined> {
+  const question = { ...(asked.request as ObjectsQuestion), limits };
+  const answer = await inspection.inspect({ ...asked, request: question });
+  if (answer === undefined) return undefined;
+  const { objects, next } = decodeJson<ObjectsAnswer>(answer);
+  const { service } = question;
+  // Those leaders ignore the limits.
+  const shown = objects.filter(({ key, scope }) =>
+    isWithin(limits, { service, key, scope: scope ?? undefined }),
+  );
+  const isNextOutside = next !== null && !isWithin(limits, splitInstance(next));
+  return encodeJson({ objects: shown, next, isNextOutside } satisfies ObjectsAnswer);
 }
 
 /** Undefined for one that is gone by now. */

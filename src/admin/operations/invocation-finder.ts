@@ -23,9 +23,14 @@ const PERCENT = 100;
 /** Asks the index of invocations which ones match; lists ask the same. */
 export class InvocationFinder {
   readonly #index: QueryRunner;
+  readonly #client: AbortSignal | undefined;
 
-  /** @throws AdminError on nodes without an index */
-  constructor(index: QueryRunner | undefined) {
+  /**
+   * @param client ends a count when it has left; an operation that has begun goes on without it
+   * @throws AdminError on nodes without an index
+   */
+  constructor(index: QueryRunner | undefined, client?: AbortSignal) {
+    this.#client = client;
     if (index === undefined) {
       throw new AdminError("QUERY_UNAVAILABLE", "This node keeps no index of invocations");
     }
@@ -34,7 +39,7 @@ export class InvocationFinder {
 
   /** Counts them by what an operation depends on. */
   async groups(terms: readonly Term[]): Promise<readonly InvocationGroup[]> {
-    const answer = await this.#index.ask({ kind: "groups", terms });
+    const answer = await this.#index.ask({ kind: "groups", terms }, { signal: this.#client });
     const { indexing, groups } = decodeJson<InvocationGroups>(answer);
     requireWhole(indexing);
     return groups;

@@ -54,7 +54,7 @@ async function findDeadLetters(
       ${listed === undefined ? "" : `AND (id IN (${listed}) OR restarted_from IN (${listed}))`}
       ${before === undefined ? "" : `AND completed_at <= '${new Date(before).toISOString()}'`}
     ORDER BY completed_at, created_at, id LIMIT ${limit}`;
-  const { whole, chunks } = await introspection.query(sql, "json", signal);
+  const { whole, chunks } = await introspection.query(sql, "json", { signal });
   return decodeJson<{ readonly rows: DeadLetter[] }>(whole ?? (await buffer(chunks))).rows;
 }
 

@@ -28,7 +28,7 @@ const about = {
   subject: "invocations",
   keepsLimits: true,
   tag: "invocation",
-  errors: [400, 429, 503],
+  errors: [400, 429, 500, 503],
 } as const;
 
 const getSummary = route({
@@ -43,8 +43,8 @@ const getSummary = route({
   },
 
   handle(request, services) {
-    const answer = async (isRenewal: boolean) => {
-      const summary = await ask<Summary>(services, {
+    const answer = async (isRenewal: boolean, signal: AbortSignal) => {
+      const summary = await ask<Summary>(services, signal, {
         kind: "summary",
         removed: removedIn(services.registry.view()),
         ...haste(request.query.wait, isRenewal),
@@ -79,8 +79,8 @@ const getTraffic = route({
   replies: { 200: "Calls from each source to each service", 304: NOT_MODIFIED },
 
   handle(request, services) {
-    const answer = (isRenewal: boolean) =>
-      ask<Traffic>(services, { kind: "traffic", ...haste(request.query.wait, isRenewal) });
+    const answer = (isRenewal: boolean, signal: AbortSignal) =>
+      ask<Traffic>(services, signal, { kind: "traffic", ...haste(request.query.wait, isRenewal) });
     return replyLive({ name: "traffic", answer, ageMsMax: TRAFFIC_AGE_MS_MAX }, request, services);
   },
 });
@@ -124,8 +124,8 @@ const listInvocations = route({
     const mayRead = viewOf(request.identity).seesPayloads;
     const notice = filter.terms.some(({ field }) => field === "contains") && ROLE_NOTICE;
     const hasAbout = mayRead && request.query.about === "true";
-    const answer = async (isRenewal: boolean) => {
-      const list = await ask<InvocationList>(services, {
+    const answer = async (isRenewal: boolean, signal: AbortSignal) => {
+      const list = await ask<InvocationList>(services, signal, {
         ...question,
         ...haste(request.query.wait, isRenewal),
       });
@@ -156,12 +156,16 @@ function haste(waitMs: number | undefined, isRenewal: boolean) {
   return { isRenewal: waitMs !== undefined, patienceMs: isRenewal ? 0 : waitMs };
 }
 
-async function ask<T>({ introspection }: AdminServices, question: Question): Promise<T> {
+async function ask<T>(
+  { introspection }: AdminServices,
+  signal: AbortSignal,
+  question: Question,
+): Promise<T> {
   if (introspection === undefined) {
     throw new AdminError("QUERY_UNAVAILABLE", "This node keeps no index of invocations");
   }
   try {
-    return decodeJson<T>(await introspection.ask(question));
+    return decodeJson<T>(await introspection.ask(question, { signal }));
   } catch (error) {
     if (!(error instanceof ServerError)) throw error;
     throw new AdminError(error.code, error.message, { cause: error });

@@ -46,7 +46,7 @@ const startOperation = route({
   replies: { 200: "What would happen", 202: "It has begun, or waits for the one before it" },
   errors: [400, 404, 409, 429, 503],
 
-  async handle({ body }, services) {
+  async handle({ body, signal }, services) {
     const { verb, deployment, at_most: most = Number.POSITIVE_INFINITY } = body;
     const { introspection, clock, pause, logger, random, operations } = services;
     const makeRequest: MakeRequest = VERBS[verb];
@@ -54,7 +54,7 @@ const startOperation = route({
     deploymentChoiceOf(deployment, "keep", "request field");
     const requestFor = (id: InvocationId) => makeRequest(id, deployment);
     const selection = await selectionOf(body, services);
-    const finder = new InvocationFinder(introspection);
+    const finder = new InvocationFinder(introspection, signal);
     if (body.dry_run) {
       return { status: 200, json: await preview({ verb, selection, finder, requestFor }) };
     }

@@ -25,7 +25,7 @@ export const query = route({
     }
     const format = accept === "application/json" ? "json" : "arrow";
     try {
-      return { status: 200, stream: await introspection.query(body.query, format, signal) };
+      return { status: 200, stream: await introspection.query(body.query, format, { signal }) };
     } catch (error) {
       throw refusal(error) ?? error;
     }

@@ -26,7 +26,7 @@ export async function replyLive(
   const isWaiting = known !== undefined && waitMs > 0;
   const found = await (isWaiting
     ? live.next(question, { known, waitMs, signal })
-    : live.answer(question, query.wait !== undefined));
+    : live.answer(question, query.wait !== undefined, signal));
   // Browsers show what they have stored without asking, when people go back or restore a tab.
   const headers = { "cache-control": "no-store", etag: found?.etag ?? known ?? "" };
   if (found === undefined || (known !== undefined && isKnown(found, known)))

@@ -1,12 +1,12 @@
 import { z } from "zod";
 import { decodeJson } from "#base/json-bytes";
-import { formatTime, keyedPartitionKey, scopePartitionKey } from "#model";
+import { formatTime, instanceOf, keyedPartitionKey, scopePartitionKey } from "#model";
 import type { SchemaRegistry } from "#schema";
 import { AdminError, invalidField, serviceNotFound } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import type { ListedObject, ObjectList } from "../console/api-types.ts";
 import { ask } from "../console/inspectors.ts";
-import type { ObjectsAnswer } from "../console/object-list.ts";
+import type { ObjectsAnswer, ObjectsQuestion } from "../console/object-list.ts";
 import { queryNumber } from "../request-body.ts";
 import { route } from "../route.ts";
 import { NOT_MODIFIED, replyLive, wait } from "./reply-live.ts";
@@ -42,14 +42,14 @@ const listObjects = route({
     200: "Objects, and next_page unless these are the last; a page may be empty",
     304: NOT_MODIFIED,
   },
-  errors: [400, 404, 429, 503],
+  errors: [400, 404, 429, 500, 503],
 
   async handle(request, services) {
     const { prefix, scope: wanted = null, limit, after } = request.query;
     const service = keyedServiceOf(request.params["service"], services.registry);
     const place = placeOf(after, services.inspection.allPartitionIds);
     const search = { service, prefix, scope: wanted, limit, place };
-    const answer = () => findObjects(search, services);
+    const answer = (_: boolean, signal: AbortSignal) => findObjects(search, services, signal);
     return replyLive({ name: JSON.stringify(search), answer }, request, services);
   },
 });
@@ -66,9 +66,12 @@ interface ObjectSearch {
 
 async function findObjects(
   { service, prefix, scope: wanted, limit: most, place }: ObjectSearch,
-  { inspection, clock }: AdminServices,
+  services: AdminServices,
+  signal: AbortSignal,
 ): Promise<ObjectList> {
+  const { clock, queryTimeoutMs } = services;
   const giveUpAtMs = clock.monotonicMs() + SEARCH_MS_MAX;
+  const bounds = { signal, endMs: clock.monotonicMs() + queryTimeoutMs };
   const objects: ListedObject[] = [];
   const pageOf = (next_page: string | null): ObjectList => {
     return { as_of: formatTime(Math.floor(clock.nowMs())), objects, next_page };
@@ -78,13 +81,40 @@ async function findObjects(
     const limit = most - objects.length;
     if (limit === 0 || clock.monotonicMs() > giveUpAtMs) return pageOf(`${partitionId}.`);
     const question = { partitionId, service, prefix, scope: wanted, after, limit };
-    const found = (await ask(inspection, "console.objects", question)) ?? NOTHING;
-    const page = decodeJson<ObjectsAnswer>(found);
+    const page = await readPage(question, services, bounds);
     objects.push(...page.objects);
     if (page.next !== null) return pageOf(`${partitionId}.${encode(page.next)}`);
     after = null;
   }
   return pageOf(null);
+}
+
+/**
+ * Objects of one partition. A `next_page` names an object, so the page of a token with limits ends
+ * only at one of its own, or with the partition.
+ */
+async function readPage(
+  question: ObjectsQuestion & { readonly partitionId: number },
+  { inspection, clock }: AdminServices,
+  { signal, endMs }: { readonly signal: AbortSignal; readonly endMs: number },
+): Promise<ObjectsAnswer> {
+  for (let { after } = question; ; ) {
+    if (signal.aborted) throw new AdminError("REQUEST_ABORTED", "The client has left");
+    const found = await ask(inspection, "console.objects", { ...question, after });
+    const page = decodeJson<ObjectsAnswer>(found ?? NOTHING);
+    if (page.isNextOutside !== true) return page;
+    const last = page.objects.at(-1);
+    if (last !== undefined) {
+      const { key, scope } = last;
+      const next = instanceOf({ service: question.service, key, scope: scope ?? undefined });
+      return { ...page, next };
+    }
+    if (clock.monotonicMs() > endMs) {
+      const message = "The search for objects took longer than admin.query-engine.timeout";
+      throw new AdminError("QUERY_FAILED", message);
+    }
+    after = page.next;
+  }
 }
 
 /** Partitions that are still to be read, and where in the first of them. */

@@ -48,7 +48,21 @@ export function translateCall(call: Call, scope: Scope, translate: Translate): T
   if (!found.isAggregate && (over !== undefined || call.filter !== undefined || call.isDistinct)) {
     throw planningError(`${call.name} looks at one row, so that nothing can stand around it`);
   }
+  const { reading } = scope.context;
+  reading.valueBytes = Math.max(reading.valueBytes, bytesMadeBy(name, parameters));
   return { sql: around.apply(found.sql), type: found.type, print };
+}
+
+/** The least that a value takes whose length a statement names; 0 if it names none. */
+function bytesMadeBy(name: string, parameters: readonly Typed[]): number {
+  const [first = 0, count = 0, step = 1] = parameters.map(({ isNumber, sql }) =>
+    isNumber === true ? Number(sql) : Number.NaN,
+  );
+  if (name === "repeat") return count * (parameters[0]?.constant?.length ?? 0) || 0;
+  if (name === "array_repeat" || name === "array_resize") return count || 0;
+  if (name !== "range" && name !== "generate_series") return 0;
+  const length = parameters.length === 1 ? first : (count - first) / step;
+  return Number.isFinite(length) ? length * BigInt64Array.BYTES_PER_ELEMENT : 0;
 }
 
 function firstNameOf(name: string): string {

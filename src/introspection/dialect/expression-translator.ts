@@ -97,7 +97,6 @@ function truth(sql: string, print: Typed["print"]): Typed {
 }
 
 function translateInner(query: Query, scope: Scope): TranslatedQuery {
-  scope.context.reading.hasLongSteps = true;
   return scope.context.translateQuery(query, scope.context, scope);
 }
 

@@ -2,7 +2,7 @@ import { invalidStatement, planningError, sqlError } from "../query-error.ts";
 import { listOf, NULL } from "./arrow-type.ts";
 import { condition, translate } from "./expression-translator.ts";
 import { findFunction } from "./functions/function-table.ts";
-import { isEquality, ownColumn, type TableReading } from "./reading.ts";
+import type { TableReading } from "./reading.ts";
 import {
   columnValue,
   type KnownTable,
@@ -11,7 +11,7 @@ import {
   type ScopeColumn,
   type StatementContext,
 } from "./scope.ts";
-import type { Expression, Join, TableAlias, TableReference } from "./syntax.ts";
+import type { Join, TableAlias, TableReference } from "./syntax.ts";
 import { quoteName } from "./typed.ts";
 
 /** Tables of a FROM clause, and what they have. */
@@ -20,8 +20,6 @@ export interface TranslatedTables {
   readonly columns: readonly ScopeColumn[];
   /** Set if it is a single table and nothing else. */
   readonly reading?: TableReading | undefined;
-  /** No two of its rows have the same `id`. */
-  readonly hasUniqueIds?: boolean | undefined;
 }
 
 /** Gives columns names that the engine can tell apart, which does not look at their case. */
@@ -102,7 +100,7 @@ function namedTable(
     return { ...named, sql: `${engineAlias}.${quoteName(engineName)}`, ...source };
   });
   const sql = `${quoteName(table.engineName)} AS ${engineAlias}`;
-  return { sql, columns, reading, hasUniqueIds: table.hasUniqueIds };
+  return { sql, columns, reading };
 }
 
 /** Without a name, its columns go on belonging to the tables that they come from. */
@@ -179,8 +177,6 @@ function translateJoin(
     ...left.columns,
     ...right.columns.map((each) => (hidden.has(each) ? { ...each, isHidden: true } : each)),
   ];
-  const compared = join.on === undefined ? shared : comparedColumns(join.on, scope);
-  if (!isLookUp(compared, [left, right])) context.reading.hasLongSteps = true;
   const isCross = type === "CROSS JOIN" || (conditions.length === 0 && type === "JOIN");
   const words = isCross ? "CROSS JOIN" : type;
   const end = isCross ? "" : ` ON ${conditions.length === 0 ? "true" : conditions.join(" AND ")}`;
@@ -188,27 +184,6 @@ function translateJoin(
     sql: `${left.sql} ${words} ${rightSql}${end}`,
     columns: keepsLeft ? left.columns : columns,
   };
-}
-
-/** The columns of `one = other`, as a pair that may lack one. */
-function comparedColumns(
-  condition: Expression,
-  scope: Scope,
-): readonly (readonly (ScopeColumn | undefined)[])[] {
-  if (!isEquality(condition)) return [];
-  return [[condition.left, condition.right].map((side) => ownColumn(side, scope))];
-}
-
-/** True for a join that finds at most one row for each: the one with a certain id. */
-function isLookUp(
-  pairs: readonly (readonly (ScopeColumn | undefined)[])[],
-  tables: readonly TranslatedTables[],
-): boolean {
-  const [pair = []] = pairs.length === 1 ? pairs : [];
-  return pair.some((column) => {
-    const table = tables.find(({ reading }) => reading && reading === column?.source?.table);
-    return table?.hasUniqueIds === true && column?.source?.name === "id";
-  });
 }
 
 /** Pairs of columns that USING or NATURAL compares. */

@@ -253,6 +253,12 @@ export function matchPattern(
   if (pattern.constant !== undefined) {
     // The last character has nothing behind it whose meaning it could take.
     const text = pattern.constant.replace(/(?<!\\)((?:\\\\)*)\\$/, "$1\\\\");
+    const regular = regularOf(text, operator);
+    if (regular !== undefined) {
+      const cased = (sql: string) => (operator === "ILIKE" ? `lower(${sql})` : sql);
+      const sql = `regexp_full_match(${cased(valueSql)}, ${cased(quoteText(regular))})`;
+      return { sql: isNegated ? `(NOT ${sql})` : sql, type: BOOLEAN, isExact: true };
+    }
     patternSql = quoteText(text);
     // Without an escape the engine has faster ways.
     if (!text.includes("\\")) ending = "";
@@ -260,6 +266,20 @@ export function matchPattern(
   const not = isNegated ? "NOT " : "";
   const sql = `(${valueSql} ${not}${operator} ${patternSql}${ending})`;
   return { sql, type: BOOLEAN, isExact: true };
+}
+
+/**
+ * A pattern as a regular expression, which takes linear time, if the engine would try every way to
+ * place its parts: each further `%` multiplies that work.
+ */
+function regularOf(pattern: string, operator: "LIKE" | "ILIKE"): string | undefined {
+  const isSimple = operator === "LIKE" && !/[_\\]/.test(pattern);
+  if (isSimple || (pattern.match(/%[^%]/g)?.length ?? 0) < 2) return undefined;
+  const regular = pattern.replace(/\\?./gsu, (part) => {
+    if (part === "%" || part === "_") return part === "%" ? ".*" : ".";
+    return part.replace(/^\\/, "").replace(/[\\^$.*+?()[\]{}|]/, "\\$&");
+  });
+  return `(?s)${regular}`;
 }
 
 function operateOnBits(

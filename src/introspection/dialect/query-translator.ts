@@ -58,9 +58,8 @@ function translateCommonTable(
   let inner = context;
   if (refersToItself) {
     // Its types are those of the part that does not refer to it.
-    const aside = { ...context, reading: { tables: [], hasLongSteps: false } };
+    const aside = { ...context, reading: { tables: [], valueBytes: 0 } };
     const start = translateQuery({ ...query, body: body.left }, aside, new Scope(aside, []));
-    context.reading.hasLongSteps = true;
     inner = {
       ...context,
       commonTables: new Map([...context.commonTables, [name, tableOf(start)]]),

@@ -5,8 +5,8 @@ import type { Expression, Query, Select } from "./syntax.ts";
 export interface Reading {
   /** One for each place where a table is named; common table expressions are none. */
   readonly tables: TableReading[];
-  /** It may combine each row with each other one. */
-  hasLongSteps: boolean;
+  /** Bytes of the largest value that it is known to make, as by `repeat`. */
+  valueBytes: number;
 }
 
 /** What is needed of a table at one place. */
@@ -76,10 +76,7 @@ export function conjuncts(condition: Expression | undefined): readonly Expressio
 }
 
 /** The column that an expression names, if it belongs to the tables of this very place. */
-export function ownColumn(
-  expression: Expression | undefined,
-  scope: Scope,
-): ScopeColumn | undefined {
+function ownColumn(expression: Expression | undefined, scope: Scope): ScopeColumn | undefined {
   return expression?.kind === "column" ? scope.ownColumn(expression.names) : undefined;
 }
 
@@ -93,7 +90,7 @@ function comparisonOf(
   return left.kind === "column" ? [left, [right]] : [right, [left]];
 }
 
-export function isEquality(
+function isEquality(
   condition: Expression,
 ): condition is Extract<Expression, { readonly kind: "binary" }> {
   return condition.kind === "binary" && ["=", "=="].includes(condition.operator);

@@ -53,8 +53,6 @@ export interface KnownTable {
   readonly qualifier: string;
   readonly engineName: string;
   readonly columns: readonly KnownColumn[];
-  /** No two rows have the same `id`. */
-  readonly hasUniqueIds?: boolean;
 }
 
 /** What expressions of a statement share. */

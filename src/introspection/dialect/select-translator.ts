@@ -62,8 +62,7 @@ export function translateSelect(
     ordersSql(query?.orderBy ?? [], items, scope.withAliases({ values, comeFirst: true })),
   ];
   noteEqualities(select.where, scope);
-  if (tables.length > 1) context.reading.hasLongSteps = true;
-  else if (query !== undefined && tables[0]?.reading !== undefined) {
+  if (tables.length === 1 && query !== undefined && tables[0]?.reading !== undefined) {
     tables[0].reading.rowsMax = rowsNeeded(select, query);
   }
   return {

@@ -38,7 +38,7 @@ export function translateStatement(
   { findTable, nowMs }: TranslationOptions,
 ): TranslatedStatement {
   let count = 0;
-  const reading: Reading = { tables: [], hasLongSteps: false };
+  const reading: Reading = { tables: [], valueBytes: 0 };
   const context: StatementContext = {
     nowMs,
     findTable,

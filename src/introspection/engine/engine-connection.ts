@@ -2,105 +2,85 @@ import {
   type DuckDBAppender,
   type DuckDBConnection,
   type DuckDBDataChunk,
-  type DuckDBPendingResult,
-  DuckDBPendingResultState,
   type DuckDBResult,
   type DuckDBValue,
+  ResultReturnType,
 } from "@duckdb/node-api";
-import type { Turns } from "./turns.ts";
 
-/** Time for which a statement has the thread before others, and messages, have a turn. */
-const TURN_MS = 5;
-/** What the binding puts before the words of the engine. */
-const BINDING_WORDS = /^Failure running pending result task: /;
+/** An interruption counts only for the step that runs, so it is repeated. */
+const INTERRUPT_EVERY_MS = 50;
 
-/** Statements that see each other's settings and temporary tables. */
+/**
+ * Statements that see each other's settings and temporary tables. They run in the pool of threads,
+ * so one that never ends keeps no other from running.
+ */
 export class EngineConnection {
   readonly #connection: DuckDBConnection;
-  readonly #fetches: Turns;
-  readonly #longSteps: Turns;
+  #signal: AbortSignal | undefined;
 
-  /** All connections share the turns. */
-  constructor(
-    connection: DuckDBConnection,
-    { fetches, longSteps }: { readonly fetches: Turns; readonly longSteps: Turns },
-  ) {
+  constructor(connection: DuckDBConnection) {
     this.#connection = connection;
-    this.#fetches = fetches;
-    this.#longSteps = longSteps;
   }
 
   /** Runs a statement without reading its rows. */
-  async run(sql: string, values?: readonly DuckDBValue[]): Promise<void> {
-    await this.#finish(await this.#connection.start(sql, values && [...values]));
-  }
-
-  /** As `run`, for a statement with a step that takes seconds: others go on meanwhile. */
-  async runAside(sql: string): Promise<void> {
-    const pending = await this.#connection.start(sql);
-    await this.#longSteps.run(() => pending.getResult());
+  async run(sql: string): Promise<void> {
+    await this.#run(sql);
   }
 
   /** Runs a statement with few rows, and returns them. */
   async read(sql: string, values?: readonly DuckDBValue[]): Promise<DuckDBValue[][]> {
-    const result = await this.#finish(await this.#connection.start(sql, values && [...values]));
-    return this.#fetches.run(() => result.getRows());
+    return (await this.#run(sql, values)).getRows();
   }
 
   /** As `read`, with the values of each row by name. */
   async readRows(sql: string): Promise<Record<string, DuckDBValue>[]> {
-    const result = await this.#finish(await this.#connection.start(sql));
-    return this.#fetches.run(() => result.getRowObjects());
+    return (await this.#run(sql)).getRowObjects();
   }
 
-  /**
-   * Runs a statement as far as its first rows; `fetch` has them made, and the others.
-   *
-   * @param hasLongSteps one step may take minutes: then it leaves this thread, which could not
-   *                     interrupt it
-   */
-  async stream(sql: string, hasLongSteps: boolean): Promise<DuckDBResult> {
-    const pending = await this.#connection.startStream(sql);
-    if (hasLongSteps) return this.#longSteps.run(() => pending.getResult());
-    return this.#finish(pending);
+  /** Runs a statement as far as its first rows; `fetch` has them made, and the others. */
+  stream(sql: string): Promise<DuckDBResult> {
+    this.#signal?.throwIfAborted();
+    return this.#connection.stream(sql);
   }
 
-  /** The next rows; null or an empty chunk at the end. */
-  fetch(result: DuckDBResult): Promise<DuckDBDataChunk | null> {
-    return this.#fetches.run(() => result.fetchChunk());
+  /** The next rows; undefined at the end. */
+  async fetch(result: DuckDBResult): Promise<DuckDBDataChunk | undefined> {
+    const chunk = await result.fetchChunk();
+    if (chunk !== null && chunk.rowCount > 0) return chunk;
+    // The binding reports a failure as the end of the rows, and has no way to read its message.
+    if (result.returnType !== ResultReturnType.INVALID) return undefined;
+    throw new Error("The query failed after its first rows; add ORDER BY to see why");
   }
 
   appendTo(table: string, database: string): Promise<DuckDBAppender> {
     return this.#connection.createAppender(table, null, database);
   }
 
-  /** Makes the running statement fail soon. */
-  interrupt(): void {
-    this.#connection.interrupt();
+  /** Does some work whose statements fail soon after a signal has aborted. */
+  async until<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+    signal.throwIfAborted();
+    let timer: NodeJS.Timeout | undefined;
+    const interrupt = (): void => {
+      this.#connection.interrupt();
+      timer ??= setInterval(interrupt, INTERRUPT_EVERY_MS);
+    };
+    this.#signal = signal;
+    signal.addEventListener("abort", interrupt);
+    try {
+      return await work();
+    } finally {
+      this.#signal = undefined;
+      signal.removeEventListener("abort", interrupt);
+      clearInterval(timer);
+    }
   }
 
   close(): void {
     this.#connection.closeSync();
   }
 
-  async #finish(pending: DuckDBPendingResult): Promise<DuckDBResult> {
-    let turnEndMs = performance.now() + TURN_MS;
-    for (;;) {
-      const state = runTask(pending);
-      if (state === DuckDBPendingResultState.RESULT_READY) return pending.getResult();
-      const isStuck = state === DuckDBPendingResultState.NO_TASKS_AVAILABLE;
-      if (!isStuck && performance.now() < turnEndMs) continue;
-      await new Promise<void>((resolve) => setImmediate(resolve));
-      turnEndMs = performance.now() + TURN_MS;
-    }
-  }
-}
-
-function runTask(pending: DuckDBPendingResult): DuckDBPendingResultState {
-  try {
-    return pending.runTask();
-  } catch (error) {
-    const message = error instanceof Error ? error.message : String(error);
-    throw new Error(message.replace(BINDING_WORDS, ""), { cause: error });
+  #run(sql: string, values?: readonly DuckDBValue[]): Promise<DuckDBResult> {
+    this.#signal?.throwIfAborted();
+    return this.#connection.run(sql, values && [...values]);
   }
 }

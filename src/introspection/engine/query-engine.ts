@@ -1,6 +1,5 @@
 import { DuckDBInstance } from "@duckdb/node-api";
 import { EngineConnection } from "./engine-connection.ts";
-import { Turns } from "./turns.ts";
 
 /** What the engine may use. */
 export interface EngineSettings {
@@ -16,20 +15,13 @@ export interface EngineSettings {
 const PAGE_ROWS = 1_001;
 /** Bytes on the disk that statements may use together, apart from databases. */
 const SPILL_BYTES_MAX = 10 * 1024 * 1024 * 1024;
-/** Statements in the pool of threads that serves the stores, too. */
-const LONG_STEPS_MAX = 2;
 
 /**
- * The SQL engine of the query thread: bounded, cut off from network and files but its own, and with
- * a locked configuration.
- *
- * Statements run on this thread, piece by piece in turns, and not in the pool of threads that
- * serves the stores. Only what a statement produces while its rows are fetched does, one at a time,
- * and joins, a few at a time: a piece of one may take minutes.
+ * The SQL engine of the query process: cut off from network and files but its own, and with a locked
+ * configuration. Each statement uses one thread.
  */
 export class QueryEngine {
   readonly #instance: DuckDBInstance;
-  readonly #turns = { fetches: new Turns(), longSteps: new Turns(LONG_STEPS_MAX) };
 
   private constructor(instance: DuckDBInstance) {
     this.#instance = instance;
@@ -39,6 +31,8 @@ export class QueryEngine {
     const instance = await DuckDBInstance.create(":memory:", {
       threads: "1",
       memory_limit: `${settings.memoryBytesMax}B`,
+      // Memory that a query has freed would otherwise count against the next one.
+      allocator_background_threads: "true",
       autoinstall_known_extensions: "false",
       autoload_known_extensions: "false",
       // As in the original: nulls come first when descending.
@@ -52,7 +46,7 @@ export class QueryEngine {
   }
 
   async connect(): Promise<EngineConnection> {
-    return new EngineConnection(await this.#instance.connect(), this.#turns);
+    return new EngineConnection(await this.#instance.connect());
   }
 
   /** Detaches a database once no query uses it any more. */

@@ -10,6 +10,7 @@ import { invocationIdToBytes, parseInvocationId } from "#model";
 import { AWAITED } from "#partition/feed/mirror-source";
 import { quote } from "../engine/query-engine.ts";
 import { keyOf } from "../mirror/mirror-store.ts";
+import { fitsSql } from "../pattern-sql.ts";
 import { timeBefore } from "./row-source.ts";
 
 /** Columns of the mirror in which a text is looked for; it has to be the whole value. */
@@ -89,22 +90,12 @@ function conditionOf(term: Term, found: string | undefined): string {
 function matches(field: TextField, pattern: Pattern): readonly string[] {
   const { parts } = pattern;
   const exact = EXACT[field] ?? [];
-  const like = likeOf(pattern);
   const [whole = ""] = parts;
   const mayBeId = field === "contains" && PART_OF_ID.test(parts.join(""));
   return [
-    ...exact.map((column) =>
-      parts.length === 1 ? equals(column, whole) : `${column} LIKE ${quote(like)} ESCAPE '\\'`,
-    ),
+    ...exact.map((column) => (parts.length === 1 ? equals(column, whole) : fitsSql(column, parts))),
     ...(CONTAINED[field] ?? []).map((column) => containsSql(column, pattern)),
-    // Of these characters, only the underscore means something to LIKE: it finds itself, too.
-    ...(mayBeId
-      ? [
-          parts.length === 1
-            ? `contains(id, ${quote(whole)})`
-            : `id LIKE ${quote(`%${parts.join("%")}%`)}`,
-        ]
-      : []),
+    ...(mayBeId ? [containsAsTyped("id", pattern)] : []),
   ];
 }
 
@@ -117,34 +108,25 @@ function equals(column: string, text: string): string {
 }
 
 /** The condition that a column has a text in it. */
-export function containsAsTyped(column: string, pattern: Pattern): string {
-  const [whole = "", ...others] = pattern.parts;
-  if (others.length === 0) return `contains(${column}, ${quote(whole)})`;
-  const like = likeOf(pattern);
-  return `${column} LIKE ${quote(`%${like}%`)}${escapeFor(like)}`;
-}
-
-/** The engine takes ten times as long for ILIKE, or with an escape character. */
-function escapeFor(like: string): string {
-  return like.includes("\\") ? " ESCAPE '\\'" : "";
+export function containsAsTyped(column: string, { parts }: Pattern): string {
+  return fitsSql(column, ["", ...parts, ""]);
 }
 
 /** The same, whatever its case. */
 function containsSql(column: string, pattern: Pattern): string {
   const [whole = "", ...others] = pattern.parts;
   if (others.length > 0) {
-    const like = likeOf(pattern);
-    return `lower(${column}) LIKE lower(${quote(`%${like}%`)})${escapeFor(like)}`;
+    return fitsSql(
+      `lower(${column})`,
+      ["", ...pattern.parts, ""],
+      (text) => `lower(${quote(text)})`,
+    );
   }
   const asTyped = containsAsTyped(column, pattern);
   if (whole.toLowerCase() === whole.toUpperCase()) return asTyped;
   // Changing the case takes several times as long as looking.
   const inAnyCase = `contains(lower(${column}), lower(${quote(whole)}))`;
   return `CASE WHEN ${asTyped} THEN true ELSE ${inAnyCase} END`;
-}
-
-function likeOf({ parts }: Pattern): string {
-  return parts.map((part) => part.replaceAll(/[\\%_]/g, "\\$&")).join("%");
 }
 
 function timeOf(moment: Moment): string {

@@ -23,23 +23,22 @@ interface Marked {
   readonly mark: symbol;
 }
 
-type Read = (sql: string) => Promise<readonly Row[]>;
+/** A statement, and the connection that would run it. */
+interface Statement {
+  readonly sql: string;
+  readonly read: (sql: string) => Promise<readonly Row[]>;
+}
 
 /** Rows of statements that pages ask again and again. */
 export class KeptRows {
-  readonly #read: Read;
   readonly #recalled = new Map<string, Recalled>();
   readonly #marked = new Map<string, Marked>();
 
-  constructor(read: Read) {
-    this.#read = read;
-  }
-
   /** Reads again when the statement or the mark is another one. */
-  async whileSame(name: string, sql: string, mark: symbol): Promise<readonly Row[]> {
+  async whileSame(name: string, { sql, read }: Statement, mark: symbol): Promise<readonly Row[]> {
     const known = this.#marked.get(name);
     if (known?.mark === mark && known.sql === sql) return known.rows;
-    const rows = await this.#read(sql);
+    const rows = await read(sql);
     if (this.#marked.size >= KEPT_MAX) this.#marked.clear();
     this.#marked.set(name, { rows, sql, mark });
     return rows;
@@ -54,10 +53,12 @@ export class KeptRows {
   }
 
   /** Reads rows that `recall` has for a while then. */
-  async read(name: string, sql: string, mark: symbol): Promise<readonly Row[]> {
-    const before = process.threadCpuUsage();
-    const rows = await this.#read(sql);
-    const { user, system } = process.threadCpuUsage(before);
+  async read(name: string, { sql, read }: Statement, mark: symbol): Promise<readonly Row[]> {
+    const [before, startMs] = [process.cpuUsage(), performance.now()];
+    const rows = await read(sql);
+    const { user, system } = process.cpuUsage(before);
+    // The process may run other statements meanwhile, and this one has a single thread.
+    const costMs = Math.min((user + system) / 1_000, performance.now() - startMs);
     if (this.#recalled.size >= KEPT_MAX) this.#recalled.clear();
     const usedAtMs = performance.now();
     this.#recalled.delete(name);
@@ -65,7 +66,7 @@ export class KeptRows {
       (each) => usedAtMs < each.usedAtMs + USED_MS,
     );
     const share = Math.min(SHARE, SHARE_OF_ALL / (others.length + 1));
-    const untilMs = usedAtMs + (user + system) / 1_000 / share;
+    const untilMs = usedAtMs + costMs / share;
     this.#recalled.set(name, { rows, mark, untilMs, usedAtMs });
     return rows;
   }

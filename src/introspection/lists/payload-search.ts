@@ -48,13 +48,14 @@ export class PayloadSearch {
     this.#connection = connection;
   }
 
+  /** True if it has searched for one of these terms before. */
+  knows(terms: readonly Term[]): boolean {
+    return searchedIn(terms).some(({ wanted }) => this.#searches.has(JSON.stringify(wanted)));
+  }
+
   /** Finds what each term means once, for all statements of a question. */
   async find(terms: readonly Term[], place: PayloadPlace): Promise<FoundKeys> {
-    const searched = terms.flatMap((term) =>
-      "values" in term && isPayloadField(term.field)
-        ? [{ term, wanted: wantedBy(term.field, term.values as readonly Pattern[]) }]
-        : [],
-    );
+    const searched = searchedIn(terms);
     const used = new Set(searched.map(({ wanted }) => JSON.stringify(wanted)));
     await this.#makeRoom(used, place);
     const found: Found[] = [];
@@ -132,6 +133,14 @@ function narrowed(found: readonly Found[]): FoundKeys {
       const isWorthIt = rarest !== undefined && keyCount > 2 * rarest.keyCount;
       return [term, isWorthIt ? `FROM (${keys}) WHERE payload_key IN (${rarest.keys})` : keys];
     }),
+  );
+}
+
+function searchedIn(terms: readonly Term[]) {
+  return terms.flatMap((term) =>
+    "values" in term && isPayloadField(term.field)
+      ? [{ term, wanted: wantedBy(term.field, term.values as readonly Pattern[]) }]
+      : [],
   );
 }
 

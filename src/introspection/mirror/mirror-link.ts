@@ -12,7 +12,7 @@ export interface MirrorLinkOptions {
   post(message: ToMirror): void;
 }
 
-/** Changes that wait in the query thread; beyond, the mirror is given up, and built again. */
+/** Changes that wait in the query process; beyond, the mirror is given up, and built again. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 /** A mirror ends after that long without queries. */
 const UNUSED_MS = 7 * 24 * 3_600_000;
@@ -68,7 +68,7 @@ export class MirrorLink {
     this.#isListening = false;
   }
 
-  /** The query thread has ended: the next one must not get answers to what that one has asked. */
+  /** The query process has ended: the next one must not get answers to what that one has asked. */
   detach(): void {
     this.#threadCount++;
     this.close();

@@ -1,4 +1,4 @@
-/** What the mirror, in the query thread, and the event loop, which has the partitions, tell. */
+/** What the mirror, in the query process, and the event loop, which has the partitions, tell. */
 
 import type { KeySecrets } from "#sealing";
 
@@ -29,7 +29,7 @@ export interface MirrorAnswer {
   readonly keys?: KeySecrets;
 }
 
-/** From the query thread. */
+/** From the query process. */
 export type FromMirror =
   | { readonly kind: "mirror-request"; readonly requestId: number; readonly request: MirrorRequest }
   /** So many bytes of changes are merged. */
@@ -39,7 +39,7 @@ export type FromMirror =
   /** The mirror has failed and begins anew with the next query: send it no more changes. */
   | { readonly kind: "mirror-ended"; readonly reason: string | undefined };
 
-/** To the query thread. */
+/** To the query process. */
 export type ToMirror =
   | { readonly kind: "mirror-changes"; readonly bytes: Uint8Array<ArrayBuffer> }
   | {

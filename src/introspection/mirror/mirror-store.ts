@@ -198,7 +198,7 @@ export class MirrorStore {
       }
       await this.#connection.run(`DELETE FROM ${STATES} WHERE id IN (${read})`);
       await this.#noteStates(states);
-      await this.#connection.runAside(
+      await this.#connection.run(
         `INSERT INTO ${MIRROR_TABLE} SELECT ${names} FROM (
            SELECT * FROM ${MIRROR}.found ANTI JOIN ${MIRROR}.touched USING (row_key)
            UNION ALL SELECT * FROM ${MIRROR}.recent
@@ -230,18 +230,13 @@ export class MirrorStore {
       // Rows of invocations that were removed meanwhile may still be found.
       if (this.#beforeReading === undefined) await this.payloads.sweep();
     });
-    await this.#connection.runAside(`CHECKPOINT ${MIRROR}`);
+    await this.#connection.run(`CHECKPOINT ${MIRROR}`);
     return places;
   }
 
   async countRows(): Promise<number> {
     const rows = await this.#connection.read(`SELECT count(*) FROM ${MIRROR_TABLE}`);
     return Number(rows[0]?.[0]);
-  }
-
-  /** Makes the running statement fail soon. */
-  interrupt(): void {
-    this.#connection.interrupt();
   }
 
   close(): void {

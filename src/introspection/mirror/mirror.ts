@@ -9,6 +9,7 @@ import {
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { type QueryEngine, quote } from "../engine/query-engine.ts";
 import { Turns } from "../engine/turns.ts";
+import { isMemoryFull } from "../process/refusals.ts";
 import type { TableFacts } from "../table.ts";
 import { MIRROR, removeDatabase } from "./mirror-paths.ts";
 import type { FromMirror, MirrorAnswer, MirrorRequest, ToMirror } from "./mirror-protocol.ts";
@@ -32,8 +33,8 @@ export interface MirrorOptions {
   /** Whether it has inputs and results; never where contents are encrypted. */
   readonly keepsPayloads: boolean;
   send(message: FromMirror): void;
-  /** Told when the engine begins and ends to work for the mirror. */
-  onBusy(isBusy: boolean): void;
+  /** Told before a mirror ends because the engine has no memory left. */
+  onMemoryFull(): void;
 }
 
 /** How far the mirror is. */
@@ -78,11 +79,8 @@ const NO_PARTITIONS: ReadonlySet<number> = new Set();
 const NO_STATES: ReadonlyMap<number, NotedState> = new Map();
 const EMPTY = new Uint8Array(0);
 const TOO_LARGE = new Error("There are too many invocations for a copy in memory");
-/** What the engine says when its memory is full. */
-const MEMORY_FULL = /Out of Memory/;
 /** What the engine says of a block that is not as it was written. */
 const DAMAGED = /Corrupt database file/;
-const CLOSED = "The query thread ends";
 
 /**
  * A copy of all invocations, in columns and in the order of time, for statements.
@@ -107,7 +105,6 @@ export class Mirror {
   #refresh: Promise<boolean> | undefined;
   #isMergeDue = false;
   #others: Promise<unknown> | undefined;
-  #isClosed = false;
   /** It has shown to be too large for memory. */
   #isFile: boolean;
   /** Undefined as long as there are no keys, and no errors that need them. */
@@ -186,26 +183,15 @@ export class Mirror {
     return true;
   }
 
-  /** Gives up what is under way; the thread ends. */
-  close(): void {
-    this.#isClosed = true;
-    clearTimeout(this.#idleTimer);
-    for (const answer of this.#answers.values()) answer.reject(new Error(CLOSED));
-    this.#store?.interrupt();
-  }
-
   /** A failure ends the mirror, since its contents are uncertain then. */
   #guarded<T>(step: () => Promise<T>): Promise<T> {
     return this.#turns.run(async () => {
-      this.#options.onBusy(true);
       try {
-        if (this.#isClosed) throw new Error(CLOSED);
         return await step();
       } catch (error) {
-        if (!this.#isClosed) await this.#end(error);
+        if (isMemoryFull(error)) this.#options.onMemoryFull();
+        await this.#end(error);
         throw error;
-      } finally {
-        this.#options.onBusy(false);
       }
     });
   }
@@ -359,7 +345,6 @@ export class Mirror {
   }
 
   async #endTurn(): Promise<void> {
-    if (this.#isClosed) throw new Error(CLOSED);
     this.progress = { ...this.progress, rows: this.progress.rows + TURN_ROWS };
     this.#requireMemoryFor(this.progress.rows);
     await new Promise<void>((resolve) => setImmediate(resolve));
@@ -425,7 +410,7 @@ export class Mirror {
     clearTimeout(this.#idleTimer);
     this.#idleTimer = undefined;
     // What an earlier process has left may be at fault.
-    const isTooLarge = !this.#isFile && (error === TOO_LARGE || MEMORY_FULL.test(`${error}`));
+    const isTooLarge = !this.#isFile && (error === TOO_LARGE || isMemoryFull(error));
     if (isTooLarge) this.#isFile = true;
     const mayBeginAgain = isTooLarge || this.progress.state === "ready" || this.#saved.size > 0;
     if (error !== undefined && !mayBeginAgain) this.#restsUntilMs = performance.now() + REST_MS;
@@ -444,7 +429,6 @@ export class Mirror {
   }
 
   #ask(request: MirrorRequest): Promise<MirrorAnswer> {
-    if (this.#isClosed) return Promise.reject(new Error(CLOSED));
     const requestId = ++this.#lastRequestId;
     const answer = Promise.withResolvers<MirrorAnswer>();
     this.#answers.set(requestId, answer);

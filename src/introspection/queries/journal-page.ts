@@ -1,4 +1,4 @@
-/** Journals on their way to the query thread, still encoded: two arrays are cheap to copy. */
+/** Journals on their way to the query process, still encoded: two arrays are cheap to copy. */
 import { INVOCATION_ID_BYTES } from "#model";
 import type { StoredRun } from "#partition/stored-runs";
 

@@ -5,13 +5,6 @@ import { planningError, QueryError } from "../query-error.ts";
 import { INFORMATION_TABLES, informationTableName } from "./information-schema.ts";
 
 const INFORMATION_SCHEMA = "information_schema";
-/** Tables of which no two rows have the same id. */
-const TABLES_BY_ID: ReadonlySet<string> = new Set([
-  "sys_invocation",
-  "sys_invocation_status",
-  "sys_invocation_state",
-  "sys_deployment",
-]);
 
 /**
  * Finds a table by its name, which may have a schema and a catalogue in front.
@@ -45,6 +38,5 @@ export function findKnownTable(
     type: parseArrowType(isInformation && column.type === "text" ? "Utf8" : SQL_TYPES[column.type]),
     isWithheld: !seesPayloads && table.payloads?.includes(column.name) === true,
   }));
-  const hasUniqueIds = TABLES_BY_ID.has(table.name);
-  return { qualifier: names.join("."), engineName: table.name, columns, hasUniqueIds };
+  return { qualifier: names.join("."), engineName: table.name, columns };
 }

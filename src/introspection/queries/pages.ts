@@ -64,21 +64,3 @@ export function valuesOf(
     return cells;
   });
 }
-
-/** As `valuesOf`, for another thread. */
-export function cellsOf(
-  columns: readonly Column<never>[],
-  rows: readonly never[],
-  facts: TableFacts,
-): readonly Cell[][] {
-  return valuesOf(columns, rows, facts).map((cells, index) =>
-    columns[index]?.type === "bytes"
-      ? cells.map((cell) => cell && copyOf(cell as Uint8Array))
-      : cells,
-  );
-}
-
-/** Sending a view would send the whole buffer behind it. */
-function copyOf(bytes: Uint8Array): Uint8Array {
-  return new Uint8Array(bytes);
-}

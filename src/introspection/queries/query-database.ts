@@ -137,9 +137,9 @@ export class QueryDatabase {
     await this.#engine.drop(this.#name);
   }
 
-  /** Makes the running statement fail soon. */
-  interrupt(): void {
-    this.#connection.interrupt();
+  /** Does some work whose statements fail soon after a signal has aborted. */
+  until<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+    return this.#connection.until(signal, work);
   }
 
   /** Lets a name stand for the rows of another statement. */
@@ -206,12 +206,12 @@ export class QueryDatabase {
   }
 
   /** Runs a statement; rows are produced while they are fetched. */
-  run(sql: string, hasLongSteps: boolean): Promise<DuckDBResult> {
-    return this.#connection.stream(sql, hasLongSteps);
+  run(sql: string): Promise<DuckDBResult> {
+    return this.#connection.stream(sql);
   }
 
-  /** The next rows of a result; null or an empty chunk at the end. */
-  fetch(result: DuckDBResult): Promise<DuckDBDataChunk | null> {
+  /** The next rows of a result; undefined at the end. */
+  fetch(result: DuckDBResult): Promise<DuckDBDataChunk | undefined> {
     return this.#connection.fetch(result);
   }
 }

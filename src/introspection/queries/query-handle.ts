@@ -1,16 +1,17 @@
 import type { View } from "#access/view";
 import type { StoredRun } from "#partition/stored-runs";
 import { callTargetsOf } from "../call-targets.ts";
+import type { Request } from "../process/supervisor.ts";
 import { QueryError, sqlError, toQueryFailure } from "../query-error.ts";
 import { release } from "../results/release.ts";
 import type { AnyTable, TableFacts, TableSources } from "../table.ts";
 import { sysJournal } from "../tables/sys-journal.ts";
 import { packJournal } from "./journal-page.ts";
 import type { PageGate } from "./page-gate.ts";
-import { cellsOf, pagesOf } from "./pages.ts";
+import { pagesOf, valuesOf } from "./pages.ts";
 import { type TableScan, tableNamed } from "./scan-plan.ts";
 import type { PreparedStatement } from "./statement.ts";
-import type { FromQuery, QueryFormat, ToWorker } from "./worker-protocol.ts";
+import type { FromRequest, QueryFormat, ToWorker } from "./worker-protocol.ts";
 
 /** In the place of `rowsMax`: an entry of a journal costs far less than a row of another table. */
 const ENTRIES_MAX = 20_000_000;
@@ -27,7 +28,9 @@ export interface QueryAnswer {
 
 /** What a query needs of its surroundings. */
 export interface QueryHandleOptions {
-  readonly queryId: number;
+  readonly client: string;
+  readonly statement: string | PreparedStatement;
+  readonly format: QueryFormat;
   /** They keep to the limits of `view`. */
   readonly sources: TableSources;
   readonly view: View;
@@ -36,46 +39,65 @@ export interface QueryHandleOptions {
   readonly rowsMax: number;
   /** Shared by all queries. */
   readonly gate: PageGate;
+  /** Called when the reader leaves before the end. */
+  readonly onLeft: () => void;
+  readonly onGone: () => void;
+}
+
+/** The query in one process. */
+interface Attempt {
+  readonly queryId: number;
   readonly post: (message: ToWorker) => void;
-  /** Called once, when the query thread has ended the query. */
-  readonly onDone: () => void;
 }
 
 /** One query as the event loop sees it: serves scans, hands the answer on. */
-export class QueryHandle {
+export class QueryHandle implements Request {
+  readonly kind = "statement";
+  readonly client: string;
+  readonly onGone: () => void;
+  isRepeatable = true;
+  #attempt: Attempt | undefined;
   readonly #options: QueryHandleOptions;
   readonly #started = Promise.withResolvers<string>();
   readonly #chunks: Uint8Array[] = [];
   #wakeReader: () => void = () => undefined;
   #wakeScan: () => void = () => undefined;
   #isDone = false;
-  #isCancelled = false;
   /** Since when the reader has a chunk, and has not asked for the next one. */
   #handedOnAtMs: number | undefined;
   #failure: QueryError | undefined;
 
   constructor(options: QueryHandleOptions) {
     this.#options = options;
+    this.client = options.client;
+    this.onGone = options.onGone;
   }
 
-  /** Sends the statement and waits for the start of the answer. */
-  async start(statement: string | PreparedStatement, format: QueryFormat): Promise<QueryAnswer> {
-    const { queryId, post, view } = this.#options;
-    post({ kind: "query", queryId, statement, format, view });
+  /** Waits for the start of the answer. */
+  async answer(): Promise<QueryAnswer> {
     const contentType = await this.#started.promise;
     return { contentType, chunks: this.#read(), release };
   }
 
-  /** Takes a message of the query thread. */
-  accept(message: FromQuery): void {
+  start(queryId: number, post: Attempt["post"]): void {
+    const { statement, format, view } = this.#options;
+    this.#attempt = { queryId, post };
+    // A scan for the process before ends.
+    this.#wakeScan();
+    post({ kind: "query", queryId, statement, format, view });
+  }
+
+  /** Takes a message of the query process. */
+  accept(message: FromRequest): void {
     switch (message.kind) {
       case "scan":
-        void this.#serveScan(message.scan);
+        if (this.#attempt !== undefined) void this.#serveScan(message.scan, this.#attempt);
         break;
       case "page-taken":
         this.#wakeScan();
         break;
       case "started":
+        this.isRepeatable = false;
         this.#started.resolve(message.contentType);
         break;
       case "chunk":
@@ -88,6 +110,7 @@ export class QueryHandle {
       case "failed":
         this.fail(new QueryError(message.failure.code, message.failure.message));
         break;
+      default:
     }
   }
 
@@ -99,6 +122,7 @@ export class QueryHandle {
   #finish(failure: QueryError | undefined): void {
     if (this.#isDone) return;
     this.#isDone = true;
+    this.#attempt = undefined;
     this.#failure = failure;
     if (failure !== undefined) {
       this.#started.promise.catch(() => undefined);
@@ -106,11 +130,9 @@ export class QueryHandle {
     }
     this.#wakeReader();
     this.#wakeScan();
-    this.#options.onDone();
   }
 
   async *#read(): AsyncGenerator<Uint8Array> {
-    const { queryId, post } = this.#options;
     try {
       for (;;) {
         const chunk = this.#chunks.shift();
@@ -118,7 +140,7 @@ export class QueryHandle {
           this.#handedOnAtMs = performance.now();
           yield chunk;
           this.#handedOnAtMs = undefined;
-          post({ kind: "chunk-taken", queryId });
+          this.#attempt?.post({ kind: "chunk-taken", queryId: this.#attempt.queryId });
           continue;
         }
         if (this.#failure !== undefined) throw this.#failure;
@@ -128,36 +150,30 @@ export class QueryHandle {
         });
       }
     } finally {
-      this.cancel();
+      this.#options.onLeft();
     }
   }
 
   /** True if the reader has taken nothing for that long, though there is more. */
   isStalled(stallMs: number): boolean {
-    return this.#handedOnAtMs !== undefined && performance.now() - this.#handedOnAtMs >= stallMs;
-  }
-
-  /** The client does not wait for the answer any more; without effect once the query has ended. */
-  cancel(): void {
-    if (this.#isDone || this.#isCancelled) return;
-    this.#isCancelled = true;
-    this.#wakeScan();
-    this.#options.post({ kind: "cancel", queryId: this.#options.queryId });
+    const sinceMs = this.#isDone ? undefined : this.#handedOnAtMs;
+    return sinceMs !== undefined && performance.now() - sinceMs >= stallMs;
   }
 
   /** Reads a table and sends it page by page; never rejects. */
-  async #serveScan(scan: TableScan): Promise<void> {
-    const { queryId, post } = this.#options;
+  async #serveScan(scan: TableScan, attempt: Attempt): Promise<void> {
+    const { queryId, post } = attempt;
     try {
-      await this.#sendPages(scan);
+      await this.#sendPages(scan, attempt);
       post({ kind: "scan-end", queryId });
     } catch (error) {
       post({ kind: "scan-failed", queryId, failure: toQueryFailure(error, externalError) });
     }
   }
 
-  async #sendPages(scan: TableScan): Promise<void> {
-    const { sources, facts, queryId, gate } = this.#options;
+  async #sendPages(scan: TableScan, attempt: Attempt): Promise<void> {
+    const { sources, facts, gate } = this.#options;
+    const { queryId } = attempt;
     const asked = tableNamed(scan.table);
     const table = asked.derived?.source ?? asked;
     const isJournal = table === sysJournal;
@@ -167,7 +183,7 @@ export class QueryHandle {
     const toMessage = (rows: readonly never[]): ToWorker => {
       if (!isJournal) {
         rowCount += rows.length;
-        return { kind: "page", queryId, columns: cellsOf(columns, rows, facts) };
+        return { kind: "page", queryId, columns: valuesOf(columns, rows, facts) };
       }
       const runs: readonly StoredRun[] = rows;
       const callTargets = rowCount === 0 ? callTargetsOf(sources.schema()) : undefined;
@@ -179,11 +195,12 @@ export class QueryHandle {
       for (;;) {
         const taken = await gate.run(async () => {
           const { done, value: rows } = await pages.next();
-          if (done === true || this.#isDone || this.#isCancelled) return undefined;
+          if (done === true || this.#attempt !== attempt) return undefined;
           return { stored: rows.length === 0 ? undefined : this.#sendPage(toMessage(rows)) };
         });
         if (taken === undefined) return;
         await taken.stored;
+        if (this.#attempt !== attempt) return;
         // The entry behind a call names its callee.
         if (scan.rowsMax !== undefined && rowCount >= scan.rowsMax + (isJournal ? 1 : 0)) return;
         if (rowCount > rowsMax) throw tooManyRows(asked, rowsMax);
@@ -194,13 +211,11 @@ export class QueryHandle {
   }
 
   /** Sends a page and waits until it was taken, so that at most one is on its way. */
-  async #sendPage(page: ToWorker): Promise<void> {
-    const taken = new Promise<void>((resolve) => {
+  #sendPage(page: ToWorker): Promise<void> {
+    this.#attempt?.post(page);
+    return new Promise<void>((resolve) => {
       this.#wakeScan = resolve;
     });
-    this.#options.post(page);
-    if (this.#isDone || this.#isCancelled) return;
-    await taken;
   }
 }
 

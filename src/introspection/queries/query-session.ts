@@ -5,7 +5,9 @@ import { JournalDecoder, type JournalRow } from "../journal-decoder.ts";
 import type { Mirror, MirrorProgress } from "../mirror/mirror.ts";
 import { selectFromMirror } from "../mirror/mirror-columns.ts";
 import { MIRROR_TABLE } from "../mirror/mirror-store.ts";
-import { QueryError, type QueryFailure, toQueryFailure } from "../query-error.ts";
+import { isMemoryFull, tooLarge } from "../process/refusals.ts";
+import type { Watchdog } from "../process/watchdog.ts";
+import { QueryError, toQueryFailure } from "../query-error.ts";
 import { encodeRows } from "../results/encode-rows.ts";
 import { chunksIn, type RowChunk } from "../results/row-chunk.ts";
 import { type Cell, isWholeKey } from "../table.ts";
@@ -14,8 +16,9 @@ import { isWorthKeeping } from "./kept-journals.ts";
 import { valuesOf } from "./pages.ts";
 import { type PointRead, planPointRead, selectRows } from "./point-read.ts";
 import type { QueryDatabase, QueryDatabases } from "./query-database.ts";
+import { readStatement } from "./read-statement.ts";
 import { columnsOf, sourceOf, type TableScan, tableNamed } from "./scan-plan.ts";
-import { type PreparedStatement, prepareStatement } from "./statement.ts";
+import type { PreparedStatement } from "./statement.ts";
 import {
   CONTENT_TYPES,
   type FromWorker,
@@ -24,7 +27,10 @@ import {
   type WorkerSettings,
 } from "./worker-protocol.ts";
 
-const INTERRUPT_EVERY_MS = 50;
+/** Between two reports of a statement that waits for the index. */
+const REPORT_MS = 100;
+/** The node takes a chunk in one turn of its event loop, and holds it until the client has read it. */
+const CHUNK_BYTES_MAX = 1024 * 1024;
 
 /** What a session needs, beside its statement. */
 export interface Surroundings {
@@ -34,18 +40,19 @@ export interface Surroundings {
   readonly databases: QueryDatabases;
   /** Without one, all tables are filled with rows that the event loop reads. */
   readonly mirror: Mirror | undefined;
+  readonly watchdog: Pick<Watchdog, "except">;
   readonly send: (message: FromWorker) => void;
 }
 
 /** What the event loop tells a query that runs. */
 export type ToSession = Exclude<
   Extract<ToWorker, { readonly queryId: number }>,
-  { readonly kind: "query" }
+  { readonly kind: "query" | "question" | "cancel" }
 >;
 
-type ScanMessage = Exclude<ToSession, { readonly kind: "cancel" | "chunk-taken" }>;
+type ScanMessage = Exclude<ToSession, { readonly kind: "chunk-taken" }>;
 
-/** One query in the query thread: plans, fills tables, runs, encodes. */
+/** One query in the query process: plans, fills tables, runs, encodes. */
 export class QuerySession {
   readonly #queryId: number;
   readonly #settings: WorkerSettings;
@@ -56,16 +63,17 @@ export class QuerySession {
   readonly #inbox: ScanMessage[] = [];
   #wakeScan: () => void = () => undefined;
   #wakeChunk: () => void = () => undefined;
-  #isCancelled = false;
-  #isTimedOut = false;
-  #isOver = false;
+  readonly #watchdog: Surroundings["watchdog"];
+  readonly #cancelled = new AbortController();
+  readonly #over = Promise.withResolvers<void>();
   #hasStarted = false;
-  #interruptTimer: NodeJS.Timeout | undefined;
   #database: QueryDatabase | undefined;
   /** Resolves when the client has taken the last chunk. */
   #taken: Promise<void> | undefined;
 
-  constructor(queryId: number, { settings, databases, mirror, send, view }: Surroundings) {
+  constructor(queryId: number, surroundings: Surroundings) {
+    const { settings, databases, mirror, watchdog, send, view } = surroundings;
+    this.#watchdog = watchdog;
     this.#view = view;
     this.#queryId = queryId;
     this.#databases = databases;
@@ -76,67 +84,51 @@ export class QuerySession {
 
   /** Takes a message of the event loop. */
   accept(message: ToSession): void {
-    if (message.kind === "cancel") this.cancel();
-    else if (message.kind === "chunk-taken") this.#wakeChunk();
+    if (message.kind === "chunk-taken") this.#wakeChunk();
     else {
       this.#inbox.push(message);
       this.#wakeScan();
     }
   }
 
-  /** Stops as soon as possible; the answer goes nowhere. */
-  cancel(): void {
-    // The timer would keep the thread.
-    if (this.#isOver) return;
-    this.#isCancelled = true;
+  /** True while it may hold memory of the engine. */
+  get hasDatabase(): boolean {
+    return this.#database !== undefined;
+  }
+
+  /** Stops as soon as possible; resolves when it has given back its memory. */
+  cancel(reason: QueryError): Promise<void> {
+    this.#cancelled.abort(reason);
     this.#wakeScan();
     this.#wakeChunk();
-    this.#database?.interrupt();
-    // A statement that is only about to run would not notice a single interruption.
-    this.#interruptTimer ??= setInterval(() => this.#database?.interrupt(), INTERRUPT_EVERY_MS);
+    return this.#over.promise;
   }
 
   /** Runs the statement and reports its end; never rejects. */
   async run(statement: string | PreparedStatement, format: QueryFormat): Promise<void> {
+    const { signal } = this.#cancelled;
+    const { memoryBytesMax } = this.#settings;
     let isDone = false;
-    let indexedRows = 0;
-    const timer = setTimeout(() => {
-      const { state, rows } = this.#mirror?.progress ?? IDLE;
-      // The time of a query begins when the index is there, as long as that grows.
-      if (state === "building" && rows > indexedRows) {
-        indexedRows = rows;
-        timer.refresh();
-        return;
-      }
-      this.#isTimedOut = true;
-      this.cancel();
-    }, this.#settings.queryTimeoutMs);
     try {
       const read =
         typeof statement === "string"
-          ? prepareStatement(statement, Date.now(), this.#view)
+          ? await readStatement(statement, this.#view, signal)
           : statement;
+      // The watchdog would find it, at the price of a restart.
+      if (read.reading.valueBytes > memoryBytesMax) throw tooLarge(memoryBytesMax);
       await this.#answerSoundly(read, format);
       isDone = true;
       this.#send({ kind: "end", queryId: this.#queryId });
     } catch (error) {
-      const failure = this.#isTimedOut ? this.#timeout() : toQueryFailure(error, withoutLine);
+      const cause = signal.reason ?? (isMemoryFull(error) ? tooLarge(memoryBytesMax) : error);
+      const failure = toQueryFailure(cause, withoutLine);
       this.#send({ kind: "failed", queryId: this.#queryId, failure });
     } finally {
-      this.#isOver = true;
-      clearTimeout(timer);
-      clearInterval(this.#interruptTimer);
-      const isSound = isDone && !this.#isCancelled;
-      if (this.#database !== undefined) await this.#databases.giveBack(this.#database, isSound);
+      const database = this.#database;
+      this.#database = undefined;
+      if (database !== undefined) await this.#databases.giveBack(database, isDone);
+      this.#over.resolve();
     }
-  }
-
-  #timeout(): QueryFailure {
-    const { state, part, rows } = this.#mirror?.progress ?? IDLE;
-    if (state !== "building") return TIMED_OUT;
-    const progress = `${Math.floor(part * 100)} %, ${rows} rows`;
-    const message = `Invocations are being indexed for SQL (${progress}); ask again in a minute`;
-    return toQueryFailure(new Error(`Resources exhausted: ${message}`), withoutLine);
   }
 
   /** Answers once more if the mirror was damaged, which is built again then. */
@@ -159,14 +151,17 @@ export class QuerySession {
     }
     const database = await this.#databases.take(statement.scans.some((scan) => this.#keeps(scan)));
     this.#database = database;
-    for (const scan of statement.scans) {
-      if (isMirrored(scan) && (await this.#refreshMirror())) await this.#showMirror(database, scan);
-      else if (!(await this.#showKept(database, scan))) await this.#fill(database, scan);
-    }
-    if (this.#isCancelled) throw CANCELLED;
-    const { sql, columns, isExplained, reading } = statement;
-    const result = await database.run(isExplained ? `EXPLAIN ${sql}` : sql, reading.hasLongSteps);
-    await this.#sendRows(chunksOf(database, result), columns, format);
+    await database.until(this.#cancelled.signal, async () => {
+      for (const scan of statement.scans) await this.#provide(database, scan);
+      const { sql, columns, isExplained } = statement;
+      const result = await database.run(isExplained ? `EXPLAIN ${sql}` : sql);
+      await this.#sendRows(chunksOf(database, result), columns, format);
+    });
+  }
+
+  async #provide(database: QueryDatabase, scan: TableScan): Promise<void> {
+    if (isMirrored(scan) && (await this.#refreshMirror())) await this.#showMirror(database, scan);
+    else if (!(await this.#showKept(database, scan))) await this.#fill(database, scan);
   }
 
   /** Rows as the stores have them. */
@@ -201,9 +196,28 @@ export class QuerySession {
     const isFresh = refresh()
       ?.catch(refresh)
       .catch(() => false);
-    const canAnswer = await Promise.race([isFresh, isCancelled]);
-    if (this.#isCancelled) throw CANCELLED;
+    const canAnswer = await this.#awaitIndex(Promise.race([isFresh, isCancelled]));
+    this.#cancelled.signal.throwIfAborted();
     return canAnswer === true;
+  }
+
+  /** Tells the node, which keeps the deadline, as long as the index grows. */
+  async #awaitIndex<T>(waiting: Promise<T>): Promise<T> {
+    const queryId = this.#queryId;
+    let reportedRows = 0;
+    const timer = setInterval(() => {
+      const { state, part, rows } = this.#mirror?.progress ?? IDLE;
+      if (state !== "building" || rows === reportedRows) return;
+      reportedRows = rows;
+      const indexed = { part, rows: this.#view.limits === undefined ? rows : undefined };
+      this.#send({ kind: "indexing", queryId, indexed });
+    }, REPORT_MS);
+    try {
+      return await this.#watchdog.except(waiting);
+    } finally {
+      clearInterval(timer);
+      if (reportedRows > 0) this.#send({ kind: "indexing", queryId, indexed: undefined });
+    }
   }
 
   /** Lets a table be a view of the mirror. */
@@ -264,7 +278,7 @@ export class QuerySession {
 
   async #nextScanMessage(): Promise<ScanMessage> {
     for (;;) {
-      if (this.#isCancelled) throw CANCELLED;
+      this.#cancelled.signal.throwIfAborted();
       const message = this.#inbox.shift();
       if (message !== undefined) return message;
       await new Promise<void>((resolve) => {
@@ -281,20 +295,23 @@ export class QuerySession {
     const chunks = await begun(rows);
     this.#hasStarted = true;
     this.#send({ kind: "started", queryId: this.#queryId, contentType: CONTENT_TYPES[format] });
-    for await (const bytes of encodeRows(chunks, columns, format)) {
-      // The next chunk is made while this one is on its way.
-      await this.#whenTaken();
-      this.#taken = new Promise<void>((resolve) => {
-        this.#wakeChunk = resolve;
-      });
-      this.#send({ kind: "chunk", queryId: this.#queryId, bytes });
+    for await (const piece of encodeRows(chunks, columns, format)) {
+      for (let start = 0; start < piece.length; start += CHUNK_BYTES_MAX) {
+        // The next chunk is made while this one is on its way.
+        await this.#whenTaken();
+        this.#taken = new Promise<void>((resolve) => {
+          this.#wakeChunk = resolve;
+        });
+        const bytes = piece.subarray(start, start + CHUNK_BYTES_MAX);
+        this.#send({ kind: "chunk", queryId: this.#queryId, bytes });
+      }
     }
     await this.#whenTaken();
   }
 
   async #whenTaken(): Promise<void> {
     await this.#taken;
-    if (this.#isCancelled) throw CANCELLED;
+    this.#cancelled.signal.throwIfAborted();
   }
 }
 
@@ -310,7 +327,7 @@ function isMirrored(scan: TableScan): boolean {
 async function* chunksOf(database: QueryDatabase, result: DuckDBResult): AsyncGenerator<RowChunk> {
   for (;;) {
     const chunk = await database.fetch(result);
-    if (chunk === null || chunk.rowCount === 0) return;
+    if (chunk === undefined) return;
     yield* chunksIn(chunk);
   }
 }
@@ -331,11 +348,6 @@ function failureOf({ failure }: ScanMessage & { readonly kind: "scan-failed" }):
 }
 
 const IDLE: MirrorProgress = { state: "off", part: 0, rows: 0 };
-const CANCELLED = new QueryError("QUERY_FAILED", "The query was cancelled");
-const TIMED_OUT: QueryFailure = {
-  code: "QUERY_FAILED",
-  message: "Datafusion error: Resources exhausted: the query took too long and was cancelled",
-};
 
 /** The engine shows the line of the statement where it failed, which clients do not expect. */
 function withoutLine(message: string): string {

@@ -1,35 +1,45 @@
 /**
- * The query thread: owns the SQL engine, so that neither loading it nor running a statement holds
- * up the event loop that serves the partitions. Asks the event loop for the rows that a statement
- * needs, page by page, and sends the encoded answer back in chunks.
+ * The query process: owns the SQL engine, so that no statement can hold up the node or take its
+ * memory. Asks the node for the rows that a statement needs, page by page, and sends the encoded
+ * answer back in chunks.
  */
-import { mkdirSync, readlinkSync, rmSync } from "node:fs";
-import { setPriority } from "node:os";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { Socket } from "node:net";
 import { join } from "node:path";
-import { parentPort, workerData } from "node:worker_threads";
+import process from "node:process";
 import { assertPresent } from "#base/assert";
 import { QueryEngine } from "../engine/query-engine.ts";
 import { InvocationLists } from "../lists/invocation-lists.ts";
 import { Mirror } from "../mirror/mirror.ts";
 import { mirrorPaths, withCompanions } from "../mirror/mirror-paths.ts";
+import { Channel } from "../process/channel.ts";
+import { CANCELLED, isMemoryFull, tooLarge } from "../process/refusals.ts";
+import { Watchdog } from "../process/watchdog.ts";
 import { toQueryFailure } from "../query-error.ts";
 import { QueryDatabases } from "./query-database.ts";
 import { QuerySession } from "./query-session.ts";
 import type { FromWorker, ToWorker, WorkerSettings } from "./worker-protocol.ts";
 
-/** Of 19: a third of what the event loop gets where there is not enough for both. */
-const NICENESS = 5;
-const port = assertPresent(parentPort, "the query thread was started by the event loop");
-// The event loop starts this thread with exactly these settings.
-const settings = workerData as WorkerSettings;
+/** The node has opened it, behind standard input, output and error. */
+const SOCKET_DESCRIPTOR = 3;
+// The node starts this process with exactly these settings.
+const settings = JSON.parse(process.argv[2] ?? "") as WorkerSettings;
+const { folder, serverVersion, isSecret, memoryBytesMax } = settings;
+const watchdog = new Watchdog(memoryBytesMax);
 const sessions = new Map<number, QuerySession>();
+const questions = new Map<number, AbortController>();
 const databases = new QueryDatabases(openEngine);
-stepBack();
-Atomics.store(settings.hasLoaded, 0, 1);
+const socket = new Socket({ fd: SOCKET_DESCRIPTOR });
+const channel = new Channel<FromWorker, ToWorker>(socket, accept);
+const send = (message: FromWorker): void => channel.send(message);
 
-const { folder, serverVersion, isSecret } = settings;
 const notSearched = isSecret ? "encrypted" : settings.searchesPayloads ? undefined : "disabled";
 const paths = folder === undefined ? [] : mirrorPaths(folder);
+if (folder !== undefined) {
+  // What an earlier process has left, but for a copy to go on with.
+  const useless = settings.mayResume ? join(folder, "spill") : folder;
+  attempt(() => rmSync(useless, { recursive: true, force: true }));
+}
 const mirror =
   folder === undefined
     ? undefined
@@ -40,21 +50,45 @@ const mirror =
         memoryRowsMax: isSecret ? settings.memoryRowsMax : undefined,
         keepsPayloads: notSearched === undefined,
         send,
-        onBusy: (isBusy) => count(isBusy ? 1 : -1),
+        // The next process goes on with the file, which a mirror that has failed would delete.
+        onMemoryFull: () => runningSessions().length > 0 && watchdog.endForMemory(),
       });
 const lists =
   mirror &&
-  new InvocationLists({ engine: openEngine, mirror, facts: { serverVersion }, notSearched });
+  new InvocationLists({
+    engine: openEngine,
+    mirror,
+    facts: { serverVersion },
+    notSearched,
+    watchdog,
+    isReplacement: settings.isReplacement,
+  });
 let engine: Promise<QueryEngine> | undefined;
 
-/** Where calls and statements want the same core, calls have it. */
-function stepBack(): void {
+process.title = "stet query";
+// An orderly exit would wait for statements that may never end.
+const die = () => process.kill(process.pid, "SIGKILL");
+socket.on("close", die);
+process.on("exit", die);
+process.on("uncaughtException", (error) => {
+  attempt(() => writeFileSync(process.stderr.fd, `${error.stack}\n`));
+  die();
+});
+// Terminals and supervisors send these to all processes. This one ends with the node.
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGUSR1"])
+  process.on(signal, () => undefined);
+// If the machine runs out of memory, Linux takes this process and not the node.
+attempt(() => writeFileSync("/proc/self/oom_score_adj", "1000"));
+// The first query fails with the same error, and reports it.
+void openEngine()
+  .catch(() => undefined)
+  .then(() => send({ kind: "ready" }));
+
+function attempt(step: () => void): void {
   try {
-    // Linux gives each thread a priority of its own, and a number as if it were a process.
-    const threadId = Number(readlinkSync("/proc/thread-self").split("/").at(-1));
-    setPriority(threadId, NICENESS);
+    step();
   } catch {
-    // Other systems share the cores as they like.
+    // Queries are answered without it.
   }
 }
 
@@ -65,77 +99,64 @@ function openEngine(): Promise<QueryEngine> {
 }
 
 async function openIn(place: string | undefined): Promise<QueryEngine> {
-  const spill = place && join(place, "spill");
-  // What an earlier process has left, but for a copy to go on with.
-  const useless = settings.isFirst ? spill : place;
-  if (useless !== undefined) rmSync(useless, { recursive: true, force: true });
   if (place !== undefined) mkdirSync(place, { recursive: true });
   return QueryEngine.open({
-    memoryBytesMax: settings.memoryBytesMax,
-    spillFolder: isSecret ? undefined : spill,
+    memoryBytesMax,
+    spillFolder: isSecret ? undefined : place && join(place, "spill"),
     databasePaths: paths.flatMap(withCompanions),
   });
 }
 
-function send(message: FromWorker): void {
-  if (message.kind === "chunk") {
-    port.postMessage(message, [message.bytes.buffer as ArrayBuffer]);
-  } else {
-    port.postMessage(message);
-  }
+/** Those that hold memory of the engine. */
+function runningSessions(): readonly QuerySession[] {
+  return [...sessions.values()].filter(({ hasDatabase }) => hasDatabase);
 }
 
-/** Counts what the engine works on: the process may not end before. */
-function count(change: 1 | -1): void {
-  Atomics.add(settings.runningCount, 0, change);
-  Atomics.notify(settings.runningCount, 0);
-}
-
-async function answer(asked: ToWorker & { kind: "question" }): Promise<void> {
-  const { questionId, question, ...rest } = asked;
+async function answer({ queryId, question, ...facts }: ToWorker & { kind: "question" }) {
+  const client = new AbortController();
+  questions.set(queryId, client);
+  const ask = () =>
+    assertPresent(lists, "lists need a mirror").answer(question, facts, client.signal);
   try {
-    const found = await assertPresent(lists, "lists need a mirror").answer(question, rest);
-    send({ kind: "answer", questionId, answer: found });
+    const bytes = await ask().catch(async (error: unknown) => {
+      const others = isMemoryFull(error) ? runningSessions() : [];
+      if (others.length === 0) throw error;
+      // Lists go first when statements have taken all memory.
+      await Promise.all(others.map((session) => session.cancel(tooLarge(memoryBytesMax))));
+      return ask();
+    });
+    send({ kind: "answer", queryId, bytes });
+    send({ kind: "end", queryId });
   } catch (error) {
     await mirror?.giveUpDamaged(error);
-    send({ kind: "answer", questionId, answer: toQueryFailure(error, (message) => message) });
+    const cause = isMemoryFull(error) ? tooLarge(memoryBytesMax) : error;
+    send({ kind: "failed", queryId, failure: toQueryFailure(cause, (message) => message) });
   } finally {
-    count(-1);
+    questions.delete(queryId);
   }
 }
 
-port.on("message", (message: ToWorker) => {
-  if (message.kind === "close") {
-    for (const session of sessions.values()) session.cancel();
-    mirror?.close();
-    port.close();
-    return;
-  }
-  if (message.kind === "prepare") {
-    // The next query fails with the same error, and reports it.
-    void openEngine()
-      .catch(() => undefined)
-      .finally(() => count(-1));
-    return;
-  }
-  if (message.kind === "question") {
-    void answer(message);
-    return;
-  }
-  if (!("queryId" in message)) {
-    mirror?.accept(message);
-    return;
-  }
-  const { queryId } = message;
-  if (message.kind !== "query") {
-    sessions.get(queryId)?.accept(message);
-    return;
-  }
-  const { view } = message;
-  const session = new QuerySession(queryId, { settings, databases, mirror, send, view });
+async function run({ queryId, statement, format, view }: ToWorker & { kind: "query" }) {
+  const surroundings = { settings, databases, mirror, watchdog, send, view };
+  const session = new QuerySession(queryId, surroundings);
   sessions.set(queryId, session);
-  void session.run(message.statement, message.format).finally(() => {
-    sessions.delete(queryId);
-    count(-1);
-  });
-});
+  await watchdog.during(() => session.run(statement, format));
+  sessions.delete(queryId);
+}
+
+async function buildIndex(): Promise<void> {
+  await mirror?.refresh().catch(() => undefined);
+  send({ kind: "index-ready" });
+}
+
+function accept(message: ToWorker): void {
+  if (message.kind === "build-index") void buildIndex();
+  else if (!("queryId" in message)) mirror?.accept(message);
+  else if (message.kind === "question") void answer(message);
+  else if (message.kind === "query") void run(message);
+  else if (message.kind !== "cancel") sessions.get(message.queryId)?.accept(message);
+  else {
+    questions.get(message.queryId)?.abort(CANCELLED);
+    void sessions.get(message.queryId)?.cancel(CANCELLED);
+  }
+}

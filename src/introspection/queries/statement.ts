@@ -53,7 +53,7 @@ export function prepareStatement(
 ): PreparedStatement {
   const sql = stripComments(text)
     .trim()
-    .replace(/[;\s]+$/, "");
+    .replace(/(?<![;\s])[;\s]+$/, "");
   if (sql === "") {
     throw invalidStatement("No SQL statements were provided in the query string");
   }

@@ -1,8 +1,10 @@
+import process from "node:process";
 import type { Limits } from "#access/limits";
 import type { View } from "#access/view";
 import type { Question } from "#filter-words";
 import type { CallTargets } from "../call-targets.ts";
 import type { FromMirror, ToMirror } from "../mirror/mirror-protocol.ts";
+import type { Indexed } from "../process/refusals.ts";
 import type { QueryFailure } from "../query-error.ts";
 import type { Cell } from "../table.ts";
 import type { JournalPage } from "./journal-page.ts";
@@ -27,18 +29,20 @@ export interface FoundLost {
   readonly part: number;
 }
 
-/** What the event loop tells the query thread. */
+/** What the event loop tells the query process. */
 export type ToWorker =
   | ToMirror
-  /** A question is about to come. */
-  | { readonly kind: "prepare" }
+  /** The process before this one had an index. */
+  | { readonly kind: "build-index" }
   | {
       readonly kind: "question";
-      readonly questionId: number;
+      readonly queryId: number;
       readonly question: Question;
+      /** Who asks. */
+      readonly client: string;
       /** Of the token that asks. */
       readonly limits?: Limits | undefined;
-      /** Time by the clock of the process: the thread may only be starting. */
+      /** By `machineMs`: the process may only be starting. */
       readonly askedAtMs: number;
       /** Set if the question is about them. */
       readonly lost?: FoundLost | undefined;
@@ -66,22 +70,23 @@ export type ToWorker =
   /** A chunk of the answer was consumed; the next one may be sent. */
   | { readonly kind: "chunk-taken"; readonly queryId: number }
   /** The client does not wait for the answer any more. */
-  | { readonly kind: "cancel"; readonly queryId: number }
-  /** Release everything; the thread ends. */
-  | { readonly kind: "close" };
+  | { readonly kind: "cancel"; readonly queryId: number };
 
-/** What the query thread tells the event loop. */
-export type FromWorker = FromMirror | FromQuery | ListAnswer;
+/** What the query process tells the event loop. */
+export type FromWorker =
+  | FromMirror
+  | FromRequest
+  /** It has loaded, and reads messages. */
+  | { readonly kind: "ready" }
+  /** The answer to `build-index`, also if that has failed. */
+  | { readonly kind: "index-ready" };
 
-/** The answer to a question, in JSON. */
-export interface ListAnswer {
-  readonly kind: "answer";
-  readonly questionId: number;
-  readonly answer: Uint8Array | QueryFailure;
-}
-
-/** What the query thread tells of one query. */
-export type FromQuery =
+/** What the query process tells of one statement or question; `end` or `failed` is the last. */
+export type FromRequest =
+  /** The answer to a question, in JSON. */
+  | { readonly kind: "answer"; readonly queryId: number; readonly bytes: Uint8Array }
+  /** A statement waits for the index, which has grown; undefined: it is there. */
+  | { readonly kind: "indexing"; readonly queryId: number; readonly indexed: Indexed | undefined }
   | { readonly kind: "scan"; readonly queryId: number; readonly scan: TableScan }
   /** The page is being stored; the next one may be sent. */
   | { readonly kind: "page-taken"; readonly queryId: number }
@@ -90,12 +95,11 @@ export type FromQuery =
   | { readonly kind: "end"; readonly queryId: number }
   | { readonly kind: "failed"; readonly queryId: number; readonly failure: QueryFailure };
 
-/** Facts that the query thread is started with. */
+/** Facts that the query process is started with. */
 export interface WorkerSettings {
   readonly serverVersion: string;
   /** Memory of the engine, in bytes. */
   readonly memoryBytesMax: number;
-  readonly queryTimeoutMs: number;
   /** Folder for what does not fit into memory, and for the mirror; undefined: there is neither. */
   readonly folder: string | undefined;
   /** Contents of users are encrypted on the disk: what does not fit into memory is refused. */
@@ -104,10 +108,13 @@ export interface WorkerSettings {
   readonly memoryRowsMax: number;
   /** False if an operator wants no inputs and results in the mirror. */
   readonly searchesPayloads: boolean;
-  /** No thread of this process has had the folder before. */
-  readonly isFirst: boolean;
-  /** One shared number: what was asked and has not ended. The thread counts down. */
-  readonly runningCount: Int32Array;
-  /** Another one, which the thread sets to 1 once it has loaded the engine. */
-  readonly hasLoaded: Int32Array;
+  /** Whether a mirror in the folder may be used. */
+  readonly mayResume: boolean;
+  /** Lists wait longer for the mirror, since clients have had it. */
+  readonly isReplacement: boolean;
+}
+
+/** A time that all processes of a machine agree on. */
+export function machineMs(): number {
+  return Number(process.hrtime.bigint()) / 1e6;
 }

@@ -11,6 +11,8 @@ export type RowChunk = readonly (readonly ResultValue[])[];
 
 /** Characters and bytes of values after which a chunk ends. */
 const CHUNK_SIZE = 1_000_000;
+/** What an item of a list counts for, beside its own size. */
+const ITEM_SIZE = 8;
 
 /** The rows of the engine in pieces: it may have two thousand of a megabyte each. */
 export function* chunksIn(rows: DuckDBDataChunk): Iterable<RowChunk> {
@@ -21,13 +23,20 @@ export function* chunksIn(rows: DuckDBDataChunk): Iterable<RowChunk> {
     for (let size = 0; size < CHUNK_SIZE && row < rowCount; row++) {
       for (let index = 0; index < columnCount; index++) {
         const value = vectors[index]?.getItem(row);
-        if (typeof value === "string") size += value.length;
-        else if (isBinary(value)) size += bytesIn(value).length;
+        size += sizeOf(value);
         columns[index]?.push(value);
       }
     }
     yield columns;
   }
+}
+
+function sizeOf(value: ResultValue): number {
+  if (typeof value === "string") return value.length;
+  if (typeof value !== "object" || value === null) return 1;
+  if (isBinary(value)) return bytesIn(value).length;
+  const items: readonly ResultValue[] = "items" in value ? value.items : [];
+  return items.reduce((sum: number, item) => sum + ITEM_SIZE + sizeOf(item), 1);
 }
 
 export function isBinary(value: ResultValue): value is Uint8Array | DuckDBBlobValue {

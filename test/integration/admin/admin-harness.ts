@@ -217,6 +217,7 @@ export async function startAdmin(
   });
   const signOn = await options.openSignOn?.(documents, clock);
   const admin = createAdmin({
+    queryTimeoutMs: 60_000,
     registry,
     contracts,
     kafkaClusters: await KafkaClusters.open({ documents, configured: [], clock, logger }),

@@ -17,7 +17,7 @@ const queries: { sql: string; format: string }[] = [];
 beforeAll(async () => {
   admin = await startAdmin({
     introspection: {
-      query(sql, format, signal): Promise<QueryReply> {
+      query(sql, format, { signal = AbortSignal.any([]) }): Promise<QueryReply> {
         queries.push({ sql, format });
         if (sql === "busy") {
           return Promise.reject(new ServerError("TOO_MANY_REQUESTS", "Rate limited"));

@@ -98,7 +98,7 @@ test("a token with limits gets nothing of what is kept for all", async () => {
   await readFor(BY_ID);
   const view = { ...WHOLE_VIEW, limits: { services: ["Elsewhere"] } };
 
-  const { chunks } = await keeping.query(BY_ID, "json", undefined, view);
+  const { chunks } = await keeping.query(BY_ID, "json", { view });
 
   expect(await json(chunks)).toEqual({ rows: [] });
 });

@@ -135,7 +135,9 @@ describe("introspection", () => {
     scanner.stateRows = stateRows(10_000);
     const introspection = start(scanner, { queriesMax: 1, stallTimeoutMs: 600_000 });
     const client = new AbortController();
-    const { chunks } = await introspection.query("SELECT * FROM state", "json", client.signal);
+    const { chunks } = await introspection.query("SELECT * FROM state", "json", {
+      signal: client.signal,
+    });
     await chunks[Symbol.asyncIterator]().next();
 
     client.abort();
@@ -149,9 +151,9 @@ describe("introspection", () => {
     const running = new AbortController();
     scanner.onPage = () => new Promise(() => {});
     scanner.stateRows = stateRows(1);
-    const first = introspection.query("SELECT * FROM state", "json", running.signal);
+    const first = introspection.query("SELECT * FROM state", "json", { signal: running.signal });
     const client = new AbortController();
-    const queued = introspection.query("SELECT 1 AS a", "json", client.signal);
+    const queued = introspection.query("SELECT 1 AS a", "json", { signal: client.signal });
     await eventually(() => expect(introspection.held()["waitingQueries"]).toBe(1));
 
     client.abort();
@@ -172,8 +174,8 @@ describe("introspection", () => {
       return new Promise(() => {});
     };
     scanner.stateRows = stateRows(1);
-    const running = introspection.query("SELECT * FROM state", "json", client.signal);
-    const queued = introspection.query("SELECT 1 AS a", "json", client.signal);
+    const running = introspection.query("SELECT * FROM state", "json", { signal: client.signal });
+    const queued = introspection.query("SELECT 1 AS a", "json", { signal: client.signal });
     await scanned.promise;
     const outcomes = [running, queued].map((query) => expect(query).rejects.toThrow("cancelled"));
 
@@ -193,7 +195,7 @@ describe("introspection", () => {
     expect(await rowsOf(introspection, "SELECT 1 AS a")).toEqual([{ a: 1 }]);
   });
 
-  test("large values are encoded within the heap of the query thread", async () => {
+  test("large values are encoded within the heap of the query process", async () => {
     const scanner = new FakeScanner();
     scanner.pageSize = 10;
     const value = new Uint8Array(1024 * 1024).fill(120);
@@ -207,14 +209,14 @@ describe("introspection", () => {
     expect(byteCount).toBeGreaterThan(200 * value.length);
   });
 
-  test("the query thread is released when idle, and comes back", async () => {
+  test("the query process is released when idle, and comes back", async () => {
     const introspection = start(new FakeScanner(), { idleTimeoutMs: 0 });
     expect(await rowsOf(introspection, "SELECT 1 AS a")).toEqual([{ a: 1 }]);
     await new Promise((resolve) => setTimeout(resolve, 50));
     expect(await rowsOf(introspection, "SELECT 2 AS a")).toEqual([{ a: 2 }]);
   });
 
-  test("the query thread is loaded before somebody asks, and released if nobody does", async () => {
+  test("the query process is loaded before somebody asks, and released if nobody does", async () => {
     const introspection = start(new FakeScanner(), { idleTimeoutMs: 0 });
     introspection.prepare();
     expect(await rowsOf(introspection, "SELECT 1 AS a")).toEqual([{ a: 1 }]);

@@ -3,8 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { expect, test, vi } from "vitest";
-import { QueryThread } from "../../../src/introspection/queries/query-thread.ts";
+import { expect, test } from "vitest";
 
 const SCRIPT = fileURLToPath(new URL("./endless-query.ts", import.meta.url));
 /** A bound for hangs: the statements would run for days. */
@@ -23,45 +22,3 @@ test.each(["close", "exit", "throw"])(
   },
   2 * HANG_MS,
 );
-
-test.each(["question", "prepare"])(
-  "a process ends after a %s that the engine works on",
-  async (kind) => {
-    const script = fileURLToPath(new URL("./early-exit.ts", import.meta.url));
-    const child = spawn(process.execPath, [script, kind], { stdio: ["ignore", "pipe", "inherit"] });
-    let said = "";
-    child.stdout.on("data", (chunk: Buffer) => {
-      said += chunk.toString();
-    });
-
-    const [exitCode] = await once(child, "close");
-
-    expect({ exitCode, said }).toEqual({ exitCode: 7, said: "answered" });
-  },
-);
-
-test("a thread that still loads its engine is waited for, however long that takes", async () => {
-  const gate = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-  vi.useFakeTimers({ toFake: ["setInterval", "setTimeout"] });
-  try {
-    const thread = new QueryThread({
-      url: new URL("./slow-worker.ts", import.meta.url),
-      settings: { gate } as never,
-      onMessage: () => {},
-      onEnd: () => {},
-    });
-    let hasStopped = false;
-    const stopping = thread.stop().then(() => {
-      hasStopped = true;
-    });
-    await vi.advanceTimersByTimeAsync(HANG_MS);
-
-    expect(hasStopped).toBe(false);
-
-    Atomics.store(gate, 0, 1);
-    Atomics.notify(gate, 0);
-    await stopping;
-  } finally {
-    vi.useRealTimers();
-  }
-});

@@ -12,7 +12,7 @@ import { MirroredCluster } from "./mirrored-cluster.ts";
 type Rows = readonly Readonly<Record<string, unknown>>[];
 
 async function rowsOf(introspection: Introspection, sql: string, view?: View): Promise<Rows> {
-  const { chunks } = await introspection.query(sql, "json", undefined, view);
+  const { chunks } = await introspection.query(sql, "json", { view: view ?? WHOLE_VIEW });
   let text = "";
   for await (const chunk of chunks) text += Buffer.from(chunk).toString();
   return (JSON.parse(text) as { readonly rows: Rows }).rows;
@@ -193,7 +193,7 @@ describe.each([true, false])("within limits, with a mirror: %s", (hasMirror) => 
         after: undefined,
         limit: 500,
       } as const;
-      const answer = await introspection.ask(question, limits);
+      const answer = await introspection.ask(question, { view: { ...WHOLE_VIEW, limits } });
       return JSON.parse(Buffer.from(answer).toString()) as InvocationList;
     };
     while ((await ask()).indexing !== null);

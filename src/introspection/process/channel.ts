@@ -1,0 +1,51 @@
+import type { Duplex } from "node:stream";
+import { deserialize, serialize } from "node:v8";
+import { release } from "../results/release.ts";
+
+const LENGTH_BYTES = 4;
+
+/**
+ * Messages between the node and its query process, each with its length in front. Unlike with
+ * `process.send`, every message arrives in a buffer of its own, which its reader may free.
+ */
+export class Channel<Sent, Received> {
+  readonly #socket: Duplex;
+  readonly #onMessage: (message: Received) => void;
+  readonly #length = Buffer.alloc(LENGTH_BYTES);
+  /** What is being filled: the length, or the message behind it. */
+  #target = this.#length;
+  #filled = 0;
+
+  constructor(socket: Duplex, onMessage: (message: Received) => void) {
+    this.#socket = socket;
+    this.#onMessage = onMessage;
+    socket.on("data", (bytes: Buffer) => this.#read(bytes));
+    // Both sides learn otherwise that the other one has gone.
+    socket.on("error", () => undefined);
+  }
+
+  send(message: Sent): void {
+    const bytes = serialize(message);
+    const length = Buffer.allocUnsafe(LENGTH_BYTES);
+    length.writeUInt32LE(bytes.length);
+    this.#socket.cork();
+    this.#socket.write(length);
+    this.#socket.write(bytes);
+    this.#socket.uncork();
+  }
+
+  #read(bytes: Buffer): void {
+    for (let at = 0; at < bytes.length; ) {
+      const target = this.#target;
+      const count = bytes.copy(target, this.#filled, at);
+      at += count;
+      this.#filled += count;
+      if (this.#filled < target.length) break;
+      this.#filled = 0;
+      const isLength = target === this.#length;
+      this.#target = isLength ? Buffer.allocUnsafeSlow(target.readUInt32LE()) : this.#length;
+      if (!isLength) this.#onMessage(deserialize(target) as Received);
+    }
+    if (bytes.length === bytes.buffer.byteLength) release(bytes);
+  }
+}

@@ -1,0 +1,102 @@
+import { type ChildProcess, spawn } from "node:child_process";
+import type { Socket } from "node:net";
+import { getPriority, setPriority } from "node:os";
+import process from "node:process";
+import { fileURLToPath } from "node:url";
+import type { FromWorker, ToWorker, WorkerSettings } from "../queries/worker-protocol.ts";
+import { Channel } from "./channel.ts";
+
+/** Why a query process has ended by itself. */
+export interface ProcessEnd {
+  /** `memory` and `stalled` are what its watchdog says. */
+  readonly cause: "memory" | "stalled" | "failure";
+  /** For the log. */
+  readonly detail: string;
+}
+
+/** What the process is started with, and whom it tells. */
+export interface QueryProcessOptions {
+  readonly url: URL;
+  readonly settings: WorkerSettings;
+  readonly onMessage: (message: FromWorker) => void;
+  /** Not called after `stop`. */
+  readonly onEnd: (end: ProcessEnd) => void;
+}
+
+/** JavaScript heap of the process, in MiB; when it is full, the process ends. */
+const HEAP_MIB_MAX = 512;
+/** One for each statement and list that may run at a time, and some for the index. */
+const POOL_THREADS = 16;
+/** Of 19: each thread gets a third of what the node gets where there is not enough for both. */
+const NICENESS = 5;
+const NICENESS_MAX = 19;
+/** The end of what the process has printed. */
+const DETAIL_LENGTH_MAX = 4_000;
+
+/** The process that runs SQL, as the node sees it. It holds nothing that could not be made again. */
+export class QueryProcess {
+  readonly #child: ChildProcess;
+  readonly #channel: Channel<ToWorker, FromWorker> | undefined;
+  readonly #ended = Promise.withResolvers<void>();
+  #isOver = false;
+
+  constructor({ url, settings, onMessage, onEnd }: QueryProcessOptions) {
+    const flags = [`--max-old-space-size=${HEAP_MIB_MAX}`, "--disable-sigusr1"];
+    const words = [...flags, fileURLToPath(url), JSON.stringify(settings)];
+    // Options such as `--inspect` and `--import` are meant for the node.
+    const env = { ...process.env, NODE_OPTIONS: "", UV_THREADPOOL_SIZE: `${POOL_THREADS}` };
+    const child = spawn(process.execPath, words, {
+      env,
+      stdio: ["ignore", "ignore", "pipe", "pipe"],
+    });
+    this.#child = child;
+    let printed = "";
+    const end = (how: string): void => {
+      this.#ended.resolve();
+      if (this.#isOver) return;
+      this.#isOver = true;
+      onEnd({ cause: causeOf(printed), detail: `${how} ${printed}`.trim() });
+    };
+    child.on("error", (error) => end(error.message));
+    child.on("close", (code, signal) => end(signal ?? `exit code ${code}`));
+    // It could not be started, as the error will say.
+    if (child.pid === undefined) return;
+    const [, , errors, socket] = child.stdio as unknown as [null, null, Socket, Socket];
+    errors.on("data", (bytes: Buffer) => {
+      printed = `${printed}${bytes}`.slice(-DETAIL_LENGTH_MAX);
+    });
+    this.#channel = new Channel(socket, (message: FromWorker) => {
+      if (!this.#isOver) onMessage(message);
+    });
+    // A node that has nothing else to do does not wait for it.
+    for (const handle of [child, errors, socket]) handle.unref();
+    stepBack(child.pid);
+  }
+
+  post(message: ToWorker): void {
+    this.#channel?.send(message);
+  }
+
+  /** Kills the process; resolves when it has let go of its files and its memory. */
+  async stop(): Promise<void> {
+    this.#isOver = true;
+    this.#child.ref();
+    this.#child.once("exit", () => this.#ended.resolve());
+    if (!this.#child.kill("SIGKILL")) this.#ended.resolve();
+    await this.#ended.promise;
+  }
+}
+
+function causeOf(printed: string): ProcessEnd["cause"] {
+  if (/^watchdog: memory$|heap out of memory/m.test(printed)) return "memory";
+  return /^watchdog: stalled$/m.test(printed) ? "stalled" : "failure";
+}
+
+/** Where calls and statements want the same core, calls have it. Later threads inherit this. */
+function stepBack(processId: number): void {
+  try {
+    setPriority(processId, Math.min(NICENESS_MAX, getPriority() + NICENESS));
+  } catch {
+    // It has ended already, or the system shares the cores as it likes.
+  }
+}

@@ -1,0 +1,44 @@
+/** What clients are told of requests that have reached a bound. */
+import { QueryError, sqlError } from "../query-error.ts";
+
+/** How far the index is. */
+export interface Indexed {
+  readonly part: number;
+  /** Left out for tokens with limits, since it counts what is outside of them. */
+  readonly rows: number | undefined;
+}
+
+export const CANCELLED = new QueryError("QUERY_FAILED", "The query was cancelled");
+export const UNAVAILABLE = new QueryError("QUERY_UNAVAILABLE", "Query service not available");
+export const STALLED = exhausted(
+  "the query kept all others waiting, and was cancelled; ask for smaller values",
+);
+
+/** What the engine says when its memory is full. */
+export function isMemoryFull(error: unknown): boolean {
+  return /^(?:Error: )?(?:[\w ]+: )*Out of Memory/.test(`${error}`);
+}
+
+export function tooLong(timeoutMs: number): QueryError {
+  const setting = `admin.query-engine.timeout is ${timeoutMs / 1_000} s`;
+  return exhausted(`the query took too long and was cancelled (${setting})`);
+}
+
+export function tooLarge(memoryBytesMax: number): QueryError {
+  const setting = `admin.query-engine.memory-size is ${Math.ceil(memoryBytesMax / 2 ** 20)} MiB`;
+  return exhausted(`the query needs more memory than all queries may use (${setting})`);
+}
+
+export function notStarted(timeoutMs: number): QueryError {
+  const setting = `admin.query-engine.timeout is ${timeoutMs / 1_000} s`;
+  return new QueryError("TOO_MANY_REQUESTS", `The query waited too long for others (${setting})`);
+}
+
+export function notIndexed({ part, rows }: Indexed): QueryError {
+  const progress = ` (${Math.floor(part * 100)} %${rows === undefined ? "" : `, ${rows} rows`})`;
+  return exhausted(`Invocations are being indexed for SQL${progress}; ask again in a minute`);
+}
+
+function exhausted(detail: string): QueryError {
+  return sqlError("QUERY_FAILED", `Resources exhausted: ${detail}`);
+}

@@ -1,0 +1,88 @@
+/** Ends the query process from a thread of its own, whatever the engine and the main thread do. */
+import { writeSync } from "node:fs";
+import process from "node:process";
+import { Worker } from "node:worker_threads";
+
+/** What the process may take beside the memory of the engine: code, heap, pages and answers. */
+const OVERHEAD_BYTES_MAX = 512 * 1024 * 1024;
+/** More than a process can grow between two looks. */
+const MARGIN_BYTES = 64 * 1024 * 1024;
+const LOOK_MS = 10;
+/** Between two looks whether the node is still there, while nothing runs. */
+const REST_MS = 1_000;
+const BEAT_MS = 250;
+/** A main thread that works that long without a pause keeps everybody else waiting. */
+const STALL_MS = 5_000;
+/** Places in the shared numbers. */
+const WATCHED = 0;
+const BEATS = 1;
+
+/** The looks are counted as well as the CPU time, since the whole machine may stand still. */
+const THREAD = `
+const { shared, bytesMax, nodeId } = require("node:worker_threads").workerData;
+const cpuMs = ({ user, system } = process.cpuUsage()) => (user + system) / 1000;
+function end(cause) {
+  try {
+    require("node:fs").writeSync(2, "\\nwatchdog: " + cause + "\\n");
+  } finally {
+    process.kill(process.pid, "SIGKILL");
+  }
+}
+for (let beats, looks, sinceMs; ; ) {
+  // Throws once the node has gone.
+  try { process.kill(nodeId, 0); } catch { end("orphaned"); }
+  if (Atomics.wait(shared, ${WATCHED}, 0, ${REST_MS}) === "timed-out") continue;
+  if (process.memoryUsage.rss() > bytesMax) end("memory");
+  if (beats !== shared[${BEATS}]) [beats, looks, sinceMs] = [shared[${BEATS}], 0, cpuMs()];
+  if (++looks > ${STALL_MS / LOOK_MS} && cpuMs() - sinceMs > ${STALL_MS}) end("stalled");
+  Atomics.wait(shared, ${BEATS}, beats, ${LOOK_MS});
+}`;
+
+export class Watchdog {
+  readonly #shared = new Int32Array(new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT));
+  #beatTimer: NodeJS.Timeout | undefined;
+
+  constructor(engineBytesMax: number) {
+    const bytesMax = engineBytesMax + OVERHEAD_BYTES_MAX - MARGIN_BYTES;
+    const workerData = { shared: this.#shared, bytesMax, nodeId: process.ppid };
+    new Worker(THREAD, { eval: true, workerData, name: "watchdog" }).unref();
+  }
+
+  /** Watches while a request runs. What the index needs by itself is bounded by the engine. */
+  async during<T>(work: () => Promise<T>): Promise<T> {
+    this.#count(1);
+    try {
+      return await work();
+    } finally {
+      this.#count(-1);
+    }
+  }
+
+  /** Within `during`: the request only waits for the index. */
+  async except<T>(waiting: Promise<T>): Promise<T> {
+    this.#count(-1);
+    try {
+      return await waiting;
+    } finally {
+      this.#count(1);
+    }
+  }
+
+  /** Ends the process as if it had taken too much memory. */
+  endForMemory(): void {
+    writeSync(process.stderr.fd, "\nwatchdog: memory\n");
+    process.kill(process.pid, "SIGKILL");
+  }
+
+  #count(change: 1 | -1): void {
+    const beat = () => Atomics.add(this.#shared, BEATS, 1);
+    beat();
+    if (Atomics.add(this.#shared, WATCHED, change) + change > 0) {
+      this.#beatTimer ??= setInterval(beat, BEAT_MS);
+      Atomics.notify(this.#shared, WATCHED);
+    } else {
+      clearInterval(this.#beatTimer);
+      this.#beatTimer = undefined;
+    }
+  }
+}
