@@ -24,6 +24,8 @@ import { invocationRow } from "./invocation-row.ts";
 import type { PartitionHost, PartitionView } from "./partition-host.ts";
 
 const PAGE_ROWS = 500;
+/** A page ends with the row that makes its contents this large. */
+const PAGE_BYTES = 1024 * 1024;
 
 /**
  * Reads the tables of all partitions for introspection, each from its leader. Every scan first
@@ -33,25 +35,42 @@ export function createScanner(host: PartitionHost): PartitionScanner {
   return {
     invocations: (filter) => invocationRows(host, filter),
     journal: (filter) => journalPages(host, filter),
-    journalEvents: (filter) => pages(eventRows(host, filter)),
-    state: (filter) => pages(stateRows(host, filter)),
-    promises: (filter) => pages(promiseRows(host, filter)),
+    journalEvents: (filter) => pages(eventRows(host, filter), (row) => row.eventJson?.length ?? 0),
+    state: (filter) => pages(stateRows(host, filter), (row) => row.value.length),
+    promises: (filter) => pages(promiseRows(host, filter), (row) => bytesOf(row.result)),
     inbox: (filter) => pages(inboxRows(host, filter)),
     locks: (filter) => pages(lockRows(host, filter)),
-    schedules: (filter) => pages(scheduleRows(host, filter)),
+    schedules: (filter) => pages(scheduleRows(host, filter), (row) => row.definition.call.payload.length),
     audit: () => pages(openAuditStore(host).lines(0)),
   };
 }
 
-async function* pages<T>(rows: AsyncIterable<T>): AsyncIterable<readonly T[]> {
+/**
+ * A page may be empty, so that its reader can stop a scan that finds nothing.
+ *
+ * @param rows undefined stands for a row that was read and is not wanted
+ */
+async function* pages<T>(
+  rows: AsyncIterable<T | undefined>,
+  sizeOf: (row: T) => number = () => 0,
+): AsyncIterable<readonly T[]> {
   let page: T[] = [];
+  let [count, bytes] = [0, 0];
   for await (const row of rows) {
-    page.push(row);
-    if (page.length < PAGE_ROWS) continue;
+    if (row !== undefined) {
+      page.push(row);
+      bytes += sizeOf(row);
+    }
+    if (++count < PAGE_ROWS && bytes < PAGE_BYTES) continue;
     yield page;
-    page = [];
+    [page, count, bytes] = [[], 0, 0];
   }
   if (page.length > 0) yield page;
+}
+
+function bytesOf(result: PromiseRow["result"]): number {
+  if (result === undefined) return 0;
+  return result.kind === "success" ? result.value.length : result.failure.message.length;
 }
 
 /** Partitions that can hold what the filter asks for. */
@@ -78,9 +97,9 @@ async function* invocationRows(
   await host.flush();
   for (const partitionId of host.allPartitionIds) {
     const { tables, attempts } = host.view(partitionId);
-    for await (const page of pages(tables.invocations())) {
+    for await (const page of pages(tables.invocations(), failureBytesOf)) {
       const found = page.filter(([, status]) => matches(status, filter));
-      if (found.length > 0) yield await withAttempts(found, { partitionId, attempts });
+      yield await withAttempts(found, { partitionId, attempts });
     }
   }
 }
@@ -99,6 +118,10 @@ async function withAttempts(
 }
 
 type StatusRow = readonly [InvocationId, InvocationStatus];
+
+function failureBytesOf([, status]: StatusRow): number {
+  return status.kind === "completed" && status.result.kind === "failure" ? bytesOf(status.result) : 0;
+}
 
 function matches({ metadata }: InvocationStatus, { service, serviceKey }: ScanFilter): boolean {
   const { target } = metadata;
@@ -224,41 +247,41 @@ async function* tablesOf(
   for (const places of await Promise.all(all)) yield* places;
 }
 
-async function* stateRows(host: PartitionHost, filter: ScanFilter): AsyncIterable<StateRow> {
+async function* stateRows(host: PartitionHost, filter: ScanFilter): AsyncIterable<StateRow | undefined> {
   for await (const { tables, instance: only } of tablesOf(host, filter)) {
     for await (const { instance, key, value } of tables.state(only)) {
       const names = namesOf(instance);
-      if (isWanted(names, filter)) yield { ...names, key, value };
+      yield isWanted(names, filter) ? { ...names, key, value } : undefined;
     }
   }
 }
 
-async function* promiseRows(host: PartitionHost, filter: ScanFilter): AsyncIterable<PromiseRow> {
+async function* promiseRows(host: PartitionHost, filter: ScanFilter): AsyncIterable<PromiseRow | undefined> {
   for await (const { tables, instance: only } of tablesOf(host, filter)) {
     for await (const { instance, key, value } of tables.promises(only)) {
       const names = namesOf(instance);
-      if (isWanted(names, filter)) yield { ...names, key, result: value.result };
+      yield isWanted(names, filter) ? { ...names, key, result: value.result } : undefined;
     }
   }
 }
 
-async function* inboxRows(host: PartitionHost, filter: ScanFilter): AsyncIterable<InboxRow> {
+async function* inboxRows(host: PartitionHost, filter: ScanFilter): AsyncIterable<InboxRow | undefined> {
   for await (const { tables, instance: only } of tablesOf(host, filter)) {
     for await (const { instance, sequence, value } of tables.inbox(only)) {
       const { partitionKey, service, serviceKey } = namesOf(instance);
-      if (value.kind !== "invocation" || !isWanted({ service, serviceKey }, filter)) continue;
-      const { invocationId } = value;
-      yield { partitionKey, service, serviceKey, invocationId, sequence };
+      yield value.kind === "invocation" && isWanted({ service, serviceKey }, filter)
+        ? { partitionKey, service, serviceKey, invocationId: value.invocationId, sequence }
+        : undefined;
     }
   }
 }
 
-async function* lockRows(host: PartitionHost, filter: ScanFilter): AsyncIterable<LockRow> {
+async function* lockRows(host: PartitionHost, filter: ScanFilter): AsyncIterable<LockRow | undefined> {
   for await (const { tables, instance: only } of tablesOf(host, filter)) {
     for await (const { instance, value: invocationId } of tables.locks(only)) {
       const { partitionKey, service, serviceKey } = namesOf(instance);
-      if (!isWanted({ service, serviceKey }, filter)) continue;
-      yield { partitionKey, service, serviceKey, invocationId };
+      const row = { partitionKey, service, serviceKey, invocationId };
+      yield isWanted(row, filter) ? row : undefined;
     }
   }
 }

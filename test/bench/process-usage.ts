@@ -3,33 +3,43 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { cpus } from "node:os";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
+import { queryPids } from "#fixtures/machine-nodes";
 
 /** Kernel ticks per second in /proc: fixed on Linux. */
 const TICKS_PER_SECOND = 100;
 /** Unit of `Stats.blocks`. */
 const BLOCK_BYTES = 512;
 const UTIME = 11;
-const STIME = 12;
-const NICE = 16;
+const CSTIME = 14;
 
-/** CPU time of a process with all its threads, user and system, in milliseconds. */
+/** CPU time of a process with all its threads and its query process, in milliseconds. */
 export function cpuMs(pid: number): number {
-  return readStat(`/proc/${pid}/stat`).cpuMs;
+  return ownCpuMs(pid) + queryCpuMs(pid);
 }
 
-/** CPU time of the thread that has stepped back furthest; in Stet, that is the query thread. */
-export function nicestThreadCpuMs(pid: number): number {
-  const folder = `/proc/${pid}/task`;
-  const threads = readdirSync(folder).map((id) => readStat(join(folder, id, "stat")));
-  return threads.reduce((nicest, each) => (each.nice > nicest.nice ? each : nicest)).cpuMs;
+/** CPU time of the query process of a node. */
+export function queryCpuMs(pid: number): number {
+  return sumOf(queryPids(pid), ownCpuMs);
 }
 
-function readStat(path: string): { readonly cpuMs: number; readonly nice: number } {
-  const text = readFileSync(path, "utf8");
+/** With that of the processes that it has started, once they have ended. */
+function ownCpuMs(pid: number): number {
+  const text = readFileSync(`/proc/${pid}/stat`, "utf8");
   // The name, in parentheses, may contain anything.
   const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
-  const ticks = Number(fields[UTIME]) + Number(fields[STIME]);
-  return { cpuMs: (ticks * 1000) / TICKS_PER_SECOND, nice: Number(fields[NICE]) };
+  const ticks = fields.slice(UTIME, CSTIME + 1).reduce((sum, each) => sum + Number(each), 0);
+  return (ticks * 1000) / TICKS_PER_SECOND;
+}
+
+/** A process that has just ended counts for nothing. */
+function sumOf(pids: readonly number[], read: (pid: number) => number): number {
+  return pids.reduce((sum, pid) => {
+    try {
+      return sum + read(pid);
+    } catch {
+      return sum;
+    }
+  }, 0);
 }
 
 /** CPU time of several processes together, in milliseconds. */
@@ -59,14 +69,19 @@ export function machineCpuMs(): number {
   return (ticks * 1000) / TICKS_PER_SECOND;
 }
 
-/** Resident memory of a process in bytes. */
+/** Resident memory of a process and its query process, in bytes. */
 export function residentBytes(pid: number): number {
-  return statusBytes(pid, /^VmRSS:\s+(\d+) kB/m);
+  return sumOf([pid, ...queryPids(pid)], ownResidentBytes);
 }
 
-/** The most that it has had. */
+/** Of one process alone; 0 if it has ended. */
+export function ownResidentBytes(pid: number): number {
+  return sumOf([pid], (each) => statusBytes(each, /^VmRSS:\s+(\d+) kB/m));
+}
+
+/** The most that each of the two has had. */
 export function peakBytes(pid: number): number {
-  return statusBytes(pid, /^VmHWM:\s+(\d+) kB/m);
+  return sumOf([pid, ...queryPids(pid)], (each) => statusBytes(each, /^VmHWM:\s+(\d+) kB/m));
 }
 
 function statusBytes(pid: number, line: RegExp): number {

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Summary } from "../../../src/admin/console/list-types.ts";
 import { Deployment, Generator } from "../helpers.ts";
 import type { Options } from "../options.ts";
-import { directoryBytes, nicestThreadCpuMs } from "../process-usage.ts";
+import { directoryBytes, queryCpuMs } from "../process-usage.ts";
 import { align, median, writeResults } from "../report.ts";
 import { Server, type ServerOptions } from "../servers.ts";
 import { call, PLAIN } from "../sql/rows.ts";
@@ -171,7 +171,7 @@ function measureConsoles({ place, subjects, generator, note }: Parties): Promise
     };
     for (const [when, load] of Object.entries(loads)) {
       const measure = async (): Promise<readonly number[]> => {
-        const used = () => [server.cpuMs, nicestThreadCpuMs(server.pid)];
+        const used = () => [server.cpuMs, queryCpuMs(server.pid)];
         // The index takes in all calls sooner or later, whether pages are open or not.
         const catchUp = () => ask(adminOf(server), { path: "stet/invocations?show=until:30d" });
         await load(SETTLE_MS);
@@ -182,7 +182,7 @@ function measureConsoles({ place, subjects, generator, note }: Parties): Promise
         return used().map((ms, index) => ((ms - (before[index] ?? 0)) * 1_000) / MEASURE_MS);
       };
       const print = ([all = 0, thread = 0]: readonly number[]) =>
-        `${all.toFixed(0)} ms of CPU per second, ${thread.toFixed(0)} of them in the query thread`;
+        `${all.toFixed(0)} ms of CPU per second, ${thread.toFixed(0)} of them in the query process`;
       await load(SETTLE_MS);
       note(`no console ${when}`, print(await measure()));
       for (const [kind, views] of Object.entries(kinds(when === "at rest"))) {

@@ -52,7 +52,7 @@ test.each([
   const rows = await rowsOf(introspection, short);
   expect(rows).not.toEqual([]);
   expect(rows).toEqual(await rowsOf(introspection, long));
-  // The event loop leaves a long statement to the query thread.
+  // The event loop leaves a long statement to the query process.
   expect(await rowsOf(introspection, short.padEnd(3_000))).toEqual(rows);
   expect(await arrowOf(short)).toEqual(await arrowOf(long));
 });

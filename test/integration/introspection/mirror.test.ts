@@ -1,4 +1,4 @@
-// Queries by the copy that the query thread keeps, beside queries that read every row.
+// Queries by the copy that the query process keeps, beside queries that read every row.
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";

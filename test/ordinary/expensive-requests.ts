@@ -1,0 +1,93 @@
+/** What costs a node the most, for each route that a reader may use. */
+import { mayUse } from "#access/roles";
+import { ALL_ROUTES } from "../../src/admin/index.ts";
+import type { MuchData } from "./much-data.ts";
+
+export interface ExpensiveRequest {
+  readonly name: string;
+  readonly method: string;
+  readonly path: string;
+  readonly body?: unknown;
+  /** Sent with a token that is limited to a few keys. */
+  readonly isLimited?: boolean;
+}
+
+const nested = (levels: number, wrap: (inner: string) => string, core: string): string =>
+  levels === 0 ? core : wrap(nested(levels - 1, wrap, core));
+
+function statements({ longJournal, largeJournal }: MuchData): Record<string, string> {
+  const doubled = (levels: number) => nested(levels, (inner) => `lpad('a', 2, ${inner})`, "id");
+  const ids = Array.from({ length: 20_000 }, (_, at) => `'${at}'`).join();
+  return {
+    "a huge text": "SELECT repeat('x', 3000000000)",
+    "huge texts of rows": "SELECT max(length(repeat(id, 100000))) FROM sys_invocation",
+    "a huge list": "SELECT range(value * 5000000) AS list FROM range(1, 2)",
+    "a huge answer": "SELECT repeat('xxxxxxxxxx', 10000000) AS text",
+    "one long function": "SELECT levenshtein(repeat('a', 900000), repeat('b', 900000))",
+    "a pattern": `SELECT count(*) FROM sys_invocation
+      WHERE completion_failure ILIKE '${"%e".repeat(12)}%o_x%'`,
+    "a cross join": "SELECT max(a.id || b.id) FROM sys_invocation a, sys_invocation b",
+    "endless recursion":
+      "WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r) SELECT count(*) FROM r",
+    "a nested look-up": `SELECT ${doubled(24)} FROM sys_invocation WHERE id = 'x'`,
+    "many keys": `SELECT count(*) FROM state WHERE service_name = 'Orders' AND service_key IN (${ids})`,
+    "a megabyte of blanks": `SELECT ${" ".repeat(1_000_000)}1`,
+    "all invocations": "SELECT * FROM sys_invocation",
+    "all state": "SELECT * FROM state",
+    "large state": "SELECT * FROM state WHERE service_name = 'Orders' AND service_key = 'large'",
+    "state of nobody": "SELECT * FROM state WHERE service_name = 'Nobody'",
+    "all journals": "SELECT count(*), max(raw_length) FROM sys_journal",
+    "a long journal": `SELECT * FROM sys_journal WHERE id = '${longJournal}'`,
+    "a large journal": `SELECT * FROM sys_journal WHERE id = '${largeJournal}'`,
+    "all steps": "SELECT * FROM sys_step",
+    "all schedules": "SELECT * FROM sys_schedule",
+    "all queues": "SELECT * FROM sys_vqueue_meta",
+  };
+}
+
+function lists(): Record<string, string> {
+  const values = (word: number) => Array.from({ length: 60 }, (_, at) => `e*e*${word}_${at}`);
+  return {
+    "many stars": `error:${"e*".repeat(10)}order_id`,
+    "many patterns": Array.from({ length: 7 }, (_, word) => `-${values(word).join()}`).join(" "),
+    "long journals": "unfinished",
+  };
+}
+
+export function expensiveRequests(data: MuchData): readonly ExpensiveRequest[] {
+  const get = (name: string, path: string) => ({ name, method: "GET", path });
+  const special = [
+    ...Object.entries(statements(data)).map(([name, query]) => {
+      return { name: `SQL: ${name}`, method: "POST", path: "/query", body: { query } };
+    }),
+    ...Object.entries(lists()).map(([name, show]) =>
+      get(`list: ${name}`, `/stet/invocations?limit=500&show=${encodeURIComponent(show)}`),
+    ),
+    ...Object.entries(data).flatMap(([name, id]) => [
+      get(`invocation: ${name}`, `/stet/invocations/${id}`),
+      get(`timing: ${name}`, `/stet/invocations/${id}/timing`),
+    ]),
+    get("objects: a full page", "/stet/objects/Orders?limit=500"),
+    get("objects: large", "/stet/objects/Orders?prefix=large"),
+    get("objects: many values", "/stet/objects/Orders?prefix=long"),
+    get("schedules: a full page", "/stet/schedules?limit=1000"),
+  ];
+  // A new route is tried on the day it is added.
+  const named: Record<string, string> = {
+    ...{ service: "Orders", handler: "write", name: "s1", invocation_id: data.waiting },
+  };
+  const plain = ALL_ROUTES.filter(({ operation }) => mayUse(["reader"], operation)).map(
+    ({ method, path, body }) => ({
+      name: `${method} ${path}`,
+      method,
+      path: path.replaceAll(/\{(\w+)\}/g, (_, name: string) => named[name] ?? "x"),
+      body: body && {},
+    }),
+  );
+  const limited = [
+    ...special.filter(({ name }) => /^SQL: all|^list|^objects|^schedules/.test(name)),
+    get("outlook", "/stet/outlook"),
+    get("summary", "/stet/summary"),
+  ].map((request) => ({ ...request, name: `limited ${request.name}`, isLimited: true }));
+  return [...plain, ...special, ...limited];
+}
