@@ -88,7 +88,7 @@ async function withAnswers(
 
 async function queryRows<Row>(sql: string, { introspection }: AdminServices, signal: AbortSignal) {
   if (introspection === undefined) throw new AdminError("NOT_SUPPORTED", "This node has no SQL");
-  const { whole, chunks } = await introspection.query(sql, "json", signal);
+  const { whole, chunks } = await introspection.query(sql, "json", { signal });
   return decodeJson<{ readonly rows: Row[] }>(whole ?? (await buffer(chunks))).rows;
 }
 
