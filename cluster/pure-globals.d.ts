@@ -11,5 +11,5 @@ declare class TextDecoder {
     encoding?: "utf-8" | "utf-16le" | "utf-16be" | "windows-1252",
     options?: { readonly fatal?: boolean; readonly ignoreBOM?: boolean },
   );
-  decode(bytes: Uint8Array): string;
+  decode(bytes: Uint8Array, options?: { readonly stream?: boolean }): string;
 }

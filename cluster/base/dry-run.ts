@@ -25,7 +25,9 @@ export function findStrayDryRun(members: unknown, own?: string): string | undefi
 
 /** @param way how the operation is asked for a dry run, if it has one */
 export function explainStrayDryRun(operation: string, stray: string, way?: string): string {
-  return way === undefined
-    ? `Nothing was done: ${operation} has no dry run. Leave out "${stray}" to carry it out`
-    : `Nothing was done: ${operation} does not take "${stray}" like this. For a dry run, send ${way}`;
+  const reason =
+    way === undefined
+      ? `has no dry run. Leave out "${stray}" to carry it out`
+      : `does not take "${stray}" like this. For a dry run, send ${way}`;
+  return `Nothing was done: ${operation} ${reason}`;
 }

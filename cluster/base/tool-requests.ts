@@ -3,8 +3,8 @@ import type { ToolServiceName } from "./service-table.ts";
 /** What a service for tools takes, on the node port and as a route of the admin API. */
 export interface ToolRequest {
   /**
-   * The members of its JSON that the audit log gets: as the target of the entry, and as its details.
-   * Never one with a payload or a secret. Services that only show facts get no entry.
+   * The members of its JSON that the audit log gets: as the target of the entry, and as its
+   * details. Never one with a payload or a secret. Services that only show facts get no entry.
    */
   readonly records: { readonly target: readonly string[]; readonly details?: readonly string[] };
   /** It changes nothing with `isDryRun: true`. All others refuse that. */

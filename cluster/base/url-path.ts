@@ -18,7 +18,9 @@ export function isSegment(text: string): boolean {
   return text !== "" && text !== "." && text !== "..";
 }
 
-/** Encodes any text, for paths that nothing resolves: those that are shown, or passed on as text. */
+/**
+ * Encodes any text, for paths that nothing resolves: those that are shown, or passed on as text.
+ */
 export function encodeSegment(text: string): string {
   // Half of a surrogate pair has no encoding.
   return encodeURIComponent(text.replace(/\p{Surrogate}/gu, "\uFFFD"));

@@ -1,3 +1,5 @@
+import { fitsPattern } from "#base/fits-pattern";
+
 /** What an invocation, or the state of an object, belongs to. */
 export interface Belongings {
   readonly service: string;
@@ -49,20 +51,4 @@ export function describeLimits(limits: Limits | undefined): string {
 
 function fits(patterns: readonly string[] | undefined, name = ""): boolean {
   return patterns === undefined || patterns.some((pattern) => fitsPattern(pattern, name));
-}
-
-/** Takes no longer for a name that was made for it, as a regular expression could. */
-export function fitsPattern(pattern: string, name: string): boolean {
-  const parts = pattern.split("*");
-  const first = parts.shift() ?? "";
-  const last = parts.pop();
-  if (last === undefined) return first === name;
-  if (!name.startsWith(first)) return false;
-  let at = first.length;
-  for (const part of parts) {
-    const found = name.indexOf(part, at);
-    if (found < 0) return false;
-    at = found + part.length;
-  }
-  return name.length - last.length >= at && name.endsWith(last);
 }

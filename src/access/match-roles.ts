@@ -1,4 +1,4 @@
-import { fitsPattern } from "./limits.ts";
+import { fitsPattern } from "#base/fits-pattern";
 import type { Role } from "./roles.ts";
 
 /** Roles by name, in which `*` stands for any characters. */

@@ -33,7 +33,10 @@ export async function parseBody(
   }
 }
 
-/** The members of a body that its route does not take. Of a form or the like, only that for a dry run. */
+/**
+ * The members of a body that its route does not take. Of a form or the like, only that for a dry
+ * run.
+ */
 export function parseUnwanted(bytes: Uint8Array): unknown {
   if (bytes.length === 0) return undefined;
   try {

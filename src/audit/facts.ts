@@ -30,7 +30,9 @@ const DETAILS_MAX = 16;
 /** Items of a list that are named one by one. */
 const NAMED_MAX = 20;
 
-/** Prints facts within the bounds of an entry. What is no plain value or list of such is left out. */
+/**
+ * Prints facts within the bounds of an entry. What is no plain value or list of such is left out.
+ */
 export function printFacts({ target = [], ...others }: AuditFacts): PrintedFacts {
   const parts = target.map((part) => printFact(part, TEXT_LENGTH_MAX)).filter(Boolean);
   const details = Object.entries(others)
@@ -67,12 +69,17 @@ function cut(text: string, lengthMax: number): string {
   return text.length > lengthMax ? `${text.slice(0, lengthMax)}…` : text;
 }
 
-/** Where a URL leads, without user, password, path and query: the path of a webhook is often its secret. */
+/**
+ * Where a URL leads, without user, password, path and query: the path of a webhook is often its
+ * secret.
+ */
 export function withoutCredentials(address: string | undefined): string | undefined {
   return address === undefined ? undefined : URL.parse(address)?.origin;
 }
 
-/** What a reader of the change feed asks for. Without the cursor itself, its pages share an entry. */
+/**
+ * What a reader of the change feed asks for. Without the cursor itself, its pages share an entry.
+ */
 export function feedFacts(cursor: string, services: readonly string[]): AuditFacts {
   const from = cursor === "now" || cursor === "oldest" ? cursor : "cursor";
   return { from, services: services.length === 0 ? "*" : services };

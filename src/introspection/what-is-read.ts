@@ -1,6 +1,7 @@
 /** What the audit log says of a statement, in place of its text, which may hold secrets. */
+
+import { TABLES } from "#introspection/catalogue";
 import { FREE_BYTES, takeTurn } from "#listener/body-turns";
-import { TABLES } from "./catalogue.ts";
 
 /** Only words of the catalogue, and names that Stet stores unencrypted anyway. */
 export interface WhatIsRead {

@@ -40,7 +40,8 @@ export function createScanner(host: PartitionHost): PartitionScanner {
     promises: (filter) => pages(promiseRows(host, filter), (row) => bytesOf(row.result)),
     inbox: (filter) => pages(inboxRows(host, filter)),
     locks: (filter) => pages(lockRows(host, filter)),
-    schedules: (filter) => pages(scheduleRows(host, filter), (row) => row.definition.call.payload.length),
+    schedules: (filter) =>
+      pages(scheduleRows(host, filter), (row) => row.definition.call.payload.length),
     audit: () => pages(openAuditStore(host).lines(0)),
   };
 }
@@ -120,7 +121,9 @@ async function withAttempts(
 type StatusRow = readonly [InvocationId, InvocationStatus];
 
 function failureBytesOf([, status]: StatusRow): number {
-  return status.kind === "completed" && status.result.kind === "failure" ? bytesOf(status.result) : 0;
+  return status.kind === "completed" && status.result.kind === "failure"
+    ? bytesOf(status.result)
+    : 0;
 }
 
 function matches({ metadata }: InvocationStatus, { service, serviceKey }: ScanFilter): boolean {
@@ -247,7 +250,10 @@ async function* tablesOf(
   for (const places of await Promise.all(all)) yield* places;
 }
 
-async function* stateRows(host: PartitionHost, filter: ScanFilter): AsyncIterable<StateRow | undefined> {
+async function* stateRows(
+  host: PartitionHost,
+  filter: ScanFilter,
+): AsyncIterable<StateRow | undefined> {
   for await (const { tables, instance: only } of tablesOf(host, filter)) {
     for await (const { instance, key, value } of tables.state(only)) {
       const names = namesOf(instance);
@@ -256,7 +262,10 @@ async function* stateRows(host: PartitionHost, filter: ScanFilter): AsyncIterabl
   }
 }
 
-async function* promiseRows(host: PartitionHost, filter: ScanFilter): AsyncIterable<PromiseRow | undefined> {
+async function* promiseRows(
+  host: PartitionHost,
+  filter: ScanFilter,
+): AsyncIterable<PromiseRow | undefined> {
   for await (const { tables, instance: only } of tablesOf(host, filter)) {
     for await (const { instance, key, value } of tables.promises(only)) {
       const names = namesOf(instance);
@@ -265,7 +274,10 @@ async function* promiseRows(host: PartitionHost, filter: ScanFilter): AsyncItera
   }
 }
 
-async function* inboxRows(host: PartitionHost, filter: ScanFilter): AsyncIterable<InboxRow | undefined> {
+async function* inboxRows(
+  host: PartitionHost,
+  filter: ScanFilter,
+): AsyncIterable<InboxRow | undefined> {
   for await (const { tables, instance: only } of tablesOf(host, filter)) {
     for await (const { instance, sequence, value } of tables.inbox(only)) {
       const { partitionKey, service, serviceKey } = namesOf(instance);
@@ -276,7 +288,10 @@ async function* inboxRows(host: PartitionHost, filter: ScanFilter): AsyncIterabl
   }
 }
 
-async function* lockRows(host: PartitionHost, filter: ScanFilter): AsyncIterable<LockRow | undefined> {
+async function* lockRows(
+  host: PartitionHost,
+  filter: ScanFilter,
+): AsyncIterable<LockRow | undefined> {
   for await (const { tables, instance: only } of tablesOf(host, filter)) {
     for await (const { instance, value: invocationId } of tables.locks(only)) {
       const { partitionKey, service, serviceKey } = namesOf(instance);

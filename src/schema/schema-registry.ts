@@ -79,7 +79,9 @@ export class SchemaRegistry {
     return registry;
   }
 
-  /** Encrypts earlier secrets, and removes leftover documents that have some: backups copy those. */
+  /**
+   * Encrypts earlier secrets, and removes leftover documents that have some: backups copy those.
+   */
   async #renew(): Promise<void> {
     await this.#document.renew();
     if (this.#exposed?.length === 0) return;

@@ -1,5 +1,5 @@
 import type { PeerCertificate } from "node:tls";
-import { fitsPattern } from "#access/limits";
+import { fitsPattern } from "#base/fits-pattern";
 import type { Trust } from "#cluster";
 
 /** Names that certificates may have; `*` stands for any text. */

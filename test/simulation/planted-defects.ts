@@ -362,8 +362,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "a receipt is signed before the backups have lost the key",
     file: "src/sealing/cluster-keys.ts",
-    from: 'signature === "" ? this.#follow() :',
-    to: 'signature === "-" ? this.#follow() :',
+    from: "isDraft ? this.#follow() :",
+    to: "isDraft && name === '-' ? this.#follow() :",
   },
   {
     name: "a cursor from an undone history works again when new changes have passed it",

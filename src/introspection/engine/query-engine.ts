@@ -17,8 +17,8 @@ const PAGE_ROWS = 1_001;
 const SPILL_BYTES_MAX = 10 * 1024 * 1024 * 1024;
 
 /**
- * The SQL engine of the query process: cut off from network and files but its own, and with a locked
- * configuration. Each statement uses one thread.
+ * The SQL engine of the query process: cut off from network and files but its own, and with a
+ * locked configuration. Each statement uses one thread.
  */
 export class QueryEngine {
   readonly #instance: DuckDBInstance;

@@ -33,7 +33,9 @@ const NICENESS_MAX = 19;
 /** The end of what the process has printed. */
 const DETAIL_LENGTH_MAX = 4_000;
 
-/** The process that runs SQL, as the node sees it. It holds nothing that could not be made again. */
+/**
+ * The process that runs SQL, as the node sees it. It holds nothing that could not be made again.
+ */
 export class QueryProcess {
   readonly #child: ChildProcess;
   readonly #channel: Channel<ToWorker, FromWorker> | undefined;

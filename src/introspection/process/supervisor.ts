@@ -117,7 +117,9 @@ export class Supervisor {
     void this.#start(job, () => this.#pauses.wait(pauseOf(request)));
   }
 
-  /** Tells the client at once, and has the process stop; without effect once the request is gone. */
+  /**
+   * Tells the client at once, and has the process stop; without effect once the request is gone.
+   */
   cancel(request: Request, failure: QueryError): void {
     const job = [...this.#jobs].find((each) => each.request === request);
     if (job?.state !== "running") return;

@@ -29,7 +29,9 @@ import {
 
 /** Between two reports of a statement that waits for the index. */
 const REPORT_MS = 100;
-/** The node takes a chunk in one turn of its event loop, and holds it until the client has read it. */
+/**
+ * The node takes a chunk in one turn of its event loop, and holds it until the client has read it.
+ */
 const CHUNK_BYTES_MAX = 1024 * 1024;
 
 /** What a session needs, beside its statement. */

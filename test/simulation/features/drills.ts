@@ -1,4 +1,6 @@
-/** Restores of single moments into other worlds, each with its own copy of what the outside knows. */
+/**
+ * Restores of single moments into other worlds, each with its own copy of what the outside knows.
+ */
 import { chooseRestorePoint, listBackups } from "../../../src/backups/index.ts";
 import type { RestoreWish } from "../../../src/backups/restore-point.ts";
 import type { BackedUpBank } from "../nodes/backed-up-bank.ts";

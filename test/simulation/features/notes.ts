@@ -186,7 +186,9 @@ export class Notes {
     return found;
   }
 
-  /** Throws if a client still gets the state of the doomed list, or the result of its first call. */
+  /**
+   * Throws if a client still gets the state of the doomed list, or the result of its first call.
+   */
   async checkDestroyed(bank: BackedUpBank): Promise<void> {
     const list = this.#lists.find(({ scope }) => scope === DOOMED) as List;
     const answers = [

@@ -16,8 +16,8 @@ curl localhost:9070/stet/summary
 In a terminal, [\`stet\`](commands.md) does the same. Failures have a [code](errors.md).
 
 A body may have 64 KiB, and [more](limits.md#admin-api) where it holds SQL, lists or payloads. Few
-routes have a dry run, and \`/openapi\` shows how to ask for it. Stet refuses a request that asks for
-one in any other way, or of another route, and does nothing.`;
+routes have a dry run, and \`/openapi\` shows how to ask for it. Stet refuses a request that
+asks for one in any other way, or of another route, and does nothing.`;
 
 /** Titles by the tags of routes, in the order of the page. */
 const GROUPS: readonly (readonly [title: string, ...tags: string[]])[] = [

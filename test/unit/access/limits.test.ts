@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { fitsPattern, isWithin } from "#access/limits";
+import { isWithin } from "#access/limits";
+import { fitsPattern } from "#base/fits-pattern";
 
 test.each([
   ["Shop*", "ShopOrders", true],

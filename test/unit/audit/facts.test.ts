@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { eventText } from "#audit/entry";
 import { printFacts } from "#audit/facts";
 import { factsOfTool } from "#audit/tool-facts";
+import { Secret } from "#base/secret";
 import { connectionFacts, kafkaFacts, printFilter } from "../../../src/admin/route-facts.ts";
 
 test("facts become a target and details", () => {
@@ -36,7 +37,8 @@ test("addresses come without their credentials", () => {
   const properties = { "bootstrap.servers": "a:1, me:secret@b:2", "sasl.password": "secret" };
 
   expect([
-    printFacts(connectionFacts({ uri, additional_headers: [["x-key", "secret"]] })).details,
+    printFacts(connectionFacts({ uri, additional_headers: [["x-key", new Secret("secret")]] }))
+      .details,
     printFacts(kafkaFacts(properties)).details,
   ]).toEqual([
     { to: "https://shop.example:8443/v2", headers: "x-key" },

@@ -1,7 +1,7 @@
 // Patterns find the same in the engine as here, and none makes it try every way to place its parts.
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { fitsPattern } from "#access/limits";
+import { fitsPattern } from "#base/fits-pattern";
 import { parseFilter } from "#filter-words";
 import type { EngineConnection } from "../../../src/introspection/engine/engine-connection.ts";
 import { QueryEngine, quote } from "../../../src/introspection/engine/query-engine.ts";
@@ -32,13 +32,18 @@ const ODD = ["a", "a", "a", "B", "_", "%", "\\", ".", "\n", "'", "é", "😀"];
 test("a pattern with stars fits the same texts as it does in a token", async () => {
   const pairs = fc.sample(fc.tuple(textOf("a", "a", "*", "*", "\0", ...ODD), textOf(...ODD)), 150);
   const cases = pairs.flatMap(([pattern, text]) =>
-    [text, pattern.replaceAll("*", text), pattern.replaceAll("*", "")].map((each) => ({ pattern, each })),
+    [text, pattern.replaceAll("*", text), pattern.replaceAll("*", "")].map((each) => ({
+      pattern,
+      each,
+    })),
   );
 
   const conditions = cases.map(({ pattern, each }) => fitsSql(quote(each), pattern.split("*")));
   const [found = []] = await connection.read(`SELECT ${conditions.join(", ")}`);
 
-  expect(cases.filter(({ pattern, each }, at) => fitsPattern(pattern, each) !== found[at])).toEqual([]);
+  expect(cases.filter(({ pattern, each }, at) => fitsPattern(pattern, each) !== found[at])).toEqual(
+    [],
+  );
 });
 
 test.each(["LIKE", "NOT ILIKE"])("%s finds what the engine's own does", async (operator) => {
@@ -77,7 +82,10 @@ test.each([
 });
 
 test.each(["LIKE", "ILIKE"])("and in %s", async (operator) => {
-  const { sql } = prepareStatement(`SELECT '${TEXT}' ${operator} '${STARS.replaceAll("*", "%")}'`, 0);
+  const { sql } = prepareStatement(
+    `SELECT '${TEXT}' ${operator} '${STARS.replaceAll("*", "%")}'`,
+    0,
+  );
 
   expect(await connection.read(sql)).toEqual([[false]]);
 });

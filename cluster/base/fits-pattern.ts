@@ -1,0 +1,18 @@
+/**
+ * `*` stands for any characters. Unlike a regular expression, this takes no longer for a name that
+ * was made for the pattern.
+ */
+export function fitsPattern(pattern: string, name: string): boolean {
+  const parts = pattern.split("*");
+  const first = parts.shift() ?? "";
+  const last = parts.pop();
+  if (last === undefined) return first === name;
+  if (!name.startsWith(first)) return false;
+  let at = first.length;
+  for (const part of parts) {
+    const found = name.indexOf(part, at);
+    if (found < 0) return false;
+    at = found + part.length;
+  }
+  return name.length - last.length >= at && name.endsWith(last);
+}
