@@ -27,8 +27,9 @@ export function servicesFor(services: AdminServices, identity: Identity): AdminS
   const client = `${identity.proof} ${identity.name}`;
   const introspection =
     services.introspection && limitQueries(services.introspection, client, view);
-  if (limits === undefined) return { ...services, introspection };
-  const { registry, live, sendCall, schedules, changes } = services;
+  const sendCall: AdminServices["sendCall"] = (call) => services.sendCall(call, identity.secret);
+  if (limits === undefined) return { ...services, introspection, sendCall };
+  const { registry, live, schedules, changes } = services;
   const partitions = limitClient(services.partitions, limits);
   const name = JSON.stringify(limits);
   const limitedRegistry: Pick<SchemaRegistry, "view"> = {

@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import type { Limits } from "#access/limits";
 import type { Role } from "#access/roles";
+import type { Secret } from "#base/secret";
 import type { ConnectionFacts } from "#listener/connection-facts";
 
 /** What says who asks. */
@@ -21,7 +22,13 @@ export interface Identity {
   readonly roles: readonly Role[];
   /** What they see and change; undefined: everything that their roles allow. */
   readonly limits?: Limits | undefined;
+  /** The text in the headers that was accepted as proof. Handlers and journals never get it. */
+  readonly secret?: Secret | undefined;
 }
+
+/** An authenticator has to name the secret that it has accepted, unless the connection is the proof. */
+export type Proven = Identity &
+  ({ readonly secret: Secret } | { readonly proof: "certificate" | "socket" | "open" });
 
 /** One way to prove who asks. */
 export interface Authenticator {
@@ -29,5 +36,5 @@ export interface Authenticator {
    * Who shows these credentials; undefined if they prove nothing in this way. A promise may reject
    * with a `ServerError` that says what is wrong with them: then nobody else is asked.
    */
-  identify(credentials: Credentials): Identity | undefined | Promise<Identity | undefined>;
+  identify(credentials: Credentials): Proven | undefined | Promise<Proven | undefined>;
 }

@@ -24,6 +24,8 @@ const TOKENS_MAX = 1_000;
 const SECRET_BYTES = 32;
 /** Lets people and scanners of secrets tell what it is. */
 export const PREFIX = "stet_";
+/** Finds the secret of a sign-in, wherever it stands in a header. */
+export const SESSION_SECRET = /\bstet_session_[\w-]+/;
 
 const role = z.enum(ROLE_NAMES as [Role, ...Role[]]);
 const patterns = z.array(z.string()).optional();

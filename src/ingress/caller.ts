@@ -1,9 +1,11 @@
 /** Calls of handlers by others than the ports of the ingress, such as the console. */
 
+import type { Secret } from "#base/secret";
 import { encodeSegment } from "#base/url-path";
 import { HandlerCache, type HandlerEntry } from "#calls/handler-cache";
 import type { NamedCall, PayloadRules } from "#calls/named-call";
 import { ServerError } from "#errors";
+import type { FindProviderToken } from "#gate/without-credentials";
 import type { InvocationId } from "#model";
 import type { SchemaView } from "#schema";
 import { admitCall, type Entrance, prepareCall } from "./enter-call.ts";
@@ -19,12 +21,18 @@ export interface SentCall {
   readonly isNew: boolean;
 }
 
-/** Sends a call, and does not wait for its end; rejects with `ServerError` if it is refused. */
-export type SendCall = (call: NamedCall) => Promise<SentCall>;
+/**
+ * Sends a call, and does not wait for its end; rejects with `ServerError` if it is refused.
+ *
+ * @param accepted the secret by which the sender was let in
+ */
+export type SendCall = (call: NamedCall, accepted?: Secret) => Promise<SentCall>;
 
 /** What sending takes. */
 export interface CallerOptions extends Entrance {
   readonly requestBytesMax: number;
+  /** Undefined on nodes that know no identity provider. */
+  readonly findProviderToken?: FindProviderToken | undefined;
   schema(): SchemaView;
 }
 
@@ -51,9 +59,9 @@ export function createCaller(options: CallerOptions): {
       return refuse(error);
     }
   };
-  const sendCall: SendCall = async (call) => {
+  const sendCall: SendCall = async (call, accepted) => {
     checkSize(call.payload);
-    return send(call, handlers, options).catch(refuse);
+    return send({ call, accepted }, handlers, options).catch(refuse);
   };
   return { sendCall, payloadRules: { checkSize, checkInput } };
 }
@@ -79,10 +87,11 @@ function contentTypeOf(payload: Uint8Array, entry: HandlerEntry): string | undef
 }
 
 async function send(
-  call: NamedCall,
+  { call, accepted }: { readonly call: NamedCall; readonly accepted: Secret | undefined },
   handlers: HandlerCache,
-  entrance: Entrance,
+  entrance: CallerOptions,
 ): Promise<SentCall> {
+  const credentials = { accepted, findProviderToken: entrance.findProviderToken };
   const entry = findEntry(call, handlers);
   const admitted = admitCall({ ...call, entry }, entrance);
   const givenType = findHeader(call.headers.flat(), "content-type");
@@ -94,7 +103,7 @@ async function send(
       ...call,
       mode: "send",
       contentType,
-      headers: () => recordHeaders([...typed, ...call.headers.flat()], pathOf(call)),
+      headers: () => recordHeaders([...typed, ...call.headers.flat()], pathOf(call), credentials),
       startMs: () => call.startMs,
       traceParent: findTraceParent(call.headers.flat()),
       caller: undefined,

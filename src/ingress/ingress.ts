@@ -8,6 +8,7 @@ import { ALL_FLOW_FEATURES, type FlowFeatures } from "#calls/flow-control";
 import { HandlerCache } from "#calls/handler-cache";
 import type { ServerError } from "#errors";
 import type { Gate } from "#gate/gate";
+import type { FindProviderToken } from "#gate/without-credentials";
 import type { ConnectionServer } from "#listener/connection-server";
 import { type BoundAddress, type ListenAddress, Listener, type PortTls } from "#listener/listener";
 import type { ExchangeHandler } from "#listener/server-exchange";
@@ -68,6 +69,8 @@ export interface IngressOptions {
   readonly takesIngestion?: boolean;
   /** Asks for tokens; everyone may call without it. */
   readonly gate?: Gate | undefined;
+  /** Undefined on nodes that know no identity provider. */
+  readonly findProviderToken?: FindProviderToken | undefined;
   /** Undefined unless the node exports traces. */
   readonly tracer?: CallTracer | undefined;
   /** Why a scope takes no calls any more; undefined if it does. */
@@ -258,6 +261,7 @@ function requestHandlerOf(
       changeFeed: options.changeFeed,
       contracts: options.contracts,
       gate: options.gate,
+      findProviderToken: options.findProviderToken,
       audit: options.audit,
       feedAudit: options.feedAudit,
       limits: undefined,

@@ -120,6 +120,7 @@ export function openIngress(
     tracer: options.tracer,
     problemOfScope: keys && ((scope) => keys.sealing.problemOf(scope)),
     gate: ingress.requiresToken ? openGate(options, { access, audit }, "ingress") : undefined,
+    findProviderToken: access.signOn?.findToken,
     audit: configuration.audit.includesCalls ? audit.log : undefined,
     feedAudit: audit.log,
   });
@@ -256,6 +257,7 @@ export async function openAdmin(
     partitions: host,
     queryTimeoutMs: admin.queryTimeoutMs,
     ...createCaller({
+      findProviderToken: access.signOn?.findToken,
       requestBytesMax: configuration.ingress.requestBytesMax,
       tracer: options.tracer,
       features: flowFeatures(configuration),

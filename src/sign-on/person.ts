@@ -34,6 +34,11 @@ export function personOf(claims: Claims, settings: PersonSettings): Person {
   throw new ServerError("ROLE_MISSING", text);
 }
 
+/** Whether the claims give any role. */
+export function hasRole(claims: Claims, { roles, roleClaim }: PersonSettings): boolean {
+  return matchRoles(roles, valuesOf(claims, roleClaim)).length > 0;
+}
+
 /** Whether the claims say anything about roles. */
 export function hasRoleClaim(claims: Claims, { roleClaim }: PersonSettings): boolean {
   return valuesOf(claims, roleClaim).length > 0;

@@ -1,13 +1,15 @@
 import { decodeJwt } from "jose";
 import type { Clock } from "#base/clock";
+import { Secret } from "#base/secret";
 import { ServerError } from "#errors";
-import type { Authenticator, Identity } from "#gate/identity";
+import type { Authenticator, Proven } from "#gate/identity";
 import { type IdentityProvider, withoutSlash } from "./identity-provider.ts";
-import { personOf } from "./person.ts";
+import { hasRole, personOf } from "./person.ts";
+import type { ProviderSettings } from "./provider-settings.ts";
 
 /** A token that was verified. */
 interface Verified {
-  readonly identity: Identity;
+  readonly identity: Proven;
   readonly provider: IdentityProvider;
   readonly keys: object | undefined;
   readonly expiresAtMs: number;
@@ -31,10 +33,11 @@ export function providerTokens(
   /** By the whole header: calls of handlers are over before a hash is made. */
   const verified = new Map<string, Verified>();
 
-  const verify = async (token: string, header: string): Promise<Identity> => {
+  const verify = async (token: string, header: string): Promise<Proven> => {
     const provider = findProvider(providers, token);
     const claims = await provider.verify(token);
-    const identity: Identity = { ...personOf(claims, provider.settings), proof: "provider" };
+    const person = personOf(claims, provider.settings);
+    const identity: Proven = { ...person, proof: "provider", secret: new Secret(token) };
     const expiresAtMs = Number(claims.exp) * 1_000;
     if (header.length > KEPT_LENGTH_MAX) return identity;
     if (verified.size >= VERIFIED_MAX) verified.delete(verified.keys().next().value ?? "");
@@ -56,16 +59,44 @@ export function providerTokens(
   };
 }
 
+/**
+ * Finds a token that says it is for this cluster, and would give a role here. Its signature and
+ * its end are not checked: a call must not wait for a provider, and no handler needs a forged token.
+ */
+export function findProviderToken(
+  providers: readonly ProviderSettings[],
+  authorization: string,
+): string | undefined {
+  const token = JWT.exec(authorization)?.[1];
+  if (token === undefined) return undefined;
+  let claims: ReturnType<typeof decodeJwt>;
+  try {
+    claims = decodeJwt(token);
+  } catch {
+    return undefined;
+  }
+  const isOwn = providers.some(
+    (settings) =>
+      isIssuer(settings, claims.iss) &&
+      isAudience(settings, claims.aud) &&
+      hasRole(claims, settings),
+  );
+  return isOwn ? token : undefined;
+}
+
+function isIssuer({ issuer }: ProviderSettings, iss: unknown): boolean {
+  return typeof iss === "string" && withoutSlash(issuer) === withoutSlash(iss);
+}
+
+function isAudience({ audiences }: ProviderSettings, aud: string | string[] | undefined): boolean {
+  return [aud ?? []].flat().some((each) => audiences.includes(each));
+}
+
 /** Several may have one issuer, such as one for people and one for programs. */
 function findProvider(providers: readonly IdentityProvider[], token: string): IdentityProvider {
   const { iss, aud } = claimsOf(token);
-  const named = providers.filter(({ settings }) => {
-    return withoutSlash(settings.issuer) === withoutSlash(String(iss));
-  });
-  const audiences = [aud ?? []].flat();
-  const found =
-    named.find(({ settings }) => audiences.some((each) => settings.audiences.includes(each))) ??
-    named[0];
+  const named = providers.filter(({ settings }) => isIssuer(settings, iss));
+  const found = named.find(({ settings }) => isAudience(settings, aud)) ?? named[0];
   if (found !== undefined) return found;
   const known = providers.map(({ settings }) => settings.issuer).join(" and ");
   const text = `This token is from ${iss ?? "nobody"}; this node knows ${known}`;

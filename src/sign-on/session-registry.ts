@@ -2,8 +2,9 @@ import { z } from "zod";
 import { ROLE_NAMES, type Role } from "#access/roles";
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
-import type { Authenticator, Credentials, Identity } from "#gate/identity";
-import { createSecret, hashOf } from "#gate/token-book";
+import { Secret } from "#base/secret";
+import type { Authenticator, Credentials, Proven } from "#gate/identity";
+import { createSecret, hashOf, SESSION_SECRET } from "#gate/token-book";
 import { type DocumentStore, VersionedDocument } from "#schema";
 import type { Person } from "./person.ts";
 
@@ -33,7 +34,6 @@ type Sessions = readonly Session[];
 const SESSIONS_MAX = 2_000;
 const SESSIONS_MAX_PER_PERSON = 10;
 const KIND = "session_";
-const SECRET = /\bstet_session_[\w-]+/;
 
 const documentSchema = z.object({
   version: z.literal(1),
@@ -86,10 +86,10 @@ export class SessionRegistry implements Authenticator {
   }
 
   identify({ headers }: Credentials): ReturnType<Authenticator["identify"]> {
-    const hash = hashIn(headers);
-    if (hash === undefined) return undefined;
-    const session = this.#byHash.get(hash);
-    return session === undefined ? this.#findLatest(hash) : this.#identityOf(session);
+    const secret = secretIn(headers);
+    if (secret === undefined) return undefined;
+    const session = this.#byHash.get(hashOf(secret));
+    return session === undefined ? this.#findLatest(secret) : this.#identityOf(session, secret);
   }
 
   list(): Sessions {
@@ -126,8 +126,10 @@ export class SessionRegistry implements Authenticator {
 
   /** Ends the session that these headers show, if there is one. */
   async endOf(headers: Credentials["headers"]): Promise<void> {
-    const hash = hashIn(headers);
-    if (hash !== undefined) await this.end((session) => session.hash === hash);
+    const secret = secretIn(headers);
+    if (secret === undefined) return;
+    const hash = hashOf(secret);
+    await this.end((session) => session.hash === hash);
   }
 
   close(): void {
@@ -135,19 +137,21 @@ export class SessionRegistry implements Authenticator {
   }
 
   /** Another node may have begun it a moment ago. One question at a time, for all who wait. */
-  async #findLatest(hash: string): Promise<Identity | undefined> {
+  async #findLatest(secret: string): Promise<Proven | undefined> {
+    const hash = hashOf(secret);
     const session = await this.#document
       .change((sessions) => {
         return { content: sessions, result: sessions.find((each) => each.hash === hash) };
       })
       // Without a leader of the metadata, what this node knows has to do.
       .catch(() => undefined);
-    return session && this.#identityOf(session);
+    return session && this.#identityOf(session, secret);
   }
 
-  #identityOf(session: Session): Identity | undefined {
+  #identityOf(session: Session, secret: string): Proven | undefined {
     const { name, roles } = session;
-    return this.#isValid(session) ? { name, roles, proof: "provider" } : undefined;
+    if (!this.#isValid(session)) return undefined;
+    return { name, roles, proof: "provider", secret: new Secret(secret) };
   }
 
   #isValid({ expiresAtMs, provider }: Session): boolean {
@@ -156,7 +160,6 @@ export class SessionRegistry implements Authenticator {
   }
 }
 
-function hashIn({ authorization, cookie }: Credentials["headers"]): string | undefined {
-  const secret = SECRET.exec(`${authorization} ${cookie}`)?.[0];
-  return secret === undefined ? undefined : hashOf(secret);
+function secretIn({ authorization, cookie }: Credentials["headers"]): string | undefined {
+  return SESSION_SECRET.exec(`${authorization} ${cookie}`)?.[0];
 }

@@ -3,11 +3,12 @@ import type { Clock } from "#base/clock";
 import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import type { Authenticator } from "#gate/identity";
+import type { FindProviderToken } from "#gate/without-credentials";
 import type { DocumentStore } from "#schema";
 import { IdentityProvider } from "./identity-provider.ts";
 import { createFetch, type WayOut } from "./provider-fetch.ts";
 import type { ProviderSettings } from "./provider-settings.ts";
-import { providerTokens } from "./provider-tokens.ts";
+import { findProviderToken, providerTokens } from "./provider-tokens.ts";
 import { SessionRegistry } from "./session-registry.ts";
 import { SignInDesk } from "./sign-in-desk.ts";
 
@@ -25,6 +26,7 @@ export interface SignOnOptions {
 export interface SignOn {
   /** What proves who asks, to be asked after the tokens of the cluster. */
   readonly authenticators: readonly Authenticator[];
+  readonly findToken: FindProviderToken;
   readonly desk: SignInDesk;
   readonly sessions: SessionRegistry;
   close(): void;
@@ -47,6 +49,7 @@ export async function openSignOn(options: SignOnOptions): Promise<SignOn> {
   const sessions = await SessionRegistry.open({ documents, clock, logger, providers: names });
   return {
     authenticators: [sessions, providerTokens(providers, clock)],
+    findToken: (authorization) => findProviderToken(options.providers, authorization),
     desk: new SignInDesk({ providers, sessions, fetch, clock, logger }),
     sessions,
     close() {

@@ -11,7 +11,7 @@ import type { RecordedCall } from "../enter-record.ts";
 import { parseExecutionTime, parseTime } from "../http/delay.ts";
 import type { RouteEnvironment } from "../http/environment.ts";
 import { findTraceParent, recordHeaders } from "../http/header-fields.ts";
-import type { IngressRequest } from "../http/ingress-request.ts";
+import { credentialsIn, type IngressRequest } from "../http/ingress-request.ts";
 import { invalidArgument } from "../ingress-error.ts";
 import { inputTypeOf } from "./payload-form.ts";
 
@@ -62,7 +62,12 @@ export function prepareHandler(
     limitKey,
     payload,
     contentType: payload.length === 0 ? undefined : contentType,
-    headers: () => recordHeaders(withoutTransport(headers, contentType), request.path),
+    headers: () =>
+      recordHeaders(
+        withoutTransport(headers, contentType),
+        request.path,
+        credentialsIn(request, environment),
+      ),
     startMs: () => startMs,
     traceParent: findTraceParent(headers),
     clientAddress: request.exchange.connection.remoteAddress,

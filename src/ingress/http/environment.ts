@@ -9,6 +9,7 @@ import type { ChangeFeed } from "#change-feed/change-feed";
 import type { ContractRegistry } from "#contracts";
 import type { ServerError } from "#errors";
 import type { Gate } from "#gate/gate";
+import type { FindProviderToken } from "#gate/without-credentials";
 import type { ConnectionFacts } from "#listener/connection-facts";
 import type { IngressResponse } from "#listener/server-exchange";
 import type { StreamedResponse } from "#listener/streamed-response";
@@ -68,6 +69,8 @@ export interface RouteEnvironment {
   readonly stopping: AbortSignal;
   /** Asks for tokens; undefined: everyone may call. */
   readonly gate: Gate | undefined;
+  /** Undefined on nodes that know no identity provider. */
+  readonly findProviderToken?: FindProviderToken | undefined;
   /** Of the token of the request; `partitions` keeps to them. */
   readonly limits: Limits | undefined;
   /** Told of requests outside of these limits. */

@@ -1,4 +1,4 @@
-import { withoutToken } from "#gate/known-tokens";
+import { type KnownCredentials, withoutCredentials } from "#gate/without-credentials";
 import { type Header, traceContextOf } from "#model";
 import { badHeader } from "../ingress-error.ts";
 
@@ -31,16 +31,21 @@ const SINGLE = new Set(["content-length", "content-type", "traceparent"]);
 
 /**
  * The headers a handler gets to see: a synthetic first entry with path and query, then the request
- * headers in order, but for those of the server. Lines of the same name become one, as a proxy that
- * adds its own line behind the client's relies on (RFC 9110, section 5.2).
+ * headers in order, but for those of the server and its credentials. Lines of the same name become
+ * one, as a proxy that adds its own line behind the client's relies on (RFC 9110, section 5.2).
  *
  * @throws IngressError naming the first header outside visible ASCII
  */
-export function recordHeaders(headers: readonly string[], ingressPath: string): Header[] {
+export function recordHeaders(
+  sent: readonly string[],
+  ingressPath: string,
+  credentials: KnownCredentials,
+): Header[] {
+  const headers = withoutCredentials(sent, credentials);
   const recorded: Header[] = [["x-restate-ingress-path", ingressPath]];
   for (let i = 0; i + 1 < headers.length; i += 2) {
     const name = headers[i] as string;
-    let value = headers[i + 1] as string;
+    const value = headers[i + 1] as string;
     switch (name) {
       case "connection":
       case "host":
@@ -50,10 +55,6 @@ export function recordHeaders(headers: readonly string[], ingressPath: string): 
       case "stet-schedule":
       case "stet-due":
         continue;
-      case "authorization":
-      case "cookie":
-        value = withoutToken(value);
-        if (value === "" && headers[i + 1] !== "") continue;
     }
     if (name.startsWith(RESERVED_PREFIX)) continue;
     if (NOT_VISIBLE_ASCII.test(value)) throw badHeader(name);

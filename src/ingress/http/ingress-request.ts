@@ -1,5 +1,6 @@
 import type { Operation } from "#base/operation";
 import type { Identity } from "#gate/identity";
+import type { KnownCredentials } from "#gate/without-credentials";
 import type { ServerExchange } from "#listener/server-exchange";
 import { BodyError } from "#listener/server-exchange";
 import { IngressError, unreadableBody } from "../ingress-error.ts";
@@ -22,6 +23,14 @@ export interface Pass {
   readonly identity: Identity;
   /** Passes on an answer that may take days, as long as the token is valid. */
   watch(answers: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array>;
+}
+
+/** What the headers of a request have to lose before they are recorded. */
+export function credentialsIn(
+  { pass }: IngressRequest,
+  { findProviderToken }: Partial<Pick<KnownCredentials, "findProviderToken">>,
+): KnownCredentials {
+  return { accepted: pass?.identity.secret, findProviderToken };
 }
 
 /** Labels of calls and sends in metrics. */

@@ -13,7 +13,7 @@ import { handlerNotFound, methodNotAllowed } from "../ingress-error.ts";
 import { parseExecutionTime } from "./delay.ts";
 import type { RouteAnswer, RouteEnvironment } from "./environment.ts";
 import { findAsciiHeader, findHeader, findTraceParent, recordHeaders } from "./header-fields.ts";
-import { type IngressRequest, withBody } from "./ingress-request.ts";
+import { credentialsIn, type IngressRequest, withBody } from "./ingress-request.ts";
 import { findQueryParameter } from "./query-parameters.ts";
 import { resultResponse, submissionResponse } from "./responses.ts";
 
@@ -69,7 +69,8 @@ function submit(
       ...content,
       contentType: findHeader(headers, "content-type"),
       limitKey: limitKeyOf(request),
-      headers: () => recordHeaders(headers, ingressPathOf(request)),
+      headers: () =>
+        recordHeaders(headers, ingressPathOf(request), credentialsIn(request, environment)),
       startMs: () => startOf(request, environment.clock),
       traceParent: findTraceParent(headers),
       clientAddress: request.exchange.connection.remoteAddress,

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type Conditions, UNHEARD_CONDITIONS } from "#base/conditions";
+import { Secret } from "#base/secret";
 import {
   AUDIENCE,
   type LocalIdentityProvider,
@@ -56,6 +57,7 @@ test("a pipeline shows a token of the provider, which is verified once", async (
     name: "pipeline",
     roles: ["deployer"],
     proof: "provider",
+    secret: expect.any(Secret),
   });
   expect(identify(token)).not.toBeInstanceOf(Promise);
   expect(provider.keyReads).toBe(1);

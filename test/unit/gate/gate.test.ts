@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import type { Operation } from "#base/operation";
+import { Secret } from "#base/secret";
 import { Gate } from "#gate/gate";
-import type { Authenticator, Identity } from "#gate/identity";
-import { knownTokens, withoutToken } from "#gate/known-tokens";
+import type { Authenticator, Identity, Proven } from "#gate/identity";
+import { knownTokens } from "#gate/known-tokens";
 import { type StoredToken, TOKEN_FORMAT } from "#gate/token-book";
 import { FAKE_CLOCK, FakeLogger } from "../ingress/support.ts";
 
@@ -14,7 +15,7 @@ const operation = {
   subject: "invocations",
   text: "Kill",
 } as const satisfies Operation;
-const BOB: Identity = { name: "bob", proof: "token", roles: ["reader"] };
+const BOB: Proven = { name: "bob", proof: "token", roles: ["reader"], secret: new Secret("slow") };
 const connection = { port: "admin", localPort: 9_070, remoteAddress: "10.0.0.1" } as const;
 
 function createGate(token: Partial<StoredToken> = {}) {
@@ -71,19 +72,6 @@ test("tokens of the first documents have one role", () => {
   expect(token).toEqual({ name: "ada", roles: ["admin"], hash: "00", createdAtMs: 1 });
   const written = TOKEN_FORMAT.encode(TOKEN_FORMAT.decode(document));
   expect(TOKEN_FORMAT.decode(written)).toEqual([token]);
-});
-
-test.each([
-  ["Bearer stet_known", ""],
-  ["bearer  stet_known", ""],
-  ["Bearer of-the-user", "Bearer of-the-user"],
-  ["stet-token=stet_known", ""],
-  ["stet-token=stet_known; a=b", "a=b"],
-  ["a=b; stet-token=stet_known", "a=b"],
-  ["stet-name=ada%40example.com; stet-token=stet_known; a=b; stet-sign-in=x", "a=b"],
-  ["not-stet-token=1; a=b", "not-stet-token=1; a=b"],
-])("of the header %j others see %j", (value, seen) => {
-  expect(withoutToken(value)).toBe(seen);
 });
 
 test("the token of a browser counts behind a proxy that adds one of its own", async () => {

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { revealedJson } from "#base/secret";
 import { SessionRegistry } from "#sign-on/session-registry";
 import {
   FakeClock,
@@ -41,8 +42,9 @@ test("a session counts on every node, also before its news has come", async () =
 
   const { secret } = await first.sessions.start(ada, how);
 
-  expect(first.identify(secret)).toEqual({ ...ada, proof: "provider" });
-  expect(await second.identify(secret)).toEqual({ ...ada, proof: "provider" });
+  const known = revealedJson({ ...ada, proof: "provider", secret });
+  expect(revealedJson(first.identify(secret))).toBe(known);
+  expect(revealedJson(await second.identify(secret))).toBe(known);
   expect(await second.identify(`${secret}x`)).toBeUndefined();
 });
 

@@ -1,0 +1,69 @@
+/** Keeps the credentials of the cluster away from journals and handlers. */
+import type { Secret } from "#base/secret";
+import { SESSION_SECRET } from "./token-book.ts";
+
+/** Finds a token in an `authorization` header that an identity provider issued for this cluster. */
+export type FindProviderToken = (authorization: string) => string | undefined;
+
+/** What is known about the credentials in a request. */
+export interface KnownCredentials {
+  /** What the gate has accepted: `secret` of the identity. */
+  readonly accepted: Secret | undefined;
+  /** Undefined on nodes that know no identity provider. */
+  readonly findProviderToken: FindProviderToken | undefined;
+}
+
+const OWN_TOKEN = /^Bearer +(stet_\S*)/i;
+/** Browsers send the cookies of the console to all ports of its host. */
+const OWN_COOKIE = /^\s*stet-(?:token|name|sign-in|problem)=/;
+/** No credential is shorter, and a shorter text may be in other headers by chance. */
+const SECRET_LENGTH_MIN = 32;
+
+/**
+ * Removes the secret that the gate has accepted from all headers, since proxies make copies. It
+ * also removes credentials that no gate has asked for: callers send their tokens before
+ * `ingress.require-token` is on, and these already work on the admin port.
+ *
+ * @param headers names in lower case, alternating with values
+ */
+export function withoutCredentials(
+  headers: readonly string[],
+  { accepted, findProviderToken }: KnownCredentials,
+): readonly string[] {
+  const secrets = accepted === undefined ? [] : [accepted.reveal()];
+  let mayHaveSome = accepted !== undefined;
+  for (let i = 0; i + 1 < headers.length; i += 2) {
+    const name = headers[i];
+    if (name !== "authorization" && name !== "cookie" && name !== "stet-secret") continue;
+    mayHaveSome = true;
+    const value = headers[i + 1] as string;
+    if (name !== "authorization" || hasAny(value, secrets)) continue;
+    const own =
+      SESSION_SECRET.exec(value)?.[0] ?? OWN_TOKEN.exec(value)?.[1] ?? findProviderToken?.(value);
+    if (own !== undefined) secrets.push(own.length < SECRET_LENGTH_MIN ? value : own);
+  }
+  if (!mayHaveSome) return headers;
+  const kept: string[] = [];
+  for (let i = 0; i + 1 < headers.length; i += 2) {
+    const name = headers[i] as string;
+    const rest = restOf(name, headers[i + 1] as string, secrets);
+    if (rest !== undefined) kept.push(name, rest);
+  }
+  return kept;
+}
+
+/** What remains of the value of a header; undefined if nothing does. */
+function restOf(name: string, value: string, secrets: readonly string[]): string | undefined {
+  // Handlers that dial in prove themselves with this header.
+  if (name === "stet-secret") return undefined;
+  if (name !== "cookie") return hasAny(value, secrets) ? undefined : value;
+  const others = value
+    .split(";")
+    .filter((each) => !OWN_COOKIE.test(each) && !SESSION_SECRET.test(each))
+    .filter((each) => !hasAny(each, secrets));
+  return others.length === 0 ? undefined : others.join(";").trimStart();
+}
+
+function hasAny(value: string, secrets: readonly string[]): boolean {
+  return secrets.some((secret) => value.includes(secret));
+}

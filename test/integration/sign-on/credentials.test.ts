@@ -1,0 +1,118 @@
+// A real node with a real identity provider: what its handlers get of the headers of callers.
+// Needs the built server.
+import { createServer, type Http2Server } from "node:http2";
+import type { AddressInfo } from "node:net";
+import { Client, credentials, Metadata } from "@grpc/grpc-js";
+import * as restate from "@restatedev/restate-sdk";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { EMPTY_MESSAGE, GRPC_WEB } from "#fixtures/grpc-web-status";
+import {
+  AUDIENCE,
+  type LocalIdentityProvider,
+  startIdentityProvider,
+} from "#fixtures/identity-provider";
+import { NodeProcess } from "#fixtures/node-process";
+
+/** A bound for hangs, not for speed. */
+const TIMEOUT_MS = 120_000;
+const POLL = { timeout: TIMEOUT_MS };
+const JSON_TYPE = { "content-type": "application/json" };
+
+let provider: LocalIdentityProvider;
+let node: NodeProcess;
+let handlers: Http2Server;
+/** Of an admin. */
+let token: string;
+/** The headers of each call, by its `x-way`. */
+const seen = new Map<string, Readonly<Record<string, string>>>();
+
+const look = async (context: restate.Context): Promise<void> => {
+  const headers = Object.fromEntries(context.request().headers);
+  seen.set(headers["x-way"] ?? "", headers);
+};
+
+beforeAll(async () => {
+  const services = [restate.service({ name: "Shop", handlers: { look } })];
+  handlers = createServer(restate.createEndpointHandler({ services, logger: () => {} }));
+  await new Promise<void>((resolve) => handlers.listen(0, "127.0.0.1", resolve));
+  provider = await startIdentityProvider();
+  token = await provider.issueToken();
+  const settings = {
+    DEFAULT_NUM_PARTITIONS: "1",
+    IDENTITY_PROVIDERS__CI__ISSUER: provider.issuer,
+    IDENTITY_PROVIDERS__CI__AUDIENCES: AUDIENCE,
+    IDENTITY_PROVIDERS__CI__ROLE_CLAIM: "repository",
+    IDENTITY_PROVIDERS__CI__ROLES: '{ "acme/*" = "admin" }',
+    // The handlers have their own users, whose tokens give no role here.
+    IDENTITY_PROVIDERS__SHOP__ISSUER: provider.issuer,
+    IDENTITY_PROVIDERS__SHOP__AUDIENCES: "https://shop.example",
+  };
+  node = await NodeProcess.start({ name: "node", settings });
+  const uri = `http://127.0.0.1:${(handlers.address() as AddressInfo).port}`;
+  expect((await askAdmin("/deployments", { uri })).status).toBe(201);
+}, TIMEOUT_MS);
+
+afterAll(async () => {
+  await node.dispose();
+  await provider.close();
+  handlers.close();
+});
+
+function askAdmin(path: string, body: object): Promise<Response> {
+  const headers = { ...JSON_TYPE, authorization: `Bearer ${token}` };
+  return fetch(`${node.admin}${path}`, { method: "POST", headers, body: JSON.stringify(body) });
+}
+
+type Headers = Readonly<Record<string, string>>;
+
+const WAYS: Readonly<Record<string, (headers: Headers) => Promise<unknown>>> = {
+  http: (headers) => fetch(`${node.ingress}/Shop/look`, { method: "POST", headers }),
+  "grpc-web": (headers) =>
+    fetch(`${node.ingress}/Shop/look`, {
+      method: "POST",
+      headers: { ...headers, "content-type": GRPC_WEB },
+      body: EMPTY_MESSAGE,
+    }),
+  async grpc(headers) {
+    const client = new Client(new URL(node.ingress).host, credentials.createInsecure());
+    const plain = (message: Buffer): Buffer => message;
+    const metadata = Metadata.fromHttp2Headers(headers);
+    await new Promise((resolve) => {
+      client.makeUnaryRequest("/Shop/look", plain, plain, Buffer.alloc(0), metadata, resolve);
+    });
+    client.close();
+  },
+  admin: (headers) => askAdmin("/stet/invocations", { service: "Shop", handler: "look", headers }),
+};
+
+/** The ways over which a handler gets a token, which a proxy has copied into a second header. */
+async function waysOf(sent: string): Promise<readonly string[]> {
+  seen.clear();
+  for (const [way, call] of Object.entries(WAYS)) {
+    await call({ authorization: `Bearer ${sent}`, "x-copy": sent, "x-way": way });
+  }
+  await expect.poll(() => [...seen.keys()], POLL).toEqual(Object.keys(WAYS));
+  return [...seen.keys()].filter((way) => JSON.stringify(seen.get(way)).includes(sent));
+}
+
+test("before calls need tokens, handlers get only those that give no role here", {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  const all = Object.keys(WAYS);
+  expect(await waysOf(token)).toEqual([]);
+  expect(await waysOf(await provider.issueToken("https://shop.example"))).toEqual(all);
+  expect(await waysOf(await provider.issueToken("https://other.example"))).toEqual(all);
+  expect(await waysOf("not.a.token")).toEqual(all);
+});
+
+test("no handler gets the token that has let its call in", { timeout: TIMEOUT_MS }, async () => {
+  await node.end();
+  node.spawn({ INGRESS__REQUIRE_TOKEN: "true" });
+  await node.whenListening();
+  expect(await waysOf(token)).toEqual([]);
+
+  const headers = { "x-copy": token, "x-way": "copy" };
+  await askAdmin("/stet/invocations", { service: "Shop", handler: "look", headers });
+  await expect.poll(() => seen.has("copy"), POLL).toBe(true);
+  expect(seen.get("copy")).not.toHaveProperty("x-copy");
+});
