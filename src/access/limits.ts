@@ -14,19 +14,38 @@ export interface Belongings {
  * has to fit; a list that is left out limits nothing. What has no scope or no key fits `*` and the
  * empty pattern.
  */
-export interface Limits {
+export interface Patterns {
   readonly services?: readonly string[] | undefined;
   readonly scopes?: readonly string[] | undefined;
   readonly keys?: readonly string[] | undefined;
 }
 
+/** What somebody is limited to. */
+export interface Limits extends Patterns {
+  /** For a person with several groups: one of these has to fit as a whole, too. */
+  readonly anyOf?: readonly Patterns[] | undefined;
+}
+
 /** The kinds of patterns, by the word that people use for one of them. */
 export const LIMIT_KINDS = { service: "services", scope: "scopes", key: "keys" } as const;
 
-export function isWithin(limits: Limits | undefined, { service, scope, key }: Belongings): boolean {
+export function isWithin(limits: Limits | undefined, belongings: Belongings): boolean {
   if (limits === undefined) return true;
-  const { services, scopes, keys } = limits;
-  return fits(services, service) && fits(scopes, scope) && fits(keys, key);
+  const { services, scopes, keys, anyOf } = limits;
+  const { service, scope, key } = belongings;
+  if (!(fits(services, service) && fits(scopes, scope) && fits(keys, key))) return false;
+  return anyOf === undefined || anyOf.some((each) => isWithin(each, belongings));
+}
+
+/** Limits within which is exactly what is within one of the given ones. */
+export function uniteLimits(all: readonly Patterns[]): Limits {
+  const unite = (kind: keyof Patterns) =>
+    all.some((each) => each[kind] === undefined)
+      ? undefined
+      : [...new Set(all.flatMap((each) => each[kind] ?? []))];
+  const united = { services: unite("services"), scopes: unite("scopes"), keys: unite("keys") };
+  // The lists alone would allow the services of one in the scopes of another.
+  return all.length === 1 ? united : { ...united, anyOf: all };
 }
 
 /** Whether anything of a service can be within the limits. */
@@ -41,6 +60,7 @@ export function describeRefusal(limits: Limits): string {
 
 /** The limits as people write them: `service Shop*, scope eu`. */
 export function describeLimits(limits: Limits | undefined): string {
+  if (limits?.anyOf !== undefined) return limits.anyOf.map(describeLimits).join("; or ");
   const kinds = Object.entries(LIMIT_KINDS);
   return kinds
     .flatMap(([word, kind]) =>

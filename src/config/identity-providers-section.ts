@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { duration, leaf, text, texts } from "./leaf.ts";
-import { rolesByName } from "./roles-leaf.ts";
+import { roleRules } from "./role-rules-leaf.ts";
 import { secret } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
 
@@ -65,11 +65,12 @@ const identityProvider = z
         "The claim that decides about the role: groups when unset; with dots for one inside of " +
           "another, such as realm_access.roles.",
       ),
-    roles: rolesByName()
+    roles: roleRules()
       .optional()
       .describe(
         'The role for each value of that claim, such as { ops = "operator" }. * stands for any ' +
-          "text. Nobody else gets in.",
+          "text. Nobody else gets in. A role can have limits (services, scopes, keys), in which " +
+          '{1} is the text of the first *: { "team-*" = { role = "operator", scopes = ["{1}"] } }.',
       ),
   })
   .refine(({ issuer }) => issuer !== undefined, { path: ["issuer"], error: "must be set" })

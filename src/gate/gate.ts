@@ -1,3 +1,4 @@
+import { rightsFor } from "#access/grants";
 import { describeLimits } from "#access/limits";
 import { mayUse, rolesFor } from "#access/roles";
 import type { Clock } from "#base/clock";
@@ -92,14 +93,16 @@ export class Gate {
       : this.#check(operation, credentials, found);
   }
 
-  #check(operation: Operation, credentials: Credentials, identity: Identity | undefined): Identity {
-    if (identity === undefined) {
+  #check(operation: Operation, credentials: Credentials, known: Identity | undefined): Identity {
+    if (known === undefined) {
       const { authorization, cookie } = credentials.headers;
       const isBare = authorization === undefined && cookie === undefined;
       const reason = isBare ? "has none" : "has none that is known and has not expired";
       const text = `This needs a token, and the request ${reason}`;
       return this.#refuse(operation, credentials, new ServerError("UNAUTHENTICATED", text));
     }
+    const identity =
+      known.grants === undefined ? known : { ...known, ...rightsFor(known, operation) };
     const { name, roles, limits } = identity;
     const hasRole = mayUse(roles, operation);
     if (hasRole && (limits === undefined || operation.keepsLimits === true)) return identity;

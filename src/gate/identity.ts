@@ -1,4 +1,5 @@
 import type { IncomingHttpHeaders } from "node:http";
+import type { Grant } from "#access/grants";
 import type { Limits } from "#access/limits";
 import type { Role } from "#access/roles";
 import type { Secret } from "#base/secret";
@@ -22,6 +23,8 @@ export interface Identity {
   readonly roles: readonly Role[];
   /** What they see and change; undefined: everything that their roles allow. */
   readonly limits?: Limits | undefined;
+  /** Further roles, each within limits. The gate makes `roles` and `limits` of them per request. */
+  readonly grants?: readonly Grant[] | undefined;
   /** The text in the headers that was accepted as proof. Handlers and journals never get it. */
   readonly secret?: Secret | undefined;
 }

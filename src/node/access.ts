@@ -6,6 +6,7 @@ import type { Authenticator } from "#gate/identity";
 import { knownCertificates } from "#gate/known-certificates";
 import { knownTokens } from "#gate/known-tokens";
 import { TokenRegistry } from "#gate/token-registry";
+import { allows } from "#records/formats";
 import type { DocumentStore } from "#schema";
 import type { SignOn } from "#sign-on/sign-on";
 import type { NodeAudit } from "./audit.ts";
@@ -23,12 +24,12 @@ export interface Access {
 }
 
 /** Reads the tokens of the cluster, and follows their changes. */
-export async function openAccess(options: NodeOptions, { metadata }: Cluster): Promise<Access> {
+export async function openAccess(options: NodeOptions, cluster: Cluster): Promise<Access> {
   const { world, metrics } = options;
   const logger = options.logger.child({ component: "admin" });
-  const documents = measuredMetadata(metadata, metrics);
+  const documents = measuredMetadata(cluster.metadata, metrics);
   const tokens = await TokenRegistry.open({ documents, clock: world.clock, logger });
-  const signOn = await openSignOn(options, documents);
+  const signOn = await openSignOn(options, documents, cluster);
   const { certificateRoles } = options.configuration.admin;
   const hasRoles = Object.keys(certificateRoles).length > 0;
   const certificates = hasRoles ? [knownCertificates(certificateRoles)] : [];
@@ -42,6 +43,7 @@ export async function openAccess(options: NodeOptions, { metadata }: Cluster): P
 async function openSignOn(
   { configuration, environment = {}, world, logger, conditions }: NodeOptions,
   documents: DocumentStore,
+  cluster: Cluster,
 ): Promise<SignOn | undefined> {
   const { identityProviders: providers } = configuration;
   if (providers.length === 0) return undefined;
@@ -50,6 +52,7 @@ async function openSignOn(
     providers,
     wayOut: outboundOptions(configuration, environment),
     documents,
+    allowsGrants: () => allows(cluster.format, "limited-sessions"),
     clock: world.clock,
     conditions,
     logger: logger.child({ component: "admin" }),

@@ -1,4 +1,4 @@
-import type { RolesByName } from "#access/match-roles";
+import type { RoleRules } from "#access/grants";
 import type { Secret } from "#base/secret";
 
 /** An identity provider, as the configuration describes it. */
@@ -24,5 +24,5 @@ export interface ProviderSettings {
   /** The claim whose values give roles. */
   readonly roleClaim: string;
   /** By value of that claim. */
-  readonly roles: RolesByName;
+  readonly roles: RoleRules;
 }

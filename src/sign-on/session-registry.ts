@@ -1,17 +1,16 @@
 import { z } from "zod";
-import { ROLE_NAMES, type Role } from "#access/roles";
+import { ROLE_NAMES } from "#access/roles";
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import { Secret } from "#base/secret";
+import { ServerError } from "#errors";
 import type { Authenticator, Credentials, Proven } from "#gate/identity";
 import { createSecret, hashOf, SESSION_SECRET } from "#gate/token-book";
 import { type DocumentStore, VersionedDocument } from "#schema";
 import type { Person } from "./person.ts";
 
 /** Somebody who has signed in, as the cluster keeps it: without the secret. */
-export interface Session {
-  readonly name: string;
-  readonly roles: readonly Role[];
+export interface Session extends Person {
   /** Name of the identity provider in the configuration. */
   readonly provider: string;
   /** SHA-256 of the secret, in hexadecimal. */
@@ -24,6 +23,8 @@ export interface SessionRegistryOptions {
   readonly documents: DocumentStore;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Whether all nodes know roles with limits. */
+  readonly allowsGrants: () => boolean;
   /** Sessions of other providers do not count on this node. */
   readonly providers: ReadonlySet<string>;
 }
@@ -35,6 +36,15 @@ const SESSIONS_MAX = 2_000;
 const SESSIONS_MAX_PER_PERSON = 10;
 const KIND = "session_";
 
+const BYTES_MAX = 1024 * 1024;
+/** Leaves room for what surrounds the sessions in their document. */
+const SESSION_BYTES_MAX = BYTES_MAX - 100;
+
+const patterns = z.array(z.string()).optional();
+const grantSchema = z.object({
+  role: z.literal(ROLE_NAMES),
+  limits: z.object({ services: patterns, scopes: patterns, keys: patterns }),
+});
 const documentSchema = z.object({
   version: z.literal(1),
   sessions: z.array(
@@ -44,6 +54,7 @@ const documentSchema = z.object({
       roles: z
         .array(z.string())
         .transform((roles) => ROLE_NAMES.filter((role) => roles.includes(role))),
+      grants: z.array(grantSchema).optional(),
       provider: z.string(),
       hash: z.string(),
       createdAtMs: z.number(),
@@ -55,7 +66,7 @@ const documentSchema = z.object({
 const FORMAT = {
   name: "access/sessions" as const,
   empty: [] as Sessions,
-  bytesMax: 1024 * 1024,
+  bytesMax: BYTES_MAX,
   encode: (sessions: Sessions): Uint8Array => Buffer.from(JSON.stringify({ version: 1, sessions })),
   decode: (contents: Uint8Array): Sessions =>
     documentSchema.parse(JSON.parse(Buffer.from(contents).toString())).sessions,
@@ -96,21 +107,30 @@ export class SessionRegistry implements Authenticator {
     return [...this.#byHash.values()].filter((session) => this.#isValid(session));
   }
 
-  /** Begins a session; the secret is nowhere else. */
+  /**
+   * Begins a session; the secret is nowhere else.
+   *
+   * @throws ServerError `UPGRADE_UNFINISHED`
+   */
   async start(
-    { name, roles }: Person,
+    { name, roles, grants }: Person,
     { provider, lifetimeMs }: { readonly provider: string; readonly lifetimeMs: number },
   ): Promise<{ readonly session: Session; readonly secret: string }> {
+    if (grants !== undefined && !this.#options.allowsGrants()) {
+      const text = 'People whose roles have limits can sign in after "stet cluster finish-upgrade"';
+      throw new ServerError("UPGRADE_UNFINISHED", text);
+    }
     const secret = createSecret(KIND);
     const createdAtMs = this.#options.clock.nowMs();
     const expiresAtMs = createdAtMs + lifetimeMs;
-    const session = { name, roles, provider, hash: hashOf(secret), createdAtMs, expiresAtMs };
+    const hash = hashOf(secret);
+    const session = { name, roles, grants, provider, hash, createdAtMs, expiresAtMs };
     const isOwn = (other: Session) => other.name === name && other.provider === provider;
     await this.#document.change((sessions) => {
       const valid = sessions.filter((other) => createdAtMs < other.expiresAtMs);
       const ended = new Set(valid.filter(isOwn).slice(0, 1 - SESSIONS_MAX_PER_PERSON));
       const kept = valid.filter((other) => !ended.has(other)).slice(1 - SESSIONS_MAX);
-      return { content: [...kept, session], result: undefined };
+      return { content: newestThatFit([...kept, session]), result: undefined };
     });
     return { session, secret };
   }
@@ -149,15 +169,25 @@ export class SessionRegistry implements Authenticator {
   }
 
   #identityOf(session: Session, secret: string): Proven | undefined {
-    const { name, roles } = session;
+    const { name, roles, grants } = session;
     if (!this.#isValid(session)) return undefined;
-    return { name, roles, proof: "provider", secret: new Secret(secret) };
+    return { name, roles, grants, proof: "provider", secret: new Secret(secret) };
   }
 
   #isValid({ expiresAtMs, provider }: Session): boolean {
     const { clock, providers } = this.#options;
     return clock.nowMs() < expiresAtMs && providers.has(provider);
   }
+}
+
+/** Sessions with many grants are large, and a full document must not keep people out. */
+function newestThatFit(sessions: Sessions): Sessions {
+  let bytes = 0;
+  const lastLeftOut = sessions.findLastIndex((session) => {
+    bytes += Buffer.byteLength(JSON.stringify(session)) + 1;
+    return bytes > SESSION_BYTES_MAX;
+  });
+  return sessions.slice(Math.min(lastLeftOut + 1, sessions.length - 1));
 }
 
 function secretIn({ authorization, cookie }: Credentials["headers"]): string | undefined {

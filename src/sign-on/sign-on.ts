@@ -17,6 +17,8 @@ export interface SignOnOptions {
   readonly wayOut: WayOut;
   /** `Metadata` of `#cluster`. */
   readonly documents: DocumentStore;
+  /** Whether all nodes know roles with limits. */
+  readonly allowsGrants: () => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly conditions: Conditions;
@@ -36,7 +38,7 @@ export interface SignOn {
 const LOOK_MS = 60_000;
 
 export async function openSignOn(options: SignOnOptions): Promise<SignOn> {
-  const { wayOut, clock, logger, documents, conditions } = options;
+  const { wayOut, clock, logger, documents, conditions, allowsGrants } = options;
   const fetch = createFetch(wayOut);
   const providers = options.providers.map(
     (settings) => new IdentityProvider({ settings, fetch, clock, conditions }),
@@ -46,7 +48,13 @@ export async function openSignOn(options: SignOnOptions): Promise<SignOn> {
   look();
   const timer = setInterval(look, LOOK_MS).unref();
   const names = new Set(options.providers.map(({ name }) => name));
-  const sessions = await SessionRegistry.open({ documents, clock, logger, providers: names });
+  const sessions = await SessionRegistry.open({
+    documents,
+    clock,
+    logger,
+    allowsGrants,
+    providers: names,
+  });
   return {
     authenticators: [sessions, providerTokens(providers, clock)],
     findToken: (authorization) => findProviderToken(options.providers, authorization),

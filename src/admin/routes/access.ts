@@ -1,4 +1,5 @@
 import { z } from "zod";
+import type { Rights } from "#access/grants";
 import type { Limits } from "#access/limits";
 import { ROLE_NAMES, type Role } from "#access/roles";
 import { formatDuration } from "#base/duration";
@@ -148,10 +149,10 @@ const signIn = route({
 
 export const accessRoutes = [listTokens, createToken, revokeToken, signIn];
 
-function print(token: Omit<StoredToken, "hash">) {
-  const { name, roles, limits, createdAtMs, expiresAtMs } = token;
+function print(token: Omit<StoredToken, "hash"> & Rights) {
+  const { name, roles, grants, limits, createdAtMs, expiresAtMs } = token;
   const dates = { created_at: printTime(createdAtMs), expires_at: printTime(expiresAtMs) };
-  return { name, roles, limits, ...dates };
+  return { name, roles, grants, limits, ...dates };
 }
 
 /** Limits that limit nothing are none. */

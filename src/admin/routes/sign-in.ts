@@ -1,5 +1,6 @@
 /** People sign in at an identity provider, with the console or with a command. */
 import { z } from "zod";
+import { allRoles } from "#access/grants";
 import { ServerError } from "#errors";
 import type { FinishedSignIn } from "#sign-on/sign-in-desk";
 import { AdminError } from "../admin-error.ts";
@@ -183,11 +184,13 @@ function deskOf({ signOn }: AdminServices) {
 }
 
 function print({ session, secret }: FinishedSignIn) {
-  const { name, roles, expiresAtMs } = session;
-  return { name, roles, token: secret, expires_at: new Date(expiresAtMs).toISOString() };
+  const { name, roles, grants, expiresAtMs } = session;
+  return { name, roles, grants, token: secret, expires_at: new Date(expiresAtMs).toISOString() };
 }
 
-function signedIn({ session: { name, roles, provider } }: FinishedSignIn) {
+function signedIn({ session }: FinishedSignIn) {
+  const { name, provider } = session;
+  const roles = allRoles(session);
   return { identity: { name, roles, proof: "provider" }, facts: { provider } } as const;
 }
 

@@ -1,4 +1,5 @@
 import { type Command, Option } from "commander";
+import { describeRights, type Rights } from "#access/grants";
 import { describeLimits, LIMIT_KINDS, type Limits } from "#access/limits";
 import { ROLE_NAMES, ROLES, type Role } from "#access/roles";
 import { urlPath } from "#base/url-path";
@@ -12,9 +13,8 @@ import {
   revokeCertificates,
 } from "./certificates.ts";
 
-interface TokenReply {
+interface TokenReply extends Rights {
   readonly name: string;
-  readonly roles: readonly Role[];
   readonly limits?: Limits;
   readonly created_at?: string;
   readonly expires_at?: string;
@@ -154,9 +154,9 @@ function listCommand(): Command {
     const tableOf = (title: string, rows: readonly TokenReply[]) =>
       run.table(
         [title, "ROLES", "ONLY", "CREATED", "EXPIRES"],
-        rows.map(({ name, roles, limits, created_at: created = "", expires_at: expires }) => [
+        rows.map(({ name, limits, created_at: created = "", expires_at: expires, ...rights }) => [
           name,
-          roles.join(", "),
+          describeRights(rights).join(", "),
           describeLimits(limits),
           run.times.at(created),
           expires === undefined ? "never" : run.times.at(expires),

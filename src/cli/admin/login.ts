@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { describeRights, type Rights } from "#access/grants";
 import { adminCommand, type Run, runs } from "../command.ts";
 import { notFound, OperatorError, usageError } from "../operator/operator-error.ts";
 import { findAdmin } from "./admin-address.ts";
@@ -29,9 +30,7 @@ interface BegunOnDevice {
   readonly lifetime_ms: number;
 }
 
-interface SignedIn extends KeptLogin {
-  readonly roles: readonly string[];
-}
+type SignedIn = KeptLogin & Rights;
 
 export function loginCommand(): Command {
   const command = adminCommand(
@@ -58,7 +57,7 @@ export function loginCommand(): Command {
     const { folder } = findAdmin(options, environment.variables);
     const file = keepLogin(folder, client.url, { name, token, expires_at });
     run.report({ ...facts, file }, () => {
-      const { roles } = facts;
+      const roles = describeRights(facts);
       return `You are ${name}, with ${roles.join(" and ")}, until ${run.times.at(expires_at)}`;
     });
     if (findAdmin(options, environment.variables).token !== token) {

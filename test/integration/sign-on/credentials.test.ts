@@ -1,4 +1,4 @@
-// A real node with a real identity provider: what its handlers get of the headers of callers.
+// A real node with a real identity provider: what callers may do, and what handlers get of them.
 // Needs the built server.
 import { createServer, type Http2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
@@ -32,7 +32,10 @@ const look = async (context: restate.Context): Promise<void> => {
 };
 
 beforeAll(async () => {
-  const services = [restate.service({ name: "Shop", handlers: { look } })];
+  const services = [
+    restate.service({ name: "Shop", handlers: { look } }),
+    ...["Cart", "Bank"].map((name) => restate.object({ name, handlers: { look } })),
+  ];
   handlers = createServer(restate.createEndpointHandler({ services, logger: () => {} }));
   await new Promise<void>((resolve) => handlers.listen(0, "127.0.0.1", resolve));
   provider = await startIdentityProvider();
@@ -46,6 +49,14 @@ beforeAll(async () => {
     // The handlers have their own users, whose tokens give no role here.
     IDENTITY_PROVIDERS__SHOP__ISSUER: provider.issuer,
     IDENTITY_PROVIDERS__SHOP__AUDIENCES: "https://shop.example",
+    // The repository of the tokens is acme/shop.
+    IDENTITY_PROVIDERS__TEAMS__ISSUER: provider.issuer,
+    IDENTITY_PROVIDERS__TEAMS__AUDIENCES: "https://teams.example",
+    IDENTITY_PROVIDERS__TEAMS__ROLE_CLAIM: "repository",
+    IDENTITY_PROVIDERS__TEAMS__ROLES: `{ ${[
+      '"acme/*" = { role = "admin", services = ["Cart"], keys = ["{1}-*"] }',
+      '"*/shop" = { role = "admin", services = ["Bank"], keys = ["{1}-*"] }',
+    ].join(", ")} }`,
   };
   node = await NodeProcess.start({ name: "node", settings });
   const uri = `http://127.0.0.1:${(handlers.address() as AddressInfo).port}`;
@@ -58,8 +69,8 @@ afterAll(async () => {
   handlers.close();
 });
 
-function askAdmin(path: string, body: object): Promise<Response> {
-  const headers = { ...JSON_TYPE, authorization: `Bearer ${token}` };
+function askAdmin(path: string, body: object, as = token): Promise<Response> {
+  const headers = { ...JSON_TYPE, accept: "application/json", authorization: `Bearer ${as}` };
   return fetch(`${node.admin}${path}`, { method: "POST", headers, body: JSON.stringify(body) });
 }
 
@@ -115,4 +126,28 @@ test("no handler gets the token that has let its call in", { timeout: TIMEOUT_MS
   await askAdmin("/stet/invocations", { service: "Shop", handler: "look", headers });
   await expect.poll(() => seen.has("copy"), POLL).toBe(true);
   expect(seen.get("copy")).not.toHaveProperty("x-copy");
+});
+
+test("the repository of a token gives roles with limits, on both ports and in SQL", {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  const team = await provider.issueToken("https://teams.example");
+  const targets = ["Bank/acme-1/look", "Bank/shop-1/look", "Cart/acme-1/look", "Cart/shop-1/look"];
+  const call = async (target: string, as: string) => {
+    const headers = { authorization: `Bearer ${as}` };
+    return (await fetch(`${node.ingress}/${target}`, { method: "POST", headers })).status;
+  };
+  const callAll = (as: string) => Promise.all(targets.map((target) => call(target, as)));
+  const query = "SELECT DISTINCT target FROM sys_invocation ORDER BY 1";
+  const listed = async (as: string) => {
+    const answer = await askAdmin("/query", { query }, as);
+    return ((await answer.json()) as { rows: { target: string }[] }).rows.map((row) => row.target);
+  };
+
+  expect(await callAll(team)).toEqual([200, 403, 403, 200]);
+  expect(await callAll(token)).toEqual([200, 200, 200, 200]);
+  await expect.poll(() => listed(token), POLL).toEqual([...targets, "Shop/look"]);
+  expect(await listed(team)).toEqual(["Bank/acme-1/look", "Cart/shop-1/look"]);
+  const wider = await askAdmin("/stet/access/tokens", { name: "mine", roles: ["admin"] }, team);
+  expect(wider.status).toBe(403);
 });

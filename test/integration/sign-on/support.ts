@@ -11,6 +11,7 @@ export const QUIETLY = {
   wayOut: DIRECT,
   logger: SILENT_LOGGER,
   conditions: UNHEARD_CONDITIONS,
+  allowsGrants: () => true,
 } as const;
 
 /** Lets people sign in, as the configuration would. */

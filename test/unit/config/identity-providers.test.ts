@@ -39,6 +39,27 @@ test("a secret comes from the environment, and is in no dump", () => {
   ]);
 });
 
+test("a role has limits, also after a dump", () => {
+  const rule = '{ role = "operator", scopes = ["{1}"], keys = [""] }';
+  const { values } = load(FILE.replace('"deployer"', `${rule}, all = { role = "admin" }`));
+
+  expect(load(dumpConfiguration(values)).configuration.identityProviders[0]?.roles).toEqual({
+    "acme/Shop.*": { role: "operator", scopes: ["{1}"], keys: [""] },
+    all: "admin",
+  });
+});
+
+test.each([
+  ['{ role = "operator", scope = ["a"] }', 'Expected role, services, scopes, keys, got "scope"'],
+  ['{ role = "operator", scopes = [] }', "Expected a list of 1 to 100 patterns"],
+  ['{ role = "operator", scopes = "a" }', "Expected a list of 1 to 100 patterns"],
+  ['{ role = "operator", scopes = ["{2}"] }', 'the number of a * in "acme/Shop.*"'],
+  ['{ role = "operator", scopes = ["{0}"] }', "counted from 1"],
+  ['{ scopes = ["a"] }', "one of reader, operator"],
+])("the rule %s is refused", (rule, problem) => {
+  expect(() => load(FILE.replace('"deployer"', rule))).toThrow(problem);
+});
+
 test.each([
   ['issuer = "https://a"\nclient-id = "b"\nclient-ids = "c"', /Unknown key .*did you mean/],
   ['client-id = "b"', 'company.issuer": must be set'],

@@ -55,3 +55,25 @@ test("who has no role is told what the provider says", () => {
     expect(() => personOf(ada, { ...settings, roleClaim, roles: { Object: "admin" } })).toThrow();
   }
 });
+
+test.each([
+  ["scope", ["stet.orders.read", "billing.admin"]],
+  ["scope", "stet.orders.read billing.admin"],
+  ["scp", "stet.orders.read  billing.admin"],
+  ["scp", ["stet.orders.read billing.admin"]],
+  ["groups", ["stet.orders.read", "billing.admin"]],
+])("a pattern fits one value of %s: %j", (roleClaim, values) => {
+  const roles = { "stet.*.admin": "admin", "stet.*.read": "reader" } as const;
+  const person = personOf({ sub: "17", [roleClaim]: values }, { ...settings, roleClaim, roles });
+  expect(person.roles).toEqual(["reader"]);
+});
+
+test("a person has at most 100 roles with limits", () => {
+  const roles = { "t-*": { role: "operator", scopes: ["{1}"] } } as const;
+  const withGroups = (length: number) => {
+    const groups = Array.from({ length }, (_, index) => `t-${index}`);
+    return personOf({ ...ada, groups }, { ...settings, roles });
+  };
+  expect(withGroups(100).grants).toHaveLength(100);
+  expect(() => withGroups(101)).toThrow("has 101 roles with limits");
+});

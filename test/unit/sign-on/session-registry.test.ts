@@ -23,6 +23,8 @@ class SlowDocuments extends MemoryDocuments {
   }
 }
 
+let isUpgraded = true;
+
 async function open(documents: MemoryDocuments, clock = new FakeClock(), provider = "company") {
   const providers = new Set([provider]);
   const sessions = await SessionRegistry.open({
@@ -30,6 +32,7 @@ async function open(documents: MemoryDocuments, clock = new FakeClock(), provide
     clock,
     logger: SILENT_LOGGER,
     providers,
+    allowsGrants: () => isUpgraded,
   });
   const identify = (secret: string) =>
     sessions.identify({ headers: { cookie: `theme=dark; stet-token=${secret}` }, connection });
@@ -79,4 +82,29 @@ test("someone who signs in again and again ends their own oldest sessions", asyn
 
   const stored = Buffer.from((await documents.get("access/sessions"))?.contents ?? []).toString();
   for (const secret of secrets) expect(stored).not.toContain(secret);
+});
+
+test("roles with limits are stored once all nodes know them, apart from the others", async () => {
+  const documents = new MemoryDocuments();
+  const { sessions } = await open(documents);
+  const grants = [{ role: "admin", limits: { scopes: ["shop"] } }] as const;
+  isUpgraded = false;
+  await sessions.start(ada, how);
+  const refused = sessions.start({ ...ada, grants }, how);
+  isUpgraded = true;
+  await expect(refused).rejects.toMatchObject({ code: "UPGRADE_UNFINISHED" });
+
+  const { secret } = await sessions.start({ ...ada, grants }, how);
+
+  const other = await open(documents);
+  expect(await other.identify(secret)).toMatchObject({ roles: ["operator"], grants });
+});
+
+test("large sessions end the oldest ones, and keep nobody out", async () => {
+  const { sessions } = await open(new MemoryDocuments());
+  const grants = [{ role: "admin", limits: { scopes: ["x".repeat(400_000)] } }] as const;
+
+  for (const name of ["a", "b", "c"]) await sessions.start({ name, roles: [], grants }, how);
+
+  expect(sessions.list().map(({ name }) => name)).toEqual(["b", "c"]);
 });
