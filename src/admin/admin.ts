@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { Gate } from "#gate/gate";
+import { Gate, type RateOptions } from "#gate/gate";
 import { knownTokens } from "#gate/known-tokens";
 import { LOCAL_SOCKET } from "#gate/local-socket";
 import type { ConnectionFacts } from "#listener/connection-facts";
@@ -51,6 +51,8 @@ export type AdminOptions = Omit<
     readonly callInventory?: CallInventory;
     /** Requests served at a time; beyond, 429. */
     readonly concurrentRequestsMax?: number | undefined;
+    /** Without it, tokens have no rate here. */
+    readonly rates?: RateOptions | undefined;
     /** Without it, the node is alone. */
     readonly peers?: Peers;
     /** Folder of the built console; without it, there is none. */
@@ -141,7 +143,7 @@ class AdminServer {
   constructor(
     services: AdminServices,
     webUi: WebUi,
-    { concurrentRequestsMax = Infinity }: AdminOptions,
+    { concurrentRequestsMax = Infinity, rates }: AdminOptions,
   ) {
     this.#services = services;
     this.#webUi = webUi;
@@ -151,6 +153,7 @@ class AdminServer {
       authenticators: [LOCAL_SOCKET, knownTokens(tokens), ...authenticators],
       logger,
       clock,
+      rates,
       onRefused: (refusal) => services.audit?.refuse(refusal),
     });
     this.#requestsMax = concurrentRequestsMax;

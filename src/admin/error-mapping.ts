@@ -25,6 +25,10 @@ function ofServerError(error: ServerError): AdminError | undefined {
   if (status === 401) {
     return new AdminError(code, message, { headers: { "www-authenticate": "Bearer" } });
   }
+  if (code === "RATE_LIMITED") {
+    const headers = { "retry-after": String(error.details["retryAfterSeconds"]) };
+    return new AdminError(code, message, { headers });
+  }
   // The same words as at the ingress.
   if (code === "PARTITION_OVERLOADED") return temporary(code, `${message}. Try again`, error);
   if (ROUTING_CODES.has(code)) return temporary(code, `${ROUTING_FAILURE}${message}`, error);

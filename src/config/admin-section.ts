@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { byteSize, duration, list, text, toggle } from "./leaf.ts";
+import { byteSize, duration, integer, list, text, toggle } from "./leaf.ts";
 import { listenerShape, requestsLimit } from "./listener-section.ts";
 import { rolesByName } from "./roles-leaf.ts";
 
@@ -8,6 +8,13 @@ export const adminSection = z
   .strictObject({
     ...listenerShape("admin"),
     "concurrent-api-requests-limit": requestsLimit(),
+    "requests-per-identity-limit": integer({ min: 1 })
+      .optional()
+      .describe(
+        "Number of requests per second that each node takes from one token, person or " +
+          "certificate; it refuses more with status 429. The --rate of a token replaces it. No " +
+          "limit when unset.",
+      ),
     "require-tls": toggle()
       .optional()
       .describe(

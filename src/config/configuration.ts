@@ -27,6 +27,7 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
       concurrentRequestsMax: values.ingress["concurrent-api-requests-limit"],
       connectionsPerClientMax: values.ingress["connections-per-client-limit"],
       requestsPerSecondPerClientMax: values.ingress["requests-per-client-limit"],
+      requestsPerSecondPerIdentityMax: values.ingress["requests-per-identity-limit"],
       requestBytesMax: values.ingress["request-size-limit"] ?? messageBytesMax(values),
       requiresTls: values.ingress["require-tls"],
       requiresToken: values.ingress["require-token"],
@@ -40,17 +41,7 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
       // Undefined: a moment if there are other nodes, else none.
       shutdownDelayMs: values.ingress["shutdown-delay"],
     },
-    admin: {
-      listener: resolveListener(values.admin, PORTS.admin),
-      concurrentRequestsMax: values.admin["concurrent-api-requests-limit"],
-      requiresTls: values.admin["require-tls"] ?? false,
-      certificateRoles: values.admin["certificate-roles"],
-      webUiEnabled: !values.admin["disable-web-ui"],
-      searchesPayloads: !values.admin["disable-payload-search"],
-      deploymentRoutingHeaders: values.admin["deployment-routing-headers"],
-      queryMemoryBytesMax: values.admin["query-engine"]["memory-size"],
-      queryTimeoutMs: values.admin["query-engine"].timeout,
-    },
+    admin: toAdmin(values),
     audit: {
       // Undefined: as soon as the cluster has tokens.
       isEnabled: values.audit.enable,
@@ -94,6 +85,21 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
     },
     messageBytesMax: messageBytesMax(values),
   });
+}
+
+function toAdmin(values: FileValues) {
+  return {
+    listener: resolveListener(values.admin, PORTS.admin),
+    concurrentRequestsMax: values.admin["concurrent-api-requests-limit"],
+    requestsPerSecondPerIdentityMax: values.admin["requests-per-identity-limit"],
+    requiresTls: values.admin["require-tls"] ?? false,
+    certificateRoles: values.admin["certificate-roles"],
+    webUiEnabled: !values.admin["disable-web-ui"],
+    searchesPayloads: !values.admin["disable-payload-search"],
+    deploymentRoutingHeaders: values.admin["deployment-routing-headers"],
+    queryMemoryBytesMax: values.admin["query-engine"]["memory-size"],
+    queryTimeoutMs: values.admin["query-engine"].timeout,
+  };
 }
 
 function toTelemetry(values: FileValues) {

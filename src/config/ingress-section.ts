@@ -22,6 +22,13 @@ export const ingressSection = z
         "Number of requests per second that each node takes from one client address; it refuses " +
           "more with status 429 and says when to try again. No limit when unset.",
       ),
+    "requests-per-identity-limit": integer({ min: 1 })
+      .optional()
+      .describe(
+        "With require-token: number of requests per second that each node takes from one token " +
+          "or person; it refuses more with status 429. The --rate of a token replaces it. No " +
+          "limit when unset.",
+      ),
     "require-token": toggle()
       .default(false)
       .describe(

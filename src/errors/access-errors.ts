@@ -64,6 +64,13 @@ export const ACCESS_ERRORS = defineErrors({
       "Ask an administrator for one of the groups that have a role, or give one a role with " +
       "roles of the provider in the configuration",
   },
+  RATE_LIMITED: {
+    status: 429,
+    meaning: "The token, person or certificate has sent more requests than its rate allows",
+    advice:
+      "Wait as many seconds as the header retry-after says. For more, create a token with a " +
+      "higher --rate, or raise requests-per-identity-limit of the port",
+  },
   SIGN_IN_FAILED: {
     status: 401,
     meaning: "The sign-in at the identity provider did not succeed",

@@ -1,5 +1,8 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { rightsFor } from "#access/grants";
+import { INGRESS_OPERATIONS } from "#access/ingress-operations";
 import { describeLimits } from "#access/limits";
+import { formatRate, type Rate } from "#access/rate";
 import { mayUse, rolesFor } from "#access/roles";
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
@@ -7,6 +10,7 @@ import { OccasionalLog } from "#base/occasional-log";
 import type { Operation } from "#base/operation";
 import { type ErrorCode, ServerError } from "#errors";
 import type { Authenticator, Credentials, Identity } from "./identity.ts";
+import { RequestRates } from "./request-rates.ts";
 
 export interface GateOptions {
   /** False: everyone may do everything. */
@@ -17,6 +21,16 @@ export interface GateOptions {
   readonly clock: Clock;
   /** Told of every request that is not let in. */
   readonly onRefused?: (refusal: Refusal) => void;
+  /** Without it, no rate applies here. */
+  readonly rates?: RateOptions | undefined;
+}
+
+/** How often each identity may ask at a port. */
+export interface RateOptions {
+  /** For those without a rate of their own; undefined: no limit. */
+  readonly usual: Rate | undefined;
+  /** Told of every request that is refused for its rate. */
+  onLimited(): void;
 }
 
 /** A request that the gate has not let in. */
@@ -35,24 +49,40 @@ export class Gate {
   readonly #options: GateOptions;
   /** Anyone can be refused, as often as they like. */
   readonly #refusals: OccasionalLog;
+  readonly #rates: RequestRates;
 
   constructor(options: GateOptions) {
     this.#options = options;
     this.#refusals = new OccasionalLog(options.clock, options.logger);
+    this.#rates = new RequestRates(options.clock);
   }
 
   /**
    * Lets a request in, and notes who changes something. The answer is a promise only if an
    * authenticator needs time: calls of handlers cannot wait for one each.
    *
-   * @throws ServerError `UNAUTHENTICATED`, `ROLE_INSUFFICIENT`; also as a rejection
+   * @throws ServerError `UNAUTHENTICATED`, `ROLE_INSUFFICIENT`, `RATE_LIMITED`; also as a rejection
    */
   admit(operation: Operation, credentials: Credentials): Identity | Promise<Identity> {
     if (this.#isOpen(operation)) return ANYONE;
     const identity = this.#identify(operation, credentials);
-    if (operation.access !== "change" || operation.port === "ingress") return identity;
-    if (!(identity instanceof Promise)) return this.#note(operation, identity);
-    return identity.then((known) => this.#note(operation, known));
+    if (!(identity instanceof Promise)) return this.#letIn(operation, credentials, identity);
+    return identity.then((known) => this.#letIn(operation, credentials, known));
+  }
+
+  /** Passes on the records of a stream no faster than the rate of their sender allows. */
+  pace<T>(records: AsyncGenerator<T>, identity: Identity, signal: AbortSignal): AsyncGenerator<T> {
+    const rate = this.#rateOf(identity);
+    if (rate === undefined) return records;
+    const count = () => this.#count(identity, rate);
+    return (async function* () {
+      for await (const record of records) {
+        for (let waitMs = count(); waitMs > 0; waitMs = count()) {
+          await sleep(waitMs, undefined, { signal, ref: false });
+        }
+        yield record;
+      }
+    })();
   }
 
   /** Passes on an answer that may go on for days, as long as its token is valid. */
@@ -77,9 +107,42 @@ export class Gate {
     return !this.#options.isProtected() || (access === "read" && subject === "server");
   }
 
-  #note({ name: operation }: Operation, identity: Identity): Identity {
-    this.#options.logger.info("Changing something", { operation, token: identity.name });
+  #letIn(operation: Operation, credentials: Credentials, identity: Identity): Identity {
+    const rate = this.#rateOf(identity);
+    // Handlers that dial in send a request for each call that they are given.
+    if (rate !== undefined && operation !== INGRESS_OPERATIONS.serve) {
+      const waitMs = this.#count(identity, rate);
+      const refusal = { operation, credentials, identity, code: "RATE_LIMITED" } as const;
+      if (waitMs > 0) this.#refuseForNow(refusal, rate, waitMs);
+    }
+    if (operation.access === "change" && operation.port !== "ingress") {
+      const facts = { operation: operation.name, token: identity.name };
+      this.#options.logger.info("Changing something", facts);
+    }
     return identity;
+  }
+
+  /** The socket has no limit: it is how operators get in when nothing else works. */
+  #rateOf({ rate, proof }: Identity): Rate | undefined {
+    const { rates } = this.#options;
+    if (rates === undefined || proof === "socket" || proof === "open") return undefined;
+    return rate ?? rates.usual;
+  }
+
+  /** A token that is created again with another rate starts anew. */
+  #count({ proof, name }: Identity, rate: Rate): number {
+    return this.#rates.waitMsOf(`${rate.count} ${rate.periodMs} ${proof} ${name}`, rate);
+  }
+
+  #refuseForNow(refusal: Refusal & { identity: Identity }, rate: Rate, waitMs: number): never {
+    const { name } = refusal.identity;
+    this.#options.onRefused?.(refusal);
+    this.#options.rates?.onLimited();
+    const facts = { token: name, rate: formatRate(rate) };
+    this.#refusals.info(`${name} rate`, "Refused a request over the rate of its sender", facts);
+    const retryAfterSeconds = Math.ceil(waitMs / 1_000);
+    const text = `"${name}" is over its rate of ${facts.rate}; try again in ${retryAfterSeconds} s`;
+    throw new ServerError("RATE_LIMITED", text, { details: { retryAfterSeconds } });
   }
 
   /** Who asks, if they may. */

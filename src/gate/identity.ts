@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import type { Grant } from "#access/grants";
 import type { Limits } from "#access/limits";
+import type { Rate } from "#access/rate";
 import type { Role } from "#access/roles";
 import type { Secret } from "#base/secret";
 import type { ConnectionFacts } from "#listener/connection-facts";
@@ -25,6 +26,8 @@ export interface Identity {
   readonly limits?: Limits | undefined;
   /** Further roles, each within limits. The gate makes `roles` and `limits` of them per request. */
   readonly grants?: readonly Grant[] | undefined;
+  /** Of a token; it replaces the usual rate of the port. */
+  readonly rate?: Rate | undefined;
   /** The text in the headers that was accepted as proof. Handlers and journals never get it. */
   readonly secret?: Secret | undefined;
 }

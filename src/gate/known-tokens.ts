@@ -16,8 +16,8 @@ export function knownTokens(tokens: Pick<TokenRegistry, "find">): Authenticator 
     if (secret === undefined) return undefined;
     const token = tokens.find(secret);
     if (token === undefined) return undefined;
-    const { name, roles, limits } = token;
-    return { name, proof: "token", roles, limits, secret: new Secret(secret) };
+    const { name, roles, limits, rate } = token;
+    return { name, proof: "token", roles, limits, rate, secret: new Secret(secret) };
   }
 }
 

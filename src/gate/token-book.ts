@@ -1,6 +1,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { z } from "zod";
 import type { Limits } from "#access/limits";
+import type { Rate } from "#access/rate";
 import { ROLE_NAMES, type Role } from "#access/roles";
 import { ServerError } from "#errors";
 
@@ -10,6 +11,7 @@ export interface StoredToken {
   readonly name: string;
   readonly roles: readonly Role[];
   readonly limits?: Limits | undefined;
+  readonly rate?: Rate | undefined;
   /** SHA-256 of the secret, in hexadecimal. */
   readonly hash: string;
   readonly createdAtMs: number;
@@ -33,6 +35,7 @@ const tokenSchema = z.looseObject({
   name: z.string(),
   roles: z.array(role),
   limits: z.object({ services: patterns, scopes: patterns, keys: patterns }).optional(),
+  rate: z.object({ count: z.number(), periodMs: z.number() }).optional(),
   hash: z.string(),
   createdAtMs: z.number(),
   expiresAtMs: z.number().optional(),

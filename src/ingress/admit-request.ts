@@ -95,7 +95,10 @@ async function* watch(answers: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8A
 /** @throws always */
 function refuse(error: unknown): never {
   if (!(error instanceof ServerError)) throw error;
-  const { code, message } = error;
+  const { code, message, details } = error;
+  if (code === "RATE_LIMITED") {
+    throw new IngressError(code, message, ["retry-after", String(details["retryAfterSeconds"])]);
+  }
   const headers = code === "UNAUTHENTICATED" ? ["www-authenticate", "Bearer"] : [];
   throw new IngressError(code, message, headers);
 }

@@ -50,5 +50,6 @@ export function refuseRequest(
 ): IngressResponse {
   const format = grpcFormatOf(findHeader(headers, "content-type"));
   const isHeard = format !== undefined && (httpVersion === 2 || format.isWeb);
-  return isHeard ? refusalOf(format, error) : ingressErrorResponse(error);
+  if (!isHeard) return ingressErrorResponse(error);
+  return refusalOf(format, error, { headers: error.code === "RATE_LIMITED" ? error.headers : [] });
 }

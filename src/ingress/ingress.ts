@@ -1,3 +1,4 @@
+import { perSecond } from "#access/rate";
 import type { Audit } from "#audit/no-audit";
 import type { Clock } from "#base/clock";
 import type { Conditions } from "#base/conditions";
@@ -8,6 +9,7 @@ import { ALL_FLOW_FEATURES, type FlowFeatures } from "#calls/flow-control";
 import { HandlerCache } from "#calls/handler-cache";
 import type { ServerError } from "#errors";
 import type { Gate } from "#gate/gate";
+import { RequestRates } from "#gate/request-rates";
 import type { FindProviderToken } from "#gate/without-credentials";
 import type { ConnectionServer } from "#listener/connection-server";
 import { type BoundAddress, type ListenAddress, Listener, type PortTls } from "#listener/listener";
@@ -25,7 +27,6 @@ import { Http2Server } from "./http2/http2-server.ts";
 import type { IngressMetrics } from "./ingress-metrics.ts";
 import { ProbeWatch } from "./probe-watch.ts";
 import { HEALTH_PATH, RequestHandler } from "./request-handler.ts";
-import { RequestRates } from "./request-rates.ts";
 import { AnswerBudget } from "./transport/answer-budget.ts";
 import { BodyBudget } from "./transport/body-budget.ts";
 import { NodeHttp2Server } from "./transport/node-http2-server.ts";
@@ -242,7 +243,9 @@ function requestHandlerOf(
   { answers, bodies, stopping }: IngressState,
 ): RequestHandler {
   const { schema, partitions, random, clock, logger, limits, features, metrics } = options;
-  const { requestsPerSecondPerClientMax: perSecond } = limits;
+  const { requestsPerSecondPerClientMax: count } = limits;
+  const rate = count === undefined ? undefined : perSecond(count);
+  const rates = new RequestRates(clock);
   return new RequestHandler({
     answers,
     isStopping: () => stopping.aborted,
@@ -269,7 +272,7 @@ function requestHandlerOf(
       problemOfScope: options.problemOfScope,
     },
     concurrentRequestsMax: limits.concurrentRequestsMax,
-    rates: perSecond === undefined ? undefined : new RequestRates(perSecond, clock),
+    waitMsOf: rate && ((client) => rates.waitMsOf(client, rate)),
     metrics,
     logger,
   });

@@ -13,7 +13,6 @@ import { parseRequestPath } from "./http/request-path.ts";
 import { overloaded, shuttingDown } from "./http/routing-failure.ts";
 import { IngressError } from "./ingress-error.ts";
 import { type IngressMetrics, outcomeOf } from "./ingress-metrics.ts";
-import type { RequestRates } from "./request-rates.ts";
 import type { AnswerBudget } from "./transport/answer-budget.ts";
 
 export interface RequestHandlerOptions {
@@ -25,8 +24,8 @@ export interface RequestHandlerOptions {
    * callers: callers wait for them, so that the limit must not keep them out.
    */
   readonly concurrentRequestsMax: number | undefined;
-  /** Bounds the requests of each client. */
-  readonly rates?: RequestRates | undefined;
+  /** Counts a request of a client address, as `RequestRates` does; undefined: no limit. */
+  readonly waitMsOf?: ((client: string) => number) | undefined;
   readonly answers: AnswerBudget;
   /** The node is about to stop: probes hear it while requests are still served. */
   readonly isStopping: () => boolean;
@@ -85,10 +84,10 @@ export class RequestHandler {
 
   /** False if the client sends too much, and has been told so. */
   #isInRate(exchange: ServerExchange): boolean {
-    const { rates } = this.#options;
+    const { waitMsOf } = this.#options;
     const { remoteAddress } = exchange.connection;
-    if (rates === undefined || remoteAddress === undefined) return true;
-    const waitMs = rates.waitMsOf(clientOf(remoteAddress));
+    if (waitMsOf === undefined || remoteAddress === undefined) return true;
+    const waitMs = waitMsOf(clientOf(remoteAddress));
     if (waitMs === 0 || exchange.target === HEALTH_PATH) return true;
     const error = new IngressError("TOO_MANY_REQUESTS", "too many requests of this client");
     const refusal = refuseRequest(exchange, error);

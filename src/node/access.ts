@@ -1,7 +1,8 @@
 /** Who may ask this node for what. */
+import { perSecond } from "#access/rate";
 import type { Cluster } from "#cluster";
 import { firstOperator } from "#gate/first-operator";
-import { Gate } from "#gate/gate";
+import { Gate, type RateOptions } from "#gate/gate";
 import type { Authenticator } from "#gate/identity";
 import { knownCertificates } from "#gate/known-certificates";
 import { knownTokens } from "#gate/known-tokens";
@@ -67,15 +68,31 @@ interface Surroundings {
 
 /** Asks clients who they are, also while there are no tokens yet. */
 export function openGate(
-  { logger, world }: NodeOptions,
+  options: NodeOptions,
   { access: { tokens, authenticators }, audit }: Surroundings,
   component: "ingress" | "admin",
 ): Gate {
+  const { logger, world } = options;
   return new Gate({
     isProtected: () => true,
     authenticators: [knownTokens(tokens), ...authenticators],
     logger: logger.child({ component }),
     clock: world.clock,
+    // Scrapes of metrics have no rate.
+    rates: component === "ingress" ? ratesOf(options, component) : undefined,
     onRefused: (refusal) => audit.log.refuse(refusal),
   });
+}
+
+/** How often each token, person and certificate may ask at a port of this node. */
+export function ratesOf(
+  { configuration, metrics }: NodeOptions,
+  port: "ingress" | "admin",
+): RateOptions {
+  const { requestsPerSecondPerIdentityMax: count } = configuration[port];
+  const limited = metrics.ingress.identityRateLimited.with(port);
+  return {
+    usual: count === undefined ? undefined : perSecond(count),
+    onLimited: () => limited.add(),
+  };
 }

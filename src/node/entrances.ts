@@ -14,7 +14,7 @@ import type { LostWaits } from "#partition/lost-waits/lost-waits";
 import { type DocumentCopies, RuleRegistry, type SchemaRegistry } from "#schema";
 import type { ClusterKeys } from "#sealing";
 import { RESTATE_VERSION } from "../version.ts";
-import { type Access, openGate } from "./access.ts";
+import { type Access, openGate, ratesOf } from "./access.ts";
 import type { NodeAudit } from "./audit.ts";
 import type { NodeChangeFeed } from "./change-feed.ts";
 import type { NodeContracts } from "./contracts.ts";
@@ -287,6 +287,7 @@ export async function openAdmin(
     random: world.random,
     logger: logger.child({ component: "admin" }),
     concurrentRequestsMax: admin.concurrentRequestsMax,
+    rates: ratesOf(options, "admin"),
     webUiFolder: admin.webUiEnabled ? WEB_UI_FOLDER : undefined,
     peers: peersOf(cluster),
     signOn: access.signOn,

@@ -67,6 +67,8 @@ const FIRST_FORMATS = {
   "outbox-fallbacks": 5,
   /** Sessions may have roles with limits. */
   "limited-sessions": 5,
+  /** Tokens may have a rate. */
+  "token-rates": 5,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

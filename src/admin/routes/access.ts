@@ -1,12 +1,14 @@
 import { z } from "zod";
 import type { Rights } from "#access/grants";
 import type { Limits } from "#access/limits";
+import { formatRate, parseRate, RATE_FORM } from "#access/rate";
 import { ROLE_NAMES, type Role } from "#access/roles";
 import { formatDuration } from "#base/duration";
 import { isSegment } from "#base/url-path";
 import { hasCode } from "#errors";
 import { createSecret, hashOf, type StoredToken } from "#gate/token-book";
 import { type ConnectionFacts, isFromHere } from "#listener/connection-facts";
+import { allows } from "#records/formats";
 import { requireFollowed } from "#schema";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
@@ -16,6 +18,11 @@ import { route } from "../route.ts";
 
 const NAME = /^[\w.@+-]{1,100}$/;
 const patterns = z.array(z.string().max(200)).min(1).max(100).optional();
+const rateText = z
+  .string()
+  .refine((text) => parseRate(text) !== undefined, `has to be ${RATE_FORM}`)
+  .optional()
+  .describe("Such as 100/s: how many requests each port of each node takes");
 const about = { subject: "everything", tag: "access" } as const;
 
 const listTokens = route({
@@ -54,11 +61,14 @@ const createToken = route({
       .array(z.enum(ROLE_NAMES as [Role, ...Role[]]))
       .min(1)
       .max(ROLE_NAMES.length),
-    limits: z.strictObject({ services: patterns, scopes: patterns, keys: patterns }).optional(),
+    // Nodes of earlier releases refuse a limit that they do not know, and ignore other fields.
+    limits: z
+      .strictObject({ services: patterns, scopes: patterns, keys: patterns, rate: rateText })
+      .optional(),
     expires_in: durationSchema(),
   }),
   replies: { 201: "The token. This is the only answer that contains its secret" },
-  errors: [409],
+  errors: [409, 503],
   bodySize: "lists",
   records: ({ body }) => ({
     target: [body.name],
@@ -66,6 +76,7 @@ const createToken = route({
     services: body.limits?.services,
     scopes: body.limits?.scopes,
     keys: body.limits?.keys,
+    rate: body.limits?.rate,
     expires_in: body.expires_in === undefined ? "never" : formatDuration(body.expires_in),
   }),
 
@@ -79,10 +90,17 @@ const createToken = route({
         "it is over at once; leave it out for a token without an end",
       );
     }
-    const limits = withoutEmpty(body.limits);
+    const { rate: written, ...reach } = body.limits ?? {};
+    const rate = written === undefined ? undefined : parseRate(written);
+    if (rate !== undefined && !allows(services.format(), "token-rates")) {
+      const text = 'Tokens can have a rate after "stet cluster finish-upgrade"';
+      throw new AdminError("UPGRADE_UNFINISHED", text);
+    }
     const secret = createSecret();
+    const hash = hashOf(secret);
     const expiresAtMs = expiresInMs === undefined ? undefined : clock.nowMs() + expiresInMs;
-    await tokens.add({ name, roles, limits, hash: hashOf(secret), expiresAtMs });
+    await tokens.add({ name, roles, limits: withoutEmpty(reach), rate, hash, expiresAtMs });
+    const limits = withoutEmpty(body.limits);
     const expires_at = printTime(expiresAtMs);
     return { status: 201, json: { name, roles, limits, token: secret, expires_at } };
   },
@@ -150,7 +168,8 @@ const signIn = route({
 export const accessRoutes = [listTokens, createToken, revokeToken, signIn];
 
 function print(token: Omit<StoredToken, "hash"> & Rights) {
-  const { name, roles, grants, limits, createdAtMs, expiresAtMs } = token;
+  const { name, roles, grants, rate, createdAtMs, expiresAtMs } = token;
+  const limits = rate === undefined ? token.limits : { ...token.limits, rate: formatRate(rate) };
   const dates = { created_at: printTime(createdAtMs), expires_at: printTime(expiresAtMs) };
   return { name, roles, grants, limits, ...dates };
 }

@@ -1,6 +1,7 @@
-import { type Command, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { describeRights, type Rights } from "#access/grants";
 import { describeLimits, LIMIT_KINDS, type Limits } from "#access/limits";
+import { parseRate, RATE_FORM } from "#access/rate";
 import { ROLE_NAMES, ROLES, type Role } from "#access/roles";
 import { urlPath } from "#base/url-path";
 import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../command.ts";
@@ -13,9 +14,11 @@ import {
   revokeCertificates,
 } from "./certificates.ts";
 
+type TokenLimits = Limits & { readonly rate?: string | undefined };
+
 interface TokenReply extends Rights {
   readonly name: string;
-  readonly limits?: Limits;
+  readonly limits?: TokenLimits;
   readonly created_at?: string;
   readonly expires_at?: string;
 }
@@ -93,6 +96,7 @@ interface CreateOptions {
   readonly service?: readonly string[];
   readonly scope?: readonly string[];
   readonly key?: readonly string[];
+  readonly rate?: string;
   readonly expires?: string;
 }
 
@@ -110,15 +114,17 @@ function createCommand(): Command {
     .option("--service <pattern>", 'only services like this, such as "Shop*"; repeatable', repeated)
     .option("--scope <pattern>", "only scopes like this; repeatable", repeated)
     .option("--key <pattern>", 'only keys like this, such as "user-*"; repeatable', repeated)
+    .option("--rate <rate>", "requests that each node takes, such as 100/s or 30/m", checkRate)
     .option("--expires <duration>", "how long it is valid, such as 90d; always when left out");
   return runs<CreateOptions>(command, async (run) => {
     const [name = ""] = run.parameters;
-    const { role: roles, expires, dryRun } = run.options;
-    const limits = Object.fromEntries(
+    const { role: roles, rate, expires, dryRun } = run.options;
+    const patterns = Object.fromEntries(
       (["service", "scope", "key"] as const).map((word) => [LIMIT_KINDS[word], run.options[word]]),
     );
+    const limits = { ...patterns, rate };
     if (dryRun === true) {
-      const limited = describeLimits(limits);
+      const limited = limitsText(limits);
       const text = `Would create "${name}" with ${rolesText(roles)}`;
       const facts = { name, roles, limits, dry_run: true };
       run.report(facts, limited === "" ? text : `${text}, limited to ${limited}`);
@@ -130,6 +136,16 @@ function createCommand(): Command {
 
 function repeated(text: string, before: readonly string[] = []): readonly string[] {
   return [...before, text];
+}
+
+function checkRate(text: string): string {
+  if (parseRate(text) === undefined) throw new InvalidArgumentError(`It has to be ${RATE_FORM}.`);
+  return text;
+}
+
+function limitsText(limits: TokenLimits = {}): string {
+  const rate = limits.rate === undefined ? "" : `rate ${limits.rate}`;
+  return [describeLimits(limits), rate].filter((text) => text !== "").join(", ");
 }
 
 function rolesText(roles: readonly Role[]): string {
@@ -157,7 +173,7 @@ function listCommand(): Command {
         rows.map(({ name, limits, created_at: created = "", expires_at: expires, ...rights }) => [
           name,
           describeRights(rights).join(", "),
-          describeLimits(limits),
+          limitsText(limits),
           run.times.at(created),
           expires === undefined ? "never" : run.times.at(expires),
         ]),

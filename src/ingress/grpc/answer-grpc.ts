@@ -1,4 +1,5 @@
 /** Everything that comes as gRPC: methods of services, and what is built in. */
+import { INGRESS_OPERATIONS } from "#access/ingress-operations";
 import type { Contract } from "#contracts";
 import type { IngressResponse } from "#listener/server-exchange";
 import type { StreamedResponse } from "#listener/streamed-response";
@@ -141,8 +142,12 @@ async function openStream(call: GrpcCall, method: StreamingMethod): Promise<Stre
   const read = (onTooLarge?: OnTooLarge) => readMessages(parts, { ...facts, onTooLarge });
   const headers = [...dialInHeaders(call), ...encodingHeaders(request)];
   const answer = (signal: AbortSignal) => {
-    const answers = method(call, read, signal);
-    return request.pass?.watch(answers) ?? answers;
+    const { pass, operation } = request;
+    const { gate } = environment;
+    if (pass === undefined || gate === undefined) return method(call, read, signal);
+    // Each record is a call.
+    const paced: typeof read = (onTooLarge) => gate.pace(read(onTooLarge), pass.identity, signal);
+    return pass.watch(method(call, operation === INGRESS_OPERATIONS.ingest ? paced : read, signal));
   };
   return streamAnswers(format, answer, headers);
 }

@@ -28,6 +28,12 @@ export function ingressFamilies(registry: Registry) {
       "Client connections closed.",
       ["status"],
     ),
+    /** Labels: port = ingress, admin. */
+    identityRateLimited: registry.counter(
+      "stet_identity_rate_limited_total",
+      "Requests that were refused because a token, person or certificate was over its rate.",
+      ["port"],
+    ),
     inflight: registry.gauge("ingress_inflight_requests", "Requests being answered."),
     /** Labels: partition; status = completed, routing_error, and others. */
     partitionRequests: registry.counter(

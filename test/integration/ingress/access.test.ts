@@ -2,13 +2,12 @@
 import { Client, credentials, Metadata } from "@grpc/grpc-js";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { INGRESS_OPERATIONS } from "#access/ingress-operations";
-import type { Limits } from "#access/limits";
 import { mayUse, ROLE_NAMES, type Role } from "#access/roles";
 import type { Operation } from "#base/operation";
 import { EMPTY_MESSAGE, GRPC_WEB, grpcStatusOf } from "#fixtures/grpc-web-status";
 import { Gate } from "#gate/gate";
 import { knownTokens } from "#gate/known-tokens";
-import { createSecret, hashOf } from "#gate/token-book";
+import { createSecret, hashOf, type StoredToken } from "#gate/token-book";
 import { TokenRegistry } from "#gate/token-registry";
 import type { DialInDesk } from "#ingress";
 import { type InvocationId, parseInvocationId } from "#model";
@@ -32,6 +31,7 @@ const DESK = {
 } as Partial<DialInDesk> as DialInDesk;
 let meanwhile = async (): Promise<void> => undefined;
 
+let gateTimeMs = (): number => 0;
 let ingress: TestIngress;
 let tokens: TokenRegistry;
 const secrets = new Map<string, string>();
@@ -48,7 +48,8 @@ beforeAll(async () => {
     isProtected: () => true,
     authenticators,
     logger,
-    clock: FAKE_CLOCK,
+    clock: { ...FAKE_CLOCK, monotonicMs: () => gateTimeMs() },
+    rates: { usual: undefined, onLimited: () => undefined },
     onRefused: ({ credentials, identity, code }) =>
       refusals.push(`${identity?.name} ${credentials.target} ${code}`),
   });
@@ -72,7 +73,7 @@ afterAll(async () => {
 async function create(
   name: string,
   role: Role,
-  more: { readonly limits?: Limits; readonly expiresAtMs?: number } = {},
+  more: Pick<StoredToken, "limits" | "expiresAtMs" | "rate"> = {},
 ): Promise<void> {
   const secret = createSecret();
   secrets.set(name, secret);
@@ -233,6 +234,24 @@ test("records come with a token as well, and each has to be within its limits", 
   expect(refused).toEqual(["1 ROLE_INSUFFICIENT"]);
 
   await expect(ingest({ to, producer: "p", records })).rejects.toThrow("UNAUTHENTICATED");
+});
+
+test("records wait for the rate of their token", async () => {
+  await create("paced", "caller", { rate: { count: 3, periodMs: 3 } });
+  const { requests } = ingress.partitions;
+  const before = requests.length;
+  const records = [0, 1, 2, 3, 4].map((offset) => ({ offset, service: "Echo", handler: "echo" }));
+  let looks = 0;
+  gateTimeMs = () => Math.min(looks++, 0);
+  const to = `127.0.0.1:${ingress.port}`;
+
+  const sending = ingest({ to, producer: "paced", records, token: secrets.get("paced") });
+  await expect.poll(() => looks, { timeout: 60_000 }).toBeGreaterThan(20);
+  expect(requests.length - before).toBeLessThan(3);
+  gateTimeMs = () => looks++;
+  await sending;
+
+  expect(requests.length - before).toBe(5);
 });
 
 describe("a token with limits", () => {

@@ -1,11 +1,14 @@
 // A real node with a real identity provider: what callers may do, and what handlers get of them.
 // Needs the built server.
+import { execFile } from "node:child_process";
 import { createServer, type Http2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import { Client, credentials, Metadata } from "@grpc/grpc-js";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { EMPTY_MESSAGE, GRPC_WEB } from "#fixtures/grpc-web-status";
+import { EMPTY_MESSAGE, GRPC_WEB, grpcStatusOf } from "#fixtures/grpc-web-status";
 import {
   AUDIENCE,
   type LocalIdentityProvider,
@@ -13,6 +16,7 @@ import {
 } from "#fixtures/identity-provider";
 import { NodeProcess } from "#fixtures/node-process";
 
+const STET = fileURLToPath(new URL("../../../src/cli/launcher.js", import.meta.url));
 /** A bound for hangs, not for speed. */
 const TIMEOUT_MS = 120_000;
 const POLL = { timeout: TIMEOUT_MS };
@@ -150,4 +154,42 @@ test("the repository of a token gives roles with limits, on both ports and in SQ
   expect(await listed(team)).toEqual(["Bank/acme-1/look", "Cart/shop-1/look"]);
   const wider = await askAdmin("/stet/access/tokens", { name: "mine", roles: ["admin"] }, team);
   expect(wider.status).toBe(403);
+});
+
+async function stet(...words: string[]): Promise<string> {
+  const env = { PATH: process.env["PATH"], RESTATE_AUTH_TOKEN: token };
+  const { stdout } = await promisify(execFile)(STET, [...words, "--admin", node.admin], { env });
+  return stdout.trim();
+}
+
+test("a token over its rate is told when to come back, and operators see it", {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  await askAdmin("/stet/access/tokens", { name: "first", roles: ["admin"] });
+  const slow = await stet("access", "create", "slow", "--role", "admin", "--rate", "2/h");
+  const ask = (url: string, more: RequestInit = {}) =>
+    fetch(url, { ...more, headers: { authorization: `Bearer ${slow}`, ...more.headers } });
+  const call = `${node.ingress}/Shop/look`;
+  const waits = (answer: Response) => Number(answer.headers.get("retry-after")) > 1_000;
+
+  for (const url of [call, `${node.admin}/services`]) {
+    const answers = [await ask(url), await ask(url), await ask(url)];
+    expect(answers.map((each) => `${each.status} ${waits(each)}`)).toEqual([
+      "200 false",
+      "200 false",
+      "429 true",
+    ]);
+  }
+  const headers = { "content-type": GRPC_WEB };
+  const overGrpc = await ask(call, { method: "POST", headers, body: EMPTY_MESSAGE });
+  expect([waits(overGrpc), await grpcStatusOf(overGrpc)]).toEqual([true, "8"]);
+
+  expect(await stet("access", "list")).toMatch(/slow +admin +rate 2\/h/);
+  const metrics = await (await fetch(`${node.node}/metrics`)).text();
+  expect(metrics).toMatch(/stet_identity_rate_limited_total{.*port="ingress".*} 2\n/);
+  expect(metrics).toMatch(/stet_identity_rate_limited_total{.*port="admin".*} 1\n/);
+  const query = "SELECT DISTINCT identity, result FROM sys_audit WHERE error = 'RATE_LIMITED'";
+  await expect
+    .poll(async () => (await askAdmin("/query", { query })).json(), POLL)
+    .toEqual({ rows: [{ identity: "slow", result: "refused" }] });
 });

@@ -1,9 +1,12 @@
 import { expect, test } from "vitest";
+import { INGRESS_OPERATIONS } from "#access/ingress-operations";
+import { parseRate, perSecond } from "#access/rate";
 import type { Operation } from "#base/operation";
 import { Secret } from "#base/secret";
-import { Gate } from "#gate/gate";
-import type { Authenticator, Identity, Proven } from "#gate/identity";
+import { Gate, type GateOptions } from "#gate/gate";
+import type { Authenticator, Credentials, Identity, Proven } from "#gate/identity";
 import { knownTokens } from "#gate/known-tokens";
+import { LOCAL_SOCKET } from "#gate/local-socket";
 import { type StoredToken, TOKEN_FORMAT } from "#gate/token-book";
 import { FAKE_CLOCK, FakeLogger } from "../ingress/support.ts";
 
@@ -18,7 +21,7 @@ const operation = {
 const BOB: Proven = { name: "bob", proof: "token", roles: ["reader"], secret: new Secret("slow") };
 const connection = { port: "admin", localPort: 9_070, remoteAddress: "10.0.0.1" } as const;
 
-function createGate(token: Partial<StoredToken> = {}) {
+function createGate(token: Partial<StoredToken> = {}, options: Partial<GateOptions> = {}) {
   const lines: string[] = [];
   const logger = Object.assign(new FakeLogger(), { info: (line: string) => lines.push(line) });
   const stored = { name: "ada", roles: ["admin"] as const, hash: "", createdAtMs: 0, ...token };
@@ -28,7 +31,13 @@ function createGate(token: Partial<StoredToken> = {}) {
       headers.authorization === "slow" ? Promise.resolve(BOB) : undefined,
   };
   const authenticators = [slow, knownTokens({ find })];
-  const gate = new Gate({ isProtected: () => true, authenticators, logger, clock: FAKE_CLOCK });
+  const gate = new Gate({
+    isProtected: () => true,
+    authenticators,
+    logger,
+    clock: FAKE_CLOCK,
+    ...options,
+  });
   return { gate, lines };
 }
 
@@ -80,4 +89,43 @@ test("the token of a browser counts behind a proxy that adds one of its own", as
   await gate.admit(operation, { headers, connection });
 
   expect(lines).toEqual(["Changing something"]);
+});
+
+/** A gate whose port takes two requests a second, and a clock that stands still. */
+function createRatedGate(token: Partial<StoredToken>, options: Partial<GateOptions> = {}) {
+  const clock = { timeMs: 0, nowMs: () => 0, monotonicMs: () => clock.timeMs };
+  const rates = { usual: perSecond(2), onLimited: () => undefined };
+  const { gate } = createGate(token, { clock, rates, ...options });
+  const countAdmitted = async (asked: Operation, credentials: Credentials = withSecret) => {
+    const tries = Array.from({ length: 10 }, async () => gate.admit(asked, credentials));
+    return (await Promise.allSettled(tries)).filter(({ status }) => status === "fulfilled").length;
+  };
+  return { gate, clock, countAdmitted };
+}
+
+test("the rate of a token replaces that of the port, which holds for others", async () => {
+  const { gate, clock, countAdmitted } = createRatedGate({ rate: parseRate("4/m") });
+  const read = { ...operation, access: "read" } as const;
+
+  expect(await countAdmitted(read)).toBe(4);
+  expect(() => gate.admit(read, withSecret)).toThrow("over its rate of 4/m; try again in 15 s");
+  expect(await countAdmitted(read, { headers: { authorization: "slow" }, connection })).toBe(2);
+  clock.timeMs += 30_000;
+  expect(await countAdmitted(read)).toBe(2);
+});
+
+test("no rate applies to probes, handlers that dial in, and the socket", async () => {
+  const { countAdmitted } = createRatedGate({});
+  const local = createRatedGate({}, { authenticators: [LOCAL_SOCKET] });
+
+  expect([
+    await countAdmitted(INGRESS_OPERATIONS.health),
+    await countAdmitted(INGRESS_OPERATIONS.serve),
+    await local.countAdmitted(operation, { headers: {}, connection: { port: "admin" } }),
+    await countAdmitted(INGRESS_OPERATIONS.call),
+  ]).toEqual([10, 10, 10, 2]);
+});
+
+test.each(["100", "0/s", "1.5/s", "-1/s", "1/d", "10000000/s", "1/s "])("%j is no rate", (text) => {
+  expect(parseRate(text)).toBeUndefined();
 });

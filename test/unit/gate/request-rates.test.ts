@@ -1,10 +1,12 @@
 import { expect, test } from "vitest";
+import { perSecond } from "#access/rate";
+import { RequestRates } from "#gate/request-rates";
 import { clientOf } from "#listener/client-counts";
-import { RequestRates } from "../../../src/ingress/request-rates.ts";
 
-function at(perSecond: number) {
+function at(allowed: number) {
   const clock = { timeMs: 5_000, nowMs: () => clock.timeMs, monotonicMs: () => clock.timeMs };
-  const rates = new RequestRates(perSecond, clock);
+  const all = new RequestRates(clock);
+  const rates = { waitMsOf: (client: string) => all.waitMsOf(client, perSecond(allowed)) };
   const count = (client: string, tries: number): number =>
     Array.from({ length: tries }, () => rates.waitMsOf(client)).filter((waitMs) => waitMs === 0)
       .length;
@@ -30,6 +32,16 @@ test("a rate of one lets one through, then makes the client wait a second", () =
   expect(count("a", 3)).toBe(0);
   clock.timeMs += 1;
   expect(count("a", 3)).toBe(1);
+});
+
+test.each([3, 7, 11, 999, 30_000])("a rate of %d lets exactly so many through at once", (rate) => {
+  expect(at(rate).count("a", rate + 5)).toBe(rate);
+});
+
+test("beyond 100,000 clients, the one that was quiet for longest is forgotten", () => {
+  const { count } = at(1);
+  for (let client = 0; client <= 100_000; client++) count(`${client}`, 1);
+  expect([count("1", 1), count("0", 1)]).toEqual([0, 1]);
 });
 
 test.each([

@@ -1,0 +1,26 @@
+/** So many requests in a period. A client that was quiet may send all of them at once. */
+export interface Rate {
+  readonly count: number;
+  readonly periodMs: number;
+}
+
+const PERIODS_MS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000 };
+
+/** How people write a rate. */
+const RATE = /^([1-9]\d{0,6})\/([smh])$/;
+export const RATE_FORM = "1 to 9999999 requests per second, minute or hour: 100/s, 30/m or 500/h";
+
+export function perSecond(count: number): Rate {
+  return { count, periodMs: 1_000 };
+}
+
+/** Undefined if the text is no rate. */
+export function parseRate(text: string): Rate | undefined {
+  const [, count, unit = ""] = RATE.exec(text) ?? [];
+  const periodMs = PERIODS_MS[unit];
+  return periodMs === undefined ? undefined : { count: Number(count), periodMs };
+}
+
+export function formatRate({ count, periodMs }: Rate): string {
+  return `${count}/${Object.keys(PERIODS_MS).find((unit) => PERIODS_MS[unit] === periodMs)}`;
+}
