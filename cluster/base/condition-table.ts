@@ -18,8 +18,11 @@ export interface ConditionKind {
     | "partition"
     | "process"
     | "snapshots";
-  /** `critical`: the server does not serve some calls. `warning`: it does, but have a look. */
-  readonly severity: "critical" | "warning";
+  /**
+   * `critical`: the server does not serve some calls. `warning`: it does, but have a look.
+   * `notice`: it may be intended, so the cluster counts as healthy.
+   */
+  readonly severity: "critical" | "warning" | "notice";
   /**
    * `/health` answers 503: other nodes can do what this one cannot. Not for what restarting or
    * avoiding this node does not help, since probes do just that.
@@ -298,6 +301,16 @@ export const CONDITION_KINDS = {
       'Protect the cluster: "stet access init" begins that, and docs/security.md has the steps. ' +
       "If your network protects it, set require-protection = false",
     alertAfter: "1h",
+  },
+  INGRESS_OPEN: {
+    component: "ingress",
+    severity: "notice",
+    meaning:
+      "The admin API needs proof, but other machines need none to call handlers and to read any " +
+      "result by its id",
+    action:
+      "Give callers tokens and set ingress.require-token = true: see docs/security.md. If the " +
+      "port is meant to be open, or your network protects it, set it to false",
   },
   CERTIFICATE_MISSING: {
     component: "cluster",

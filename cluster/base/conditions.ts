@@ -53,6 +53,16 @@ export const UNHEARD_CONDITIONS: Conditions = {
   list: () => [],
 };
 
+/** Notices are reported apart: scripts and earlier releases take any other condition for a fault. */
+export function splitNotices(all: readonly Condition[]): {
+  readonly conditions: readonly Condition[];
+  readonly notices?: readonly Condition[];
+} {
+  const notices = all.filter(({ severity }) => severity === "notice");
+  if (notices.length === 0) return { conditions: all };
+  return { conditions: all.filter((each) => !notices.includes(each)), notices };
+}
+
 /** Names what a condition is about, such as `partition 3`; empty for the whole node. */
 export function describeSubject(subject: ConditionSubject): string {
   const { partition, node, deployment, setting } = subject;

@@ -44,6 +44,15 @@ export function findProblems(status: StatusReply): ClusterProblems {
   return { outages, weaknesses: [...weaknesses, ...problemsOfNodes(nodes)] };
 }
 
+/** What the nodes point out, though the cluster is healthy; what several say is said once. */
+export function findNotices({ nodes }: StatusReply): readonly ClusterProblem[] {
+  const noticing = nodes.flatMap(({ report, ...node }) => {
+    if (!node.isAlive || report?.notices === undefined) return [];
+    return [{ ...node, report: { ...report, isStarting: false, conditions: report.notices } }];
+  });
+  return problemsOfNodes(noticing);
+}
+
 /** Problems as text: each with what to do on a line of its own. */
 export function renderProblems(problems: readonly ClusterProblem[]): string[] {
   return problems.flatMap(({ message, action }) => [

@@ -30,10 +30,11 @@ export const ingressSection = z
           "limit when unset.",
       ),
     "require-token": toggle()
-      .default(false)
+      .optional()
       .describe(
         "Refuses calls, over HTTP and gRPC, without a token that allows them: see " +
-          "`stet access create`. Health checks stay open.",
+          "`stet access create`. Health checks stay open. Unset: calls need no token, and a " +
+          "node whose admin API needs one reports INGRESS_OPEN; false says that this is intended.",
       ),
     "request-size-limit": byteSize()
       .optional()

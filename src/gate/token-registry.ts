@@ -17,6 +17,8 @@ export interface TokenRegistryOptions {
   readonly documents: DocumentStore;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Told whether there are tokens, at first and after each change. */
+  readonly onChange?: (isProtected: boolean) => void;
 }
 
 /** The tokens of the cluster, as this node knows them. */
@@ -27,7 +29,7 @@ export class TokenRegistry {
   /** Those that were shown since the last change: hashing takes longer than a small call may. */
   #bySecret = new Map<string, StoredToken>();
 
-  private constructor({ documents: store, clock, logger }: TokenRegistryOptions) {
+  private constructor({ documents: store, clock, logger, onChange }: TokenRegistryOptions) {
     this.#clock = clock;
     this.#document = new VersionedDocument({
       store,
@@ -36,6 +38,7 @@ export class TokenRegistry {
       onChange: (book) => {
         this.#byHash = new Map(book.map((token) => [token.hash, token]));
         this.#bySecret = new Map();
+        onChange?.(this.isProtected);
       },
     });
   }

@@ -12,6 +12,7 @@ import type { DocumentStore } from "#schema";
 import type { SignOn } from "#sign-on/sign-on";
 import type { NodeAudit } from "./audit.ts";
 import { measuredMetadata } from "./metrics/metrics.ts";
+import { reportOpenIngress } from "./open-ports.ts";
 import type { NodeOptions } from "./options.ts";
 import { outboundOptions } from "./outbound-options.ts";
 
@@ -29,7 +30,6 @@ export async function openAccess(options: NodeOptions, cluster: Cluster): Promis
   const { world, metrics } = options;
   const logger = options.logger.child({ component: "admin" });
   const documents = measuredMetadata(cluster.metadata, metrics);
-  const tokens = await TokenRegistry.open({ documents, clock: world.clock, logger });
   const signOn = await openSignOn(options, documents, cluster);
   const { certificateRoles } = options.configuration.admin;
   const hasRoles = Object.keys(certificateRoles).length > 0;
@@ -37,6 +37,9 @@ export async function openAccess(options: NodeOptions, cluster: Cluster): Promis
   // A token says more about a request than the certificate of its connection.
   const others = [...(signOn?.authenticators ?? []), ...certificates];
   const isClosed = options.isProduction === true && others.length === 0;
+  const onChange = (hasTokens: boolean) =>
+    reportOpenIngress(options, hasTokens || isClosed || others.length > 0);
+  const tokens = await TokenRegistry.open({ documents, clock: world.clock, logger, onChange });
   return { tokens, signOn, authenticators: isClosed ? [firstOperator(tokens)] : others };
 }
 

@@ -1,6 +1,6 @@
 /** What the node says about its health. */
 import { CONDITION_KINDS, type ConditionCode, type ConditionKind } from "#base/condition-table";
-import type { Condition } from "#base/conditions";
+import { type Condition, splitNotices } from "#base/conditions";
 import type { Cluster } from "#cluster";
 import type { BackupHealth } from "./watch-backups.ts";
 
@@ -37,6 +37,8 @@ export interface NodeHealth {
   readonly metadata_server_status: string;
   readonly partition_table_version: number;
   readonly problems: readonly HealthProblem[];
+  /** What may be intended; missing if there is nothing. */
+  readonly notices?: readonly HealthProblem[];
   /** Missing unless the cluster makes backups. */
   readonly backup?: BackupHealth;
 }
@@ -79,7 +81,7 @@ export function startingHealth({
     log_server_status: "StartingUp",
     metadata_server_status: "AwaitingProvisioning",
     partition_table_version: 0,
-    problems: problems.map(printProblem),
+    ...printConditions(problems),
   };
 }
 
@@ -100,7 +102,7 @@ export function readHealth(sources: HealthSources): NodeHealth {
     log_server_status: isAffected("log") ? DEGRADED : READY,
     metadata_server_status: isAffected("metadata") ? DEGRADED : "Member",
     partition_table_version: cluster.table.version,
-    problems: problems.map(printProblem),
+    ...printConditions(problems),
   };
 }
 
@@ -109,6 +111,12 @@ const KINDS: Readonly<Record<ConditionCode, ConditionKind>> = CONDITION_KINDS;
 /** Whether the node can do its work: what a probe wants to know. */
 export function isFit({ status, problems }: NodeHealth): boolean {
   return status === "Alive" && problems.every(({ code }) => KINDS[code].isNodeUnfit !== true);
+}
+
+function printConditions(all: readonly Condition[]): Pick<NodeHealth, "problems" | "notices"> {
+  const { conditions, notices } = splitNotices(all);
+  const problems = conditions.map(printProblem);
+  return notices === undefined ? { problems } : { problems, notices: notices.map(printProblem) };
 }
 
 function printProblem(condition: Condition): HealthProblem {

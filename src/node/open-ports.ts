@@ -3,7 +3,6 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Membership, NodeInfo } from "#cluster";
 import { OPEN_PEERS_FILE, type StetConfiguration } from "#config";
-import type { Access } from "./access.ts";
 import type { NodeOptions } from "./options.ts";
 
 /** What anyone can do who reaches an open port. */
@@ -14,6 +13,12 @@ const POWERS = {
 } as const;
 
 type PortName = keyof typeof POWERS;
+
+/** By what clients of the admin port prove who they are. */
+interface Proofs {
+  readonly tokens: { readonly isProtected: boolean };
+  readonly authenticators: readonly unknown[];
+}
 
 const LOOPBACK = /^(127\..*|::1|localhost)$/;
 
@@ -39,7 +44,7 @@ export function findOpenPorts(
 /** Tells operators of an open node what is open, and to whom. */
 export function reportOpenPorts(
   { configuration, logger }: NodeOptions,
-  { tokens, authenticators }: Access,
+  { tokens, authenticators }: Proofs,
 ): void {
   const { machine, nodeName } = configuration.node;
   // The nodes of a machine have the same settings.
@@ -50,6 +55,24 @@ export function reportOpenPorts(
   const powers = open.map((name) => `${POWERS[name]} (port ${portOf(configuration, name)})`);
   const text = `Every machine that reaches this node can ${powers.join(", ")}`;
   logger.warn(`${text}. "stet access init" protects it`);
+}
+
+/**
+ * Reports that roles do not protect results: a reader gets ids from the admin port, and the ingress
+ * gives anyone the result for an id.
+ */
+export function reportOpenIngress(
+  { configuration, conditions }: Pick<NodeOptions, "configuration" | "conditions">,
+  asksForProof: boolean,
+): void {
+  const { machine, nodeName } = configuration.node;
+  // The nodes of a machine share the port.
+  if (configuration.ingress.isMeantOpen || (machine ?? nodeName) !== nodeName) return;
+  const isOpen = asksForProof && findOpenPorts(configuration, asksForProof).includes("ingress");
+  conditions.replace(
+    "INGRESS_OPEN",
+    isOpen ? [{ detail: nameOf(configuration, ["ingress"]) }] : [],
+  );
 }
 
 /** Ports that must be closed before a node counts as protected. */

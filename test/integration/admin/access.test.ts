@@ -197,3 +197,14 @@ test("secrets are nowhere but with their owners", async () => {
   expect(listed).toContain("the-operator");
   for (const secret of secrets.values()) expect(`${stored}${listed}`).not.toContain(secret);
 });
+
+test.each([
+  ["100/s", "UPGRADE_UNFINISHED"],
+  ["100", "INVALID_ARGUMENT"],
+])("during an upgrade, a token with the rate %s is refused with %s", async (rate, code) => {
+  const body = { name: "rated", roles: ["caller"], limits: { rate } };
+  const answer = await ask("POST", TOKENS, "admin", body);
+
+  expect(answer.headers.get("stet-error")).toBe(code);
+  expect(await (await ask("GET", TOKENS, "admin")).text()).not.toContain("rated");
+});

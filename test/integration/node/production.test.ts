@@ -81,3 +81,33 @@ test("open nodes start with --production, say so, and become protected under the
   await restart(first);
   expect(await isClosed(first)).toBe(true);
 });
+
+test("a node with tokens points out its open ingress, and counts as healthy", {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  const [ports] = await findServerPorts(1);
+  const settings = {
+    INGRESS__BIND_ADDRESS: `${SEEMS_OPEN}:${ports?.[0]}`,
+    DEFAULT_NUM_PARTITIONS: "1",
+  };
+  const node = await NodeProcess.start({ name: "node", ...(ports && { ports }), settings });
+  onTestFinished(() => node.dispose());
+  const env: Record<string, string> = { PATH: process.env["PATH"] ?? "" };
+  const stet = (...words: string[]) =>
+    spawnSync(LAUNCHER, [...words, "--admin", node.admin], { env, encoding: "utf8" });
+  const page = async () => (await fetch(`${node.node}/health`)).json();
+  expect(await page()).not.toHaveProperty("notices");
+
+  env["RESTATE_AUTH_TOKEN"] = stet("access", "init", "--token-only", "--yes").stdout.trim();
+
+  await expect
+    .poll(() => stet("cluster", "health"), POLL)
+    .toMatchObject({
+      status: 0,
+      stdout: "healthy\n",
+      stderr: expect.stringMatching(/read any result by its id: port \d+.*require-token/s),
+    });
+  await expect
+    .poll(page, POLL)
+    .toMatchObject({ problems: [], notices: [{ code: "INGRESS_OPEN" }] });
+});

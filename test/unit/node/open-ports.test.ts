@@ -1,8 +1,10 @@
 import { expect, test } from "vitest";
+import { UNHEARD_CONDITIONS } from "#base/conditions";
 import { loadConfiguration } from "#config";
 import {
   findOpenPorts,
   refuseOpenPorts,
+  reportOpenIngress,
   reportOpenPorts,
   stanceOf,
 } from "../../../src/node/open-ports.ts";
@@ -45,6 +47,20 @@ test("an open node tells once who can do what, and a protected one nothing", () 
   ]);
   expect(report({ "bind-ip": "127.0.0.1" }, false)).toEqual([]);
   expect(report({}, true)).toEqual([]);
+});
+
+test.each([
+  [{}, true, [{ detail: "port 8080" }]],
+  [{}, false, []],
+  [{ "ingress.require-token": true }, true, []],
+  [{ "ingress.require-token": false }, true, []],
+  [{ "ingress.bind-ip": "127.0.0.1" }, true, []],
+])("with %j and a closed admin port (%s), the open ingress is %j", (flags, isClosed, expected) => {
+  const found: unknown[] = [];
+  const replace = (_: string, findings: readonly unknown[]) => void found.push(...findings);
+  const conditions = { ...UNHEARD_CONDITIONS, replace };
+  reportOpenIngress({ configuration: configure(flags), conditions }, isClosed);
+  expect(found).toEqual(expected);
 });
 
 test("require-protection needs TLS with certificates, or ports for this machine only", () => {

@@ -5,6 +5,7 @@ import {
   type ClusterView,
   countPartitions,
   describePause,
+  findNotices,
   findPause,
   findProblems,
   METADATA_PARTITION,
@@ -49,16 +50,20 @@ export function healthCommand(): Command {
     const degraded = weaknesses.length === 0 ? "healthy" : "degraded";
     const health = outages.length === 0 ? degraded : "unavailable";
     const counts = countPartitions(status.partitions);
-    run.report({ health, ...forScripts(problems), counts }, () =>
+    const notices = findNotices(status);
+    const more = notices.length === 0 ? {} : { notices };
+    run.report({ health, ...forScripts(problems), ...more, counts }, () =>
       [health, ...renderProblems([...outages, ...weaknesses])].join("\n"),
     );
+    // Scripts compare the output with "healthy".
+    for (const { message, action } of notices) run.note(`${message}. ${action}`);
     return health === "healthy" ? 0 : 1;
   });
 }
 
 /** The whole status, for people. */
 function renderStatus(status: ClusterView, isExtra: boolean): string {
-  const { clusterName, clusterFingerprint, nodes, metadata, partitions } = status;
+  const { clusterName, clusterFingerprint, nodes, metadata, partitions, notices } = status;
   const alive = nodes.filter(({ isAlive }) => isAlive).length;
   const { outages, weaknesses } = findProblems(status);
   const problems = [...outages, ...weaknesses];
@@ -78,6 +83,7 @@ function renderStatus(status: ClusterView, isExtra: boolean): string {
     ...renderPause(status.pause),
     ...(isExtra ? [renderPartitions(partitions, "partition")] : []),
     ...(problems.length === 0 ? [] : [["Problems:", ...renderProblems(problems)].join("\n")]),
+    ...(notices === undefined ? [] : [["Notices:", ...renderProblems(notices)].join("\n")]),
   ].join("\n\n");
 }
 
