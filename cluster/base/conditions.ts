@@ -53,7 +53,7 @@ export const UNHEARD_CONDITIONS: Conditions = {
   list: () => [],
 };
 
-/** Notices are reported apart: scripts and earlier releases take any other condition for a fault. */
+/** Notices are listed apart: scripts and earlier releases take every condition for a fault. */
 export function splitNotices(all: readonly Condition[]): {
   readonly conditions: readonly Condition[];
   readonly notices?: readonly Condition[];

@@ -4,6 +4,7 @@ import type { CertificateDesk } from "#authority/certificate-desk";
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
+import type { Secret } from "#base/secret";
 import type { ServiceName } from "#base/service-table";
 import type { NamedCall, PayloadRules } from "#calls/named-call";
 import type { ChangeFeed } from "#change-feed/change-feed";
@@ -91,6 +92,8 @@ export interface QueryRunner {
 /** Sends a call under the rules of the ingress; rejects with `ServerError` if it is refused. */
 export type SendCall = (
   call: NamedCall,
+  /** The secret by which the sender was let in; `servicesFor` adds it. */
+  accepted?: Secret,
 ) => Promise<{ readonly invocationId: InvocationId; readonly isNew: boolean }>;
 
 /** Asks a service of the node port of this node, or of another one; resolves with its answer. */

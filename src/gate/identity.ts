@@ -32,7 +32,7 @@ export interface Identity {
   readonly secret?: Secret | undefined;
 }
 
-/** An authenticator has to name the secret that it has accepted, unless the connection is the proof. */
+/** An authenticator names the secret that it has accepted, unless the connection is the proof. */
 export type Proven = Identity &
   ({ readonly secret: Secret } | { readonly proof: "certificate" | "socket" | "open" });
 

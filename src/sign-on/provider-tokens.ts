@@ -61,7 +61,7 @@ export function providerTokens(
 
 /**
  * Finds a token that says it is for this cluster, and would give a role here. Its signature and
- * its end are not checked: a call must not wait for a provider, and no handler needs a forged token.
+ * its end are not checked: calls must not wait for a provider, and no handler needs forged tokens.
  */
 export function findProviderToken(
   providers: readonly ProviderSettings[],

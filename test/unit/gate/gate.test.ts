@@ -116,12 +116,13 @@ test("the rate of a token replaces that of the port, which holds for others", as
 
 test("no rate applies to probes, handlers that dial in, and the socket", async () => {
   const { countAdmitted } = createRatedGate({});
+  const socket = { port: "admin", localPort: undefined, remoteAddress: undefined } as const;
   const local = createRatedGate({}, { authenticators: [LOCAL_SOCKET] });
 
   expect([
     await countAdmitted(INGRESS_OPERATIONS.health),
     await countAdmitted(INGRESS_OPERATIONS.serve),
-    await local.countAdmitted(operation, { headers: {}, connection: { port: "admin" } }),
+    await local.countAdmitted(operation, { headers: {}, connection: socket }),
     await countAdmitted(INGRESS_OPERATIONS.call),
   ]).toEqual([10, 10, 10, 2]);
 });
