@@ -200,7 +200,7 @@ test("secrets are nowhere but with their owners", async () => {
 
 test.each([
   ["100/s", "UPGRADE_UNFINISHED"],
-  ["100", "INVALID_ARGUMENT"],
+  ["100", "UNPROCESSABLE"],
 ])("during an upgrade, a token with the rate %s is refused with %s", async (rate, code) => {
   const body = { name: "rated", roles: ["caller"], limits: { rate } };
   const answer = await ask("POST", TOKENS, "admin", body);
