@@ -22,11 +22,19 @@ export const ingressSection = z
         "Number of requests per second that each node takes from one client address; it refuses " +
           "more with status 429 and says when to try again. No limit when unset.",
       ),
+    "requests-per-identity-limit": integer({ min: 1 })
+      .optional()
+      .describe(
+        "With require-token: number of requests per second that each node takes from one token " +
+          "or person; it refuses more with status 429. The --rate of a token replaces it. No " +
+          "limit when unset.",
+      ),
     "require-token": toggle()
-      .default(false)
+      .optional()
       .describe(
         "Refuses calls, over HTTP and gRPC, without a token that allows them: see " +
-          "`stet access create`. Health checks stay open.",
+          "`stet access create`. Health checks stay open. Unset: calls need no token, and a " +
+          "node whose admin API needs one reports INGRESS_OPEN; false says that this is intended.",
       ),
     "request-size-limit": byteSize()
       .optional()

@@ -1,15 +1,18 @@
 /** Who may ask this node for what. */
+import { perSecond } from "#access/rate";
 import type { Cluster } from "#cluster";
 import { firstOperator } from "#gate/first-operator";
-import { Gate } from "#gate/gate";
+import { Gate, type RateOptions } from "#gate/gate";
 import type { Authenticator } from "#gate/identity";
 import { knownCertificates } from "#gate/known-certificates";
 import { knownTokens } from "#gate/known-tokens";
 import { TokenRegistry } from "#gate/token-registry";
+import { allows } from "#records/formats";
 import type { DocumentStore } from "#schema";
 import type { SignOn } from "#sign-on/sign-on";
 import type { NodeAudit } from "./audit.ts";
 import { measuredMetadata } from "./metrics/metrics.ts";
+import { reportOpenIngress } from "./open-ports.ts";
 import type { NodeOptions } from "./options.ts";
 import { outboundOptions } from "./outbound-options.ts";
 
@@ -23,18 +26,20 @@ export interface Access {
 }
 
 /** Reads the tokens of the cluster, and follows their changes. */
-export async function openAccess(options: NodeOptions, { metadata }: Cluster): Promise<Access> {
+export async function openAccess(options: NodeOptions, cluster: Cluster): Promise<Access> {
   const { world, metrics } = options;
   const logger = options.logger.child({ component: "admin" });
-  const documents = measuredMetadata(metadata, metrics);
-  const tokens = await TokenRegistry.open({ documents, clock: world.clock, logger });
-  const signOn = await openSignOn(options, documents);
+  const documents = measuredMetadata(cluster.metadata, metrics);
+  const signOn = await openSignOn(options, documents, cluster);
   const { certificateRoles } = options.configuration.admin;
   const hasRoles = Object.keys(certificateRoles).length > 0;
   const certificates = hasRoles ? [knownCertificates(certificateRoles)] : [];
   // A token says more about a request than the certificate of its connection.
   const others = [...(signOn?.authenticators ?? []), ...certificates];
   const isClosed = options.isProduction === true && others.length === 0;
+  const onChange = (hasTokens: boolean) =>
+    reportOpenIngress(options, hasTokens || isClosed || others.length > 0);
+  const tokens = await TokenRegistry.open({ documents, clock: world.clock, logger, onChange });
   return { tokens, signOn, authenticators: isClosed ? [firstOperator(tokens)] : others };
 }
 
@@ -42,6 +47,7 @@ export async function openAccess(options: NodeOptions, { metadata }: Cluster): P
 async function openSignOn(
   { configuration, environment = {}, world, logger, conditions }: NodeOptions,
   documents: DocumentStore,
+  cluster: Cluster,
 ): Promise<SignOn | undefined> {
   const { identityProviders: providers } = configuration;
   if (providers.length === 0) return undefined;
@@ -50,6 +56,7 @@ async function openSignOn(
     providers,
     wayOut: outboundOptions(configuration, environment),
     documents,
+    allowsGrants: () => allows(cluster.format, "limited-sessions"),
     clock: world.clock,
     conditions,
     logger: logger.child({ component: "admin" }),
@@ -64,15 +71,31 @@ interface Surroundings {
 
 /** Asks clients who they are, also while there are no tokens yet. */
 export function openGate(
-  { logger, world }: NodeOptions,
+  options: NodeOptions,
   { access: { tokens, authenticators }, audit }: Surroundings,
   component: "ingress" | "admin",
 ): Gate {
+  const { logger, world } = options;
   return new Gate({
     isProtected: () => true,
     authenticators: [knownTokens(tokens), ...authenticators],
     logger: logger.child({ component }),
     clock: world.clock,
+    // Scrapes of metrics have no rate.
+    rates: component === "ingress" ? ratesOf(options, component) : undefined,
     onRefused: (refusal) => audit.log.refuse(refusal),
   });
+}
+
+/** How often each token, person and certificate may ask at a port of this node. */
+export function ratesOf(
+  { configuration, metrics }: NodeOptions,
+  port: "ingress" | "admin",
+): RateOptions {
+  const { requestsPerSecondPerIdentityMax: count } = configuration[port];
+  const limited = metrics.ingress.identityRateLimited.with(port);
+  return {
+    usual: count === undefined ? undefined : perSecond(count),
+    onLimited: () => limited.add(),
+  };
 }
