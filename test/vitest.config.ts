@@ -13,7 +13,7 @@ const ALL = ["test/integration/**/*.test.ts"];
 /** With other systems, for `make connectors`; `README.md` names them. */
 const CONNECTORS = [
   "test/integration/{aws,change-feed,events,outbox,tracing}/*.test.ts",
-  "test/integration/{backups,encryption,sign-on,snapshots}/*.test.ts",
+  "test/integration/{backups,encryption,marks,sign-on,snapshots}/*.test.ts",
   "test/integration/{cluster/outbox,examples}.test.ts",
 ];
 /** Much load, full disks, or nodes that act on their load: these need the whole machine. */

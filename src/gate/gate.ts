@@ -70,6 +70,15 @@ export class Gate {
     return identity.then((known) => this.#letIn(operation, credentials, known));
   }
 
+  /** Who asks, if they may use the operation. It refuses, counts and records nothing. */
+  async peek(operation: Operation, credentials: Credentials): Promise<Identity | undefined> {
+    if (this.#isOpen(operation)) return ANYONE;
+    const found = Promise.resolve(this.#find(credentials, this.#options.authenticators));
+    const known = await found.catch(() => undefined);
+    const identity = known && withRights(known, operation);
+    return identity && isAllowed(identity, operation) ? identity : undefined;
+  }
+
   /** Passes on the records of a stream no faster than the rate of their sender allows. */
   pace<T>(records: AsyncGenerator<T>, identity: Identity, signal: AbortSignal): AsyncGenerator<T> {
     const rate = this.#rateOf(identity);
@@ -164,15 +173,13 @@ export class Gate {
       const text = `This needs a token, and the request ${reason}`;
       return this.#refuse(operation, credentials, new ServerError("UNAUTHENTICATED", text));
     }
-    const identity =
-      known.grants === undefined ? known : { ...known, ...rightsFor(known, operation) };
+    const identity = withRights(known, operation);
+    if (isAllowed(identity, operation)) return identity;
     const { name, roles, limits } = identity;
-    const hasRole = mayUse(roles, operation);
-    if (hasRole && (limits === undefined || operation.keepsLimits === true)) return identity;
     this.#options.onRefused?.({ operation, credentials, identity, code: "ROLE_INSUFFICIENT" });
     const facts = { operation: operation.name, token: name, roles: roles.join(" ") };
     this.#refusals.info(`${name} ${operation.name}`, "Refused a request", facts);
-    const reason = hasRole
+    const reason = mayUse(roles, operation)
       ? `a token without limits; "${name}" is limited to ${describeLimits(limits)}`
       : `the role ${rolesFor(operation).join(" or ")}; "${name}" has ${roles.join(" and ")}`;
     throw new ServerError("ROLE_INSUFFICIENT", `"${operation.text}" needs ${reason}`);
@@ -202,4 +209,12 @@ export class Gate {
     }
     return undefined;
   }
+}
+
+function withRights(known: Identity, operation: Operation): Identity {
+  return known.grants === undefined ? known : { ...known, ...rightsFor(known, operation) };
+}
+
+function isAllowed({ roles, limits }: Identity, operation: Operation): boolean {
+  return mayUse(roles, operation) && (limits === undefined || operation.keepsLimits === true);
 }

@@ -63,7 +63,10 @@ function hasDialInSecret(exchange: ServerExchange, { dialIns }: RouteEnvironment
 }
 
 /** Cookies do not count: browsers send them for pages of other sites, which may call handlers. */
-function credentialsOf({ headers, connection }: ServerExchange, operation: Operation): Credentials {
+export function credentialsOf(
+  { headers, connection }: ServerExchange,
+  operation: Operation,
+): Credentials {
   const authorization = findHeader(headers, "authorization");
   if (authorization !== undefined || operation !== INGRESS_OPERATIONS.serve) {
     return { headers: { authorization }, connection };

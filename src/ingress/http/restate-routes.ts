@@ -1,7 +1,9 @@
 /** Everything under `/restate/`. */
 
 import { INGRESS_OPERATIONS } from "#access/ingress-operations";
+import { mayConcern } from "#access/limits";
 import type { Operation } from "#base/operation";
+import { credentialsOf } from "../admit-request.ts";
 import { badPathShape, methodNotAllowed, notFound } from "../ingress-error.ts";
 import { answerWithResult, type ResultMode, subjectOf, subjectOfId } from "./attach.ts";
 import { completeAwakeable } from "./awakeable.ts";
@@ -75,9 +77,16 @@ export function findRestateRoute(segments: readonly string[]): HttpRoute {
   return isResultMode(mode) ? found[mode] : found.output;
 }
 
-function health({ exchange }: IngressRequest, { handlers }: RouteEnvironment): RouteAnswer {
+/** Probes need no token. Services are listed for those who may also see them by reflection. */
+function health({ exchange }: IngressRequest, { handlers, gate }: RouteEnvironment): RouteAnswer {
   requireMethod(exchange.method, "GET");
-  return jsonResponse({ services: handlers.serviceNames() });
+  const names = handlers.serviceNames();
+  if (gate === undefined) return jsonResponse({ services: names });
+  const { reflect } = INGRESS_OPERATIONS;
+  return gate.peek(reflect, credentialsOf(exchange, reflect)).then((identity) => {
+    const isShown = (name: string) => identity !== undefined && mayConcern(identity.limits, name);
+    return jsonResponse({ services: names.filter(isShown) });
+  });
 }
 
 function invokeByLongPath(request: IngressRequest, environment: RouteEnvironment): RouteAnswer {

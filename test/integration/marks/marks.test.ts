@@ -180,6 +180,8 @@ test("the requests were good enough to get all that a client may see", () => {
     return findMarks(Buffer.concat(own.map(({ answer }) => answer)), marks).sort();
   };
   const all = [...payloads(), ...ofOthers(), ...Object.values(OF_DEPLOYMENT)];
+  const healthOf = (name: string) =>
+    exchanges.find(({ client, request }) => client === name && request.path === "/restate/health");
   const answered = exchanges.filter(({ status }) => status < 400);
   const names = new Set(answered.map(({ request }) => request.operation.name));
   const unanswered = requestsOf("admin", false).filter(
@@ -188,6 +190,7 @@ test("the requests were good enough to get all that a client may see", () => {
 
   expect(seenBy("admin", all)).toEqual([...new Set(all)].sort());
   expect(seenBy("limited", [OWN.payload])).toEqual([OWN.payload]);
+  expect(`${healthOf("limited")?.answer}`).toContain('{"services":["Shop","ShopFlow"]}');
   expect(new Set(unanswered.map(({ operation }) => operation.name))).toEqual(
     new Set(Object.keys(NEVER_ANSWERED)),
   );

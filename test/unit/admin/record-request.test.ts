@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { NO_AUDIT } from "#audit/no-audit";
 import type { Access } from "#base/operation";
 import type { AdminServices } from "../../../src/admin/admin-services.ts";
@@ -7,21 +7,22 @@ import type { Route, RouteRequest } from "../../../src/admin/route.ts";
 
 const connection = { port: "admin", localPort: 9_070, remoteAddress: "10.0.0.1" } as const;
 
-/** Whether a route gets all services, or what its client may see of them. */
+/** Whether the queries of a route see payloads. */
 async function seesAll(role: "admin" | "reader", isOn: boolean, access: Access): Promise<boolean> {
-  const services = { audit: { ...NO_AUDIT, isOn } } as unknown as AdminServices;
-  let given: AdminServices | undefined;
+  const query = vi.fn();
+  const audit = { ...NO_AUDIT, isOn };
+  const services = { audit, introspection: { query } } as unknown as AdminServices;
   const route = {
     operation: { port: "admin", name: "list", access, subject: "state", text: "List" },
-    handle: (_request: unknown, handed: AdminServices) => {
-      given = handed;
+    handle: async (_request: unknown, { introspection }: AdminServices) => {
+      await introspection?.query("SELECT 1", "json", {});
       return { status: 200 };
     },
   } as unknown as Route;
   const identity = { name: "ada", proof: "token", roles: [role] } as const;
   const admitted = { route, identity, credentials: { headers: {}, connection } };
   await answerRecorded(services, admitted, {} as RouteRequest<unknown, unknown>);
-  return given === services;
+  return query.mock.lastCall?.[2].view.seesPayloads;
 }
 
 test.each(["read", "change"] as const)(
