@@ -18,8 +18,11 @@ export interface ConditionKind {
     | "partition"
     | "process"
     | "snapshots";
-  /** `critical`: the server does not serve some calls. `warning`: it does, but have a look. */
-  readonly severity: "critical" | "warning";
+  /**
+   * `critical`: the server does not serve some calls. `warning`: it does, but have a look.
+   * `notice`: something is left to do, and the cluster counts as healthy meanwhile.
+   */
+  readonly severity: "critical" | "warning" | "notice";
   /**
    * `/health` answers 503: other nodes can do what this one cannot. Not for what restarting or
    * avoiding this node does not help, since probes do just that.
@@ -267,6 +270,14 @@ export const CONDITION_KINDS = {
     meaning: "The new certificate of this node cannot be used, and the one before still is",
     action: "Correct the files that the settings in [tls] name",
     alertAfter: "5m",
+  },
+  CERTIFICATE_WITHOUT_ROLE: {
+    component: "cluster",
+    severity: "notice",
+    meaning: "Tools whose certificates have no role use the node port, where they are admins",
+    action:
+      'Create new certificates with "stet access certificate <name> --role <role>" and revoke the ' +
+      "old ones, or give their names a role with tls.tool-roles",
   },
   IDENTITY_PROVIDER_SILENT: {
     component: "admin",

@@ -53,6 +53,13 @@ export const UNHEARD_CONDITIONS: Conditions = {
   list: () => [],
 };
 
+/** Separates notices, which leave a cluster healthy, from the other conditions. */
+export function splitNotices(all: readonly Condition[]) {
+  const notices = all.filter(({ severity }) => severity === "notice");
+  const conditions = all.filter(({ severity }) => severity !== "notice");
+  return { conditions, ...(notices.length === 0 ? {} : { notices }) };
+}
+
 /** Names what a condition is about, such as `partition 3`; empty for the whole node. */
 export function describeSubject(subject: ConditionSubject): string {
   const { partition, node, deployment, setting } = subject;

@@ -1,7 +1,7 @@
 import { assertPresent } from "#base/assert";
 import type { ScheduledCall } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { splitNotices, UNHEARD_CONDITIONS } from "#base/conditions";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { KeyValueEngine } from "#engine";
 import type { PartitionTable } from "#partitioning";
@@ -157,7 +157,7 @@ export class ClusterNode implements Cluster {
       tableVersion: this.#machinery?.documents.placement?.version ?? 0,
       replicas: this.replicaStatus(),
       clockMs: options.clock.nowMs(),
-      conditions: options.conditions?.list() ?? [],
+      ...splitNotices(options.conditions?.list() ?? []),
       format: FORMAT_VERSION,
     };
   }

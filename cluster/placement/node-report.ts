@@ -58,6 +58,8 @@ export interface NodeReport {
   readonly clockMs?: number;
   /** What is wrong there; builds before this field leave it out. */
   readonly conditions?: readonly Condition[];
+  /** Kept apart, since commands of earlier builds call a cluster with any condition degraded. */
+  readonly notices?: readonly Condition[];
   /** Newest stored format that it knows; builds before this field know the first one. */
   readonly format?: number;
 }

@@ -45,7 +45,7 @@ const BUSY_MS_MIN = 5_000;
 export class GrpcNodeTransport implements NodeTransport {
   readonly #options: NodeTransportOptions;
   readonly #environment: LinkEnvironment;
-  readonly #services = new LocalServices();
+  readonly #services: LocalServices;
   readonly #localCalls: PendingCalls;
   readonly #abandonLocal = new Map<number, () => void>();
   readonly #inbound: InboundStreams;
@@ -69,6 +69,7 @@ export class GrpcNodeTransport implements NodeTransport {
     const { clock, scheduler, defer, random, logger, security, machine } = options;
     this.#options = options;
     this.#identity = options.identity;
+    this.#services = new LocalServices(security);
     this.#environment = {
       clock,
       scheduler,

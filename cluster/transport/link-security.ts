@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import type { Operation } from "#base/operation";
 
 /**
  * Who the other end of a connection may be: a node, a tool of an operator, or neither, for a reason
@@ -13,4 +14,6 @@ export interface LinkSecurity {
   protect(address: string): ((socket: Socket) => Promise<Socket>) | undefined;
   /** Whom a connection to this node comes from, as far as its certificate proves it. */
   trust(connection: Duplex | undefined): Trust;
+  /** Why the roles of a connection's certificate do not allow an operation; undefined if they do. */
+  refusalOf(operation: Operation, connection: Duplex | undefined): string | undefined;
 }

@@ -2,6 +2,7 @@ import { assert, assertPresent } from "#base/assert";
 import { ClusterError } from "#base/cluster-error";
 import { SERVICES, type Service, type ServiceName } from "#base/service-table";
 import { type Caller, refusalOf } from "./callers.ts";
+import type { LinkSecurity } from "./link-security.ts";
 import type { IncomingCall, NodeCallHandler } from "./node-calls.ts";
 import { readToolRequest } from "./tool-request.ts";
 import type { ToolWitness } from "./tool-witness.ts";
@@ -15,6 +16,12 @@ export class LocalServices {
   readonly #registered = new Map<string, Registered>();
   /** Follows what tools ask for. */
   witness: ToolWitness | undefined;
+  readonly #security: Pick<LinkSecurity, "refusalOf"> | undefined;
+
+  /** Roles hold from the first call on; the witness comes only when the audit log is open. */
+  constructor(security?: Pick<LinkSecurity, "refusalOf">) {
+    this.#security = security;
+  }
 
   register(name: ServiceName, handler: NodeCallHandler): void {
     assert(!this.#registered.has(name), "a service has one handler per node");
@@ -40,7 +47,7 @@ export class LocalServices {
     }
     const { service: operation, handler } = registered;
     const { connection } = caller;
-    const refusal = refusalOf(operation, caller);
+    const refusal = refusalOf(operation, caller) ?? this.#checkRole(operation, caller, payload);
     if (refusal !== undefined) {
       this.witness?.refused({ operation, connection });
       throw refusal;
@@ -52,5 +59,17 @@ export class LocalServices {
     const isOfTool = operation.callers === "tools" && caller.kind !== "members";
     if (!isOfTool || this.witness === undefined) return run();
     return this.witness.carryOut({ operation, connection, request }, run);
+  }
+
+  #checkRole(operation: Service, caller: Caller, payload: Uint8Array): ClusterError | undefined {
+    if (caller.kind === "members") return undefined;
+    const reason = this.#security?.refusalOf(operation, caller.connection);
+    if (reason === undefined) return undefined;
+    // Every command asks this to find a member.
+    const isProbe =
+      operation.name === "cluster.provision" &&
+      readToolRequest(operation, payload)["isDryRun"] === true;
+    if (isProbe) return undefined;
+    return new ClusterError("CALLER_REFUSED", reason, { details: { service: operation.name } });
   }
 }

@@ -7,6 +7,8 @@ interface RoleFacts {
   /** Also sees what handlers take, keep and return. */
   readonly seesPayloads: boolean;
   readonly changes: readonly Subject[] | "everything";
+  /** The only subjects that it reads; left out if it reads all. */
+  readonly reads?: readonly Subject[];
   /** The only port for it; left out if it holds for all. */
   readonly port?: OperationPort;
 }
@@ -30,7 +32,13 @@ export const ROLES = {
     changes: ["calls", "invocations", "state"],
     port: "ingress",
   },
-  metrics: { text: "get the metrics of nodes", seesPayloads: false, changes: [], port: "node" },
+  metrics: {
+    text: "get the metrics of nodes",
+    seesPayloads: false,
+    changes: [],
+    reads: ["metrics", "server"],
+    port: "node",
+  },
   admin: { text: "everything", seesPayloads: true, changes: "everything" },
 } as const satisfies Readonly<Record<string, RoleFacts>>;
 
@@ -44,7 +52,7 @@ export function mayUse(roles: readonly Role[], operation: Operation): boolean {
   return roles.some((role) => {
     const facts: RoleFacts = ROLES[role];
     const { changes, port: onlyPort = port } = facts;
-    if (port !== onlyPort) return false;
+    if (port !== onlyPort || facts.reads?.includes(subject) === false) return false;
     if (changes === "everything") return true;
     if (subject === "audit") return false;
     // A caller sees results of calls that it can name, and no state.

@@ -1,5 +1,6 @@
 import { createHash, randomBytes, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
+import type { Role } from "#access/roles";
 import type { Clock } from "#base/clock";
 import { ServerError } from "#errors";
 import { type AccessFolder, readAuthority } from "./access-folder.ts";
@@ -142,8 +143,8 @@ export class Authority {
   }
 
   /** Gives a tool a certificate; who may ask for it is the caller's business. */
-  certifyTool(name: string, request: string): Promise<string> {
-    return this.#issue(request, { name, hosts: [], kind: "tool" });
+  certifyTool(name: string, request: string, roles: readonly Role[] = []): Promise<string> {
+    return this.#issue(request, { name, hosts: [], kind: "tool", roles });
   }
 
   /**
@@ -171,8 +172,9 @@ export class Authority {
     return (await renew(this.#root, present.toString(), this.#validityFor(name))) + this.#root.cert;
   }
 
-  async #issue(request: string, { name, hosts, kind }: Subject): Promise<string> {
-    const subject = { name, kind, hosts: checkHosts(hosts) };
+  async #issue(request: string, owner: Subject): Promise<string> {
+    const { name, hosts } = owner;
+    const subject = { ...owner, hosts: checkHosts(hosts) };
     const asked = await understand(request);
     const validity = this.#validityFor(name, ...hosts);
     // Servers show the authority as well: new nodes know it by its hash.
@@ -224,9 +226,8 @@ function readCertificate(pem: string): X509Certificate | undefined {
   }
 }
 
-/** Certificates of this authority have no other part of a name. */
 function commonNameOf({ subject }: X509Certificate): string {
-  return subject.replace(/^CN=/, "");
+  return /^CN=(.*)$/m.exec(subject)?.[1] ?? "";
 }
 
 function keyHashOf({ publicKey }: CertificateRequest): string {

@@ -1,5 +1,6 @@
 import { X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
+import type { Role } from "#access/roles";
 import type { Clock } from "#base/clock";
 import { ServerError } from "#errors";
 import { type AccessFolder, readAuthority } from "./access-folder.ts";
@@ -107,8 +108,8 @@ export class CertificateDesk {
   }
 
   /** Signs a certificate for a tool. @throws ServerError */
-  async certifyTool(name: string, request: string): Promise<string> {
-    return await (await this.#requireAuthority()).certifyTool(name, request);
+  async certifyTool(name: string, request: string, roles: readonly Role[]): Promise<string> {
+    return await (await this.#requireAuthority()).certifyTool(name, request, roles);
   }
 
   /** Signs a certificate again; undefined if this node issues none. @throws ServerError */

@@ -23,6 +23,8 @@ import {
   type X509CertificateCreateWithKeyParams,
   X509CertificateGenerator,
 } from "@peculiar/x509";
+import { unitOf } from "#access/certificate-roles";
+import type { Role } from "#access/roles";
 
 /** A certificate with its private key, as PEM. */
 export interface KeyedCertificate {
@@ -43,6 +45,8 @@ export interface Subject {
   readonly kind: "node" | "tool";
   /** Host names and IP addresses under which clients reach it. */
   readonly hosts: readonly string[];
+  /** Of a tool. */
+  readonly roles?: readonly Role[];
 }
 
 /** A request that proves that its sender has the private key. */
@@ -105,7 +109,7 @@ export async function readRequest(pem: string): Promise<CertificateRequest | und
 export async function issue(
   root: KeyedCertificate,
   request: CertificateRequest,
-  { name, kind, hosts }: Subject,
+  { name, kind, hosts, roles = [] }: Subject,
   validity: Validity,
 ): Promise<string> {
   const names = hosts.map((host) => ({
@@ -114,7 +118,7 @@ export async function issue(
   }));
   const { clientAuth, serverAuth } = ExtendedKeyUsage;
   return await sign(root, validity, {
-    subject: [{ CN: [name] }],
+    subject: [...roles.map((role) => ({ OU: [unitOf(role)] })), { CN: [name] }],
     publicKey: request.publicKey,
     extensions: [
       new BasicConstraintsExtension(false, undefined, true),

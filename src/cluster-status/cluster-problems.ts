@@ -44,6 +44,19 @@ export function findProblems(status: StatusReply): ClusterProblems {
   return { outages, weaknesses: [...weaknesses, ...problemsOfNodes(nodes)] };
 }
 
+/** What is left to do in a cluster that may well be healthy. */
+export function findNotices({ nodes }: StatusReply): readonly ClusterProblem[] {
+  return sayOnce(
+    nodes.flatMap((node) =>
+      ((node.isAlive && node.report?.notices) || []).map(({ message, action }) => ({
+        node,
+        text: `: ${message}`,
+        action,
+      })),
+    ),
+  );
+}
+
 /** Problems as text: each with what to do on a line of its own. */
 export function renderProblems(problems: readonly ClusterProblem[]): string[] {
   return problems.flatMap(({ message, action }) => [
@@ -52,16 +65,20 @@ export function renderProblems(problems: readonly ClusterProblem[]): string[] {
   ]);
 }
 
-/** What several nodes say is said once. */
+/** What is said of a node; the text follows its name. */
+interface Finding {
+  readonly node: StatusNodeReply;
+  readonly text: string;
+  readonly action: string | undefined;
+}
+
 function problemsOfNodes(nodes: readonly StatusNodeReply[]): ClusterProblem[] {
-  const found = new Map<string, { readonly nodes: string[]; readonly action?: string }>();
-  const add = (node: string, text: string, action?: string): void => {
-    const known = found.get(text);
-    if (known === undefined) found.set(text, { nodes: [node], ...(action && { action }) });
-    else known.nodes.push(node);
+  const findings: Finding[] = [];
+  const add = (node: StatusNodeReply, text: string, action?: string): void => {
+    findings.push({ node, text, action });
   };
-  for (const { nodeId, nodeName, isAlive, report } of nodes) {
-    const node = `N${nodeId} ("${nodeName}")`;
+  for (const node of nodes) {
+    const { isAlive, report } = node;
     if (!isAlive) add(node, " is down");
     else if (report === undefined) add(node, " does not report");
     else if (report.conditions === undefined) {
@@ -76,6 +93,18 @@ function problemsOfNodes(nodes: readonly StatusNodeReply[]): ClusterProblem[] {
       const about = subject === "" ? "" : `, ${subject}${more}`;
       add(node, `${about}: ${condition.message}`, condition.action);
     }
+  }
+  return sayOnce(findings);
+}
+
+/** What several nodes say is said once. */
+function sayOnce(findings: readonly Finding[]): ClusterProblem[] {
+  const found = new Map<string, { readonly nodes: string[]; readonly action?: string }>();
+  for (const { node, text, action } of findings) {
+    const name = `N${node.nodeId} ("${node.nodeName}")`;
+    const known = found.get(text);
+    if (known === undefined) found.set(text, { nodes: [name], ...(action && { action }) });
+    else known.nodes.push(name);
   }
   return Array.from(found, ([text, { nodes: names, action }]) => ({
     message: `${names.length === 1 ? "Node" : "Nodes"} ${names.join(", ")}${text}`,

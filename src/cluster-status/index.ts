@@ -3,7 +3,7 @@
  * the same words everywhere.
  */
 export type { ClusterProblem, ClusterProblems } from "./cluster-problems.ts";
-export { findProblems, renderProblems } from "./cluster-problems.ts";
+export { findNotices, findProblems, renderProblems } from "./cluster-problems.ts";
 export type { PartitionCounts } from "./count-partitions.ts";
 export { countPartitions, formatIds, METADATA_PARTITION } from "./count-partitions.ts";
 export type { Machine } from "./group-machines.ts";

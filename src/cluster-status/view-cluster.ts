@@ -1,6 +1,6 @@
 import type { StatusReply } from "#cluster";
 import type { BackupFacts } from "../backups/api-types.ts";
-import { type ClusterProblem, findProblems } from "./cluster-problems.ts";
+import { type ClusterProblem, findNotices, findProblems } from "./cluster-problems.ts";
 import { countPartitions, type PartitionCounts } from "./count-partitions.ts";
 import type { PauseView } from "./pause-view.ts";
 
@@ -12,6 +12,8 @@ export interface ClusterView extends StatusReply, BackupFacts {
   readonly weaknesses: readonly string[];
   /** All of them, with what to do where that is known. */
   readonly problems: readonly ClusterProblem[];
+  /** What is left to do, though nothing is wrong; missing if there is nothing. */
+  readonly notices?: readonly ClusterProblem[];
   /** Missing unless the cluster is paused. */
   readonly pause?: PauseView;
 }
@@ -29,11 +31,13 @@ export async function findPause(
 /** Says what a status means. */
 export function viewCluster(status: StatusReply): ClusterView {
   const { outages, weaknesses } = findProblems(status);
+  const notices = findNotices(status);
   return {
     ...status,
     counts: countPartitions(status.partitions),
     outages: outages.map(({ message }) => message),
     weaknesses: weaknesses.map(({ message }) => message),
     problems: [...outages, ...weaknesses],
+    ...(notices.length === 0 ? {} : { notices }),
   };
 }

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { byteSize, choice, duration, text, texts, toggle } from "./leaf.ts";
+import { rolesByName } from "./roles-leaf.ts";
 
 /** `[networking]`: traffic between nodes; its message limit caps the limits of all components. */
 export const networkingSection = z
@@ -82,6 +83,13 @@ export const tlsSection = z
       .describe(
         "Names of further certificates, which only commands and Prometheus may use. The same " +
           "holds for certificates that are not for servers, whatever their name.",
+      ),
+    "tool-roles": rolesByName()
+      .default({})
+      .describe(
+        "Roles of tools on the node port, by the names in their certificates, such as " +
+          '{ "prometheus.*" = "metrics" }. Only for certificates that carry no role. A tool that ' +
+          "gets a role in neither way is an admin there.",
       ),
     "certificate-lifetime": duration({ min: 10_000 })
       .default(31_536_000_000)

@@ -69,23 +69,7 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
     raft: toRaft(values),
     telemetry: toTelemetry(values),
     tracing: toTracing(values),
-    tls: {
-      mode: values.tls.mode ?? "off",
-      certFile: values.tls["cert-file"] ?? "",
-      keyFile: values.tls["key-file"] ?? "",
-      caFiles: values.tls["ca-files"],
-      requiresCertificate: values.tls["require-client-auth"] ?? false,
-      allowedNames: {
-        nodes: values.tls["allowed-subject-names"],
-        tools: values.tls["allowed-tool-names"],
-      },
-      refreshIntervalMs: values.tls["refresh-interval"],
-      lifetimeMs: values.tls["certificate-lifetime"],
-      accessFolder: accessFolderOf(values),
-      joinToken: values["join-token"],
-      // Undefined: an open node starts, and with --production reports that it is open.
-      isProtectionRequired: values["require-protection"],
-    },
+    tls: toTls(values),
     identityProviders: toIdentityProviders(values),
     encryption: {
       masterKeyFile: values.encryption["master-key-file"],
@@ -94,6 +78,27 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
     },
     messageBytesMax: messageBytesMax(values),
   });
+}
+
+function toTls(values: FileValues) {
+  return {
+    mode: values.tls.mode ?? "off",
+    certFile: values.tls["cert-file"] ?? "",
+    keyFile: values.tls["key-file"] ?? "",
+    caFiles: values.tls["ca-files"],
+    requiresCertificate: values.tls["require-client-auth"] ?? false,
+    allowedNames: {
+      nodes: values.tls["allowed-subject-names"],
+      tools: values.tls["allowed-tool-names"],
+    },
+    toolRoles: values.tls["tool-roles"],
+    refreshIntervalMs: values.tls["refresh-interval"],
+    lifetimeMs: values.tls["certificate-lifetime"],
+    accessFolder: accessFolderOf(values),
+    joinToken: values["join-token"],
+    // Undefined: an open node starts, and with --production reports that it is open.
+    isProtectionRequired: values["require-protection"],
+  };
 }
 
 function toTelemetry(values: FileValues) {

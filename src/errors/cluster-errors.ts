@@ -49,8 +49,11 @@ export const CLUSTER_ERRORS = defineErrors<ClusterErrorCode>({
   },
   CALLER_REFUSED: {
     status: 403,
-    meaning: "The node does not answer this request for this kind of caller",
-    advice: 'Use the "stet" commands: they send only requests that nodes answer for tools',
+    meaning:
+      "The node does not answer this request for this kind of caller, or for the role of its certificate",
+    advice:
+      'Use the "stet" commands, with a certificate that the node accepts and whose role allows the ' +
+      'request: see "Certificates" in docs/security.md',
   },
 
   NOT_PROVISIONED: {

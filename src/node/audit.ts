@@ -1,10 +1,11 @@
 import { AuditLog } from "#audit/audit-log";
 import { type Restore, restoreText } from "#audit/entry";
-import { type Cluster, seedOriginOf } from "#cluster";
+import { type Cluster, seedOriginOf, type ToolWitness } from "#cluster";
 import { type AuditStore, openAuditStore, type PartitionHost } from "#partition";
 import { allows } from "#records/formats";
 import type { AuditBatch } from "#state-machine";
 import { decodeReport, REPORT_DOCUMENT } from "../snapshots/restore-report.ts";
+import { createFindHolder } from "../tls/tool-roles.ts";
 import type { Access } from "./access.ts";
 import type { NodeOptions } from "./options.ts";
 import { readRestoredBackup } from "./restore-report.ts";
@@ -18,6 +19,8 @@ const NO_NODE = 0;
 export interface NodeAudit {
   readonly log: AuditLog;
   readonly store: AuditStore;
+  /** Records requests to the node port. */
+  readonly witness: ToolWitness;
 }
 
 /** Opens the audit log. It is on once the node asks who its clients are, or as configured. */
@@ -51,8 +54,9 @@ export function openAudit(
       await store.append(batch);
     },
   });
-  cluster.transport.watchTools?.(toolWitness(log));
-  return { log, store };
+  const witness = toolWitness(log, createFindHolder(configuration.tls));
+  cluster.transport.watchTools?.(witness);
+  return { log, store, witness };
 }
 
 /**

@@ -51,7 +51,10 @@ export async function openCertificates(
       documents: measuredMetadata(cluster.metadata, metrics),
       clock: world.clock,
       logger,
-      onChange: (revoked) => certificates?.revocations.update(revoked),
+      onChange: (revoked) => {
+        certificates?.revocations.update(revoked);
+        certificates?.tools.review();
+      },
     });
   if (certificates === undefined) {
     const readRevocations = async () => {

@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import { NODE_PAGES } from "#access/node-pages";
+import type { Operation } from "#base/operation";
 import type { ConnectionFacts } from "#listener/connection-facts";
 import { type HttpRequest, type HttpResponse, HttpServer } from "#listener/http-server";
 import { REVISION, VERSION } from "../version.ts";
@@ -18,8 +19,8 @@ export interface NodeEndpointOptions {
 
 /** Who gets what. */
 export interface EndpointGuard {
-  /** Why a client gets nothing but health; undefined if it gets everything. */
-  distrustOf(client: Socket): string | undefined;
+  /** Why the certificate of a client does not allow a page; undefined if it does. */
+  refuse(page: Operation, client: Socket): string | undefined;
   readonly admit: NodePortsOptions["admit"];
   /** Who may read metrics, by tokens and whatever the certificate; else who is trusted may. */
   readonly metricsGate: NodePortsOptions["metricsGate"];
@@ -27,7 +28,7 @@ export interface EndpointGuard {
 
 /** Everyone gets everything, and there are no certificates. */
 const NO_GUARD: EndpointGuard = {
-  distrustOf: () => undefined,
+  refuse: () => undefined,
   admit: async () => undefined,
   metricsGate: undefined,
 };
@@ -53,16 +54,14 @@ const ANSWERS: Readonly<Record<NodePath, AnswerPage>> = {
 /** Answers HTTP/1 on the node port. */
 export function createNodeEndpoint(
   options: NodeEndpointOptions,
-  { distrustOf, admit, metricsGate }: EndpointGuard = NO_GUARD,
+  { refuse, admit, metricsGate }: EndpointGuard = NO_GUARD,
 ): HttpServer {
   return new HttpServer((request, response, connection) => {
-    const { localPort, isEncrypted } = connection;
-    // Only the user of this process can open a socket in the data directory.
-    const distrust = localPort === undefined ? undefined : distrustOf(request.socket);
+    const { isEncrypted } = connection;
     const isJoin = request.method === "POST" && request.url === "/join" && isEncrypted === true;
     const answered = isJoin
       ? answerJoin(admit, request, response, connection)
-      : answer(options, { request, response, connection, distrust, metricsGate });
+      : answer(options, { request, response, connection, refuse, metricsGate });
     answered.catch((error: Error) => {
       end(response, 500, `This node cannot answer: ${error.message}\n`);
     });
@@ -73,13 +72,13 @@ interface Exchange {
   readonly request: HttpRequest;
   readonly response: HttpResponse;
   readonly connection: ConnectionFacts;
-  readonly distrust: string | undefined;
+  readonly refuse: EndpointGuard["refuse"];
   readonly metricsGate: EndpointGuard["metricsGate"];
 }
 
 async function answer(
   options: NodeEndpointOptions,
-  { request, response, connection, distrust, metricsGate }: Exchange,
+  { request, response, connection, refuse, metricsGate }: Exchange,
 ): Promise<void> {
   if (request.method !== "GET" && request.method !== "HEAD") {
     response.setHeader("allow", "GET,HEAD");
@@ -87,14 +86,17 @@ async function answer(
   }
   const path = (request.url ?? "/").split("?")[0] ?? "/";
   if (!isNodePath(path)) return end(response, 404, "");
-  if (path === "/metrics" && metricsGate !== undefined && connection.localPort !== undefined) {
+  // Only the user of this process can open a socket in the data directory.
+  const isOpen = path === "/health" || connection.localPort === undefined;
+  if (!isOpen && path === "/metrics" && metricsGate !== undefined) {
     const refusal = await findScrapeRefusal(metricsGate(), request, connection);
     if (refusal !== undefined) {
       response.setHeader("www-authenticate", "Bearer");
       return end(response, refusal.status, refusal.text);
     }
-  } else if (distrust !== undefined && path !== "/health") {
-    return end(response, 403, `This node refuses you: ${distrust}\n`);
+  } else if (!isOpen) {
+    const reason = refuse(NODE_PAGES[path], request.socket);
+    if (reason !== undefined) return end(response, 403, `This node refuses you: ${reason}\n`);
   }
   await ANSWERS[path](options, response);
 }

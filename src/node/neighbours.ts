@@ -24,8 +24,8 @@ export async function neighbourConditions(
 ): Promise<readonly Condition[]> {
   const service = "cluster.report";
   const reports = await askNeighbours<NodeReport>(cluster, service, CONDITIONS_MS_MAX);
-  return reports.flatMap(({ nodeId, conditions = [] }) =>
-    conditions.map((condition) => ({ node: nodeId, ...condition })),
+  return reports.flatMap(({ nodeId, conditions = [], notices = [] }) =>
+    [...conditions, ...notices].map((condition) => ({ node: nodeId, ...condition })),
   );
 }
 

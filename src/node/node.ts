@@ -134,6 +134,7 @@ class StetNode {
         const admit = () => this.#certificateDesk.admit(node);
         return await recordJoin(this.#audit.log, { node, connection }, admit);
       },
+      onRefused: (call) => this.#audit?.witness.refused(call),
       metricsGate: configuration.telemetry.metricsRequireToken
         ? () => this.#metricsGate
         : undefined,

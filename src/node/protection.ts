@@ -5,6 +5,7 @@ import type { PortName } from "#listener/ports";
 import { createLinkSecurity } from "../tls/link-security.ts";
 import { createPersonNames } from "../tls/person-names.ts";
 import { TlsDoor } from "../tls/tls-door.ts";
+import { createFindHolder } from "../tls/tool-roles.ts";
 import { createTrust } from "../tls/trust.ts";
 import type { NodeOptions } from "./options.ts";
 
@@ -25,12 +26,19 @@ export function portTls(
   // Probes ask the node port for its health, and have no certificate.
   const protocols = port === "node" ? (["http2"] as const) : (["http1", "http2"] as const);
   const asksPeople = port === "admin" && Object.keys(admin.certificateRoles).length > 0;
-  const readNames = asksPeople ? createPersonNames(createTrust(tls.allowedNames)) : undefined;
+  const readNames = asksPeople
+    ? createPersonNames(createTrust(tls.allowedNames), admin.certificateRoles)
+    : undefined;
+  const findHolder = port === "node" ? createFindHolder(tls) : undefined;
   return new TlsDoor(certificates, {
     // Clients that name none of them are refused. On the node port HTTP/2 is for gRPC alone.
     protocols: port === "node" ? ["http/1.1", "h2", "http/1.0"] : ["h2", "http/1.1", "http/1.0"],
     asksForCertificate: port === "node" || asksPeople,
     readNames,
+    onCertified: (client) => {
+      const lacksRole = findHolder?.(client)?.lacksRole ?? false;
+      certificates.tools.note(client.getPeerCertificate(), lacksRole);
+    },
     refuses: isRequired ? protocols : [],
   });
 }
@@ -38,9 +46,8 @@ export function portTls(
 /** Protects connections between nodes; undefined if they are plain text. */
 export function linkSecurity({ configuration, certificates }: Protected): LinkSecurity | undefined {
   if (certificates === undefined) return undefined;
-  const { mode, requiresCertificate, allowedNames } = configuration.tls;
-  const isRequired = mode === "require";
-  return createLinkSecurity({ certificates, isRequired, requiresCertificate, allowedNames });
+  const { tls } = configuration;
+  return createLinkSecurity({ ...tls, certificates, isRequired: tls.mode === "require" });
 }
 
 /** The extension of a TLS greeting that offers the protocol `h2` and no other (RFC 7301). */

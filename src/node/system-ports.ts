@@ -27,9 +27,12 @@ export class SystemPorts implements NodePorts {
     this.#endpoint = createNodeEndpoint(status, {
       admit: options.admit,
       metricsGate: options.metricsGate,
-      distrustOf: (client) => {
-        const trust = security?.trust(client);
-        return typeof trust === "object" ? trust.refusal : undefined;
+      refuse: (operation, connection) => {
+        const trust = security?.trust(connection);
+        const reason =
+          typeof trust === "object" ? trust.refusal : security?.refusalOf(operation, connection);
+        if (reason !== undefined) options.onRefused({ operation, connection });
+        return reason;
       },
     });
     const { node, admin } = configuration;

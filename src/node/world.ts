@@ -5,7 +5,7 @@ import type { Clock, Scheduler } from "#base/clock";
 import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
-import type { ClusterOptions, NodeTransport } from "#cluster";
+import type { ClusterOptions, NodeTransport, ToolWitness } from "#cluster";
 import type { StetConfiguration } from "#config";
 import type { openRocksDbEngine } from "#engine";
 import type { Gate } from "#gate/gate";
@@ -60,6 +60,8 @@ export interface NodePortsOptions {
   readonly conditions: Conditions;
   /** Gives a new node its certificate; undefined if this node issues none. */
   admit(node: NewNode, connection: ConnectionFacts): Promise<string | undefined>;
+  /** Told of a client that the node port has refused a page. */
+  readonly onRefused: ToolWitness["refused"];
   /** Who may read metrics, once the node knows the tokens; without it, everyone may. */
   readonly metricsGate: (() => Gate | undefined) | undefined;
   /** Answers of the node port for probes. */

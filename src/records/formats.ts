@@ -65,6 +65,8 @@ const FIRST_FORMATS = {
   "encrypted-secrets": 5,
   /** An outbox may fall back to or from TLS: `sslmode` may be `allow` or `prefer`. */
   "outbox-fallbacks": 5,
+  /** Certificates of tools carry roles. The build before takes each of them for an admin's. */
+  "certificate-roles": 5,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

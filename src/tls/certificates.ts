@@ -5,6 +5,7 @@ import type { Conditions } from "#base/conditions";
 import { decodeText } from "#base/decode-text";
 import type { Logger } from "#base/logger";
 import { Revocations } from "./revocations.ts";
+import { SeenTools } from "./seen-tools.ts";
 
 /** Where the certificate of this node is, and whose signature counts on those of others. */
 export interface CertificateFiles {
@@ -44,11 +45,13 @@ export class Certificates {
   readonly #timer: NodeJS.Timeout;
   /** Those of others that do not count any more. */
   readonly revocations = new Revocations();
+  readonly tools: SeenTools;
   #credentials: Credentials;
 
   /** @throws Error that names the file and what is wrong with it */
   constructor(options: CertificatesOptions) {
     this.#options = options;
+    this.tools = new SeenTools(this.revocations, options.conditions);
     this.#credentials = readCredentials(options.files);
     this.#noteExpiry();
     this.#timer = setInterval(() => this.refresh(), options.refreshIntervalMs).unref();
@@ -84,6 +87,7 @@ export class Certificates {
       conditions.report("CERTIFICATE_UNREADABLE", { detail: (error as Error).message });
     }
     this.#noteExpiry();
+    this.tools.review();
   }
 
   #noteExpiry(): void {

@@ -2,22 +2,23 @@ import { isIP, type Socket } from "node:net";
 import { checkServerIdentity, connect, TLSSocket } from "node:tls";
 import type { LinkSecurity } from "#cluster";
 import { type Certificates, tlsOptionsOf } from "./certificates.ts";
-import { type AllowedNames, createTrust } from "./trust.ts";
+import { createFindHolder, findRoleRefusal, type ToolRolesOptions } from "./tool-roles.ts";
+import { createTrust } from "./trust.ts";
 
 /** How nodes prove to each other who they are. */
-export interface LinkSecurityOptions {
+export interface LinkSecurityOptions extends ToolRolesOptions {
   readonly certificates: Pick<Certificates, "current"> & Partial<Pick<Certificates, "revocations">>;
   /** Every connection is encrypted, also to addresses that do not say so. */
   readonly isRequired: boolean;
   /** Others have to show a certificate with an allowed name. */
   readonly requiresCertificate: boolean;
-  readonly allowedNames: AllowedNames;
 }
 
 /** Encrypts connections between nodes, and tells whom to trust. */
 export function createLinkSecurity(options: LinkSecurityOptions): LinkSecurity {
   const { certificates, isRequired, requiresCertificate } = options;
   const trustIn = createTrust(options.allowedNames);
+  const findHolder = createFindHolder(options);
   return {
     protect(address) {
       if (!isRequired && !address.startsWith("https://")) return undefined;
@@ -52,6 +53,10 @@ export function createLinkSecurity(options: LinkSecurityOptions): LinkSecurity {
       if (connection.authorized) return trustIn(connection.getPeerCertificate());
       const reason = String(connection.authorizationError ?? "it shows none");
       return { refusal: `its certificate is not accepted: ${reason}` };
+    },
+    refusalOf(operation, connection) {
+      const holder = findHolder(connection);
+      return holder && findRoleRefusal(holder, operation);
     },
   };
 }

@@ -1,18 +1,29 @@
 import type { PeerCertificate, TLSSocket } from "node:tls";
+import { rolesIn } from "#access/certificate-roles";
+import { matchRoles, type RolesByName } from "#access/match-roles";
 import type { Trust } from "#cluster";
 import { namesOf, SERVER_PURPOSE } from "./trust.ts";
 
 /**
  * Reads the names in the certificate of a person or program; undefined without one that an
- * authority of the cluster has issued. Those of nodes, and of other servers, do not count.
+ * authority of the cluster has issued. Those of nodes, and of other servers, do not count. Nor does a
+ * certificate that carries roles, if its names would get it another one.
  */
-export function createPersonNames(trustIn: (certificate: PeerCertificate) => Trust) {
+export function createPersonNames(
+  trustIn: (certificate: PeerCertificate) => Trust,
+  rolesByName: RolesByName,
+) {
   return (connection: TLSSocket): readonly string[] | undefined => {
     if (!connection.authorized) return undefined;
     const certificate = connection.getPeerCertificate();
     const trust = trustIn(certificate);
     const isForServers = certificate.ext_key_usage?.includes(SERVER_PURPOSE) === true;
     const isPersons = trust === "tool" || (trust !== "node" && !isForServers);
-    return isPersons ? namesOf(certificate) : undefined;
+    const names = namesOf(certificate);
+    const carried = rolesIn(certificate.subject?.OU) ?? ["admin"];
+    const isWithin =
+      carried.includes("admin") ||
+      matchRoles(rolesByName, names).every((role) => carried.includes(role));
+    return isPersons && isWithin ? names : undefined;
   };
 }

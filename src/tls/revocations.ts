@@ -18,7 +18,7 @@ export class Revocations {
     const certificate = connection.getPeerCertificate();
     // Without a certificate, it is an empty object.
     if (certificate.subject === undefined) return true;
-    if (this.#isRevoked(certificate)) {
+    if (this.isRevoked(certificate)) {
       connection.destroy();
       return false;
     }
@@ -29,12 +29,17 @@ export class Revocations {
 
   update(revoked: readonly Revocation[]): void {
     this.#revoked = revoked;
+    this.end((certificate) => this.isRevoked(certificate));
+  }
+
+  /** Ends the connections whose other end has shown such a certificate. */
+  end(fits: (certificate: PeerCertificate) => boolean): void {
     for (const [connection, certificate] of this.#open) {
-      if (this.#isRevoked(certificate)) connection.destroy();
+      if (fits(certificate)) connection.destroy();
     }
   }
 
-  #isRevoked(certificate: PeerCertificate): boolean {
+  isRevoked(certificate: PeerCertificate): boolean {
     if (this.#revoked.length === 0) return false;
     const names = new Set(namesOf(certificate).map((name) => name.toLowerCase()));
     const fromMs = Date.parse(certificate.valid_from);

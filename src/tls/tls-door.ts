@@ -12,6 +12,8 @@ export interface TlsDoorOptions extends Pick<PortTls, "refuses"> {
   readonly asksForCertificate: boolean;
   /** The names in one, if they are of use to the port. */
   readonly readNames: ((connection: TLSSocket) => readonly string[] | undefined) | undefined;
+  /** Told of each client whose certificate a trusted authority has issued. */
+  readonly onCertified: (connection: TLSSocket) => void;
   /** Names of protocols, the preferred one first. */
   readonly protocols: readonly string[];
 }
@@ -21,14 +23,16 @@ export class TlsDoor implements PortTls {
   readonly refuses: PortTls["refuses"];
   readonly #server: Server;
   readonly #readNames: TlsDoorOptions["readNames"];
+  readonly #onCertified: TlsDoorOptions["onCertified"];
   readonly #revocations: Revocations;
 
   constructor(
     certificates: Certificates,
-    { asksForCertificate, refuses, protocols, readNames }: TlsDoorOptions,
+    { asksForCertificate, refuses, protocols, readNames, onCertified }: TlsDoorOptions,
   ) {
     this.refuses = refuses;
     this.#readNames = readNames;
+    this.#onCertified = onCertified;
     this.#revocations = certificates.revocations;
     this.#server = createServer({
       ALPNProtocols: [...protocols],
@@ -45,6 +49,7 @@ export class TlsDoor implements PortTls {
   onOpen(take: Parameters<PortTls["onOpen"]>[0]): void {
     this.#server.on("secureConnection", (socket) => {
       if (!this.#revocations.admit(socket)) return;
+      if (socket.authorized) this.#onCertified(socket);
       // As without TLS: a client that has sent its request may close its side, and read on.
       socket.allowHalfOpen = true;
       take(socket, carrierOf(socket), this.#readNames?.(socket));

@@ -1,4 +1,5 @@
 import type { PeerCertificate } from "node:tls";
+import { rolesIn } from "#access/certificate-roles";
 import { fitsPattern } from "#base/fits-pattern";
 import type { Trust } from "#cluster";
 
@@ -21,12 +22,16 @@ export function createTrust(allowed: AllowedNames): (certificate: PeerCertificat
       names.some((name) =>
         patterns.some((each) => fitsPattern(each.toLowerCase(), name.toLowerCase())),
       );
-    const { ext_key_usage: purposes = [SERVER_PURPOSE] } = certificate;
-    if (isAmong(nodes)) return purposes.includes(SERVER_PURPOSE) ? "node" : "tool";
+    if (isAmong(nodes)) return isForClientsOnly(certificate) ? "tool" : "node";
     if (isAmong(tools)) return "tool";
     const own = names.join(", ");
     return { refusal: `tls.allowed-subject-names has no pattern for its certificate (${own})` };
   };
+}
+
+/** Whether a certificate cannot be that of a node: it is not for servers, or it carries a role. */
+export function isForClientsOnly({ ext_key_usage: purposes, subject }: PeerCertificate): boolean {
+  return purposes?.includes(SERVER_PURPOSE) === false || rolesIn(subject?.OU) !== undefined;
 }
 
 /** The common name and the alternative ones. */

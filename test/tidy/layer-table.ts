@@ -253,7 +253,7 @@ export const LAYERS: readonly Layer[] = [
       sourceTypes,
     ],
   },
-  { folder: authority, imports: [base, errors, "src/config", "src/schema"] },
+  { folder: authority, imports: [base, errors, access, "src/config", "src/schema"] },
   { folder: "src/state-machine", imports: [base, model] },
   { folder: "src/records", imports: [base, model, "src/state-machine", formats] },
   {
@@ -456,7 +456,7 @@ export const LAYERS: readonly Layer[] = [
   // Wires everything; only `main.ts` and `serve.ts` import it.
   { folder: "src/node", imports: [...EVERYTHING, objectStores] },
   { folder: objectStores, imports: [aws, "src/config", "src/snapshots", "src/node"] },
-  { folder: "src/tls", imports: [base, toolCredentials, "src/listener", "cluster"] },
+  { folder: "src/tls", imports: [base, access, toolCredentials, "src/listener", "cluster"] },
   { folder: toolCredentials, imports: ["src/tls"] },
   { folder: "src/machine/part.ts", imports: ["src/config", "src/listener"] },
   // Runs nodes in other processes.

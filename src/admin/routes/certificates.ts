@@ -1,4 +1,7 @@
 import { z } from "zod";
+import { ROLE_NAMES, type Role } from "#access/roles";
+import { ServerError } from "#errors";
+import { allows } from "#records/formats";
 import { requireFollowed } from "#schema";
 import { durationSchema } from "../duration-schema.ts";
 import { route } from "../route.ts";
@@ -8,6 +11,12 @@ const DEFAULT_LIFETIME_MS = 3_600_000;
 const about = { subject: "everything", tag: "access", access: "change" } as const;
 /** Common names have at most 64 characters. */
 const name = z.string().regex(/^[\w.@+-]{1,64}$/, "has 1 to 64 letters, digits, or . _ @ + -");
+
+const roles = z
+  .array(z.enum(ROLE_NAMES as [Role, ...Role[]]))
+  .min(1)
+  .max(ROLE_NAMES.length)
+  .describe("What it may do on the node port; everything if left out");
 
 const createAuthority = route({
   ...about,
@@ -73,16 +82,22 @@ const createCertificate = route({
   path: "/stet/access/certificates",
   operationId: "create_certificate",
   summary: "Sign a certificate for a tool, such as Prometheus or the commands of an operator",
-  body: z.object({ name, request: z.string().max(16_384) }),
+  body: z.object({ name, request: z.string().max(16_384), roles: roles.optional() }),
   replies: { 201: "The certificate, followed by that of the authority" },
   errors: [409],
-  records: ({ body }) => ({ target: [body.name] }),
+  records: ({ body }) => ({ target: [body.name], roles: body.roles }),
 
   async handle({ body, connection }, services) {
     refuseOthers(connection, services);
-    const { certificates } = services;
-    const certificate = await certificates.certifyTool(body.name, body.request);
-    return { status: 201, json: { name: body.name, certificate } };
+    const { name, request, roles } = body;
+    if (roles !== undefined && !allows(services.format(), "certificate-roles")) {
+      const text =
+        'Certificates can have roles after "stet cluster finish-upgrade": until then, a node of ' +
+        "the release before would take them for an admin's";
+      throw new ServerError("UPGRADE_UNFINISHED", text);
+    }
+    const certificate = await services.certificates.certifyTool(name, request, roles ?? []);
+    return { status: 201, json: { name, roles, certificate } };
   },
 });
 

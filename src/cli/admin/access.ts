@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 import { describeLimits, LIMIT_KINDS, type Limits } from "#access/limits";
-import { ROLE_NAMES, ROLES, type Role } from "#access/roles";
+import { ROLE_NAMES, type Role } from "#access/roles";
 import { urlPath } from "#base/url-path";
 import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../command.ts";
 import {
@@ -11,6 +11,7 @@ import {
   replaceAuthority,
   revokeCertificates,
 } from "./certificates.ts";
+import { roleOption, rolesText } from "./role-option.ts";
 
 interface TokenReply {
   readonly name: string;
@@ -97,16 +98,9 @@ interface CreateOptions {
 }
 
 function createCommand(): Command {
-  const texts = ROLE_NAMES.map((role) => `${role} (${ROLES[role].text})`).join("; ");
-  const role = new Option("--role <role>", `${texts}; repeatable`).choices([...ROLE_NAMES]);
-  const checkRole = role.parseArg;
-  role.argParser((text, before: readonly string[] = []) => {
-    checkRole?.(text, before);
-    return [...before, text];
-  });
   const command = changingCommand("create", "create a token")
     .argument("<name>", "who has it, such as ci or ada@example.com")
-    .addOption(role.makeOptionMandatory())
+    .addOption(roleOption(ROLE_NAMES).makeOptionMandatory())
     .option("--service <pattern>", 'only services like this, such as "Shop*"; repeatable', repeated)
     .option("--scope <pattern>", "only scopes like this; repeatable", repeated)
     .option("--key <pattern>", 'only keys like this, such as "user-*"; repeatable', repeated)
@@ -130,10 +124,6 @@ function createCommand(): Command {
 
 function repeated(text: string, before: readonly string[] = []): readonly string[] {
   return [...before, text];
-}
-
-function rolesText(roles: readonly Role[]): string {
-  return `the role${roles.length > 1 ? "s" : ""} ${roles.join(" and ")}`;
 }
 
 async function create(run: Run, body: object, more: object = {}): Promise<0> {

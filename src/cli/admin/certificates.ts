@@ -1,8 +1,10 @@
 /** Certificates of the cluster's own authority: `stet access invite`, `stet access certificate`. */
 import { existsSync, writeFileSync } from "node:fs";
 import type { Command } from "commander";
+import { ROLE_NAMES, type Role } from "#access/roles";
 import { changingCommand, type Run, runs } from "../command.ts";
-import { usageError } from "../operator/operator-error.ts";
+import { OperatorError, usageError } from "../operator/operator-error.ts";
+import { roleOption } from "./role-option.ts";
 
 interface CreatedAuthority {
   /** File on the machine of the node; missing if its certificates come from elsewhere. */
@@ -16,6 +18,15 @@ interface CreatedJoinToken {
   readonly join_token: string;
   readonly expires_at: string;
 }
+
+interface CreatedCertificate {
+  readonly certificate: string;
+  readonly roles?: readonly Role[];
+}
+
+const WITHOUT_ROLE =
+  "Without --role, the certificate is an admin's on the node port: it can change the cluster, " +
+  "create tokens and destroy keys. Prometheus needs only --role metrics";
 
 export const KEEP_KEY = "Keep a copy of the ca.key beside it in a safe place: no backup has it";
 
@@ -66,12 +77,20 @@ export function certificateCommand(): Command {
   const command = changingCommand(
     "certificate",
     "create a certificate for a tool, such as Prometheus, or commands that use the node port",
-  ).argument("<name>", "who has it; the files are <name>.crt and <name>.key");
-  return runs(command, async (run) => {
+  )
+    .argument("<name>", "who has it; the files are <name>.crt and <name>.key")
+    // Port 8080 asks for no certificates.
+    .addOption(roleOption(ROLE_NAMES.filter((role) => role !== "caller")));
+  return runs<{ readonly role?: readonly Role[] }>(command, async (run) => {
     const [name = ""] = run.parameters;
+    const roles = run.options.role && [...new Set(run.options.role)];
+    if (roles === undefined) run.note(WITHOUT_ROLE);
     const files = { certificate: `${name}.crt`, key: `${name}.key` };
     if (run.options.dryRun === true) {
-      run.report({ name, dry_run: true }, `Would write ${files.certificate} and ${files.key}`);
+      run.report(
+        { name, roles, dry_run: true },
+        `Would write ${files.certificate} and ${files.key}`,
+      );
       return 0;
     }
     const taken = Object.values(files).find((file) => existsSync(file));
@@ -80,13 +99,18 @@ export function certificateCommand(): Command {
     }
     const { createKey, createRequest } = await import("#authority/x509");
     const key = createKey();
-    const { certificate } = await run.client.call<{ readonly certificate: string }>(
-      "/stet/access/certificates",
-      { method: "POST", body: { name, request: await createRequest(key, name) } },
-    );
+    const created = await run.client.call<CreatedCertificate>("/stet/access/certificates", {
+      method: "POST",
+      body: { name, roles, request: await createRequest(key, name) },
+    });
+    // A node of an earlier release ignores the roles. Without its key, that certificate is useless.
+    if (roles !== undefined && created.roles === undefined) {
+      const text = "The node runs a release whose certificates have no roles. No file was written";
+      throw new OperatorError("UPGRADE_UNFINISHED", text);
+    }
     writeFileSync(files.key, key, { mode: 0o600, flag: "wx" });
-    writeFileSync(files.certificate, certificate);
-    run.report({ name, ...files }, `${files.certificate} and ${files.key} are written`);
+    writeFileSync(files.certificate, created.certificate);
+    run.report({ name, roles, ...files }, `${files.certificate} and ${files.key} are written`);
     return 0;
   });
 }

@@ -204,8 +204,8 @@ stet access create ci --role deployer --expires 90d
 stet access create support --role operator --service 'Shop*'
 stet access invite stet-2
 stet access invite stet-3 --expires 1d
-stet access certificate prometheus
-stet access certificate ops-laptop --json
+stet access certificate prometheus --role metrics
+stet access certificate ops-laptop --role admin --json
 stet access list
 stet access list --json
 stet access revoke ci

@@ -10,6 +10,7 @@ export interface ClusterView extends BackupFacts {
   readonly partitions: readonly Partition[];
   readonly outages: readonly string[];
   readonly weaknesses: readonly string[];
+  readonly notices?: ClusterView["problems"];
   readonly problems: readonly { readonly message: string; readonly action?: string }[];
   /** Missing unless the cluster is paused. */
   readonly pause?: PauseView;

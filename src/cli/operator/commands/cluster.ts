@@ -5,6 +5,7 @@ import {
   type ClusterView,
   countPartitions,
   describePause,
+  findNotices,
   findPause,
   findProblems,
   METADATA_PARTITION,
@@ -49,8 +50,10 @@ export function healthCommand(): Command {
     const degraded = weaknesses.length === 0 ? "healthy" : "degraded";
     const health = outages.length === 0 ? degraded : "unavailable";
     const counts = countPartitions(status.partitions);
-    run.report({ health, ...forScripts(problems), counts }, () =>
-      [health, ...renderProblems([...outages, ...weaknesses])].join("\n"),
+    const notices = findNotices(status);
+    const more = notices.length === 0 ? {} : { notices };
+    run.report({ health, ...forScripts(problems), ...more, counts }, () =>
+      [health, ...renderProblems([...outages, ...weaknesses]), ...renderNotices(status)].join("\n"),
     );
     return health === "healthy" ? 0 : 1;
   });
@@ -78,7 +81,13 @@ function renderStatus(status: ClusterView, isExtra: boolean): string {
     ...renderPause(status.pause),
     ...(isExtra ? [renderPartitions(partitions, "partition")] : []),
     ...(problems.length === 0 ? [] : [["Problems:", ...renderProblems(problems)].join("\n")]),
+    ...renderNotices(status),
   ].join("\n\n");
+}
+
+function renderNotices(status: StatusReply): string[] {
+  const notices = findNotices(status);
+  return notices.length === 0 ? [] : [["Notices:", ...renderProblems(notices)].join("\n")];
 }
 
 function renderPause(pause: PauseView | undefined): string[] {

@@ -21,14 +21,15 @@ export function ClusterPage() {
   const { state } = useResource("cluster", getCluster, () => EVERY_MS);
   const { value, problem } = state.value;
   if (value === undefined) return <Problem problem={problem} waitsFor="the cluster" isPage />;
+  const problems = [...value.problems, ...(value.notices ?? [])];
   return (
     <>
       <PageHead {...describeCluster(value)} />
       <Problem problem={problem} />
       <PauseNotice cluster={value} />
-      {value.problems.length > 0 && (
+      {problems.length > 0 && (
         <ul class="problems">
-          {value.problems.map(({ message, action }) => (
+          {problems.map(({ message, action }) => (
             <li key={message} class="notice">
               {message}
               {action !== undefined && <p class="soft">{action}</p>}

@@ -1,0 +1,64 @@
+import { X509Certificate } from "node:crypto";
+import type { PeerCertificate } from "node:tls";
+import type { Conditions } from "#base/conditions";
+import type { Revocations } from "./revocations.ts";
+import { isForClientsOnly, namesOf } from "./trust.ts";
+
+interface Seen {
+  readonly certificate: PeerCertificate;
+  readonly lacksRole: boolean;
+}
+
+const SEEN_MAX = 1_000;
+const NAMED_MAX = 20;
+
+/**
+ * The certificates that tools have shown to this node since its start. No authority keeps a list of
+ * what it has issued, so this is how the cluster knows which ones need to be replaced.
+ */
+export class SeenTools {
+  readonly #revocations: Pick<Revocations, "isRevoked">;
+  readonly #conditions: Conditions;
+  /** By fingerprint, oldest first. */
+  readonly #seen = new Map<string, Seen>();
+
+  constructor(revocations: Pick<Revocations, "isRevoked">, conditions: Conditions) {
+    this.#revocations = revocations;
+    this.#conditions = conditions;
+  }
+
+  /** Notes a certificate that a port has accepted, unless it is that of a node. */
+  note(certificate: PeerCertificate, lacksRole: boolean): void {
+    if (!lacksRole && !isForClientsOnly(certificate)) return;
+    const before = this.#seen.get(certificate.fingerprint256);
+    if (before !== undefined && (before.lacksRole || !lacksRole)) return;
+    this.#seen.set(certificate.fingerprint256, { certificate, lacksRole });
+    const [oldest = ""] = this.#seen.keys();
+    if (this.#seen.size > SEEN_MAX) this.#seen.delete(oldest);
+    this.review();
+  }
+
+  /** Forgets the certificates that are no longer accepted, and reports those without a role. */
+  review(isDistrusted: (certificate: PeerCertificate) => boolean = () => false): void {
+    for (const [key, { certificate }] of this.#seen) {
+      const isOver = Date.parse(certificate.valid_to) < Date.now() || isDistrusted(certificate);
+      if (isOver || this.#revocations.isRevoked(certificate)) this.#seen.delete(key);
+    }
+    const names = this.#names(({ lacksRole }) => lacksRole);
+    const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : "";
+    const detail = names.slice(0, NAMED_MAX).join(", ") + more;
+    this.#conditions.replace("CERTIFICATE_WITHOUT_ROLE", names.length === 0 ? [] : [{ detail }]);
+  }
+
+  /** The names of the tools that have shown a certificate of this authority. */
+  issuedBy(authority: X509Certificate): readonly string[] {
+    return this.#names(({ certificate }) =>
+      new X509Certificate(certificate.raw).checkIssued(authority),
+    );
+  }
+
+  #names(fits: (seen: Seen) => boolean): readonly string[] {
+    const fitting = [...this.#seen.values()].filter(fits);
+    return [...new Set(fitting.map(({ certificate }) => namesOf(certificate)[0] ?? ""))].sort();
+  }
+}

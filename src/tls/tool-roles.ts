@@ -1,0 +1,60 @@
+/** What the certificate of a tool allows on the node port. */
+import type { Duplex } from "node:stream";
+import { type PeerCertificate, TLSSocket } from "node:tls";
+import { rolesIn } from "#access/certificate-roles";
+import { matchRoles, type RolesByName } from "#access/match-roles";
+import { mayUse, type Role, rolesFor } from "#access/roles";
+import type { Operation } from "#base/operation";
+import { type AllowedNames, createTrust, namesOf } from "./trust.ts";
+
+/** The owner of a certificate. */
+export interface Holder {
+  readonly name: string;
+  readonly roles: readonly Role[];
+  /** A tool that is an admin only because nothing gives it a role. */
+  readonly lacksRole: boolean;
+}
+
+export interface ToolRolesOptions {
+  readonly allowedNames: AllowedNames;
+  /** For certificates that carry no role. */
+  readonly toolRoles?: RolesByName | undefined;
+}
+
+/** Undefined for a connection without a certificate of a trusted authority. */
+export type FindHolder = (connection: Duplex | undefined) => Holder | undefined;
+
+export function createFindHolder({ allowedNames, toolRoles = {} }: ToolRolesOptions): FindHolder {
+  const trustIn = createTrust(allowedNames);
+  const holderOf = (certificate: PeerCertificate): Holder => {
+    const names = namesOf(certificate);
+    const name = names[0] ?? "";
+    const trust = trustIn(certificate);
+    // A node can write every document, so no role could hold it back.
+    if (trust === "node") return { name, roles: ["admin"], lacksRole: false };
+    const matched = matchRoles(toolRoles, names);
+    const roles = rolesIn(certificate.subject?.OU) ?? (matched.length > 0 ? matched : undefined);
+    return { name, roles: roles ?? ["admin"], lacksRole: roles === undefined && trust === "tool" };
+  };
+  // Reading a certificate is slow, and a connection may carry many calls.
+  const known = new WeakMap<TLSSocket, Holder>();
+  return (connection) => {
+    if (!(connection instanceof TLSSocket) || !connection.authorized) return undefined;
+    const before = known.get(connection);
+    if (before !== undefined) return before;
+    const certificate: PeerCertificate | null = connection.getPeerCertificate();
+    // A closed connection has forgotten its certificate, and must not count as one without a role.
+    if (!certificate?.raw) return { name: "", roles: [], lacksRole: false };
+    const holder = holderOf(certificate);
+    known.set(connection, holder);
+    return holder;
+  };
+}
+
+/** Why the roles of a certificate do not allow an operation; undefined if they do. */
+export function findRoleRefusal({ name, roles }: Holder, operation: Operation): string | undefined {
+  if (mayUse(roles, operation)) return undefined;
+  const needed = rolesFor(operation).join(" or ");
+  const own = roles.join(" and ") || "no role that this node knows";
+  return `"${operation.text}" needs the role ${needed}; the certificate of "${name}" has ${own}`;
+}
