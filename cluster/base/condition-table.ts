@@ -333,6 +333,21 @@ export const CONDITION_KINDS = {
       'is lost, see "Lost disks and keys" in docs/security.md',
     alertAfter: "1h",
   },
+  AUTHORITY_EXPIRES: {
+    component: "cluster",
+    severity: "warning",
+    meaning: "The authority of the cluster expires within 90 days; then nodes cannot connect",
+    action:
+      'Run "stet access authority renew". If it has expired, replace it: see "Lost disks and ' +
+      'keys" in docs/security.md',
+    alertAfter: "1h",
+  },
+  AUTHORITY_RENEWING: {
+    component: "cluster",
+    severity: "notice",
+    meaning: "The renewal of the cluster's authority is not finished",
+    action: '"stet access authority status" shows which nodes and tools lack something',
+  },
   DISK_SPACE_LOW: {
     component: "log",
     severity: "warning",

@@ -121,6 +121,7 @@ const FOR_MEMBERS = {
   "encryption.drop-caches": change("server", "Drop what this node has kept of opened contents"),
   "ingress.address": read("server", "Tell where handlers that dial in reach this node"),
   "access.renew": change("cluster", "Sign the certificate of a node again, where the authority is"),
+  "access.trust": change("cluster", "Follow a renewal of the authority, and tell what is trusted"),
   "admin.ask": change(
     "invocations",
     "Show or stop operations on many invocations that another node was asked about",

@@ -1,11 +1,21 @@
-import { createPrivateKey, X509Certificate } from "node:crypto";
-import { chmodSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import type { X509Certificate } from "node:crypto";
+import {
+  chmodSync,
+  closeSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
+import { findKey, readAuthorities } from "./authorities.ts";
 
 /** Files of a node's access folder. */
 export const ACCESS_FILES = {
   authority: "ca.crt",
-  /** Only on the node that issues certificates. */
+  /** Only on the node that issues certificates. During a renewal it has both keys. */
   authorityKey: "ca.key",
   invitations: "invitations.json",
   certificate: "node.crt",
@@ -51,20 +61,26 @@ export class AccessFolder {
     // One that an interrupted start left behind keeps its mode.
     chmodSync(draft, mode);
     renameSync(draft, path);
+    // Other nodes rely on what this one has written, also after a power failure.
+    const folder = openSync(this.path, "r");
+    try {
+      fsyncSync(folder);
+    } finally {
+      closeSync(folder);
+    }
   }
 }
 
-/** Certificate and key of the authority; undefined unless both are there and belong together. */
+/** Certificate and key of the authority that issues; undefined unless both are there. */
 export function readAuthority(
   folder: AccessFolder,
 ): { readonly cert: string; readonly key: string } | undefined {
-  const [cert, key] = [folder.read("authority"), folder.read("authorityKey")];
-  if (cert === undefined || key === undefined) return undefined;
-  try {
-    const isPair = new X509Certificate(cert).checkPrivateKey(createPrivateKey(key));
-    return isPair ? { cert, key } : undefined;
-  } catch {
-    // A copy that was cut off, for example.
-    return undefined;
-  }
+  const issuer = readAuthorities(folder.read("authority"))?.issuer;
+  const key = issuer && findKey(issuer, folder.read("authorityKey"));
+  return key === undefined ? undefined : { cert: String(issuer), key };
+}
+
+/** The authorities of the cluster that this node trusts; the one that issues comes first. */
+export function readTrusted(folder: AccessFolder): readonly X509Certificate[] {
+  return readAuthorities(folder.read("authority"))?.all ?? [];
 }

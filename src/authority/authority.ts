@@ -3,7 +3,8 @@ import { isIP } from "node:net";
 import type { Role } from "#access/roles";
 import type { Clock } from "#base/clock";
 import { ServerError } from "#errors";
-import { type AccessFolder, readAuthority } from "./access-folder.ts";
+import { type AccessFolder, readAuthority, readTrusted } from "./access-folder.ts";
+import { authorityName, hasIssued } from "./authorities.ts";
 import {
   type CertificateRequest,
   createKey,
@@ -54,6 +55,13 @@ const INVITATIONS_MAX = 1_000;
 const HOSTS_MAX = 50;
 const HOST_NAME = /^[a-z0-9_]([a-z0-9_.-]{0,251}[a-z0-9_])?$/i;
 
+/** Makes the certificate and the key of the authority with this number. */
+export function createAuthority(generation: number, clock: Clock): Promise<KeyedCertificate> {
+  const nowMs = clock.nowMs();
+  const validity = { fromMs: nowMs - SKEW_MS, untilMs: nowMs + ROOT_LIFETIME_MS };
+  return createRoot(authorityName(generation), validity);
+}
+
 /** Issues the certificates of a cluster: a small authority whose key is on one node. */
 export class Authority {
   readonly #options: AuthorityOptions;
@@ -73,11 +81,7 @@ export class Authority {
   /** Creates the authority, or one in place of a lost one, and gives its node a certificate. */
   static async found(options: AuthorityOptions, node: Pick<Subject, "name" | "hosts">) {
     const { folder, clock } = options;
-    const nowMs = clock.nowMs();
-    const root = await createRoot("Stet authority", {
-      fromMs: nowMs - SKEW_MS,
-      untilMs: nowMs + ROOT_LIFETIME_MS,
-    });
+    const root = await createAuthority(1, clock);
     const authority = new Authority(options, root);
     // With the key that it has, the node can start wherever this is interrupted.
     const key = folder.read("key") ?? createKey();
@@ -116,7 +120,7 @@ export class Authority {
   }
 
   /**
-   * Gives a new node its certificate, once.
+   * Gives a new node its certificate, once, followed by the authorities that it has to trust.
    *
    * @throws ServerError `JOIN_TOKEN_INVALID`, `INVALID_ARGUMENT`
    */
@@ -139,7 +143,8 @@ export class Authority {
     // First: another node may ask with the same token meanwhile.
     const used = { ...invitation, usedFor: key };
     this.#writeInvitations(invitations.map((each) => (each === invitation ? used : each)));
-    return await this.#issue(request, { name, hosts, kind: "node" });
+    const others = readTrusted(this.#options.folder).slice(1).join("");
+    return (await this.#issue(request, { name, hosts, kind: "node" })) + others;
   }
 
   /** Gives a tool a certificate; who may ask for it is the caller's business. */
@@ -148,16 +153,15 @@ export class Authority {
   }
 
   /**
-   * Signs a valid certificate of this authority again. That needs no proof of who asks: only the
-   * owner of its private key can use the new one.
+   * Signs a valid certificate of this authority, or of the one that it replaces, again. That needs
+   * no proof of who asks: only the owner of its private key can use the new one.
    *
    * @throws ServerError `CERTIFICATE_REFUSED`
    */
   async renew(pem: string): Promise<string> {
     const { clock, folder, revokedAtMs } = this.#options;
-    const root = new X509Certificate(this.#root.cert);
     const present = readCertificate(pem);
-    if (present === undefined || !present.checkIssued(root) || !present.verify(root.publicKey)) {
+    if (present === undefined || !readTrusted(folder).some((root) => hasIssued(root, present))) {
       throw new ServerError("CERTIFICATE_REFUSED", "Another authority has issued the certificate");
     }
     const name = commonNameOf(present);

@@ -3,8 +3,10 @@ import { resolve } from "node:path";
 import type { Role } from "#access/roles";
 import type { Clock } from "#base/clock";
 import { ServerError } from "#errors";
-import { type AccessFolder, readAuthority } from "./access-folder.ts";
+import { type AccessFolder, readAuthority, readTrusted } from "./access-folder.ts";
+import { hasIssued } from "./authorities.ts";
 import type { Authority, AuthorityOptions, NewNode } from "./authority.ts";
+import type { AuthorityRenewal } from "./authority-renewal.ts";
 import { printJoinToken } from "./join-token.ts";
 import type { RevocationRegistry, RevokedName } from "./revocation-registry.ts";
 
@@ -32,6 +34,7 @@ export interface DeskSurroundings {
   address(): string;
   /** Lets the node use the certificate in its folder at once. */
   reload?(): void;
+  readonly renewal?: AuthorityRenewal;
 }
 
 /** A join token, as text. */
@@ -86,11 +89,19 @@ export class CertificateDesk {
     return resolve(folder.pathOf("authority"));
   }
 
-  /** Whether this node has the key that has signed a certificate; cheap, unlike `renew`. */
-  hasSigned(certificate: string): boolean {
-    const root = readAuthority(this.#options.folder);
-    if (root === undefined) return false;
-    return new X509Certificate(certificate).verify(new X509Certificate(root.cert).publicKey);
+  /** What replaces the authority while the cluster runs. @throws ServerError */
+  renewal(): AuthorityRenewal {
+    const { renewal } = this.#surroundings ?? {};
+    if (renewal !== undefined) return renewal;
+    throw new ServerError("AUTHORITY_MISSING", "This node runs without certificates");
+  }
+
+  /** Whether this node has the key to sign a certificate again; cheap, unlike `renew`. */
+  canRenew(certificate: string): boolean {
+    const { folder } = this.#options;
+    if (readAuthority(folder) === undefined) return false;
+    const present = new X509Certificate(certificate);
+    return readTrusted(folder).some((root) => hasIssued(root, present));
   }
 
   /** Makes a token with which a new node gets its certificate. @throws ServerError */

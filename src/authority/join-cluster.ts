@@ -1,9 +1,10 @@
-import { createHash, type X509Certificate } from "node:crypto";
+import { createHash } from "node:crypto";
 import { request } from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import type { Logger } from "#base/logger";
 import type { AccessFolder } from "./access-folder.ts";
+import { hasIssued, splitCertificates } from "./authorities.ts";
 import { type JoinToken, readJoinToken } from "./join-token.ts";
 import { createKey, createRequest } from "./x509.ts";
 
@@ -63,10 +64,12 @@ export async function joinWithToken(options: JoinOptions): Promise<void> {
   const giveUpAtMs = performance.now() + timeoutMs;
   for (;;) {
     try {
-      const { certificate, authority } = await ask(token, JSON.stringify(question));
+      // During a renewal, two authorities follow the certificate; the first has issued it.
+      const [own, ...authorities] = splitCertificates(await ask(token, JSON.stringify(question)));
+      if (authorities.length === 0) throw new Refusal(`${token.address} sends no certificate`);
       folder.write("key", key);
-      folder.write("certificate", certificate);
-      folder.write("authority", authority);
+      folder.write("certificate", `${own}${authorities[0]}`);
+      folder.write("authority", authorities.join(""));
       folder.write("join", JSON.stringify({ token: hash } satisfies JoinState));
       logger.info("Has a certificate of the cluster", { from: token.address });
       return;
@@ -80,15 +83,9 @@ export async function joinWithToken(options: JoinOptions): Promise<void> {
   }
 }
 
-/** What a node gets in return for its token. */
-interface Answer {
-  readonly certificate: string;
-  readonly authority: string;
-}
-
 /** Sends the secret only to a node whose certificate the authority of the token has issued. */
-function ask({ address, authority }: JoinToken, body: string): Promise<Answer> {
-  const { promise, resolve, reject } = Promise.withResolvers<Answer>();
+function ask({ address, authority }: JoinToken, body: string): Promise<string> {
+  const { promise, resolve, reject } = Promise.withResolvers<string>();
   const asked = request(new URL("/join", address), {
     method: "POST",
     headers: { "content-type": "application/json", "content-length": Buffer.byteLength(body) },
@@ -97,11 +94,9 @@ function ask({ address, authority }: JoinToken, body: string): Promise<Answer> {
     rejectUnauthorized: false,
     signal: AbortSignal.timeout(ANSWER_MS_MAX),
   });
-  let root: X509Certificate | undefined;
   asked.once("socket", (socket) => {
     socket.once("secureConnect", () => {
-      root = findRoot(socket as TLSSocket, authority);
-      if (root !== undefined) asked.end(body);
+      if (isIssuedBy(socket as TLSSocket, authority)) asked.end(body);
       else {
         const text = `${address} belongs to another cluster than the join token`;
         asked.destroy(new Refusal(`${text}, or has a new authority. ${NEW_TOKEN}`));
@@ -124,16 +119,16 @@ function ask({ address, authority }: JoinToken, body: string): Promise<Answer> {
       // A node that is starting, for example, can answer later.
       if (statusCode >= 500) return reject(new Error(text.trim()));
       if (statusCode !== 200) return reject(new Refusal(`${text.trim()}. ${NEW_TOKEN}`));
-      resolve({ certificate: text, authority: String(root) });
+      resolve(text);
     });
   });
   return promise;
 }
 
-/** The authority, if it has issued the certificate of the other end and has this fingerprint. */
-function findRoot(socket: TLSSocket, fingerprint: string): X509Certificate | undefined {
+/** Whether the authority with this fingerprint has issued the certificate of the other end. */
+function isIssuedBy(socket: TLSSocket, fingerprint: string): boolean {
   const certificate = socket.getPeerX509Certificate();
   const root = certificate?.issuerCertificate;
-  if (certificate === undefined || root?.fingerprint256 !== fingerprint) return undefined;
-  return certificate.checkIssued(root) && certificate.verify(root.publicKey) ? root : undefined;
+  if (certificate === undefined || root?.fingerprint256 !== fingerprint) return false;
+  return hasIssued(root, certificate);
 }

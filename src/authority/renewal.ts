@@ -44,7 +44,9 @@ export class Renewal {
       pauseMs = Math.min(HOUR_MS, lifeMs / LOOKS);
       const leftMs = Date.parse(validTo) - clock.nowMs();
       if (leftMs < lifeMs / 3) {
-        folder.write("certificate", await this.#options.renew(present));
+        const renewed = await this.#options.renew(present);
+        // A certificate of a new authority may have come meanwhile.
+        if (folder.read("certificate") === present) folder.write("certificate", renewed);
         logger.info("Renewed the certificate of this node");
       }
     } catch (error) {

@@ -131,13 +131,17 @@ export async function issue(
   });
 }
 
-/** Signs a certificate of this authority again: the same key and names, with other dates. */
+/** Signs a certificate again: the same key and names, with other dates and maybe another issuer. */
 export async function renew(
   root: KeyedCertificate,
   pem: string,
   validity: Validity,
 ): Promise<string> {
-  const { subjectName, publicKey, extensions } = new X509Certificate(pem);
+  const { subjectName, publicKey, extensions: before } = new X509Certificate(pem);
+  const issuer = await AuthorityKeyIdentifierExtension.create(
+    new X509Certificate(root.cert).publicKey,
+  );
+  const extensions = before.map((each) => (each.type === issuer.type ? issuer : each));
   return await sign(root, validity, { subject: subjectName, publicKey, extensions });
 }
 

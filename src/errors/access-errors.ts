@@ -25,6 +25,25 @@ export const ACCESS_ERRORS = defineErrors({
       'lost, see "Lost disks and keys" in docs/security.md. If you have an authority of your ' +
       "own, it issues the certificates",
   },
+  RENEWAL_OUT_OF_ORDER: {
+    status: 409,
+    meaning: "The renewal of the authority has not come to this step",
+    advice: 'The steps of "stet access authority" are renew, switch and retire, in this order',
+  },
+  RENEWAL_PENDING: {
+    status: 409,
+    meaning: "Some nodes have not taken a step in the renewal of the authority",
+    advice:
+      "Start the nodes that are down, or remove those that are lost. They follow by themselves; " +
+      "then repeat the command",
+  },
+  TOOLS_NOT_RENEWED: {
+    status: 409,
+    meaning: "Tools would be shut out if the old authority were retired",
+    advice:
+      'Create their certificates again with "stet access certificate" and let them connect, or ' +
+      "revoke those that are not needed. --force retires the authority all the same",
+  },
   JOIN_TOKEN_INVALID: {
     status: 403,
     meaning: "The join token lets this node not in",

@@ -1,6 +1,7 @@
 /** Certificates of a node: who may ask for them, and how this node keeps its own valid. */
 
 import { AccessFolder } from "#authority/access-folder";
+import { watchAuthority } from "#authority/authority-watch";
 import { CertificateDesk } from "#authority/certificate-desk";
 import { watchAuthorityKey } from "#authority/key-watch";
 import { ownHosts } from "#authority/own-hosts";
@@ -8,6 +9,7 @@ import { Renewal } from "#authority/renewal";
 import { RevocationRegistry } from "#authority/revocation-registry";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
+import { isFirst, openAuthorityRenewal } from "./authority-renewal.ts";
 import { measuredMetadata } from "./metrics/metrics.ts";
 import type { NodeOptions } from "./options.ts";
 
@@ -66,10 +68,9 @@ export async function openCertificates(
     return () => undefined;
   }
   const revocations = await openRevocations();
-  desk.open({ revocations, address, reload: () => certificates.refresh() });
   transport.register(SERVICE, async (question) => {
     const { certificate = "", isProbe = false } = decodeJson<Renewed>(question);
-    if (isProbe) return encodeJson(desk.hasSigned(certificate) ? { certificate } : {});
+    if (isProbe) return encodeJson(desk.canRenew(certificate) ? { certificate } : {});
     return encodeJson({ certificate: await desk.renew(certificate) });
   });
 
@@ -77,9 +78,23 @@ export async function openCertificates(
   const folder = new AccessFolder(tls.accessFolder);
   // Nodes of one machine share a certificate, which the first of them renews.
   const isOwner = tls.certFile === folder.pathOf("certificate") && isFirst(node);
-  if (!isOwner) return () => revocations.close();
   const { clock, scheduler } = world;
   const renew = (certificate: string) => askAuthority(cluster, { certificate });
+  const reload = () => {
+    certificates.refresh();
+    return certificates.current;
+  };
+  const authorityRenewal = openAuthorityRenewal(cluster, {
+    ...{ folder, clock, logger, isOwner, reload, renew },
+    toolsOf: (authority) => certificates.tools.issuedBy(authority),
+  });
+  desk.open({ revocations, address, reload, renewal: authorityRenewal });
+  if (!isOwner) return () => revocations.close();
+  const stopWatchingAuthority = watchAuthority({
+    ...{ folder, clock, scheduler, conditions, logger },
+    intervalMs: tls.refreshIntervalMs,
+    catchUp: () => authorityRenewal.catchUp(),
+  });
   const renewal = new Renewal({ folder, clock, scheduler, logger, renew });
   const stopWatching = watchAuthorityKey({
     scheduler,
@@ -91,6 +106,7 @@ export async function openCertificates(
     },
   });
   return () => {
+    stopWatchingAuthority();
     stopWatching();
     renewal.close();
     revocations.close();
@@ -116,8 +132,4 @@ async function askAuthority({ membership, transport }: Cluster, asked: Renewed):
     }
   }
   throw failure ?? new Error("No node of the cluster has the key of the authority");
-}
-
-function isFirst({ machine, nodeName }: NodeOptions["configuration"]["node"]): boolean {
-  return machine === undefined || machine === nodeName;
 }

@@ -67,6 +67,8 @@ const FIRST_FORMATS = {
   "outbox-fallbacks": 5,
   /** Certificates of tools carry roles. The build before takes each of them for an admin's. */
   "certificate-roles": 5,
+  /** The access folder may have two authorities and their keys, and nodes follow a renewal. */
+  "authority-renewal": 5,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

@@ -1,11 +1,12 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { createSecureContext } from "node:tls";
+import { createSecureContext, type PeerCertificate } from "node:tls";
 import type { Conditions } from "#base/conditions";
 import { decodeText } from "#base/decode-text";
 import type { Logger } from "#base/logger";
 import { Revocations } from "./revocations.ts";
 import { SeenTools } from "./seen-tools.ts";
+import { isForClientsOnly } from "./trust.ts";
 
 /** Where the certificate of this node is, and whose signature counts on those of others. */
 export interface CertificateFiles {
@@ -78,6 +79,7 @@ export class Certificates {
       const next = readCredentials(files);
       conditions.clear("CERTIFICATE_UNREADABLE");
       if (JSON.stringify(next) !== JSON.stringify(this.#credentials)) {
+        this.#endDistrusted(this.#credentials, next);
         this.#credentials = next;
         for (const listener of this.#listeners) listener(next);
         logger.info("Uses the new certificate", { file: files.certFile });
@@ -88,6 +90,24 @@ export class Certificates {
     }
     this.#noteExpiry();
     this.tools.review();
+  }
+
+  /**
+   * Ends the connections of tools whose authority is no longer trusted. Those between nodes stay:
+   * they began when it was, and the nodes have other certificates by now.
+   */
+  #endDistrusted(before: Credentials, next: Credentials): void {
+    const isOf = ({ ca = [] }: Credentials) => {
+      const issuers = (ca.join("").match(PEM_CERTIFICATE) ?? []).map(
+        (it) => new X509Certificate(it),
+      );
+      return (raw: Buffer) => issuers.some((it) => new X509Certificate(raw).checkIssued(it));
+    };
+    const [wasTrusted, isTrusted] = [isOf(before), isOf(next)];
+    const isDistrusted = (shown: PeerCertificate) =>
+      isForClientsOnly(shown) && wasTrusted(shown.raw) && !isTrusted(shown.raw);
+    this.revocations.end(isDistrusted);
+    this.tools.review(isDistrusted);
   }
 
   #noteExpiry(): void {

@@ -24,6 +24,7 @@ const ELSEWHERE: readonly (readonly [start: RegExp, runner: string])[] = [
     PROTECTED_CLUSTER,
   ],
   [/^export \w+=(\$\(stet access init|https)/, PROTECTED_CLUSTER],
+  [/^stet access (authority|certificate) /, "test/integration/tls/change-over.test.ts"],
   [/^install -m 600 ca\.key/, PROTECTED_CLUSTER],
   [/stet login\b/, "test/integration/sign-on/login.test.ts"],
   [/^stet deployments register arn:/, "test/integration/aws/lambda.test.ts"],

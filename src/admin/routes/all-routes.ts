@@ -1,6 +1,7 @@
 import type { Route } from "../route.ts";
 import { accessRoutes } from "./access.ts";
 import { auditRoutes } from "./audit.ts";
+import { authorityRenewalRoutes } from "./authority-renewal.ts";
 import { batchOperations } from "./batch-operations.ts";
 import { boardRoutes } from "./board.ts";
 import { certificateRoutes } from "./certificates.ts";
@@ -80,6 +81,7 @@ export const ALL_ROUTES: readonly Route[] = [
   ...contractRoutes,
   ...accessRoutes,
   ...certificateRoutes,
+  ...authorityRenewalRoutes,
   ...auditRoutes,
   ...signInRoutes,
   query,

@@ -3,6 +3,7 @@ import { describeLimits, LIMIT_KINDS, type Limits } from "#access/limits";
 import { ROLE_NAMES, type Role } from "#access/roles";
 import { urlPath } from "#base/url-path";
 import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../command.ts";
+import { authorityCommands } from "./authority.ts";
 import {
   certificateCommand,
   createAuthority,
@@ -40,6 +41,7 @@ export function accessCommands(): Command {
     createCommand(),
     listCommand(),
     revokeCommand(),
+    authorityCommands(),
   ]);
 }
 

@@ -210,6 +210,14 @@ stet access list
 stet access list --json
 stet access revoke ci
 stet access revoke stet-2 --certificate
+stet access authority status
+stet access authority status --json
+stet access authority renew
+stet access authority renew --yes
+stet access authority switch
+stet access authority switch --yes
+stet access authority retire
+stet access authority retire --force
 stet login
 stet login --browser --admin https://stet.example.com
 stet logout

@@ -1,10 +1,13 @@
 // An open cluster becomes a protected one while clients call it, by commands alone; then strangers,
-// tools and a revoked node try what nodes may. Needs the built server.
+// tools and a revoked node try what nodes may, and the cluster renews its authority. Needs the built server.
 import { execFile } from "node:child_process";
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { request } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { connect } from "node:tls";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { systemClock, systemRandom, systemScheduler } from "#cluster";
@@ -15,6 +18,7 @@ import { registerSample } from "#fixtures/sample/registration";
 import { GrpcNodeTransport } from "#transport";
 import { readCredentials } from "../../../src/tls/certificates.ts";
 import { createLinkSecurity } from "../../../src/tls/link-security.ts";
+import { commandsFor } from "../../examples/page-commands.ts";
 import { NodesClient } from "../../upgrade/nodes-client.ts";
 import { silentLogger } from "../cluster/log-store/log-harness.ts";
 
@@ -23,6 +27,8 @@ const LAUNCHER = join(import.meta.dirname, "..", "..", "..", "src", "cli", "laun
 const TIMEOUT_MS = 240_000;
 const POLL = { timeout: 60_000 };
 const CLIENTS = 4;
+/** As docs/security.md has them. */
+const [CERTIFY = "", ...RENEWAL] = commandsFor("test/integration/tls/change-over.test.ts");
 
 const nodes: NodeProcess[] = [];
 let folder: string;
@@ -179,15 +185,50 @@ async function writeAsNode(address: string): Promise<string> {
   return reason;
 }
 
+/** Runs a command over the node port of the first node, with a certificate of `folder`. */
+async function stetAs(name: string, command: string): Promise<string> {
+  const before = variables;
+  variables = {
+    ...before,
+    STET_TLS__CERT_FILE: `${name}.crt`,
+    STET_TLS__KEY_FILE: `${name}.key`,
+    STET_TLS__CA_FILES: before["NODE_EXTRA_CA_CERTS"] ?? "",
+  };
+  const address = `https://localhost:${new URL(first().node).port}`;
+  const said = await stet(...command.split(" "), "--address", address);
+  variables = before;
+  return said;
+}
+
+/** Runs a command as the manual has it. */
+function type(command = ""): Promise<string> {
+  return stet(...command.split(" ").slice(1), "--yes");
+}
+
+test("a certificate may do what its role allows, and the audit log has its refusals", {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  expect(await type(CERTIFY)).toContain("prometheus.crt and prometheus.key are written");
+  await stet("access", "certificate", "board", "--role", "reader");
+
+  expect(await ask(first(), "/metrics", "prometheus")).toBe(200);
+  expect(await stetAs("prometheus", "nodes list")).toMatch(/needs the role reader .* has metrics/);
+  expect(await stetAs("board", "nodes list")).toMatch(/(?:Alive.*){3}/s);
+  expect(await stetAs("board", "metadata get access/tokens")).toContain("needs the role admin");
+
+  const record = () => stet("audit", "list", "--json");
+  await expect.poll(record, POLL).toMatch(/^(?=.*"metadata.get")(?=.*"board").*"refused"/m);
+  expect(await record()).toMatch(/^(?=.*"create_certificate").*"roles":"metrics"/m);
+});
+
 test("a tool gets what is for tools, and loses it at once", { timeout: TIMEOUT_MS }, async () => {
   expect(await stet("access", "certificate", "ada")).toContain("ada.crt and ada.key are written");
   expect(await ask(first(), "/metrics", "ada")).toBe(200);
-  const files = { STET_TLS__CERT_FILE: "ada.crt", STET_TLS__KEY_FILE: "ada.key" };
-  const before = variables;
-  variables = { ...before, ...files, STET_TLS__CA_FILES: before["NODE_EXTRA_CA_CERTS"] ?? "" };
+  expect(await stetAs("ada", "metadata get access/tokens")).toContain("admin");
+  const health = () => stet("cluster", "health");
+  // The command prints its results only with the exit code 0.
+  await expect.poll(health, POLL).toMatch(/^healthy\nNotices:.*where they are admins: ada\n/s);
   const address = `https://localhost:${new URL(first().node).port}`;
-  expect(await stet("nodes", "list", "--address", address)).toMatch(/(?:Alive.*){3}/s);
-  variables = before;
 
   // It says that it is a node, and has no certificate for that.
   expect(await writeAsNode(address)).toContain("its certificate is for tools, not for nodes");
@@ -198,6 +239,7 @@ test("a tool gets what is for tools, and loses it at once", { timeout: TIMEOUT_M
       .poll(() => ask(node, "/metrics", "ada"), POLL)
       .toMatch(/hang up|ECONNRESET|disconnected/);
   }
+  await expect.poll(health, POLL).toBe("healthy");
 });
 
 test("a revoked node is cut off at once, and gets in again when it is invited", {
@@ -212,4 +254,47 @@ test("a revoked node is cut off at once, and gets in again when it is invited", 
   await last.end("SIGKILL");
   last.spawn({ JOIN_TOKEN: token }, ["--production"]);
   await expect.poll(status, POLL).toMatch(/(?:Alive.*){3}/s);
+});
+
+test("clients see no error while the authority is renewed, with a node down in between", {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  const [renew, change, retire, status] = RENEWAL;
+  const last = nodes[2] as NodeProcess;
+  await expect.poll(() => stet("cluster", "health"), POLL).toBe("healthy");
+  const client = new NodesClient(nodes.map(({ ingress }) => new URL(ingress).host));
+  const over = new AbortController();
+  const calls = callUntil(over.signal, client, "renewal");
+
+  await last.end();
+  expect(await type(renew)).toMatch(/Not all nodes have taken this step: "node-3"/);
+  expect(await type(change)).toMatch(/Not all nodes trust the new authority: "node-3"/);
+  last.spawn({}, ["--production"]);
+  await expect.poll(() => type(status), POLL).toMatch(/(?:up to date.*){3}/s);
+  expect(await type(change)).toMatch(/authority 2 +issues.*old certificates: board, prometheus/s);
+  expect(await ask(last, "/metrics", "prometheus")).toBe(200);
+
+  await stet("access", "certificate", "scraper", "--role", "metrics");
+  expect(await type(retire)).toContain("of the old authority: board, prometheus");
+  const read = (file: string) => readFileSync(join(folder, file));
+  const caFile = variables["NODE_EXTRA_CA_CERTS"] ?? "";
+  const old = { cert: read("board.crt"), key: read("board.key"), ca: readFileSync(caFile) };
+  const open = connect({ host: "127.0.0.1", port: Number(new URL(last.node).port), ...old });
+  await once(open.resume(), "session");
+  const ended = new Promise((resolve) => open.on("error", () => undefined).on("close", resolve));
+  expect(await type(`${retire} --force`)).toMatch(/(?:up to date.*){3}/s);
+  await ended;
+
+  over.abort();
+  expect(await calls).toBeGreaterThan(10);
+  expect(client.errors).toEqual([]);
+  client.close();
+  expect(new X509Certificate(readFileSync(caFile)).subject).toBe("CN=Stet authority 2");
+  for (const node of nodes) {
+    expect(await ask(node, "/metrics", "prometheus")).toBe(403);
+    expect(await ask(node, "/metrics", "scraper")).toBe(200);
+  }
+  await restart(last, {}, "--production");
+  await expect.poll(() => stet("cluster", "health"), POLL).toBe("healthy");
+  expect(await stet("audit", "list", "--json")).toMatch(/"retire_authority".*"result":"done"/);
 });

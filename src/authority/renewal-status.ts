@@ -1,0 +1,70 @@
+/** How far a renewal of the authority is, from what the nodes say. */
+import { type Authorities, authorityName, generationOf, type RenewalStep } from "./authorities.ts";
+import type { NodeTrust } from "./node-trust.ts";
+
+/** What a node has answered, or why it has not. */
+export interface NodeAnswer {
+  readonly name: string;
+  readonly trust: NodeTrust | string;
+}
+
+/** As the admin API has it. */
+export interface RenewalStatus {
+  readonly step: RenewalStep;
+  /** The file that clients have to trust, on the machine of the node that answers. */
+  readonly ca: string;
+  /** The one that issues certificates comes first. */
+  readonly authorities: readonly {
+    readonly name: string;
+    readonly fingerprint: string;
+    readonly expires_at: string;
+  }[];
+  /** `pending` says what a node lacks for this step. */
+  readonly nodes: readonly { readonly name: string; readonly pending?: string | undefined }[];
+  /** Tools that the nodes have seen with a certificate of the old authority, and no new one. */
+  readonly tools_to_replace: readonly string[];
+}
+
+export function describeRenewal(
+  authorities: Authorities,
+  answers: readonly NodeAnswer[],
+): Omit<RenewalStatus, "ca"> {
+  const { step, all, oldest, newest } = authorities;
+  const trusted = answers.flatMap(({ trust }) => (typeof trust === "string" ? [] : trust.trusted));
+  const toolsOf = (wanted: string) =>
+    new Set(trusted.flatMap(({ fingerprint, tools }) => (fingerprint === wanted ? tools : [])));
+  const replaced = toolsOf(newest.fingerprint256);
+  const tools = [...toolsOf(oldest.fingerprint256)].filter((name) => !replaced.has(name));
+  return {
+    step,
+    authorities: all.map(({ subject, fingerprint256: fingerprint, validTo }) => ({
+      name: subject.replace(/^CN=/, ""),
+      fingerprint,
+      expires_at: new Date(validTo).toISOString(),
+    })),
+    nodes: answers.map(({ name, trust }) => {
+      if (typeof trust === "string") return { name, pending: trust };
+      const lack = findLack(authorities, trust);
+      return { name, pending: lack && trust.failure ? `${lack}: ${trust.failure}` : lack };
+    }),
+    tools_to_replace: tools.sort(),
+  };
+}
+
+/** The nodes that lack something, each with what; empty if there are none. */
+export function listPending({ nodes }: Pick<RenewalStatus, "nodes">): string {
+  return nodes.flatMap(({ name, pending }) => (pending ? `"${name}" ${pending}` : [])).join("; ");
+}
+
+function findLack({ all, issuer, oldest }: Authorities, { trusted }: NodeTrust) {
+  const known = new Set(trusted.map(({ fingerprint }) => fingerprint));
+  const unknown = all.find(({ fingerprint256 }) => !known.has(fingerprint256));
+  if (unknown !== undefined) return `does not trust ${unknown.subject.replace(/^CN=/, "")} yet`;
+  // A node with a certificate of somebody else's authority keeps it.
+  const own = trusted.find(({ isIssuer }) => isIssuer);
+  if (own !== undefined && own.fingerprint !== issuer.fingerprint256) {
+    return `has a certificate of ${authorityName(own.generation)}`;
+  }
+  const retired = trusted.find(({ generation }) => generation < (generationOf(oldest) ?? 0));
+  return retired && `still trusts ${authorityName(retired.generation)}`;
+}
