@@ -276,8 +276,8 @@ export const CONDITION_KINDS = {
     severity: "notice",
     meaning: "Tools whose certificates have no role use the node port, where they are admins",
     action:
-      'Create new certificates with "stet access certificate <name> --role <role>" and revoke the ' +
-      "old ones, or give their names a role with tls.tool-roles",
+      'Create new certificates with "stet access certificate <name> --role <role>" and revoke ' +
+      "the old ones, or give their names a role with tls.tool-roles",
   },
   IDENTITY_PROVIDER_SILENT: {
     component: "admin",

@@ -14,6 +14,6 @@ export interface LinkSecurity {
   protect(address: string): ((socket: Socket) => Promise<Socket>) | undefined;
   /** Whom a connection to this node comes from, as far as its certificate proves it. */
   trust(connection: Duplex | undefined): Trust;
-  /** Why the roles of a connection's certificate do not allow an operation; undefined if they do. */
+  /** Why the roles of its certificate deny a connection an operation; undefined if they do not. */
   refusalOf(operation: Operation, connection: Duplex | undefined): string | undefined;
 }

@@ -219,6 +219,13 @@ groups:
         annotations:
           summary: "{{ $labels.node_name }}: No running node has ca.key, the key of the cluster's authority: nodes cannot join, and certificates are not renewed"
           description: 'Start the node that has it, or put a copy of ca.key beside ca.crt on another node. If it is lost, see "Lost disks and keys" in docs/security.md'
+      - alert: StetAuthorityExpires
+        expr: max by (cluster_name, node_name) (stet_condition{code="AUTHORITY_EXPIRES"}) > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: The authority of the cluster expires within 90 days; then nodes cannot connect"
+          description: 'Run "stet access authority renew". If it has expired, replace it: see "Lost disks and keys" in docs/security.md'
       - alert: StetDiskSpaceLow
         expr: max by (cluster_name, node_name) (stet_condition{code="DISK_SPACE_LOW"}) > 0
         for: 5m

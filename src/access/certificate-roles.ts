@@ -7,7 +7,7 @@ export function unitOf(role: Role): string {
   return PREFIX + role;
 }
 
-/** Undefined if the certificate names no role. A role that this build does not know gives nothing. */
+/** Undefined if the certificate names no role. A role that this build lacks gives nothing. */
 export function rolesIn(units: string | readonly string[] = []): readonly Role[] | undefined {
   const named = [units].flat().filter((unit) => unit.startsWith(PREFIX));
   if (named.length === 0) return undefined;

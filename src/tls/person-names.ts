@@ -6,8 +6,8 @@ import { namesOf, SERVER_PURPOSE } from "./trust.ts";
 
 /**
  * Reads the names in the certificate of a person or program; undefined without one that an
- * authority of the cluster has issued. Those of nodes, and of other servers, do not count. Nor does a
- * certificate that carries roles, if its names would get it another one.
+ * authority of the cluster has issued. Those of nodes, and of other servers, do not count. Nor does
+ * a certificate that carries roles, if its names would get it another one.
  */
 export function createPersonNames(
   trustIn: (certificate: PeerCertificate) => Trust,

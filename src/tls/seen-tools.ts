@@ -1,4 +1,4 @@
-import { X509Certificate } from "node:crypto";
+import type { X509Certificate } from "node:crypto";
 import type { PeerCertificate } from "node:tls";
 import type { Conditions } from "#base/conditions";
 import type { Revocations } from "./revocations.ts";
@@ -52,9 +52,8 @@ export class SeenTools {
 
   /** The names of the tools that have shown a certificate of this authority. */
   issuedBy(authority: X509Certificate): readonly string[] {
-    return this.#names(({ certificate }) =>
-      new X509Certificate(certificate.raw).checkIssued(authority),
-    );
+    // The authorities that a cluster trusts at one time have different names.
+    return this.#names(({ certificate }) => `CN=${certificate.issuer?.CN}` === authority.subject);
   }
 
   #names(fits: (seen: Seen) => boolean): readonly string[] {

@@ -99,6 +99,6 @@ function whatIsNext({ step, ca }: RenewalStatus): string {
         'access authority retire"'
       );
     case "none":
-      return `The old authority is retired. Give ${ca} to the clients again, so that they drop it too`;
+      return `The old authority is retired. Give ${ca} to the clients again, so they drop it too`;
   }
 }

@@ -1,5 +1,6 @@
 // An open cluster becomes a protected one while clients call it, by commands alone; then strangers,
-// tools and a revoked node try what nodes may, and the cluster renews its authority. Needs the built server.
+// tools and a revoked node try what nodes may, and the cluster renews its authority.
+// Needs the built server.
 import { execFile } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";

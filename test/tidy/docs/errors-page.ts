@@ -125,8 +125,8 @@ function restateCodes(): string {
 const CONDITIONS = `## Conditions of a node
 
 A node reports its problems in \`/health\`, in \`stet cluster health\`, in the log, and as
-\`stet_condition{code="…"}\` in the metrics. With only conditions of the severity \`notice\`, the cluster
-counts as healthy.`;
+\`stet_condition{code="…"}\` in the metrics. With only conditions of the severity \`notice\`,
+the cluster counts as healthy.`;
 
 function conditions(): string[] {
   const kinds: readonly (readonly [string, ConditionKind])[] = Object.entries(CONDITION_KINDS);

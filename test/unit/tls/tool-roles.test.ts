@@ -23,7 +23,12 @@ function showing(subject: object | undefined, purposes: string[] = []): TLSSocke
 test.each([
   [{ CN: "ada" }, [], ["admin"], true],
   [{ CN: "ada", OU: "reader" }, [], ["admin"], true],
-  [{ CN: "ada", OU: ["stet-role:reader", "stet-role:deployer"] }, [], ["reader", "deployer"], false],
+  [
+    { CN: "ada", OU: ["stet-role:reader", "stet-role:deployer"] },
+    [],
+    ["reader", "deployer"],
+    false,
+  ],
   [{ CN: "ada", OU: "stet-role:auditor" }, [], [], false],
   [{ CN: "ada", OU: "stet-role:reader" }, [SERVER_PURPOSE], ["reader"], false],
   [{ CN: "prometheus" }, [], ["metrics"], false],

@@ -257,7 +257,11 @@ describe("calls", () => {
   });
 
   test("with the certificate of a tool are let in from tools, and not from nodes", async () => {
-    const security: LinkSecurity = { protect: () => undefined, trust: () => "tool", refusalOf: () => undefined };
+    const security: LinkSecurity = {
+      protect: () => undefined,
+      trust: () => "tool",
+      refusalOf: () => undefined,
+    };
     const guarded = await TestNode.start({ nodeId: 3 }, { security });
     const tool = await TestNode.start({ nodeId: 0, clusterFingerprint: 0n, clusterName: "" });
     const joining = await TestNode.start({ nodeId: 0, clusterFingerprint: 0n });
