@@ -110,3 +110,19 @@ test("a request has 64 KiB, unless its service has declared more", async () => {
   expect(await fateOf("cluster.join", sized(65_537), NEWCOMER)).toMatch(/at most 65536/);
   expect(await fateOf("metadata.put", sized(65_537))).toBe("witness handler");
 });
+
+test("roles hold without a witness, for all but members and the search for one", async () => {
+  const services = new LocalServices({ refusalOf: () => "no role" });
+  services.register("cluster.provision", async (payload) => payload);
+  const ask = (from: NodeIdentity, request: object) =>
+    services
+      .run({ service: "cluster.provision", caller: callerOf(from) }, encodeJson(request), UNHEARD)
+      .then(
+        () => "done",
+        ({ message }: Error) => message,
+      );
+
+  const asked = [ask(TOOL, {}), ask(NEWCOMER, {}), ask(MEMBER, {}), ask(TOOL, { isDryRun: true })];
+
+  expect(await Promise.all(asked)).toEqual(["no role", "no role", "done", "done"]);
+});
