@@ -26,8 +26,11 @@ Metrics that Restate has as well have the same names and meanings, so its dashbo
 the others begin with \`stet_\`.
 [\`deploy/monitoring\`](../deploy/monitoring) has alerts and dashboards.
 
+- In a protected cluster, a scraper needs a [certificate](security.md#certificates-of-tools). Create
+  it with \`stet access certificate prometheus --role metrics\`. Prometheus takes it with
+  \`scheme: https\` and \`tls_config\` in its \`scrape_config\`.
 - With \`metrics-require-token = true\`, a scraper needs a [token](security.md#tokens) of the role
-  \`metrics\`. Prometheus sends it with \`authorization: {credentials: stet_…}\` in its
+  \`metrics\` instead. Prometheus sends it with \`authorization: {credentials: stet_…}\` in its
   \`scrape_config\`.
 - All metrics except those of the storage engine have the labels \`cluster_name\` and \`node_name\`.
 - A *summary* has quantiles over the last 30 to 60 s, which you cannot add up over nodes. Where that
