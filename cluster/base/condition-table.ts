@@ -20,7 +20,7 @@ export interface ConditionKind {
     | "snapshots";
   /**
    * `critical`: the server does not serve some calls. `warning`: it does, but have a look.
-   * `notice`: it may be intended, so the cluster counts as healthy.
+   * `notice`: it may be intended, or something is left to do; the cluster counts as healthy.
    */
   readonly severity: "critical" | "warning" | "notice";
   /**
@@ -271,6 +271,14 @@ export const CONDITION_KINDS = {
     action: "Correct the files that the settings in [tls] name",
     alertAfter: "5m",
   },
+  CERTIFICATE_WITHOUT_ROLE: {
+    component: "cluster",
+    severity: "notice",
+    meaning: "Tools whose certificates have no role use the node port, where they are admins",
+    action:
+      'Create new certificates with "stet access certificate <name> --role <role>" and revoke ' +
+      "the old ones, or give their names a role with tls.tool-roles",
+  },
   IDENTITY_PROVIDER_SILENT: {
     component: "admin",
     severity: "warning",
@@ -334,6 +342,21 @@ export const CONDITION_KINDS = {
       "Start the node that has it, or put a copy of ca.key beside ca.crt on another node. If it " +
       'is lost, see "Lost disks and keys" in docs/security.md',
     alertAfter: "1h",
+  },
+  AUTHORITY_EXPIRES: {
+    component: "cluster",
+    severity: "warning",
+    meaning: "The authority of the cluster expires within 90 days; then nodes cannot connect",
+    action:
+      'Run "stet access authority renew". If it has expired, replace it: see "Lost disks and ' +
+      'keys" in docs/security.md',
+    alertAfter: "1h",
+  },
+  AUTHORITY_RENEWING: {
+    component: "cluster",
+    severity: "notice",
+    meaning: "The renewal of the cluster's authority is not finished",
+    action: '"stet access authority status" shows which nodes and tools lack something',
   },
   DISK_SPACE_LOW: {
     component: "log",

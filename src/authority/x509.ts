@@ -23,6 +23,8 @@ import {
   type X509CertificateCreateWithKeyParams,
   X509CertificateGenerator,
 } from "@peculiar/x509";
+import { unitOf } from "#access/certificate-roles";
+import type { Role } from "#access/roles";
 
 /** A certificate with its private key, as PEM. */
 export interface KeyedCertificate {
@@ -43,6 +45,8 @@ export interface Subject {
   readonly kind: "node" | "tool";
   /** Host names and IP addresses under which clients reach it. */
   readonly hosts: readonly string[];
+  /** Of a tool. */
+  readonly roles?: readonly Role[];
 }
 
 /** A request that proves that its sender has the private key. */
@@ -105,7 +109,7 @@ export async function readRequest(pem: string): Promise<CertificateRequest | und
 export async function issue(
   root: KeyedCertificate,
   request: CertificateRequest,
-  { name, kind, hosts }: Subject,
+  { name, kind, hosts, roles = [] }: Subject,
   validity: Validity,
 ): Promise<string> {
   const names = hosts.map((host) => ({
@@ -114,7 +118,7 @@ export async function issue(
   }));
   const { clientAuth, serverAuth } = ExtendedKeyUsage;
   return await sign(root, validity, {
-    subject: [{ CN: [name] }],
+    subject: [...roles.map((role) => ({ OU: [unitOf(role)] })), { CN: [name] }],
     publicKey: request.publicKey,
     extensions: [
       new BasicConstraintsExtension(false, undefined, true),
@@ -127,13 +131,17 @@ export async function issue(
   });
 }
 
-/** Signs a certificate of this authority again: the same key and names, with other dates. */
+/** Signs a certificate again: the same key and names, with other dates and maybe another issuer. */
 export async function renew(
   root: KeyedCertificate,
   pem: string,
   validity: Validity,
 ): Promise<string> {
-  const { subjectName, publicKey, extensions } = new X509Certificate(pem);
+  const { subjectName, publicKey, extensions: before } = new X509Certificate(pem);
+  const issuer = await AuthorityKeyIdentifierExtension.create(
+    new X509Certificate(root.cert).publicKey,
+  );
+  const extensions = before.map((each) => (each.type === issuer.type ? issuer : each));
   return await sign(root, validity, { subject: subjectName, publicKey, extensions });
 }
 

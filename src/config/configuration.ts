@@ -61,23 +61,7 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
     raft: toRaft(values),
     telemetry: toTelemetry(values),
     tracing: toTracing(values),
-    tls: {
-      mode: values.tls.mode ?? "off",
-      certFile: values.tls["cert-file"] ?? "",
-      keyFile: values.tls["key-file"] ?? "",
-      caFiles: values.tls["ca-files"],
-      requiresCertificate: values.tls["require-client-auth"] ?? false,
-      allowedNames: {
-        nodes: values.tls["allowed-subject-names"],
-        tools: values.tls["allowed-tool-names"],
-      },
-      refreshIntervalMs: values.tls["refresh-interval"],
-      lifetimeMs: values.tls["certificate-lifetime"],
-      accessFolder: accessFolderOf(values),
-      joinToken: values["join-token"],
-      // Undefined: an open node starts, and with --production reports that it is open.
-      isProtectionRequired: values["require-protection"],
-    },
+    tls: toTls(values),
     identityProviders: toIdentityProviders(values),
     encryption: {
       masterKeyFile: values.encryption["master-key-file"],
@@ -100,6 +84,27 @@ function toAdmin(values: FileValues) {
     deploymentRoutingHeaders: values.admin["deployment-routing-headers"],
     queryMemoryBytesMax: values.admin["query-engine"]["memory-size"],
     queryTimeoutMs: values.admin["query-engine"].timeout,
+  };
+}
+
+function toTls(values: FileValues) {
+  return {
+    mode: values.tls.mode ?? "off",
+    certFile: values.tls["cert-file"] ?? "",
+    keyFile: values.tls["key-file"] ?? "",
+    caFiles: values.tls["ca-files"],
+    requiresCertificate: values.tls["require-client-auth"] ?? false,
+    allowedNames: {
+      nodes: values.tls["allowed-subject-names"],
+      tools: values.tls["allowed-tool-names"],
+    },
+    toolRoles: values.tls["tool-roles"],
+    refreshIntervalMs: values.tls["refresh-interval"],
+    lifetimeMs: values.tls["certificate-lifetime"],
+    accessFolder: accessFolderOf(values),
+    joinToken: values["join-token"],
+    // Undefined: an open node starts, and with --production reports that it is open.
+    isProtectionRequired: values["require-protection"],
   };
 }
 

@@ -1,10 +1,12 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { createSecureContext } from "node:tls";
+import { createSecureContext, type PeerCertificate } from "node:tls";
 import type { Conditions } from "#base/conditions";
 import { decodeText } from "#base/decode-text";
 import type { Logger } from "#base/logger";
 import { Revocations } from "./revocations.ts";
+import { SeenTools } from "./seen-tools.ts";
+import { isForClientsOnly } from "./trust.ts";
 
 /** Where the certificate of this node is, and whose signature counts on those of others. */
 export interface CertificateFiles {
@@ -44,11 +46,13 @@ export class Certificates {
   readonly #timer: NodeJS.Timeout;
   /** Those of others that do not count any more. */
   readonly revocations = new Revocations();
+  readonly tools: SeenTools;
   #credentials: Credentials;
 
   /** @throws Error that names the file and what is wrong with it */
   constructor(options: CertificatesOptions) {
     this.#options = options;
+    this.tools = new SeenTools(this.revocations, options.conditions);
     this.#credentials = readCredentials(options.files);
     this.#noteExpiry();
     this.#timer = setInterval(() => this.refresh(), options.refreshIntervalMs).unref();
@@ -75,6 +79,7 @@ export class Certificates {
       const next = readCredentials(files);
       conditions.clear("CERTIFICATE_UNREADABLE");
       if (JSON.stringify(next) !== JSON.stringify(this.#credentials)) {
+        this.#endDistrusted(this.#credentials, next);
         this.#credentials = next;
         for (const listener of this.#listeners) listener(next);
         logger.info("Uses the new certificate", { file: files.certFile });
@@ -84,6 +89,25 @@ export class Certificates {
       conditions.report("CERTIFICATE_UNREADABLE", { detail: (error as Error).message });
     }
     this.#noteExpiry();
+    this.tools.review();
+  }
+
+  /**
+   * Ends the connections of tools whose authority is no longer trusted. Those between nodes stay:
+   * they began when it was, and the nodes have other certificates by now.
+   */
+  #endDistrusted(before: Credentials, next: Credentials): void {
+    const isOf = ({ ca = [] }: Credentials) => {
+      const issuers = (ca.join("").match(PEM_CERTIFICATE) ?? []).map(
+        (it) => new X509Certificate(it),
+      );
+      return (raw: Buffer) => issuers.some((it) => new X509Certificate(raw).checkIssued(it));
+    };
+    const [wasTrusted, isTrusted] = [isOf(before), isOf(next)];
+    const isDistrusted = (shown: PeerCertificate) =>
+      isForClientsOnly(shown) && wasTrusted(shown.raw) && !isTrusted(shown.raw);
+    this.revocations.end(isDistrusted);
+    this.tools.review(isDistrusted);
   }
 
   #noteExpiry(): void {

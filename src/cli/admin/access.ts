@@ -2,9 +2,10 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { describeRights, type Rights } from "#access/grants";
 import { describeLimits, LIMIT_KINDS, type Limits } from "#access/limits";
 import { parseRate, RATE_FORM } from "#access/rate";
-import { ROLE_NAMES, ROLES, type Role } from "#access/roles";
+import { ROLE_NAMES, type Role } from "#access/roles";
 import { urlPath } from "#base/url-path";
 import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../command.ts";
+import { authorityCommands } from "./authority.ts";
 import {
   certificateCommand,
   createAuthority,
@@ -13,6 +14,7 @@ import {
   replaceAuthority,
   revokeCertificates,
 } from "./certificates.ts";
+import { roleOption, rolesText } from "./role-option.ts";
 
 type TokenLimits = Limits & { readonly rate?: string | undefined };
 
@@ -42,6 +44,7 @@ export function accessCommands(): Command {
     createCommand(),
     listCommand(),
     revokeCommand(),
+    authorityCommands(),
   ]);
 }
 
@@ -101,16 +104,9 @@ interface CreateOptions {
 }
 
 function createCommand(): Command {
-  const texts = ROLE_NAMES.map((role) => `${role} (${ROLES[role].text})`).join("; ");
-  const role = new Option("--role <role>", `${texts}; repeatable`).choices([...ROLE_NAMES]);
-  const checkRole = role.parseArg;
-  role.argParser((text, before: readonly string[] = []) => {
-    checkRole?.(text, before);
-    return [...before, text];
-  });
   const command = changingCommand("create", "create a token")
     .argument("<name>", "who has it, such as ci or ada@example.com")
-    .addOption(role.makeOptionMandatory())
+    .addOption(roleOption(ROLE_NAMES).makeOptionMandatory())
     .option("--service <pattern>", 'only services like this, such as "Shop*"; repeatable', repeated)
     .option("--scope <pattern>", "only scopes like this; repeatable", repeated)
     .option("--key <pattern>", 'only keys like this, such as "user-*"; repeatable', repeated)
@@ -146,10 +142,6 @@ function checkRate(text: string): string {
 function limitsText(limits: TokenLimits = {}): string {
   const rate = limits.rate === undefined ? "" : `rate ${limits.rate}`;
   return [describeLimits(limits), rate].filter((text) => text !== "").join(", ");
-}
-
-function rolesText(roles: readonly Role[]): string {
-  return `the role${roles.length > 1 ? "s" : ""} ${roles.join(" and ")}`;
 }
 
 async function create(run: Run, body: object, more: object = {}): Promise<0> {

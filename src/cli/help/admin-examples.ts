@@ -204,12 +204,20 @@ stet access create ci --role deployer --expires 90d
 stet access create support --role operator --service 'Shop*'
 stet access invite stet-2
 stet access invite stet-3 --expires 1d
-stet access certificate prometheus
-stet access certificate ops-laptop --json
+stet access certificate prometheus --role metrics
+stet access certificate ops-laptop --role admin --json
 stet access list
 stet access list --json
 stet access revoke ci
 stet access revoke stet-2 --certificate
+stet access authority status
+stet access authority status --json
+stet access authority renew
+stet access authority renew --yes
+stet access authority switch
+stet access authority switch --yes
+stet access authority retire
+stet access authority retire --force
 stet login
 stet login --browser --admin https://stet.example.com
 stet logout
