@@ -10,9 +10,9 @@ export interface ClusterView extends BackupFacts {
   readonly partitions: readonly Partition[];
   readonly outages: readonly string[];
   readonly weaknesses: readonly string[];
-  readonly notices?: ClusterView["problems"];
   readonly problems: readonly { readonly message: string; readonly action?: string }[];
   /** What may be intended; missing if there is nothing. */
+  readonly notices?: ClusterView["problems"];
   /** Missing unless the cluster is paused. */
   readonly pause?: PauseView;
 }
