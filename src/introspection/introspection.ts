@@ -11,7 +11,7 @@ import { limitSources } from "./limit-sources.ts";
 import { MirrorLink } from "./mirror/mirror-link.ts";
 import { mirrorPaths } from "./mirror/mirror-paths.ts";
 import { Places } from "./process/places.ts";
-import { QueryProcess } from "./process/query-process.ts";
+import { type Environment, QueryProcess } from "./process/query-process.ts";
 import { CANCELLED, notStarted, UNAVAILABLE } from "./process/refusals.ts";
 import { type Request, Supervisor } from "./process/supervisor.ts";
 import type { LookedUp } from "./queries/look-up.ts";
@@ -97,6 +97,8 @@ export interface IntrospectionOptions {
   readonly lostWaits?: LostWaits;
   /** The query process's module; a bundle puts it elsewhere. */
   readonly workerUrl?: URL;
+  /** Of the node; the query process gets the few variables that it needs. */
+  readonly environment?: Environment | undefined;
   /** Memory of the engine, in bytes; all queries share it. */
   readonly memoryBytesMax?: number;
   /** Rows that one query may read of one table; beyond, it fails. */
@@ -209,6 +211,7 @@ class WorkerIntrospection implements Introspection {
         const isReplacement = this.#processCount++ > 0 && mayResume;
         return new QueryProcess({
           url,
+          environment: this.#options.environment ?? {},
           settings: { ...settings, mayResume, isReplacement },
           ...told,
         });

@@ -173,6 +173,7 @@ export async function openIntrospection(
     logger: logger.child({ component: "introspection" }),
     memoryBytesMax: configuration.admin.queryMemoryBytesMax,
     queryTimeoutMs: configuration.admin.queryTimeoutMs,
+    environment: options.environment,
     isSecret,
     keys: () => keys?.secrets,
     mirror:

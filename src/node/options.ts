@@ -29,7 +29,7 @@ export interface NodeOptions {
   readonly lostNodes?: readonly number[];
   /** Ends a start that waits for a cluster. */
   readonly signal?: AbortSignal;
-  /** Where credentials for AWS may be, as its tools have them. */
+  /** Where credentials for AWS may be, and what the query process needs to run. */
   readonly environment?: Readonly<Record<string, string | undefined>>;
   /** The instance metadata service of EC2 may be asked for them; never in a test. */
   readonly mayAskInstance?: boolean;

@@ -14,15 +14,25 @@ export interface ProcessEnd {
   readonly detail: string;
 }
 
+export type Environment = Readonly<Record<string, string | undefined>>;
+
 /** What the process is started with, and whom it tells. */
 export interface QueryProcessOptions {
   readonly url: URL;
   readonly settings: WorkerSettings;
+  /** The node's own; the process gets only the variables that it needs to run. */
+  readonly environment: Environment;
   readonly onMessage: (message: FromWorker) => void;
   /** Not called after `stop`. */
   readonly onEnd: (end: ProcessEnd) => void;
 }
 
+/**
+ * Where libraries and temporary files are, and how memory is allocated. Other variables may hold
+ * the node's secrets, and options such as `--inspect` in `NODE_OPTIONS` are meant for the node.
+ */
+const NEEDED_VARIABLES =
+  /^(?:(?:DY)?LD_\w+|NIX_LD\w*|GLIBC_TUNABLES|MALLOC_\w+|NODE_ICU_DATA|TMPDIR|TE?MP)$/;
 /** JavaScript heap of the process, in MiB; when it is full, the process ends. */
 const HEAP_MIB_MAX = 512;
 /** One for each statement and list that may run at a time, and some for the index. */
@@ -42,13 +52,11 @@ export class QueryProcess {
   readonly #ended = Promise.withResolvers<void>();
   #isOver = false;
 
-  constructor({ url, settings, onMessage, onEnd }: QueryProcessOptions) {
+  constructor({ url, settings, environment, onMessage, onEnd }: QueryProcessOptions) {
     const flags = [`--max-old-space-size=${HEAP_MIB_MAX}`, "--disable-sigusr1"];
     const words = [...flags, fileURLToPath(url), JSON.stringify(settings)];
-    // Options such as `--inspect` and `--import` are meant for the node.
-    const env = { ...process.env, NODE_OPTIONS: "", UV_THREADPOOL_SIZE: `${POOL_THREADS}` };
     const child = spawn(process.execPath, words, {
-      env,
+      env: variablesFor(environment),
       stdio: ["ignore", "ignore", "pipe", "pipe"],
     });
     this.#child = child;
@@ -87,6 +95,16 @@ export class QueryProcess {
     if (!this.#child.kill("SIGKILL")) this.#ended.resolve();
     await this.#ended.promise;
   }
+}
+
+function variablesFor(environment: Environment): Environment {
+  const needed = Object.entries(environment).filter(([name]) => NEEDED_VARIABLES.test(name));
+  return {
+    ...Object.fromEntries(needed),
+    UV_THREADPOOL_SIZE: `${POOL_THREADS}`,
+    // An editor may run tests, and so a test server, with its own executable.
+    ELECTRON_RUN_AS_NODE: "1",
+  };
 }
 
 function causeOf(printed: string): ProcessEnd["cause"] {
