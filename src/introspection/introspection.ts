@@ -148,6 +148,8 @@ export interface Introspection {
   forget(): void;
   /** How many queries and questions have a place, or wait for one; all 0 at rest. */
   held(): Readonly<Record<string, number>>;
+  /** Memory of the query process; 0 while there is none. */
+  residentBytes(): number;
   /** Cancels what runs and releases the query process; idempotent. */
   close(): Promise<void>;
 }
@@ -368,6 +370,10 @@ class WorkerIntrospection implements Introspection {
     clearInterval(this.#lookTimer);
     // Waiting queries get a place now, and fail because there are no answers any more.
     await this.#supervisor.stop();
+  }
+
+  residentBytes(): number {
+    return this.#supervisor.residentBytes();
   }
 
   held(): Readonly<Record<string, number>> {

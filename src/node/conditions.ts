@@ -20,6 +20,8 @@ export interface WatchedNode {
   /** Schedules that make no calls though they should, by name. */
   scheduleTroubles(): ScheduleTroubleList;
   readonly dataDirectory: string;
+  /** Memory of the query process. */
+  readonly queryBytes: () => number;
   readonly world: Pick<NodeWorld, "clock" | "scheduler" | "watchProcess">;
 }
 
@@ -91,7 +93,7 @@ export function reportSchedules(conditions: Conditions, troubles: ScheduleTroubl
 export function watchNode(conditions: Conditions, node: WatchedNode): () => void {
   const { cluster, invoker, world } = node;
   const { clock, scheduler } = world;
-  const readProcess = world.watchProcess(node.dataDirectory);
+  const readProcess = world.watchProcess(node.dataDirectory, node.queryBytes);
   let lookCount = 0;
   const lookLater = () => scheduler.after(msToNextSecond(clock.monotonicMs()), look);
   let next = lookLater();

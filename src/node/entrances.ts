@@ -192,6 +192,7 @@ export async function openIntrospection(
           },
     ...(IS_BUNDLE ? { workerUrl: new URL("./query-worker.mjs", import.meta.url) } : {}),
   });
+  options.metrics.node.queryMemoryBytes.fromValue(() => introspection.residentBytes());
   options.caches.onDrop(() => introspection.forget());
   // A query process that has started before there were keys cannot open errors.
   keys?.onChange(() => keys.report().destroyed?.length === 0 && introspection.forget());

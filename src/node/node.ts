@@ -3,6 +3,7 @@ import type { Cluster } from "#cluster";
 import { ServerError } from "#errors";
 import type { Gate } from "#gate/gate";
 import type { Ingress } from "#ingress";
+import type { Introspection } from "#introspection";
 import type { NodeInvoker } from "#invoker";
 import { urlOf } from "#listener/port";
 import { ContentCaches } from "#model";
@@ -98,6 +99,7 @@ class StetNode {
   #audit: NodeAudit | undefined;
   #subscriptions: NodeSubscriptions | undefined;
   /** URL of the ingress for clients; the configured one until the port is open. */
+  #introspection: Introspection | undefined;
   #ingressUrl: string;
   #isServing = false;
   #closing: Promise<void> | undefined;
@@ -252,7 +254,8 @@ class StetNode {
     const { invoker } = this.#deployments;
     const dataDirectory = configuration.node.baseFolder;
     const scheduleTroubles = () => this.#partitions.host?.scheduleTroubles() ?? [];
-    const watched = { cluster, invoker, scheduleTroubles, dataDirectory, world };
+    const queryBytes = () => this.#introspection?.residentBytes() ?? 0;
+    const watched = { cluster, invoker, scheduleTroubles, dataDirectory, queryBytes, world };
     this.#closers.push(watchNode(conditions, watched));
     this.#closers.push(watchOpenPorts(this.#options, cluster.membership));
     this.#closers.push(async () => {
@@ -308,6 +311,7 @@ class StetNode {
 
   async #serveAdmin(inside: Inside): Promise<string> {
     const introspection = await openIntrospection(this.#options, inside);
+    this.#introspection = introspection;
     this.#closers.push(() => introspection.close());
     const { discover, post } = this.#deployments;
     const ingressUrl = (): string => this.#ingressUrl;

@@ -42,8 +42,15 @@ export function reportProcess(conditions: Conditions, readings: ProcessReadings)
   conditions.replace("PROCESSOR_BUSY", busyShare > BUSY_SHARE_MAX ? [{}] : []);
 }
 
-/** Reads what the system tells; each call covers the time since the last one. */
-export function createProcessReader(dataDirectory: string): () => Promise<ProcessReadings> {
+/**
+ * Reads what the system tells; each call covers the time since the last one.
+ *
+ * @param queryBytes memory of the query process, which counts against the same limit
+ */
+export function createProcessReader(
+  dataDirectory: string,
+  queryBytes: () => number,
+): () => Promise<ProcessReadings> {
   let before = performance.eventLoopUtilization();
   const filesMax = readOpenFilesMax();
   return async () => {
@@ -51,18 +58,19 @@ export function createProcessReader(dataDirectory: string): () => Promise<Proces
     const { utilization: busyShare } = performance.eventLoopUtilization(now, before);
     before = now;
     const [disk, openFiles] = await Promise.all([readDisk(dataDirectory), countFiles(filesMax)]);
-    return { disk, openFiles, busyShare, memory: readMemory() };
+    return { disk, openFiles, busyShare, memory: readMemory(queryBytes()) };
   };
 }
 
-function readMemory(): ProcessReadings["memory"] {
+function readMemory(queryBytes: number): ProcessReadings["memory"] {
   const heap = getHeapStatistics();
   // Without a limit the system names none, or more than there can be.
   const limit = process.constrainedMemory();
   const hasLimit = limit > 0 && limit < Number.MAX_SAFE_INTEGER;
+  const usedBytes = process.memoryUsage.rss() + queryBytes;
   return [
     { name: "the heap", share: heap.used_heap_size / heap.heap_size_limit },
-    ...(hasLimit ? [{ name: "the memory limit", share: process.memoryUsage.rss() / limit }] : []),
+    ...(hasLimit ? [{ name: "the memory limit", share: usedBytes / limit }] : []),
   ];
 }
 

@@ -1,4 +1,5 @@
 import { type ChildProcess, spawn } from "node:child_process";
+import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { getPriority, setPriority } from "node:os";
 import process from "node:process";
@@ -85,6 +86,16 @@ export class QueryProcess {
 
   post(message: ToWorker): void {
     this.#channel?.send(message);
+  }
+
+  /** 0 once it has ended, and where the system does not tell; Linux does. */
+  residentBytes(): number {
+    try {
+      const status = readFileSync(`/proc/${this.#child.pid}/status`, "latin1");
+      return Number(/^VmRSS:\s+(\d+) kB/m.exec(status)?.[1] ?? 0) * 1024;
+    } catch {
+      return 0;
+    }
   }
 
   /** Kills the process; resolves when it has let go of its files and its memory. */

@@ -30,7 +30,7 @@ export interface Request {
   onGone(): void;
 }
 
-type Process = Pick<QueryProcess, "post" | "stop">;
+type Process = Pick<QueryProcess, "post" | "stop" | "residentBytes">;
 
 export interface SupervisorOptions {
   /** @param mayResume the files of the index are there to go on with */
@@ -137,6 +137,10 @@ export class Supervisor {
   /** Lost if there is no process. */
   post(message: ToWorker): void {
     this.#process?.post(message);
+  }
+
+  residentBytes(): number {
+    return this.#process?.residentBytes() ?? 0;
   }
 
   /** Starts the process before it is needed. */

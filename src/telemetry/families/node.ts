@@ -17,6 +17,10 @@ export function nodeFamilies(registry: Registry) {
       "Partitions that this node leads.",
     ),
     diskFreeBytes: registry.readGauge("disk_free_bytes", "Free space of the data folder."),
+    queryMemoryBytes: registry.readGauge(
+      "stet_query_memory_bytes",
+      "Resident memory of the process that runs SQL and lists; 0 while there is none.",
+    ),
     /** Labels: state = ok, stopped. */
     diskState: registry.readGauge("disk_state", "1 for the present state of the log's disk.", [
       "state",

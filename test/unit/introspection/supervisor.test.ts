@@ -33,6 +33,7 @@ beforeEach(() => {
           if (message.kind !== "build-index") return;
           setTimeout(() => told.onMessage({ kind: "index-ready" }), RESTART_MS);
         },
+        residentBytes: () => 0,
         async stop() {
           process.isStopped = true;
         },
