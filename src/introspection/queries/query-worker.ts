@@ -79,6 +79,8 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGUSR1"])
   process.on(signal, () => undefined);
 // If the machine runs out of memory, Linux takes this process and not the node.
 attempt(() => writeFileSync("/proc/self/oom_score_adj", "1000"));
+// A full heap ends it with a core dump, which must not put keys and contents on the disk.
+if (isSecret) attempt(() => writeFileSync("/proc/self/coredump_filter", "0"));
 // The first query fails with the same error, and reports it.
 void openEngine()
   .catch(() => undefined)
