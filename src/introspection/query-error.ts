@@ -7,7 +7,7 @@ export class QueryError extends ServerError<
   override readonly name = "QueryError";
 }
 
-/** A `QueryError` as plain data, which passes between threads. */
+/** A `QueryError` as plain data, which passes between processes. */
 export type QueryFailure = Pick<QueryError, "code" | "message">;
 
 /**

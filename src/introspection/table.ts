@@ -15,7 +15,7 @@ export type ColumnType =
   | "text-list";
 
 /**
- * A value of a column, in a form that can be sent to another thread: timestamps are milliseconds
+ * A value of a column, in a form that can be sent to another process: timestamps are milliseconds
  * since the Unix epoch, durations milliseconds, 64-bit numbers may be bigint, and text may be
  * UTF-8.
  */

@@ -1,5 +1,6 @@
-/** What costs a node the most, for each route that a reader may use. */
+/** What costs a node the most, for each route that needs no token or only that of a reader. */
 import { mayUse } from "#access/roles";
+import { BODY_SIZES } from "../../src/admin/body-size.ts";
 import { ALL_ROUTES } from "../../src/admin/index.ts";
 import type { MuchData } from "./much-data.ts";
 
@@ -7,9 +8,25 @@ export interface ExpensiveRequest {
   readonly name: string;
   readonly method: string;
   readonly path: string;
-  readonly body?: unknown;
-  /** Sent with a token that is limited to a few keys. */
-  readonly isLimited?: boolean;
+  readonly body?: string | undefined;
+  /** A reader when left out; `limited` is one who sees only a few keys. */
+  readonly as?: "limited" | "nobody";
+}
+
+const LARGE_BYTES = 15_000_000;
+/** Room for the members around a value. */
+const SPARE_BYTES = 100;
+
+/** JSON of about that size, in the shapes that take the longest to read. */
+function bodiesOf(byteCount: number): Record<string, string> {
+  const fill = (piece: string) => piece.repeat((byteCount - SPARE_BYTES) / piece.length);
+  const depth = (byteCount - SPARE_BYTES) / 2;
+  return {
+    "many objects": `{"query":[${fill("{},")}{}]}`,
+    "deep lists": `{"query":${"[".repeat(depth)}${"]".repeat(depth)}}`,
+    "one text": `{"query":"${fill("id = 'a' or ")}"}`,
+    escapes: `{"query":"${fill("\\u20ac")}"}`,
+  };
 }
 
 const nested = (levels: number, wrap: (inner: string) => string, core: string): string =>
@@ -58,7 +75,12 @@ export function expensiveRequests(data: MuchData): readonly ExpensiveRequest[] {
   const get = (name: string, path: string) => ({ name, method: "GET", path });
   const special = [
     ...Object.entries(statements(data)).map(([name, query]) => {
-      return { name: `SQL: ${name}`, method: "POST", path: "/query", body: { query } };
+      return {
+        name: `SQL: ${name}`,
+        method: "POST",
+        path: "/query",
+        body: JSON.stringify({ query }),
+      };
     }),
     ...Object.entries(lists()).map(([name, show]) =>
       get(`list: ${name}`, `/stet/invocations?limit=500&show=${encodeURIComponent(show)}`),
@@ -70,24 +92,39 @@ export function expensiveRequests(data: MuchData): readonly ExpensiveRequest[] {
     get("objects: a full page", "/stet/objects/Orders?limit=500"),
     get("objects: large", "/stet/objects/Orders?prefix=large"),
     get("objects: many values", "/stet/objects/Orders?prefix=long"),
+    get("the page of the console", "/ui/"),
     get("schedules: a full page", "/stet/schedules?limit=1000"),
   ];
-  // A new route is tried on the day it is added.
-  const named: Record<string, string> = {
-    ...{ service: "Orders", handler: "write", name: "s1", invocation_id: data.waiting },
-  };
-  const plain = ALL_ROUTES.filter(({ operation }) => mayUse(["reader"], operation)).map(
-    ({ method, path, body }) => ({
-      name: `${method} ${path}`,
-      method,
-      path: path.replaceAll(/\{(\w+)\}/g, (_, name: string) => named[name] ?? "x"),
-      body: body && {},
-    }),
-  );
   const limited = [
     ...special.filter(({ name }) => /^SQL: all|^list|^objects|^schedules/.test(name)),
     get("outlook", "/stet/outlook"),
     get("summary", "/stet/summary"),
-  ].map((request) => ({ ...request, name: `limited ${request.name}`, isLimited: true }));
-  return [...plain, ...special, ...limited];
+  ].map((request) => ({ ...request, name: `limited ${request.name}`, as: "limited" as const }));
+  return [...requestsOfRoutes(data), ...special, ...limited];
+}
+
+/** From the table of routes, so that a new one is tried on the day it is added. */
+function requestsOfRoutes({ waiting }: MuchData): readonly ExpensiveRequest[] {
+  const named: Record<string, string> = {
+    service: "Orders",
+    handler: "write",
+    name: "s1",
+    invocation_id: waiting,
+  };
+  const sizes = new Set([LARGE_BYTES, ...Object.values(BODY_SIZES).map((size) => size.bytesMax)]);
+  const bodies = [...sizes].flatMap((size) =>
+    Object.entries(bodiesOf(size)).map(([shape, body]) => ({ size, shape, body })),
+  );
+  return ALL_ROUTES.flatMap(({ operation, method, path: pattern, bodySize, body }) => {
+    const isOpen = operation.access === "read" && operation.subject === "server";
+    if (!isOpen && !mayUse(["reader"], operation)) return [];
+    const path = pattern.replaceAll(/\{(\w+)\}/g, (_, name: string) => named[name] ?? "x");
+    const name = `${method} ${pattern}`;
+    const request = { name, method, path, ...(isOpen && { as: "nobody" as const }) };
+    if (method === "GET") return [request];
+    const fitting = bodies
+      .filter(({ size }) => size === LARGE_BYTES || size === BODY_SIZES[bodySize].bytesMax)
+      .map(({ size, shape, body }) => ({ ...request, name: `${name}: ${shape}, ${size} B`, body }));
+    return [{ ...request, body: body && "{}" }, ...fitting];
+  });
 }

@@ -22,7 +22,7 @@ export class MirrorLink {
   readonly #options: MirrorLinkOptions;
   #waitingBytes = 0;
   #isListening = false;
-  #threadCount = 0;
+  #processCount = 0;
   #unusedTimer: NodeJS.Timeout | undefined;
 
   constructor(options: MirrorLinkOptions) {
@@ -70,7 +70,7 @@ export class MirrorLink {
 
   /** The query process has ended: the next one must not get answers to what that one has asked. */
   detach(): void {
-    this.#threadCount++;
+    this.#processCount++;
     this.close();
   }
 
@@ -81,9 +81,9 @@ export class MirrorLink {
   }
 
   async #answer(requestId: number, request: MirrorRequest): Promise<void> {
-    const askedIn = this.#threadCount;
+    const askedIn = this.#processCount;
     const post = (message: ToMirror): void => {
-      if (askedIn === this.#threadCount) this.#options.post(message);
+      if (askedIn === this.#processCount) this.#options.post(message);
     };
     try {
       const answer = await this.#carryOut(request);

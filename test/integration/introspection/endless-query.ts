@@ -6,7 +6,7 @@ const ENDLESS =
   "SELECT a.value FROM range(10000000) a, range(10000000) b WHERE a.value + b.value = 7";
 
 const introspection = startIntrospection(new FakeScanner(), {});
-// Answered by the same thread, so the engine is loaded by then.
+// Answered by the same process, so the engine is loaded by then.
 await introspection.query("SELECT 1", "json");
 for (let i = 0; i < 3; i++) introspection.query(ENDLESS, "json").catch(() => {});
 await new Promise((resolve) => setTimeout(resolve, 300));

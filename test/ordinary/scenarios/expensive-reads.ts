@@ -61,7 +61,7 @@ export async function measure(
   stage: Stage,
   node: NodeProcess,
   tokens: Tokens,
-  { name, isLimited, ...request }: ExpensiveRequest,
+  { name, as, ...request }: ExpensiveRequest,
 ): Promise<void> {
   const turnsFile = join(node.folder, "turns.txt");
   writeFileSync(turnsFile, "");
@@ -78,10 +78,10 @@ export async function measure(
     most.otherMs = Math.max(most.otherMs, ms);
     if (status !== 200) failures.push(`${beside.path}: ${status}`);
   };
-  const query = "SELECT count(*) FROM sys_invocation";
+  const body = JSON.stringify({ query: "SELECT count(*) FROM sys_invocation" });
   const others = [
     repeat(askBeside({ method: "GET", path: "/stet/invocations?show=failed&limit=1" }), 200),
-    repeat(askBeside({ method: "POST", path: "/query", body: { query } }), 200),
+    repeat(askBeside({ method: "POST", path: "/query", body }), 200),
     repeat(async () => {
       const { status } = await stage.call(node, "Handlers/echo", 1);
       if (status !== 200) failures.push(`call: ${status}`);
@@ -91,7 +91,8 @@ export async function measure(
       most.query = Math.max(most.query, ...queryPids(node.pid).map(ownResidentBytes));
     }, 10),
   ];
-  const { status, ms } = await send(node, isLimited ? tokens.limited : tokens.reader, request);
+  const token = as === "nobody" ? undefined : tokens[as ?? "reader"];
+  const { status, ms } = await send(node, token, request);
   isOver = true;
   await Promise.all(others);
   const turnMs = Math.max(0, ...readFileSync(turnsFile, "utf8").split("\n").map(Number));
@@ -107,14 +108,14 @@ export async function measure(
 /** Reads the answer to its end, and keeps nothing of it; the status is 0 if it has no end. */
 async function send(
   node: NodeProcess,
-  authorization: string,
+  authorization: string | undefined,
   { method, path, body }: Omit<ExpensiveRequest, "name">,
 ): Promise<{ readonly status: number; readonly ms: number }> {
   const startMs = performance.now();
   const status = await fetch(`${node.admin}${path}`, {
     method,
-    headers: { ...JSON_HEADERS, authorization },
-    body: body === undefined ? null : JSON.stringify(body),
+    headers: { ...JSON_HEADERS, ...(authorization && { authorization }) },
+    body: body ?? null,
     signal: AbortSignal.timeout(120_000),
   })
     .then(async (answer) => {

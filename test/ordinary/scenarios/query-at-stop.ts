@@ -16,7 +16,7 @@ export const scenario: Scenario = {
     };
     const runEndless = async () => {
       const answers = [query(ENDLESS), query(ENDLESS)];
-      // Answered by the same thread, so the others have begun.
+      // Answered by the same process, so the others have begun.
       await query("SELECT 1");
       return answers;
     };

@@ -200,6 +200,17 @@ const ADMIN: readonly Limit[] = [
   ],
   ["memory of all queries", "admin.query-engine.memory-size", "QUERY_FAILED"],
   [
+    "what the query process takes on top of that",
+    ["src/introspection/process/watchdog.ts", "OVERHEAD_BYTES_MAX"],
+    "QUERY_FAILED",
+  ],
+  ["time of a query, list or search", "admin.query-engine.timeout", "QUERY_FAILED"],
+  [
+    "queries of one client that wait for others",
+    ["src/introspection/introspection.ts", "QUEUE_MAX"],
+    "TOO_MANY_REQUESTS",
+  ],
+  [
     "words and values in a SQL statement",
     ["src/introspection/dialect/statement-reader.ts", "TOKENS_MAX"],
     "QUERY_INVALID",
