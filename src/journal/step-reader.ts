@@ -35,14 +35,24 @@ export interface Step {
   readonly untilMs: number | undefined;
 }
 
-const readers = new WeakMap<readonly JournalEntry[], StepReader>();
+/** By the first entry, since each look at a journal may give another list of the same entries. */
+const readers = new WeakMap<JournalEntry, StepReader>();
 
-/** Steps of a journal in memory, which only grows: what was read before is not read again. */
-export function stepsIn(id: InvocationId, entries: readonly JournalEntry[]): StepReader {
-  const known = readers.get(entries);
-  const reader = known === undefined || known.length > entries.length ? new StepReader(id) : known;
-  readers.set(entries, reader);
-  while (reader.length < entries.length) reader.add(entries[reader.length] as JournalEntry);
+/**
+ * Steps of a journal in memory, which only grows: what was read before is not read again.
+ *
+ * @param countMax entries that are read now
+ */
+export function stepsIn(
+  id: InvocationId,
+  entries: readonly JournalEntry[],
+  countMax = entries.length,
+): StepReader {
+  const [first] = entries;
+  const known = first && readers.get(first);
+  const reader = known?.hasBegun(id, entries) ? known : new StepReader(id);
+  if (first !== undefined) readers.set(first, reader);
+  reader.readOn(entries, countMax);
   return reader;
 }
 
@@ -53,7 +63,7 @@ export class StepReader {
   /** Places of the commands. */
   readonly #commands: number[] = [];
   #length = 0;
-  #lastMs = 0;
+  #last: JournalEntry | undefined;
 
   constructor(id: InvocationId) {
     this.#id = id;
@@ -78,14 +88,25 @@ export class StepReader {
     return this.#commands[commandIndex ?? -1] ?? null;
   }
 
+  /** True if what it has read is the beginning of this journal. */
+  hasBegun(id: InvocationId, entries: readonly JournalEntry[]): boolean {
+    return id === this.#id && entries[this.#length - 1] === this.#last;
+  }
+
+  /** Reads at most so many further entries of its journal. */
+  readOn(entries: readonly JournalEntry[], countMax: number): void {
+    const end = Math.min(entries.length, this.#length + countMax);
+    while (this.#length < end) this.add(entries[this.#length] as JournalEntry);
+  }
+
   /** Reads the next entry. Answers the step that is new, or has changed; undefined for neither. */
   add(entry: JournalEntry): Step | undefined {
     const index = this.#length++;
     if (!isNotificationType(entry.type)) this.#commands.push(index);
     const details = describeEntry(this.#id, entry);
     const { kind, completionIds, name, input, result, failure, untilMs } = details;
-    const [startMs, previousMs] = [entry.appendedAtMs, this.#lastMs];
-    this.#lastMs = startMs;
+    const [startMs, previousMs] = [entry.appendedAtMs, this.#last?.appendedAtMs ?? 0];
+    this.#last = entry;
     if (kind === "completion") return this.#complete(details, startMs);
     const step: Step = {
       index,

@@ -18,6 +18,7 @@ import type { SchemaSnapshot } from "#schema";
 import type { FailureView, InvocationView, MissingCode, TraceView } from "./api-types.ts";
 import { describeInvocation } from "./describe-invocation.ts";
 import { findWaits, type Inspected } from "./find-waits.ts";
+import { stepsInTurns } from "./in-turns.ts";
 import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
 import { type KeyQueues, NO_QUEUE } from "./key-queue.ts";
 import { findMissingCode } from "./missing-code.ts";
@@ -46,6 +47,7 @@ export async function viewInvocation(
   const target = before?.kind === "completed" ? undefined : before?.metadata.target;
   const keyQueue =
     target?.key === undefined ? NO_QUEUE : await moment.queues.read(partition, instanceOf(target));
+  if (before !== undefined) await readAhead(partition, id);
   const known = { attemptOf, keyQueue, ...moment };
   return partition.read((state) => {
     const view = factsOf(state, id, known);
@@ -62,6 +64,19 @@ export async function viewInvocation(
     const isPausing = status?.kind === "invoked" && status.isPausing === true;
     return { ...facts, sentence: isPausing ? [...sentence, PAUSING] : sentence };
   });
+}
+
+/** Reads the steps of what an invocation's view is about: its own, or those of its key's holder. */
+async function readAhead(partition: InspectedPartition, id: InvocationId): Promise<void> {
+  const journal = await partition.read((state) => {
+    const status = state.invocation(id);
+    const isBehind = status?.kind === "inboxed" && status.queue.kind !== "limit";
+    const atWork = isBehind ? state.lock(instanceOf(status.metadata.target)) : id;
+    const kind = atWork && state.invocation(atWork)?.kind;
+    if (atWork === undefined || (kind !== "invoked" && kind !== "suspended")) return undefined;
+    return { id: atWork, entries: state.journal(atWork).entries };
+  });
+  if (journal !== undefined) await stepsInTurns(journal.id, journal.entries);
 }
 
 const PAUSING = plain(" It pauses when the step that is running has ended.");
@@ -230,5 +245,5 @@ async function reasonOfPause(
   }
   if (reason === undefined) return undefined;
   const { entries } = await partition.read((state) => state.journal(id));
-  return attemptFailureView(reason, stepsIn(id, entries));
+  return attemptFailureView(reason, await stepsInTurns(id, entries));
 }

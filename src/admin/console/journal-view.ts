@@ -1,10 +1,11 @@
 /** The journal of an invocation, and single payloads of it. */
 
 import { hash } from "node:crypto";
-import { type Step, StepReader, stepsIn } from "#journal";
+import { type Step, StepReader } from "#journal";
 import { formatTime, type InvocationId, type InvocationStatus, type JournalEntry } from "#model";
 import type { InspectedPartition, PartitionState } from "#partition";
 import type { FailedAttempt, JournalView } from "./api-types.ts";
+import { stepsInTurns } from "./in-turns.ts";
 import { attemptFailureView, type Moment } from "./invocation-view.ts";
 import { columnsOf } from "./step-columns.ts";
 
@@ -51,7 +52,7 @@ export async function viewJournal(
   });
   if (view === undefined) return undefined;
   const { status, ...answer } = view;
-  const attempts = await failedAttempts(partition, id, status);
+  const attempts = await failedAttempts(partition, id, { status });
   return { ...answer, attempts: attempts.slice(-ATTEMPTS_MAX) };
 }
 
@@ -93,7 +94,7 @@ export function ownSteps(state: PartitionState, id: InvocationId) {
   return { status, steps: restartedFrom === undefined ? steps : steps.filter(isOwn) };
 }
 
-function isForgotten(status: InvocationStatus): boolean {
+export function isForgotten(status: InvocationStatus): boolean {
   return status.kind === "completed" && status.journalLength === 0;
 }
 
@@ -137,15 +138,19 @@ export function findSteps(
   });
 }
 
-/** The oldest first. */
+/**
+ * The oldest first.
+ *
+ * @param reader has read the journal already
+ */
 export async function failedAttempts(
   partition: InspectedPartition,
   id: InvocationId,
-  status: InvocationStatus,
+  { status, reader }: { readonly status: InvocationStatus; readonly reader?: StepReader },
 ): Promise<readonly FailedAttempt[]> {
   if (!hasEvents(status)) return [];
-  const entries = await partition.read((state) => state.journal(id).entries);
-  const steps = stepsIn(id, entries);
+  const steps =
+    reader ?? (await stepsInTurns(id, await partition.read((state) => state.journal(id).entries)));
   const attempts: FailedAttempt[] = [];
   const tables = await partition.tables();
   for await (const [, { event, appendedAtMs }] of tables.events(id)) {

@@ -1,12 +1,13 @@
 /** What invocations have spent their time on, from the partition that has them. */
 
-import type { Step } from "#journal";
-import { criticalPath, groupOf, patternOf, type Span } from "#journal";
+import { criticalPath, groupOf, patternOf, type Span, type Step, StepReader } from "#journal";
 import { type InvocationId, type InvocationStatus, parseAwakeableId } from "#model";
 import type { InspectedPartition } from "#partition";
+import { entriesOfRun, type StoredRun } from "#partition/stored-runs";
 import type { SpentOn } from "./api-types.ts";
+import { inTurns } from "./in-turns.ts";
 import { type Moment, startedAtOf } from "./invocation-view.ts";
-import { failedAttempts, ownSteps } from "./journal-view.ts";
+import { failedAttempts, isForgotten } from "./journal-view.ts";
 
 /** Steps of one invocation that do the same. */
 export interface StepGroup {
@@ -68,15 +69,43 @@ export async function readTimeSpent(
   { nowMs }: Moment,
 ): Promise<readonly TimeSpent[]> {
   const found: TimeSpent[] = [];
-  for (const id of ids) {
+  const statuses = await partition.read((state) => ids.map((id) => state.invocation(id)));
+  const tables = await partition.tables();
+  for (const [at, id] of ids.entries()) {
     if (bytesOf(found) >= bytesMax) break;
-    const read = await partition.read((state) => ownSteps(state, id));
-    if (read === undefined || startedAtOf(read.status) === undefined) continue;
-    const attempts = await failedAttempts(partition, id, read.status);
+    const status = statuses[at];
+    if (status === undefined || isForgotten(status) || startedAtOf(status) === undefined) continue;
+    const { reader, ...read } = await readTimedSteps(tables.journalRuns(id), id, status);
+    const attempts = await failedAttempts(partition, id, { status, reader });
     const failedAt = attempts.map(({ step_index }) => step_index);
-    found.push(timeSpentBy(id, { ...read, failedAt, nowMs }));
+    found.push(await timeSpentBy(id, { ...read, status, failedAt, nowMs }));
   }
   return found;
+}
+
+/** From the disk and without their payloads, since a journal may have gigabytes. */
+async function readTimedSteps(
+  pages: AsyncIterable<readonly StoredRun[]>,
+  id: InvocationId,
+  { metadata: { restartedFrom, createdAtMs } }: InvocationStatus,
+) {
+  const reader = new StepReader(id);
+  const steps: Step[] = [];
+  let bytes = 0;
+  const add = (step: Step | undefined): void => {
+    // A restart has copied the steps before it.
+    if (step === undefined || (restartedFrom !== undefined && step.startMs <= createdAtMs)) return;
+    const isNew = step.index === reader.length - 1;
+    bytes += (isNew ? step.name.length : 0) + (step.input?.length ?? 0) + (step.result?.length ?? 0);
+    Object.assign(step, { input: undefined, result: undefined, failure: undefined });
+    if (isNew && TIMED_KINDS.has(step.kind)) steps.push(step);
+  };
+  for await (const page of pages) {
+    for await (const runs of inTurns(page, ({ count }) => count)) {
+      for (const entry of runs.flatMap(entriesOfRun)) add(reader.add(entry));
+    }
+  }
+  return { reader, steps, bytes };
 }
 
 export function bytesOf(runs: readonly TimeSpent[]): number {
@@ -86,27 +115,29 @@ export function bytesOf(runs: readonly TimeSpent[]): number {
 interface Recorded {
   readonly status: InvocationStatus;
   readonly steps: readonly Step[];
+  /** Of the payloads in its journal. */
+  readonly bytes: number;
   /** For each failed attempt, the place of its step. */
   readonly failedAt: readonly (number | null)[];
   readonly nowMs: number;
 }
 
-export function timeSpentBy(id: InvocationId, recorded: Recorded): TimeSpent {
-  const { status, steps, failedAt } = recorded;
+export async function timeSpentBy(id: InvocationId, recorded: Recorded): Promise<TimeSpent> {
+  const { status, steps, bytes, failedAt } = recorded;
   const { target, createdAtMs, executionTimeMs = 0 } = status.metadata;
   const startMs = startedAtOf(status) ?? createdAtMs;
   const hasEnded = status.kind === "completed";
-  const timed = timedSteps(steps, startMs, hasEnded ? undefined : recorded.nowMs);
+  const timed = await timedSteps(steps, startMs, hasEnded ? undefined : recorded.nowMs);
   const lastMs = timed.reduce((last, { endMs }) => Math.max(last, endMs), startMs);
   const tookMs = (hasEnded ? status.completedAtMs : lastMs) - startMs;
   const failures = Map.groupBy(failedAt, (index) => index);
-  const groups = groupSteps(timed, (index) => failures.get(index)?.length ?? 0);
+  const groups = await groupSteps(timed, (index) => failures.get(index)?.length ?? 0);
   const inSteps = groups.reduce((sum, { pathMs }) => sum + pathMs, 0);
   const triedInSteps = groups.reduce((sum, { failedTries }) => sum + failedTries, 0);
   const kept = new Set(groups.toSorted((a, b) => b.totalMs - a.totalMs).slice(0, GROUPS_MAX));
   return {
     ...{ id, service: target.service, handler: target.handler, hasEnded, tookMs },
-    bytes: steps.reduce((sum, step) => sum + sizeOf(step), 0),
+    bytes,
     groups: [
       ...outside("queue", startMs - Math.max(createdAtMs, executionTimeMs), 0),
       ...groups.filter((group) => kept.has(group)),
@@ -115,20 +146,16 @@ export function timeSpentBy(id: InvocationId, recorded: Recorded): TimeSpent {
   };
 }
 
-function sizeOf({ name, input, result }: Step): number {
-  return name.length + (input?.length ?? 0) + (result?.length ?? 0);
-}
-
 function outside(kind: SpentOn, totalMs: number, failedTries: number): readonly StepGroup[] {
   const group = { kind, name: "", count: 1, totalMs, pathMs: totalMs, failedTries, longest: null };
   return totalMs > 0 ? [group] : [];
 }
 
 /** @param nowMs undefined if it has ended: then it did not wait for what has no result */
-function timedSteps(steps: readonly Step[], startMs: number, nowMs?: number): readonly Timed[] {
+async function timedSteps(steps: readonly Step[], startMs: number, nowMs?: number) {
   // Of several that are open, earlier ones are mostly timeouts.
   const open = steps.findLast(({ kind, endMs }) => endMs === undefined && isAtWork(kind));
-  return steps.flatMap((step): Timed | [] => {
+  const timedOf = (step: Step): Timed | [] => {
     const { index, kind, called, previousMs } = step;
     const endMs = step === open ? nowMs : step.endMs;
     if (endMs === undefined || !TIMED_KINDS.has(kind)) return [];
@@ -138,7 +165,10 @@ function timedSteps(steps: readonly Step[], startMs: number, nowMs?: number): re
       startMs: Math.max(startMs, kind === "signal" ? previousMs : step.startMs),
       calledId: kind === "call" ? (called?.id ?? null) : null,
     };
-  });
+  };
+  const timed: Timed[] = [];
+  for await (const some of inTurns(steps)) timed.push(...some.flatMap(timedOf));
+  return timed;
 }
 
 function isAtWork(kind: string): boolean {
@@ -152,11 +182,17 @@ function nameOf({ kind, name, called }: Step): string {
   return name.slice(0, NAME_CHARACTERS_MAX).toWellFormed();
 }
 
-function groupSteps(timed: readonly Timed[], failuresAt: (index: number) => number): StepGroup[] {
+async function groupSteps(timed: readonly Timed[], failuresAt: (index: number) => number) {
   const path = new Set(criticalPath(timed));
   const lengthOf = ({ startMs, endMs }: Span) => Math.max(0, endMs - startMs);
   const sum = (steps: readonly Timed[]) => steps.reduce((ms, step) => ms + lengthOf(step), 0);
-  return [...Map.groupBy(timed, groupOf).values()].map((steps) => {
+  const alike = new Map<string, Timed[]>();
+  for await (const some of inTurns(timed)) {
+    for (const [name, steps] of Map.groupBy(some, groupOf)) {
+      if (alike.get(name)?.push(...steps) === undefined) alike.set(name, steps);
+    }
+  }
+  const describe = (steps: readonly Timed[]): StepGroup => {
     const onPath = steps.filter((step) => path.has(step));
     const longest = (onPath.length > 0 ? onPath : steps).reduce((most, step) =>
       lengthOf(step) > lengthOf(most) ? step : most,
@@ -167,5 +203,10 @@ function groupSteps(timed: readonly Timed[], failuresAt: (index: number) => numb
       name: steps.every((step) => step.name === name) ? name : patternOf(name),
       failedTries: steps.reduce((count, { index }) => count + failuresAt(index), 0),
     };
-  });
+  };
+  const groups: StepGroup[] = [];
+  for await (const some of inTurns([...alike.values()], ({ length }) => length)) {
+    groups.push(...some.map(describe));
+  }
+  return groups;
 }

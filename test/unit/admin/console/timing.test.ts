@@ -1,9 +1,10 @@
 // Where the time of an invocation goes, and what is said of it.
 import { describe, expect, test } from "vitest";
 import { local } from "#fixtures/partition-commands";
-import { criticalPath, patternOf, type Step } from "#journal";
+import { criticalPath, patternOf, type Step, stepsIn } from "#journal";
 import type { InvocationStatus } from "#model";
 import { describeTiming } from "../../../../src/admin/console/describe-timing.ts";
+import { stepsInTurns } from "../../../../src/admin/console/in-turns.ts";
 import { type TimeSpent, timeSpentBy } from "../../../../src/admin/console/time-spent.ts";
 import { usualStepsIn } from "../../../../src/admin/console/usual-steps.ts";
 
@@ -25,7 +26,7 @@ function spent(endMs: number | undefined, timed: readonly Timed[], failedAt: num
       previousMs: timed[index - 1]?.[3] ?? 0,
     } as Step;
   });
-  return timeSpentBy(local("run"), { status, steps, failedAt, nowMs: 9_000 });
+  return timeSpentBy(local("run"), { status, steps, bytes: 0, failedAt, nowMs: 9_000 });
 }
 
 const partsOf = ({ groups }: TimeSpent) =>
@@ -51,8 +52,8 @@ test("words with digits are no part of a pattern", () => {
 });
 
 describe("the time of an invocation", () => {
-  test("is in its queue, its steps, the waits for signals, and between them", () => {
-    const run = spent(5_000, [
+  test("is in its queue, its steps, the waits for signals, and between them", async () => {
+    const run = await spent(5_000, [
       ["sleep", "timeout", 1_000],
       ["run", "page 1", 1_000, 1_200],
       ["run", "page 2", 1_300, 1_600],
@@ -67,8 +68,8 @@ describe("the time of an invocation", () => {
     ]);
   });
 
-  test("that has not ended is in the step at work, and not in its timeout", () => {
-    const run = spent(undefined, [
+  test("that has not ended is in the step at work, and not in its timeout", async () => {
+    const run = await spent(undefined, [
       ["run", "wire", 1_000],
       ["sleep", "timeout", 1_000],
     ]);
@@ -80,8 +81,8 @@ describe("the time of an invocation", () => {
 test.each([
   [6_100, "The longest part was “book”: 5.1 s, usually 190 ms; 2 tries failed."],
   [undefined, "The time goes into “book”: 8 s so far, usually 190 ms."],
-])("a step that ends at %s is named with what is usual", (endMs, sentence) => {
-  const run = spent(
+])("a step that ends at %s is named with what is usual", async (endMs, sentence) => {
+  const run = await spent(
     endMs,
     [endMs ? ["run", "book", 1_000, endMs] : ["run", "book", 1_000]],
     [0, 0],
@@ -95,7 +96,7 @@ test.each([
   );
 });
 
-test("the steps of a handler are sorted by the time that they take together", () => {
+test("the steps of a handler are sorted by the time that they take together", async () => {
   const sample = [100, 200, 2_700].map((ms) =>
     spent(1_500 + ms, [
       ["run", "weigh", 1_000, 1_500],
@@ -103,10 +104,48 @@ test("the steps of a handler are sorted by the time that they take together", ()
     ]),
   );
 
-  const { steps } = usualStepsIn(sample);
+  const { steps } = usualStepsIn(await Promise.all(sample));
 
   expect(steps.filter(({ kind }) => kind === "run")).toMatchObject([
     { name: "book", count: 3, median_ms: 200, p95_ms: 2_700, share: 0.4 },
     { name: "weigh", count: 3, median_ms: 500, p95_ms: 500, share: 0.2 },
   ]);
+});
+
+describe("a long journal", () => {
+  const COUNT = 20_000;
+
+  /** Turns that the event loop has taken while it was worked on. */
+  async function turnsOf(work: Promise<unknown>): Promise<number> {
+    let count = 0;
+    const note = () => {
+      count++;
+      next = setImmediate(note);
+    };
+    let next = setImmediate(note);
+    await work.finally(() => clearImmediate(next));
+    return count;
+  }
+
+  test("is timed in many turns", async () => {
+    const timed = Array.from({ length: COUNT }, (_, at): Timed => {
+      return ["run", `page ${at}`, 1_000 + at, 1_001 + at];
+    });
+    const run = spent(1_000 + COUNT, timed);
+
+    expect(await turnsOf(run)).toBeGreaterThan(10);
+    expect(partsOf(await run)).toContain(`run page … ${COUNT}× ${COUNT}`);
+  });
+
+  test("is read in many turns, and only once", async () => {
+    const id = local("run");
+    // It clears all state.
+    const entry = () => ({ type: 0x0405, body: new Uint8Array(), appendedAtMs: 1 });
+    const entries = Array.from({ length: COUNT }, entry);
+    const reader = stepsInTurns(id, entries);
+
+    expect(await turnsOf(reader)).toBeGreaterThan(10);
+    expect(stepsIn(id, [...entries])).toBe(await reader);
+    expect(stepsIn(id, entries.with(-1, entry()))).not.toBe(await reader);
+  });
 });
