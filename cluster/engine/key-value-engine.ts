@@ -17,7 +17,10 @@ export interface KeyValueRow {
 export interface ScanOptions {
   /** Most rows to return; for `iterate`, the total. */
   readonly limit?: number;
-  /** A page of `scan` may end before its limit once its values have so many bytes. */
+  /**
+   * A page of `scan` may end before its limit once its values have so many bytes. `iterate` takes
+   * it as a sign that values may be large, and reads few of them ahead.
+   */
   readonly bytesMax?: number;
   /** From the end of the range to its start. */
   readonly reverse?: boolean;

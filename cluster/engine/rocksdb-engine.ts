@@ -202,10 +202,15 @@ class SessionReader implements KeyValueReader {
     if (bytesMax === undefined || limit <= CAREFUL_ROWS) return this.collect(native);
     // The binding reads rows by number, whatever their size. Few at a time cost more, so that is
     // for stores with many large values.
-    return this.session.getProperty(BLOB_BYTES).then((bytes) => {
-      if (Number(bytes) <= CAREFUL_BYTES_MIN) return this.collect(native);
-      return this.collect({ ...native, capacity: CAREFUL_ROWS }, bytesMax);
-    });
+    return this.#hasManyLargeValues().then((isCareful) =>
+      isCareful
+        ? this.collect({ ...native, capacity: CAREFUL_ROWS }, bytesMax)
+        : this.collect(native),
+    );
+  }
+
+  async #hasManyLargeValues(): Promise<boolean> {
+    return Number(await this.session.getProperty(BLOB_BYTES)) > CAREFUL_BYTES_MIN;
   }
 
   /** Starts no further read once the values have `bytesMax`. */
@@ -227,7 +232,9 @@ class SessionReader implements KeyValueReader {
   async *iterate(range: KeyRange, options: ScanOptions = {}): AsyncGenerator<KeyValueRow> {
     const limit = options.limit ?? Number.POSITIVE_INFINITY;
     if (limit <= 0 || isEmptyRange(range)) return;
-    const native = nativeRange(range, { ...options, limit }, ITERATE_PAGE_ROWS);
+    const isCareful = options.bytesMax !== undefined && (await this.#hasManyLargeValues());
+    const capacity = isCareful ? CAREFUL_ROWS : ITERATE_PAGE_ROWS;
+    const native = nativeRange(range, { ...options, limit }, capacity);
     for await (const row of this.session.iterator(native)) {
       yield row.value === null ? { key: row.key, value: EMPTY } : row;
     }

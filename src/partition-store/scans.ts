@@ -1,6 +1,6 @@
 /** Reads of whole tables, for leaders that take over and for introspection. Flush first. */
 import { decode } from "#base/wire-codec";
-import { type KeyValueReader, type KeyValueRow, SCAN_LIMIT_MAX } from "#engine";
+import { type KeyValueReader, type KeyValueRow, SCAN_LIMIT_MAX, type ScanOptions } from "#engine";
 import {
   type InvocationId,
   type InvocationStatus,
@@ -70,6 +70,8 @@ const OUTBOX_ROWS_MAX = 64;
 const OPENED_ENTRIES = 2_000;
 /** Rows of a journal that are read at a time from its end. */
 const LATEST_CHUNKS = 4;
+/** For tables with contents of users, whose rows may have megabytes. */
+const UNEVEN = { bytesMax: 4 * 1024 * 1024 };
 
 /** A row of a table that is named by a keyed instance. */
 export interface InstanceRow<V> {
@@ -255,7 +257,7 @@ export class PartitionTables {
   }
 
   async *state(only?: string): AsyncIterable<InstanceRow<Uint8Array> & { readonly key: string }> {
-    for await (const row of this.#instanceRows(TABLES.state, only)) {
+    for await (const row of this.#instanceRows(TABLES.state, only, UNEVEN)) {
       const { instance, rest } = readInstanceKey(row.key);
       const value = this.#contents?.value(row.value) ?? row.value;
       yield { instance, key: readTextKey(rest), value };
@@ -281,7 +283,7 @@ export class PartitionTables {
   async *promises(
     only?: string,
   ): AsyncIterable<InstanceRow<PromiseStatus> & { readonly key: string }> {
-    for await (const row of this.#instanceRows(TABLES.promise, only)) {
+    for await (const row of this.#instanceRows(TABLES.promise, only, UNEVEN)) {
       const { instance, rest } = readInstanceKey(row.key);
       const promise = decode(promiseCodec, row.value);
       const value = this.#contents?.promise(promise) ?? promise;
@@ -318,7 +320,7 @@ export class PartitionTables {
   async *schedules(after?: InvocationId): AsyncIterable<ScheduleStatus> {
     const prefix = tablePrefix(this.#partitionId, TABLES.schedule);
     const start = after === undefined ? prefix : keyAfter(invocationKey(prefix, after));
-    const rows = this.#reader.iterate({ start, end: prefixEnd(prefix) });
+    const rows = this.#reader.iterate({ start, end: prefixEnd(prefix) }, UNEVEN);
     for await (const row of rows) yield this.#schedule(decode(scheduleCodec, row.value));
   }
 
@@ -358,10 +360,10 @@ export class PartitionTables {
     return rows.map(({ key }) => readTimerKey(key));
   }
 
-  #instanceRows(table: number, instance: string | undefined) {
+  #instanceRows(table: number, instance: string | undefined, options?: ScanOptions) {
     const prefix = tablePrefix(this.#partitionId, table);
     const start = instance === undefined ? prefix : instancePrefix(prefix, instance);
-    return this.#reader.iterate({ start, end: prefixEnd(start) });
+    return this.#reader.iterate({ start, end: prefixEnd(start) }, options);
   }
 
   #rows(table: number, id?: InvocationId) {

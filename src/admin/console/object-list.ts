@@ -28,6 +28,8 @@ export interface ObjectsAnswer {
   readonly isNextOutside?: boolean;
 }
 
+type Tables = Awaited<ReturnType<InspectedPartition["tables"]>>;
+
 /** Objects that are looked at for one answer: most may be of other services. */
 const LOOKS_MAX = 20_000;
 /** State that is looked at for one answer. */
@@ -51,7 +53,7 @@ export async function listObjects(
     const named = splitInstance(instance);
     if (named.service !== service || !named.key.startsWith(prefix)) continue;
     if ((scope !== null && named.scope !== scope) || !isWithin(limits, named)) continue;
-    const object = await lineOf(partition, instance, queues);
+    const object = await lineOf(partition, instance, { queues, tables });
     if (object !== undefined) objects.push(object);
     bytes += object?.state_bytes ?? 0;
   }
@@ -77,22 +79,26 @@ export async function listWithin(
   return encodeJson({ objects: shown, next, isNextOutside } satisfies ObjectsAnswer);
 }
 
-/** Undefined for one that is gone by now. */
+/** Undefined for one that is gone by now. Its state passes through, since it may be very large. */
 async function lineOf(
   partition: InspectedPartition,
   instance: string,
-  queues: KeyQueues,
+  { queues, tables }: { readonly queues: KeyQueues; readonly tables: Tables },
 ): Promise<ListedObject | undefined> {
   const { length: waiting } = await queues.read(partition, instance);
-  return partition.read((state) => {
-    const values = state.stateValues(instance);
-    const holder = state.lock(instance) ?? null;
-    if (values.size === 0 && holder === null && state.promises(instance).size === 0) {
-      return undefined;
-    }
-    let bytes = 0;
-    for (const [name, value] of values) bytes += name.length + value.length;
-    const { key, scope = null } = splitInstance(instance);
-    return { key, scope, state_keys: values.size, state_bytes: bytes, holder, waiting };
-  });
+  const holder = (await partition.read((state) => state.lock(instance))) ?? null;
+  let [count, bytes] = [0, 0];
+  for await (const { key, value } of tables.state(instance)) {
+    count++;
+    bytes += key.length + value.length;
+  }
+  if (count === 0 && holder === null && (await isEmpty(tables.promises(instance))))
+    return undefined;
+  const { key, scope = null } = splitInstance(instance);
+  return { key, scope, state_keys: count, state_bytes: bytes, holder, waiting };
+}
+
+async function isEmpty(rows: AsyncIterable<unknown>): Promise<boolean> {
+  for await (const _row of rows) return false;
+  return true;
 }

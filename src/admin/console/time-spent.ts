@@ -96,7 +96,8 @@ async function readTimedSteps(
     // A restart has copied the steps before it.
     if (step === undefined || (restartedFrom !== undefined && step.startMs <= createdAtMs)) return;
     const isNew = step.index === reader.length - 1;
-    bytes += (isNew ? step.name.length : 0) + (step.input?.length ?? 0) + (step.result?.length ?? 0);
+    bytes +=
+      (isNew ? step.name.length : 0) + (step.input?.length ?? 0) + (step.result?.length ?? 0);
     Object.assign(step, { input: undefined, result: undefined, failure: undefined });
     if (isNew && TIMED_KINDS.has(step.kind)) steps.push(step);
   };

@@ -214,6 +214,10 @@ test("a walk through large rows holds few of them at a time, and misses none", a
   for await (const { key } of snapshot.iterate(range("k", "l"))) seen.push(`${text(key)}`);
 
   const page = await engine.scan(range("k", "l"), { bytesMax: valueBytes });
+  const walked: string[] = [];
+  for await (const { key } of engine.iterate(range("k", "l"), { bytesMax: valueBytes })) {
+    walked.push(`${text(key)}`);
+  }
   await snapshot.release();
   await engine.close();
   expect(page.map(({ key }) => text(key))).toEqual(names.slice(0, 4_080));
@@ -221,6 +225,7 @@ test("a walk through large rows holds few of them at a time, and misses none", a
     (rows as KeyValueRow[]).reduce((sum, { value }) => sum + value.length, 0),
   );
   expect(seen).toEqual(names);
+  expect(walked).toEqual(names);
   expect(reads.filter((read) => read > valueBytes)).not.toEqual([]);
   expect(Math.max(...reads)).toBeLessThan(9 * valueBytes);
 });
