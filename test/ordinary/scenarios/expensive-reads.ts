@@ -16,10 +16,12 @@ const TURN_MS_MAX = 100;
 const QUERY_MIB_MAX = 1024 + 512;
 /** What one request may add to the process of the node. */
 const GROWTH_MIB_MAX = 256;
+/** Without an end, or refused before the work began. */
+const UNMEASURED = new Set([0, 401, 403, 429]);
 const PROBE = new URL("../turn-probe.ts", import.meta.url).href;
 const JSON_HEADERS = { accept: "application/json", "content-type": "application/json" };
 
-export const PROBED: NodeProcessOptions = {
+const PROBED: NodeProcessOptions = {
   wrap: (command) => ["env", `NODE_OPTIONS=--import=${PROBE}`, ...command],
   settings: { ADMIN__QUERY_ENGINE__TIMEOUT: "30s" },
 };
@@ -38,9 +40,15 @@ export const scenario: Scenario = {
   },
 };
 
-type Tokens = Readonly<Record<"reader" | "limited" | "other", string>>;
+interface Tokens {
+  readonly limited: string;
+  readonly other: string;
+  readonly usual: string;
+  /** A new reader each time, since a client whose queries restart the query process has to wait. */
+  fresh(): Promise<string>;
+}
 
-export async function createTokens(stage: Stage, node: NodeProcess): Promise<Tokens> {
+async function createTokens(stage: Stage, node: NodeProcess): Promise<Tokens> {
   let headers = {};
   const create = async (name: string, token: object): Promise<string> => {
     const url = `${node.admin}/stet/access/tokens`;
@@ -49,20 +57,27 @@ export async function createTokens(stage: Stage, node: NodeProcess): Promise<Tok
   };
   headers = { authorization: await create("admin", { roles: ["admin"] }) };
   const keys = Array.from({ length: 100 }, (_, at) => `*1*_*${at}*`).with(0, "1-1*");
+  let count = 0;
   return {
-    reader: await create("reader", {}),
+    usual: await create("reader", {}),
+    fresh: () => create(`reader-${++count}`, {}),
     limited: await create("limited", { limits: { keys } }),
     other: await create("other", {}),
   };
 }
 
 /** Sends one request while calls run, and another reader asks for lists and counts. */
-export async function measure(
+async function measure(
   stage: Stage,
   node: NodeProcess,
   tokens: Tokens,
   { name, as, ...request }: ExpensiveRequest,
 ): Promise<void> {
+  const isQuery = as === undefined && request.path === "/query";
+  const usual = { nobody: undefined, limited: tokens.limited, reader: tokens.usual }[
+    as ?? "reader"
+  ];
+  const token = isQuery ? await tokens.fresh() : usual;
   const turnsFile = join(node.folder, "turns.txt");
   writeFileSync(turnsFile, "");
   const startBytes = ownResidentBytes(node.pid);
@@ -91,7 +106,6 @@ export async function measure(
       most.query = Math.max(most.query, ...queryPids(node.pid).map(ownResidentBytes));
     }, 10),
   ];
-  const token = as === "nobody" ? undefined : tokens[as ?? "reader"];
   const { status, ms } = await send(node, token, request);
   isOver = true;
   await Promise.all(others);
@@ -101,7 +115,7 @@ export async function measure(
   const isBounded =
     turnMs < TURN_MS_MAX && Number(grownMib) < GROWTH_MIB_MAX && Number(queryMib) <= QUERY_MIB_MAX;
   const detail = { ...seen, otherMs: Math.round(most.otherMs) };
-  stage.check(name, isBounded && status !== 0 && failures.length === 0, detail);
+  stage.check(name, isBounded && !UNMEASURED.has(status) && failures.length === 0, detail);
   if (turnMs > TURN_MS_MAX / 4) stage.note(`longest turn, ${name}`, turnMs, "ms");
 }
 
@@ -112,14 +126,16 @@ async function send(
   { method, path, body }: Omit<ExpensiveRequest, "name">,
 ): Promise<{ readonly status: number; readonly ms: number }> {
   const startMs = performance.now();
+  const signal = AbortSignal.timeout(120_000);
   const status = await fetch(`${node.admin}${path}`, {
     method,
     headers: { ...JSON_HEADERS, ...(authorization && { authorization }) },
     body: body ?? null,
-    signal: AbortSignal.timeout(120_000),
+    signal,
   })
     .then(async (answer) => {
-      await answer.body?.pipeTo(new WritableStream());
+      // The node breaks off an answer that exceeds its deadline.
+      await answer.body?.pipeTo(new WritableStream()).catch(() => signal.throwIfAborted());
       return answer.status;
     })
     .catch(() => 0);
