@@ -13,6 +13,7 @@ export interface ExpensiveRequest {
   readonly as?: "limited" | "nobody";
 }
 
+export const PARTITIONS = 4;
 const LARGE_BYTES = 15_000_000;
 /** Room for the members around a value. */
 const SPARE_BYTES = 100;
@@ -90,8 +91,10 @@ export function expensiveRequests(data: MuchData): readonly ExpensiveRequest[] {
       get(`timing: ${name}`, `/stet/invocations/${id}/timing`),
     ]),
     get("objects: a full page", "/stet/objects/Orders?limit=500"),
-    get("objects: large", "/stet/objects/Orders?prefix=large"),
-    get("objects: many values", "/stet/objects/Orders?prefix=long"),
+    // A page may end with its first partition.
+    ...Array.from({ length: PARTITIONS }, (_, at) =>
+      get(`objects: much state, partition ${at}`, `/stet/objects/Orders?prefix=l&after=${at}.`),
+    ),
     get("the page of the console", "/ui/"),
     get("schedules: a full page", "/stet/schedules?limit=1000"),
   ];

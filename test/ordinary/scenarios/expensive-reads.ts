@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { queryPids } from "#fixtures/machine-nodes";
 import type { NodeProcess, NodeProcessOptions } from "#fixtures/node-process";
 import { ownResidentBytes } from "../../bench/process-usage.ts";
-import { type ExpensiveRequest, expensiveRequests } from "../expensive-requests.ts";
+import { type ExpensiveRequest, expensiveRequests, PARTITIONS } from "../expensive-requests.ts";
 import { fillWithMuch, MUCH_DATA_SERVICES } from "../much-data.ts";
 import type { Scenario } from "../scenario.ts";
 import type { Stage } from "../stage.ts";
@@ -23,7 +23,7 @@ const JSON_HEADERS = { accept: "application/json", "content-type": "application/
 
 const PROBED: NodeProcessOptions = {
   wrap: (command) => ["env", `NODE_OPTIONS=--import=${PROBE}`, ...command],
-  settings: { ADMIN__QUERY_ENGINE__TIMEOUT: "30s" },
+  settings: { ADMIN__QUERY_ENGINE__TIMEOUT: "30s", DEFAULT_NUM_PARTITIONS: `${PARTITIONS}` },
 };
 
 export const scenario: Scenario = {

@@ -35,13 +35,14 @@ tokens with limits, encrypted clusters, or queries that only select rows. Condit
 and \`entry_type\` of \`sys_journal\` spare the decoding of other entries; such queries use what is
 kept, but add nothing to it.
 
-Once the index is ready, a query may take [up to a minute](configuration.md#adminquery-enginetimeout).
-\`stet\` waits as long as the node works on it, unless you set \`--request-timeout\`. A query ends
-when its client leaves.
+Once the index is ready, a query may take
+[up to a minute](configuration.md#adminquery-enginetimeout). \`stet\` waits as long as the node works
+on it, unless you set \`--request-timeout\`. A query ends when its client leaves.
 
 Queries, lists and searches run in a child process of the node, which \`ps\` shows as \`stet query\`.
-It takes at most 512 MiB more than [\`memory-size\`](configuration.md#adminquery-enginememory-size),
-and \`stet_query_memory_bytes\` shows what it has. If a query exceeds that or cannot be interrupted,
+It takes at most 512 MiB more than the
+[memory for queries](configuration.md#adminquery-enginememory-size), and the metric
+\`stet_query_memory_bytes\` shows what it has. If a query exceeds that or cannot be interrupted,
 the query fails and the node restarts the process. Calls go on meanwhile. The node repeats the
 queries of others, unless their answers have begun. A client that causes a second restart within ten
 minutes has to wait before its next query, or gets status 429.
