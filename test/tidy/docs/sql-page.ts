@@ -36,11 +36,11 @@ and \`entry_type\` of \`sys_journal\` spare the decoding of other entries; such 
 kept, but add nothing to it.
 
 Once the index is ready, a query may take
-[up to a minute](configuration.md#adminquery-enginetimeout). \`stet\` waits as long as the node works
-on it, unless you set \`--request-timeout\`. A query ends when its client leaves.
+[up to a minute](configuration.md#adminquery-enginetimeout). \`stet\` waits as long as the node
+works on it, unless you set \`--request-timeout\`. A query ends when its client leaves.
 
-Queries, lists and searches run in a child process of the node, which \`ps\` shows as \`stet query\`.
-It takes at most 512 MiB more than the
+Queries, lists and searches run in a child process of the node, which \`ps\` shows as
+\`stet query\`. It takes at most 512 MiB more than the
 [memory for queries](configuration.md#adminquery-enginememory-size), and the metric
 \`stet_query_memory_bytes\` shows what it has. If a query exceeds that or cannot be interrupted,
 the query fails and the node restarts the process. Calls go on meanwhile. The node repeats the
