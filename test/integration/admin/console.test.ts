@@ -207,6 +207,17 @@ describe("an invocation", () => {
 });
 
 describe("a journal", () => {
+  test("tells where the time goes, also while it grows", async () => {
+    const id = await send("Front/call/send");
+    await view(id, "waiting");
+
+    await eventually(async () => {
+      const { json } = await api("GET", `/stet/invocations/${id}/timing`);
+      const call = { kind: "call", name: "Shop / sleep", index: 1, count: 1 };
+      expect(json.path).toContainEqual(expect.objectContaining(call));
+    });
+  });
+
   test("has steps as columns, each with its result", async () => {
     const id = await send("Shop/double/send", 21);
     await view(id, "succeeded");
