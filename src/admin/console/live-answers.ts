@@ -119,7 +119,11 @@ export class LiveAnswers {
    *               screens, if nothing has changed since
    * @param signal aborts when the client leaves
    */
-  async answer(question: LiveQuestion, goesOn: boolean, signal = STAYS): Promise<LiveAnswer> {
+  async answer(
+    question: LiveQuestion,
+    goesOn: boolean,
+    signal: AbortSignal = STAYS,
+  ): Promise<LiveAnswer> {
     if (!goesOn) {
       const made = await this.#make(question, false, signal);
       // The client must not get an older answer after this one.
