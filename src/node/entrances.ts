@@ -174,6 +174,7 @@ export async function openIntrospection(
     logger: logger.child({ component: "introspection" }),
     memoryBytesMax: configuration.admin.queryMemoryBytesMax,
     queryTimeoutMs: configuration.admin.queryTimeoutMs,
+    environment: options.environment,
     isSecret,
     keys: () => keys?.secrets,
     mirror:
@@ -192,6 +193,7 @@ export async function openIntrospection(
           },
     ...(IS_BUNDLE ? { workerUrl: new URL("./query-worker.mjs", import.meta.url) } : {}),
   });
+  options.metrics.node.queryMemoryBytes.fromValue(() => introspection.residentBytes());
   options.caches.onDrop(() => introspection.forget());
   // A query process that has started before there were keys cannot open errors.
   keys?.onChange(() => keys.report().destroyed?.length === 0 && introspection.forget());
