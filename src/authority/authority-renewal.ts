@@ -127,16 +127,24 @@ export class AuthorityRenewal {
   /** A renewal whose new key is lost may begin again, as long as no node depends on that key. */
   async #requireKeyLost(held: Held): Promise<void> {
     const answers = await this.#options.askNodes(announce(held, held.key));
-    const holder = answers.find(
-      ({ trust }) =>
-        typeof trust !== "string" &&
-        trust.trusted.some((it) => it.hasKey && it.fingerprint === held.newest.fingerprint256),
-    );
+    const findNode = (fact: "hasKey" | "isIssuer") =>
+      answers.find(
+        ({ trust }) =>
+          typeof trust !== "string" &&
+          trust.trusted.some((it) => it[fact] && it.fingerprint === held.newest.fingerprint256),
+      );
+    const holder = findNode("hasKey");
     if (holder !== undefined) {
       const text = `The renewal is under way on the node "${holder.name}", which has the new key`;
       throw new ServerError("AUTHORITY_MISSING", text);
     }
-    requireFollowed(this.#describe(held, answers), "This node lacks the key of the new authority");
+    const reason = "This node lacks the key of the new authority";
+    const switched = findNode("isIssuer");
+    if (switched !== undefined) {
+      const text = `${reason}, and the node "${switched.name}" has a certificate of it already`;
+      throw new ServerError("AUTHORITY_MISSING", text);
+    }
+    requireFollowed(this.#describe(held, answers), reason);
   }
 
   #hold(): Held {

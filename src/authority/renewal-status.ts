@@ -56,13 +56,16 @@ export function listPending({ nodes }: Pick<RenewalStatus, "nodes">): string {
   return nodes.flatMap(({ name, pending }) => (pending ? `"${name}" ${pending}` : [])).join("; ");
 }
 
-function findLack({ all, issuer, oldest }: Authorities, { trusted }: NodeTrust) {
+/** A node that is a step ahead lacks nothing: a node with a copy of the key may have missed it. */
+function findLack({ step, all, issuer, oldest, newest }: Authorities, { trusted }: NodeTrust) {
   const known = new Set(trusted.map(({ fingerprint }) => fingerprint));
-  const unknown = all.find(({ fingerprint256 }) => !known.has(fingerprint256));
+  const needed = step === "switching" ? [issuer] : all;
+  const unknown = needed.find(({ fingerprint256 }) => !known.has(fingerprint256));
   if (unknown !== undefined) return `does not trust ${unknown.subject.replace(/^CN=/, "")} yet`;
   // A node with a certificate of somebody else's authority keeps it.
   const own = trusted.find(({ isIssuer }) => isIssuer);
-  if (own !== undefined && own.fingerprint !== issuer.fingerprint256) {
+  const issuers = [issuer.fingerprint256, newest.fingerprint256];
+  if (own !== undefined && !issuers.includes(own.fingerprint)) {
     return `has a certificate of ${authorityName(own.generation)}`;
   }
   const retired = trusted.find(({ generation }) => generation < (generationOf(oldest) ?? 0));

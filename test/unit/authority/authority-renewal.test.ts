@@ -243,6 +243,34 @@ test("a copy of the key from after the first step lets another node finish", asy
   expect(states()).toEqual(nodes.map(() => [[NEW], NEW]));
 });
 
+test.each([1, 2])(
+  "a copy of the key lets a node finish that has missed step %i, which others have taken",
+  async (missed) => {
+    for (const step of STEPS.slice(0, missed)) await step();
+    second.files.set("authorityKey", first.files.get("authorityKey") ?? "");
+    second.writesLeft = 0;
+    await STEPS[missed]?.();
+    nodes.shift();
+    expect(second.files.get("authority")).not.toBe(third.files.get("authority"));
+
+    await second.renewal.switch();
+    await second.renewal.retire(false);
+    expect(states()).toEqual(nodes.map(() => [[NEW], NEW]));
+  },
+);
+
+test("a renewal does not begin again while a node has a certificate of the lost key", async () => {
+  const earlierCopy = first.files.get("authorityKey") ?? "";
+  await first.renewal.begin();
+  second.writesLeft = 0;
+  await first.renewal.switch();
+  nodes.shift();
+  second.files.set("authorityKey", earlierCopy);
+
+  await expect(second.renewal.begin()).rejects.toThrow('"c" has a certificate of');
+  expect(canAllConnect()).toBe(true);
+});
+
 test("with an earlier copy, another node begins again once the new key is lost", async () => {
   second.files.set("authorityKey", first.files.get("authorityKey") ?? "");
   await first.renewal.begin();
