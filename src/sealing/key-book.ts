@@ -90,7 +90,6 @@ export function createKeyBook(masterKey: string, nowMs: number): KeyBook {
       tree: KeyTree.plant(randomBytes(32)).store(),
       naming: randomBytes(32).toString("base64"),
       signing: privateKey.export({ type: "pkcs8", format: "der" }).toString("base64"),
-      isFromStart: true,
     },
   };
 }

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { FakeCluster, idIn } from "#fixtures/partition-cluster";
 import { bytes, request, target } from "#fixtures/partition-commands";
 import type { InvocationId } from "#model";
-import { createKeyBook, ringOf } from "../../../src/sealing/key-book.ts";
+import { activateKeys, createKeyBook, ringOf } from "../../../src/sealing/key-book.ts";
 import { Sealing } from "../../../src/sealing/sealing.ts";
 
 let cluster: FakeCluster;
@@ -15,7 +15,7 @@ beforeEach(async () => {
 
 afterEach(() => cluster.close());
 
-const newSealing = () => new Sealing(ringOf(createKeyBook("master", 0)), true);
+const newSealing = () => new Sealing(ringOf(activateKeys(createKeyBook("master", 0), true)), true);
 
 const call = (id: InvocationId, handler = "echo", mode: "call" | "send" = "call") =>
   cluster.node(1).host.request(id, {

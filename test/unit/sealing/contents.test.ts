@@ -16,7 +16,13 @@ import {
   type ScheduleDefinition,
 } from "#model";
 import { COMMAND_READERS, decodeCommand } from "#service-protocol";
-import { createKeyBook, destroyKey, ringOf, rotateKey } from "../../../src/sealing/key-book.ts";
+import {
+  activateKeys,
+  createKeyBook,
+  destroyKey,
+  ringOf,
+  rotateKey,
+} from "../../../src/sealing/key-book.ts";
 import { Sealing } from "../../../src/sealing/sealing.ts";
 
 const SECRET = "very secret";
@@ -29,7 +35,7 @@ const failure = {
 };
 const headers = [{ key: "x-token", value: SECRET }];
 const owner = { clusterName: "test", clusterFingerprint: 1n };
-const book = { ...createKeyBook("master", 0), isActive: true };
+const book = activateKeys(createKeyBook("master", 0), true);
 const sealing = new Sealing(ringOf(book), true);
 
 type MessageName = keyof typeof restate;

@@ -15,7 +15,7 @@ import { activateKeys, createKeyBook, ringOf } from "../../../src/sealing/key-bo
 import { Sealing } from "../../../src/sealing/sealing.ts";
 
 const book = createKeyBook("master", 0);
-const sealing = new Sealing(ringOf(book), true);
+const sealing = new Sealing(ringOf(activateKeys(book, true)), true);
 const { opener } = sealing;
 const STOLEN = sealing.for(undefined).text("password");
 const NOTHING = new Uint8Array();
@@ -93,6 +93,10 @@ test("counting a nonce up does not give what the node has encrypted next", () =>
 describe.each([
   ["has no keys yet", new Sealing(undefined, false)],
   ["does not use its keys yet", new Sealing(ringOf(book), false)],
+  [
+    "has its keys put to use by a node of an earlier release",
+    new Sealing(ringOf({ ...book, isActive: true }), true),
+  ],
   ["has begun to encrypt later", new Sealing(ringOf(activateKeys(book, false)), true)],
 ])("a cluster that %s", (_, later) => {
   test.each([...Object.values(SEALED_KINDS), 0])(
