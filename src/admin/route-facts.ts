@@ -1,6 +1,7 @@
 /** What several routes tell the audit log. */
 
 import { type AuditFacts, withoutCredentials } from "#audit/facts";
+import { HIDDEN } from "#base/secret";
 import { parseFilter, printWord, type Term } from "#filter-words";
 import { readDeploymentAddress, readFunctionArn } from "#schema";
 import type { ConnectionFields } from "./deployment-request.ts";
@@ -12,7 +13,7 @@ export function connectionFacts(fields: ConnectionFields): AuditFacts {
   const read = typeof uri === "string" ? readDeploymentAddress(uri) : readFunctionArn(arn ?? "");
   return {
     to: read.ok ? placeOf(read.address.uri) : undefined,
-    assume_role_arn: fields.assume_role_arn,
+    assume_role_arn: fields.assume_role_arn?.trim() ? HIDDEN : undefined,
     headers: fields.additional_headers?.map(([name]) => name),
   };
 }

@@ -46,6 +46,18 @@ test("addresses come without their credentials", () => {
   ]);
 });
 
+test("an entry says that a role is assumed, and not which one", () => {
+  const arn = "arn:aws:lambda:us-east-1:123456789012:function:shop:1";
+  const detailsOf = (role: string) =>
+    printFacts(connectionFacts({ arn, assume_role_arn: role })).details;
+
+  expect(detailsOf("arn:aws:iam::123456789012:role/invoker")).toEqual({
+    to: arn,
+    assume_role_arn: "***",
+  });
+  expect(detailsOf("")).toEqual({ to: arn });
+});
+
 test("a filter keeps its names, and not what it looks for in payloads", () => {
   const show = "failed -service:Shop* since:1h tries:>3 contains:4711 error:secret secret";
 
