@@ -59,9 +59,12 @@ export async function replayFromHere(
   }
 }
 
-/** The deployment that is registered at an address. */
-async function findRegistered(client: Run["client"], address: string): Promise<string | undefined> {
-  const plain = (uri = "") => URL.parse(uri)?.href.replace(/\/$/, "");
+/** The deployment at an address. Its query does not count, and most roles do not see it. */
+export async function findRegistered(
+  client: Run["client"],
+  address: string,
+): Promise<string | undefined> {
+  const plain = (uri = "") => URL.parse(uri)?.href.replace(/\/?(\?.*)?$/, "");
   return (await readDeployments(client)).findLast(({ uri }) => plain(uri) === plain(address))?.id;
 }
 

@@ -1,0 +1,15 @@
+import { expect, test } from "vitest";
+import { findRegistered } from "../../../../src/cli/admin/replay-calls.ts";
+
+test.each(["http://shop:9080/v2?code=secret", "http://shop:9080/v2?***"])(
+  "a replay finds the deployment that it replaces when the node shows it as %s",
+  async (uri) => {
+    const deployments = [
+      { id: "dp_1", uri },
+      { id: "dp_2", uri: "http://shop:9080/v3?***" },
+    ];
+    const client = { call: async () => ({ deployments }) } as never;
+
+    expect(await findRegistered(client, "http://shop:9080/v2?code=secret")).toBe("dp_1");
+  },
+);
