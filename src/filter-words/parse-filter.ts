@@ -21,6 +21,8 @@ export type ParsedFilter =
 const TEXT_MAX = 4_000;
 const WORDS_MAX = 50;
 const VALUES_MAX = 100;
+/** Each becomes a regular expression, for which the query engine keeps megabytes. */
+const PATTERNS_MAX = 50;
 const DAY = String.raw`\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01])`;
 const CLOCK = String.raw`(?:[01]\d|2[0-3]):[0-5]\d(?::[0-5]\d(?:\.\d{1,9})?)?`;
 const TIME = new RegExp(`^${DAY}(?:T${CLOCK}Z?)?$`, "i");
@@ -39,6 +41,9 @@ export function parseFilter(text: string): ParsedFilter {
   const words = splitWords(text);
   if (words === undefined) return fail('A text in quotes has no end: add a "');
   if (words.length > WORDS_MAX) return fail(`A filter has at most ${WORDS_MAX} words`);
+  if (words.flatMap(({ values }) => values).filter(hasInnerStar).length > PATTERNS_MAX) {
+    return fail(`A filter has at most ${PATTERNS_MAX} values with a * in the middle`);
+  }
   try {
     const terms = words
       .filter(({ name, values }) => name !== undefined || values.length > 0)
@@ -52,6 +57,10 @@ export function parseFilter(text: string): ParsedFilter {
 
 function fail(problem: string): ParsedFilter {
   return { ok: false, problem };
+}
+
+function hasInnerStar({ parts }: Pattern): boolean {
+  return parts.filter((part) => part !== "").length > 1;
 }
 
 function conditionOf(word: Word): Condition {

@@ -64,10 +64,13 @@ function statements({ longJournal, largeJournal }: MuchData): Record<string, str
 }
 
 function lists(): Record<string, string> {
-  const values = (word: number) => Array.from({ length: 60 }, (_, at) => `e*e*${word}_${at}`);
+  const values = (word: number) => Array.from({ length: 10 }, (_, at) => `e*e*${word}_${at}`);
+  const words = (length: number) =>
+    Array.from({ length }, (_, word) => `-${values(word).join()}`).join(" ");
   return {
     "many stars": `error:${"e*".repeat(10)}order_id`,
-    "many patterns": Array.from({ length: 7 }, (_, word) => `-${values(word).join()}`).join(" "),
+    "many patterns": words(5),
+    "too many patterns": words(42),
     "long journals": "unfinished",
   };
 }

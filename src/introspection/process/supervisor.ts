@@ -52,6 +52,8 @@ const GRACE_MS = 2_000;
 const ATTEMPTS_MAX = 3;
 /** A suspect has the time that it had run twice over, and this, to end the process again. */
 const TRIAL_MS_MIN = 1_000;
+/** Pages ask all the time. A question that has run for less long has not ended the process. */
+const HARMLESS_MS_MAX = 2_000;
 
 interface Job {
   readonly request: Request;
@@ -246,7 +248,7 @@ export class Supervisor {
     }
   }
 
-  /** Finds out which statement has ended the process: the only one, or the one on trial. */
+  /** Finds out which request has ended the process: the only one, or the one on trial. */
   #onEnd({ cause, detail }: ProcessEnd): void {
     const { logger, memoryBytesMax } = this.#options;
     if (cause === "failure") logger.error("The query process failed", { detail });
@@ -254,11 +256,12 @@ export class Supervisor {
     const failure = { memory: tooLarge(memoryBytesMax), stalled: STALLED, failure: UNAVAILABLE }[
       cause
     ];
+    const slow = [...this.#byId.values()].filter(isSlow);
     const { jobs, restarted } = this.#restart();
-    const statements = jobs.filter(isStatement);
+    const possible = jobs.filter((job) => isStatement(job) || slow.includes(job));
     const culprit =
-      statements.length === 1 ? statements[0] : statements.find((job) => job === this.#onTrial);
-    const suspects = culprit === undefined ? statements : [];
+      possible.length === 1 ? possible[0] : possible.find((job) => job === this.#onTrial);
+    const suspects = culprit === undefined ? possible : [];
     // Those that cannot be tried again count as guilty.
     this.#blame(culprit ? [culprit] : suspects.filter((job) => !mayRepeat(job)), restarted);
     for (const job of jobs.toSorted((left, right) => right.startedAtMs - left.startedAtMs)) {
@@ -369,6 +372,10 @@ export class Supervisor {
 
 function isStatement({ request }: Job): boolean {
   return request.kind === "statement";
+}
+
+function isSlow({ startedAtMs, indexed }: Job): boolean {
+  return indexed === undefined && performance.now() - startedAtMs >= HARMLESS_MS_MAX;
 }
 
 function mayRepeat({ state, request, attempts }: Job): boolean {

@@ -60,6 +60,7 @@ describe("filter words", () => {
     ["state:odd", "knows queued"],
     ["waits:nothing", "knows lock"],
     ["a ".repeat(51), "at most 50 words"],
+    [`a*b${",a*b".repeat(50)}`, "at most 50 values with a * in the middle"],
     ["a".repeat(4_001), "at most 4000 characters"],
   ])("%s is explained", (words, problem) => {
     expect(problemOf(words)).toContain(problem);

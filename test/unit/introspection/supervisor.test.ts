@@ -177,6 +177,19 @@ test("of several statements, the one is refused that ends the process again", as
   expect([long.isGone, further.ids.length]).toEqual([true, 1]);
 });
 
+test("a slow list that ends the process is refused, and not the statement beside it", async () => {
+  const greedy = send("ada", "question");
+  await pass(5_000);
+  const statement = send("bob");
+  await runOutOfMemory();
+  statement.end();
+  await pass();
+
+  await runOutOfMemory();
+
+  expect([statement.failure, greedy.failure]).toEqual(["", expect.stringContaining("memory-size")]);
+});
+
 test("an answer that has begun is not repeated", async () => {
   const [begun, other] = [send("ada"), send("bob")];
   begun.isRepeatable = false;
