@@ -256,7 +256,7 @@ export class Supervisor {
     const failure = { memory: tooLarge(memoryBytesMax), stalled: STALLED, failure: UNAVAILABLE }[
       cause
     ];
-    const slow = [...this.#byId.values()].filter(isSlow);
+    const slow = [...this.#byId.values()].filter((job) => job === this.#onTrial || isSlow(job));
     const { jobs, restarted } = this.#restart();
     const possible = jobs.filter((job) => isStatement(job) || slow.includes(job));
     const culprit =
