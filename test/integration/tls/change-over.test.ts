@@ -240,7 +240,7 @@ test("a tool gets what is for tools, and loses it at once", { timeout: TIMEOUT_M
       .poll(() => ask(node, "/metrics", "ada"), POLL)
       .toMatch(/hang up|ECONNRESET|disconnected/);
   }
-  await expect.poll(health, POLL).toBe("healthy");
+  await expect.poll(health, POLL).toMatch(/^(?!.*where they are admins).*"health": "healthy"/s);
 });
 
 test("a revoked node is cut off at once, and gets in again when it is invited", {
