@@ -65,6 +65,11 @@ export interface Operation {
   readonly keepsLimits?: boolean | undefined;
 }
 
+/** It needs no proof: probes ask for it, and clients that sign in or look for the version. */
+export function isForAnyone({ access, subject }: Operation): boolean {
+  return access === "read" && subject === "server";
+}
+
 /** An operation in a table that is about one port and has the names. */
 export type OperationFacts = Pick<Operation, "access" | "subject" | "text">;
 

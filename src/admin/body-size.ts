@@ -33,6 +33,11 @@ export function tooLarge(most: string): AdminError {
   return new AdminError("PAYLOAD_TOO_LARGE", text, { form: "text", headers: CLOSE });
 }
 
+export function busy(): AdminError {
+  const text = "This node is busy with other large requests. Try again";
+  return new AdminError("TOO_MANY_REQUESTS", text, { headers: { ...CLOSE, "retry-after": "1" } });
+}
+
 /** The room that one request has. */
 export interface BodyHold {
   /** @throws AdminError `TOO_MANY_REQUESTS` if there is no room for so many bytes in all */
@@ -59,11 +64,7 @@ export class BodyRoom {
       growTo: (byteCount) => {
         // Small bodies always fit: their headers may be as large.
         if (byteCount <= REQUEST_BYTES_MAX) return;
-        if (this.#heldBytes + byteCount - held > this.#bytesMax) {
-          const text = "This node is busy with other large requests. Try again";
-          const headers = { ...CLOSE, "retry-after": "1" };
-          throw new AdminError("TOO_MANY_REQUESTS", text, { headers });
-        }
+        if (this.#heldBytes + byteCount - held > this.#bytesMax) throw busy();
         this.#heldBytes += byteCount - held;
         held = byteCount;
       },

@@ -1,9 +1,10 @@
 /** Reads query and body of a request, as far as its route has declared that it takes them. */
 import { explainStrayDryRun, findStrayDryRun } from "#base/dry-run";
-import { FREE_BYTES, takeTurn } from "#listener/body-turns";
+import { isForAnyone } from "#base/operation";
+import { FREE_BYTES, joinLine } from "#listener/body-turns";
 import type { HttpRequest } from "#listener/http-server";
 import { AdminError } from "./admin-error.ts";
-import { BODY_SIZES, type BodyHold } from "./body-size.ts";
+import { BODY_SIZES, type BodyHold, busy } from "./body-size.ts";
 import { readBody } from "./exchange.ts";
 import { parseBody, parseQuery, parseUnwanted } from "./request-body.ts";
 import type { Route, RouteRequest } from "./route.ts";
@@ -18,7 +19,7 @@ export async function readRequest(
 ): Promise<Read> {
   // Changes are for trusted roles, and must not wait behind what anyone can send.
   const takesTurns = route.operation.access !== "change";
-  if (takesTurns && search.length > FREE_BYTES) await takeTurn();
+  if (takesTurns && search.length > FREE_BYTES) await waitInLine(route);
   const parameters = new URLSearchParams(search);
   refuseStrayDryRun(route, "headers", request.headers);
   refuseStrayDryRun(
@@ -34,7 +35,7 @@ export async function readRequest(
   const { bytesMax } = BODY_SIZES[route.bodySize];
   const bytes = await readBody(request, { bytesMax, hold, takesTurns });
   if (route.takes === "bytes") return { query, body: bytes };
-  if (takesTurns && bytes.length > FREE_BYTES) await takeTurn();
+  if (takesTurns && bytes.length > FREE_BYTES) await waitInLine(route);
   const look = (json: unknown) => refuseStrayDryRun(route, "body", json);
   if (route.body === undefined) {
     look(parseUnwanted(bytes));
@@ -42,6 +43,12 @@ export async function readRequest(
   }
   const raw = { contentType: request.headers["content-type"], bytes };
   return { query, body: await parseBody(route, raw, look) };
+}
+
+async function waitInLine({ operation }: Route): Promise<void> {
+  const turn = joinLine(isForAnyone(operation));
+  if (turn === undefined) throw busy();
+  await turn;
 }
 
 /** Whether a request asks for the dry run that its route has. */

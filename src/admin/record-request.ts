@@ -1,6 +1,7 @@
 import type { AuditEnd } from "#audit/audit-log";
 import { printFacts } from "#audit/facts";
 import { NO_AUDIT } from "#audit/no-audit";
+import { isForAnyone } from "#base/operation";
 import type { Random } from "#base/random";
 import type { Credentials, Identity } from "#gate/identity";
 import type { HttpRequest } from "#listener/http-server";
@@ -38,7 +39,7 @@ export async function answerRecorded(
   const event = {
     operation,
     // Anyone may send these, so the gate has asked nobody.
-    identity: operation.access === "read" && operation.subject === "server" ? undefined : identity,
+    identity: isForAnyone(operation) ? undefined : identity,
     ...printFacts({ ...details, target: [credentials.target, ...target] }),
     isDryRun: isDryRun(route, request),
     address: connection.remoteAddress,

@@ -7,7 +7,7 @@ import { mayUse, rolesFor } from "#access/roles";
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import { OccasionalLog } from "#base/occasional-log";
-import type { Operation } from "#base/operation";
+import { isForAnyone, type Operation } from "#base/operation";
 import { type ErrorCode, ServerError } from "#errors";
 import type { Authenticator, Credentials, Identity } from "./identity.ts";
 import { RequestRates } from "./request-rates.ts";
@@ -111,9 +111,8 @@ export class Gate {
     this.#options.onRefused?.(refusal);
   }
 
-  /** Probes ask without a token, and clients that choose their words by the version. */
-  #isOpen({ access, subject }: Operation): boolean {
-    return !this.#options.isProtected() || (access === "read" && subject === "server");
+  #isOpen(operation: Operation): boolean {
+    return !this.#options.isProtected() || isForAnyone(operation);
   }
 
   #letIn(operation: Operation, credentials: Credentials, identity: Identity): Identity {

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { REQUEST_BYTES_MAX } from "#base/tool-requests";
 import { ServerError } from "#errors";
-import { FREE_BYTES, takeTurn } from "#listener/body-turns";
+import { FREE_BYTES, joinLine } from "#listener/body-turns";
 import type { ConnectionFacts } from "#listener/connection-facts";
 import type { HttpRequest, HttpResponse } from "#listener/http-server";
 import type { NodePortsOptions } from "./world.ts";
@@ -23,7 +23,14 @@ export async function answerJoin(
   response: HttpResponse,
   connection: ConnectionFacts,
 ): Promise<void> {
-  const node = newNode.safeParse(await readJson(request));
+  const body = await readBody(request);
+  if (body !== undefined && body.length > FREE_BYTES) {
+    const turn = joinLine(true);
+    // A node that joins asks again after this status.
+    if (turn === undefined) return end(response, 503, "This node is busy with other requests");
+    await turn;
+  }
+  const node = newNode.safeParse(body && parseJson(body));
   if (!node.success) return end(response, 400, "This is no request of a new node");
   try {
     const certificate = await admit(node.data, connection);
@@ -35,8 +42,8 @@ export async function answerJoin(
   }
 }
 
-/** Undefined if it is none, or too long. */
-async function readJson(request: HttpRequest): Promise<unknown> {
+/** Undefined if it is too long. */
+async function readBody(request: HttpRequest): Promise<Buffer | undefined> {
   if (Number(request.headers["content-length"]) > REQUEST_BYTES_MAX) return undefined;
   const chunks: Buffer[] = [];
   let bytes = 0;
@@ -47,9 +54,12 @@ async function readJson(request: HttpRequest): Promise<unknown> {
     if (bytes > REQUEST_BYTES_MAX) return undefined;
     chunks.push(chunk);
   }
-  if (bytes > FREE_BYTES) await takeTurn();
+  return Buffer.concat(chunks);
+}
+
+function parseJson(body: Buffer): unknown {
   try {
-    return JSON.parse(Buffer.concat(chunks).toString());
+    return JSON.parse(body.toString());
   } catch {
     return undefined;
   }

@@ -162,6 +162,16 @@ const ADMIN: readonly Limit[] = [
     ["src/admin/body-size.ts", "CHANGES_HELD_BYTES_MAX"],
     "TOO_MANY_REQUESTS",
   ],
+  [
+    "reads of over 1 KiB that wait to be parsed",
+    ["src/listener/body-turns.ts", "WAITING_MAX"],
+    "TOO_MANY_REQUESTS",
+  ],
+  [
+    "such requests that need no token, as to sign in",
+    ["src/listener/body-turns.ts", "STRANGERS_MAX"],
+    "TOO_MANY_REQUESTS",
+  ],
   ["a file that a command reads", ["src/cli/read-input.ts", "FILE_BYTES_MAX"], "it is refused"],
   [
     "what a search looks at, of each input and result",
