@@ -277,7 +277,8 @@ export const CONDITION_KINDS = {
     meaning: "Tools whose certificates have no role use the node port, where they are admins",
     action:
       'Create new certificates with "stet access certificate <name> --role <role>" and revoke ' +
-      "the old ones, or give their names a role with tls.tool-roles",
+      "the old ones, or give their names a role with tls.tool-roles. A certificate that would " +
+      "do for a node also needs its full name in tls.allowed-tool-names",
   },
   IDENTITY_PROVIDER_SILENT: {
     component: "admin",

@@ -82,7 +82,8 @@ export const tlsSection = z
       .default([])
       .describe(
         "Names of further certificates, which only commands and Prometheus may use. The same " +
-          "holds for certificates that are not for servers, whatever their name.",
+          "holds for certificates that are not for servers, whatever their name. Give a name in " +
+          "full, without *, if it also fits tls.allowed-subject-names.",
       ),
     "tool-roles": rolesByName()
       .default({})

@@ -4,6 +4,7 @@ import { type PeerCertificate, TLSSocket } from "node:tls";
 import { rolesIn } from "#access/certificate-roles";
 import { matchRoles, type RolesByName } from "#access/match-roles";
 import { mayUse, type Role, rolesFor } from "#access/roles";
+import { fitsPattern } from "#base/fits-pattern";
 import type { Operation } from "#base/operation";
 import { type AllowedNames, createTrust, namesOf } from "./trust.ts";
 
@@ -11,7 +12,7 @@ import { type AllowedNames, createTrust, namesOf } from "./trust.ts";
 export interface Holder {
   readonly name: string;
   readonly roles: readonly Role[];
-  /** A tool that is an admin only because nothing gives it a role. */
+  /** A tool that is an admin only because nothing gives it a role, or it passes for a node. */
   readonly lacksRole: boolean;
 }
 
@@ -26,12 +27,19 @@ export type FindHolder = (connection: Duplex | undefined) => Holder | undefined;
 
 export function createFindHolder({ allowedNames, toolRoles = {} }: ToolRolesOptions): FindHolder {
   const trustIn = createTrust(allowedNames);
+  // A pattern such as `*` is meant for whatever is no node.
+  const ofTools = [...Object.keys(toolRoles), ...allowedNames.tools].filter(
+    (pattern) => !allowedNames.nodes.some((ofNodes) => fitsPattern(pattern, ofNodes)),
+  );
   const holderOf = (certificate: PeerCertificate): Holder => {
     const names = namesOf(certificate);
     const name = names[0] ?? "";
     const trust = trustIn(certificate);
-    // A node can write every document, so no role could hold it back.
-    if (trust === "node") return { name, roles: ["admin"], lacksRole: false };
+    if (trust === "node") {
+      const lacksRole = ofTools.some((pattern) => names.some((each) => fitsPattern(pattern, each)));
+      // A node can write every document, so no role could hold it back.
+      return { name, roles: ["admin"], lacksRole };
+    }
     const matched = matchRoles(toolRoles, names);
     const roles = rolesIn(certificate.subject?.OU) ?? (matched.length > 0 ? matched : undefined);
     return { name, roles: roles ?? ["admin"], lacksRole: roles === undefined && trust === "tool" };

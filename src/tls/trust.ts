@@ -16,12 +16,15 @@ export const SERVER_PURPOSE = "1.3.6.1.5.5.7.3.1";
 /** Tells whose certificate it is, if an authority of the cluster has issued it. */
 export function createTrust(allowed: AllowedNames): (certificate: PeerCertificate) => Trust {
   const { nodes, tools } = allowed;
+  // A name in full says more than a pattern of the nodes that fits it.
+  const namedTools = tools.filter((name) => !name.includes("*") && !nodes.includes(name));
   return (certificate) => {
     const names = namesOf(certificate);
     const isAmong = (patterns: readonly string[]) =>
       names.some((name) =>
         patterns.some((each) => fitsPattern(each.toLowerCase(), name.toLowerCase())),
       );
+    if (isAmong(namedTools)) return "tool";
     if (isAmong(nodes)) return isForClientsOnly(certificate) ? "tool" : "node";
     if (isAmong(tools)) return "tool";
     const own = names.join(", ");

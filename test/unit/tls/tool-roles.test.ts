@@ -33,11 +33,26 @@ test.each([
   [{ CN: "ada", OU: "stet-role:reader" }, [SERVER_PURPOSE], ["reader"], false],
   [{ CN: "prometheus" }, [], ["metrics"], false],
   [{ CN: "prometheus", OU: "stet-role:reader" }, [], ["reader"], false],
-  [{ CN: "prometheus" }, [SERVER_PURPOSE], ["admin"], false],
+  [{ CN: "prometheus" }, [SERVER_PURPOSE], ["admin"], true],
+  [{ CN: "stet-1" }, [SERVER_PURPOSE], ["admin"], false],
   [undefined, [], [], false],
 ])("the certificate of %j for %j has the roles %j", (subject, purposes, roles, lacksRole) => {
   const findHolder = createFindHolder({ allowedNames, toolRoles: { "prom*": "metrics" } });
   expect(findHolder(showing(subject, purposes))).toMatchObject({ roles, lacksRole });
+});
+
+// Unless asked, OpenSSL and cert-manager issue certificates that are for servers, too.
+test.each([
+  ["prometheus.internal", ["prometheus.internal"], ["metrics"], false],
+  ["prometheus.internal", ["prom*.internal"], ["admin"], true],
+  ["prometheus.internal", [], ["admin"], true],
+  ["stet-1.internal", ["prometheus.internal", "*"], ["admin"], false],
+])("among nodes, %s with the tools %j has the roles %j", (CN, tools, roles, lacksRole) => {
+  const findHolder = createFindHolder({
+    allowedNames: { nodes: ["*.internal"], tools },
+    toolRoles: { "prometheus.*": "metrics", "*.internal": "metrics" },
+  });
+  expect(findHolder(showing({ CN }, [SERVER_PURPOSE]))).toMatchObject({ roles, lacksRole });
 });
 
 test("each role may call the same services on the node port as on the admin port", () => {
