@@ -16,6 +16,8 @@ export function createPersonNames(
   return (connection: TLSSocket): readonly string[] | undefined => {
     if (!connection.authorized) return undefined;
     const certificate = connection.getPeerCertificate();
+    // Some releases of Node.js call a resumed session authorized that never had a certificate.
+    if (certificate.raw === undefined) return undefined;
     const trust = trustIn(certificate);
     const isForServers = certificate.ext_key_usage?.includes(SERVER_PURPOSE) === true;
     const isPersons = trust === "tool" || (trust !== "node" && !isForServers);

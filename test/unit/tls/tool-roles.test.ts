@@ -74,3 +74,9 @@ test("on the admin port, a name gives no role that its certificate does not carr
   const namesWith = (role: string) => namesIn(showing({ CN: "ada", OU: `stet-role:${role}` }));
   expect(["metrics", "operator", "admin"].map(namesWith)).toEqual([undefined, ["ada"], ["ada"]]);
 });
+
+test("a resumed session without a certificate gets no role, not even that of *", () => {
+  const namesIn = createPersonNames(createTrust(allowedNames), { "*": "operator" });
+  const resumed = Object.assign(showing(undefined), { getPeerCertificate: () => ({}) });
+  expect(namesIn(resumed)).toBeUndefined();
+});
