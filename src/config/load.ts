@@ -1,4 +1,4 @@
-import { revealedJson } from "#base/secret";
+import { HIDDEN, revealedJson } from "#base/secret";
 import type { StetConfiguration } from "./configuration.ts";
 import { toConfiguration } from "./configuration.ts";
 import { ConfigurationError } from "./configuration-error.ts";
@@ -91,6 +91,7 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
     ...noticesOfFiles(sources),
     ...[inFile, variables].flatMap((layer) => noticesOfSpellings(layer, sorted.used)),
     ...noticesOfCuts(parsed.data),
+    ...noticesOfHidden(sorted.used),
     ...noticesWithoutEffect(sorted.used, values, sources),
   ];
   return { configuration: toConfiguration(values, sources.autoThreads), values, notices, omitted };
@@ -145,6 +146,14 @@ function omit(settings: readonly Setting[], { omits }: ConfigurationSources) {
     return false;
   });
   return { kept, omitted: [...omitted] };
+}
+
+/** People save a dump as their file, and the node would then take the stars for the secret. */
+function noticesOfHidden(used: ReadonlyMap<string, Setting>): ConfigurationNotice[] {
+  const text = `has ${HIDDEN}, which --dump-config prints in place of a secret: put the secret there`;
+  return [...used.values()]
+    .filter(({ value }) => JSON.stringify(value)?.includes(HIDDEN))
+    .map(({ key }) => ({ level: "warn", key, message: `"${key}" ${text}` }));
 }
 
 /** A value in vain is worth a word, unless it is the default. */

@@ -495,7 +495,8 @@ test("what is dumped loads to the same configuration", () => {
   const again = load({ file: dumpConfiguration(values) });
 
   expect(again.configuration).toEqual(configuration);
-  expect(again.notices).toEqual(notices);
+  const hidden = expect.objectContaining({ message: expect.stringMatching(/tracing-h.*\*{3}/) });
+  expect(again.notices).toEqual([hidden, ...notices]);
 });
 
 test("the configuration is frozen in depth", () => {

@@ -49,6 +49,17 @@ test("secrets reach the node, and neither a dump nor a log", () => {
   expect(dumpConfiguration(load(dump).values)).toBe(dump);
 });
 
+test("a dump that is used as the file gets a warning for each secret that it lacks", () => {
+  const { values, notices } = load(FILE);
+
+  const again = load(dumpConfiguration(values));
+
+  const warned = again.notices.filter(({ message }) => message.includes("***"));
+  const keys = ["ingress.dial-in-secret", "ingress.kafka-clusters", "encryption.master-key-command"];
+  expect(warned.map(({ key }) => key)).toEqual(expect.arrayContaining(keys));
+  expect(JSON.stringify(notices)).not.toContain("***");
+});
+
 test("every setting whose name suggests a secret is tested above", () => {
   const suspects = [...KNOWN_KEYS.values()].filter(
     ({ key, accepted }) =>
