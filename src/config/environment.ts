@@ -1,3 +1,4 @@
+import { HIDDEN } from "#base/secret";
 import { ValueError } from "./value-error.ts";
 
 /**
@@ -11,10 +12,7 @@ export function parseVariable(source: string): unknown {
   const text = source.trim();
   const opens = text[0];
   if (opens !== "[" && opens !== "{" && opens !== '"' && opens !== "'") return text;
-  const reader = new LiteralReader(text);
-  const value = reader.value();
-  if (!reader.atEnd()) throw new ValueError("one literal and nothing after it", source);
-  return value;
+  return new LiteralReader(text).whole();
 }
 
 /** Recursive descent over `value = list | table | quoted | bare`. */
@@ -26,7 +24,12 @@ class LiteralReader {
     this.#text = text;
   }
 
-  value(): unknown {
+  whole(): unknown {
+    const value = this.#value();
+    return this.#peek() === undefined ? value : this.#fail("one literal and nothing after it");
+  }
+
+  #value(): unknown {
     this.#skipSpace();
     switch (this.#text[this.#position]) {
       case "[":
@@ -41,16 +44,11 @@ class LiteralReader {
     }
   }
 
-  atEnd(): boolean {
-    this.#skipSpace();
-    return this.#position === this.#text.length;
-  }
-
   #list(): unknown[] {
     const items: unknown[] = [];
     this.#position += 1;
     while (!this.#accept("]")) {
-      items.push(this.value());
+      items.push(this.#value());
       if (!this.#accept(",") && this.#peek() !== "]") this.#fail("a list closed by ]");
     }
     return items;
@@ -63,7 +61,7 @@ class LiteralReader {
       const quoted = this.#peek() === '"' || this.#peek() === "'";
       const name = quoted ? this.#quoted() : this.#bare(":=,}");
       if (!this.#accept(":") && !this.#accept("=")) this.#fail("a table of the form {name: value}");
-      table[name] = this.value();
+      table[name] = this.#value();
       if (!this.#accept(",") && this.#peek() !== "}") this.#fail("a table closed by }");
     }
     return table;
@@ -109,7 +107,8 @@ class LiteralReader {
     while (this.#text[this.#position] === " ") this.#position += 1;
   }
 
+  /** Quotes nothing: any variable may hold a secret. */
   #fail(expected: string): never {
-    throw new ValueError(expected, this.#text);
+    throw new ValueError(`${expected} at character ${this.#position + 1}`, HIDDEN);
   }
 }

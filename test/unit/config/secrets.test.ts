@@ -83,6 +83,16 @@ test.each([
   expect(() => load(file)).not.toThrow("hush");
 });
 
+test.each([
+  ["STET_INGRESS__DIAL_IN_SECRET", "[a]hush", "character 4"],
+  ["STET_INGRESS__DIAL_IN_SECRET", "'hush", "character 1"],
+  ["STET_TRACING_HEADERS", '{authorization: "hush"', "character 23"],
+])("the refusal of %s=%s quotes no secret", (name, value, hint) => {
+  const start = () => load('node-name = "a"', { [name]: value });
+  expect(start).toThrow(hint);
+  expect(start).not.toThrow("hush");
+});
+
 test("two spellings of a secret that differ are still noticed", () => {
   const environment = { STET_JOIN_TOKEN: "hush1", RESTATE_JOIN_TOKEN: "hush2" };
 
