@@ -150,7 +150,7 @@ function omit(settings: readonly Setting[], { omits }: ConfigurationSources) {
 
 /** People save a dump as their file, and the node would then take the stars for the secret. */
 function noticesOfHidden(used: ReadonlyMap<string, Setting>): ConfigurationNotice[] {
-  const text = `has ${HIDDEN}, which --dump-config prints in place of a secret: put the secret there`;
+  const text = `has ${HIDDEN}, which --dump-config prints for a secret: put the secret there`;
   return [...used.values()]
     .filter(({ value }) => JSON.stringify(value)?.includes(HIDDEN))
     .map(({ key }) => ({ level: "warn", key, message: `"${key}" ${text}` }));

@@ -55,7 +55,11 @@ test("a dump that is used as the file gets a warning for each secret that it lac
   const again = load(dumpConfiguration(values));
 
   const warned = again.notices.filter(({ message }) => message.includes("***"));
-  const keys = ["ingress.dial-in-secret", "ingress.kafka-clusters", "encryption.master-key-command"];
+  const keys = [
+    "ingress.dial-in-secret",
+    "ingress.kafka-clusters",
+    "encryption.master-key-command",
+  ];
   expect(warned.map(({ key }) => key)).toEqual(expect.arrayContaining(keys));
   expect(JSON.stringify(notices)).not.toContain("***");
 });
