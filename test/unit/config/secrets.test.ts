@@ -49,6 +49,21 @@ test("secrets reach the node, and neither a dump nor a log", () => {
   expect(dumpConfiguration(load(dump).values)).toBe(dump);
 });
 
+test("a dump that is used as the file gets a warning for each secret that it lacks", () => {
+  const { values, notices } = load(FILE);
+
+  const again = load(dumpConfiguration(values));
+
+  const warned = again.notices.filter(({ message }) => message.includes("***"));
+  const keys = [
+    "ingress.dial-in-secret",
+    "ingress.kafka-clusters",
+    "encryption.master-key-command",
+  ];
+  expect(warned.map(({ key }) => key)).toEqual(expect.arrayContaining(keys));
+  expect(JSON.stringify(notices)).not.toContain("***");
+});
+
 test("every setting whose name suggests a secret is tested above", () => {
   const suspects = [...KNOWN_KEYS.values()].filter(
     ({ key, accepted }) =>
@@ -70,6 +85,16 @@ test.each([
 ])("the refusal of %j quotes no secret", (file, hint) => {
   expect(() => load(file)).toThrow(hint);
   expect(() => load(file)).not.toThrow("hush");
+});
+
+test.each([
+  ["STET_INGRESS__DIAL_IN_SECRET", "[a]hush", "character 4"],
+  ["STET_INGRESS__DIAL_IN_SECRET", "'hush", "character 1"],
+  ["STET_TRACING_HEADERS", '{authorization: "hush"', "character 23"],
+])("the refusal of %s=%s quotes no secret", (name, value, hint) => {
+  const start = () => load('node-name = "a"', { [name]: value });
+  expect(start).toThrow(hint);
+  expect(start).not.toThrow("hush");
 });
 
 test("two spellings of a secret that differ are still noticed", () => {
