@@ -1,5 +1,7 @@
 /** What costs a node the most, for each route that needs no token or only that of a reader. */
+import { gzipSync } from "node:zlib";
 import { mayUse } from "#access/roles";
+import { GRPC_WEB } from "#fixtures/grpc-web-status";
 import { BODY_SIZES } from "../../src/admin/body-size.ts";
 import { ALL_ROUTES } from "../../src/admin/index.ts";
 import type { MuchData } from "./much-data.ts";
@@ -8,7 +10,9 @@ export interface ExpensiveRequest {
   readonly name: string;
   readonly method: string;
   readonly path: string;
-  readonly body?: string | undefined;
+  readonly body?: string | Uint8Array | undefined;
+  /** Set for requests to the ingress. */
+  readonly ingressHeaders?: Readonly<Record<string, string>>;
   /** A reader when left out; `limited` is one who sees only a few keys. */
   readonly as?: "limited" | "nobody";
 }
@@ -106,7 +110,29 @@ export function expensiveRequests(data: MuchData): readonly ExpensiveRequest[] {
     get("outlook", "/stet/outlook"),
     get("summary", "/stet/summary"),
   ].map((request) => ({ ...request, name: `limited ${request.name}`, as: "limited" as const }));
-  return [...requestsOfRoutes(data), ...special, ...limited];
+  return [...requestsOfRoutes(data), ...special, ...limited, ...requestsOfIngress()];
+}
+
+function requestsOfIngress(): readonly ExpensiveRequest[] {
+  const methods = [
+    "grpc.health.v1.Health/Check",
+    "grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
+    "stet.ingress.v1.Ingress/Status",
+  ];
+  return [1_000_000, 30_000_000].flatMap((byteCount) => {
+    const fields = Buffer.alloc(byteCount, Uint8Array.of(0x0a, 0));
+    const overGrpc = [fields, gzipSync(fields)].flatMap((message, isPacked) => {
+      const body = Buffer.concat([Uint8Array.of(isPacked, 0, 0, 0, 0), message]);
+      body.writeUInt32BE(message.length, 1);
+      const ingressHeaders = { "content-type": GRPC_WEB, "grpc-encoding": "gzip" };
+      return methods.map((method) => ({ path: `/${method}`, body, ingressHeaders }));
+    });
+    const body = bodiesOf(byteCount)["many objects"] ?? "";
+    return [...overGrpc, { path: "/restate/lookup", body, ingressHeaders: {} }].map((request) => {
+      const name = `${request.path}: ${byteCount} bytes in ${request.body.length}`;
+      return { name, method: "POST", ...request };
+    });
+  });
 }
 
 /** From the table of routes, so that a new one is tried on the day it is added. */

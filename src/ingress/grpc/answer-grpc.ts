@@ -6,7 +6,7 @@ import type { StreamedResponse } from "#listener/streamed-response";
 import { loadMessages } from "#messages/message";
 import type { RouteResponse } from "../http/environment.ts";
 import { findHeader } from "../http/header-fields.ts";
-import { type IngressRequest, withBody } from "../http/ingress-request.ts";
+import { type IngressRequest, READ_BYTES_MAX, withBody } from "../http/ingress-request.ts";
 import { IngressError } from "../ingress-error.ts";
 import {
   BUILT_IN_SERVICES,
@@ -94,7 +94,9 @@ function bytesOf({ isText }: GrpcFormat, body: Uint8Array): Uint8Array {
 
 function bodyFactsOf({ request, environment }: GrpcCall): BodyFacts {
   const encoding = findHeader(request.exchange.headers, "grpc-encoding");
-  return { encoding, bytesMax: environment.requestBytesMax };
+  const { requestBytesMax: most } = environment;
+  const isRead = request.operation?.access === "read";
+  return { encoding, bytesMax: isRead ? Math.min(most, READ_BYTES_MAX) : most };
 }
 
 /** @throws what is no refusal, and therefore a fault of ours */

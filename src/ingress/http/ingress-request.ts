@@ -7,6 +7,9 @@ import { IngressError, unreadableBody } from "../ingress-error.ts";
 import type { RequestPath } from "./request-path.ts";
 import { overloaded } from "./routing-failure.ts";
 
+/** Strangers and readers may ask for facts. Parsing more of them would hold up calls. */
+export const READ_BYTES_MAX = 1024 * 1024;
+
 /** A request on its way through a route. */
 export interface IngressRequest extends RequestPath {
   readonly exchange: ServerExchange;
@@ -45,12 +48,17 @@ export interface CallFacts {
  * @throws IngressError also as a rejection, if the body cannot be read
  */
 export function withBody<T>(
-  { exchange }: IngressRequest,
+  { exchange, operation }: IngressRequest,
   next: (body: Uint8Array) => T | Promise<T>,
 ): T | Promise<T> {
   const body = exchange.readBody();
-  if (!(body instanceof Promise)) return next(body);
-  return body.catch(refuseBody).then(next);
+  const take = operation?.access === "read" ? (all: Uint8Array) => next(requireSmall(all)) : next;
+  return body instanceof Promise ? body.catch(refuseBody).then(take) : take(body);
+}
+
+function requireSmall(body: Uint8Array): Uint8Array {
+  if (body.length <= READ_BYTES_MAX) return body;
+  throw new IngressError("PAYLOAD_TOO_LARGE", "a request without a payload has at most 1 MiB");
 }
 
 function refuseBody(error: unknown): never {

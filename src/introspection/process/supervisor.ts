@@ -48,6 +48,8 @@ export interface SupervisorOptions {
 
 /** A request ends some 100 ms after it was cancelled, unless the engine cannot interrupt it. */
 const GRACE_MS = 2_000;
+/** A process that has not loaded by then hangs. */
+const LOADING_MS_MAX = 60_000;
 /** Processes that a request may be given to. */
 const ATTEMPTS_MAX = 3;
 /** A suspect has the time that it had run twice over, and this, to end the process again. */
@@ -194,12 +196,12 @@ export class Supervisor {
   #beginGrace(job: Job): void {
     clearTimeout(job.timer);
     // A process that is still loading has not heard of it.
-    if (!this.#isReady) return;
+    const graceMs = this.#isReady ? GRACE_MS : LOADING_MS_MAX;
     job.timer = setTimeout(() => {
       job.state = "stuck";
       this.#replaceTimer ??= setTimeout(() => this.#replace(), this.#options.timeoutMs);
       this.#replaceIfDue();
-    }, GRACE_MS);
+    }, graceMs);
   }
 
   #accept(message: FromWorker): void {

@@ -464,6 +464,7 @@ test("health knows the server, and each service", async () => {
   expect(await check("")).toEqual({ status: 1 });
   expect(await check("Echo")).toEqual({ status: 1 });
   await expect(check("Nope")).rejects.toMatchObject({ code: 5 });
+  await expect(check("a".repeat(2 ** 20))).rejects.toMatchObject({ code: 8 });
   ingress.retire();
   expect(await check("")).toEqual({ status: 2 });
 });

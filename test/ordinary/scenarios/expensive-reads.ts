@@ -123,13 +123,13 @@ async function measure(
 async function send(
   node: NodeProcess,
   authorization: string | undefined,
-  { method, path, body }: Omit<ExpensiveRequest, "name">,
+  { method, path, body, ingressHeaders }: Omit<ExpensiveRequest, "name">,
 ): Promise<{ readonly status: number; readonly ms: number }> {
   const startMs = performance.now();
   const signal = AbortSignal.timeout(120_000);
-  const status = await fetch(`${node.admin}${path}`, {
+  const status = await fetch(`${ingressHeaders ? node.ingress : node.admin}${path}`, {
     method,
-    headers: { ...JSON_HEADERS, ...(authorization && { authorization }) },
+    headers: { ...JSON_HEADERS, ...ingressHeaders, ...(authorization && { authorization }) },
     body: body ?? null,
     signal,
   })

@@ -17,6 +17,11 @@ type Limit = readonly [what: string, source: Source, beyond: string];
 const CALLS: readonly Limit[] = [
   ["body of a call", "ingress.request-size-limit", "PAYLOAD_TOO_LARGE"],
   [
+    "body of a request for facts, such as a status or a health check",
+    ["src/ingress/http/ingress-request.ts", "READ_BYTES_MAX"],
+    "PAYLOAD_TOO_LARGE",
+  ],
+  [
     "headers of a call",
     ["src/ingress/http1/request-head.ts", "HEADERS_COUNT_MAX"],
     "HEADERS_TOO_LARGE",

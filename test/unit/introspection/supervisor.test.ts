@@ -120,6 +120,17 @@ test("a request that does not stop has the process replaced, once statements of 
   expect([stuck.isGone, list.ids.length, list.failure]).toEqual([true, 2, ""]);
 });
 
+test("a process that never becomes ready is replaced", async () => {
+  const request = send("ada");
+  // Among them is the one that makes it ready.
+  vi.clearAllTimers();
+  request.leave();
+
+  await pass(60_000);
+
+  expect([request.isGone, processes[0]?.isStopped]).toEqual([true, true]);
+});
+
 function reportIndex({ ids }: { ids: number[] }, indexed?: { part: number; rows: number }): void {
   current().onMessage({ kind: "indexing", queryId: ids[0] ?? 0, indexed });
 }
