@@ -8,8 +8,8 @@ PROTOC  = $(NODE) node_modules/protobufjs-cli/bin
 
 # Folders that compile without any library of the platform: each has a tsconfig.json of its own.
 PURE = $(patsubst %/tsconfig.json,%,$(wildcard $(addsuffix /tsconfig.json, \
-  cluster/base cluster/raft cluster/partitioning src/model src/filter-words src/service-protocol \
-  src/journal src/state-machine src/invoker/attempt src/ui)))
+  cluster/base cluster/raft cluster/partitioning src/core/model src/core/filter-words src/core/service-protocol \
+  src/core/journal src/core/state-machine src/runtime/invoker/attempt src/console)))
 
 SOURCES = $(shell find src cluster proto -type f \( -name '*.ts' -o -name '*.js' \) 2>/dev/null)
 
@@ -52,10 +52,10 @@ BUNDLED_WITH = node_modules/.stet-setup package.json deploy/packages/bundle.js
 	$(BUNDLE) server
 
 .build/ui: $(BUNDLED_WITH) deploy/packages/manual.js \
-  $(shell find src/ui src/filter-words cluster/base docs README.md deploy/README.md -type f)
+  $(shell find src/console src/core/filter-words cluster/base docs README.md deploy/README.md -type f)
 	$(BUNDLE) console
 
-.build/types: $(BUNDLED_WITH) deploy/packages/tsconfig.json $(wildcard src/client/*.ts src/endpoint/*.ts)
+.build/types: $(BUNDLED_WITH) deploy/packages/tsconfig.json $(wildcard src/libraries/client/*.ts src/libraries/endpoint/*.ts)
 	$(BUNDLE) types
 
 # With job control Ctrl-C ends the command, and not make, which would call that an error.

@@ -3,16 +3,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NodeRequest } from "./cli/backup/restored-node.ts";
-import type { ConnectRequest } from "./cli/connect-command.ts";
-import type { DevRequest, LoneNode } from "./cli/dev-command.ts";
-import type { NewRequest } from "./cli/new-command.ts";
-import { printFailure } from "./cli/operator/speaker.ts";
-import { processTerminal } from "./cli/operator/terminal.ts";
-import type { ProgramOptions, ServerRequest } from "./cli/program.ts";
-import { createProgram, runProgram } from "./cli/program.ts";
-import type { TestServerRequest } from "./cli/test-server-command.ts";
-import { BUILD } from "./version.ts";
+import type { NodeRequest } from "#cli/backup/restored-node";
+import type { ConnectRequest } from "#cli/connect-command";
+import type { DevRequest, LoneNode } from "#cli/dev-command";
+import type { NewRequest } from "#cli/new-command";
+import { printFailure } from "#cli/operator/speaker";
+import { processTerminal } from "#cli/operator/terminal";
+import type { ProgramOptions, ServerRequest } from "#cli/program";
+import { createProgram, runProgram } from "#cli/program";
+import type { TestServerRequest } from "#cli/test-server-command";
+import { BUILD } from "#platform/version";
 
 /** What this run adds to the code that is kept compiled, if it is a command that succeeds. */
 let kindOfCommand: "command" | "node-port-command" = "command";
@@ -82,8 +82,8 @@ async function runNode({ configFile, flags, ...companion }: NodeRequest): Promis
 }
 
 async function connect(request: ConnectRequest): Promise<void> {
-  const { connectHandlers } = await import("./endpoint/connect.ts");
-  const { grpcProxyRules, trustSystemCertificates } = await import("./outbound/index.ts");
+  const { connectHandlers } = await import("#libraries/endpoint/connect");
+  const { grpcProxyRules, trustSystemCertificates } = await import("#platform/outbound/index");
   trustSystemCertificates(process.env);
   const proxies = grpcProxyRules(process.env);
   const stop = new AbortController();
@@ -110,7 +110,7 @@ function flagsOf({ usesRandomPorts, usesUnixSockets, isRetained }: LoneNode) {
 }
 
 async function develop(request: DevRequest): Promise<void> {
-  const { develop: run } = await import("./dev/develop.ts");
+  const { develop: run } = await import("#cli/dev/develop");
   const { serve } = await import("./serve.ts");
   const { configFile, lone } = request;
   const flags = lone === undefined ? {} : flagsOf(lone);
@@ -130,14 +130,14 @@ async function develop(request: DevRequest): Promise<void> {
 }
 
 async function create(request: NewRequest): Promise<void> {
-  const { createProject } = await import("./dev/create-project.ts");
+  const { createProject } = await import("#cli/dev/create-project");
   const write = (text: string): void => void process.stdout.write(text);
   const { env: environment } = process;
   process.exitCode = createProject({ ...request, installs: request.install, environment, write });
 }
 
 async function serveTests(request: TestServerRequest): Promise<void> {
-  const { serveTests: run } = await import("./testing/serve-tests.ts");
+  const { serveTests: run } = await import("#libraries/testing/serve-tests");
   await run(request, (line) => void process.stdout.write(`${line}\n`));
   process.exit(0);
 }
@@ -145,7 +145,7 @@ async function serveTests(request: TestServerRequest): Promise<void> {
 /** Loaded on demand: help and mistakes need no connection. */
 async function openCalls(options: { readonly connectTimeoutMs: number }) {
   kindOfCommand = "node-port-command";
-  const { openOperatorCalls } = await import("./cli/operator/operator-calls.ts");
-  const { toolSecurity } = await import("./tls/tool-security.ts");
+  const { openOperatorCalls } = await import("#cli/operator/operator-calls");
+  const { toolSecurity } = await import("#security/tls/tool-security");
   return openOperatorCalls({ ...options, security: toolSecurity(process.env) });
 }

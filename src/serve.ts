@@ -2,31 +2,36 @@ import { existsSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import process from "node:process";
 import { isatty } from "node:tty";
-import { AccessFolder } from "#authority/access-folder";
-import { readJoinToken } from "#authority/join-token";
 import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
-import type { ConfigurationSources, StetConfiguration } from "#config";
-import { ConfigurationError, dumpConfiguration, formerRanksOf, loadConfiguration } from "#config";
+import { inlineMore, withUsualInlining } from "#cli/inlining";
+import type { ServerRequest } from "#cli/program";
+import type { Placed } from "#node/former-place";
+import type { RunningNode } from "#node/index";
+import { refuseOpenPorts, stanceOf } from "#node/open-ports";
+import { countAutoThreads, readMachineSize } from "#node/supervisor/auto-threads";
+import { runMachine, runsSeveralNodes } from "#node/supervisor/machine";
+import { configurePart } from "#node/supervisor/part";
+import { type AskCluster, MachineLink } from "#node/supervisor/part-process";
+import type { ConfigurationSources, StetConfiguration } from "#platform/config/index";
+import {
+  ConfigurationError,
+  dumpConfiguration,
+  formerRanksOf,
+  loadConfiguration,
+} from "#platform/config/index";
 import {
   backgroundScheduler,
   ConditionRegistry,
   createLogger,
   createMetrics,
   systemClock,
-} from "#telemetry";
-import { inlineMore, withUsualInlining } from "./cli/inlining.ts";
-import type { ServerRequest } from "./cli/program.ts";
-import { countAutoThreads, readMachineSize } from "./machine/auto-threads.ts";
-import { runMachine, runsSeveralNodes } from "./machine/machine.ts";
-import { configurePart } from "./machine/part.ts";
-import { type AskCluster, MachineLink } from "./machine/part-process.ts";
-import type { Placed } from "./node/former-place.ts";
-import type { RunningNode } from "./node/index.ts";
-import { refuseOpenPorts, stanceOf } from "./node/open-ports.ts";
-import type { Certificates, CertificatesOptions } from "./tls/certificates.ts";
-import { REVISION, VERSION } from "./version.ts";
+} from "#platform/telemetry/index";
+import { REVISION, VERSION } from "#platform/version";
+import { AccessFolder } from "#security/ca/access-folder";
+import { readJoinToken } from "#security/ca/join-token";
+import type { Certificates, CertificatesOptions } from "#security/tls/certificates";
 
 /** How long a start may take to end by itself after the signal to stop. */
 const START_STOP_MS = 1_000;
@@ -106,7 +111,7 @@ export async function serve(request: ServerRequest, companion?: Companion): Prom
   let node: RunningNode;
   try {
     const certificates = await openCertificates(configuration, { logger, conditions });
-    const { startNode, systemWorld } = await import("./node/index.ts");
+    const { startNode, systemWorld } = await import("#node/index");
     const starting = startNode({
       configuration,
       logger,
@@ -160,8 +165,8 @@ async function joinProtectedCluster(
   const { tls, node } = configuration;
   const folder = new AccessFolder(tls.accessFolder);
   if (tls.joinToken === undefined || tls.certFile !== folder.pathOf("certificate")) return;
-  const { joinWithToken } = await import("#authority/join-cluster");
-  const { ownHosts } = await import("#authority/own-hosts");
+  const { joinWithToken } = await import("#security/ca/join-cluster");
+  const { ownHosts } = await import("#security/ca/own-hosts");
   const stopping = new AbortController();
   void stopped.then(() => stopping.abort());
   await joinWithToken({
@@ -181,7 +186,7 @@ async function openCertificates(
   environment: Pick<CertificatesOptions, "logger" | "conditions">,
 ): Promise<Certificates | undefined> {
   if (tls.mode === "off") return undefined;
-  const { Certificates } = await import("./tls/certificates.ts");
+  const { Certificates } = await import("#security/tls/certificates");
   return new Certificates({ ...environment, ...tls, files: tls });
 }
 
@@ -258,7 +263,7 @@ async function load(request: ServerRequest, companion?: Companion): Promise<Plac
   try {
     const hasPresets = companion === undefined && formerRanksOf(process.env).length > 0;
     if (!hasPresets) return loadConfiguration(sources);
-    const { loadWithFormerPlace } = await import("./node/former-place.ts");
+    const { loadWithFormerPlace } = await import("#node/former-place");
     return loadWithFormerPlace(sources);
   } catch (error) {
     if (!(error instanceof ConfigurationError || error instanceof ClusterError)) throw error;

@@ -2,7 +2,7 @@
  * What clients, tools and other nodes can ask a node for. Each port finds the operation of a
  * request before it does anything for it: that is the one place to decide who may.
  *
- * Where the operations of each port are declared: `src/access/README.md`.
+ * Where the operations of each port are declared: `src/security/permissions/README.md`.
  */
 
 /** The port that an operation is asked for on. */

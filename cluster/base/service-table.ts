@@ -148,7 +148,7 @@ export interface Service extends Operation {
  * its name is never used for something else, since nodes and commands of earlier builds call it.
  *
  * Services for `tools` are what commands for operators ask, over the admin API as a rule
- * (`src/admin/routes/cluster.ts`). Here they also work without a cluster, and for commands
+ * (`src/api/admin/routes/cluster.ts`). Here they also work without a cluster, and for commands
  * that are told to ask this port.
  */
 export const SERVICES: ReadonlyMap<string, Service> = new Map([

@@ -100,11 +100,11 @@ async function bundleServer() {
   const modules = await build({
     ...COMMON,
     entryPoints: {
-      "query-worker": "src/introspection/queries/query-worker.ts",
-      "statement-thread": "src/introspection/queries/statement-thread.ts",
-      client: "src/client/index.ts",
-      endpoint: "src/endpoint/index.ts",
-      testing: "src/testing/index.ts",
+      "query-worker": "src/api/introspection/queries/query-worker.ts",
+      "statement-thread": "src/api/introspection/queries/statement-thread.ts",
+      client: "src/libraries/client/index.ts",
+      endpoint: "src/libraries/endpoint/index.ts",
+      testing: "src/libraries/testing/index.ts",
     },
     splitting: true,
     entryNames: "[name]",
@@ -128,8 +128,8 @@ async function bundleConsole() {
   const { metafile } = await build({
     ...COMMON,
     entryPoints: [
-      { in: "src/ui/main.tsx", out: "console" },
-      { in: "src/ui/style/main.css", out: "console" },
+      { in: "src/console/main.tsx", out: "console" },
+      { in: "src/console/style/main.css", out: "console" },
     ],
     minify: true,
     target: ["es2023", "chrome123", "firefox120", "safari17.5"],
@@ -137,7 +137,7 @@ async function bundleConsole() {
     entryNames: "[name]-[hash]",
     assetNames: "[name]-[hash]",
     legalComments: "none",
-    tsconfig: "src/ui/tsconfig.json",
+    tsconfig: "src/console/tsconfig.json",
     outdir: folder,
     metafile: true,
   });
@@ -163,7 +163,7 @@ function describeTypes() {
   for (let name = left.pop(); name !== undefined; name = left.pop()) {
     if (copied.has(name)) continue;
     copied.add(name);
-    const text = readFileSync(join(folder, "src", `${name}.d.ts`), "utf8");
+    const text = readFileSync(join(folder, "src", "libraries", `${name}.d.ts`), "utf8");
     const imported = text.matchAll(/from "(\.[^"]+)\.ts"/g);
     left.push(...Array.from(imported, ([, path]) => join(dirname(name), path)));
     mkdirSync(join(types, dirname(name)), { recursive: true });

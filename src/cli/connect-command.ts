@@ -1,5 +1,5 @@
 import { Command, InvalidArgumentError, Option } from "commander";
-import { DIAL_IN_NAME_RULE, isDialInName } from "#model";
+import { DIAL_IN_NAME_RULE, isDialInName } from "#core/model/index";
 
 /** What to connect, as it was typed and checked. */
 export interface ConnectRequest {

@@ -1,5 +1,5 @@
 import { Command, CommanderError, InvalidArgumentError, Option } from "commander";
-import type { MachinePart } from "../machine/part.ts";
+import type { MachinePart } from "#node/supervisor/part";
 import { createAdminCommands } from "./admin/admin-commands.ts";
 import { shieldNegated } from "./admin/invocations/negated-words.ts";
 import { type OperatorEnvironment, Program } from "./command.ts";

@@ -1,15 +1,16 @@
 /** Who may ask this node for what. */
-import { perSecond } from "#access/rate";
+
 import type { Cluster } from "#cluster";
-import { firstOperator } from "#gate/first-operator";
-import { Gate, type RateOptions } from "#gate/gate";
-import type { Authenticator } from "#gate/identity";
-import { knownCertificates } from "#gate/known-certificates";
-import { knownTokens } from "#gate/known-tokens";
-import { TokenRegistry } from "#gate/token-registry";
-import { allows } from "#records/formats";
-import type { DocumentStore } from "#schema";
-import type { SignOn } from "#sign-on/sign-on";
+import { allows } from "#core/records/formats";
+import type { DocumentStore } from "#platform/documents/versioned-document";
+import { firstOperator } from "#security/auth/first-operator";
+import { Gate, type RateOptions } from "#security/auth/gate";
+import type { Authenticator } from "#security/auth/identity";
+import { knownCertificates } from "#security/auth/known-certificates";
+import { knownTokens } from "#security/auth/known-tokens";
+import { TokenRegistry } from "#security/auth/token-registry";
+import type { SignOn } from "#security/oidc/sign-on";
+import { perSecond } from "#security/permissions/rate";
 import type { NodeAudit } from "./audit.ts";
 import { measuredMetadata } from "./metrics/metrics.ts";
 import { reportOpenIngress } from "./open-ports.ts";
@@ -51,7 +52,7 @@ async function openSignOn(
 ): Promise<SignOn | undefined> {
   const { identityProviders: providers } = configuration;
   if (providers.length === 0) return undefined;
-  const { openSignOn: open } = await import("#sign-on/sign-on");
+  const { openSignOn: open } = await import("#security/oidc/sign-on");
   return open({
     providers,
     wayOut: outboundOptions(configuration, environment),

@@ -1,11 +1,11 @@
-import { AuditLog } from "#audit/audit-log";
-import { type Restore, restoreText } from "#audit/entry";
+import { decodeReport, REPORT_DOCUMENT } from "#backup/snapshots/restore-report";
 import { type Cluster, seedOriginOf, type ToolWitness } from "#cluster";
-import { type AuditStore, openAuditStore, type PartitionHost } from "#partition";
-import { allows } from "#records/formats";
-import type { AuditBatch } from "#state-machine";
-import { decodeReport, REPORT_DOCUMENT } from "../snapshots/restore-report.ts";
-import { createFindHolder } from "../tls/tool-roles.ts";
+import { allows } from "#core/records/formats";
+import type { AuditBatch } from "#core/state-machine/index";
+import { type AuditStore, openAuditStore, type PartitionHost } from "#runtime/partition/index";
+import { AuditLog } from "#security/audit/audit-log";
+import { type Restore, restoreText } from "#security/audit/entry";
+import { createFindHolder } from "#security/tls/tool-roles";
 import type { Access } from "./access.ts";
 import type { NodeOptions } from "./options.ts";
 import { readRestoredBackup } from "./restore-report.ts";

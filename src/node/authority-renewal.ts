@@ -1,12 +1,13 @@
 /** Connects the renewal of the cluster's authority to the other nodes. */
-import type { Announcement } from "#authority/authorities";
-import { AuthorityRenewal } from "#authority/authority-renewal";
-import { answerTrust, type NodeTrust, type NodeTrustOptions } from "#authority/node-trust";
-import type { NodeAnswer } from "#authority/renewal-status";
+
 import type { Clock } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster, NodeInfo } from "#cluster";
-import { allows } from "#records/formats";
+import { allows } from "#core/records/formats";
+import type { Announcement } from "#security/ca/authorities";
+import { AuthorityRenewal } from "#security/ca/authority-renewal";
+import { answerTrust, type NodeTrust, type NodeTrustOptions } from "#security/ca/node-trust";
+import type { NodeAnswer } from "#security/ca/renewal-status";
 
 const SERVICE = "access.trust";
 const TIMEOUT_MS = 10_000;

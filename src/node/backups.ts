@@ -1,16 +1,17 @@
 /** Connects backups, and the archive of the log, to a node. */
-import type { Cluster } from "#cluster";
-import type { PartitionHost } from "#partition";
-import type { FollowedDocumentName } from "#schema";
+
 import {
   BackupNode,
-  type BackupStatus,
   checkCopies,
   findKeyHolders,
   folderOf,
   type KeptCopies,
-} from "../backups/index.ts";
-import type { ObjectStore } from "../snapshots/index.ts";
+} from "#backup/backups/index";
+import type { Cluster } from "#cluster";
+import type { BackupStatus } from "#core/api-types/backups";
+import type { FollowedDocumentName } from "#platform/documents/document-table";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import type { PartitionHost } from "#runtime/partition/index";
 import { openStore } from "./object-stores.ts";
 import type { NodeSnapshotsOptions } from "./snapshots.ts";
 

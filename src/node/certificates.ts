@@ -1,14 +1,14 @@
 /** Certificates of a node: who may ask for them, and how this node keeps its own valid. */
 
-import { AccessFolder } from "#authority/access-folder";
-import { watchAuthority } from "#authority/authority-watch";
-import { CertificateDesk } from "#authority/certificate-desk";
-import { watchAuthorityKey } from "#authority/key-watch";
-import { ownHosts } from "#authority/own-hosts";
-import { Renewal } from "#authority/renewal";
-import { RevocationRegistry } from "#authority/revocation-registry";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
+import { AccessFolder } from "#security/ca/access-folder";
+import { watchAuthority } from "#security/ca/authority-watch";
+import { CertificateDesk } from "#security/ca/certificate-desk";
+import { watchAuthorityKey } from "#security/ca/key-watch";
+import { ownHosts } from "#security/ca/own-hosts";
+import { Renewal } from "#security/ca/renewal";
+import { RevocationRegistry } from "#security/ca/revocation-registry";
 import { isFirst, openAuthorityRenewal } from "./authority-renewal.ts";
 import { measuredMetadata } from "./metrics/metrics.ts";
 import type { NodeOptions } from "./options.ts";

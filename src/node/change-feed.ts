@@ -1,8 +1,8 @@
-import type { ChangeFeed } from "#change-feed/change-feed";
-import { SETTINGS_DOCUMENT } from "#change-feed/settings";
 import type { Cluster } from "#cluster";
-import type { PartitionHost } from "#partition";
-import type { ClusterKeys } from "#sealing";
+import type { ChangeFeed } from "#connectors/change-feed/change-feed";
+import { SETTINGS_DOCUMENT } from "#connectors/change-feed/settings";
+import type { PartitionHost } from "#runtime/partition/index";
+import type { ClusterKeys } from "#security/encryption/index";
 import type { NodeKafka } from "./kafka.ts";
 import type { NodeOptions } from "./options.ts";
 
@@ -43,7 +43,7 @@ async function openFeed(
   options: NodeOptions,
   { cluster, keys, kafka, ...parts }: FeedParts,
 ): Promise<ChangeFeed> {
-  const { ChangeFeed } = await import("#change-feed/change-feed");
+  const { ChangeFeed } = await import("#connectors/change-feed/change-feed");
   const { clock, scheduler, random } = options.world;
   const logger = options.logger.child({ component: "change-feed" });
   const host = {

@@ -6,8 +6,8 @@
  */
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
-import type { ContentCaches } from "#model";
-import type { ClusterKeys } from "#sealing";
+import type { ContentCaches } from "#core/model/index";
+import type { ClusterKeys } from "#security/encryption/index";
 
 const SERVICE = "encryption.drop-caches";
 const TIMEOUT_MS = 2_000;

@@ -1,10 +1,11 @@
 /** Contracts on a node: where they are kept, who may ask for them, and the folder that has some. */
+
+import { ContractDesk, ContractRegistry, type ContractRequest } from "#api/contracts/index";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ServiceName } from "#base/service-table";
 import type { Cluster, NodeCalls } from "#cluster";
-import { ContractDesk, ContractRegistry, type ContractRequest } from "#contracts";
-import { ServerError } from "#errors";
-import type { SchemaRegistry } from "#schema";
+import { ServerError } from "#core/errors/index";
+import type { SchemaRegistry } from "#runtime/schema/index";
 import { ContractFolder } from "./contract-folder.ts";
 import { measuredMetadata } from "./metrics/metrics.ts";
 import type { NodeOptions } from "./options.ts";

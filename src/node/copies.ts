@@ -1,11 +1,13 @@
 /** Tells commands whether backups and snapshots have followed a change of keys or tokens. */
+
+import { pause } from "#async/sleep";
+import type { KeptCopies } from "#backup/backups/index";
+import { REPORT_DOCUMENT } from "#backup/snapshots/restore-report";
 import { decodeJson } from "#base/json-bytes";
 import type { Cluster, Metadata } from "#cluster";
-import type { CopyReport, DocumentCopies, FollowedDocumentName } from "#schema";
-import { FOLDERS_DOCUMENT, type FolderBook, RESTORED_DOCUMENT } from "../backups/api-types.ts";
-import type { KeptCopies } from "../backups/index.ts";
-import { pause } from "../pause.ts";
-import { REPORT_DOCUMENT } from "../snapshots/restore-report.ts";
+import { FOLDERS_DOCUMENT, type FolderBook, RESTORED_DOCUMENT } from "#core/api-types/backups";
+import type { CopyReport, DocumentCopies } from "#platform/documents/document-copies";
+import type { FollowedDocumentName } from "#platform/documents/document-table";
 import type { NodeWorld } from "./world.ts";
 
 /** A destination of backups or snapshots. */

@@ -1,6 +1,6 @@
-import { createScanner, type PartitionHost } from "#partition";
-import type { SchemaSnapshot } from "#schema";
-import type { RestoredContents } from "../backups/api-types.ts";
+import type { RestoredContents } from "#core/api-types/backups";
+import { createScanner, type PartitionHost } from "#runtime/partition/index";
+import type { SchemaSnapshot } from "#runtime/schema/index";
 
 /** Counts what a cluster holds. Reads the tables itself: SQL limits the rows of a query. */
 export async function countContents(

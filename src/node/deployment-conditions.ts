@@ -1,8 +1,8 @@
 /** Notices deployments that cannot be reached, or with which the server gets nowhere. */
 import type { ConditionCode } from "#base/condition-table";
 import type { Conditions } from "#base/conditions";
-import type { FinishedAttempt, InvokerObserver } from "#invoker";
-import type { ContentCaches, DeploymentId, InvocationId } from "#model";
+import type { ContentCaches, DeploymentId, InvocationId } from "#core/model/index";
+import type { FinishedAttempt, InvokerObserver } from "#runtime/invoker/index";
 
 /** Documented codes of failures that are no failures of a handler. */
 const CODES: ReadonlyMap<string | undefined, ConditionCode> = new Map([

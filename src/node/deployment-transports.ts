@@ -1,5 +1,5 @@
 import type { ScheduledCall, Scheduler } from "#base/clock";
-import type { ResolvedDeployment, SchemaView } from "#schema";
+import type { ResolvedDeployment, SchemaView } from "#runtime/schema/index";
 
 /** The part of a transport that its keeper needs. */
 interface Closable {

@@ -1,7 +1,7 @@
 import { join } from "node:path";
-import type { Discover, Post } from "#admin";
-import type { Home } from "#calls/resolve-call";
-import type { EventDesk } from "#events";
+import type { Discover, Post } from "#api/admin/index";
+import type { EventDesk } from "#connectors/events/index";
+import type { Home } from "#runtime/calls/resolve-call";
 import {
   createInvoker,
   DialIns,
@@ -9,8 +9,8 @@ import {
   type NodeInvoker,
   RequestIdentity,
   type Transport,
-} from "#invoker";
-import { parseDeploymentAddress, type SchemaView } from "#schema";
+} from "#runtime/invoker/index";
+import { parseDeploymentAddress, type SchemaView } from "#runtime/schema/index";
 import { watchAttempts } from "./deployment-conditions.ts";
 import { DeploymentTransports } from "./deployment-transports.ts";
 import { discoverThrough, type Place, postThrough } from "./discover.ts";

@@ -1,9 +1,9 @@
 import { createHash, timingSafeEqual } from "node:crypto";
+import type { DialInDesk } from "#api/ingress/index";
 import type { Scheduler } from "#base/clock";
 import type { Cluster } from "#cluster";
-import type { StetConfiguration } from "#config";
-import type { DialInDesk } from "#ingress";
-import { type DialIns, knownNodesMessage } from "#invoker";
+import type { StetConfiguration } from "#platform/config/index";
+import { type DialIns, knownNodesMessage } from "#runtime/invoker/index";
 import { IngressDirectory } from "./ingress-directory.ts";
 
 /** What it needs of the node. */

@@ -1,10 +1,15 @@
 import { promisify } from "node:util";
 import { brotliDecompress, gunzip, inflate, zstdDecompress } from "node:zlib";
-import type { Discover, DiscoverResponse, Post } from "#admin";
+import type { Discover, DiscoverResponse, Post } from "#api/admin/index";
 import type { Scheduler } from "#base/clock";
-import { deploymentPath, fetchOnce, type RequestIdentity, type Transport } from "#invoker";
-import { revealUri } from "#schema";
-import { DISCOVERY_PATH } from "#service-protocol";
+import { DISCOVERY_PATH } from "#core/service-protocol/index";
+import {
+  deploymentPath,
+  fetchOnce,
+  type RequestIdentity,
+  type Transport,
+} from "#runtime/invoker/index";
+import { revealUri } from "#runtime/schema/index";
 
 /** Answers of a discovery request are cut off here. */
 const DISCOVERY_BYTES_MAX = 16 * 1024 * 1024;

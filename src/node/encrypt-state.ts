@@ -1,7 +1,7 @@
 /** Encrypts what objects have stored before there were keys. */
-import { stateVersion } from "#model";
-import type { PartitionHost } from "#partition";
-import { instancePartitionKey, splitInstance } from "#partition-store";
+import { stateVersion } from "#core/model/index";
+import type { PartitionHost } from "#runtime/partition/index";
+import { instancePartitionKey, splitInstance } from "#runtime/partition-store/index";
 
 /** Where to go on; everything may be missing. */
 export interface EncryptRequest {

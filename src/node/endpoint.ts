@@ -1,9 +1,9 @@
 import type { Socket } from "node:net";
-import { NODE_PAGES } from "#access/node-pages";
 import type { Operation } from "#base/operation";
-import type { ConnectionFacts } from "#listener/connection-facts";
-import { type HttpRequest, type HttpResponse, HttpServer } from "#listener/http-server";
-import { REVISION, VERSION } from "../version.ts";
+import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import { type HttpRequest, type HttpResponse, HttpServer } from "#platform/listener/http-server";
+import { REVISION, VERSION } from "#platform/version";
+import { NODE_PAGES } from "#security/permissions/node-pages";
 import { isFit, type NodeHealth } from "./health.ts";
 import { answerJoin } from "./join-page.ts";
 import { findScrapeRefusal } from "./metrics-guard.ts";

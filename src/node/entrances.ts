@@ -3,17 +3,18 @@ import { rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import type { Admin, AskService, Discover, Peers, Post } from "#admin";
-import type { CertificateDesk } from "#authority/certificate-desk";
+import type { Admin, AskService, Discover, Peers, Post } from "#api/admin/index";
+import { createCaller, Ingress, openApiOf } from "#api/ingress/index";
+import type { Introspection } from "#api/introspection/index";
 import type { Cluster } from "#cluster";
-import { createCaller, Ingress, openApiOf } from "#ingress";
-import type { Introspection } from "#introspection";
-import type { DialIns } from "#invoker";
-import { createScanner, type PartitionHost } from "#partition";
-import type { LostWaits } from "#partition/lost-waits/lost-waits";
-import { type DocumentCopies, RuleRegistry, type SchemaRegistry } from "#schema";
-import type { ClusterKeys } from "#sealing";
-import { RESTATE_VERSION } from "../version.ts";
+import type { DocumentCopies } from "#platform/documents/document-copies";
+import { RESTATE_VERSION } from "#platform/version";
+import type { DialIns } from "#runtime/invoker/index";
+import { createScanner, type PartitionHost } from "#runtime/partition/index";
+import type { LostWaits } from "#runtime/partition/lost-waits/lost-waits";
+import { RuleRegistry, type SchemaRegistry } from "#runtime/schema/index";
+import type { CertificateDesk } from "#security/ca/certificate-desk";
+import type { ClusterKeys } from "#security/encryption/index";
 import { type Access, openGate, ratesOf } from "./access.ts";
 import type { NodeAudit } from "./audit.ts";
 import type { NodeChangeFeed } from "./change-feed.ts";
@@ -42,7 +43,7 @@ const STATUS_TIMEOUT_MS = 5_000;
 let loading: ReturnType<typeof importLate> | undefined;
 
 function importLate() {
-  return Promise.all([import("#admin"), import("#introspection")]);
+  return Promise.all([import("#api/admin/index"), import("#api/introspection/index")]);
 }
 
 /**

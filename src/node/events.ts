@@ -1,12 +1,12 @@
 /** Outgoing events on a node; they are set up when the cluster has a destination. */
 import { isDeepStrictEqual } from "node:util";
+import { pause } from "#async/sleep";
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import { ServerError } from "#errors";
-import type { EventDesk } from "#events";
-import { allows } from "#records/formats";
-import type { SecretKeeper } from "#schema";
-import { type EventRule, eventRulesOf, LINEAGE_RULE } from "#state-machine";
-import { pause } from "../pause.ts";
+import type { EventDesk } from "#connectors/events/index";
+import { ServerError } from "#core/errors/index";
+import { allows } from "#core/records/formats";
+import { type EventRule, eventRulesOf, LINEAGE_RULE } from "#core/state-machine/index";
+import type { SecretKeeper } from "#platform/documents/secret-keeper";
 import type { Deployments } from "./deployments.ts";
 import type { Inside } from "./entrances.ts";
 import { measuredMetadata } from "./metrics/metrics.ts";
@@ -79,7 +79,7 @@ export class NodeEvents {
     const { world, logger, metrics } = this.#options;
     const { cluster, registry, secrets, kafka } = this.#parts;
     const deployments = this.#deployments;
-    const { EventDesk } = await import("#events");
+    const { EventDesk } = await import("#connectors/events/index");
     const desk: EventDesk = new EventDesk({
       clock: world.clock,
       scheduler: world.scheduler,

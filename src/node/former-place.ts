@@ -12,7 +12,7 @@ import {
   type LoadedConfiguration,
   loadConfiguration,
   type StetConfiguration,
-} from "#config";
+} from "#platform/config/index";
 
 type Place = StetConfiguration["node"];
 

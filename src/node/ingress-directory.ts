@@ -3,7 +3,7 @@
 import type { ScheduledCall, Scheduler } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
-import type { KnownNode } from "#invoker";
+import type { KnownNode } from "#runtime/invoker/index";
 
 type ClusterParts = Pick<Cluster, "calls" | "membership">;
 

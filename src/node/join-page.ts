@@ -1,9 +1,9 @@
 import { z } from "zod";
 import { REQUEST_BYTES_MAX } from "#base/tool-requests";
-import { ServerError } from "#errors";
-import { FREE_BYTES, joinLine } from "#listener/body-turns";
-import type { ConnectionFacts } from "#listener/connection-facts";
-import type { HttpRequest, HttpResponse } from "#listener/http-server";
+import { ServerError } from "#core/errors/index";
+import { FREE_BYTES, joinLine } from "#platform/listener/body-turns";
+import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { HttpRequest, HttpResponse } from "#platform/listener/http-server";
 import type { NodePortsOptions } from "./world.ts";
 
 /** Each wrong one would cost an error of its own. */

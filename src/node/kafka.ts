@@ -1,9 +1,9 @@
 /** Kafka on a node: the clusters that it knows, and clients once something reads or writes. */
 import { type Cluster, systemClock, systemScheduler } from "#cluster";
-import { KafkaClusters, type KafkaSender } from "#kafka";
-import type { Sender } from "#kafka/client/sender";
-import type { SecretKeeper } from "#schema";
-import type { SourceKind } from "#subscriptions/source";
+import type { Sender } from "#connectors/kafka/client/sender";
+import { KafkaClusters, type KafkaSender } from "#connectors/kafka/index";
+import type { SourceKind } from "#connectors/subscriptions/source";
+import type { SecretKeeper } from "#platform/documents/secret-keeper";
 import { measuredMetadata } from "./metrics/metrics.ts";
 import type { NodeOptions } from "./options.ts";
 import { outboundOptions } from "./outbound-options.ts";
@@ -32,7 +32,7 @@ export async function openKafka(
     return clusters.find(name) !== undefined;
   };
   const outbound = async () => {
-    const { readTextFile: readFile } = await import("#aws");
+    const { readTextFile: readFile } = await import("#platform/aws/index");
     const aws = { environment, mayAskInstance, logger, clock: world.clock, readFile };
     // Real brokers expect heartbeats also while the time of a test server stands still.
     const { kafka = { clock: systemClock, scheduler: systemScheduler } } = world;
@@ -42,7 +42,7 @@ export async function openKafka(
   const send: KafkaSender["send"] = async (name, topic, messages) => {
     await knows(name);
     const target = clusters.require(name);
-    loaded ??= import("#kafka/client/sender").then(
+    loaded ??= import("#connectors/kafka/client/sender").then(
       async ({ Sender }) => new Sender(await outbound()),
     );
     await (await loaded).send(target, topic, messages);
@@ -51,7 +51,7 @@ export async function openKafka(
     clusters,
     sender: { knows, send },
     async loadSource() {
-      const { KafkaSource } = await import("#kafka/consumer/kafka-source");
+      const { KafkaSource } = await import("#connectors/kafka/consumer/kafka-source");
       return new KafkaSource(clusters, await outbound());
     },
     async close() {

@@ -2,15 +2,16 @@
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ServiceName } from "#base/service-table";
 import type { Cluster, Metadata, StartedParts } from "#cluster";
-import { ServerError } from "#errors";
-import type { DocumentCopies, SecretKeeper } from "#schema";
-import type { ClusterKeys, KeyReport } from "#sealing";
+import { ServerError } from "#core/errors/index";
+import type { DocumentCopies } from "#platform/documents/document-copies";
+import type { SecretKeeper } from "#platform/documents/secret-keeper";
+import type { ClusterKeys, KeyReport } from "#security/encryption/index";
 import type { CacheDropper } from "./content-caches.ts";
 import type { EncryptReply, EncryptRequest } from "./encrypt-state.ts";
 import { measuredMetadata } from "./metrics/metrics.ts";
 import type { NodeOptions } from "./options.ts";
 
-/** As `sealing/key-book.ts` has it, which is loaded only with a master key. */
+/** As `security/encryption/key-book.ts` has it, which is loaded only with a master key. */
 const KEY_DOCUMENT_NAME = "schema/keys";
 
 const RENEW_MS = 2_000;
@@ -35,7 +36,7 @@ export async function openKeys(
     return undefined;
   }
   const { configuration, world, logger, metrics, conditions } = options;
-  const { ClusterKeys, openMasterKeys } = await import("#sealing");
+  const { ClusterKeys, openMasterKeys } = await import("#security/encryption/index");
   return ClusterKeys.open({
     documents: measuredMetadata(cluster.metadata, metrics),
     masters: openMasterKeys(configuration.encryption),

@@ -6,9 +6,9 @@ import {
   endpointOf,
   findCredentials,
   readTextFile,
-} from "#aws";
-import { LambdaTransport, type Transport } from "#invoker";
-import type { LambdaAddress, LambdaSettings } from "#schema";
+} from "#platform/aws/index";
+import { LambdaTransport, type Transport } from "#runtime/invoker/index";
+import type { LambdaAddress, LambdaSettings } from "#runtime/schema/index";
 import type { NodeOptions } from "./options.ts";
 
 /** Identities whose credentials are kept; beyond, all are dropped and asked for again. */

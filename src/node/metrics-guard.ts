@@ -1,8 +1,8 @@
-import { NODE_PAGES } from "#access/node-pages";
-import { ERRORS, type ErrorCode, ServerError } from "#errors";
-import type { Gate } from "#gate/gate";
-import type { ConnectionFacts } from "#listener/connection-facts";
-import type { HttpRequest } from "#listener/http-server";
+import { ERRORS, type ErrorCode, ServerError } from "#core/errors/index";
+import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { HttpRequest } from "#platform/listener/http-server";
+import type { Gate } from "#security/auth/gate";
+import { NODE_PAGES } from "#security/permissions/node-pages";
 
 /** An answer to a client that gets no metrics. */
 export interface ScrapeRefusal {

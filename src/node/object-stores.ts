@@ -1,12 +1,12 @@
 /** The object stores of a node, with the credentials that it has for them. */
-import { readTextFile } from "#aws";
-import type { StetConfiguration } from "#config";
+import { readTextFile } from "#platform/aws/index";
+import type { StetConfiguration } from "#platform/config/index";
+import type { ObjectStore } from "#platform/object-store/object-store";
 import {
-  type ObjectStore,
   type ObjectStoreHost,
   type ObjectStoreSettings,
   openObjectStore,
-} from "../snapshots/index.ts";
+} from "#platform/object-store/open-object-store";
 import type { NodeWorld } from "./world.ts";
 
 export interface StoreHost extends Omit<ObjectStoreHost, "readFile"> {

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Membership, NodeInfo } from "#cluster";
-import { OPEN_PEERS_FILE, type StetConfiguration } from "#config";
+import { OPEN_PEERS_FILE, type StetConfiguration } from "#platform/config/index";
 import type { NodeOptions } from "./options.ts";
 
 /** What anyone can do who reaches an open port. */

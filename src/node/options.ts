@@ -1,12 +1,12 @@
 import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import type { ClusterOptions } from "#cluster";
-import type { StetConfiguration } from "#config";
-import type { ContentCaches } from "#model";
-import type { PartitionHostOptions } from "#partition";
-import type { Metrics } from "#telemetry";
-import type { Certificates } from "../tls/certificates.ts";
-import type { Tracer } from "../tracing/tracer.ts";
+import type { Tracer } from "#connectors/tracing/tracer";
+import type { ContentCaches } from "#core/model/index";
+import type { StetConfiguration } from "#platform/config/index";
+import type { Metrics } from "#platform/telemetry/index";
+import type { PartitionHostOptions } from "#runtime/partition/index";
+import type { Certificates } from "#security/tls/certificates";
 import type { NodeWorld } from "./world.ts";
 
 /** What a node needs from outside. */

@@ -1,5 +1,5 @@
-import type { StetConfiguration } from "#config";
-import { AddressRules, ProxyRules, trustSystemCertificates } from "#outbound";
+import type { StetConfiguration } from "#platform/config/index";
+import { AddressRules, ProxyRules, trustSystemCertificates } from "#platform/outbound/index";
 
 /** How deployments are reached, for invocations and discovery alike. */
 export interface OutboundOptions {

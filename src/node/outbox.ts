@@ -1,13 +1,13 @@
 /** Outbox tables as sources; the client for PostgreSQL is loaded with the first. */
 import { isIP } from "node:net";
-import { guardedLookup } from "#invoker";
+import { guardedLookup } from "#runtime/invoker/index";
 import type { NodeOptions } from "./options.ts";
 import { outboundOptions } from "./outbound-options.ts";
 import type { SourceKinds } from "./subscriptions.ts";
 
 export function outboxKinds({ configuration, environment = {}, world }: NodeOptions): SourceKinds {
   const postgres = async () => {
-    const { outboxKind } = await import("../outbox/outbox-kind.ts");
+    const { outboxKind } = await import("#connectors/postgres-outbox/outbox-kind");
     const { addresses, trustSystem } = outboundOptions(configuration, environment);
     const guard = (host: string) => {
       if (isIP(host) === 0 || addresses.permits(host)) return guardedLookup(addresses);

@@ -1,9 +1,11 @@
 import { assertPresent } from "#base/assert";
 import type { Cluster, ClusterOptions, StartedParts } from "#cluster";
-import type { NodeInvoker } from "#invoker";
-import { PartitionHost } from "#partition";
-import { type DocumentCopies, SchemaRegistry, type SchemaSnapshot, SecretKeeper } from "#schema";
-import type { ClusterKeys } from "#sealing";
+import type { DocumentCopies } from "#platform/documents/document-copies";
+import { SecretKeeper } from "#platform/documents/secret-keeper";
+import type { NodeInvoker } from "#runtime/invoker/index";
+import { PartitionHost } from "#runtime/partition/index";
+import { SchemaRegistry, type SchemaSnapshot } from "#runtime/schema/index";
+import type { ClusterKeys } from "#security/encryption/index";
 import { CacheDropper } from "./content-caches.ts";
 import { type EncryptRequest, encryptState } from "./encrypt-state.ts";
 import { openKeys, registerKeys, renewSecrets } from "./keys.ts";

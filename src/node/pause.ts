@@ -1,11 +1,11 @@
 import type { ConditionFinding } from "#base/conditions";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster, Metadata } from "#cluster";
-import { listNames, type PauseView } from "#cluster-status";
-import { suggestKey } from "#config";
-import { ServerError } from "#errors";
-import { shortenText } from "#model";
-import type { SchemaRegistry, SchemaView } from "#schema";
+import { listNames, type PauseView } from "#core/cluster-status/index";
+import { ServerError } from "#core/errors/index";
+import { shortenText } from "#core/model/index";
+import { suggestKey } from "#platform/config/index";
+import type { SchemaRegistry, SchemaView } from "#runtime/schema/index";
 
 /** Document that is there as long as the cluster is paused. */
 const PAUSE_DOCUMENT = "operation/pause";

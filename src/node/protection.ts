@@ -1,12 +1,12 @@
 /** How the configuration protects ports and connections between nodes. */
 import type { LinkSecurity } from "#cluster";
-import type { PortTls } from "#listener/listener";
-import type { PortName } from "#listener/ports";
-import { createLinkSecurity } from "../tls/link-security.ts";
-import { createPersonNames } from "../tls/person-names.ts";
-import { TlsDoor } from "../tls/tls-door.ts";
-import { createFindHolder } from "../tls/tool-roles.ts";
-import { createTrust } from "../tls/trust.ts";
+import type { PortTls } from "#platform/listener/listener";
+import type { PortName } from "#platform/listener/ports";
+import { createLinkSecurity } from "#security/tls/link-security";
+import { createPersonNames } from "#security/tls/person-names";
+import { TlsDoor } from "#security/tls/tls-door";
+import { createFindHolder } from "#security/tls/tool-roles";
+import { createTrust } from "#security/tls/trust";
 import type { NodeOptions } from "./options.ts";
 
 type Protected = Pick<NodeOptions, "configuration" | "certificates">;

@@ -1,8 +1,8 @@
-import { JOIN } from "#access/node-pages";
-import type { AuditLog } from "#audit/audit-log";
-import type { NewNode } from "#authority/authority";
-import { ServerError } from "#errors";
-import type { ConnectionFacts } from "#listener/connection-facts";
+import { ServerError } from "#core/errors/index";
+import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { AuditLog } from "#security/audit/audit-log";
+import type { NewNode } from "#security/ca/authority";
+import { JOIN } from "#security/permissions/node-pages";
 
 /** Records which nodes get a certificate, and who was refused one. */
 export async function recordJoin(

@@ -1,8 +1,8 @@
 /** Connects the restore into another number of partitions to the disk of a node. */
 import { join } from "node:path";
+import { resizeSeed, type Scratch } from "#backup/resize/resize-seed";
 import type { ClusterSeed } from "#cluster";
 import { MemoryEngine } from "#engine";
-import { resizeSeed, type Scratch } from "../resize/resize-seed.ts";
 import { scratchFolderOf } from "./join-cluster.ts";
 import type { NodeSnapshotsOptions } from "./snapshots.ts";
 

@@ -1,11 +1,15 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import {
+  decodeReport,
+  REPORT_DOCUMENT,
+  type RestoreReport,
+} from "#backup/snapshots/restore-report";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
-import type { LostWaits } from "#partition/lost-waits/lost-waits";
-import { noteOnRestore } from "#subscriptions/after-restore";
-import type { SubscriptionDesk } from "#subscriptions/subscription-desk";
-import { RESTORED_DOCUMENT, type RestoredBackup } from "../backups/api-types.ts";
-import { decodeReport, REPORT_DOCUMENT, type RestoreReport } from "../snapshots/restore-report.ts";
+import { noteOnRestore } from "#connectors/subscriptions/after-restore";
+import type { SubscriptionDesk } from "#connectors/subscriptions/subscription-desk";
+import { RESTORED_DOCUMENT, type RestoredBackup } from "#core/api-types/backups";
+import type { LostWaits } from "#runtime/partition/lost-waits/lost-waits";
 
 const REPORT_SERVICE = "cluster.restored";
 /** How long a search may take before the answer says how far it is. */

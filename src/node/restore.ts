@@ -1,18 +1,19 @@
 /** What a cluster starts with that this node creates: a backup, or snapshots. */
 import { join } from "node:path";
-import type { ClusterSeed, PartitionSeed, SeedSource } from "#cluster";
-import type { KeyValueEngine } from "#engine";
-import { hasCode, ServerError } from "#errors";
-import { restoreImage } from "#partition/backup/restore-image";
-import { verifyImage } from "#partition-store";
 import {
   backupSeed,
   chooseRestorePoint,
   firstFolderBook,
   type RestorePoint,
-} from "../backups/index.ts";
-import { partitionIn } from "../resize/transfer.ts";
-import { findLatest, isStillWorking, type ObjectStore, readSeed } from "../snapshots/index.ts";
+} from "#backup/backups/index";
+import { partitionIn } from "#backup/resize/transfer";
+import { findLatest, isStillWorking, readSeed } from "#backup/snapshots/index";
+import type { ClusterSeed, PartitionSeed, SeedSource } from "#cluster";
+import { hasCode, ServerError } from "#core/errors/index";
+import type { KeyValueEngine } from "#engine";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import { restoreImage } from "#runtime/partition/backup/restore-image";
+import { verifyImage } from "#runtime/partition-store/index";
 import { scratchFolderOf } from "./join-cluster.ts";
 import { openStore } from "./object-stores.ts";
 import { pauseDocument } from "./pause.ts";

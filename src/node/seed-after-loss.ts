@@ -1,5 +1,5 @@
 import type { ClusterSeed, PartitionSeed } from "#cluster";
-import { emptyImageAfterLoss, imageAfterLoss } from "#partition-store";
+import { emptyImageAfterLoss, imageAfterLoss } from "#runtime/partition-store/index";
 
 /**
  * What a cluster starts with that is restored from snapshots. They are of different moments, so a

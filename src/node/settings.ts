@@ -1,10 +1,11 @@
 /** Configuration as the components of a node take it. */
-import type { FlowFeatures } from "#calls/flow-control";
+
 import type { ClusterTiming } from "#cluster";
-import type { FeatureConfiguration, StetConfiguration } from "#config";
-import type { RuleBook, SchemaDefaults } from "#schema";
-import { PROTOCOL_VERSION_MAX } from "#service-protocol";
-import { type PartitionRule, pauseOf } from "#state-machine";
+import { PROTOCOL_VERSION_MAX } from "#core/service-protocol/index";
+import { type PartitionRule, pauseOf } from "#core/state-machine/index";
+import type { FeatureConfiguration, StetConfiguration } from "#platform/config/index";
+import type { FlowFeatures } from "#runtime/calls/flow-control";
+import type { RuleBook, SchemaDefaults } from "#runtime/schema/index";
 
 /** What services get that say nothing themselves. */
 export function schemaDefaults({ invocation }: StetConfiguration): SchemaDefaults {

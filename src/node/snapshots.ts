@@ -1,13 +1,6 @@
 /** Connects the export of snapshots to a node. */
-import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
-import type { Conditions } from "#base/conditions";
-import type { Logger } from "#base/logger";
-import type { Random } from "#base/random";
-import type { Cluster } from "#cluster";
-import type { StetConfiguration } from "#config";
-import type { PartitionHost } from "#partition";
-import type { Metrics } from "#telemetry";
-import type { KeptCopies } from "../backups/index.ts";
+
+import type { KeptCopies } from "#backup/backups/index";
 import {
   type ArchiveIdentity,
   ClusterArchive,
@@ -15,14 +8,22 @@ import {
   type ExportedPartition,
   FolderCheck,
   Heartbeat,
-  type ObjectStore,
   ORIGIN_DOCUMENT,
   reportSnapshots,
   SnapshotExporter,
   SnapshotHome,
   type SnapshotMetrics,
   SnapshotServices,
-} from "../snapshots/index.ts";
+} from "#backup/snapshots/index";
+import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
+import type { Conditions } from "#base/conditions";
+import type { Logger } from "#base/logger";
+import type { Random } from "#base/random";
+import type { Cluster } from "#cluster";
+import type { StetConfiguration } from "#platform/config/index";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import type { Metrics } from "#platform/telemetry/index";
+import type { PartitionHost } from "#runtime/partition/index";
 import { quantilesOf } from "./metrics/quantiles.ts";
 import { openStore } from "./object-stores.ts";
 import type { NodeWorld } from "./world.ts";

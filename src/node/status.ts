@@ -1,8 +1,8 @@
 import type { Cluster } from "#cluster";
-import type { NodeInvoker } from "#invoker";
-import type { PartitionHost } from "#partition";
-import { EXPOSITION_TYPE, joinExpositions } from "#telemetry";
-import type { BackupFacts, BackupStatus } from "../backups/api-types.ts";
+import type { BackupFacts, BackupStatus } from "#core/api-types/backups";
+import { EXPOSITION_TYPE, joinExpositions } from "#platform/telemetry/index";
+import type { NodeInvoker } from "#runtime/invoker/index";
+import type { PartitionHost } from "#runtime/partition/index";
 import { reportCluster } from "./conditions.ts";
 import type { NodeEndpointOptions } from "./endpoint.ts";
 import { type NodeHealth, readHealth, startingHealth } from "./health.ts";

@@ -2,7 +2,7 @@ import { rmSync } from "node:fs";
 import process from "node:process";
 import { systemClock, systemRandom, systemScheduler } from "#cluster";
 import { openRocksDbEngine } from "#engine";
-import { createTransport, Suspects } from "#invoker";
+import { createTransport, Suspects } from "#runtime/invoker/index";
 import { createLoadMeter } from "./load-meter.ts";
 import { createProcessReader } from "./process-conditions.ts";
 import { SystemPorts } from "./system-ports.ts";

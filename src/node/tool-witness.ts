@@ -1,11 +1,11 @@
 import { Socket } from "node:net";
-import type { AuditLog } from "#audit/audit-log";
-import { printFacts } from "#audit/facts";
-import { factsOfTool } from "#audit/tool-facts";
 import type { ToolCall, ToolWitness } from "#cluster";
-import type { Identity } from "#gate/identity";
-import { readFacts } from "#listener/connection-facts";
-import type { FindHolder } from "../tls/tool-roles.ts";
+import { readFacts } from "#platform/listener/connection-facts";
+import type { AuditLog } from "#security/audit/audit-log";
+import { printFacts } from "#security/audit/facts";
+import { factsOfTool } from "#security/audit/tool-facts";
+import type { Identity } from "#security/auth/identity";
+import type { FindHolder } from "#security/tls/tool-roles";
 
 /** Where no certificate is needed. */
 const ANYONE: Identity = { name: "anyone", proof: "open", roles: ["admin"] };

@@ -1,6 +1,11 @@
 import { revealOptions } from "#base/secret-options";
-import { type InvocationId, type InvocationMetadata, isSampledIn, traceIdIn } from "#model";
-import type { Tracer } from "../tracing/tracer.ts";
+import type { Tracer } from "#connectors/tracing/tracer";
+import {
+  type InvocationId,
+  type InvocationMetadata,
+  isSampledIn,
+  traceIdIn,
+} from "#core/model/index";
 import { encrypts } from "./keys.ts";
 import type { NodeOptions } from "./options.ts";
 import { outboundOptions } from "./outbound-options.ts";
@@ -14,7 +19,7 @@ export async function openTracing(options: NodeOptions): Promise<Tracer | undefi
   const { headers, sampleRatio } = configuration.tracing;
   const endpoint = configuration.tracing.endpoint?.reveal();
   if (!hasCollector(endpoint, environment)) return undefined;
-  const { openTracer } = await import("../tracing/tracer.ts");
+  const { openTracer } = await import("#connectors/tracing/tracer");
   const { clusterName, nodeName } = configuration.node;
   try {
     return await openTracer({

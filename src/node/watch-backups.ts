@@ -2,8 +2,8 @@
 import type { Conditions } from "#base/conditions";
 import { formatDuration } from "#base/duration";
 import type { Cluster } from "#cluster";
-import { ServerError } from "#errors";
-import type { BackupStatus } from "../backups/api-types.ts";
+import type { BackupStatus } from "#core/api-types/backups";
+import { ServerError } from "#core/errors/index";
 import type { NodeOptions } from "./options.ts";
 
 /** Backups in `/health`. Anyone may read that, so it does not say where they are. */

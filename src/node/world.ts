@@ -1,19 +1,19 @@
 /** What surrounds a node: its starter says what machine, disks and network it has. */
-import type { Admin } from "#admin";
-import type { NewNode } from "#authority/authority";
+import type { Admin } from "#api/admin/index";
+import type { Ingress } from "#api/ingress/index";
 import type { Clock, Scheduler } from "#base/clock";
 import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import type { ClusterOptions, NodeTransport, ToolWitness } from "#cluster";
-import type { StetConfiguration } from "#config";
+import type { KafkaWorld } from "#connectors/kafka/index";
 import type { openRocksDbEngine } from "#engine";
-import type { Gate } from "#gate/gate";
-import type { Ingress } from "#ingress";
-import type { createTransport, Suspects } from "#invoker";
-import type { KafkaWorld } from "#kafka";
-import type { ConnectionFacts } from "#listener/connection-facts";
-import type { ObjectStore } from "../snapshots/index.ts";
+import type { StetConfiguration } from "#platform/config/index";
+import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import type { createTransport, Suspects } from "#runtime/invoker/index";
+import type { Gate } from "#security/auth/gate";
+import type { NewNode } from "#security/ca/authority";
 import type { NodeEndpointOptions } from "./endpoint.ts";
 import type { NodeOptions } from "./options.ts";
 import type { createProcessReader } from "./process-conditions.ts";

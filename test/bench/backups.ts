@@ -4,7 +4,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
-import type { BackupStatus } from "../../src/backups/index.ts";
+import type { BackupStatus } from "#core/api-types/backups";
 import { Deployment, Generator } from "./helpers.ts";
 import type { JobResult } from "./load/jobs.ts";
 import type { Options } from "./options.ts";

@@ -1,6 +1,6 @@
 /** One operation on many invocations, beside callers that have nothing to do with them. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Operation, OperationBody } from "../../src/admin/console/operation-types.ts";
+import type { Operation, OperationBody } from "#core/api-types/bulk";
 import { SERVICES } from "./deployment/services.ts";
 import type { Generator } from "./helpers.ts";
 import type { JobResult, Requests } from "./load/jobs.ts";

@@ -5,8 +5,8 @@ import { open, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
+import { instanceOf } from "#core/model/index";
 import { openRocksDbEngine, WriteBatch } from "#engine";
-import { instanceOf } from "#model";
 import { equalPartitionOf } from "#partitioning";
 import {
   concat,
@@ -15,7 +15,7 @@ import {
   TABLES,
   tablePrefix,
   textKey,
-} from "../../src/partition-store/keys.ts";
+} from "#runtime/partition-store/keys";
 import { NodeProcess } from "../fixtures/node-process.ts";
 import { askBackups, backupStatus } from "./backups.ts";
 import type { Options } from "./options.ts";

@@ -2,8 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { BackupList } from "#core/api-types/backups";
 import type { Moto } from "#fixtures/moto";
-import type { BackupList } from "../../src/backups/index.ts";
 import type { SeededRandom } from "../crash/seeded-random.ts";
 import type { DeploymentProcess } from "../failover/deployment-process.ts";
 import { NodesClient } from "../soak/nodes-client.ts";

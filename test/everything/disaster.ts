@@ -5,7 +5,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { SubscriptionStatus } from "#subscriptions/status-types";
+import type { SubscriptionStatus } from "#core/api-types/subscriptions";
 import { type Runs, TICK_SECONDS, withNumber } from "./bank.ts";
 import type { Campaign } from "./campaign.ts";
 import { FAULTS, newScope, newToken, type Withdrawal } from "./faults.ts";

@@ -2,8 +2,8 @@
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { SubscriptionStatus } from "#subscriptions/status-types";
-import type { BackupList } from "../../src/backups/index.ts";
+import type { BackupList } from "#core/api-types/backups";
+import type { SubscriptionStatus } from "#core/api-types/subscriptions";
 import type { Campaign } from "./campaign.ts";
 import { type Machine, until } from "./machines.ts";
 

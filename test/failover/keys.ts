@@ -1,5 +1,5 @@
 /** Keys that belong to a given partition. */
-import { keyedPartitionKey } from "#model";
+import { keyedPartitionKey } from "#core/model/index";
 import { equalPartitionOf } from "#partitioning";
 
 /** Keys tried for one partition; with more partitions than this none might be found. */

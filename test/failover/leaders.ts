@@ -1,12 +1,9 @@
 /** Who leads which partition, and whether a cluster has recovered, as each server tells it. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { ClusterClient } from "#cli/operator/cluster-client";
+import { type VerifiedPartition, verifyPartitions } from "#cli/operator/commands/partitions";
+import { openOperatorCalls } from "#cli/operator/operator-calls";
 import type { StatusReply } from "#cluster";
-import { ClusterClient } from "../../src/cli/operator/cluster-client.ts";
-import {
-  type VerifiedPartition,
-  verifyPartitions,
-} from "../../src/cli/operator/commands/partitions.ts";
-import { openOperatorCalls } from "../../src/cli/operator/operator-calls.ts";
 import type { ClusterNode, TestCluster } from "./cluster.ts";
 
 /** Then a node counts as frozen, and the next one is asked. */

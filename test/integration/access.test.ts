@@ -5,15 +5,16 @@ import type { AddressInfo } from "node:net";
 import { fileURLToPath } from "node:url";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { INGRESS_OPERATIONS } from "#access/ingress-operations";
-import { mayUse, ROLE_NAMES, type Role } from "#access/roles";
+import { ALL_ROUTES } from "#api/admin/index";
+import { BUILT_IN_METHODS } from "#api/ingress/grpc/built-in-methods";
 import type { Operation } from "#base/operation";
+import { ROLE_NAMES, type Role } from "#core/model/role-names";
 import { eventually } from "#fixtures/eventually";
 import { findServerPorts } from "#fixtures/free-ports";
 import { EMPTY_MESSAGE, GRPC_WEB, grpcStatusOf } from "#fixtures/grpc-web-status";
 import { NodeProcess } from "#fixtures/node-process";
-import { ALL_ROUTES } from "../../src/admin/index.ts";
-import { BUILT_IN_METHODS } from "../../src/ingress/grpc/built-in-methods.ts";
+import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
+import { mayUse } from "#security/permissions/roles";
 
 const STET = fileURLToPath(new URL("../../src/cli/launcher.js", import.meta.url));
 /** A bound for hangs, not for speed. */

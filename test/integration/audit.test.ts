@@ -4,10 +4,10 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import type { AuditRow } from "#core/api-types/audit";
 import { eventually } from "#fixtures/eventually";
 import { findServerPorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
-import type { AuditRow } from "../../src/audit/audit-row.ts";
 
 /** A bound for hangs, not for speed. */
 const TIMEOUT_MS = 60_000;

@@ -11,13 +11,13 @@ import * as restate from "@restatedev/restate-sdk/fetch";
 import { transform } from "esbuild";
 import protobuf from "protobufjs";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { loadConfiguration } from "#config";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 import { startGreeter } from "#fixtures/sample/greeter";
 import { registerSample } from "#fixtures/sample/registration";
 import { Receiver } from "#fixtures/webhooks";
-import { serveGrpc } from "../../src/endpoint/index.ts";
+import { serveGrpc } from "#libraries/endpoint/index";
+import { loadConfiguration } from "#platform/config/index";
 import { type CodeBlock, readCodeBlocks, splitCommands } from "../examples/code-blocks.ts";
 import { runnerOf, withAddresses } from "../examples/page-commands.ts";
 

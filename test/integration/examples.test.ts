@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
-import { TestServer, type TestServerOptions } from "../../src/testing/index.ts";
+import { TestServer, type TestServerOptions } from "#libraries/testing/index";
 import { withExample } from "../examples/example-process.ts";
 import { startModel } from "../examples/scripted-model.ts";
 import { runShownCommands, type ShownNode } from "../examples/shown-commands.ts";

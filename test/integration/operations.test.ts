@@ -3,9 +3,9 @@ import { createServer, type Http2Server } from "node:http2";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { Operation, OperationPreview } from "#core/api-types/bulk";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
-import type { Operation, OperationPreview } from "../../src/admin/console/operation-types.ts";
 
 const HOUR = { initialInterval: 3_600_000 };
 const shop = restate.service({

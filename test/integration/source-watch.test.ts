@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { watchSources } from "../../src/dev/source-watch.ts";
+import { watchSources } from "#cli/dev/source-watch";
 
 let folder: string;
 let end: () => void;

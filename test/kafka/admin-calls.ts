@@ -1,5 +1,5 @@
 /** What the tests with a broker ask of the admin API. */
-import type { SubscriptionStatus } from "#subscriptions/status-types";
+import type { SubscriptionStatus } from "#core/api-types/subscriptions";
 
 /** Resolves with the answer; rejects with the message of a refusal. */
 export async function askAdmin<Answer = unknown>(

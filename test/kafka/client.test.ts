@@ -5,10 +5,10 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { Producer, stringSerializers } from "@platformatic/kafka";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import type { AwsHost } from "#aws";
-import type { KafkaMessage, Properties } from "#kafka";
-import { AddressRules, ProxyRules, proxySettingsOf } from "#outbound";
-import { Sender } from "../../src/kafka/client/sender.ts";
+import { Sender } from "#connectors/kafka/client/sender";
+import type { KafkaMessage, Properties } from "#connectors/kafka/index";
+import type { AwsHost } from "#platform/aws/index";
+import { AddressRules, ProxyRules, proxySettingsOf } from "#platform/outbound/index";
 import { REAL_TIME, startBroker, type TestBroker } from "./broker.ts";
 import { type BrokerAddresses, certificatePath, USER } from "./broker-settings.ts";
 

@@ -2,9 +2,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { CompressionAlgorithmValue, MessageRecord } from "@platformatic/kafka";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { leaderOf } from "#connectors/kafka/client/brokers";
 import { NodeProcess } from "#fixtures/node-process";
 import { StetProcess } from "#fixtures/stet-process";
-import { leaderOf } from "../../src/kafka/client/brokers.ts";
 import { startShop, tallyOf } from "../outbox/shop.ts";
 import { askAdmin, statusOf } from "./admin-calls.ts";
 import { startBroker, type TestBroker } from "./broker.ts";

@@ -1,10 +1,10 @@
 /** The machines, ways to install Stet and languages that are tried: each with one of the others. */
 import { join } from "node:path";
 import { transformSync } from "esbuild";
+import { TEMPLATES } from "#cli/dev/templates";
 import { archivePath, makeArchive } from "../../deploy/packages/archive.ts";
 import { packForNpm } from "../../deploy/packages/npm-package.ts";
 import { ROOT } from "../../deploy/packages/places.ts";
-import { TEMPLATES } from "../../src/dev/templates.ts";
 import { HERE } from "../packages/root-folder.ts";
 import type { Tool } from "./machine.ts";
 

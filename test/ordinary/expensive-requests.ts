@@ -1,9 +1,9 @@
 /** What costs a node the most, for each route that needs no token or only that of a reader. */
 import { gzipSync } from "node:zlib";
-import { mayUse } from "#access/roles";
+import { BODY_SIZES } from "#api/admin/body-size";
+import { ALL_ROUTES } from "#api/admin/index";
 import { GRPC_WEB } from "#fixtures/grpc-web-status";
-import { BODY_SIZES } from "../../src/admin/body-size.ts";
-import { ALL_ROUTES } from "../../src/admin/index.ts";
+import { mayUse } from "#security/permissions/roles";
 import type { MuchData } from "./much-data.ts";
 
 export interface ExpensiveRequest {

@@ -9,7 +9,7 @@ import { assertPresent } from "#base/assert";
 import { ByteReader } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
 import type { KeyValueRow } from "#engine";
-import { TABLES } from "../../src/partition-store/keys.ts";
+import { TABLES } from "#runtime/partition-store/keys";
 import { formatOf } from "./fixture.ts";
 
 type TableName = keyof typeof TABLES;

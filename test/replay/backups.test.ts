@@ -3,9 +3,9 @@
 import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
-import { chooseRestorePoint, verifyRestorePoint } from "../../src/backups/index.ts";
+import { chooseRestorePoint, verifyRestorePoint } from "#backup/backups/index";
 import { BackedUpBank, movedBy, type Order } from "../simulation/nodes/backed-up-bank.ts";
-import { MemoryStore } from "../unit/snapshots/memory-store.ts";
+import { MemoryStore } from "../unit/backup/snapshots/memory-store.ts";
 
 interface Recorded {
   readonly wallMs: number;

@@ -1,15 +1,22 @@
 /** What a recorded log and store must show. Another kind in a union does not compile here. */
-import type { TestPartition } from "#fixtures/partition";
+
 import type {
   AttemptEvent,
   InvocationStatus,
   InvokedBy,
   JournalCommand,
   NotificationResult,
-} from "#model";
-import { COMMAND_TYPES, NOTIFICATION_TYPES } from "#model";
-import type { Command, OutboxMessage, PartitionRule, PinChange, Timer } from "#state-machine";
-import { TABLES } from "../../src/partition-store/keys.ts";
+} from "#core/model/index";
+import { COMMAND_TYPES, NOTIFICATION_TYPES } from "#core/model/index";
+import type {
+  Command,
+  OutboxMessage,
+  PartitionRule,
+  PinChange,
+  Timer,
+} from "#core/state-machine/index";
+import type { TestPartition } from "#fixtures/partition";
+import { TABLES } from "#runtime/partition-store/keys";
 
 type Every<Kind extends string> = Readonly<Record<Kind, true>>;
 

@@ -1,4 +1,7 @@
 /** The chapters of the story in which rules and handlers send events. */
+
+import { eventTargetOf, type InvocationId, type ResolvedCall } from "#core/model/index";
+import { LINEAGE_RULE } from "#core/state-machine/index";
 import type { TestPartition } from "#fixtures/partition";
 import {
   callOf,
@@ -14,8 +17,6 @@ import {
   target,
 } from "#fixtures/partition-commands";
 import { ingest } from "#fixtures/partition-producers";
-import { eventTargetOf, type InvocationId, type ResolvedCall } from "#model";
-import { LINEAGE_RULE } from "#state-machine";
 
 /** One that delivers nothing in other chapters. */
 const SENDING_PARTITION = 12;

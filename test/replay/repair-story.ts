@@ -1,4 +1,6 @@
 /** The chapter of the story in which operators enter inputs and results. */
+
+import { failureOf } from "#core/model/index";
 import type { TestPartition } from "#fixtures/partition";
 import {
   bytes,
@@ -14,7 +16,6 @@ import {
   requestId,
   run,
 } from "#fixtures/partition-commands";
-import { failureOf } from "#model";
 
 const SUCCESS = { kind: "success", value: bytes("by hand") } as const;
 const FAILURE = { kind: "failure", failure: failureOf(500, "by hand") } as const;

@@ -2,14 +2,14 @@
 // rows that its author made of it. Compared are all rows, journals entry by entry (which of them
 // share a row depends on flushes); excluded are the fields that were added since (`additions.ts`).
 import { describe, expect, test } from "vitest";
+import { decodeRecord, encodeRecord } from "#core/records/command-codec";
 import { MemoryEngine, WriteBatch } from "#engine";
 import { CRAMPED, PARTITION_ID, RELEASED, ROOMY, TestPartition } from "#fixtures/partition";
 import { assertPartitionInvariants } from "#fixtures/partition-invariants";
-import { partitionDigest } from "#partition-store";
-import { statusIn } from "../../src/partition-store/ended-rows.ts";
-import { withOwnRules } from "../../src/partition-store/facts.ts";
-import { TABLES, tablePrefix } from "../../src/partition-store/keys.ts";
-import { decodeRecord, encodeRecord } from "../../src/records/command-codec.ts";
+import { statusIn } from "#runtime/partition-store/ended-rows";
+import { withOwnRules } from "#runtime/partition-store/facts";
+import { partitionDigest } from "#runtime/partition-store/index";
+import { TABLES, tablePrefix } from "#runtime/partition-store/keys";
 import { mayBeLeft, withoutAdditions } from "./additions.ts";
 import { findMissing } from "./coverage.ts";
 import type { EncodedRecord, Fixture, StoredRows } from "./fixture.ts";

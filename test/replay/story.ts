@@ -4,6 +4,9 @@
  * table. No clock and no randomness: the same build writes the same records each time.
  */
 import fc from "fast-check";
+import type { AttemptEvent, Failure, InvocationId, NotificationResult } from "#core/model/index";
+import { COMMAND_TYPES, NOTIFICATION_TYPES, SCHEDULE_RESULT } from "#core/model/index";
+import { LINEAGE_RULE, type OutboxMessage, receiverOf } from "#core/state-machine/index";
 import { effectsOf, PARTITION_ID, type TestPartition } from "#fixtures/partition";
 import {
   anyOf,
@@ -30,9 +33,6 @@ import {
   workflowTarget,
 } from "#fixtures/partition-commands";
 import { actionsArbitrary, Scenario } from "#fixtures/partition-scenario";
-import type { AttemptEvent, Failure, InvocationId, NotificationResult } from "#model";
-import { COMMAND_TYPES, NOTIFICATION_TYPES, SCHEDULE_RESULT } from "#model";
-import { LINEAGE_RULE, type OutboxMessage, receiverOf } from "#state-machine";
 import { changeFeed } from "./change-feed-story.ts";
 import { events, lineages } from "./event-story.ts";
 import { checkedReruns, repairs } from "./repair-story.ts";

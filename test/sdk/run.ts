@@ -5,7 +5,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { RequestIdentity } from "../../src/invoker/request-identity.ts";
+import { RequestIdentity } from "#runtime/invoker/request-identity";
 import { Server } from "../conformance/support/server.ts";
 import type { TargetKind } from "../conformance/support/target.ts";
 import { copyBuild } from "../fixtures/build-copy.ts";

@@ -1,7 +1,7 @@
 // Method: whole nodes under virtual time, whose backups fail for a long time; the store counts.
 import { expect, test } from "vitest";
 
-import { MemoryStore, unavailable } from "../unit/snapshots/memory-store.ts";
+import { MemoryStore, unavailable } from "../unit/backup/snapshots/memory-store.ts";
 import { BackedUpBank, type BankOptions } from "./nodes/backed-up-bank.ts";
 import { leaderOf } from "./nodes/node-checks.ts";
 

@@ -1,18 +1,10 @@
 // Method: whole nodes under virtual time, whose disks are copied and whose partitions move.
 import { describe, expect, test } from "vitest";
 
-import {
-  decodeFile,
-  encodeFile,
-  readFile,
-  segmentSchema,
-} from "../../src/backups/backup-format.ts";
-import {
-  type BackupStatus,
-  chooseRestorePoint,
-  verifyRestorePoint,
-} from "../../src/backups/index.ts";
-import { unavailable } from "../unit/snapshots/memory-store.ts";
+import { decodeFile, encodeFile, readFile, segmentSchema } from "#backup/backups/backup-format";
+import { chooseRestorePoint, verifyRestorePoint } from "#backup/backups/index";
+import type { BackupStatus } from "#core/api-types/backups";
+import { unavailable } from "../unit/backup/snapshots/memory-store.ts";
 import { BackedUpBank, type BankOptions, movedBy } from "./nodes/backed-up-bank.ts";
 import { leaderOf } from "./nodes/node-checks.ts";
 import type { SimServer } from "./nodes/sim-server.ts";

@@ -6,14 +6,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { afterAll, describe, expect, test } from "vitest";
-
+import { chooseRestorePoint, listBackups } from "#backup/backups/index";
 import { assertPresent } from "#base/assert";
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import type { KeyReport } from "#sealing";
-import { FOLDERS_DOCUMENT } from "../../src/backups/api-types.ts";
-import { chooseRestorePoint, listBackups } from "../../src/backups/index.ts";
-import type { EventBook } from "../../src/events/event-book.ts";
-import { unavailable } from "../unit/snapshots/memory-store.ts";
+import type { EventBook } from "#connectors/events/event-book";
+import { FOLDERS_DOCUMENT } from "#core/api-types/backups";
+import type { KeyReport } from "#security/encryption/index";
+import { unavailable } from "../unit/backup/snapshots/memory-store.ts";
 import { BackedUpBank, type BankOptions, movedBy } from "./nodes/backed-up-bank.ts";
 import type { SimServer } from "./nodes/sim-server.ts";
 

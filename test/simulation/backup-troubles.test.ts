@@ -1,8 +1,8 @@
 // Method: whole nodes under virtual time; each test lets one thing happen at a bad moment.
 import { expect, test } from "vitest";
 
-import { chooseRestorePoint } from "../../src/backups/index.ts";
-import { MemoryStore, unavailable } from "../unit/snapshots/memory-store.ts";
+import { chooseRestorePoint } from "#backup/backups/index";
+import { MemoryStore, unavailable } from "../unit/backup/snapshots/memory-store.ts";
 import { BackedUpBank, type BankOptions, movedBy } from "./nodes/backed-up-bank.ts";
 import { leaderOf } from "./nodes/node-checks.ts";
 

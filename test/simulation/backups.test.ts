@@ -1,14 +1,9 @@
 // Method: whole nodes under virtual time, with an object store in memory; one fault per test.
 import { describe, expect, test } from "vitest";
-
-import { TOKEN_FORMAT } from "#gate/token-book";
-import {
-  type BackupStatus,
-  chooseRestorePoint,
-  listBackups,
-  verifyRestorePoint,
-} from "../../src/backups/index.ts";
-import { MemoryStore, unavailable } from "../unit/snapshots/memory-store.ts";
+import { chooseRestorePoint, listBackups, verifyRestorePoint } from "#backup/backups/index";
+import type { BackupStatus } from "#core/api-types/backups";
+import { TOKEN_FORMAT } from "#security/auth/token-book";
+import { MemoryStore, unavailable } from "../unit/backup/snapshots/memory-store.ts";
 import { BackedUpBank, type BankOptions, movedBy } from "./nodes/backed-up-bank.ts";
 import { leaderOf } from "./nodes/node-checks.ts";
 

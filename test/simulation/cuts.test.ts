@@ -2,7 +2,7 @@
 // Meanwhile money moves by sends of one partition alone, so no answer brings the cut back to it.
 import { expect, test } from "vitest";
 
-import type { PartitionHost } from "#partition";
+import type { PartitionHost } from "#runtime/partition/index";
 import { BackedUpBank, movedBy, type Order } from "./nodes/backed-up-bank.ts";
 import { leaderOf } from "./nodes/node-checks.ts";
 

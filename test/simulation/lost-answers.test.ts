@@ -2,7 +2,7 @@
 // under virtual time. Some are cancelled, some killed, the others complete, and nothing is kept of
 // any. The node asks again when it is back.
 import { expect, test } from "vitest";
-import type { InvocationId } from "#model";
+import type { InvocationId } from "#core/model/index";
 import { leaderOf } from "./nodes/node-checks.ts";
 import { decodeValue, SimAttempt } from "./nodes/sim-attempt.ts";
 import { SimCaller, UnknownOutcome } from "./nodes/sim-caller.ts";

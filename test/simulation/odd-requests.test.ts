@@ -4,10 +4,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { findErrorDefinition } from "#errors";
+import { findErrorDefinition } from "#core/errors/index";
+import { COMMAND_TYPES } from "#core/model/index";
+import { CONTROL_TYPES, encodeFrame } from "#core/service-protocol/index";
 import { restate } from "#fixtures/restate-protocol";
-import { COMMAND_TYPES } from "#model";
-import { CONTROL_TYPES, encodeFrame } from "#service-protocol";
 import { type ApiDocument, requestsOf } from "./nodes/odd-requests.ts";
 import { SimCluster } from "./nodes/sim-cluster.ts";
 import {

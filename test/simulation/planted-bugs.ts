@@ -67,8 +67,8 @@ const CHECKS: readonly Check[] = [
       "--project",
       "unit",
       "test/unit/cluster",
-      "test/unit/partition",
-      "test/unit/state-machine",
+      "test/unit/runtime/partition",
+      "test/unit/core/state-machine",
     ],
   },
   {

@@ -1,7 +1,7 @@
 // Method: three whole nodes under virtual time. Clients of a load balancer reach another node with
 // each request, and find their operation all the same.
 import { expect, test } from "vitest";
-import type { Operation } from "../../src/admin/console/operation-types.ts";
+import type { Operation } from "#core/api-types/bulk";
 import { SimCluster } from "./nodes/sim-cluster.ts";
 import { SimDeployment } from "./nodes/sim-deployment.ts";
 import { SimLedger } from "./nodes/sim-ledger.ts";

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { assertPresent } from "#base/assert";
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import type { SubscriptionDocument } from "#subscriptions/subscription-registry";
+import type { SubscriptionDocument } from "#connectors/subscriptions/subscription-registry";
 import { SimLog } from "./nodes/sim-kafka.ts";
 import { GROUP, SubscribedCluster, TOPIC } from "./nodes/subscribed-cluster.ts";
 import { SubscriptionSimulation } from "./nodes/subscription-simulation.ts";

@@ -1,19 +1,13 @@
 /** Statements in this process: translated, run on empty tables, and answered like by a server. */
-import { TABLES } from "../../src/introspection/catalogue.ts";
-import { QueryEngine } from "../../src/introspection/engine/query-engine.ts";
-import { INFORMATION_TABLES } from "../../src/introspection/queries/information-schema.ts";
-import {
-  type QueryDatabase,
-  QueryDatabases,
-} from "../../src/introspection/queries/query-database.ts";
-import {
-  type PreparedStatement,
-  prepareStatement,
-} from "../../src/introspection/queries/statement.ts";
-import { encodeArrow } from "../../src/introspection/results/result-arrow.ts";
-import { encodeJson } from "../../src/introspection/results/result-json.ts";
-import { chunksIn, type RowChunk } from "../../src/introspection/results/row-chunk.ts";
-import type { AnyTable } from "../../src/introspection/table.ts";
+import { TABLES } from "#api/introspection/catalogue";
+import { QueryEngine } from "#api/introspection/engine/query-engine";
+import { INFORMATION_TABLES } from "#api/introspection/queries/information-schema";
+import { type QueryDatabase, QueryDatabases } from "#api/introspection/queries/query-database";
+import { type PreparedStatement, prepareStatement } from "#api/introspection/queries/statement";
+import { encodeArrow } from "#api/introspection/results/result-arrow";
+import { encodeJson } from "#api/introspection/results/result-json";
+import { chunksIn, type RowChunk } from "#api/introspection/results/row-chunk";
+import type { AnyTable } from "#api/introspection/table";
 import { type Answer, readColumns, rowsOf, withoutPrefix } from "./answer.ts";
 
 const MEMORY_BYTES = 256 * 1024 * 1024;

@@ -4,11 +4,11 @@ import { expect, test } from "vitest";
 import { readSources } from "./source-files.ts";
 
 const ELSEWHERE: Readonly<Record<string, string>> = {
-  "console/cause-trends.ts #peaks": "counts",
-  "console/key-queue.ts #kept": "sequence numbers",
-  "console/live-answers.ts #topics": "emptied by `onDrop`",
+  "views/cause-trends.ts #peaks": "counts",
+  "views/key-queue.ts #kept": "sequence numbers",
+  "views/live-answers.ts #topics": "emptied by `onDrop`",
   "exchange.ts compressed": "goes with the answer that it compresses",
-  "operations/refusal-counts.ts #byReason": "the node's own sentences",
+  "bulk/refusal-counts.ts #byReason": "the node's own sentences",
   "replay-check.ts running": "counts",
   "router.ts #paths": "routes",
 };
@@ -18,8 +18,8 @@ const MAP =
   /^(?:(?:const|let) | {2}(?:readonly )?(?=#))(#?\w+)(?!: Readonly)\b[^=\n]*= new (?:Weak)?Map\b/gm;
 
 test("every lasting map of the admin API is dropped with a key, or holds no contents", () => {
-  const found = readSources("src/admin").flatMap(({ path, code }) =>
-    [...code.matchAll(MAP)].map(([, name]) => `${path.slice("src/admin/".length)} ${name}`),
+  const found = readSources("src/api/admin").flatMap(({ path, code }) =>
+    [...code.matchAll(MAP)].map(([, name]) => `${path.slice("src/api/admin/".length)} ${name}`),
   );
 
   expect(found.sort()).toEqual(Object.keys(ELSEWHERE).sort());

@@ -5,16 +5,16 @@ import { importsOf, readSources } from "./source-files.ts";
 /** Files that are started and not imported. */
 const ENTRY_POINTS = new Set([
   "src/main.ts",
-  "src/introspection/queries/query-worker.ts",
-  "src/introspection/queries/statement-thread.ts",
-  "src/endpoint/index.ts",
-  "src/client/index.ts",
-  "src/testing/index.ts",
-  "src/ui/main.tsx",
+  "src/api/introspection/queries/query-worker.ts",
+  "src/api/introspection/queries/statement-thread.ts",
+  "src/libraries/endpoint/index.ts",
+  "src/libraries/client/index.ts",
+  "src/libraries/testing/index.ts",
+  "src/console/main.tsx",
   // The manual, and the list that reviewers see.
-  "src/access/operations.ts",
+  "src/node/operations.ts",
   // Routes, pages and commands that are being written begin here.
-  "src/admin/console/api-types.ts",
+  "src/core/api-types/views.ts",
 ]);
 
 test("every file of cluster/ and src/ is reached from an entry point", () => {

@@ -1,11 +1,11 @@
 // What is refused is refused with a code of the table of errors, and every code is one that
 // somebody can meet.
 import { expect, test } from "vitest";
-import { adviceForAttempt, ERRORS } from "#errors";
+import { adviceForAttempt, ERRORS } from "#core/errors/index";
 import { readSources } from "./source-files.ts";
 
 /** Where codes are declared; being listed there is no use. */
-const TABLES = /^src\/errors\/|^cluster\/base\/(?:cluster-error|condition-table)\.ts$/;
+const TABLES = /^src\/core\/errors\/|^cluster\/base\/(?:cluster-error|condition-table)\.ts$/;
 
 /** A refusal that names a status instead of a code. */
 const BARE_STATUS = /(?:Error|Answer)\(\s*[45]\d\d\b/;
@@ -19,14 +19,16 @@ test("every code of an error is used", () => {
 });
 
 test("what the admin API and the ingress refuse has a code", () => {
-  const edges = sources.filter(({ path }) => /^src\/(?:admin|ingress)\//.test(path));
+  const edges = sources.filter(({ path }) =>
+    /^src\/(?:api\/(?:admin|ingress)|runtime\/submit)\//.test(path),
+  );
   const bare = edges.filter(({ code }) => BARE_STATUS.test(code));
 
   expect(bare.map(({ path }) => path)).toEqual([]);
 });
 
 test("every code with which an attempt fails says what to do", () => {
-  const invoker = sources.filter(({ path }) => path.startsWith("src/invoker/"));
+  const invoker = sources.filter(({ path }) => path.startsWith("src/runtime/invoker/"));
   const used = new Set(invoker.flatMap(({ text }) => text.match(/\bRT\d{4}\b/g) ?? []));
 
   expect([...used].filter((code) => adviceForAttempt(code) === undefined)).toEqual([]);

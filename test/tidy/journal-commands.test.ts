@@ -7,8 +7,8 @@ const FILES_MAX = 9;
 /** Name operations of clusters and clients that are called the same. */
 const OTHERS = new Set([
   "src/cli/operator/commands/change-nodes.ts",
-  "src/ingress/grpc/ingress-service.ts",
-  "src/ingress/grpc/promises.ts",
+  "src/api/ingress/grpc/ingress-service.ts",
+  "src/api/ingress/grpc/promises.ts",
 ]);
 
 const sources = readSources("src").filter(({ path }) => !OTHERS.has(path));
@@ -19,6 +19,6 @@ test.each([
 ])(`$command is named in at most ${FILES_MAX} files`, ({ pattern }) => {
   const files = sources.filter(({ text }) => pattern.test(text)).map(({ path }) => path);
 
-  expect(files).toContain("src/journal/commands.ts");
+  expect(files).toContain("src/core/journal/commands.ts");
   expect(files.length, files.join("\n")).toBeLessThanOrEqual(FILES_MAX);
 });

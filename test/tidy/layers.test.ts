@@ -1,34 +1,35 @@
 // Reads every import of `cluster/` and `src/` and checks it against the table in layer-table.ts.
 import { describe, expect, test } from "vitest";
 import packageDescription from "../../package.json" with { type: "json" };
-import { isComposition, LAYERS, layerOf, NATIVE_OWNERS } from "./layer-table.ts";
+import { FOLDERS, folderOf, mayImport, NATIVE_OWNERS } from "./layer-table.ts";
 import type { Import, SourceFile } from "./source-files.ts";
 import { importsOf, readSources } from "./source-files.ts";
 
 const files = readSources("cluster", "src");
 
-/** Targets of the aliases. A folder without one is internal to the boundary around it. */
+/** Targets of the aliases. A part of `cluster/` without one is internal to it. */
 const ALIASED = Object.values(packageDescription.imports);
 
 describe("imports", () => {
   test("every file belongs to a row of the table", () => {
-    const strays = files.filter(({ path }) => layerOf(path) === undefined);
+    const strays = files.filter(({ path }) => folderOf(path) === undefined);
 
     expect(strays.map(({ path }) => path)).toEqual([]);
   });
 
-  test.each(LAYERS)("$folder imports only what its row lists", ({ folder }) => {
-    const own = files.filter(({ path }) => layerOf(path)?.folder === folder);
+  test.each(FOLDERS)("%s imports only what the table allows", (folder) => {
+    const own = files.filter(({ path }) => folderOf(path) === folder);
 
     const broken = own.flatMap((file) =>
       importsOf(file).map((imported) => findBrokenRule(file, imported)),
     );
 
+    expect(own).not.toEqual([]);
     expect(broken.filter((rule) => rule !== undefined)).toEqual([]);
   });
 
   test("a node starts without protobufjs, which takes time and memory to load", () => {
-    const loaded = new Set(["src/serve.ts", "src/node/index.ts", "src/admin/index.ts"]);
+    const loaded = new Set(["src/serve.ts", "src/node/index.ts", "src/api/admin/index.ts"]);
     for (const path of loaded) {
       const file = files.find((each) => each.path === path);
       const code = file?.text.replaceAll(/\bimport type\b[^;]*;|\bimport\(/g, "") ?? "";
@@ -37,20 +38,25 @@ describe("imports", () => {
       }
     }
 
-    expect(loaded).toContain("src/messages/message.ts");
+    expect(loaded).toContain("src/core/messages/message.ts");
     expect([...loaded].filter((path) => path.startsWith("protobufjs"))).toEqual([]);
   });
 
-  test("a rule is broken by an upward import, a detour around an alias, and a missing file", () => {
-    const from = (path: string, specifier: string, target: string) =>
-      findBrokenRule({ path, text: "", code: "" }, { specifier, target });
-    const errors = "src/errors/index.ts";
+  test.each([
+    ["cluster/raft/a.ts", "#core/model/index", "may not import"],
+    ["src/core/model/a.ts", "#platform/config/index", "may not import"],
+    ["src/runtime/schema/a.ts", "#runtime/calls/flow-control", "may not import"],
+    ["src/api/admin/a.ts", "#runtime/invoker/index", "may not import"],
+    ["src/console/a.ts", "#platform/version", "may not import"],
+    ["src/api/admin/a.ts", "../../core/errors/index.ts", "through its alias"],
+    ["src/api/admin/a.ts", "#api/admin/route", "by a relative path"],
+  ])("%s may not import %s", (path, specifier, rule) => {
+    const text = `import "${specifier}";`;
+    const file = { path, text, code: text };
 
-    expect(from("cluster/raft/raft.ts", "#model", "src/model/index.ts")).toContain(
-      "may not import",
-    );
-    expect(from("src/admin/a.ts", "../errors/index.ts", errors)).toContain("through its alias");
-    expect(from("src/admin/a.ts", "#errors", errors)).toBeUndefined();
+    expect(importsOf(file).map((each) => findBrokenRule(file, each))).toEqual([
+      expect.stringContaining(rule),
+    ]);
   });
 });
 
@@ -67,23 +73,18 @@ function findBrokenRule(file: SourceFile, imported: Import): string | undefined 
     return isEdge ? undefined : `${where}: generated code stops at …-codec.ts files and grpc/`;
   }
 
-  const source = layerOf(file.path);
-  const destination = layerOf(target);
-  if (source === undefined || destination === undefined) return `${where}: outside of the table`;
-  if (source.folder === destination.folder) return undefined;
-  const isOwnPart = destination.folder.startsWith(`${source.folder}/`);
-  if (!isOwnPart && !source.imports.includes(destination.folder)) {
-    return `${where}: ${source.folder} may not import ${destination.folder}`;
-  }
-  const hasAlias = ALIASED.some((path) => path.startsWith(`./${destination.folder}`));
-  if (specifier.startsWith(".") && hasAlias && !isOwnPart && !isComposition(source)) {
-    return `${where}: import ${destination.folder} through its alias`;
-  }
-  return undefined;
+  const [from, to] = [folderOf(file.path), folderOf(target)];
+  if (from === undefined || to === undefined) return `${where}: outside of the table`;
+  const isRelative = specifier.startsWith(".");
+  if (from === to) return isRelative ? undefined : `${where}: import it by a relative path`;
+  if (!mayImport(from, to)) return `${where}: ${from} may not import ${to}`;
+  const hasAlias = to.startsWith("src") || ALIASED.some((path) => path.startsWith(`./${to}`));
+  const needsAlias = hasAlias && from !== "cluster" && !to.startsWith(`${from}/`);
+  return isRelative && needsAlias ? `${where}: import ${to} through its alias` : undefined;
 }
 
 test("commands load the settings of nodes only when they run: these slow down every start", () => {
-  const eager = /^(?:import (?!type)[^;]*?) from "(?:#config|zod)";$/m;
+  const eager = /^(?:import (?!type)[^;]*?) from "(?:#platform\/config\/index|zod)";$/m;
   const commands = files.filter(({ path }) => path.startsWith("src/cli/"));
 
   expect(commands.filter(({ text }) => eager.test(text)).map(({ path }) => path)).toEqual([]);

@@ -3,12 +3,12 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { INGRESS_OPERATIONS } from "#access/ingress-operations";
+import { BUILT_IN_METHODS } from "#api/ingress/grpc/built-in-methods";
+import { findHttpRoute } from "#api/ingress/http/find-http-route";
+import { RESTATE_ROUTES } from "#api/ingress/http/restate-routes";
 import { STREAMS } from "#base/service-table";
-import { OPERATIONS } from "../../src/access/operations.ts";
-import { BUILT_IN_METHODS } from "../../src/ingress/grpc/built-in-methods.ts";
-import { findHttpRoute } from "../../src/ingress/http/find-http-route.ts";
-import { RESTATE_ROUTES } from "../../src/ingress/http/restate-routes.ts";
+import { OPERATIONS } from "#node/operations";
+import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import { ROOT } from "./source-files.ts";
 
 /** What a method leads to that is no operation of its own. */

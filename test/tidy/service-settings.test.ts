@@ -4,15 +4,15 @@ import { readSources } from "./source-files.ts";
 
 const SPELLINGS = /\babort(?:Timeout(?:Ms)?|[-_]timeout)\b/;
 /** What the setting does, and what is said of an attempt that it ends. */
-const EFFECT = /^src\/(?:invoker|errors)\//;
+const EFFECT = /^src\/(?:runtime\/invoker|core\/errors)\//;
 
 test("a setting of services is named in three files, and where it takes effect", () => {
   const files = readSources("cluster", "src").filter(({ text }) => SPELLINGS.test(text));
   const places = files.map(({ path }) => path).filter((path) => !EFFECT.test(path));
 
   expect(places.toSorted()).toEqual([
-    "src/config/configuration.ts",
-    "src/config/invoker-section.ts",
-    "src/model/service-settings.ts",
+    "src/core/model/service-settings.ts",
+    "src/platform/config/configuration.ts",
+    "src/platform/config/invoker-section.ts",
   ]);
 });

@@ -1,5 +1,5 @@
 // Reads the repository as text: the tidy tests check what is written, not what runs.
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
 import { fileURLToPath } from "node:url";
 import packageDescription from "../../package.json" with { type: "json" };
@@ -17,7 +17,7 @@ export interface SourceFile {
 
 /** One import of a file. */
 export interface Import {
-  /** As it is written: `./x.ts`, `#model`, `node:fs`, `zod`. */
+  /** As it is written: `./x.ts`, `#core/model/index`, `node:fs`, `zod`. */
   readonly specifier: string;
   /** Path of the imported file; `undefined` for packages and builtin modules. */
   readonly target: string | undefined;
@@ -34,7 +34,6 @@ export function readSources(...folders: readonly string[]): SourceFile[] {
 }
 
 function listFiles(folder: string): string[] {
-  if (!existsSync(join(ROOT, folder))) return [];
   return readdirSync(join(ROOT, folder), { withFileTypes: true }).flatMap((entry) => {
     const path = `${folder}/${entry.name}`;
     if (entry.isDirectory()) return SKIPPED_FOLDERS.has(entry.name) ? [] : listFiles(path);
@@ -58,8 +57,10 @@ function isBlank(code: string, index: number): boolean {
 
 function resolve(from: string, specifier: string): string | undefined {
   if (specifier.startsWith(".")) return normalize(join(dirname(from), specifier));
-  if (!specifier.startsWith("#")) return undefined;
-  for (const [alias, path] of Object.entries(packageDescription.imports)) {
+  if (!/^#\w/.test(specifier)) return undefined;
+  // As in Node, the longest alias that fits applies.
+  const aliases = Object.entries(packageDescription.imports);
+  for (const [alias, path] of aliases.toSorted(([left], [right]) => right.length - left.length)) {
     const [before = "", after] = alias.split("*");
     if (after === undefined && alias === specifier) return normalize(path);
     if (after !== undefined && specifier.startsWith(before)) {

@@ -5,17 +5,20 @@ import { readSources } from "./source-files.ts";
 /** Files that encode by themselves, and what. */
 const OTHERS = new Map([
   ["cluster/base/url-path.ts", "the one place"],
-  ["src/admin/cookies.ts", "values of cookies"],
-  ["src/admin/web-ui/index-page.ts", "our icon"],
-  ["src/aws/sign-request.ts", "keys of objects, as signatures need them; nothing resolves them"],
-  ["src/events/webhook.ts", "a header"],
-  ["src/invoker/deployment-call.ts", "a header"],
-  ["src/model/schedule.ts", "a header"],
-  ["src/snapshots/object-store/object-store.ts", "a location that is shown"],
+  ["src/api/admin/cookies.ts", "values of cookies"],
+  ["src/api/admin/web-ui/index-page.ts", "our icon"],
+  [
+    "src/platform/aws/sign-request.ts",
+    "keys of objects, as signatures need them; nothing resolves them",
+  ],
+  ["src/connectors/events/webhook.ts", "a header"],
+  ["src/runtime/invoker/deployment-call.ts", "a header"],
+  ["src/core/model/schedule.ts", "a header"],
+  ["src/platform/object-store/object-store.ts", "a location that is shown"],
 ]);
 
 /** Folders that send requests to the admin API or to deployments. */
-const SENDERS = ["cli", "dev", "endpoint", "invoker", "replay", "testing", "ui"];
+const SENDERS = ["cli", "console", "libraries", "runtime/invoker", "runtime/replay-check"];
 /** A template without the tag that begins like a route, and has a value as a segment. */
 const PLAIN_PATH =
   /(?<!urlPath)`\/?(?:stet|services|deployments|invocations|invoke|subscriptions|kafka-clusters|vqueues)\/(?:[\w-]+\/)*\$\{\w+(?:\.\w+)*\}[/`?]/;

@@ -1,9 +1,9 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { describeRights, type Rights } from "#access/grants";
-import { describeLimits, LIMIT_KINDS, type Limits } from "#access/limits";
-import { parseRate, RATE_FORM } from "#access/rate";
-import { ROLE_NAMES, type Role } from "#access/roles";
 import { urlPath } from "#base/url-path";
+import { LIMIT_KINDS, ROLE_NAMES, type Role } from "#core/model/role-names";
+import { describeRights, type Rights } from "#security/permissions/grants";
+import { describeLimits, type Limits } from "#security/permissions/limits";
+import { parseRate, RATE_FORM } from "#security/permissions/rate";
 import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../command.ts";
 import { authorityCommands } from "./authority.ts";
 import {

@@ -1,7 +1,7 @@
 import type { ClientRequest, IncomingMessage, RequestOptions } from "node:http";
 import { parseJsonAround, printJson } from "#base/json-text";
-import type { InvocationList } from "#console/list-types";
-import { type ErrorCode, findErrorDefinition } from "#errors";
+import type { InvocationList } from "#core/api-types/lists";
+import { type ErrorCode, findErrorDefinition } from "#core/errors/index";
 import {
   EXIT_FORBIDDEN,
   EXIT_NETWORK,
@@ -197,7 +197,7 @@ export class AdminClient {
     if (target.protocol === "http:") return (await import("node:http")).request(target, options);
     const [{ request }, { trustSystemCertificates }] = await Promise.all([
       import("node:https"),
-      import("#outbound"),
+      import("#platform/outbound/index"),
     ]);
     trustSystemCertificates(variables);
     const own = await ownCertificate(variables);

@@ -1,7 +1,7 @@
 /** `stet access authority`: renews the cluster's own authority without downtime. */
 import type { Command } from "commander";
-import { listPending, type RenewalStatus } from "#authority/renewal-status";
 import { urlPath } from "#base/url-path";
+import { listPending, type RenewalStatus } from "#security/ca/renewal-status";
 import {
   changingCommand,
   commandGroup,

@@ -2,8 +2,8 @@
 
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import type { Cause, KnownNote, Summary } from "#console/list-types";
-import type { FailingSchedule, Outlook } from "#console/overview-types";
+import type { Cause, KnownNote, Summary } from "#core/api-types/lists";
+import type { FailingSchedule, Outlook } from "#core/api-types/overview";
 import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../command.ts";
 import { notFound } from "../operator/operator-error.ts";
 import { askIndex } from "./invocations/list-page.ts";

@@ -1,7 +1,7 @@
 /** Certificates of the cluster's own authority: `stet access invite`, `stet access certificate`. */
 import { existsSync, writeFileSync } from "node:fs";
 import type { Command } from "commander";
-import { ROLE_NAMES, type Role } from "#access/roles";
+import { ROLE_NAMES, type Role } from "#core/model/role-names";
 import { changingCommand, type Run, runs } from "../command.ts";
 import { OperatorError, usageError } from "../operator/operator-error.ts";
 import { roleOption } from "./role-option.ts";
@@ -97,7 +97,7 @@ export function certificateCommand(): Command {
     if (taken !== undefined) {
       throw usageError(`There is a file ${taken} already: move it away, or choose another name`);
     }
-    const { createKey, createRequest } = await import("#authority/x509");
+    const { createKey, createRequest } = await import("#security/ca/x509");
     const key = createKey();
     const created = await run.client.call<CreatedCertificate>("/stet/access/certificates", {
       method: "POST",

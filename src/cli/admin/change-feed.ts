@@ -7,7 +7,7 @@ import type {
   ExportProgress,
   FeedStatus,
   PageEnd,
-} from "#change-feed/api-types";
+} from "#core/api-types/change-feed";
 import {
   adminCommand,
   commandGroup,
@@ -77,7 +77,7 @@ function enableCommand(): Command {
 }
 
 async function sizeOf(text: string): Promise<number> {
-  const { parseByteSize } = await import("#config");
+  const { parseByteSize } = await import("#platform/config/index");
   try {
     return parseByteSize(text);
   } catch {
@@ -115,7 +115,7 @@ function statusCommand(): Command {
 }
 
 async function report(run: Run, status: FeedStatus): Promise<void> {
-  const { formatByteSize } = await import("#config");
+  const { formatByteSize } = await import("#platform/config/index");
   run.report(status, () => {
     if (!status.enabled) return 'The change feed is off. Turn it on with "stet change-feed enable"';
     const { kafka, export: files, oldest_time: oldest } = status;

@@ -4,7 +4,7 @@ import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { decodeText, TextEncodingError } from "#base/decode-text";
-import type { ErrorCode } from "#errors";
+import type { ErrorCode } from "#core/errors/index";
 import { describeFailure, OperatorError, usageError } from "../operator/operator-error.ts";
 import type { Variables } from "./admin-address.ts";
 

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { describeRights, type Rights } from "#access/grants";
+import { describeRights, type Rights } from "#security/permissions/grants";
 import { adminCommand, type Run, runs } from "../command.ts";
 import { notFound, OperatorError, usageError } from "../operator/operator-error.ts";
 import { findAdmin } from "./admin-address.ts";

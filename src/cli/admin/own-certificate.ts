@@ -9,7 +9,7 @@ import type { Variables } from "./admin-address.ts";
  */
 export async function ownCertificate(variables: Variables): Promise<SecureContextOptions> {
   const [{ readToolCredentials }, { getCACertificates }] = await Promise.all([
-    import("../../tls/tool-credentials.ts"),
+    import("#security/tls/tool-credentials"),
     import("node:tls"),
   ]);
   const { cert, key, ca } = readToolCredentials(variables);

@@ -3,7 +3,7 @@ import {
   hasSkippedAll,
   type ReplayProblem,
   type ReplayReport,
-} from "../../replay/replay-report.ts";
+} from "#core/api-types/replay-check";
 import type { Run } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 import { readNeeds, STARTED_CALLS_ONLY } from "./deployments/deployment-states.ts";
@@ -39,7 +39,9 @@ export async function replayFromHere(
   { client, note }: Pick<Run, "client" | "note">,
   { deployment, usesHttp1, services, ids, count }: Wanted,
 ): Promise<ReplayReport> {
-  const { ReplayTarget, ReplayUnanswered, replayCalls } = await import("../../replay/index.ts");
+  const { ReplayTarget, ReplayUnanswered, replayCalls } = await import(
+    "#runtime/replay-check/index"
+  );
   const refuse = (problem: string) => new OperatorError("DEPLOYMENT_UNREACHABLE", problem);
   const target = await ReplayTarget.open(deployment, usesHttp1).catch((error: Error) => {
     throw refuse(`${deployment} cannot be asked: ${error.message}`);

@@ -1,5 +1,6 @@
 import { Option } from "commander";
-import { ROLES, type Role } from "#access/roles";
+import type { Role } from "#core/model/role-names";
+import { ROLES } from "#security/permissions/roles";
 
 /** `--role`, which may be repeated. */
 export function roleOption(choices: readonly Role[]): Option {

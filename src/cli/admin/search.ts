@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import { printWord } from "#filter-words";
-import type { ListedInvocation } from "../../admin/console/list-types.ts";
+import type { ListedInvocation } from "#core/api-types/lists";
+import { printWord } from "#core/filter-words/index";
 import { type Run, runs, watchedCommand } from "../command.ts";
 import { parseCount } from "../operator/operator-values.ts";
 import { listPage } from "./invocations/list-page.ts";

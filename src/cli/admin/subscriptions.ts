@@ -1,7 +1,11 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import type { SubscriptionBody, SubscriptionStatus } from "#subscriptions/status-types";
-import { DEFAULT_TABLE, defineTable, TABLE_NAME_RULE } from "../../outbox/table-definition.ts";
+import {
+  DEFAULT_TABLE,
+  defineTable,
+  TABLE_NAME_RULE,
+} from "#connectors/postgres-outbox/table-definition";
+import type { SubscriptionBody, SubscriptionStatus } from "#core/api-types/subscriptions";
 import {
   adminCommand,
   changingCommand,

@@ -2,8 +2,8 @@
 
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import { parseFilter } from "#filter-words";
-import type { SavedView } from "../../admin/board/board-types.ts";
+import type { SavedView } from "#core/api-types/saved-views";
+import { parseFilter } from "#core/filter-words/index";
 import { adminCommand, changingCommand, commandGroup, type Run, runs } from "../command.ts";
 import { notFound, usageError } from "../operator/operator-error.ts";
 import { parseCount } from "../operator/operator-values.ts";

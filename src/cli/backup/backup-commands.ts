@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { BackupList, BackupStatus } from "../../backups/api-types.ts";
+import type { BackupList, BackupStatus } from "#core/api-types/backups";
 import { commandGroup, operatorCommand, runs, withConfirmation } from "../command.ts";
 import { notFound } from "../operator/operator-error.ts";
 import { askBackups } from "./ask-backups.ts";

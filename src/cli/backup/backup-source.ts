@@ -2,20 +2,20 @@
 import { existsSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { pathToFileURL } from "node:url";
-import { decodeJson } from "#base/json-bytes";
-import type { Logger } from "#base/logger";
-import { systemClock, systemRandom, systemScheduler } from "#cluster";
-import type { LoadedConfiguration } from "#config";
-import { ServerError } from "#errors";
-import type { BackupStatus, RestoredBackup } from "../../backups/api-types.ts";
 import {
   chooseRestorePoint,
   KEY_DOCUMENT,
   type RestorePoint,
   readNewest,
-} from "../../backups/index.ts";
-import { openStore } from "../../node/object-stores.ts";
-import type { ObjectStore } from "../../snapshots/index.ts";
+} from "#backup/backups/index";
+import { decodeJson } from "#base/json-bytes";
+import type { Logger } from "#base/logger";
+import { systemClock, systemRandom, systemScheduler } from "#cluster";
+import type { BackupStatus, RestoredBackup } from "#core/api-types/backups";
+import { ServerError } from "#core/errors/index";
+import { openStore } from "#node/object-stores";
+import type { LoadedConfiguration } from "#platform/config/index";
+import type { ObjectStore } from "#platform/object-store/object-store";
 import type { Run } from "../command.ts";
 import { OperatorError, usageError } from "../operator/operator-error.ts";
 import { askBackups } from "./ask-backups.ts";
@@ -23,7 +23,7 @@ import type { ChoiceOptions, SourceOptions } from "./backup-options.ts";
 import { formatMoment, parseMoment, readPresent } from "./moments.ts";
 import type { NodeSettings } from "./restored-settings.ts";
 
-export { listBackups, verifyRestorePoint } from "../../backups/index.ts";
+export { listBackups, verifyRestorePoint } from "#backup/backups/index";
 
 /** Keys that name the certificate of the command, too. Reading a store needs none of them. */
 const OF_TLS = /^(tls\.|join-token$|admin\.certificate-roles)/;
@@ -35,7 +35,7 @@ export async function readConfiguration(
   { options, environment }: Run<SourceOptions>,
   settings: Partial<NodeSettings> = { omits: (key) => OF_TLS.test(key) },
 ): Promise<LoadedConfiguration> {
-  const { ConfigurationError, loadConfiguration } = await import("#config");
+  const { ConfigurationError, loadConfiguration } = await import("#platform/config/index");
   try {
     return loadConfiguration({
       ...settings,
@@ -136,7 +136,7 @@ export async function tryMasterKey(
 ): Promise<string | undefined> {
   const keys = (await readNewest(store)).documents.find(({ name }) => name === KEY_DOCUMENT);
   if (keys === undefined) return undefined;
-  const { decodeKeyBook, openMasterKeys } = await import("#sealing");
+  const { decodeKeyBook, openMasterKeys } = await import("#security/encryption/index");
   const { encryption } = (await readConfiguration(run)).configuration;
   const { masterKey } = decodeJson<{ readonly masterKey: string }>(keys.contents);
   try {

@@ -1,10 +1,5 @@
 import type { Command } from "commander";
-import type {
-  BackupList,
-  BackupName,
-  BackupStatus,
-  BackupSummary,
-} from "../../backups/api-types.ts";
+import type { BackupList, BackupName, BackupStatus, BackupSummary } from "#core/api-types/backups";
 import { operatorCommand, type Run, runs } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 import { formatAge } from "../operator/operator-values.ts";

@@ -4,7 +4,7 @@ import type {
   BackupStatus,
   RestoredBackup,
   RestoredContents,
-} from "../../backups/api-types.ts";
+} from "#core/api-types/backups";
 import { formatAge } from "../operator/operator-values.ts";
 import { renderTable } from "../operator/table.ts";
 import { formatMoment, type Present } from "./moments.ts";

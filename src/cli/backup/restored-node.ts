@@ -1,7 +1,7 @@
 /** A node in the process of a command, which starts from a backup. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import type { RestoredContents } from "../../backups/api-types.ts";
+import type { RestoredContents } from "#core/api-types/backups";
 import type { Run } from "../command.ts";
 import { formatAge } from "../operator/operator-values.ts";
 import type { SourceOptions } from "./backup-options.ts";

@@ -2,7 +2,7 @@
  * The settings of a node that a command restores. Its configuration may be a copy of production's,
  * so the node leaves out whatever would bring it near that cluster.
  */
-import type { RestoredBackup } from "../../backups/api-types.ts";
+import type { RestoredBackup } from "#core/api-types/backups";
 
 /**
  * `replace`: takes the place of a lost cluster. `drill`: runs beside one that works. `count`: a

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import type { Command } from "commander";
-import type { RestoredBackup, RestoredContents } from "../../backups/api-types.ts";
+import type { RestoredBackup, RestoredContents } from "#core/api-types/backups";
 import { type Run, runs } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 import { type ChoiceOptions, choosingCommand } from "./backup-options.ts";

@@ -1,4 +1,4 @@
-import { groupByMachine, haveNeighbours } from "#cluster-status";
+import { groupByMachine, haveNeighbours } from "#core/cluster-status/index";
 import { formatAge } from "./operator-values.ts";
 import { type Cell, renderTable } from "./table.ts";
 

@@ -1,5 +1,5 @@
 import { PathSegmentError } from "#base/url-path";
-import { type ErrorCode, findErrorDefinition } from "#errors";
+import { type ErrorCode, findErrorDefinition } from "#core/errors/index";
 
 /**
  * How a command ended: done; refused, failed or unhealthy; called wrongly or not supported.

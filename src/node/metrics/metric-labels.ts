@@ -1,6 +1,6 @@
 /** Names under which the original's dashboards look for what the state machine does. */
-import { entryTypeName } from "#model";
-import type { Command, Effect } from "#state-machine";
+import { entryTypeName } from "#core/model/index";
+import type { Command, Effect } from "#core/state-machine/index";
 
 /** Group of the metadata; partition p is group p + 1. */
 export const METADATA_GROUP = 0;

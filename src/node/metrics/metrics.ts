@@ -1,10 +1,11 @@
 /** Connects what components report to the metrics of the node. */
+
+import type { IngressMetrics, RequestOutcome } from "#api/ingress/index";
 import { type Conditions, UNHEARD_CONDITIONS } from "#base/conditions";
 import type { ClusterOptions, Metadata, RaftMetrics } from "#cluster";
-import type { IngressMetrics, RequestOutcome } from "#ingress";
-import type { AttemptMode, InvokerObserver } from "#invoker";
-import type { PartitionMetrics, RoutingObserver } from "#partition";
-import type { Metrics } from "#telemetry";
+import type { Metrics } from "#platform/telemetry/index";
+import type { AttemptMode, InvokerObserver } from "#runtime/invoker/index";
+import type { PartitionMetrics, RoutingObserver } from "#runtime/partition/index";
 import { actionLabel, commandLabel, entryLabel, groupLabel } from "./metric-labels.ts";
 
 const MS_PER_SECOND = 1_000;

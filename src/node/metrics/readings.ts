@@ -2,9 +2,9 @@
 import { statfsSync } from "node:fs";
 import type { Cluster, PeerStatus, ReplicaStatus } from "#cluster";
 import type { EngineStatistics, KeyValueEngine } from "#engine";
-import type { NodeInvoker } from "#invoker";
-import type { PartitionHost } from "#partition";
-import { ENGINE_PROPERTIES, type Metrics } from "#telemetry";
+import { ENGINE_PROPERTIES, type Metrics } from "#platform/telemetry/index";
+import type { NodeInvoker } from "#runtime/invoker/index";
+import type { PartitionHost } from "#runtime/partition/index";
 import { groupLabel, METADATA_GROUP } from "./metric-labels.ts";
 import { quantilesOf } from "./quantiles.ts";
 

@@ -1,7 +1,7 @@
 /** Connects subscriptions to the metrics of the node. */
-import type { Reading, ReadingOptions } from "#subscriptions/reading";
-import type { StreamStatus, Subscription } from "#subscriptions/source";
-import type { Metrics } from "#telemetry";
+import type { Reading, ReadingOptions } from "#connectors/subscriptions/reading";
+import type { StreamStatus, Subscription } from "#connectors/subscriptions/source";
+import type { Metrics } from "#platform/telemetry/index";
 
 /** Labels of a stream; undefined if the family is not about its source. */
 type Labels = (subscription: Subscription, stream: string) => string[] | undefined;

@@ -1,6 +1,6 @@
 /** Open pages as the server sees them: what they ask, without browsers that need the machine. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { LIVE_MS } from "../../../src/ui/frame/live-pace.ts";
+import { LIVE_MS } from "#console/frame/live-pace";
 import type { Asked, View } from "./views.ts";
 
 /** Whether the node is there; a page asks only if it has no other request that often. */

@@ -2,7 +2,7 @@
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Summary } from "../../../src/admin/console/list-types.ts";
+import type { Summary } from "#core/api-types/lists";
 import { Deployment, Generator } from "../helpers.ts";
 import type { Options } from "../options.ts";
 import { directoryBytes, queryCpuMs } from "../process-usage.ts";

@@ -1,6 +1,5 @@
 /** Fills the store of a node that does not run with invocations, as its partitions would have. */
 import { bool, bytes, encode, field, message } from "#base/wire-codec";
-import { openRocksDbEngine, WriteBatch } from "#engine";
 import {
   COMMAND_TYPES,
   type DeploymentId,
@@ -9,11 +8,12 @@ import {
   type InvocationStatus,
   instanceOf,
   type JournalEntry,
-} from "#model";
-import { encodeEndedRow, instancePartitionKey } from "#partition-store";
+} from "#core/model/index";
+import { journalChunkCodec, statusCodec } from "#core/records/row-codec";
+import { openRocksDbEngine, WriteBatch } from "#engine";
 import { equalPartitionOf, equalPartitionOfHalves } from "#partitioning";
-import { journalChunkCodec, statusCodec } from "#records/row-codec";
-import { concat, instancePrefix, TABLES, tablePrefix } from "../../../src/partition-store/keys.ts";
+import { encodeEndedRow, instancePartitionKey } from "#runtime/partition-store/index";
+import { concat, instancePrefix, TABLES, tablePrefix } from "#runtime/partition-store/keys";
 
 /** What is stored, and where. */
 export interface StoredOptions {

@@ -1,7 +1,7 @@
 // The services with the official SDK over gRPC, as a process: `node sdk-grpc.ts PORT`.
 import process from "node:process";
 import { createEndpointHandler } from "@restatedev/restate-sdk/fetch";
-import { serveGrpc } from "../../../src/endpoint/index.ts";
+import { serveGrpc } from "#libraries/endpoint/index";
 import { SDK_SERVICES } from "./sdk-services.ts";
 import { serveParent } from "./services.ts";
 

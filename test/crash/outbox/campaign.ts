@@ -1,7 +1,7 @@
 /** An application fills an outbox while nodes are killed or frozen, and its database crashes. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { defineTable } from "#connectors/postgres-outbox/table-definition";
 import { Postgres } from "#fixtures/postgres";
-import { defineTable } from "../../../src/outbox/table-definition.ts";
 import { TestCluster } from "../../failover/cluster.ts";
 import { DeploymentProcess } from "../../failover/deployment-process.ts";
 import { createNetwork } from "../../failover/network.ts";

@@ -1,7 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { Limits } from "../../../src/access/limits.ts";
-import { mayUse, ROLE_NAMES, type Role } from "../../../src/access/roles.ts";
-import { ALL_ROUTES, type QueryRunner } from "../../../src/admin/index.ts";
+import { ALL_ROUTES, type QueryRunner } from "#api/admin/index";
+import { ROLE_NAMES, type Role } from "#core/model/role-names";
+import type { Limits } from "#security/permissions/limits";
+import { mayUse } from "#security/permissions/roles";
 import { type AdminHarness, startAdmin } from "./admin-harness.ts";
 
 const TOKENS = "/stet/access/tokens";

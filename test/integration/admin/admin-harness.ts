@@ -6,33 +6,28 @@ import {
   type DiscoverResponse,
   type Post,
   type QueryRunner,
-} from "#admin";
-import type { Audit } from "#audit/no-audit";
-import { AccessFolder } from "#authority/access-folder";
-import { CertificateDesk } from "#authority/certificate-desk";
+} from "#api/admin/index";
+import { ContractDesk, ContractRegistry } from "#api/contracts/index";
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
-import { ContractDesk, ContractRegistry } from "#contracts";
-import { ServerError } from "#errors";
+import { KafkaClusters } from "#connectors/kafka/index";
+import { SubscriptionDesk } from "#connectors/subscriptions/subscription-desk";
+import { SubscriptionRegistry } from "#connectors/subscriptions/subscription-registry";
+import { ServerError } from "#core/errors/index";
+import type { InvocationId } from "#core/model/index";
+import { ContentCaches } from "#core/model/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
-import { TokenRegistry } from "#gate/token-registry";
-import { KafkaClusters } from "#kafka";
-import { HttpServer } from "#listener/http-server";
-import { Listener } from "#listener/listener";
-import type { InvocationId } from "#model";
-import { ContentCaches } from "#model";
-import type { PartitionClient, PartitionReply, PartitionRequest } from "#partition";
-import {
-  type DocumentStore,
-  RuleRegistry,
-  type SchemaDefaults,
-  SchemaRegistry,
-  type StoredDocument,
-} from "#schema";
-import type { SignOn } from "#sign-on/sign-on";
-import { SubscriptionDesk } from "#subscriptions/subscription-desk";
-import { SubscriptionRegistry } from "#subscriptions/subscription-registry";
+import type { DocumentStore, StoredDocument } from "#platform/documents/versioned-document";
+import { HttpServer } from "#platform/listener/http-server";
+import { Listener } from "#platform/listener/listener";
+import type { PartitionClient, PartitionReply, PartitionRequest } from "#runtime/partition/index";
+import { RuleRegistry, type SchemaDefaults, SchemaRegistry } from "#runtime/schema/index";
+import type { Audit } from "#security/audit/no-audit";
+import { TokenRegistry } from "#security/auth/token-registry";
+import { AccessFolder } from "#security/ca/access-folder";
+import { CertificateDesk } from "#security/ca/certificate-desk";
+import type { SignOn } from "#security/oidc/sign-on";
 
 type PostRequest = Parameters<Post>[0];
 

@@ -4,7 +4,7 @@ import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
 import { expect, onTestFinished, test } from "vitest";
-import type { InvocationList } from "#console/list-types";
+import type { InvocationList } from "#core/api-types/lists";
 import { NodeProcess } from "#fixtures/node-process";
 
 /** A bound for hangs, not for speed. */

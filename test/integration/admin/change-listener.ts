@@ -1,4 +1,4 @@
-import type { ChangeEvents } from "../../../src/admin/console/api-types.ts";
+import type { ChangeEvents } from "#core/api-types/views";
 
 /** Listens to changes, as browsers do. */
 export async function listenToChanges(admin: string, query: string, lastEventId?: string) {

@@ -4,16 +4,16 @@ import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { eventually } from "#fixtures/eventually";
-import { NodeProcess } from "#fixtures/node-process";
+import type { InvocationList, Summary } from "#core/api-types/lists";
 import type {
   ChangeEvents,
   InvocationView,
   JournalView,
   ObjectList,
   ObjectView,
-} from "../../../src/admin/console/api-types.ts";
-import type { InvocationList, Summary } from "../../../src/admin/console/list-types.ts";
+} from "#core/api-types/views";
+import { eventually } from "#fixtures/eventually";
+import { NodeProcess } from "#fixtures/node-process";
 import { listenToChanges } from "./change-listener.ts";
 
 const shop = restate.service({

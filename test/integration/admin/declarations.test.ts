@@ -2,7 +2,7 @@
 import { request as requestHttp } from "node:http";
 import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { ALL_ROUTES } from "#admin";
+import { ALL_ROUTES } from "#api/admin/index";
 import { type AdminHarness, startAdmin } from "./admin-harness.ts";
 
 const KIB = 1024;

@@ -1,8 +1,8 @@
 /** Statuses and bodies are those that the original answers. */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { ServerError } from "#errors";
-import type { InvocationId } from "#model";
-import type { PartitionReply, PartitionRequest } from "#partition";
+import { ServerError } from "#core/errors/index";
+import type { InvocationId } from "#core/model/index";
+import type { PartitionReply, PartitionRequest } from "#runtime/partition/index";
 import { type AdminHarness, startAdmin } from "./admin-harness.ts";
 
 const ID = "inv_1gdJBtdVEcM942bjcDmb1c1khoaJe11Hbz" as InvocationId;

@@ -1,6 +1,6 @@
 // A setting of services is a row of a table: one of each type goes all the way without more code.
 import { expect, test } from "vitest";
-import { SERVICE_SETTINGS } from "#model";
+import { SERVICE_SETTINGS } from "#core/model/index";
 
 const ROWS = [
   { key: "isUrgent", type: "boolean", name: "urgent", manifestName: "urgent" },

@@ -2,7 +2,7 @@
 // answers them: each has an answer, and each refusal its code. Other routes: `test/simulation`.
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { findErrorDefinition } from "#errors";
+import { findErrorDefinition } from "#core/errors/index";
 import { NodeProcess } from "#fixtures/node-process";
 import { type ApiDocument, requestsOf } from "../../simulation/nodes/odd-requests.ts";
 

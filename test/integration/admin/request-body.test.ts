@@ -4,10 +4,10 @@ import { createServer as createHttp1Server, request as requestHttp1 } from "node
 import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
 import type { AddressInfo, Server } from "node:net";
 import { afterEach, expect, test } from "vitest";
-import { AdminError } from "../../../src/admin/admin-error.ts";
-import { BodyRoom } from "../../../src/admin/body-size.ts";
-import { readBody } from "../../../src/admin/exchange.ts";
-import type { HttpRequest } from "../../../src/listener/http-server.ts";
+import { AdminError } from "#api/admin/admin-error";
+import { BodyRoom } from "#api/admin/body-size";
+import { readBody } from "#api/admin/exchange";
+import type { HttpRequest } from "#platform/listener/http-server";
 
 const cleanups: (() => unknown)[] = [];
 afterEach(() => {

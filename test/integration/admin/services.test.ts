@@ -1,8 +1,8 @@
 /** Statuses and bodies are those that the original answered to the same requests. */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import type { ServiceSetting } from "#core/api-types/views";
+import { keyedPartitionKey, scopePartitionKey } from "#core/model/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
-import { keyedPartitionKey, scopePartitionKey } from "#model";
-import type { ServiceSetting } from "../../../src/admin/console/api-types.ts";
 import { type AdminHarness, manifestOf, startAdmin } from "./admin-harness.ts";
 
 let admin: AdminHarness;

@@ -3,11 +3,11 @@ import { createServer, type Http2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import type { InvocationList, Summary } from "#core/api-types/lists";
+import type { Outlook, Traffic } from "#core/api-types/overview";
+import type { InvocationView } from "#core/api-types/views";
 import { eventually } from "#fixtures/eventually";
 import { NodeProcess } from "#fixtures/node-process";
-import type { InvocationView } from "../../../src/admin/console/api-types.ts";
-import type { InvocationList, Summary } from "../../../src/admin/console/list-types.ts";
-import type { Outlook, Traffic } from "../../../src/admin/console/overview-types.ts";
 
 let attempts = 0;
 const shop = restate.service({

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { WebUi } from "../../../src/admin/web-ui/web-ui.ts";
+import { WebUi } from "#api/admin/web-ui/web-ui";
 
 const accept = "text/html";
 let folder: string;

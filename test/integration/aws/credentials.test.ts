@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { findCredentials, readTextFile } from "#aws";
 import { systemClock } from "#cluster";
 import { AWS_REGION, AWS_TOKEN, AwsMock, ROLE_ARN, USER_KEYS } from "#fixtures/aws-mock";
+import { findCredentials, readTextFile } from "#platform/aws/index";
 import { SILENT_LOGGER } from "../admin/admin-harness.ts";
 
 type Variables = Readonly<Record<string, string>>;

@@ -3,17 +3,20 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { ChangeFeed, type ChangeFeedOptions } from "#change-feed/change-feed";
-import { type ExportTask, exportFile, lastDueMs } from "#change-feed/export-files";
-import { FeedPartitions, type FeedPartitionsOptions } from "#change-feed/feed-partitions";
-import { DEFAULT_CHOICES } from "#change-feed/settings";
+import { ChangeFeed, type ChangeFeedOptions } from "#connectors/change-feed/change-feed";
+import { type ExportTask, exportFile, lastDueMs } from "#connectors/change-feed/export-files";
+import {
+  FeedPartitions,
+  type FeedPartitionsOptions,
+} from "#connectors/change-feed/feed-partitions";
+import { DEFAULT_CHOICES } from "#connectors/change-feed/settings";
+import { NEWEST_FORMAT } from "#core/records/formats";
+import type { ChangeLogRequest } from "#core/state-machine/index";
 import { PARTITION_ID, repliesOf, TestPartition } from "#fixtures/partition";
 import { requestId } from "#fixtures/partition-commands";
 import { silentMetrics } from "#fixtures/silent-metrics";
-import type { InspectedPartition, Inspector, PartitionHost } from "#partition";
-import { NEWEST_FORMAT } from "#records/formats";
-import type { ChangeLogRequest } from "#state-machine";
-import { backgroundScheduler, createMetrics } from "#telemetry";
+import { backgroundScheduler, createMetrics } from "#platform/telemetry/index";
+import type { InspectedPartition, Inspector, PartitionHost } from "#runtime/partition/index";
 import { MemoryDocuments } from "../admin/admin-harness.ts";
 import { readParquet } from "./feed-clients.ts";
 

@@ -5,7 +5,7 @@ import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import type { AuditPage } from "#audit/audit-row";
+import type { AuditPage } from "#core/api-types/audit";
 import { NodeProcess } from "#fixtures/node-process";
 import { FakeS3, S3_BUCKET, S3_KEY, S3_REGION, S3_SECRET } from "#fixtures/s3-server";
 import { filesWith } from "../encryption/encrypted.ts";

@@ -8,8 +8,8 @@ import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import type { HandlerSteps, PathStep, StateHistory } from "#core/api-types/views";
 import { NodeProcess } from "#fixtures/node-process";
-import type { HandlerSteps, PathStep, StateHistory } from "../../../src/admin/console/api-types.ts";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 
 /** The steps that have run, and the awakeables that were made. */

@@ -5,8 +5,8 @@ import type { AddressInfo } from "node:net";
 import { brotliCompressSync, gzipSync, zstdCompressSync } from "node:zlib";
 import { afterEach, expect, test } from "vitest";
 import { systemScheduler } from "#cluster";
-import { createTransport } from "#invoker";
-import { discoverThrough } from "../../../src/node/discover.ts";
+import { discoverThrough } from "#node/discover";
+import { createTransport } from "#runtime/invoker/index";
 
 const options = { identity: undefined, clusterName: "test", scheduler: systemScheduler };
 const closers: (() => void)[] = [];

@@ -7,7 +7,7 @@ import type { Context, ObjectContext } from "@restatedev/restate-sdk/fetch";
 import { createEndpointHandler, object, service } from "@restatedev/restate-sdk/fetch";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { NodeProcess } from "#fixtures/node-process";
-import { type ServedEndpoint, serveGrpc } from "../../../src/endpoint/serve-grpc.ts";
+import { type ServedEndpoint, serveGrpc } from "#libraries/endpoint/serve-grpc";
 
 let node: NodeProcess;
 let endpoint: ServedEndpoint;

@@ -8,9 +8,9 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import * as restate from "@restatedev/restate-sdk";
 import { expect, onTestFinished, test } from "vitest";
+import { ALL_ROUTES } from "#api/admin/routes/all-routes";
+import { TABLES } from "#api/introspection/catalogue";
 import { exchange, PATIENTLY, Receiver } from "#fixtures/webhooks";
-import { ALL_ROUTES } from "../../../src/admin/routes/all-routes.ts";
-import { TABLES } from "../../../src/introspection/catalogue.ts";
 import { ask, post, SnapshotLab, type TestNode } from "../snapshots/snapshot-nodes.ts";
 
 const [ACME, OTHER] = ["acmesecret", "othersecret"];

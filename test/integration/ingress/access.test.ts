@@ -1,21 +1,22 @@
 // An ingress that asks for tokens: every operation, by every way to it, for each role.
 import { Client, credentials, Metadata } from "@grpc/grpc-js";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { INGRESS_OPERATIONS } from "#access/ingress-operations";
-import { mayUse, ROLE_NAMES, type Role } from "#access/roles";
+import { BUILT_IN_METHODS } from "#api/ingress/grpc/built-in-methods";
+import { RESTATE_ROUTES } from "#api/ingress/http/restate-routes";
+import type { DialInDesk } from "#api/ingress/index";
 import type { Operation } from "#base/operation";
+import { type InvocationId, parseInvocationId } from "#core/model/index";
+import { ROLE_NAMES, type Role } from "#core/model/role-names";
 import { EMPTY_MESSAGE, GRPC_WEB, grpcStatusOf } from "#fixtures/grpc-web-status";
-import { Gate } from "#gate/gate";
-import { knownTokens } from "#gate/known-tokens";
-import { createSecret, hashOf, type StoredToken } from "#gate/token-book";
-import { TokenRegistry } from "#gate/token-registry";
-import type { DialInDesk } from "#ingress";
-import { type InvocationId, parseInvocationId } from "#model";
-import type { InvocationProgress } from "#partition";
-import { ingest, type Refusal } from "../../../src/client/index.ts";
-import { BUILT_IN_METHODS } from "../../../src/ingress/grpc/built-in-methods.ts";
-import { RESTATE_ROUTES } from "../../../src/ingress/http/restate-routes.ts";
-import { FAKE_CLOCK, FakeLogger } from "../../unit/ingress/support.ts";
+import { ingest, type Refusal } from "#libraries/client/index";
+import type { InvocationProgress } from "#runtime/partition/index";
+import { Gate } from "#security/auth/gate";
+import { knownTokens } from "#security/auth/known-tokens";
+import { createSecret, hashOf, type StoredToken } from "#security/auth/token-book";
+import { TokenRegistry } from "#security/auth/token-registry";
+import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
+import { mayUse } from "#security/permissions/roles";
+import { FAKE_CLOCK, FakeLogger } from "../../unit/api/ingress/support.ts";
 import { MemoryDocuments } from "../admin/admin-harness.ts";
 import { TestIngress } from "./support.ts";
 

@@ -5,12 +5,12 @@ import { Client, credentials, Metadata, type ServiceError, type StatusObject } f
 import protobuf from "protobufjs";
 import descriptor from "protobufjs/google/protobuf/descriptor.json" with { type: "json" };
 import { afterEach, describe, expect, test } from "vitest";
-import { ServerError } from "#errors";
-import type { IngressOptions } from "#ingress";
-import { formatAwakeableId, mintInvocationId } from "#model";
-import { frameOf } from "../../../src/ingress/grpc/message-frame.ts";
-import { handlerOf } from "../../unit/ingress/support.ts";
-import { SERVICE } from "../../unit/invoker/fake-node.ts";
+import { frameOf } from "#api/ingress/grpc/message-frame";
+import type { IngressOptions } from "#api/ingress/index";
+import { ServerError } from "#core/errors/index";
+import { formatAwakeableId, mintInvocationId } from "#core/model/index";
+import { handlerOf } from "../../unit/api/ingress/support.ts";
+import { SERVICE } from "../../unit/runtime/invoker/fake-node.ts";
 import { TestIngress } from "./support.ts";
 import { call, decoder, encoder, type Fields, INGRESS } from "./typed-client.ts";
 

@@ -4,8 +4,8 @@ import { connect } from "node:http2";
 import { gzipSync } from "node:zlib";
 import { Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { afterEach, describe, expect, test } from "vitest";
-import type { InvocationRequest } from "#model";
-import { decodeToJson, encodeJson } from "../../../src/ingress/grpc/json-value.ts";
+import { decodeToJson, encodeJson } from "#api/ingress/grpc/json-value";
+import type { InvocationRequest } from "#core/model/index";
 import { TestIngress } from "./support.ts";
 
 const cleanups: (() => unknown)[] = [];

@@ -2,11 +2,11 @@
 // Time limits are counted in sweeps, which these tests make short.
 import { createServer, type Server } from "node:net";
 import { afterEach, expect, test, vi } from "vitest";
-import { Http1Server, type Http1ServerOptions } from "../../../src/ingress/http1/http1-server.ts";
-import { AnswerBudget } from "../../../src/ingress/transport/answer-budget.ts";
-import { BodyBudget } from "../../../src/ingress/transport/body-budget.ts";
-import type { ServerExchange } from "../../../src/listener/server-exchange.ts";
-import { FAKE_CLOCK, LOCAL_CLIENT } from "../../unit/ingress/support.ts";
+import { Http1Server, type Http1ServerOptions } from "#api/ingress/http1/http1-server";
+import { AnswerBudget } from "#api/ingress/transport/answer-budget";
+import { BodyBudget } from "#api/ingress/transport/body-budget";
+import type { ServerExchange } from "#platform/listener/server-exchange";
+import { FAKE_CLOCK, LOCAL_CLIENT } from "../../unit/api/ingress/support.ts";
 import { RawClient } from "./support.ts";
 
 const cleanups: (() => unknown)[] = [];

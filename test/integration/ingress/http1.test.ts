@@ -1,8 +1,8 @@
 // HTTP/1 on a real socket: what clients may send, what they get, when connections close.
 import { once } from "node:events";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
-import type { PartitionReply } from "#partition";
-import { defaultReply } from "../../unit/ingress/support.ts";
+import type { PartitionReply } from "#runtime/partition/index";
+import { defaultReply } from "../../unit/api/ingress/support.ts";
 import { parseResponses, RawClient, TestIngress } from "./support.ts";
 
 const cleanups: (() => unknown)[] = [];

@@ -2,15 +2,12 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from "node:http2";
 import { createServer } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
-import { Http2Server } from "../../../src/ingress/http2/http2-server.ts";
-import { AnswerBudget } from "../../../src/ingress/transport/answer-budget.ts";
-import { BodyBudget } from "../../../src/ingress/transport/body-budget.ts";
-import {
-  type Http2Waits,
-  NodeHttp2Server,
-} from "../../../src/ingress/transport/node-http2-server.ts";
-import type { ServerExchange } from "../../../src/listener/server-exchange.ts";
-import { FAKE_CLOCK, LOCAL_CLIENT } from "../../unit/ingress/support.ts";
+import { Http2Server } from "#api/ingress/http2/http2-server";
+import { AnswerBudget } from "#api/ingress/transport/answer-budget";
+import { BodyBudget } from "#api/ingress/transport/body-budget";
+import { type Http2Waits, NodeHttp2Server } from "#api/ingress/transport/node-http2-server";
+import type { ServerExchange } from "#platform/listener/server-exchange";
+import { FAKE_CLOCK, LOCAL_CLIENT } from "../../unit/api/ingress/support.ts";
 
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {

@@ -2,8 +2,11 @@
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { FieldWriter } from "#http2/field-writer";
-import { FrameParser } from "#http2/frame-parser";
+import { Http2Server } from "#api/ingress/http2/http2-server";
+import { AnswerBudget } from "#api/ingress/transport/answer-budget";
+import { BodyBudget } from "#api/ingress/transport/body-budget";
+import { FieldWriter } from "#platform/http2/field-writer";
+import { FrameParser } from "#platform/http2/frame-parser";
 import {
   CONNECTION_PREFACE,
   encodeSettings,
@@ -11,12 +14,9 @@ import {
   FRAME,
   HTTP2_ERROR,
   UINT31_MAX,
-} from "#http2/protocol";
-import type { ServerExchange } from "#listener/server-exchange";
-import { Http2Server } from "../../../src/ingress/http2/http2-server.ts";
-import { AnswerBudget } from "../../../src/ingress/transport/answer-budget.ts";
-import { BodyBudget } from "../../../src/ingress/transport/body-budget.ts";
-import { FAKE_CLOCK, LOCAL_CLIENT } from "../../unit/ingress/support.ts";
+} from "#platform/http2/protocol";
+import type { ServerExchange } from "#platform/listener/server-exchange";
+import { FAKE_CLOCK, LOCAL_CLIENT } from "../../unit/api/ingress/support.ts";
 import { frameBytes, uint32 } from "../invoker-transport/raw-http2.ts";
 
 const cleanups: (() => unknown)[] = [];

@@ -5,7 +5,7 @@ import { connect as connectSocket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
-import { defaultReply } from "../../unit/ingress/support.ts";
+import { defaultReply } from "../../unit/api/ingress/support.ts";
 import { RawClient, TestIngress } from "./support.ts";
 
 const cleanups: (() => unknown)[] = [];

@@ -2,11 +2,11 @@
 import { connect, createServer } from "node:net";
 import { Metadata, Server, ServerCredentials, type ServerDuplexStream } from "@grpc/grpc-js";
 import { afterEach, expect, test, vi } from "vitest";
-import { ServerError } from "#errors";
-import { type IngestOptions, type IngestRecord, ingest } from "../../../src/client/index.ts";
-import { progressMessage } from "../../../src/client/ingest-messages.ts";
-import { refusalTrailers } from "../../../src/ingress/grpc/grpc-status.ts";
-import { defaultReply } from "../../unit/ingress/support.ts";
+import { refusalTrailers } from "#api/ingress/grpc/grpc-status";
+import { ServerError } from "#core/errors/index";
+import { type IngestOptions, type IngestRecord, ingest } from "#libraries/client/index";
+import { progressMessage } from "#libraries/client/ingest-messages";
+import { defaultReply } from "../../unit/api/ingress/support.ts";
 import { TestIngress } from "./support.ts";
 
 const LIMIT_BYTES = 100_000;

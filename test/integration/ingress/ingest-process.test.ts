@@ -4,7 +4,7 @@ import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 import { startGreeter } from "#fixtures/sample/greeter";
 import { registerSample } from "#fixtures/sample/registration";
-import { type IngestRecord, ingest, type Refusal } from "../../../src/client/index.ts";
+import { type IngestRecord, ingest, type Refusal } from "#libraries/client/index";
 
 const RECORDS = 3_000;
 const KEYS = 20;

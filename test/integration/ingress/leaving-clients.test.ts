@@ -2,11 +2,11 @@
 import { once } from "node:events";
 import { connect as connectHttp2, constants } from "node:http2";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { ServerError } from "#errors";
+import { ServerError } from "#core/errors/index";
 import { eventually } from "#fixtures/eventually";
 import { expectNothingHeld } from "#fixtures/nothing-held";
-import type { Caller, PartitionReply, PartitionRequest } from "#partition";
-import { defaultReply } from "../../unit/ingress/support.ts";
+import type { Caller, PartitionReply, PartitionRequest } from "#runtime/partition/index";
+import { defaultReply } from "../../unit/api/ingress/support.ts";
 import { UnfinishedPost } from "./broken-off.ts";
 import { RawClient, TestIngress } from "./support.ts";
 

@@ -1,14 +1,14 @@
 /** HTTP/1 as Node reads it, in front of the same routes: the reference for our own server. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 
-import { originForm } from "#listener/origin-form";
+import { originForm } from "#platform/listener/origin-form";
 import {
   type ExchangeHandler,
   type IngressResponse,
   inOnePart,
   type ServerExchange,
-} from "#listener/server-exchange";
-import { LOCAL_CLIENT } from "../../unit/ingress/support.ts";
+} from "#platform/listener/server-exchange";
+import { LOCAL_CLIENT } from "../../unit/api/ingress/support.ts";
 
 export function createNodeServer(onExchange: ExchangeHandler): Server {
   return createServer({ requireHostHeader: false }, (message, response) => {

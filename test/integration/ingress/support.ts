@@ -1,15 +1,15 @@
 /** An ingress on loopback with a fake partition, and clients that send exact bytes. */
 
 import { connect, type Socket } from "node:net";
+import { Ingress, type IngressLimits, type IngressOptions } from "#api/ingress/index";
 import { silentMetrics } from "#fixtures/silent-metrics";
-import { Ingress, type IngressLimits, type IngressOptions } from "#ingress";
 import {
   FAKE_CLOCK,
   FakeLogger,
   FakePartitions,
   FakeRandom,
   FakeSchema,
-} from "../../unit/ingress/support.ts";
+} from "../../unit/api/ingress/support.ts";
 
 /** A running ingress. */
 export class TestIngress {

@@ -1,6 +1,6 @@
 import { tableFromIPC } from "apache-arrow";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { Introspection } from "#introspection";
+import type { Introspection } from "#api/introspection/index";
 import { FakeScanner, startIntrospection } from "./introspection-harness.ts";
 
 let introspection: Introspection;

@@ -1,11 +1,15 @@
-import { createIntrospection, type Introspection, type IntrospectionOptions } from "#introspection";
+import {
+  createIntrospection,
+  type Introspection,
+  type IntrospectionOptions,
+} from "#api/introspection/index";
 import {
   type DeploymentId,
   type InvocationId,
   invocationIdToBytes,
   type JournalEntry,
   type ScheduleStatus,
-} from "#model";
+} from "#core/model/index";
 import type {
   InboxRow,
   InvocationRow,
@@ -16,8 +20,8 @@ import type {
   ScanFilter,
   ScheduleFilter,
   StateRow,
-} from "#partition";
-import { runOf, type StoredRun } from "#partition/stored-runs";
+} from "#runtime/partition/index";
+import { runOf, type StoredRun } from "#runtime/partition/stored-runs";
 import { SILENT_LOGGER } from "../admin/admin-harness.ts";
 import { EMPTY_RULES, snapshotOf } from "./schema-fixture.ts";
 

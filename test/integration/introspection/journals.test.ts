@@ -2,11 +2,14 @@
 import { readFileSync } from "node:fs";
 import { tableFromIPC } from "apache-arrow";
 import { afterAll, expect, test } from "vitest";
-import { COMMAND_TYPES, entryTypeName, NOTIFICATION_TYPES } from "#model";
+import { COMMAND_TYPES, entryTypeName, NOTIFICATION_TYPES } from "#core/model/index";
 import { FakeScanner, idOf, rowsOf, startIntrospection } from "./introspection-harness.ts";
 
 const RECORDED = JSON.parse(
-  readFileSync(new URL("../../unit/introspection/recorded-journal.json", import.meta.url), "utf8"),
+  readFileSync(
+    new URL("../../unit/api/introspection/recorded-journal.json", import.meta.url),
+    "utf8",
+  ),
 ) as readonly { readonly entry_type: string; readonly raw?: string }[];
 const TYPES = [...Object.values(COMMAND_TYPES), ...Object.values(NOTIFICATION_TYPES)];
 const CALL = RECORDED.findIndex(({ entry_type }) => entry_type === "Command: Call");

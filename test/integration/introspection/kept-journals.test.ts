@@ -1,11 +1,11 @@
 // A second statement over all journals reads only those that have changed, and answers the same.
 import { json } from "node:stream/consumers";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { WHOLE_VIEW } from "#access/view";
+import type { Introspection } from "#api/introspection/index";
+import type { InvocationId } from "#core/model/index";
 import { idIn } from "#fixtures/partition-cluster";
-import type { Introspection } from "#introspection";
-import type { InvocationId } from "#model";
-import { PartitionTables } from "#partition-store";
+import { PartitionTables } from "#runtime/partition-store/index";
+import { WHOLE_VIEW } from "#security/permissions/view";
 import { rowsOf } from "./introspection-harness.ts";
 import { idsFound, MirroredCluster } from "./mirrored-cluster.ts";
 

@@ -1,11 +1,11 @@
 // Answers that read only a part of the index again stay true.
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import type { Introspection } from "#api/introspection/index";
 import { decodeJson } from "#base/json-bytes";
-import type { InvocationList, Summary } from "#console/list-types";
+import type { InvocationList, Summary } from "#core/api-types/lists";
+import type { InvocationId } from "#core/model/index";
 import { idIn } from "#fixtures/partition-cluster";
 import { objectTarget, request } from "#fixtures/partition-commands";
-import type { Introspection } from "#introspection";
-import type { InvocationId } from "#model";
 import { idsFound, MirroredCluster } from "./mirrored-cluster.ts";
 
 let life: MirroredCluster;

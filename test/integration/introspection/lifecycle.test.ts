@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, test } from "vitest";
+import type { Introspection, IntrospectionOptions } from "#api/introspection/index";
+import { keyedPartitionKey } from "#core/model/index";
 import { eventually } from "#fixtures/eventually";
 import { expectNothingHeld } from "#fixtures/nothing-held";
-import type { Introspection, IntrospectionOptions } from "#introspection";
-import { keyedPartitionKey } from "#model";
-import type { StateRow } from "#partition";
+import type { StateRow } from "#runtime/partition/index";
 import { FakeScanner, invocationRow, rowsOf, startIntrospection } from "./introspection-harness.ts";
 
 const open: Introspection[] = [];

@@ -1,10 +1,10 @@
 // What pages and commands ask of all invocations, on invocations of every kind.
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { InvocationList, ListedInvocation, Summary } from "#console/list-types";
-import { parseFilter, type Sort } from "#filter-words";
+import type { Introspection } from "#api/introspection/index";
+import type { InvocationList, ListedInvocation, Summary } from "#core/api-types/lists";
+import { parseFilter, type Sort } from "#core/filter-words/index";
 import { idIn } from "#fixtures/partition-cluster";
-import type { Introspection } from "#introspection";
 import { MirroredCluster } from "./mirrored-cluster.ts";
 
 const LIMIT = 500;

@@ -1,8 +1,8 @@
 // Whatever happens to invocations, leaders and replicas, all nodes answer as the stores would.
 import { afterEach, expect, test } from "vitest";
+import type { Introspection } from "#api/introspection/index";
+import type { InvocationId } from "#core/model/index";
 import { idIn } from "#fixtures/partition-cluster";
-import type { Introspection } from "#introspection";
-import type { InvocationId } from "#model";
 import { rowsOf } from "./introspection-harness.ts";
 import { idsFound, MirroredCluster } from "./mirrored-cluster.ts";
 

@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DuckDBInstance } from "@duckdb/node-api";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import type { Introspection } from "#api/introspection/index";
 import { openRocksDbEngine } from "#engine";
 import { idIn } from "#fixtures/partition-cluster";
-import type { Introspection } from "#introspection";
 import { rowsOf } from "./introspection-harness.ts";
 import { idsFound, MirroredCluster } from "./mirrored-cluster.ts";
 

@@ -2,9 +2,9 @@
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { Introspection } from "#api/introspection/index";
 import { eventually } from "#fixtures/eventually";
 import { idIn } from "#fixtures/partition-cluster";
-import type { Introspection } from "#introspection";
 import { rowsOf } from "./introspection-harness.ts";
 import { MirroredCluster } from "./mirrored-cluster.ts";
 

@@ -2,14 +2,18 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { InvocationList } from "#console/list-types";
+import {
+  createIntrospection,
+  type Introspection,
+  type MirrorSource,
+} from "#api/introspection/index";
+import type { InvocationList } from "#core/api-types/lists";
+import { parseFilter } from "#core/filter-words/index";
+import type { InvocationId } from "#core/model/index";
 import { type KeyValueEngine, WriteBatch } from "#engine";
-import { parseFilter } from "#filter-words";
 import { FakeCluster } from "#fixtures/partition-cluster";
 import { bytes, request, target } from "#fixtures/partition-commands";
-import { createIntrospection, type Introspection, type MirrorSource } from "#introspection";
-import type { InvocationId } from "#model";
-import { createScanner } from "#partition";
+import { createScanner } from "#runtime/partition/index";
 import { readFixtures } from "../../replay/fixture.ts";
 import { SILENT_LOGGER } from "../admin/admin-harness.ts";
 import { EMPTY_RULES, snapshotOf } from "./schema-fixture.ts";

@@ -1,9 +1,9 @@
 // The index on nodes that do not lead: followers, and those without a replica.
 import { afterEach, expect, test, vi } from "vitest";
+import type { Introspection } from "#api/introspection/index";
+import { COMMAND_TYPES } from "#core/model/index";
 import { idIn, until } from "#fixtures/partition-cluster";
 import { PIN, run, suspend } from "#fixtures/partition-commands";
-import type { Introspection } from "#introspection";
-import { COMMAND_TYPES } from "#model";
 import { rowsOf } from "./introspection-harness.ts";
 import { idsFound, MirroredCluster } from "./mirrored-cluster.ts";
 

@@ -1,8 +1,8 @@
 // Texts in inputs and results are found for as long as they are kept.
 import { afterAll, beforeAll, expect, test } from "vitest";
+import type { Introspection } from "#api/introspection/index";
+import type { InvocationId } from "#core/model/index";
 import { idIn } from "#fixtures/partition-cluster";
-import type { Introspection } from "#introspection";
-import type { InvocationId } from "#model";
 import { idsFound, MirroredCluster } from "./mirrored-cluster.ts";
 
 const INPUTS = {

@@ -1,7 +1,13 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import type { Introspection } from "#introspection";
-import { COMMAND_TYPES, type DeploymentId, encodeInput, encodeSignal, failureOf } from "#model";
-import { TABLES } from "../../../src/introspection/catalogue.ts";
+import { TABLES } from "#api/introspection/catalogue";
+import type { Introspection } from "#api/introspection/index";
+import {
+  COMMAND_TYPES,
+  type DeploymentId,
+  encodeInput,
+  encodeSignal,
+  failureOf,
+} from "#core/model/index";
 import {
   FakeScanner,
   IDS,

@@ -1,8 +1,8 @@
 // Who waits for whom, as the queue tables tell it.
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { Introspection } from "#introspection";
-import { queueIdOf } from "#model";
-import type { InvocationRow } from "#partition";
+import type { Introspection } from "#api/introspection/index";
+import { queueIdOf } from "#core/model/index";
+import type { InvocationRow } from "#runtime/partition/index";
 import {
   FakeScanner,
   IDS,

@@ -4,12 +4,12 @@ import { createServer, type Http2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { ALL_ROUTES } from "#api/admin/index";
+import { TABLES } from "#api/introspection/catalogue";
+import type { ObjectList } from "#core/api-types/views";
 import { eventually } from "#fixtures/eventually";
 import { queryPids, signalProcess } from "#fixtures/machine-nodes";
 import { NodeProcess } from "#fixtures/node-process";
-import { TABLES } from "#introspection/catalogue";
-import type { ObjectList } from "../../../src/admin/console/api-types.ts";
-import { ALL_ROUTES } from "../../../src/admin/index.ts";
 import { queryCpuMs } from "../../bench/process-usage.ts";
 
 /** The engine cannot interrupt it, and it would take an hour. */

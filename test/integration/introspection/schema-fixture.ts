@@ -1,5 +1,5 @@
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
-import { type RuleBook, SchemaSnapshot, type StoredDeployment } from "#schema";
+import { type RuleBook, SchemaSnapshot, type StoredDeployment } from "#runtime/schema/index";
 
 /** A book without rules. */
 export const EMPTY_RULES: RuleBook = { version: 0, rules: [], pausedQueues: [] };

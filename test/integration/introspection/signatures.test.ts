@@ -1,11 +1,11 @@
 // The index of payloads rules out most blocks, and never one that has the text.
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { parseFilter } from "#filter-words";
-import type { EngineConnection } from "../../../src/introspection/engine/engine-connection.ts";
-import { QueryEngine } from "../../../src/introspection/engine/query-engine.ts";
-import { PayloadSearch } from "../../../src/introspection/lists/payload-search.ts";
-import { PayloadTable } from "../../../src/introspection/mirror/payload-table.ts";
-import { selectBlocksWithout } from "../../../src/introspection/mirror/signatures.ts";
+import type { EngineConnection } from "#api/introspection/engine/engine-connection";
+import { QueryEngine } from "#api/introspection/engine/query-engine";
+import { PayloadSearch } from "#api/introspection/lists/payload-search";
+import { PayloadTable } from "#api/introspection/sql-index/payload-table";
+import { selectBlocksWithout } from "#api/introspection/sql-index/signatures";
+import { parseFilter } from "#core/filter-words/index";
 
 const ROWS = 6_000;
 const LETTERS = [..."abcdefghij0123456789äß東😀"];

@@ -1,11 +1,11 @@
 // What SQL and lists show to clients that may not see everything.
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { Limits } from "#access/limits";
-import { isWithin } from "#access/limits";
-import { type View, WHOLE_VIEW } from "#access/view";
-import type { InvocationList } from "#console/list-types";
-import type { Introspection } from "#introspection";
-import { TABLES } from "../../../src/introspection/catalogue.ts";
+import { TABLES } from "#api/introspection/catalogue";
+import type { Introspection } from "#api/introspection/index";
+import type { InvocationList } from "#core/api-types/lists";
+import type { Limits } from "#security/permissions/limits";
+import { isWithin } from "#security/permissions/limits";
+import { type View, WHOLE_VIEW } from "#security/permissions/view";
 import { FakeScanner, idOf, invocationRow, startIntrospection } from "./introspection-harness.ts";
 import { MirroredCluster } from "./mirrored-cluster.ts";
 

@@ -1,8 +1,8 @@
 // The path that other tests of connections rely on: all bytes in order, and forgotten connections.
 import { afterEach, expect, test } from "vitest";
 import { type DelayProxy, startDelayProxy } from "#fixtures/delay-proxy";
-import { createTransport } from "../../../src/invoker/transport/create-transport.ts";
-import { fetchOnce } from "../../../src/invoker/transport/fetch-once.ts";
+import { createTransport } from "#runtime/invoker/transport/create-transport";
+import { fetchOnce } from "#runtime/invoker/transport/fetch-once";
 import { type Peer, patternBytes, startHttp2 } from "./peers.ts";
 
 let peer: Peer;

@@ -3,8 +3,8 @@
 // clients, node:http2 as the peer.
 import { constants, type ServerHttp2Stream } from "node:http2";
 import { afterEach, describe, expect, test } from "vitest";
-import { createTransport } from "../../../src/invoker/transport/create-transport.ts";
-import type { Transport } from "../../../src/invoker/transport/transport.ts";
+import { createTransport } from "#runtime/invoker/transport/create-transport";
+import type { Transport } from "#runtime/invoker/transport/transport";
 import { type Peer, Recorder, startHttp2 } from "./peers.ts";
 
 let peer: Peer;

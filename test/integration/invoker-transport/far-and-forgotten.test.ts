@@ -2,9 +2,9 @@
 import type { ServerHttp2Stream } from "node:http2";
 import { afterEach, describe, expect, test } from "vitest";
 import { type DelayProxy, startDelayProxy } from "#fixtures/delay-proxy";
-import { createTransport } from "../../../src/invoker/transport/create-transport.ts";
-import type { Transport } from "../../../src/invoker/transport/transport.ts";
-import type { TransportOptions } from "../../../src/invoker/transport/transport-options.ts";
+import { createTransport } from "#runtime/invoker/transport/create-transport";
+import type { Transport } from "#runtime/invoker/transport/transport";
+import type { TransportOptions } from "#runtime/invoker/transport/transport-options";
 import { type Peer, Recorder, startHttp1, startHttp2 } from "./peers.ts";
 
 let peer: Peer;

@@ -1,11 +1,11 @@
 // Rules about addresses hold for each kind of transport, with servers of this test on loopback.
 import { afterAll, beforeAll, expect, test } from "vitest";
 
-import { AddressRules, ProxyRules } from "#outbound";
-import { createTransport } from "../../../src/invoker/transport/create-transport.ts";
-import { fetchOnce } from "../../../src/invoker/transport/fetch-once.ts";
-import { timers } from "../../../src/invoker/transport/timer.ts";
-import type { TransportOptions } from "../../../src/invoker/transport/transport-options.ts";
+import { AddressRules, ProxyRules } from "#platform/outbound/index";
+import { createTransport } from "#runtime/invoker/transport/create-transport";
+import { fetchOnce } from "#runtime/invoker/transport/fetch-once";
+import { timers } from "#runtime/invoker/transport/timer";
+import type { TransportOptions } from "#runtime/invoker/transport/transport-options";
 import { LOCALHOST_CERTIFICATE } from "./localhost-certificate.ts";
 import { type Peer, startHttp1, startHttp2 } from "./peers.ts";
 

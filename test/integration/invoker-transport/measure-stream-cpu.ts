@@ -8,8 +8,8 @@ import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 
-import { createTransport } from "../../../src/invoker/transport/create-transport.ts";
-import type { Transport } from "../../../src/invoker/transport/transport.ts";
+import { createTransport } from "#runtime/invoker/transport/create-transport";
+import type { Transport } from "#runtime/invoker/transport/transport";
 import { startHttp2 } from "./peers.ts";
 
 const MESSAGE = Buffer.alloc(120, 1);

@@ -3,10 +3,10 @@
 // one terminal event, and none is left over once the connection is closed.
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { FRAME } from "#http2/protocol";
-import { targetOf } from "../../../src/invoker/transport/deployment-target.ts";
-import { OwnHttp2Transport } from "../../../src/invoker/transport/own-http2/pool.ts";
-import { TRANSPORT_DEFAULTS } from "../../../src/invoker/transport/transport-options.ts";
+import { FRAME } from "#platform/http2/protocol";
+import { targetOf } from "#runtime/invoker/transport/deployment-target";
+import { OwnHttp2Transport } from "#runtime/invoker/transport/own-http2/pool";
+import { TRANSPORT_DEFAULTS } from "#runtime/invoker/transport/transport-options";
 import { Recorder } from "./peers.ts";
 import {
   frameBytes,

@@ -7,11 +7,11 @@ import { join } from "node:path";
 
 import { afterEach, describe, expect, test } from "vitest";
 import { findFreePorts } from "#fixtures/free-ports";
-import { HTTP2_ERROR } from "#http2/protocol";
-import { createTransport } from "../../../src/invoker/transport/create-transport.ts";
-import { fetchOnce } from "../../../src/invoker/transport/fetch-once.ts";
-import type { RequestStream, Transport } from "../../../src/invoker/transport/transport.ts";
-import type { TransportOptions } from "../../../src/invoker/transport/transport-options.ts";
+import { HTTP2_ERROR } from "#platform/http2/protocol";
+import { createTransport } from "#runtime/invoker/transport/create-transport";
+import { fetchOnce } from "#runtime/invoker/transport/fetch-once";
+import type { RequestStream, Transport } from "#runtime/invoker/transport/transport";
+import type { TransportOptions } from "#runtime/invoker/transport/transport-options";
 import { LOCALHOST_CERTIFICATE } from "./localhost-certificate.ts";
 import { type H2Handler, type Peer, patternBytes, Recorder, startHttp2, until } from "./peers.ts";
 

@@ -24,7 +24,7 @@ import type {
   ResponseHeaders,
   StreamHandlers,
   TransportError,
-} from "../../../src/invoker/transport/transport.ts";
+} from "#runtime/invoker/transport/transport";
 import { LOCALHOST_CERTIFICATE, LOCALHOST_KEY } from "./localhost-certificate.ts";
 
 /** A running server. */

@@ -1,13 +1,13 @@
 /** One client of ours against one raw server: the setting of the frame-level tests. */
 
-import { FRAME } from "#http2/protocol";
-import { targetOf } from "../../../src/invoker/transport/deployment-target.ts";
-import { OwnHttp2Transport } from "../../../src/invoker/transport/own-http2/pool.ts";
-import type { RequestStream, Transport } from "../../../src/invoker/transport/transport.ts";
+import { FRAME } from "#platform/http2/protocol";
+import { targetOf } from "#runtime/invoker/transport/deployment-target";
+import { OwnHttp2Transport } from "#runtime/invoker/transport/own-http2/pool";
+import type { RequestStream, Transport } from "#runtime/invoker/transport/transport";
 import {
   TRANSPORT_DEFAULTS,
   type TransportOptions,
-} from "../../../src/invoker/transport/transport-options.ts";
+} from "#runtime/invoker/transport/transport-options";
 import { Recorder } from "./peers.ts";
 import { type RawConnection, type RawPeer, type SeenFrame, startRawHttp2 } from "./raw-http2.ts";
 

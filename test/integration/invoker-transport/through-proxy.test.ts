@@ -2,10 +2,10 @@
 // reach them directly fails.
 import { afterEach, describe, expect, test } from "vitest";
 import { askedFor, type HttpProxy, startHttpProxy } from "#fixtures/http-proxy";
-import { ProxyRules } from "#outbound";
-import { createTransport } from "../../../src/invoker/transport/create-transport.ts";
-import { fetchOnce } from "../../../src/invoker/transport/fetch-once.ts";
-import type { Transport } from "../../../src/invoker/transport/transport.ts";
+import { ProxyRules } from "#platform/outbound/index";
+import { createTransport } from "#runtime/invoker/transport/create-transport";
+import { fetchOnce } from "#runtime/invoker/transport/fetch-once";
+import type { Transport } from "#runtime/invoker/transport/transport";
 import { LOCALHOST_CERTIFICATE } from "./localhost-certificate.ts";
 import { type Peer, startHttp1, startHttp2 } from "./peers.ts";
 

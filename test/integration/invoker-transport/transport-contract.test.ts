@@ -4,10 +4,10 @@ import type { Readable, Writable } from "node:stream";
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
-import { createTransport } from "../../../src/invoker/transport/create-transport.ts";
-import { fetchOnce } from "../../../src/invoker/transport/fetch-once.ts";
-import type { Transport } from "../../../src/invoker/transport/transport.ts";
-import type { TransportOptions } from "../../../src/invoker/transport/transport-options.ts";
+import { createTransport } from "#runtime/invoker/transport/create-transport";
+import { fetchOnce } from "#runtime/invoker/transport/fetch-once";
+import type { Transport } from "#runtime/invoker/transport/transport";
+import type { TransportOptions } from "#runtime/invoker/transport/transport-options";
 import { LOCALHOST_CERTIFICATE } from "./localhost-certificate.ts";
 import { type Peer, patternBytes, Recorder, startHttp1, startHttp2, until } from "./peers.ts";
 

@@ -1,6 +1,5 @@
 /** A partition in memory: enough of the state machine to run real handlers through the invoker. */
 
-import type { AttemptInput, AttemptToken, EagerState, Invoker, InvokerHost } from "#invoker";
 import {
   type AttemptEvent,
   COMMAND_TYPES,
@@ -19,7 +18,14 @@ import {
   type NotificationResult,
   type SignalId,
   ulidFromParts,
-} from "#model";
+} from "#core/model/index";
+import type {
+  AttemptInput,
+  AttemptToken,
+  EagerState,
+  Invoker,
+  InvokerHost,
+} from "#runtime/invoker/index";
 
 /** One invocation: its journal, and everything that was reported. */
 export interface RunningInvocation {

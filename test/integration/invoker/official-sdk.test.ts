@@ -7,17 +7,22 @@ import { createServer, type Http2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
-import { createInvoker, createTransport, type InvokerOptions, type NodeInvoker } from "#invoker";
 import {
   type DeploymentId,
   entryTypeName,
   formatAwakeableId,
   type InvocationTarget,
   type ServiceType,
-} from "#model";
-import type { HandlerOptions, ResolvedDeployment, SchemaView } from "#schema";
-import { parseManifest } from "#service-protocol";
+} from "#core/model/index";
+import { parseManifest } from "#core/service-protocol/index";
+import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
+import {
+  createInvoker,
+  createTransport,
+  type InvokerOptions,
+  type NodeInvoker,
+} from "#runtime/invoker/index";
+import type { HandlerOptions, ResolvedDeployment, SchemaView } from "#runtime/schema/index";
 import { MemoryPartition, type RunningInvocation } from "./memory-partition.ts";
 
 const failures = { count: 0 };

@@ -4,11 +4,11 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { Suspects } from "#invoker";
-import type { InvocationId } from "#model";
-import { FakeNode } from "../../unit/invoker/fake-node.ts";
-import { output, run } from "../../unit/invoker/messages.ts";
-import { kindsOf } from "../../unit/invoker/observations.ts";
+import type { InvocationId } from "#core/model/index";
+import { Suspects } from "#runtime/invoker/index";
+import { FakeNode } from "../../unit/runtime/invoker/fake-node.ts";
+import { output, run } from "../../unit/runtime/invoker/messages.ts";
+import { kindsOf } from "../../unit/runtime/invoker/observations.ts";
 
 const LARGE = "x".repeat(5 * 1024 * 1024);
 

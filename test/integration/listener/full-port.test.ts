@@ -3,9 +3,9 @@ import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type Conditions, UNHEARD_CONDITIONS } from "#base/conditions";
-import { HttpServer } from "#listener/http-server";
-import { Listener } from "#listener/listener";
-import { defaultReply } from "../../unit/ingress/support.ts";
+import { HttpServer } from "#platform/listener/http-server";
+import { Listener } from "#platform/listener/listener";
+import { defaultReply } from "../../unit/api/ingress/support.ts";
 import { RawClient, TestIngress } from "../ingress/support.ts";
 
 const CONNECTIONS_MAX = 3;

@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { type ClientHttp2Session, connect, constants } from "node:http2";
 import { queryObjects } from "node:v8";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { HttpServer } from "#listener/http-server";
-import { Listener } from "#listener/listener";
+import { HttpServer } from "#platform/listener/http-server";
+import { Listener } from "#platform/listener/listener";
 import { RawClient } from "../ingress/support.ts";
 
 const LEAVING_CLIENTS = 20;

@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
-import type { ConnectionFacts } from "#listener/connection-facts";
-import type { ConnectionTaker } from "#listener/connection-server";
-import { Listener } from "#listener/listener";
+import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionTaker } from "#platform/listener/connection-server";
+import { Listener } from "#platform/listener/listener";
 import { Journal } from "../cluster/transport/transport-harness.ts";
 
 const HTTP2_PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";

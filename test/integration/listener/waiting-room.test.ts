@@ -4,9 +4,9 @@ import { request } from "node:http";
 import { connect } from "node:http2";
 import { afterEach, beforeEach, expect, test } from "vitest";
 
-import { HttpServer } from "#listener/http-server";
-import { Listener } from "#listener/listener";
-import { WaitingRoom } from "#listener/waiting-room";
+import { HttpServer } from "#platform/listener/http-server";
+import { Listener } from "#platform/listener/listener";
+import { WaitingRoom } from "#platform/listener/waiting-room";
 
 interface Answer {
   readonly status: number | undefined;

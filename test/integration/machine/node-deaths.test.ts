@@ -8,10 +8,10 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { eventually } from "#fixtures/eventually";
-import { loadConfiguration } from "../../../src/config/index.ts";
-import { runMachine } from "../../../src/machine/machine.ts";
-import { NodeCountFile } from "../../../src/machine/node-count.ts";
-import { PartProcess } from "../../../src/machine/part-process.ts";
+import { runMachine } from "#node/supervisor/machine";
+import { NodeCountFile } from "#node/supervisor/node-count";
+import { PartProcess } from "#node/supervisor/part-process";
+import { loadConfiguration } from "#platform/config/index";
 
 interface Order {
   readonly kind: "stop" | "question";

@@ -3,13 +3,13 @@
  * names of their fields, so a new route, method or table is asked from the day it is added.
  */
 import protobuf from "protobufjs";
-import { INGRESS_OPERATIONS } from "#access/ingress-operations";
+import { ALL_ROUTES } from "#api/admin/index";
+import { BUILT_IN_METHODS } from "#api/ingress/grpc/built-in-methods";
+import { TABLES } from "#api/introspection/catalogue";
 import type { Operation } from "#base/operation";
 import { EMPTY_MESSAGE, GRPC_WEB } from "#fixtures/grpc-web-status";
-import { TABLES } from "#introspection/catalogue";
 import ingress from "#proto/ingress.json" with { type: "json" };
-import { ALL_ROUTES } from "../../../src/admin/index.ts";
-import { BUILT_IN_METHODS } from "../../../src/ingress/grpc/built-in-methods.ts";
+import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import { kafkaOf, type MarkedCluster, OF_SCHEDULE, type Tenant } from "./marked-cluster.ts";
 
 export interface Request {

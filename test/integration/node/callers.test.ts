@@ -7,11 +7,11 @@ import { UNHEARD_CONDITIONS } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import { type Callers, SERVICES, type ServiceName } from "#base/service-table";
 import { systemClock, systemRandom, systemScheduler } from "#cluster";
-import { loadConfiguration } from "#config";
-import { createMetrics } from "#telemetry";
+import { type RunningNode, startNode } from "#node/node";
+import { systemWorld } from "#node/system-world";
+import { loadConfiguration } from "#platform/config/index";
+import { createMetrics } from "#platform/telemetry/index";
 import { GrpcNodeTransport, type NodeCallHandler } from "#transport";
-import { type RunningNode, startNode } from "../../../src/node/node.ts";
-import { systemWorld } from "../../../src/node/system-world.ts";
 
 /** Answered for calls that another node has passed on, and not on the port itself. */
 const isPassedOn = (name: string) => name.startsWith("relayed.");

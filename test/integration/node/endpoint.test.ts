@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
-import { Listener } from "#listener/listener";
-import { createNodeEndpoint } from "../../../src/node/endpoint.ts";
-import { nodeServers } from "../../../src/node/system-ports.ts";
+import { createNodeEndpoint } from "#node/endpoint";
+import { nodeServers } from "#node/system-ports";
+import { Listener } from "#platform/listener/listener";
 
 test("a scraper is told why there are no metrics", async () => {
   const endpoint = createNodeEndpoint({

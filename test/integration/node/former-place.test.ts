@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { loadWithFormerPlace } from "../../../src/node/former-place.ts";
+import { loadWithFormerPlace } from "#node/former-place";
 
 let root: string;
 

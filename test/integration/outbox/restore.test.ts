@@ -1,7 +1,7 @@
 // A restored cluster and the outbox of its original, in a real PostgreSQL.
 import { expect, onTestFinished, test } from "vitest";
+import { defineTable } from "#connectors/postgres-outbox/table-definition";
 import { Postgres } from "#fixtures/postgres";
-import { defineTable } from "../../../src/outbox/table-definition.ts";
 import { startShop } from "../../outbox/shop.ts";
 import { ask, post, SnapshotLab } from "../snapshots/snapshot-nodes.ts";
 

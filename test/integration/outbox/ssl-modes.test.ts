@@ -5,10 +5,10 @@ import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { Database } from "#connectors/postgres-outbox/database";
+import { outboxKind } from "#connectors/postgres-outbox/outbox-kind";
+import { readSettings, type Server } from "#connectors/postgres-outbox/outbox-settings";
 import { Postgres } from "#fixtures/postgres";
-import { Database } from "../../../src/outbox/database.ts";
-import { outboxKind } from "../../../src/outbox/outbox-kind.ts";
-import { readSettings, type Server } from "../../../src/outbox/outbox-settings.ts";
 
 const MODES = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"];
 const SQL = "SELECT ssl::text FROM pg_stat_ssl WHERE pid = pg_backend_pid()";

@@ -1,7 +1,7 @@
 // Changes that users make to a workflow, against one call that has ended and one that waits.
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { TestServer } from "../../../src/testing/index.ts";
+import { TestServer } from "#libraries/testing/index";
 import { problemsOf, replayWith, step } from "./recording.ts";
 
 const { RestatePromise, TerminalError } = restate;

@@ -2,13 +2,13 @@
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "#fixtures/eventually";
+import { TestServer } from "#libraries/testing/index";
 import {
   type ReplayRequest,
   ReplayTarget,
   ReplayUnanswered,
   replayCalls,
-} from "../../../src/replay/index.ts";
-import { TestServer } from "../../../src/testing/index.ts";
+} from "#runtime/replay-check/index";
 import { problemsOf, replayWith, rowsOf, serve, step } from "./recording.ts";
 
 type Handler = (context: restate.Context) => Promise<unknown>;

@@ -4,8 +4,8 @@ import { createServer, type Http2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { AskRows } from "../../../src/replay/index.ts";
-import { TestServer } from "../../../src/testing/index.ts";
+import { TestServer } from "#libraries/testing/index";
+import type { AskRows } from "#runtime/replay-check/index";
 import { until } from "../../conformance/support/wait.ts";
 import { replayWith, rowsOf } from "./recording.ts";
 

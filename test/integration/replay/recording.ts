@@ -3,14 +3,14 @@ import { once } from "node:events";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
+import type { ReplayReport } from "#core/api-types/replay-check";
+import type { TestServer } from "#libraries/testing/index";
 import {
   type AskRows,
-  type ReplayReport,
   type ReplayRequest,
   ReplayTarget,
   replayCalls,
-} from "../../../src/replay/index.ts";
-import type { TestServer } from "../../../src/testing/index.ts";
+} from "#runtime/replay-check/index";
 
 type Services = Parameters<typeof restate.createEndpointHandler>[0]["services"];
 

@@ -7,13 +7,13 @@ import process from "node:process";
 import { promisify } from "node:util";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { TestServer } from "#libraries/testing/index";
 import {
   findCalls,
   type RecordedCall,
   ReplayTarget,
   readJournal,
-} from "../../../src/replay/index.ts";
-import { TestServer } from "../../../src/testing/index.ts";
+} from "#runtime/replay-check/index";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 import { rowsOf, serve as serveServices } from "./recording.ts";
 

@@ -4,8 +4,8 @@ import { createServer } from "node:http2";
 import { type AddressInfo, createServer as createTcpServer, type Server } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { checkWaitingCalls } from "../../../src/dev/check-waiting.ts";
-import { TestServer } from "../../../src/testing/index.ts";
+import { checkWaitingCalls } from "#cli/dev/check-waiting";
+import { TestServer } from "#libraries/testing/index";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 
 type Services = Parameters<typeof restate.createEndpointHandler>[0]["services"];

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { AUDIENCE, startIdentityProvider } from "#fixtures/identity-provider";
-import { Gate } from "#gate/gate";
-import { openSignOn } from "#sign-on/sign-on";
+import { Gate } from "#security/auth/gate";
+import { openSignOn } from "#security/oidc/sign-on";
 import { MemoryDocuments } from "../admin/admin-harness.ts";
 import { TestIngress } from "../ingress/support.ts";
 import { QUIETLY, settingsOf } from "./support.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type LocalIdentityProvider, startIdentityProvider } from "#fixtures/identity-provider";
-import { openSignOn } from "#sign-on/sign-on";
+import { openSignOn } from "#security/oidc/sign-on";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 import { type AdminHarness, startAdmin } from "../admin/admin-harness.ts";
 import { QUIETLY, settingsOf } from "./support.ts";

@@ -3,8 +3,8 @@ import { createServer, type RequestListener, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { askedFor, startHttpProxy } from "#fixtures/http-proxy";
-import { createFetch } from "#sign-on/provider-fetch";
-import { ProxyRules } from "../../../src/outbound/index.ts";
+import { ProxyRules } from "#platform/outbound/index";
+import { createFetch } from "#security/oidc/provider-fetch";
 import { DIRECT } from "./support.ts";
 
 let server: Server | undefined;

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { ALL_ROUTES } from "#api/admin/index";
 import { type Conditions, UNHEARD_CONDITIONS } from "#base/conditions";
 import { Secret } from "#base/secret";
 import {
@@ -6,10 +7,9 @@ import {
   type LocalIdentityProvider,
   startIdentityProvider,
 } from "#fixtures/identity-provider";
-import type { Authenticator } from "#gate/identity";
-import type { DocumentStore } from "#schema";
-import { openSignOn, type SignOn } from "#sign-on/sign-on";
-import { ALL_ROUTES } from "../../../src/admin/index.ts";
+import type { DocumentStore } from "#platform/documents/versioned-document";
+import type { Authenticator } from "#security/auth/identity";
+import { openSignOn, type SignOn } from "#security/oidc/sign-on";
 import { FakeClock, MemoryDocuments, startAdmin } from "../admin/admin-harness.ts";
 import { QUIETLY, settingsOf } from "./support.ts";
 

@@ -5,13 +5,13 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { type Audit, NO_AUDIT } from "#audit/no-audit";
 import {
   CLIENT,
   type LocalIdentityProvider,
   startIdentityProvider,
 } from "#fixtures/identity-provider";
-import { openSignOn } from "#sign-on/sign-on";
+import { type Audit, NO_AUDIT } from "#security/audit/no-audit";
+import { openSignOn } from "#security/oidc/sign-on";
 import { type AdminHarness, MemoryDocuments, startAdmin } from "../admin/admin-harness.ts";
 import { QUIETLY, settingsOf } from "./support.ts";
 

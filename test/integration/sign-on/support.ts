@@ -1,8 +1,8 @@
 import { UNHEARD_CONDITIONS } from "#base/conditions";
 import { Secret } from "#base/secret";
 import { CLIENT, type LocalIdentityProvider } from "#fixtures/identity-provider";
-import type { ProviderSettings } from "#sign-on/provider-settings";
-import { ProxyRules } from "../../../src/outbound/index.ts";
+import { ProxyRules } from "#platform/outbound/index";
+import type { ProviderSettings } from "#security/oidc/provider-settings";
 import { SILENT_LOGGER } from "../admin/admin-harness.ts";
 
 export const DIRECT = { proxies: new ProxyRules({}), trustSystem: () => undefined };

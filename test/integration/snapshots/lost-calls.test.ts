@@ -1,7 +1,7 @@
 // Snapshots of partitions are of different moments: who waits in vain after a restore is found, and
 // nobody else is.
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { keyedPartitionKey } from "#model";
+import { keyedPartitionKey } from "#core/model/index";
 import { ask, call, post, SnapshotLab, type TestNode } from "./snapshot-nodes.ts";
 import { serveWaiting } from "./waiting-services.ts";
 

@@ -19,11 +19,11 @@ import process from "node:process";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { systemClock, systemRandom, systemScheduler } from "#cluster";
 import { FakeS3, S3_BUCKET, S3_KEY, S3_REGION, S3_SECRET } from "#fixtures/s3-server";
+import type { ObjectStore } from "#platform/object-store/object-store";
 import {
-  type ObjectStore,
   type ObjectStoreSettings,
   openObjectStore,
-} from "../../../src/snapshots/index.ts";
+} from "#platform/object-store/open-object-store";
 import { silentLogger } from "../cluster/log-store/log-harness.ts";
 
 let server: FakeS3;

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { DirectoryStore } from "../../../src/snapshots/object-store/directory-store.ts";
+import { DirectoryStore } from "#platform/object-store/directory-store";
 import type { ForgetfulFiles } from "./forgetful-files.ts";
 
 const disk = vi.hoisted((): { files?: ForgetfulFiles } => ({}));

@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { AuditRow } from "#audit/audit-row";
+import type { AuditRow } from "#core/api-types/audit";
 import { ask, SnapshotLab, type TestNode } from "./snapshot-nodes.ts";
 
 const LAUNCHER = join(import.meta.dirname, "..", "..", "..", "src", "cli", "launcher.js");

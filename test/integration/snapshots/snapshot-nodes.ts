@@ -4,15 +4,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, vi } from "vitest";
 import type { Conditions } from "#base/conditions";
+import { openOperatorCalls } from "#cli/operator/operator-calls";
 import { systemClock, systemScheduler } from "#cluster";
-import { loadConfiguration } from "#config";
 import { type ServedDeployment, serveMeasured } from "#fixtures/metrics-services";
 import { FakeS3, S3_BUCKET, S3_KEY, S3_REGION, S3_SECRET } from "#fixtures/s3-server";
-import { ConditionRegistry, createLogger, createMetrics } from "#telemetry";
-import { openOperatorCalls } from "../../../src/cli/operator/operator-calls.ts";
-import { type RunningNode, startNode } from "../../../src/node/node.ts";
-import { systemWorld } from "../../../src/node/system-world.ts";
-import type { NodeWorld } from "../../../src/node/world.ts";
+import { type RunningNode, startNode } from "#node/node";
+import { systemWorld } from "#node/system-world";
+import type { NodeWorld } from "#node/world";
+import { loadConfiguration } from "#platform/config/index";
+import { ConditionRegistry, createLogger, createMetrics } from "#platform/telemetry/index";
 
 /** A snapshot as operators see it. */
 export interface Row {

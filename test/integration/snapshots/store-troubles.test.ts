@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import type { Condition } from "#base/conditions";
+import { openOperatorCalls } from "#cli/operator/operator-calls";
 import { findFreePorts } from "#fixtures/free-ports";
-import { openOperatorCalls } from "../../../src/cli/operator/operator-calls.ts";
 import { ask, call, post, SnapshotLab, type TestNode, totals } from "./snapshot-nodes.ts";
 
 const lab = SnapshotLab.use();

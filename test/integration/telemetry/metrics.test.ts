@@ -7,17 +7,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { systemClock } from "#cluster";
-import { loadConfiguration } from "#config";
 import { type ServedDeployment, serveMeasured } from "#fixtures/metrics-services";
+import { type RunningNode, startNode } from "#node/node";
+import { systemWorld } from "#node/system-world";
+import { loadConfiguration } from "#platform/config/index";
 import {
   backgroundScheduler,
   ConditionRegistry,
   createLogger,
   createMetrics,
   type Metrics,
-} from "#telemetry";
-import { type RunningNode, startNode } from "../../../src/node/node.ts";
-import { systemWorld } from "../../../src/node/system-world.ts";
+} from "#platform/telemetry/index";
 import { movedFamilies, parseScrape, type Scrape } from "./scrape.ts";
 
 /** What one healthy node that has just started cannot show, and why. */

@@ -15,16 +15,16 @@ import {
   systemScheduler,
 } from "#cluster";
 import { MemoryEngine } from "#engine";
-import type { NodeInvoker } from "#invoker";
-import { Listener } from "#listener/listener";
-import type { PartitionHost } from "#partition";
-import { ConditionRegistry, createMetrics } from "#telemetry";
-import { reportCluster } from "../../../src/node/conditions.ts";
-import { createNodeEndpoint } from "../../../src/node/endpoint.ts";
-import { readHealth } from "../../../src/node/health.ts";
-import { raftMetrics } from "../../../src/node/metrics/metrics.ts";
-import { observeNode } from "../../../src/node/metrics/readings.ts";
-import { nodeServers } from "../../../src/node/system-ports.ts";
+import { reportCluster } from "#node/conditions";
+import { createNodeEndpoint } from "#node/endpoint";
+import { readHealth } from "#node/health";
+import { raftMetrics } from "#node/metrics/metrics";
+import { observeNode } from "#node/metrics/readings";
+import { nodeServers } from "#node/system-ports";
+import { Listener } from "#platform/listener/listener";
+import { ConditionRegistry, createMetrics } from "#platform/telemetry/index";
+import type { NodeInvoker } from "#runtime/invoker/index";
+import type { PartitionHost } from "#runtime/partition/index";
 import { parseScrape } from "./scrape.ts";
 
 /** Cannot apply a certain record. */

@@ -1,6 +1,6 @@
 import * as restate from "@restatedev/restate-sdk";
 import { expect, test } from "vitest";
-import { everyCrash, randomFaults, type Scenario } from "../../../src/testing/index.ts";
+import { everyCrash, randomFaults, type Scenario } from "#libraries/testing/index";
 
 /** Runs scenarios with a handler of its own, which knows how often it has begun and what it did. */
 function payments(pay: (context: restate.ObjectContext, charged: string[]) => Promise<unknown>) {

@@ -5,10 +5,10 @@ import type { AddressInfo } from "node:net";
 
 import * as restate from "@restatedev/restate-sdk";
 import { expect, onTestFinished, test } from "vitest";
+import { COMMAND_TYPES } from "#core/model/index";
+import { CONTROL_TYPES } from "#core/service-protocol/index";
 import { NodeProcess } from "#fixtures/node-process";
-import { COMMAND_TYPES } from "#model";
-import { CONTROL_TYPES } from "#service-protocol";
-import { TestServer } from "../../../src/testing/index.ts";
+import { TestServer } from "#libraries/testing/index";
 
 const logger = (): void => undefined;
 const JSON_BODY = { method: "POST", headers: { "content-type": "application/json" } };

@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { expect, test } from "vitest";
-import { everyCrash } from "../../../src/testing/index.ts";
+import { everyCrash } from "#libraries/testing/index";
 
 type Context = restate.ObjectContext;
 /** `attempt` counts from 1: it stands for whatever changes outside of the handler. */

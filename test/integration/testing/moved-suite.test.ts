@@ -5,7 +5,7 @@ import {
   RestateContainer,
   RestateTestEnvironment,
   type TestEnvironmentOptions,
-} from "../../../src/testing/index.ts";
+} from "#libraries/testing/index";
 
 let attempts = 0;
 const cart = restate.object({

@@ -1,6 +1,6 @@
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { TestServer } from "../../../src/testing/index.ts";
+import { TestServer } from "#libraries/testing/index";
 
 const DAY_MS = 86_400_000;
 

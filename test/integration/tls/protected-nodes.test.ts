@@ -6,9 +6,9 @@ import { request } from "node:https";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { AuditPage } from "#core/api-types/audit";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
-import type { AuditPage } from "../../../src/audit/audit-row.ts";
 
 const REPOSITORY = join(import.meta.dirname, "..", "..", "..");
 const CERTIFICATES = join(REPOSITORY, "test", "fixtures", "certificates");

@@ -8,12 +8,12 @@ import { text } from "node:stream/consumers";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { UNHEARD_CONDITIONS } from "#base/conditions";
-import type { StetConfiguration } from "#config";
-import { HttpServer } from "#listener/http-server";
-import { Listener } from "#listener/listener";
-import { portTls } from "../../../src/node/protection.ts";
-import { Certificates } from "../../../src/tls/certificates.ts";
-import { defaultReply, FakeLogger } from "../../unit/ingress/support.ts";
+import { portTls } from "#node/protection";
+import type { StetConfiguration } from "#platform/config/index";
+import { HttpServer } from "#platform/listener/http-server";
+import { Listener } from "#platform/listener/listener";
+import { Certificates } from "#security/tls/certificates";
+import { defaultReply, FakeLogger } from "../../unit/api/ingress/support.ts";
 import { TestIngress } from "../ingress/support.ts";
 
 const FOLDER = join(import.meta.dirname, "..", "..", "fixtures", "certificates");

@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { UNHEARD_CONDITIONS } from "#base/conditions";
 import { systemClock } from "#cluster";
+import { openTracer } from "#connectors/tracing/tracer";
+import type { InvocationId } from "#core/model/index";
 import { askedFor, startHttpProxy } from "#fixtures/http-proxy";
 import { OtlpCollector } from "#fixtures/otlp-collector";
-import type { InvocationId } from "#model";
-import { ProxyRules } from "#outbound";
-import { backgroundScheduler, createLogger } from "#telemetry";
-import { openTracer } from "../../../src/tracing/tracer.ts";
+import { ProxyRules } from "#platform/outbound/index";
+import { backgroundScheduler, createLogger } from "#platform/telemetry/index";
 import { until } from "../../conformance/support/wait.ts";
 
 const pathOf = (name: string) => join(import.meta.dirname, "../../fixtures/certificates", name);

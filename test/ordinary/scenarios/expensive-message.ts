@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
-import { encodeFrame } from "#service-protocol";
+import { encodeFrame } from "#core/service-protocol/index";
 import type { Scenario } from "../scenario.ts";
 
 const MESSAGE_BYTES = 31 * 1024 * 1024;

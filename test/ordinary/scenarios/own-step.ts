@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
+import { encodeFrame } from "#core/service-protocol/index";
 import { restate } from "#fixtures/restate-protocol";
-import { encodeFrame } from "#service-protocol";
 import type { Scenario } from "../scenario.ts";
 import type { Stage } from "../stage.ts";
 

@@ -1,8 +1,8 @@
 /**
  * Restores of single moments into other worlds, each with its own copy of what the outside knows.
  */
-import { chooseRestorePoint, listBackups } from "../../../src/backups/index.ts";
-import type { RestoreWish } from "../../../src/backups/restore-point.ts";
+import { chooseRestorePoint, listBackups } from "#backup/backups/index";
+import type { RestoreWish } from "#backup/backups/restore-point";
 import type { BackedUpBank } from "../nodes/backed-up-bank.ts";
 import type { SimRandom } from "../sim-random.ts";
 import { SimWorld } from "../sim-world.ts";

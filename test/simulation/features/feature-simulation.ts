@@ -1,9 +1,10 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type BackupStatus, chooseRestorePoint } from "../../../src/backups/index.ts";
-import type { RestoreWish } from "../../../src/backups/restore-point.ts";
-import { MemoryStore } from "../../unit/snapshots/memory-store.ts";
+import { chooseRestorePoint } from "#backup/backups/index";
+import type { RestoreWish } from "#backup/backups/restore-point";
+import type { BackupStatus } from "#core/api-types/backups";
+import { MemoryStore } from "../../unit/backup/snapshots/memory-store.ts";
 import { BackedUpBank, type BankOptions } from "../nodes/backed-up-bank.ts";
 import type { NodeSimulationOptions } from "../nodes/node-simulation.ts";
 import type { SimBroker, SimLog } from "../nodes/sim-kafka.ts";

@@ -1,6 +1,7 @@
 /** Reads the change feed of one cluster after the other, and holds it to `docs/change-feed.md`. */
-import type { PageEnd } from "#change-feed/api-types";
-import { parseCursor } from "#change-feed/cursor";
+
+import { parseCursor } from "#connectors/change-feed/cursor";
+import type { PageEnd } from "#core/api-types/change-feed";
 import type { BackedUpBank } from "../nodes/backed-up-bank.ts";
 import type { Moves } from "../nodes/sim-bank.ts";
 import type { SimLog } from "../nodes/sim-kafka.ts";

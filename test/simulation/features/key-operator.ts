@@ -1,9 +1,9 @@
 /** An operator who changes keys and secrets as the manual says, whatever fails meanwhile. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { KeyReport } from "#sealing";
-import type { BackupList } from "../../../src/backups/index.ts";
-import { MemoryStore } from "../../unit/snapshots/memory-store.ts";
+import type { BackupList } from "#core/api-types/backups";
+import type { KeyReport } from "#security/encryption/index";
+import { MemoryStore } from "../../unit/backup/snapshots/memory-store.ts";
 import type { BackedUpBank } from "../nodes/backed-up-bank.ts";
 import { DESTINATION, DOOMED, MARK } from "./notes.ts";
 import type { Outside } from "./outside.ts";

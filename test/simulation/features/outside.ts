@@ -1,5 +1,5 @@
 /** All that outlives a cluster: clients, their ledgers, and what they are promised. */
-import type { SubscriptionStatus } from "#subscriptions/status-types";
+import type { SubscriptionStatus } from "#core/api-types/subscriptions";
 import { type BackedUpBank, movedBy, type Order } from "../nodes/backed-up-bank.ts";
 import { SimKafka } from "../nodes/sim-kafka.ts";
 import type { SimWorld } from "../sim-world.ts";

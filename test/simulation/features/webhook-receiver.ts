@@ -5,7 +5,7 @@ import {
   type RequestStream,
   type StreamHandlers,
   TransportError,
-} from "../../../src/invoker/transport/transport.ts";
+} from "#runtime/invoker/transport/transport";
 import type { Receiver } from "../nodes/sim-deployment.ts";
 import { SimRandom } from "../sim-random.ts";
 import type { SimProcess } from "../sim-world.ts";

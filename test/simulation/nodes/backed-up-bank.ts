@@ -1,10 +1,10 @@
 /** A simulated cluster that moves money and makes backups, and copies that are restored of it. */
 import { decodeJson } from "#base/json-bytes";
-import type { StetConfiguration } from "#config";
-import type { InvocationId } from "#model";
-import { splitInstance } from "#partition-store";
-import type { BackupList, BackupStatus } from "../../../src/backups/index.ts";
-import { MemoryStore } from "../../unit/snapshots/memory-store.ts";
+import type { BackupList, BackupStatus } from "#core/api-types/backups";
+import type { InvocationId } from "#core/model/index";
+import type { StetConfiguration } from "#platform/config/index";
+import { splitInstance } from "#runtime/partition-store/index";
+import { MemoryStore } from "../../unit/backup/snapshots/memory-store.ts";
 import { SimWorld } from "../sim-world.ts";
 import { leaderOf } from "./node-checks.ts";
 import { decodeValue, type Handler, SimAttempt } from "./sim-attempt.ts";

@@ -1,5 +1,5 @@
-import type { InvocationId, InvocationStatus } from "#model";
-import { partitionDigest, splitInstance } from "#partition-store";
+import type { InvocationId, InvocationStatus } from "#core/model/index";
+import { partitionDigest, splitInstance } from "#runtime/partition-store/index";
 import { decodeValue } from "./sim-attempt.ts";
 import { textOf } from "./sim-caller.ts";
 import type { SimLedger } from "./sim-ledger.ts";

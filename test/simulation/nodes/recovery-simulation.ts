@@ -1,6 +1,6 @@
+import { planRecoveries } from "#cli/operator/plan-recoveries";
 import type { PartitionReply, StatusReply } from "#cluster";
 import type { ConfState } from "#raft";
-import { planRecoveries } from "../../../src/cli/operator/plan-recoveries.ts";
 import type { SimRandom } from "../sim-random.ts";
 import { SimWorld } from "../sim-world.ts";
 import { isMetadataLed, leaderOf } from "./node-checks.ts";

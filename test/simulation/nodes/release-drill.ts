@@ -1,5 +1,5 @@
-import type { InvocationStatus } from "#model";
-import { MemoryStore } from "../../unit/snapshots/memory-store.ts";
+import type { InvocationStatus } from "#core/model/index";
+import { MemoryStore } from "../../unit/backup/snapshots/memory-store.ts";
 import type { SimRandom } from "../sim-random.ts";
 import { SimWorld } from "../sim-world.ts";
 import { leaderOf } from "./node-checks.ts";

@@ -1,4 +1,4 @@
-import type { InvocationId } from "#model";
+import type { InvocationId } from "#core/model/index";
 import type { SimRandom } from "../sim-random.ts";
 import { SimWorld } from "../sim-world.ts";
 import type { NodeSimulationOptions } from "./node-simulation.ts";

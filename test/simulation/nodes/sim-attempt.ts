@@ -1,5 +1,4 @@
 import Long from "long";
-import { CombinatorType, type Fields, restate } from "#fixtures/restate-protocol";
 import {
   COMMAND_TYPES,
   decodeNotification,
@@ -7,8 +6,9 @@ import {
   type InvocationId,
   isNotificationType,
   type NotificationResult,
-} from "#model";
-import { CONTROL_TYPES, encodeFrame, type Frame, FrameDecoder } from "#service-protocol";
+} from "#core/model/index";
+import { CONTROL_TYPES, encodeFrame, type Frame, FrameDecoder } from "#core/service-protocol/index";
+import { CombinatorType, type Fields, restate } from "#fixtures/restate-protocol";
 import type { HandlerConnection, HandlerRunner, SimDeployment } from "./sim-deployment.ts";
 import { targetOfPath } from "./sim-deployment.ts";
 import type { SimLedger } from "./sim-ledger.ts";

@@ -1,5 +1,10 @@
 import { Abandonable } from "#base/abandonable";
-import { deriveInvocationId, type InvocationId, type InvocationResult, NOT_FOUND } from "#model";
+import {
+  deriveInvocationId,
+  type InvocationId,
+  type InvocationResult,
+  NOT_FOUND,
+} from "#core/model/index";
 import type { SimRandom } from "../sim-random.ts";
 import type { SimWorld } from "../sim-world.ts";
 import { targetOf } from "./sim-handlers.ts";

@@ -1,4 +1,4 @@
-import type { InvocationId } from "#model";
+import type { InvocationId } from "#core/model/index";
 import type { SimRandom } from "../sim-random.ts";
 import type { SimWorld } from "../sim-world.ts";
 import { decodeValue } from "./sim-attempt.ts";

@@ -1,5 +1,5 @@
 import type { Logger } from "#base/logger";
-import { loadEntrances } from "../../../src/node/entrances.ts";
+import { loadEntrances } from "#node/entrances";
 import { SimNetwork } from "../sim-network.ts";
 import type { SimRandom } from "../sim-random.ts";
 import type { SimWorld } from "../sim-world.ts";
@@ -111,18 +111,18 @@ export class SimCluster {
     await loadEntrances();
     // What is loaded later takes time that is not simulated.
     if (this.#environment.archive !== undefined) {
-      await import("../../../src/node/snapshots.ts");
-      await import("../../../src/node/backups.ts");
-      await import("../../../src/node/restore.ts");
-      await import("../../../src/node/resize.ts");
-      await import("#sealing");
-      await import("#events");
+      await import("#node/snapshots");
+      await import("#node/backups");
+      await import("#node/restore");
+      await import("#node/resize");
+      await import("#security/encryption/index");
+      await import("#connectors/events/index");
     }
     if (this.#environment.kafka !== undefined) {
-      await import("#aws");
-      await import("#kafka/client/sender");
-      await import("#kafka/consumer/kafka-source");
-      await import("#change-feed/change-feed");
+      await import("#platform/aws/index");
+      await import("#connectors/kafka/client/sender");
+      await import("#connectors/kafka/consumer/kafka-source");
+      await import("#connectors/change-feed/change-feed");
     }
     for (let i = 0; i < machines; i++) this.#addMachine();
     const areReady = (): boolean => this.servers.every(({ host }) => host !== undefined);

@@ -1,4 +1,4 @@
-import { loadConfiguration, type StetConfiguration } from "#config";
+import { loadConfiguration, type StetConfiguration } from "#platform/config/index";
 import type { ServerSettings, SimArchive } from "./sim-server.ts";
 
 /** What the configuration of a simulated node depends on. */

@@ -1,12 +1,12 @@
-import type { InvocationId } from "#model";
-import { DISCOVERY_PATH, invocationContentType } from "#service-protocol";
+import type { InvocationId } from "#core/model/index";
+import { DISCOVERY_PATH, invocationContentType } from "#core/service-protocol/index";
 import {
   type OpenRequest,
   type RequestStream,
   type StreamHandlers,
   type Transport,
   TransportError,
-} from "../../../src/invoker/transport/transport.ts";
+} from "#runtime/invoker/transport/transport";
 import type { SimRandom } from "../sim-random.ts";
 import type { SimProcess, SimWorld } from "../sim-world.ts";
 

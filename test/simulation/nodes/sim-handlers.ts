@@ -1,4 +1,4 @@
-import type { InvocationTarget } from "#model";
+import type { InvocationTarget } from "#core/model/index";
 import type { Awaited, Handler, SimAttempt } from "./sim-attempt.ts";
 
 /** A step of the program that an orchestrator runs. */

@@ -1,7 +1,7 @@
 /** The coordinator of one consumer group. Answers are as those of `SimBroker`. */
 import type { ScheduledCall } from "#base/clock";
-import type { Request } from "../../../src/kafka/client/wire.ts";
-import type { Commit } from "../../../src/kafka/consumer/group.ts";
+import type { Request } from "#connectors/kafka/client/wire";
+import type { Commit } from "#connectors/kafka/consumer/group";
 import type { SimWorld } from "../sim-world.ts";
 
 /** A request without the id of its group. */

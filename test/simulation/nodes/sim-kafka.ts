@@ -5,11 +5,11 @@ import {
   protocolErrors,
   ResponseError,
 } from "@platformatic/kafka";
-import type { KafkaWorld } from "#kafka";
-import { NO_ID } from "../../../src/kafka/client/brokers.ts";
-import { FETCH_SINCE } from "../../../src/kafka/client/fetch-answer.ts";
-import { EARLIEST, LATEST } from "../../../src/kafka/client/offsets.ts";
-import type { Address, Request, RequestName, Wire } from "../../../src/kafka/client/wire.ts";
+import { NO_ID } from "#connectors/kafka/client/brokers";
+import { FETCH_SINCE } from "#connectors/kafka/client/fetch-answer";
+import { EARLIEST, LATEST } from "#connectors/kafka/client/offsets";
+import type { Address, Request, RequestName, Wire } from "#connectors/kafka/client/wire";
+import type { KafkaWorld } from "#connectors/kafka/index";
 import type { SimRandom } from "../sim-random.ts";
 import type { SimProcess, SimWorld } from "../sim-world.ts";
 import { SimGroup } from "./sim-kafka-group.ts";

@@ -1,5 +1,5 @@
-import type { InvocationId } from "#model";
-import type { Frame } from "#service-protocol";
+import type { InvocationId } from "#core/model/index";
+import type { Frame } from "#core/service-protocol/index";
 import type { SimWorld } from "../sim-world.ts";
 
 /** One append to a list of an object, as the outside knows it. */

@@ -1,10 +1,10 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Readable, Writable } from "node:stream";
-import type { Admin } from "#admin";
+import type { Admin } from "#api/admin/index";
+import type { Ingress } from "#api/ingress/index";
 import type { Abandonable } from "#base/abandonable";
-import type { Ingress } from "#ingress";
-import type { ConnectionFacts } from "#listener/connection-facts";
-import type { NodePorts } from "../../../src/node/world.ts";
+import type { NodePorts } from "#node/world";
+import type { ConnectionFacts } from "#platform/listener/connection-facts";
 import { addressOf } from "./sim-node-transport.ts";
 
 /** A request as clients make it. */

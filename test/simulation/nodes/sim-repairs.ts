@@ -1,4 +1,4 @@
-import type { InvocationId, InvocationResult } from "#model";
+import type { InvocationId, InvocationResult } from "#core/model/index";
 import type { SimRandom } from "../sim-random.ts";
 import { decodeValue } from "./sim-attempt.ts";
 import { type SimCaller, textOf } from "./sim-caller.ts";

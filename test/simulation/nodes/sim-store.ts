@@ -1,5 +1,5 @@
-import type { ObjectStore } from "../../../src/snapshots/index.ts";
-import { unavailable } from "../../unit/snapshots/memory-store.ts";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import { unavailable } from "../../unit/backup/snapshots/memory-store.ts";
 import type { SimProcess, SimWorld } from "../sim-world.ts";
 
 /** What goes wrong with an object store; may be changed at any time. */

@@ -1,5 +1,5 @@
 /** A simulated cluster with a subscription, and a ledger of the records that it has to call. */
-import type { SubscriptionStatus } from "#subscriptions/status-types";
+import type { SubscriptionStatus } from "#core/api-types/subscriptions";
 import type { SimRandom } from "../sim-random.ts";
 import { SimWorld } from "../sim-world.ts";
 import { decodeValue, type Handler, SimAttempt } from "./sim-attempt.ts";

@@ -1,4 +1,4 @@
-import { ALL_ROUTES } from "../../../src/admin/routes/all-routes.ts";
+import { ALL_ROUTES } from "#api/admin/routes/all-routes";
 import { table } from "./markdown.ts";
 
 const INTRODUCTION = `# Admin API

@@ -1,6 +1,6 @@
 import type { Command, Option } from "commander";
-import { GENERAL_OPTIONS } from "../../../src/cli/help/help.ts";
-import { createProgram, type ProgramOptions } from "../../../src/cli/program.ts";
+import { GENERAL_OPTIONS } from "#cli/help/help";
+import { createProgram, type ProgramOptions } from "#cli/program";
 import { sentence, table, wrap } from "./markdown.ts";
 
 const INTRODUCTION = `# Commands

@@ -1,12 +1,12 @@
-import { SERVER_FLAGS } from "../../../src/cli/server-flags.ts";
-import { INHERITED, inherit } from "../../../src/config/inherit.ts";
-import { invocationShape } from "../../../src/config/invocation-section.ts";
-import { WELL_KNOWN_VARIABLES } from "../../../src/config/layers.ts";
-import { PORTS, resolveListener } from "../../../src/config/listener.ts";
-import { nodeShape } from "../../../src/config/node-section.ts";
-import { fileSchema, KNOWN_KEYS, type KnownKey } from "../../../src/config/schema.ts";
-import { telemetryShape } from "../../../src/config/telemetry-section.ts";
-import { hasNoEffect } from "../../../src/config/without-effect.ts";
+import { SERVER_FLAGS } from "#cli/server-flags";
+import { INHERITED, inherit } from "#platform/config/inherit";
+import { invocationShape } from "#platform/config/invocation-section";
+import { WELL_KNOWN_VARIABLES } from "#platform/config/layers";
+import { PORTS, resolveListener } from "#platform/config/listener";
+import { nodeShape } from "#platform/config/node-section";
+import { fileSchema, KNOWN_KEYS, type KnownKey } from "#platform/config/schema";
+import { telemetryShape } from "#platform/config/telemetry-section";
+import { hasNoEffect } from "#platform/config/without-effect";
 import { sentence, table, wrap } from "./markdown.ts";
 
 const INTRODUCTION = `# Configuration

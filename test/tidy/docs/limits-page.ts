@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { inherit } from "../../../src/config/inherit.ts";
-import { fileSchema } from "../../../src/config/schema.ts";
+import { inherit } from "#platform/config/inherit";
+import { fileSchema } from "#platform/config/schema";
 import { ROOT } from "../source-files.ts";
 import { table } from "./markdown.ts";
 
@@ -18,20 +18,24 @@ const CALLS: readonly Limit[] = [
   ["body of a call", "ingress.request-size-limit", "PAYLOAD_TOO_LARGE"],
   [
     "body of a request for facts, such as a status or a health check",
-    ["src/ingress/http/ingress-request.ts", "READ_BYTES_MAX"],
+    ["src/api/ingress/http/ingress-request.ts", "READ_BYTES_MAX"],
     "PAYLOAD_TOO_LARGE",
   ],
   [
     "headers of a call",
-    ["src/ingress/http1/request-head.ts", "HEADERS_COUNT_MAX"],
+    ["src/api/ingress/http1/request-head.ts", "HEADERS_COUNT_MAX"],
     "HEADERS_TOO_LARGE",
   ],
   [
     "headers of a call, in bytes",
-    ["src/ingress/http1/request-parser.ts", "HEAD_BYTES_MAX"],
+    ["src/api/ingress/http1/request-parser.ts", "HEAD_BYTES_MAX"],
     "HEADERS_TOO_LARGE",
   ],
-  ["path of a call", ["src/ingress/http1/request-head.ts", "TARGET_BYTES_MAX"], "TARGET_TOO_LONG"],
+  [
+    "path of a call",
+    ["src/api/ingress/http1/request-head.ts", "TARGET_BYTES_MAX"],
+    "TARGET_TOO_LONG",
+  ],
   [
     "calls of one connection at a time, over HTTP/2",
     "ingress.http2-max-concurrent-streams",
@@ -39,7 +43,7 @@ const CALLS: readonly Limit[] = [
   ],
   [
     "scope, and each part of a limit key, in characters",
-    ["src/schema/rule-book.ts", "VALUE_BYTES_MAX"],
+    ["src/core/model/scope-name.ts", "VALUE_BYTES_MAX"],
     "INVALID_ARGUMENT",
   ],
   [
@@ -61,12 +65,12 @@ const HANDLERS: readonly Limit[] = [
   ],
   [
     "a request to a [Lambda function](lambda.md#payload-limits), compressed and in base64",
-    ["src/invoker/transport/lambda/lambda-event.ts", "LAMBDA_PAYLOAD_BYTES_MAX"],
+    ["src/runtime/invoker/transport/lambda/lambda-event.ts", "LAMBDA_PAYLOAD_BYTES_MAX"],
     "the attempt fails",
   ],
   [
     "a request to it before compression, or a result after decompression",
-    ["src/invoker/transport/lambda/lambda-event.ts", "LAMBDA_BODY_BYTES_MAX"],
+    ["src/runtime/invoker/transport/lambda/lambda-event.ts", "LAMBDA_BODY_BYTES_MAX"],
     "the attempt fails",
   ],
   ["memory of all running invocations", "worker.invoker.memory-limit", "they wait"],
@@ -90,22 +94,22 @@ const HANDLERS: readonly Limit[] = [
 const SUBSCRIPTIONS: readonly Limit[] = [
   [
     "subscriptions",
-    ["src/subscriptions/subscription-desk.ts", "SUBSCRIPTIONS_MAX"],
+    ["src/connectors/subscriptions/subscription-desk.ts", "SUBSCRIPTIONS_MAX"],
     "REGISTRY_FULL",
   ],
   [
     "all subscriptions with their options",
-    ["src/subscriptions/subscription-registry.ts", "DOCUMENT_BYTES_MAX"],
+    ["src/connectors/subscriptions/subscription-registry.ts", "DOCUMENT_BYTES_MAX"],
     "REGISTRY_FULL",
   ],
   [
     "properties of a Kafka cluster",
-    ["src/kafka/properties.ts", "PROPERTIES_BYTES_MAX"],
+    ["src/connectors/kafka/properties.ts", "PROPERTIES_BYTES_MAX"],
     "KAFKA_PROPERTIES_INVALID",
   ],
   [
     "properties of all Kafka clusters",
-    ["src/kafka/cluster-registry.ts", "DOCUMENT_BYTES_MAX"],
+    ["src/connectors/kafka/cluster-registry.ts", "DOCUMENT_BYTES_MAX"],
     "REGISTRY_FULL",
   ],
   [
@@ -115,27 +119,35 @@ const SUBSCRIPTIONS: readonly Limit[] = [
   ],
   [
     "its key, in bytes",
-    ["src/ingress/source-call.ts", "KEY_LENGTH_MAX"],
+    ["src/connectors/subscriptions/source-call.ts", "KEY_LENGTH_MAX"],
     "it cannot become a call",
   ],
-  ["its headers", ["src/ingress/source-call.ts", "HEADERS_MAX"], "it cannot become a call"],
+  [
+    "its headers",
+    ["src/connectors/subscriptions/source-call.ts", "HEADERS_MAX"],
+    "it cannot become a call",
+  ],
   [
     "rows of an outbox that count as its lag",
-    ["src/outbox/outbox-table.ts", "COUNTED_MAX"],
+    ["src/connectors/postgres-outbox/outbox-table.ts", "COUNTED_MAX"],
     "the lag shows no more",
   ],
 ];
 const EVENTS: readonly Limit[] = [
-  ["destinations", ["src/events/event-book.ts", "DESTINATIONS_MAX"], "EVENT_SETTINGS_FULL"],
-  ["event rules", ["src/events/event-book.ts", "RULES_MAX"], "EVENT_SETTINGS_FULL"],
+  [
+    "destinations",
+    ["src/connectors/events/event-book.ts", "DESTINATIONS_MAX"],
+    "EVENT_SETTINGS_FULL",
+  ],
+  ["event rules", ["src/connectors/events/event-book.ts", "RULES_MAX"], "EVENT_SETTINGS_FULL"],
   [
     "a result in the event of a rule",
-    ["src/state-machine/event-rules.ts", "RESULT_BYTES_MAX"],
+    ["src/core/state-machine/event-rules.ts", "RESULT_BYTES_MAX"],
     "it is left out",
   ],
   [
     "the answer to a webhook",
-    ["src/events/webhook.ts", "ANSWER_BYTES_MAX"],
+    ["src/connectors/events/webhook.ts", "ANSWER_BYTES_MAX"],
     "the rest is not read",
   ],
 ];
@@ -148,150 +160,154 @@ const ADMIN: readonly Limit[] = [
   ],
   [
     "body with SQL, lists, options or payloads",
-    ["src/admin/body-size.ts", "LARGE_BODY_BYTES_MAX"],
+    ["src/api/admin/body-size.ts", "LARGE_BODY_BYTES_MAX"],
     "PAYLOAD_TOO_LARGE",
   ],
-  ["values of JSON in a body", ["src/admin/body-size.ts", "VALUES_MAX"], "PAYLOAD_TOO_LARGE"],
+  ["values of JSON in a body", ["src/api/admin/body-size.ts", "VALUES_MAX"], "PAYLOAD_TOO_LARGE"],
   [
     "the same with lists or options, not with payloads",
-    ["src/admin/body-size.ts", "LIST_VALUES_MAX"],
+    ["src/api/admin/body-size.ts", "LIST_VALUES_MAX"],
     "PAYLOAD_TOO_LARGE",
   ],
   [
     "large bodies of reads at a time, on one node",
-    ["src/admin/body-size.ts", "READS_HELD_BYTES_MAX"],
+    ["src/api/admin/body-size.ts", "READS_HELD_BYTES_MAX"],
     "TOO_MANY_REQUESTS",
   ],
   [
     "large bodies of changes at a time, on one node",
-    ["src/admin/body-size.ts", "CHANGES_HELD_BYTES_MAX"],
+    ["src/api/admin/body-size.ts", "CHANGES_HELD_BYTES_MAX"],
     "TOO_MANY_REQUESTS",
   ],
   [
     "reads of over 1 KiB that wait to be parsed",
-    ["src/listener/body-turns.ts", "WAITING_MAX"],
+    ["src/platform/listener/body-turns.ts", "WAITING_MAX"],
     "TOO_MANY_REQUESTS",
   ],
   [
     "such requests that need no token, as to sign in",
-    ["src/listener/body-turns.ts", "STRANGERS_MAX"],
+    ["src/platform/listener/body-turns.ts", "STRANGERS_MAX"],
     "TOO_MANY_REQUESTS",
   ],
   ["a file that a command reads", ["src/cli/read-input.ts", "FILE_BYTES_MAX"], "it is refused"],
   [
     "what a search looks at, of each input and result",
-    ["src/partition/feed/told-rows.ts", "SEARCHED_BYTES_MAX"],
+    ["src/runtime/partition/feed/told-rows.ts", "SEARCHED_BYTES_MAX"],
     "the rest is not found",
   ],
   [
     "business fields of a service",
-    ["src/model/about-fields.ts", "ABOUT_FIELDS_MAX"],
+    ["src/core/model/about-fields.ts", "ABOUT_FIELDS_MAX"],
     "the others are not shown",
   ],
   [
     "rows that a query reads without the index",
-    ["src/introspection/introspection.ts", "ROWS_MAX"],
+    ["src/api/introspection/introspection.ts", "ROWS_MAX"],
     "QUERY_FAILED",
   ],
   [
     "entries that a query of `sys_journal` reads",
-    ["src/introspection/queries/query-handle.ts", "ENTRIES_MAX"],
+    ["src/api/introspection/queries/query-handle.ts", "ENTRIES_MAX"],
     "QUERY_FAILED",
   ],
   [
     "failed attempts that `sys_step` reads",
-    ["src/introspection/step-rows.ts", "FAILURES_MAX"],
+    ["src/api/introspection/step-rows.ts", "FAILURES_MAX"],
     "QUERY_FAILED",
   ],
   [
     "open steps of one journal in `sys_step`",
-    ["src/introspection/step-rows.ts", "OPEN_BYTES_MAX"],
+    ["src/api/introspection/step-rows.ts", "OPEN_BYTES_MAX"],
     "QUERY_FAILED",
   ],
   [
     "the last entries of a journal, newest first",
-    ["src/introspection/journal-decoder.ts", "TAIL_BYTES_MAX"],
+    ["src/api/introspection/journal-decoder.ts", "TAIL_BYTES_MAX"],
     "QUERY_FAILED",
   ],
   ["memory of all queries", "admin.query-engine.memory-size", "QUERY_FAILED"],
   [
     "what the query process takes on top of that",
-    ["src/introspection/process/watchdog.ts", "OVERHEAD_BYTES_MAX"],
+    ["src/api/introspection/process/watchdog.ts", "OVERHEAD_BYTES_MAX"],
     "QUERY_FAILED",
   ],
   ["time of a query, list or search", "admin.query-engine.timeout", "QUERY_FAILED"],
   [
     "queries of one client that wait for others",
-    ["src/introspection/introspection.ts", "QUEUE_MAX"],
+    ["src/api/introspection/introspection.ts", "QUEUE_MAX"],
     "TOO_MANY_REQUESTS",
   ],
   [
     "words and values in a SQL statement",
-    ["src/introspection/dialect/statement-reader.ts", "TOKENS_MAX"],
+    ["src/api/introspection/dialect/statement-reader.ts", "TOKENS_MAX"],
     "QUERY_INVALID",
   ],
   [
     "replay checks at a time, on one node",
-    ["src/admin/replay-check.ts", "REPLAY_CHECKS_MAX"],
+    ["src/api/admin/replay-check.ts", "REPLAY_CHECKS_MAX"],
     "TOO_MANY_REQUESTS",
   ],
   [
     "time of a replay check on a node",
-    ["src/admin/replay-check.ts", "REPLAY_CHECK_MS_MAX"],
+    ["src/api/admin/replay-check.ts", "REPLAY_CHECK_MS_MAX"],
     "the other calls count as skipped",
   ],
   [
     "a journal in such a check",
-    ["src/admin/replay-check.ts", "REPLAYED_JOURNAL_BYTES_MAX"],
+    ["src/api/admin/replay-check.ts", "REPLAYED_JOURNAL_BYTES_MAX"],
     "it counts as skipped",
   ],
   [
     "ids in one request that changes many",
-    ["src/admin/routes/operations.ts", "IDS_MAX"],
+    ["src/api/admin/routes/operations.ts", "IDS_MAX"],
     "INVALID_ARGUMENT",
   ],
   [
     "changes of an operation per second",
-    ["src/admin/routes/operations.ts", "PER_SECOND_MAX"],
+    ["src/api/admin/routes/operations.ts", "PER_SECOND_MAX"],
     "INVALID_ARGUMENT",
   ],
-  ["saved views", ["src/admin/board/board.ts", "VIEWS_MAX"], "BOARD_FULL"],
+  ["saved views", ["src/api/admin/board/board.ts", "VIEWS_MAX"], "BOARD_FULL"],
   [
     "causes that are marked as known",
-    ["src/admin/board/board.ts", "KNOWN_CAUSES_MAX"],
+    ["src/api/admin/board/board.ts", "KNOWN_CAUSES_MAX"],
     "BOARD_FULL",
   ],
   [
     "all saved views together",
-    ["src/admin/board/shared-list.ts", "LIST_BYTES_MAX"],
+    ["src/api/admin/board/shared-list.ts", "LIST_BYTES_MAX"],
     "REGISTRY_FULL",
   ],
-  ["queues that are paused", ["src/schema/rule-book.ts", "PAUSED_QUEUES_MAX"], "RULE_BOOK_FULL"],
+  [
+    "queues that are paused",
+    ["src/runtime/schema/rule-book.ts", "PAUSED_QUEUES_MAX"],
+    "RULE_BOOK_FULL",
+  ],
   [
     "operations that wait",
-    ["src/admin/operations/operation-desk.ts", "WAITING_MAX"],
+    ["src/api/admin/bulk/operation-desk.ts", "WAITING_MAX"],
     "TOO_MANY_REQUESTS",
   ],
   [
     "input of a schedule",
-    ["src/admin/schedules/read-schedule.ts", "PAYLOAD_BYTES_MAX"],
+    ["src/api/admin/schedules/read-schedule.ts", "PAYLOAD_BYTES_MAX"],
     "PAYLOAD_TOO_LARGE",
   ],
   [
     "people who are signed in",
-    ["src/sign-on/session-registry.ts", "SESSIONS_MAX"],
+    ["src/security/oidc/session-registry.ts", "SESSIONS_MAX"],
     "the oldest sessions end",
   ],
   [
     "places at which one person is signed in",
-    ["src/sign-on/session-registry.ts", "SESSIONS_MAX_PER_PERSON"],
+    ["src/security/oidc/session-registry.ts", "SESSIONS_MAX_PER_PERSON"],
     "their oldest session ends",
   ],
   ["size of the audit log", "audit.max-size", "its oldest entries are removed"],
   ["age of entries in the audit log", "audit.retention", "they are removed"],
   [
     "readers of the change feed at a node",
-    ["src/change-feed/change-feed.ts", "READERS_MAX"],
+    ["src/connectors/change-feed/change-feed.ts", "READERS_MAX"],
     "TOO_MANY_REQUESTS",
   ],
 ];
@@ -300,17 +316,17 @@ const BACKUPS: readonly Limit[] = [
   ["backups that are kept, without `keep-for`", "backup.keep-last", "the oldest are removed"],
   [
     "backups that are kept, with `keep-for`",
-    ["src/backups/retention.ts", "BACKUPS_MAX"],
+    ["src/backup/backups/retention.ts", "BACKUPS_MAX"],
     "the oldest are removed",
   ],
   [
     "attempts of one backup",
-    ["src/backups/backup-keeper.ts", "ATTEMPTS_MAX"],
+    ["src/backup/backups/backup-keeper.ts", "ATTEMPTS_MAX"],
     "BACKUP_NOT_COMPLETED",
   ],
   [
     "moments that wait for the archive of the log",
-    ["src/backups/log-archiver.ts", "WAITING_CUTS_MAX"],
+    ["src/backup/backups/log-archiver.ts", "WAITING_CUTS_MAX"],
     "every other one is dropped",
   ],
 ];

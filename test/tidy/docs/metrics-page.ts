@@ -1,22 +1,18 @@
-import type { FamilyDescription } from "#telemetry";
-import { backupFamilies } from "../../../src/telemetry/families/backups.ts";
-import { changeFeedFamilies } from "../../../src/telemetry/families/change-feed.ts";
-import { eventFamilies } from "../../../src/telemetry/families/events.ts";
-import { ingressFamilies } from "../../../src/telemetry/families/ingress.ts";
-import { connectionFamilies, invokerFamilies } from "../../../src/telemetry/families/invoker.ts";
-import {
-  logFamilies,
-  metadataFamilies,
-  raftFamilies,
-} from "../../../src/telemetry/families/log.ts";
-import { nodeFamilies } from "../../../src/telemetry/families/node.ts";
-import { partitionFamilies } from "../../../src/telemetry/families/partition.ts";
-import { snapshotFamilies } from "../../../src/telemetry/families/snapshots.ts";
-import { storageFamilies } from "../../../src/telemetry/families/storage.ts";
-import { subscriptionFamilies } from "../../../src/telemetry/families/subscriptions.ts";
-import { tracingFamilies } from "../../../src/telemetry/families/tracing.ts";
-import { addProcessMetrics } from "../../../src/telemetry/process-metrics.ts";
-import { Registry } from "../../../src/telemetry/registry.ts";
+import { backupFamilies } from "#platform/telemetry/families/backups";
+import { changeFeedFamilies } from "#platform/telemetry/families/change-feed";
+import { eventFamilies } from "#platform/telemetry/families/events";
+import { ingressFamilies } from "#platform/telemetry/families/ingress";
+import { connectionFamilies, invokerFamilies } from "#platform/telemetry/families/invoker";
+import { logFamilies, metadataFamilies, raftFamilies } from "#platform/telemetry/families/log";
+import { nodeFamilies } from "#platform/telemetry/families/node";
+import { partitionFamilies } from "#platform/telemetry/families/partition";
+import { snapshotFamilies } from "#platform/telemetry/families/snapshots";
+import { storageFamilies } from "#platform/telemetry/families/storage";
+import { subscriptionFamilies } from "#platform/telemetry/families/subscriptions";
+import { tracingFamilies } from "#platform/telemetry/families/tracing";
+import type { FamilyDescription } from "#platform/telemetry/index";
+import { addProcessMetrics } from "#platform/telemetry/process-metrics";
+import { Registry } from "#platform/telemetry/registry";
 import { wrap } from "./markdown.ts";
 
 const INTRODUCTION = `# Metrics

@@ -2,7 +2,7 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { KNOWN_KEYS } from "../../../src/config/schema.ts";
+import { KNOWN_KEYS } from "#platform/config/schema";
 import { ROOT } from "../source-files.ts";
 
 const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");

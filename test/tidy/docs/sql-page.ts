@@ -1,5 +1,5 @@
-import { TABLES } from "../../../src/introspection/catalogue.ts";
-import type { AnyTable, ColumnType } from "../../../src/introspection/table.ts";
+import { TABLES } from "#api/introspection/catalogue";
+import type { AnyTable, ColumnType } from "#api/introspection/table";
 import { sentence, table, wrap } from "./markdown.ts";
 
 const INTRODUCTION = `# SQL

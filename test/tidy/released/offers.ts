@@ -1,6 +1,6 @@
 /** What the sources of a revision offer to programs, as facts that can be compared. */
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, readFileSync } from "node:fs";
+import { join, resolve } from "node:path";
 import type { Command, Option } from "commander";
 
 /** Items by subject, such as `--json` of `stet nodes list`. No item contains a space. */
@@ -22,7 +22,7 @@ export async function readOffers(root: string): Promise<Offers> {
   const add: Add = (subject, ...items) => {
     offers.set(subject, new Set([...(offers.get(subject) ?? []), ...items]));
   };
-  const load = (path: string) => import(join(root, "src", path));
+  const load = (path: string) => import(sourceOf(root, path));
 
   const { createProgram } = await load("cli/program.ts");
   const { expandAbbreviations: expand } = await load("cli/operator/abbreviations.ts");
@@ -30,9 +30,9 @@ export async function readOffers(root: string): Promise<Offers> {
   const program = createProgram({ version: "", operators: { variables: {} } });
   addCommand(program, [], { add, expand, program });
 
-  const { KNOWN_KEYS } = await load("config/schema.ts");
-  const { IGNORED_KEYS, RENAMED_KEYS } = await load("config/foreign-keys.ts");
-  const { WELL_KNOWN_VARIABLES = new Map() } = await load("config/layers.ts");
+  const { KNOWN_KEYS } = await load("platform/config/schema.ts");
+  const { IGNORED_KEYS, RENAMED_KEYS } = await load("platform/config/foreign-keys.ts");
+  const { WELL_KNOWN_VARIABLES = new Map() } = await load("platform/config/layers.ts");
   for (const { key, accepted = "" } of KNOWN_KEYS.values()) {
     const choices = /^(?:one of|only) (.*)/.exec(accepted)?.[1]?.split(", ") ?? [];
     add("settings", key, ...choices.map((word) => `${key}=${word}`));
@@ -40,10 +40,10 @@ export async function readOffers(root: string): Promise<Offers> {
   add("settings", ...RENAMED_KEYS.keys(), ...WELL_KNOWN_VARIABLES.keys());
   for (const { keys } of IGNORED_KEYS) add("ignored settings", ...keys);
 
-  for (const { method, path } of (await load("admin/routes/all-routes.ts")).ALL_ROUTES) {
+  for (const { method, path } of (await load("api/admin/routes/all-routes.ts")).ALL_ROUTES) {
     add(`admin API ${method}`, path.replaceAll(/\{[^}]*\}/g, "{}"));
   }
-  const { RESTATE_ROUTES } = await load("ingress/http/restate-routes.ts");
+  const { RESTATE_ROUTES } = await load("api/ingress/http/restate-routes.ts");
   add("ingress /restate/", ...RESTATE_ROUTES.keys());
 
   addExports(root, add);
@@ -100,12 +100,21 @@ function formsOf(option: Option): string[] {
 }
 
 /** The names that each entry of `exports` in `package.json` has, types included. */
+/** Revisions up to 3d3df94b have the folders of all wings directly in `src`. */
+function sourceOf(root: string, path: string): string {
+  const inWing = join(root, "src", path);
+  return existsSync(inWing) ? inWing : join(root, "src", path.replace(/^\w+\//, ""));
+}
+
 function addExports(root: string, add: Add): void {
-  const read = (path: string) => readFileSync(join(root, path), "utf8");
+  const read = (path: string) => readFileSync(resolve(root, path), "utf8");
   for (const entry of Object.keys(JSON.parse(read("package.json")).exports ?? {})) {
     add("package.json", entry);
     if (entry.endsWith(".json")) continue;
-    const code = read(join("src", entry, "index.ts")).replaceAll(/\/\*.*?\*\//gs, "");
+    const code = read(sourceOf(root, join("libraries", entry, "index.ts"))).replaceAll(
+      /\/\*.*?\*\//gs,
+      "",
+    );
     for (const [, list = ""] of code.matchAll(/export (?:type )?\{([^}]*)\}/g)) {
       add(`exports of ${entry}`, ...(list.match(/\w+(?=\s*(?:,|$))/g) ?? []));
     }

@@ -3,7 +3,7 @@
 // 2a67fc5, 610430f and 3d3df94b by `record.ts`. Mend the code when this fails, never that file.
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { findIgnored } from "../../../src/config/foreign-keys.ts";
+import { findIgnored } from "#platform/config/foreign-keys";
 import { ROOT } from "../source-files.ts";
 import { type Offers, REQUIRED, readOffers } from "./offers.ts";
 import { parseOffers, printOffers, RELEASED_FILE } from "./offers-file.ts";

@@ -1,6 +1,6 @@
 /** A node with the shop, and runs in every state. */
 
-import { defineTable } from "../../../src/outbox/table-definition.ts";
+import { defineTable } from "#connectors/postgres-outbox/table-definition";
 import { NodeProcess } from "../../fixtures/node-process.ts";
 import { Postgres } from "../../fixtures/postgres.ts";
 import { orderOf, SLOW_ORDER } from "./courier.ts";

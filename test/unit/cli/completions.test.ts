@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { complete } from "../../../src/cli/completions.ts";
+import { complete } from "#cli/completions";
 import { createTestProgram, runCommand } from "./operator/fake-cluster.ts";
 
 const { program } = createTestProgram({});

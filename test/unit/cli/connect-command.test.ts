@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type ConnectRequest, createConnectCommand } from "../../../src/cli/connect-command.ts";
+import { type ConnectRequest, createConnectCommand } from "#cli/connect-command";
 
 async function parse(endpoint: string, to: string): Promise<ConnectRequest | undefined> {
   const requests: ConnectRequest[] = [];

@@ -1,8 +1,8 @@
 // Every command explains itself in the same order, and its examples are accepted.
 import type { Command } from "commander";
 import { describe, expect, test } from "vitest";
-import { examplesOf } from "../../../src/cli/help/help.ts";
-import { createProgram, runProgram } from "../../../src/cli/program.ts";
+import { examplesOf } from "#cli/help/help";
+import { createProgram, runProgram } from "#cli/program";
 import { createTestProgram } from "./operator/fake-cluster.ts";
 
 const LINE_MAX = 80;

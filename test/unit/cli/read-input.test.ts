@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { readInput } from "../../../src/cli/read-input.ts";
+import { readInput } from "#cli/read-input";
 
 const LIMIT = { mibMax: 1, advice: "Split it" };
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { loadConfiguration } from "#platform/config/load";
 import { COMMANDS } from "../../../deploy/packages/image.ts";
-import { loadConfiguration } from "../../../src/config/load.ts";
 import type { YamlMap } from "../../fixtures/deploy/chart.ts";
 import { renderChart } from "../../fixtures/deploy/chart.ts";
 import { readDeployFile } from "../../fixtures/deploy/files.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { loadConfiguration } from "../../../src/config/load.ts";
+import { loadConfiguration } from "#platform/config/load";
 import { deployFiles, readDeployFile } from "../../fixtures/deploy/files.ts";
 import { findStubborn } from "../../fixtures/deploy/overrides.ts";
 import { parseYaml } from "../../fixtures/deploy/yaml.ts";

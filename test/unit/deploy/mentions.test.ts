@@ -3,9 +3,9 @@
 import { readdirSync } from "node:fs";
 import type { Command } from "commander";
 import { describe, expect, test } from "vitest";
-import type { ProgramOptions } from "../../../src/cli/program.ts";
-import { createProgram } from "../../../src/cli/program.ts";
-import { KNOWN_KEYS } from "../../../src/config/schema.ts";
+import type { ProgramOptions } from "#cli/program";
+import { createProgram } from "#cli/program";
+import { KNOWN_KEYS } from "#platform/config/schema";
 import { renderChart } from "../../fixtures/deploy/chart.ts";
 import { deployFiles, readDeployFile } from "../../fixtures/deploy/files.ts";
 

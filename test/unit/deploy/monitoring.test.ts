@@ -1,7 +1,7 @@
 // Dashboards and alerts ask for metrics that exist, with labels that these have.
 import { describe, expect, test } from "vitest";
-import type { FamilyDescription } from "#telemetry";
-import { createMetrics } from "#telemetry";
+import type { FamilyDescription } from "#platform/telemetry/index";
+import { createMetrics } from "#platform/telemetry/index";
 import { deployFiles, readDeployFile } from "../../fixtures/deploy/files.ts";
 import { parseYaml } from "../../fixtures/deploy/yaml.ts";
 
@@ -169,7 +169,7 @@ describe("Prometheus", () => {
   });
 
   test("alerts on every condition that the reference of metrics names", () => {
-    const readme = readDeployFile("../src/telemetry/README.md");
+    const readme = readDeployFile("../src/platform/telemetry/README.md");
     const section = readme.split("## Alerts to start with")[1]?.split("\n## ")[0] ?? "";
     const named = [...section.matchAll(/^\| `([^`]+)`/gm)].map(([, condition = ""]) => condition);
     const conditionOf = (text: string) => text.replace(/^(?:max|sum) by \([^)]*\) \((.*)\)/, "$1");

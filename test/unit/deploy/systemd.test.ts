@@ -1,6 +1,6 @@
 import { parse as parseToml } from "smol-toml";
 import { describe, expect, test } from "vitest";
-import { loadConfiguration } from "../../../src/config/load.ts";
+import { loadConfiguration } from "#platform/config/load";
 import { readDeployFile } from "../../fixtures/deploy/files.ts";
 
 const unit = readDeployFile("systemd/stet.service");

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { UNHEARD_CONDITIONS } from "#base/conditions";
-import { NEWEST_FORMAT } from "#records/formats";
-import { openAudit } from "../../../src/node/audit.ts";
-import { FAKE_CLOCK, FakeLogger } from "../ingress/support.ts";
+import { NEWEST_FORMAT } from "#core/records/formats";
+import { openAudit } from "#node/audit";
+import { FAKE_CLOCK, FakeLogger } from "../api/ingress/support.ts";
 
 type Parameters = globalThis.Parameters<typeof openAudit>;
 

@@ -2,11 +2,11 @@ import { describe, expect, test } from "vitest";
 import type { ConditionCode } from "#base/condition-table";
 import type { ConditionFinding, Conditions } from "#base/conditions";
 import type { Cluster, ReplicaStatus } from "#cluster";
-import type { FinishedAttempt } from "#invoker";
-import { findClockDifference } from "../../../src/node/clock-conditions.ts";
-import { reportCluster, reportInvoker, reportSchedules } from "../../../src/node/conditions.ts";
-import { watchAttempts } from "../../../src/node/deployment-conditions.ts";
-import { type ProcessReadings, reportProcess } from "../../../src/node/process-conditions.ts";
+import { findClockDifference } from "#node/clock-conditions";
+import { reportCluster, reportInvoker, reportSchedules } from "#node/conditions";
+import { watchAttempts } from "#node/deployment-conditions";
+import { type ProcessReadings, reportProcess } from "#node/process-conditions";
+import type { FinishedAttempt } from "#runtime/invoker/index";
 
 /** Keeps what is reported, as `CODE subject: detail`. */
 function listen() {

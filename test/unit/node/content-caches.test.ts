@@ -1,12 +1,12 @@
 // Nodes learn of a destroyed key one after the other, and read from each other meanwhile.
 import { expect, test } from "vitest";
 import { type ConditionFinding, UNHEARD_CONDITIONS } from "#base/conditions";
+import { ContentCaches } from "#core/model/index";
 import { bytes, local, target } from "#fixtures/partition-commands";
-import type { FinishedAttempt } from "#invoker";
-import { ContentCaches } from "#model";
-import { CacheDropper } from "../../../src/node/content-caches.ts";
-import { watchAttempts } from "../../../src/node/deployment-conditions.ts";
-import { LostAnswers } from "../../../src/partition/routing/lost-answers.ts";
+import { CacheDropper } from "#node/content-caches";
+import { watchAttempts } from "#node/deployment-conditions";
+import type { FinishedAttempt } from "#runtime/invoker/index";
+import { LostAnswers } from "#runtime/partition/routing/lost-answers";
 
 type Parts = ConstructorParameters<typeof CacheDropper>;
 type Handler = (payload: Uint8Array) => Promise<Uint8Array>;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { DeploymentId } from "#model";
-import type { ResolvedDeployment, SchemaView } from "#schema";
-import { DeploymentTransports } from "../../../src/node/deployment-transports.ts";
+import type { DeploymentId } from "#core/model/index";
+import { DeploymentTransports } from "#node/deployment-transports";
+import type { ResolvedDeployment, SchemaView } from "#runtime/schema/index";
 
 class FakeTransport {
   readonly uri: string;

@@ -1,7 +1,7 @@
 // Partitions that other nodes serve and this one, N1, does not.
 import { expect, test } from "vitest";
+import { findUnreachableLeaders } from "#node/leader-conditions";
 import type { ReplicaReport } from "../../../cluster/placement/node-report.ts";
-import { findUnreachableLeaders } from "../../../src/node/leader-conditions.ts";
 
 type Replica = Partial<ReplicaReport>;
 

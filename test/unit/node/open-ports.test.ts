@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { UNHEARD_CONDITIONS } from "#base/conditions";
-import { loadConfiguration } from "#config";
 import {
   findOpenPorts,
   refuseOpenPorts,
   reportOpenIngress,
   reportOpenPorts,
   stanceOf,
-} from "../../../src/node/open-ports.ts";
-import type { NodeOptions } from "../../../src/node/options.ts";
+} from "#node/open-ports";
+import type { NodeOptions } from "#node/options";
+import { loadConfiguration } from "#platform/config/index";
 
 /** The configuration of a node that `stet access` has given a certificate, or of an open one. */
 function configure(flags: Record<string, unknown>, hasCertificate = false, production = true) {

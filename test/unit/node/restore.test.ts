@@ -2,19 +2,18 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-
+import { encodeFile, manifestKey, segmentKey } from "#backup/backups/backup-format";
 import { ByteWriter } from "#base/byte-writer";
 import { encodeJson } from "#base/json-bytes";
 import type { ClusterSeed } from "#cluster";
-import { loadConfiguration } from "#config";
-import { writeEntries } from "#partition/backup/log-blocks";
-import { BLOCKS, blockOf } from "#partition-store";
-import { encodeRecord } from "#records/command-codec";
-import { encodeFile, manifestKey, segmentKey } from "../../../src/backups/backup-format.ts";
-import { NodeRestore } from "../../../src/node/restore.ts";
-import type { NodeSnapshotsOptions } from "../../../src/node/snapshots.ts";
-import { FakeLogger } from "../ingress/support.ts";
-import { MemoryStore } from "../snapshots/memory-store.ts";
+import { encodeRecord } from "#core/records/command-codec";
+import { NodeRestore } from "#node/restore";
+import type { NodeSnapshotsOptions } from "#node/snapshots";
+import { loadConfiguration } from "#platform/config/index";
+import { writeEntries } from "#runtime/partition/backup/log-blocks";
+import { BLOCKS, blockOf } from "#runtime/partition-store/index";
+import { FakeLogger } from "../api/ingress/support.ts";
+import { MemoryStore } from "../backup/snapshots/memory-store.ts";
 
 /** Of each of two partitions; together more than a restore keeps in memory. */
 const ARCHIVED_BYTES = 13 * 1024 * 1024;

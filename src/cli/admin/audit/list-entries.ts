@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import { type AuditPage, type AuditRow, originOf, printDetails } from "#audit/audit-row";
 import { parseDurationMs } from "#base/duration";
+import { type AuditPage, type AuditRow, originOf, printDetails } from "#core/api-types/audit";
 import { adminCommand, type Run, runs } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { Times } from "../times.ts";

@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import process from "node:process";
 import type { Command } from "commander";
-import type { CallBody, Called, InvocationOutcome } from "#console/api-types";
+import type { CallBody, Called, InvocationOutcome } from "#core/api-types/views";
 import { adminCommand, type Run, runs } from "../../command.ts";
 import {
   describeFailure,

@@ -2,8 +2,8 @@
 
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import type { CompleteBody, Completed, InvocationView } from "#console/api-types";
-import { parseAwakeableId } from "#model";
+import type { CompleteBody, Completed, InvocationView } from "#core/api-types/views";
+import { parseAwakeableId } from "#core/model/index";
 import { changingCommand, type Run, runs } from "../../command.ts";
 import { notFound, OperatorError, usageError } from "../../operator/operator-error.ts";
 import { conditionOfQuery } from "../invocations/invocation-filter.ts";

@@ -3,7 +3,7 @@
 import { isUtf8 } from "node:buffer";
 import { type JsonText, readJsonText } from "#base/json-text";
 import { urlPath } from "#base/url-path";
-import type { InvocationOutcome } from "#console/api-types";
+import type { InvocationOutcome } from "#core/api-types/views";
 import { usageError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
 

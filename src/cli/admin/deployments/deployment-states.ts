@@ -1,5 +1,5 @@
 /** Whether deployments are still needed. */
-import type { DeploymentState, NeedsReport } from "../../../replay/replay-report.ts";
+import type { DeploymentState, NeedsReport } from "#core/api-types/replay-check";
 import type { Run } from "../../command.ts";
 import { type DeploymentReply, readServices } from "../registry.ts";
 

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { DeploymentState } from "../../../replay/replay-report.ts";
+import type { DeploymentState } from "#core/api-types/replay-check";
 import { type Run, runs, watchedCommand } from "../../command.ts";
 import {
   addressOf,

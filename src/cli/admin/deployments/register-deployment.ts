@@ -1,5 +1,5 @@
 import { type Command, Option } from "commander";
-import { countedAs } from "../../../replay/replay-report.ts";
+import { countedAs } from "#core/api-types/replay-check";
 import { changingCommand, type Run, runs } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import {

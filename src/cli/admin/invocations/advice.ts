@@ -1,4 +1,4 @@
-import { adviceBesideError } from "#errors";
+import { adviceBesideError } from "#core/errors/index";
 import type { InvocationRow } from "./invocation-row.ts";
 
 const FAILING = ["backing-off", "paused"];

@@ -1,9 +1,5 @@
 /** Changes more invocations than are listed, with an operation of the server. */
-import type {
-  Operation,
-  OperationBody,
-  OperationPreview,
-} from "../../../admin/console/operation-types.ts";
+import type { Operation, OperationBody, OperationPreview } from "#core/api-types/bulk";
 import type { Run } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import type { ChangeOptions } from "./change-invocations.ts";

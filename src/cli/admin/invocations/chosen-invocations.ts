@@ -1,6 +1,6 @@
 /** Finds the invocations that a command is to change. */
 import { urlPath } from "#base/url-path";
-import { parseFilter } from "#filter-words";
+import { parseFilter } from "#core/filter-words/index";
 import type { Run } from "../../command.ts";
 import { notFound, type OperatorError, usageError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";

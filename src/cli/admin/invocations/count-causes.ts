@@ -1,6 +1,7 @@
 /** What the invocations that are about to be changed have in common. */
-import { STATES } from "#filter-words";
-import type { Cause, InvocationList, Summary } from "../../../admin/console/list-types.ts";
+
+import type { Cause, InvocationList, Summary } from "#core/api-types/lists";
+import { STATES } from "#core/filter-words/index";
 import type { Run } from "../../command.ts";
 
 /** Each costs a query; the others are counted by their state. */

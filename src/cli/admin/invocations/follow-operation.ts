@@ -1,6 +1,6 @@
 /** Shows how far an operation of the server is, until it is over. */
 import { urlPath } from "#base/url-path";
-import type { Operation } from "../../../admin/console/operation-types.ts";
+import type { Operation } from "#core/api-types/bulk";
 import type { Run } from "../../command.ts";
 import { OperatorError } from "../../operator/operator-error.ts";
 import { countOf, VERBS } from "./verb.ts";

@@ -1,5 +1,5 @@
 /** Which invocations a command speaks of. */
-import { printWord } from "#filter-words";
+import { printWord } from "#core/filter-words/index";
 import { literal } from "../sql-text.ts";
 import { unshield } from "./negated-words.ts";
 

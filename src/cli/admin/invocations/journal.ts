@@ -1,5 +1,5 @@
 /** Steps of invocations, as people read them. */
-import { CANCEL_SIGNAL } from "#model";
+import { CANCEL_SIGNAL } from "#core/model/index";
 import type { Times } from "../times.ts";
 
 export interface JournalRow {

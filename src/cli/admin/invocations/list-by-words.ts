@@ -1,6 +1,7 @@
 /** Lists of invocations by filter words, which the console takes as well. */
-import { parseFilter, printWord } from "#filter-words";
-import type { InvocationList, ListedInvocation } from "../../../admin/console/list-types.ts";
+
+import type { InvocationList, ListedInvocation } from "#core/api-types/lists";
+import { parseFilter, printWord } from "#core/filter-words/index";
 import type { Run } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { joinWords, meaningsOfQuery } from "./invocation-filter.ts";

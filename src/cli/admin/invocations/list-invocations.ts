@@ -1,5 +1,5 @@
 import { type Command, Option } from "commander";
-import { STATE_WORDS, STATES } from "#filter-words";
+import { STATE_WORDS, STATES } from "#core/filter-words/index";
 import { type Run, runs, watchedCommand } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";

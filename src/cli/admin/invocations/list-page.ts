@@ -1,4 +1,4 @@
-import type { InvocationList } from "../../../admin/console/list-types.ts";
+import type { InvocationList } from "#core/api-types/lists";
 import type { Run } from "../../command.ts";
 import type { AdminRequest } from "../admin-client.ts";
 

@@ -1,5 +1,5 @@
 /** Filter words with a minus, such as `-handler:refund` or `-failed`, which look like options. */
-import { STATE_WORDS, TEXT_FIELDS } from "#filter-words";
+import { STATE_WORDS, TEXT_FIELDS } from "#core/filter-words/index";
 
 const NAMES = [
   ...TEXT_FIELDS,

@@ -1,6 +1,6 @@
 import { Argument, type Command } from "commander";
 import { urlPath } from "#base/url-path";
-import type { Operation } from "../../../admin/console/operation-types.ts";
+import type { Operation } from "#core/api-types/bulk";
 import { adminCommand, commandGroup, runs } from "../../command.ts";
 import {
   describeOperation,

@@ -1,4 +1,4 @@
-import type { ListedInvocation } from "../../../admin/console/list-types.ts";
+import type { ListedInvocation } from "#core/api-types/lists";
 
 const CHARACTERS_MAX = 80;
 

@@ -1,5 +1,5 @@
 /** Inputs and results of invocations, for commands that print them. */
-import type { PayloadPage } from "#console/api-types";
+import type { PayloadPage } from "#core/api-types/views";
 import type { Run } from "../../command.ts";
 import { EXIT_FORBIDDEN, type OperatorError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";

@@ -1,6 +1,6 @@
 /** What invocations do, and why: a word and a sentence for each, as the console says them. */
 import { urlPath } from "#base/url-path";
-import { STATE_WORDS } from "#filter-words";
+import { STATE_WORDS } from "#core/filter-words/index";
 import type { Run } from "../../command.ts";
 import type { AdminClient } from "../admin-client.ts";
 import { isOneOf, whereAll } from "../sql-text.ts";

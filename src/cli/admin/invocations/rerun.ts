@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import type { Rerun, RerunBody } from "#console/api-types";
+import type { Rerun, RerunBody } from "#core/api-types/views";
 import { changingCommand, runs } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import { givenInput } from "../calls/given-payloads.ts";

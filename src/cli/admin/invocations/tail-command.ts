@@ -3,8 +3,8 @@
 import type { Command } from "commander";
 import { printJson } from "#base/json-text";
 import { urlPath } from "#base/url-path";
-import { parseFilter } from "#filter-words";
-import type { ListedInvocation } from "../../../admin/console/list-types.ts";
+import type { ListedInvocation } from "#core/api-types/lists";
+import { parseFilter } from "#core/filter-words/index";
 import { adminCommand, type Run, runs } from "../../command.ts";
 import { isTemporary, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";

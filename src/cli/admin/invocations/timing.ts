@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { formatElapsed } from "#base/elapsed";
 import { urlPath } from "#base/url-path";
-import type { HandlerSteps, InvocationView, SpentOn, TimingView } from "#console/api-types";
+import type { HandlerSteps, InvocationView, SpentOn, TimingView } from "#core/api-types/views";
 import { runs, watchedCommand } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { findInvocation, SUBJECT } from "./describe-invocation.ts";

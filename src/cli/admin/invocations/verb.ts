@@ -1,4 +1,4 @@
-import type { OperationVerb } from "../../../admin/console/operation-types.ts";
+import type { OperationVerb } from "#core/api-types/bulk";
 
 /** What a command does to invocations. */
 export interface Verb {

@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { decodeText } from "#base/decode-text";
 import { parseJsonAround } from "#base/json-text";
 import { urlPath } from "#base/url-path";
-import { type ErrorCode, findErrorDefinition } from "#errors";
+import { type ErrorCode, findErrorDefinition } from "#core/errors/index";
 import { adminCommand, type Run, runs, withConfirmation } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import { renderTable } from "../../operator/table.ts";

@@ -1,7 +1,7 @@
 import { Argument, type Command, Option } from "commander";
 import { parse as parseToml, stringify as printToml } from "smol-toml";
 import { urlPath } from "#base/url-path";
-import { SERVICE_SETTINGS } from "#model";
+import { SERVICE_SETTINGS } from "#core/model/index";
 import { adminCommand, changingCommand, commandGroup, type Run, runs } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";

@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
-import { UNFINISHED } from "#filter-words";
-import type { Summary } from "../../../admin/console/list-types.ts";
+import type { Summary } from "#core/api-types/lists";
+import { UNFINISHED } from "#core/filter-words/index";
 import { type Run, runs, watchedCommand } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { INVOCATION_COLUMNS, type InvocationRow } from "../invocations/invocation-row.ts";

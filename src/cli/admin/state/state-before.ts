@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import type { PastValue, StateHistory } from "#console/api-types";
+import type { PastValue, StateHistory } from "#core/api-types/views";
 import { adminCommand, runs } from "../../command.ts";
 import { findInvocation, SUBJECT } from "../invocations/describe-invocation.ts";
 import { listPage } from "../invocations/list-page.ts";

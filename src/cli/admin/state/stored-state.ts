@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { decodeText } from "#base/decode-text";
 import { type JsonText, layOutJson, readJsonText, splitObject } from "#base/json-text";
 import { urlPath } from "#base/url-path";
-import { stateVersion } from "#model";
+import { stateVersion } from "#core/model/index";
 import type { Run } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";

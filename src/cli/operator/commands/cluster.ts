@@ -12,7 +12,7 @@ import {
   type PauseView,
   renderProblems,
   viewCluster,
-} from "#cluster-status";
+} from "#core/cluster-status/index";
 import { describeOrigin, describeStatus } from "../../backup/describe-backups.ts";
 import { readPresent } from "../../backup/moments.ts";
 import { operatorCommand, runs, withConfirmation } from "../../command.ts";

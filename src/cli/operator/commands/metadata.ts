@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { Option } from "commander";
 import type { DocumentReply, StatusReply } from "#cluster";
-import { METADATA_PARTITION } from "#cluster-status";
+import { METADATA_PARTITION } from "#core/cluster-status/index";
 import { commandGroup, operatorCommand, type Run, runs, withConfirmation } from "../../command.ts";
 import { readInput } from "../../read-input.ts";
 import { withNames } from "../node-names.ts";

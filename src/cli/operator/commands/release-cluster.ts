@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { formatDuration } from "#base/duration";
-import { describePause, type PauseView } from "#cluster-status";
-import type { RestoredBackup } from "../../../backups/api-types.ts";
+import type { RestoredBackup } from "#core/api-types/backups";
+import { describePause, type PauseView } from "#core/cluster-status/index";
 import { describeOrigin } from "../../backup/describe-backups.ts";
 import { readPresent } from "../../backup/moments.ts";
 import { operatorCommand, type Run, runs, withConfirmation } from "../../command.ts";

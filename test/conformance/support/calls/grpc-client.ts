@@ -3,7 +3,7 @@
 import type { ServiceError } from "@grpc/grpc-js";
 import { Client, credentials, Metadata, status } from "@grpc/grpc-js";
 
-import { ERRORS } from "../../../../src/errors/index.ts";
+import { ERRORS } from "../../../../src/core/errors/index.ts";
 import { Answer } from "../http.ts";
 import { decode } from "./messages.ts";
 

@@ -10,10 +10,10 @@ import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 
-import { dialIn } from "../../../../src/endpoint/dial-in.ts";
-import { serveGrpc } from "../../../../src/endpoint/index.ts";
-import { LocalHandlers } from "../../../../src/endpoint/local-handlers.ts";
-import { ProxyRules } from "../../../../src/outbound/index.ts";
+import { dialIn } from "../../../../src/libraries/endpoint/dial-in.ts";
+import { serveGrpc } from "../../../../src/libraries/endpoint/index.ts";
+import { LocalHandlers } from "../../../../src/libraries/endpoint/local-handlers.ts";
+import { ProxyRules } from "../../../../src/platform/outbound/index.ts";
 import type { LambdaFunction } from "../../../fixtures/aws-mock.ts";
 import { within } from "../wait.ts";
 import type { ServeWay } from "../way.ts";

@@ -7,7 +7,7 @@ import { createEndpointHandler } from "@restatedev/restate-sdk";
 import { createEndpointHandler as createFetchHandler } from "@restatedev/restate-sdk/fetch";
 import { createEndpointHandler as createLambdaHandler } from "@restatedev/restate-sdk/lambda";
 
-import { serveGrpc } from "../../../../src/endpoint/index.ts";
+import { serveGrpc } from "../../../../src/libraries/endpoint/index.ts";
 import { sdkServices } from "../sdk-services.ts";
 import type { ServeWay } from "../way.ts";
 import { connectBeside } from "./connect-beside.ts";

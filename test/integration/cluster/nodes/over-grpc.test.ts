@@ -3,8 +3,8 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 
 import { systemClock, systemRandom, systemScheduler } from "#cluster";
+import { SCHEMA_DOCUMENT_BYTES_MAX } from "#runtime/schema/schema-document";
 import { GrpcNodeTransport } from "#transport";
-import { SCHEMA_DOCUMENT_BYTES_MAX } from "../../../../src/schema/schema-document.ts";
 import { silentLogger } from "../log-store/log-harness.ts";
 import { NodeHarness, retried, type TestNode, until } from "./node-harness.ts";
 

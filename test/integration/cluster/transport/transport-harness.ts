@@ -1,9 +1,9 @@
 // Nodes in this process, each with its transport on a port of its own; others reach it through a
 // relay, which can freeze, cut off or turn away what passes.
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
-import { HttpServer } from "#listener/http-server";
-import { unread } from "#listener/http2-connection";
-import { Listener } from "#listener/listener";
+import { HttpServer } from "#platform/listener/http-server";
+import { unread } from "#platform/listener/http2-connection";
+import { Listener } from "#platform/listener/listener";
 import { createMessage, type Message, type MessageDraft } from "#raft";
 import {
   GrpcNodeTransport,

@@ -1,6 +1,6 @@
 // How long commands wait for the admin API, and what they say of it.
 import { afterEach, expect, test } from "vitest";
-import { AdminClient, type AdminClientOptions } from "../../../../src/cli/admin/admin-client.ts";
+import { AdminClient, type AdminClientOptions } from "#cli/admin/admin-client";
 import { type Answers, type FakeAdmin, startAdmin } from "./fake-admin.ts";
 
 let admin: FakeAdmin | undefined;

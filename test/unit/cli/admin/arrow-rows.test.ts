@@ -9,7 +9,7 @@ import {
   tableToIPC,
 } from "apache-arrow";
 import { expect, test } from "vitest";
-import { readArrow } from "../../../../src/cli/admin/arrow-rows.ts";
+import { readArrow } from "#cli/admin/arrow-rows";
 
 test("numbers and times are shown as SQL writes them", () => {
   const words = [408, 0, 0, 0, 2 ** 32 - 5, 2 ** 32 - 1, 2 ** 32 - 1, 2 ** 32 - 1];

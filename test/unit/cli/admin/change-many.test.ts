@@ -1,6 +1,6 @@
 // Commands that change more invocations than they list: the server does it.
 import { afterEach, expect, test } from "vitest";
-import { meaningsOfQuery } from "../../../../src/cli/admin/invocations/invocation-filter.ts";
+import { meaningsOfQuery } from "#cli/admin/invocations/invocation-filter";
 import { type Answers, type FakeAdmin, startAdmin } from "./fake-admin.ts";
 
 let admin: FakeAdmin | undefined;

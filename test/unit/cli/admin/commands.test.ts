@@ -3,9 +3,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, afterEach, expect, test } from "vitest";
-import { findAdmin } from "../../../../src/cli/admin/admin-address.ts";
-import { prepareStatement } from "../../../../src/introspection/queries/statement.ts";
-import { stateVersion } from "../../../../src/model/index.ts";
+import { prepareStatement } from "#api/introspection/queries/statement";
+import { findAdmin } from "#cli/admin/admin-address";
+import { stateVersion } from "#core/model/index";
 import { type Answers, type FakeAdmin, NO_BODY, Refusal, startAdmin } from "./fake-admin.ts";
 
 let admin: FakeAdmin | undefined;

@@ -1,7 +1,7 @@
 // What commands ask the admin API for, what people and scripts see, and how the process ends.
 import { afterEach, expect, test } from "vitest";
-import { ATTEMPT_CODES } from "#errors";
-import { conditionOfQuery } from "../../../../src/cli/admin/invocations/invocation-filter.ts";
+import { conditionOfQuery } from "#cli/admin/invocations/invocation-filter";
+import { ATTEMPT_CODES } from "#core/errors/index";
 import { type Answers, type FakeAdmin, Refusal, startAdmin } from "./fake-admin.ts";
 
 let admin: FakeAdmin | undefined;

@@ -1,11 +1,11 @@
 /** What `stet invocations journal` says of each step. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { describeStep, type JournalRow } from "../../../../src/cli/admin/invocations/journal.ts";
-import { Times } from "../../../../src/cli/admin/times.ts";
+import { describeStep, type JournalRow } from "#cli/admin/invocations/journal";
+import { Times } from "#cli/admin/times";
 
 const RECORDED = JSON.parse(
-  readFileSync(new URL("../../introspection/recorded-journal.json", import.meta.url), "utf8"),
+  readFileSync(new URL("../../api/introspection/recorded-journal.json", import.meta.url), "utf8"),
 ) as readonly JournalRow[];
 
 test.each([

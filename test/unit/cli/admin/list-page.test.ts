@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { listPage } from "../../../../src/cli/admin/invocations/list-page.ts";
+import { listPage } from "#cli/admin/invocations/list-page";
 
 test("a command says once that the index is behind, and again if that happens anew", async () => {
   const ages = ["10:00", "10:00", undefined, "10:05"];

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { patchJson } from "../../../../src/cli/admin/state/patch-json.ts";
+import { patchJson } from "#cli/admin/state/patch-json";
 
 const BEFORE = '{"a":{"id":3544790567247868102,"list":[1.10,{"x":1,"x":2}]},"b":-0}';
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { findRegistered } from "../../../../src/cli/admin/replay-calls.ts";
+import { findRegistered } from "#cli/admin/replay-calls";
 
 test.each(["http://shop:9080/v2?code=secret", "http://shop:9080/v2?***"])(
   "a replay finds the deployment that it replaces when the node shows it as %s",

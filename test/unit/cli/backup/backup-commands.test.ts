@@ -1,6 +1,6 @@
 // The commands that ask a cluster about its backups.
 import { expect, test } from "vitest";
-import type { BackupList, BackupStatus, BackupSummary } from "../../../../src/backups/api-types.ts";
+import type { BackupList, BackupStatus, BackupSummary } from "#core/api-types/backups";
 import { refuse, runCommand, status } from "../operator/fake-cluster.ts";
 
 const location = "s3://bucket/prefix/backups/77";

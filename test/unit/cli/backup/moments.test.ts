@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { formatMoment, parseMoment } from "../../../../src/cli/backup/moments.ts";
+import { formatMoment, parseMoment } from "#cli/backup/moments";
 
 /** Half past midnight in Berlin, where it is a day later than in UTC. */
 const present = { nowMs: Date.parse("2026-11-10T23:30:00Z"), zone: "Europe/Berlin" };

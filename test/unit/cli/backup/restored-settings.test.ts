@@ -1,7 +1,7 @@
 // What a restored node takes from a copy of production's configuration.
 import { expect, test } from "vitest";
-import { loadConfiguration } from "#config";
-import { type Purpose, settingsOf } from "../../../../src/cli/backup/restored-settings.ts";
+import { type Purpose, settingsOf } from "#cli/backup/restored-settings";
+import { loadConfiguration } from "#platform/config/index";
 
 const PRODUCTION = `
 node-name = "stet-1"

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 
-import { expandAbbreviations } from "../../../../src/cli/operator/abbreviations.ts";
+import { expandAbbreviations } from "#cli/operator/abbreviations";
 import { createTestProgram } from "./fake-cluster.ts";
 
 const { program } = createTestProgram({});

@@ -1,9 +1,9 @@
 // A cluster that is a table of answers, and a terminal that is a list of lines.
 import type { Command } from "commander";
+import type { OperatorEnvironment } from "#cli/command";
+import type { ExitCode } from "#cli/operator/operator-error";
+import { createProgram, runProgram } from "#cli/program";
 import type { ListedNodeReply, PartitionReply, ReplicaReport, StatusReply } from "#cluster";
-import type { OperatorEnvironment } from "../../../../src/cli/command.ts";
-import type { ExitCode } from "../../../../src/cli/operator/operator-error.ts";
-import { createProgram, runProgram } from "../../../../src/cli/program.ts";
 
 export interface Call {
   readonly address: string;

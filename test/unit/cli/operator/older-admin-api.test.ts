@@ -2,8 +2,8 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import type { AdminClient } from "../../../../src/cli/admin/admin-client.ts";
-import { findNodePort } from "../../../../src/cli/operator/older-admin.ts";
+import type { AdminClient } from "#cli/admin/admin-client";
+import { findNodePort } from "#cli/operator/older-admin";
 import { node, runCommand, status } from "./fake-cluster.ts";
 
 /** An admin API that answers these paths; resolves with the flag that names it. */

@@ -10,7 +10,7 @@ import {
   parseReplication,
   parseTimeoutMs,
   splitList,
-} from "../../../../src/cli/operator/operator-values.ts";
+} from "#cli/operator/operator-values";
 
 describe("replication", () => {
   test.each([

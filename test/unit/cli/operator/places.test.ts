@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
-import { ADMIN, findPlaces, type PlaceFlags } from "../../../../src/cli/admin/admin-address.ts";
-import { AdminClient } from "../../../../src/cli/admin/admin-client.ts";
-import { ClusterClient } from "../../../../src/cli/operator/cluster-client.ts";
+import { ADMIN, findPlaces, type PlaceFlags } from "#cli/admin/admin-address";
+import { AdminClient } from "#cli/admin/admin-client";
+import { ClusterClient } from "#cli/operator/cluster-client";
 import { type Answers, type FakeAdmin, Refusal, startAdmin } from "../admin/fake-admin.ts";
 import { refuse } from "./fake-cluster.ts";
 

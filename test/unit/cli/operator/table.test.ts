@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
-import { widthOf } from "../../../../src/cli/operator/fit-table.ts";
-import { renderBorderedTable, renderTable } from "../../../../src/cli/operator/table.ts";
+import { widthOf } from "#cli/operator/fit-table";
+import { renderBorderedTable, renderTable } from "#cli/operator/table";
 
 test("columns are as wide as their widest cell, and numbers stand to the right", () => {
   const text = renderTable(

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { showControls } from "../../../../src/cli/operator/terminal.ts";
+import { showControls } from "#cli/operator/terminal";
 
 test("texts of users cannot steer the terminal", () => {
   expect(showControls("a\u001B[31m red\u0007\r\nnext\tcolumn é")).toBe(

@@ -1,0 +1,295 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { HttpHandler, HttpRequest, HttpResponse } from "#platform/listener/http-server";
+import { Gate, type RateOptions } from "#security/auth/gate";
+import { knownTokens } from "#security/auth/known-tokens";
+import { LOCAL_SOCKET } from "#security/auth/local-socket";
+import { AdminError } from "./admin-error.ts";
+import type { AdminServices } from "./admin-services.ts";
+import { Board } from "./board/board.ts";
+import type { SharedListOptions } from "./board/shared-list.ts";
+import {
+  type BodyHold,
+  BodyRoom,
+  CHANGES_HELD_BYTES_MAX,
+  READS_HELD_BYTES_MAX,
+} from "./body-size.ts";
+import { OperationDirectory, type Peers } from "./bulk/operation-directory.ts";
+import { toAdminError } from "./error-mapping.ts";
+import { emptyAnswer, errorAnswer, jsonAnswer, sendAnswer, sendStream } from "./exchange.ts";
+import { isOfForeignPage } from "./foreign-pages.ts";
+import { adminOpenApi } from "./openapi-document.ts";
+import { readRequest } from "./read-request.ts";
+import { answerRecorded, requestIdOf } from "./record-request.ts";
+import { type CallInventory, RemovedDeployments } from "./removed-deployments.ts";
+import type { RouteReply, RouteRequest } from "./route.ts";
+import { type RouteMatch, Router } from "./router.ts";
+import { ALL_ROUTES } from "./routes/all-routes.ts";
+import { health } from "./routes/server.ts";
+import { CauseTrends } from "./views/cause-trends.ts";
+import { StreamPlaces } from "./views/event-stream.ts";
+import { LiveAnswers } from "./views/live-answers.ts";
+import { OutlookDesk } from "./views/outlook-desk.ts";
+import { WebUi } from "./web-ui/web-ui.ts";
+
+export type AdminOptions = Omit<
+  AdminServices,
+  | "adminOpenApi"
+  | "board"
+  | "live"
+  | "noteDeploymentChange"
+  | "operations"
+  | "outlook"
+  | "trends"
+  | "pause"
+  | "streams"
+> &
+  Pick<SharedListOptions, "documents"> & {
+    /** Waits before a deployment that is not there yet is asked again. */
+    readonly pause?: AdminServices["pause"];
+    /** Without it, removed deployments are kept for calls for ever. */
+    readonly callInventory?: CallInventory;
+    /** Requests served at a time; beyond, 429. */
+    readonly concurrentRequestsMax?: number | undefined;
+    /** Without it, tokens have no rate here. */
+    readonly rates?: RateOptions | undefined;
+    /** Without it, the node is alone. */
+    readonly peers?: Peers;
+    /** Folder of the built console; without it, there is none. */
+    readonly webUiFolder?: string | undefined;
+  };
+
+export interface Admin {
+  /** Answers a request, whichever way it came. */
+  readonly handle: HttpHandler;
+  /** Answers what the admin API of another node asks through `Peers`. */
+  answerPeer(question: Uint8Array): Uint8Array;
+  /** How much is held for clients now; all 0 when there are none. */
+  held(): Readonly<Record<string, number>>;
+  /** Idempotent. */
+  close(): void;
+}
+
+const ALONE: Peers = {
+  nodeId: 1,
+  nodeIds: () => [1],
+  ask: () => Promise.reject(new Error("There is no other node")),
+};
+
+/** Builds the admin API; the server of the admin port passes requests to it. */
+export function createAdmin(options: AdminOptions): Admin {
+  const { registry, callInventory, logger } = options;
+  const removed = callInventory && new RemovedDeployments(registry, callInventory, logger);
+  const operations = new OperationDirectory(options.peers ?? ALONE);
+  const live = new LiveAnswers(options.changes);
+  const board = new Board({ ...options, onChange: () => live.noteChange() });
+  const outlook = new OutlookDesk(registry.view());
+  const unfollow = registry.onChange((snapshot) => {
+    outlook.noteRegistry(snapshot, options.clock.nowMs());
+    // Lists say whose deployment is gone.
+    live.noteChange();
+  });
+  options.caches.onDrop(() => live.forget());
+  const services: AdminServices = {
+    ...options,
+    board,
+    operations,
+    streams: new StreamPlaces(),
+    live,
+    outlook,
+    trends: new CauseTrends(),
+    pause: options.pause ?? ((durationMs) => sleep(durationMs)),
+    noteDeploymentChange: () => removed?.noteChange(),
+    adminOpenApi: () => adminOpenApi(ALL_ROUTES, options.versionInfo.ownVersion),
+  };
+  const webUi = new WebUi(options.webUiFolder, () => options.introspection?.prepare());
+  const server = new AdminServer(services, webUi, options);
+  return {
+    handle: (...exchange) => server.accept(...exchange),
+    answerPeer: (question) => operations.answer(question),
+    held: () => ({
+      adminRequests: server.requestCount,
+      adminBodyBytes: server.bodyBytes,
+      adminStreams: services.streams.taken,
+    }),
+    close() {
+      unfollow();
+      board.close();
+      operations.close();
+      removed?.close();
+    },
+  };
+}
+
+/** Made once: it has a stack, which takes longer than many a request. */
+const GONE = new DOMException("The client has left", "AbortError");
+
+/** What a request says of its client beside its head. */
+type Client = Pick<Asked, "connection" | "signal">;
+type Asked = RouteRequest<unknown, unknown>;
+type Unread = { readonly search: string; readonly hold: BodyHold };
+
+/** Takes requests through routing, validation, handler and error mapping. */
+class AdminServer {
+  readonly #services: AdminServices;
+  readonly #router = new Router(ALL_ROUTES);
+  readonly #webUi: WebUi;
+  readonly #gate: Gate;
+  readonly #requestsMax: number;
+  readonly #roomOfReads = new BodyRoom(READS_HELD_BYTES_MAX);
+  readonly #roomOfChanges = new BodyRoom(CHANGES_HELD_BYTES_MAX);
+  #requestCount = 0;
+
+  constructor(
+    services: AdminServices,
+    webUi: WebUi,
+    { concurrentRequestsMax = Infinity, rates }: AdminOptions,
+  ) {
+    this.#services = services;
+    this.#webUi = webUi;
+    const { tokens, authenticators, logger, clock } = services;
+    this.#gate = new Gate({
+      isProtected: () => tokens.isProtected || authenticators.length > 0,
+      authenticators: [LOCAL_SOCKET, knownTokens(tokens), ...authenticators],
+      logger,
+      clock,
+      rates,
+      onRefused: (refusal) => services.audit?.refuse(refusal),
+    });
+    this.#requestsMax = concurrentRequestsMax;
+  }
+
+  /** Requests under way, answers that are being sent included. */
+  get requestCount(): number {
+    return this.#requestCount;
+  }
+
+  /** Of the large bodies of these requests. */
+  get bodyBytes(): number {
+    return this.#roomOfReads.heldBytes + this.#roomOfChanges.heldBytes;
+  }
+
+  /** Serves a request; never throws. */
+  accept(request: HttpRequest, response: HttpResponse, connection: ConnectionFacts): void {
+    // A client that goes away is no failure of ours.
+    response.on("error", () => undefined);
+    request.on("error", () => undefined);
+    this.#requestCount++;
+    this.#serve(request, response, connection)
+      .catch((error: unknown) => this.#fail(request, response, error))
+      .finally(() => this.#requestCount--);
+  }
+
+  async #serve(
+    request: HttpRequest,
+    response: HttpResponse,
+    connection: ConnectionFacts,
+  ): Promise<void> {
+    const left = new AbortController();
+    response.once("close", () => left.abort(GONE));
+    const client = { connection, signal: left.signal };
+    const [pathname = "/", search = ""] = (request.url ?? "/").split("?", 2);
+    const match = this.#router.match(request.method ?? "GET", pathname);
+    // A node that has much to do is not ill: its probes are answered.
+    const isProbe = match.kind === "route" && match.route === health;
+    if (this.#requestCount > this.#requestsMax && !isProbe) {
+      throw new AdminError("TOO_MANY_REQUESTS", "Too many requests", { form: "empty" });
+    }
+    if (isOfForeignPage(request)) {
+      this.#noteForeignPage(request, match, connection);
+      throw new AdminError("FOREIGN_PAGE", "A page of another site may not change anything here");
+    }
+    if (match.kind === "unknown") {
+      const { method, headers } = request;
+      const page = await this.#webUi.answer({ method, pathname, accept: headers.accept });
+      if (page !== undefined) return sendReply(request, response, page, client.signal);
+      throw new AdminError(
+        "NOT_FOUND",
+        `No route has the path '${pathname}'; GET /openapi describes them all`,
+      );
+    }
+    if (match.kind === "wrong-method") {
+      const headers = { allow: match.allow };
+      const message = `The path '${pathname}' takes ${match.allow}, and not ${request.method}`;
+      throw new AdminError("METHOD_NOT_ALLOWED", message, { headers });
+    }
+    const { route, params } = match;
+    const { operation } = route;
+    const credentials = {
+      headers: request.headers,
+      connection,
+      target: Object.values(params).join("/") || undefined,
+      requestId: this.#nameRequest(request, response),
+    };
+    const identity = await this.#gate.admit(operation, credentials);
+    const hold = (operation.access === "change" ? this.#roomOfChanges : this.#roomOfReads).hold();
+    const reply = await this.#read(request, match, { search, hold, identity, ...client })
+      .then((asked) => answerRecorded(this.#services, { route, identity, credentials }, asked))
+      .finally(hold.release);
+    const { stream } = reply;
+    const watched = stream && {
+      ...reply,
+      stream: { ...stream, chunks: this.#gate.watch(stream.chunks, operation, credentials) },
+    };
+    await sendReply(request, response, watched ?? reply, client.signal);
+  }
+
+  #noteForeignPage({ headers }: HttpRequest, match: RouteMatch, connection: ConnectionFacts): void {
+    if (match.kind !== "route") return;
+    const { operation } = match.route;
+    const credentials = { headers, connection };
+    this.#gate.tellRefusal({ operation, credentials, identity: undefined, code: "FOREIGN_PAGE" });
+  }
+
+  /** Operators find a request in the audit log by what its answer says. */
+  #nameRequest(request: HttpRequest, response: HttpResponse): string | undefined {
+    const { audit, random } = this.#services;
+    if (!audit?.isOn) return undefined;
+    const id = requestIdOf(request, random);
+    response.setHeader("x-request-id", id);
+    return id;
+  }
+
+  async #read(
+    request: HttpRequest,
+    { route, params, apiVersion }: Extract<RouteMatch, { readonly kind: "route" }>,
+    { search, hold, ...client }: Unread & Client & Pick<Asked, "identity">,
+  ): Promise<Asked> {
+    const { query, body } = await readRequest(request, route, { search, hold });
+    const { headers: credentials } = request;
+    const { accept, "user-agent": userAgent, "if-none-match": ifNoneMatch } = credentials;
+    const lastEventId = request.headers["last-event-id"]?.toString();
+    const said = { accept, credentials, userAgent, ifNoneMatch, lastEventId, ...client };
+    return { params, query, body, apiVersion, ...said };
+  }
+
+  async #fail(request: HttpRequest, response: HttpResponse, error: unknown): Promise<void> {
+    const refusal = toAdminError(error) ?? new AdminError("INTERNAL", "Internal server error");
+    const { code } = refusal;
+    const { logger } = this.#services;
+    const { method, url } = request;
+    if (code === "INTERNAL") logger.error("Admin request failed", { code, method, url, error });
+    else logger.debug("Admin request refused", { code, method, url, reason: refusal.message });
+    if (response.headersSent || response.destroyed) {
+      response.destroy();
+      return;
+    }
+    await sendAnswer(request, response, errorAnswer(refusal));
+  }
+}
+
+async function sendReply(
+  request: HttpRequest,
+  response: HttpResponse,
+  { status, headers = {}, cookies, json, bytes, stream }: RouteReply,
+  client: AbortSignal,
+): Promise<void> {
+  if (cookies !== undefined) response.setHeader("set-cookie", cookies);
+  if (stream !== undefined) {
+    return sendStream(request, response, { status, headers, stream, client });
+  }
+  if (bytes !== undefined) return sendAnswer(request, response, { status, headers, body: bytes });
+  const answer =
+    json === undefined ? emptyAnswer(status, headers) : jsonAnswer(status, json, headers);
+  return sendAnswer(request, response, answer);
+}

@@ -1,0 +1,14 @@
+import { ByteGatherer } from "#base/byte-gatherer";
+import { decodeJson } from "#base/json-bytes";
+import type { AskRows } from "#runtime/replay-check/index";
+import type { QueryRunner } from "./admin-services.ts";
+
+/** Runs SQL for the node's own checks. */
+export function askThrough(runner: QueryRunner, signal: AbortSignal): AskRows {
+  return async <T>(query: string): Promise<readonly T[]> => {
+    const answer = new ByteGatherer();
+    const { chunks } = await runner.query(query, "json", { signal });
+    for await (const chunk of chunks) answer.add(chunk);
+    return decodeJson<{ readonly rows: readonly T[] }>(answer.take()).rows;
+  };
+}

@@ -1,0 +1,84 @@
+import type { Clock } from "#base/clock";
+import type { KnownCause, SavedView } from "#core/api-types/saved-views";
+import { ServerError } from "#core/errors/index";
+import { SharedList, type SharedListOptions } from "./shared-list.ts";
+
+export const VIEWS_MAX = 500;
+export const KNOWN_CAUSES_MAX = 500;
+
+/** What operators keep for everyone: saved views, and causes that they have marked as known. */
+export class Board {
+  readonly #clock: Clock;
+  readonly #views: SharedList<SavedView>;
+  readonly #known: SharedList<KnownCause>;
+
+  constructor(options: SharedListOptions & { readonly clock: Clock }) {
+    this.#clock = options.clock;
+    this.#views = new SharedList("schema/views", options);
+    this.#known = new SharedList("schema/known-causes", options);
+  }
+
+  /** In the order of their names. */
+  views(): Promise<readonly SavedView[]> {
+    return this.#views.read();
+  }
+
+  /** @throws ServerError `VIEW_EXISTS` if the name has another link, unless that is replaced */
+  saveView(view: SavedView, { replaces }: { readonly replaces: boolean }): Promise<void> {
+    return this.#views.change((views) => {
+      const old = views.find(({ name }) => name === view.name);
+      if (old !== undefined && old.link !== view.link && !replaces) {
+        throw new ServerError("VIEW_EXISTS", `There is already a view named '${view.name}'`);
+      }
+      const others = views.filter((each) => each !== old);
+      requireRoom(others, VIEWS_MAX, "saved views");
+      return [...others, view].sort((left, right) => left.name.localeCompare(right.name, "en"));
+    });
+  }
+
+  /** @throws ServerError `VIEW_NOT_FOUND` */
+  deleteView(name: string): Promise<void> {
+    return this.#views.change((views) => {
+      const others = views.filter((each) => each.name !== name);
+      if (others.length < views.length) return others;
+      throw new ServerError("VIEW_NOT_FOUND", `There is no view named '${name}'`);
+    });
+  }
+
+  /** Those whose mark has not expired. */
+  async knownCauses(): Promise<readonly KnownCause[]> {
+    return this.#unexpired(await this.#known.read());
+  }
+
+  /** Replaces an earlier note, and drops the marks that have expired. */
+  markKnown(cause: KnownCause): Promise<void> {
+    return this.#known.change((causes) => {
+      const others = this.#unexpired(causes).filter((it) => it.fingerprint !== cause.fingerprint);
+      requireRoom(others, KNOWN_CAUSES_MAX, "known causes");
+      return [...others, cause];
+    });
+  }
+
+  /** A cause without a mark is no mistake: its mark may just have expired. */
+  unmarkKnown(fingerprint: string): Promise<void> {
+    return this.#known.change((causes) => {
+      const others = causes.filter((each) => each.fingerprint !== fingerprint);
+      return others.length < causes.length ? others : causes;
+    });
+  }
+
+  close(): void {
+    this.#views.close();
+    this.#known.close();
+  }
+
+  #unexpired(causes: readonly KnownCause[]): readonly KnownCause[] {
+    const nowMs = this.#clock.nowMs();
+    return causes.filter(({ until }) => Date.parse(until) > nowMs);
+  }
+}
+
+function requireRoom(entries: readonly unknown[], countMax: number, what: string): void {
+  if (entries.length < countMax) return;
+  throw new ServerError("BOARD_FULL", `There are ${countMax} ${what} already; delete some`);
+}

@@ -1,0 +1,86 @@
+import { assert } from "#base/assert";
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import type { Logger } from "#base/logger";
+import { ServerError } from "#core/errors/index";
+import { allows } from "#core/records/formats";
+import type { DocumentName } from "#platform/documents/document-table";
+import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
+
+const FORMAT_VERSION = 1;
+const LIST_BYTES_MAX = 1024 * 1024;
+
+export interface SharedListOptions {
+  readonly documents: DocumentStore;
+  readonly logger: Logger;
+  /** Format that the cluster has released. */
+  format(): number;
+  onChange(): void;
+}
+
+/** What only a newer build knows is kept. */
+interface Stored<Entry> {
+  readonly formatVersion: number;
+  readonly entries: readonly Entry[];
+}
+
+/** A short list in one document of the metadata. A node follows it from the first use on. */
+export class SharedList<Entry> {
+  readonly #options: SharedListOptions;
+  readonly #document: VersionedDocument<Stored<Entry>>;
+  #opening: Promise<unknown> | undefined;
+  #entries: readonly Entry[] = [];
+
+  constructor(name: DocumentName, options: SharedListOptions) {
+    this.#options = options;
+    this.#document = new VersionedDocument<Stored<Entry>>({
+      store: options.documents,
+      logger: options.logger,
+      format: {
+        name,
+        empty: { formatVersion: FORMAT_VERSION, entries: [] },
+        bytesMax: LIST_BYTES_MAX,
+        encode: encodeJson,
+        decode: (contents) => {
+          const stored = decodeJson<Stored<Entry>>(contents);
+          assert(stored.formatVersion === FORMAT_VERSION, "a shared list has a known format");
+          return stored;
+        },
+      },
+      onChange: ({ entries }) => {
+        const isNews = entries.length > 0 || this.#entries.length > 0;
+        this.#entries = entries;
+        if (isNews) options.onChange();
+      },
+    });
+  }
+
+  /** From memory, so also while the metadata has no leader. */
+  async read(): Promise<readonly Entry[]> {
+    this.#opening ??= this.#document.open();
+    await this.#opening;
+    return this.#entries;
+  }
+
+  /**
+   * Edits the latest entries, again if another node was faster; resolves when they are durable.
+   *
+   * @throws ServerError `UPGRADE_UNFINISHED`, `REGISTRY_FULL`, or whatever the edit throws
+   */
+  async change(edit: (entries: readonly Entry[]) => readonly Entry[]): Promise<void> {
+    if (!allows(this.#options.format(), "shared-lists")) {
+      const text = 'Views and notes can be saved after "stet cluster finish-upgrade"';
+      throw new ServerError("UPGRADE_UNFINISHED", text);
+    }
+    await this.#document.change((stored) => {
+      const entries = edit(stored.entries);
+      const content = entries === stored.entries ? stored : { ...stored, entries };
+      return { content, result: undefined };
+    });
+  }
+
+  close(): void {
+    // A list that is being opened begins to watch only then.
+    const close = () => this.#document.close();
+    this.#opening?.then(close, close);
+  }
+}

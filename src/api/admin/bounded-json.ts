@@ -1,0 +1,96 @@
+/** Parses JSON of clients with a bound on the work that it takes. */
+import { REQUEST_BYTES_MAX } from "#base/tool-requests";
+import { takeTurn } from "#platform/listener/body-turns";
+import { tooLarge } from "./body-size.ts";
+
+/** Levels of a request body below its top; no request needs more than a few. */
+const DEPTH_MAX = 128;
+
+/**
+ * Counts levels and values first, which builds nothing.
+ *
+ * @throws SyntaxError, or AdminError `PAYLOAD_TOO_LARGE`
+ */
+export function parseBounded(text: string, valuesMax: number): unknown {
+  let depth = -1;
+  let valueCount = 0;
+  for (let at = 0; at < text.length; at++) {
+    const character = text[at];
+    if (character === '"') at = endOfString(text, at);
+    else if (character === "]" || character === "}") depth--;
+    else if (character === "[" || character === "{" || character === ",") {
+      if (++valueCount > valuesMax) throw tooLarge(`${valuesMax} values`);
+      if (character !== "," && ++depth > DEPTH_MAX) {
+        throw new SyntaxError(`nested deeper than ${DEPTH_MAX} levels`);
+      }
+    }
+  }
+  return JSON.parse(text);
+}
+
+function endOfString(text: string, start: number): number {
+  let at = start + 1;
+  while (at < text.length && text[at] !== '"') at += text[at] === "\\" ? 2 : 1;
+  return at;
+}
+
+/** The contents of a string, up to its end or to an escape that is not complete. */
+const CONTENTS = /(?:[^"\\]+|\\u.{4}|\\[^u])*/sy;
+
+/**
+ * Parses JSON in which only strings are long, a piece at each turn. It takes the strings out and
+ * puts their numbers in their place, which leaves an outline that is quick to parse.
+ *
+ * @throws as `parseBounded`
+ */
+export async function parseLongStrings(
+  pieces: Iterable<string>,
+  valuesMax: number,
+): Promise<unknown> {
+  const strings: string[][] = [];
+  let outline = "";
+  let open: string[] | undefined;
+  let text = "";
+  for (const piece of pieces) {
+    text += piece;
+    while (text !== "") {
+      const end = open === undefined ? endOfOutline(text) : endOfContents(text);
+      const part = text.slice(0, end);
+      if (open === undefined) outline += part;
+      else open.push(JSON.parse(`"${part}"`));
+      if (outline.length > REQUEST_BYTES_MAX) {
+        throw tooLarge(`${REQUEST_BYTES_MAX} bytes outside of its strings`);
+      }
+      text = text.slice(end);
+      if (!text.startsWith('"')) break;
+      text = text.slice(1);
+      open = open === undefined ? [] : undefined;
+      if (open !== undefined) outline += `"${strings.push(open) - 1}"`;
+    }
+    await takeTurn();
+  }
+  if (open !== undefined) throw new SyntaxError("EOF while parsing a string");
+  const json = withStrings(parseBounded(outline, valuesMax), strings);
+  // Putting a long string together was a turn's work.
+  await takeTurn();
+  return json;
+}
+
+function endOfOutline(text: string): number {
+  const quote = text.indexOf('"');
+  return quote < 0 ? text.length : quote;
+}
+
+function endOfContents(text: string): number {
+  CONTENTS.lastIndex = 0;
+  CONTENTS.test(text);
+  return CONTENTS.lastIndex;
+}
+
+function withStrings(outline: unknown, strings: readonly (readonly string[])[]): unknown {
+  if (typeof outline === "string") return strings[Number(outline)]?.join("");
+  if (typeof outline !== "object" || outline === null) return outline;
+  if (Array.isArray(outline)) return outline.map((item) => withStrings(item, strings));
+  const members = Object.entries(outline).map((pair) => withStrings(pair, strings));
+  return Object.fromEntries(members as [string, unknown][]);
+}

@@ -1,0 +1,41 @@
+import type { InvocationGroup } from "#core/api-types/lists";
+import type { OperationRefusal, PartitionReply } from "#runtime/partition/index";
+import type { OperationRequest } from "../invocation-operation.ts";
+
+/** What the partition would answer, as far as it can be known without asking it. */
+export function predictReply(
+  request: OperationRequest,
+  facts: Omit<InvocationGroup, "count" | "examples">,
+): PartitionReply {
+  const { status } = facts;
+  const isOver = status === "completed";
+  const hasStarted = !isOver && status !== "pending" && status !== "scheduled";
+  switch (request.kind) {
+    case "cancel-invocation":
+    case "kill-invocation":
+      return isOver ? { kind: "already-completed" } : ACCEPTED;
+    case "pause-invocation":
+      return hasStarted ? ACCEPTED : refused({ kind: "not-running" });
+    case "resume-invocation": {
+      if (isOver) return { kind: "already-completed" };
+      if (!hasStarted) return refused({ kind: "not-started" });
+      const moves = request.deployment.kind !== "keep";
+      const isAtRest = status === "paused" || status === "suspended";
+      return moves && !isAtRest ? refused({ kind: "deployment-not-changeable" }) : ACCEPTED;
+    }
+    case "restart-invocation":
+      if (hasStarted) return refused({ kind: "still-running" });
+      if (!isOver) return refused({ kind: "not-started" });
+      if (facts.is_workflow) return refused({ kind: "unsupported-restart" });
+      return facts.has_journal ? ACCEPTED : refused({ kind: "input-not-available" });
+    case "purge-invocation":
+    case "purge-journal":
+      return isOver ? ACCEPTED : { kind: "not-completed-yet" };
+  }
+}
+
+const ACCEPTED: PartitionReply = { kind: "accepted" };
+
+function refused(reason: OperationRefusal): PartitionReply {
+  return { kind: "refused", reason };
+}

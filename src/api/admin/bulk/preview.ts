@@ -1,0 +1,58 @@
+import type { OperationExample, OperationPreview, OperationVerb } from "#core/api-types/bulk";
+import type { InvocationId } from "#core/model/index";
+import { type OperationRequest, operationOutcome } from "../invocation-operation.ts";
+import type { InvocationFinder } from "./invocation-finder.ts";
+import { predictReply } from "./predict-reply.ts";
+import { EXAMPLES_MAX, RefusalCounts } from "./refusal-counts.ts";
+import { filtersOf, type Selection } from "./selection.ts";
+
+export interface PreviewOptions {
+  readonly verb: OperationVerb;
+  readonly selection: Selection;
+  readonly finder: InvocationFinder;
+  readonly requestFor: (id: InvocationId) => OperationRequest;
+}
+
+/** Stands for any invocation: what is refused does not depend on the id. */
+const ANY_ID = "inv_" as InvocationId;
+
+export async function countSelected(
+  selection: Selection,
+  finder: InvocationFinder,
+): Promise<number> {
+  if (selection.kind === "ids") return selection.ids.length;
+  const groups = await finder.groups(selection.terms);
+  return groups.reduce((sum, { count }) => sum + count, 0);
+}
+
+/** What would become of the invocations, if they stay as they are. */
+export async function preview(options: PreviewOptions): Promise<OperationPreview> {
+  const { verb, selection, finder } = options;
+  const request = options.requestFor(ANY_ID);
+  const refusals = new RefusalCounts();
+  const changed: OperationExample[] = [];
+  let matching = 0;
+  for (const terms of filtersOf(selection)) {
+    for (const group of await finder.groups(terms)) {
+      const { count, examples } = group;
+      matching += count;
+      const outcome = operationOutcome(request, predictReply(request, group));
+      if (outcome.kind !== "failed") changed.push(...examples);
+      else {
+        const ids = examples.map(({ id }) => id as InvocationId);
+        refusals.add(outcome, count, ids);
+      }
+    }
+  }
+  const missing = selection.kind === "ids" ? selection.ids.length - matching : 0;
+  const gone = operationOutcome(request, { kind: "not-found" });
+  if (missing > 0 && gone.kind === "failed") refusals.add(gone, missing, []);
+  return {
+    verb,
+    matching: matching + missing,
+    refusals: refusals.list(),
+    examples: changed
+      .sort((left, right) => left.created_at.localeCompare(right.created_at))
+      .slice(0, EXAMPLES_MAX),
+  };
+}

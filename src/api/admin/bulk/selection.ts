@@ -1,0 +1,20 @@
+import type { Term } from "#core/filter-words/index";
+import type { InvocationId } from "#core/model/index";
+
+export type Selection =
+  | { readonly kind: "show"; readonly show: string; readonly terms: readonly Term[] }
+  | { readonly kind: "ids"; readonly ids: readonly InvocationId[] };
+
+const IDS_AT_ONCE = 500;
+
+/** Filters that together, and none twice, find what is selected. */
+export function filtersOf(selection: Selection): readonly (readonly Term[])[] {
+  if (selection.kind === "show") return [selection.terms];
+  const { ids } = selection;
+  const filters: (readonly Term[])[] = [];
+  for (let start = 0; start < ids.length; start += IDS_AT_ONCE) {
+    const values = ids.slice(start, start + IDS_AT_ONCE).map((id) => ({ parts: [id] }));
+    filters.push([{ field: "id", values, isNot: false }]);
+  }
+  return filters;
+}

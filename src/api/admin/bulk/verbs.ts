@@ -1,0 +1,56 @@
+import type { ErrorCode } from "#core/errors/index";
+import type { InvocationId } from "#core/model/index";
+import type { AdminServices } from "../admin-services.ts";
+import { toAdminError } from "../error-mapping.ts";
+import {
+  type OperationOutcome,
+  type OperationRequest,
+  operationOutcome,
+} from "../invocation-operation.ts";
+import { deploymentChoiceOf } from "../path-parameters.ts";
+
+/** Makes the request for one invocation. @throws AdminError for a malformed deployment */
+export type MakeRequest = (
+  invocationId: InvocationId,
+  deployment: string | undefined,
+) => OperationRequest;
+
+/** What can be done to many invocations, by the word that the API has for it. */
+export const VERBS = {
+  cancel: (invocationId) => ({ kind: "cancel-invocation", invocationId }),
+  kill: (invocationId) => ({ kind: "kill-invocation", invocationId }),
+  purge: (invocationId) => ({ kind: "purge-invocation", invocationId }),
+  "purge-journal": (invocationId) => ({ kind: "purge-journal", invocationId }),
+  pause: (invocationId) => ({ kind: "pause-invocation", invocationId }),
+  resume: (invocationId, deployment) => ({
+    kind: "resume-invocation",
+    invocationId,
+    deployment: deploymentChoiceOf(deployment, "keep", "request field"),
+  }),
+  "restart-as-new": (invocationId, deployment) => ({
+    kind: "restart-invocation",
+    invocationId,
+    from: 0,
+    deployment: deploymentChoiceOf(deployment, "latest", "request field"),
+  }),
+} as const satisfies Readonly<Record<string, MakeRequest>>;
+
+/** Never throws: what fails must not hide what became of the others. */
+export async function runOne(
+  request: OperationRequest,
+  { partitions, logger }: Pick<AdminServices, "partitions" | "logger">,
+): Promise<OperationOutcome> {
+  try {
+    return operationOutcome(request, await partitions.request(request.invocationId, request));
+  } catch (error) {
+    const known = toAdminError(error);
+    if (known !== undefined) return failedWith(known.code, known.message);
+    logger.error("Operation of a batch failed", { ...request, error });
+    return failedWith("INTERNAL", "Internal server error");
+  }
+}
+
+/** An outcome that no partition has answered. */
+export function failedWith(code: ErrorCode, message: string): OperationOutcome {
+  return { kind: "failed", code, reason: { single: message, batch: message } };
+}

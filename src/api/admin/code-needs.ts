@@ -1,0 +1,154 @@
+/** Everything that will still need the code of a deployment: for checks, states and removals. */
+
+import { ANY, parseSink } from "#connectors/subscriptions/sink";
+import {
+  type CodeNeed,
+  countedAs,
+  type DeploymentState,
+  NEED_KINDS,
+  type NeedsReport,
+} from "#core/api-types/replay-check";
+import {
+  type DeploymentId,
+  type InvocationId,
+  isEventService,
+  type ServiceType,
+} from "#core/model/index";
+import type { SchemaSnapshot } from "#runtime/schema/index";
+import { AdminError } from "./admin-error.ts";
+import type { AdminServices } from "./admin-services.ts";
+import { askThrough } from "./ask-rows.ts";
+import type { RouteRequest } from "./route.ts";
+
+export type Asker = Pick<RouteRequest<unknown, unknown>, "identity" | "signal">;
+
+/** A need, before it is known where it goes. */
+interface Demand extends Pick<CodeNeed, "kind" | "service" | "handler" | "count" | "example"> {
+  /** Where it has recorded steps, or where its first attempt is running. */
+  readonly pinned?: DeploymentId | undefined;
+  /** As it was when the call was accepted. */
+  readonly type?: ServiceType | undefined;
+}
+
+/**
+ * Where the next attempt of a call goes, as the invoker decides it: that may be an older or a
+ * removed deployment, if the newest one lacks the handler.
+ */
+export function deploymentOfCall(
+  schema: SchemaSnapshot,
+  { service, handler, pinned }: Pick<Demand, "service" | "handler" | "pinned">,
+): DeploymentId | undefined {
+  return pinned ?? schema.forAcceptedCalls.resolveHandler(service, handler)?.deploymentId;
+}
+
+/** @param ids only these calls, and no schedules or subscriptions */
+export async function findNeeds(
+  services: AdminServices,
+  asker: Asker,
+  ids?: readonly InvocationId[],
+): Promise<NeedsReport> {
+  // Sources first: a call that one of them makes meanwhile is counted, too.
+  const sources = ids === undefined ? await findSources(services, asker) : [];
+  const demands = [...(await findCalls(services, asker, ids)), ...sources];
+  const schema = services.registry.view();
+  const placed = demands
+    .filter(({ service }) => !isEventService(service))
+    .map((demand) => place(schema, demand));
+  const same = Map.groupBy(placed, ({ count, example, ...rest }) => JSON.stringify(rest));
+  const needs = [...same.values()].map((all) => ({ ...(all[0] as CodeNeed), count: sumOf(all) }));
+  const active = new Set(schema.latestRevisions().map(({ deployment }) => deployment.id));
+  const byDeployment = Map.groupBy(needs, ({ deployment }) => deployment);
+  const deployments = schema.document.deployments.map(({ id }) =>
+    stateOf(id, active.has(id), byDeployment.get(id) ?? []),
+  );
+  return { deployments, needs };
+}
+
+/** @throws AdminError `DEPLOYMENT_IN_USE` unless all of them are drained or unknown */
+export async function requireDrained(
+  services: AdminServices,
+  asker: Asker,
+  ids: readonly string[],
+): Promise<void> {
+  const { deployments } = await findNeeds(services, asker);
+  const reasons = deployments
+    .filter(({ id, state }) => state !== "Drained" && ids.includes(id))
+    .map(({ id, state, needed_by: needs }) =>
+      state === "Active" ? `${id} takes new calls` : `${id} is needed by ${needs}`,
+    );
+  if (reasons.length === 0) return;
+  throw new AdminError("DEPLOYMENT_IN_USE", `Nothing was removed: ${reasons.join("; ")}`);
+}
+
+async function findCalls(
+  { introspection }: AdminServices,
+  { signal }: Asker,
+  ids: readonly InvocationId[] | undefined,
+): Promise<readonly Demand[]> {
+  if (introspection === undefined) {
+    throw new AdminError("QUERY_UNAVAILABLE", "Counting calls needs a node that answers SQL");
+  }
+  const named = ids === undefined ? "" : `AND id IN ('${ids.join("', '")}')`;
+  const ask = askThrough(introspection, signal);
+  return ask<Demand>(
+    "SELECT kind, service, handler, type, pinned, count(*) AS count, min(id) AS example FROM (" +
+      "SELECT id, target_service_name AS service, target_handler_name AS handler, " +
+      "replace(target_service_ty, '_', '-') AS type, coalesce(pinned_deployment_id, " +
+      "CASE WHEN status = 'running' THEN last_attempt_deployment_id END) AS pinned, " +
+      "CASE WHEN journal_size > 1 THEN 'running' WHEN status = 'scheduled' THEN 'delayed' " +
+      `ELSE 'queued' END AS kind FROM sys_invocation WHERE status <> 'completed' ${named}` +
+      ") AS calls GROUP BY kind, service, handler, type, pinned ORDER BY service, handler, kind",
+  );
+}
+
+/** What will make calls: also while it is paused. */
+async function findSources(
+  { schedules, subscriptions }: AdminServices,
+  { identity }: Asker,
+): Promise<readonly Demand[]> {
+  const found = new Map<string, Demand>();
+  const add = (demand: Omit<Demand, "count">): void => {
+    const name = `${demand.kind} ${demand.service}/${demand.handler}`;
+    const known = found.get(name) ?? { ...demand, count: 0 };
+    found.set(name, { ...known, count: known.count + 1 });
+  };
+  for await (const page of schedules({})) {
+    for (const { definition, next, pause, backfill, waiting } of page) {
+      if ((next ?? pause ?? backfill ?? waiting[0]) === undefined) continue;
+      const { service, handler } = definition.call;
+      add({ kind: "schedule", service, handler, example: definition.name });
+    }
+  }
+  // Tokens with limits do not see subscriptions.
+  for (const { id, sink } of identity.limits === undefined ? await subscriptions.list() : []) {
+    const target = parseSink(sink);
+    // With `*`, only the records know their handlers.
+    if (target.handler !== ANY) add({ kind: "subscription", ...target, example: id });
+  }
+  return [...found.values()];
+}
+
+function place(schema: SchemaSnapshot, demand: Demand): CodeNeed {
+  const { kind, service, handler, type, count, example } = demand;
+  const stored = schema.storedDeployment(deploymentOfCall(schema, demand) ?? "");
+  const registeredType = stored?.services.find(({ name }) => name === service)?.type;
+  const facts = { service_type: type ?? registeredType ?? null, deployment: stored?.id ?? null };
+  return { kind, service, handler, ...facts, count: Number(count), example };
+}
+
+function stateOf(id: string, isActive: boolean, needs: readonly CodeNeed[]): DeploymentState {
+  const countOf = (...kinds: readonly string[]) =>
+    sumOf(needs.filter(({ kind }) => kinds.includes(kind)));
+  const present = NEED_KINDS.filter((kind) => countOf(kind) > 0);
+  const old = needs.length > 0 ? "Draining" : "Drained";
+  return {
+    id,
+    state: isActive ? "Active" : old,
+    invocations: countOf("running", "queued", "delayed"),
+    needed_by: present.map((kind) => countedAs(kind, countOf(kind))).join(", "),
+  };
+}
+
+function sumOf(needs: readonly CodeNeed[]): number {
+  return needs.reduce((sum, { count }) => sum + count, 0);
+}

@@ -1,0 +1,79 @@
+import type { Secret } from "#base/secret";
+import { revealUri, type SchemaSnapshot, type StoredDeployment } from "#runtime/schema/index";
+import { formatNanoTimestamp } from "./nano-timestamp.ts";
+import { serviceBody } from "./service-body.ts";
+
+const PROTOCOL_TYPES = {
+  "bidi-stream": "BidiStream",
+  "request-response": "RequestResponse",
+} as const;
+const HTTP_VERSIONS = { http1: "HTTP/1.1", h2: "HTTP/2.0" } as const;
+
+/**
+ * Prints a deployment; services by name and revision, or complete.
+ *
+ * @param hidesSecrets prints `***` for values of headers, the query of the address, and the role
+ */
+export function deploymentBody(
+  deployment: StoredDeployment,
+  services: readonly unknown[],
+  hidesSecrets = false,
+): Readonly<Record<string, unknown>> {
+  const show = (secret: Secret) => (hidesSecrets ? secret : secret.reveal());
+  const headers = Object.fromEntries(
+    deployment.additionalHeaders.map(([name, value]) => [name, show(value)]),
+  );
+  return {
+    ...addressFields(deployment, hidesSecrets ? deployment.uri : revealUri(deployment), show),
+    additional_headers: Object.keys(headers).length === 0 ? undefined : headers,
+    metadata: Object.keys(deployment.metadata).length === 0 ? undefined : deployment.metadata,
+    created_at: formatNanoTimestamp(deployment.createdAtMs),
+    min_protocol_version: deployment.minProtocolVersion,
+    max_protocol_version: deployment.maxProtocolVersion,
+    sdk_version: deployment.sdkVersion,
+    services,
+  };
+}
+
+function addressFields(
+  { id, lambda, protocolMode, httpVersion }: StoredDeployment,
+  uri: string,
+  show: (secret: Secret) => Secret | string,
+) {
+  if (lambda !== undefined) {
+    const compression = lambda.compression === undefined ? undefined : "Zstd";
+    const role = lambda.assumeRoleArn && show(lambda.assumeRoleArn);
+    return { type: "lambda", id, arn: uri, assume_role_arn: role, compression };
+  }
+  const protocol = PROTOCOL_TYPES[protocolMode];
+  return {
+    type: "http",
+    id,
+    uri,
+    protocol_type: protocol,
+    http_version: HTTP_VERSIONS[httpVersion],
+  };
+}
+
+export function deploymentSummary(
+  deployment: StoredDeployment,
+  hidesSecrets: boolean,
+): Readonly<Record<string, unknown>> {
+  const services = deployment.services.map(({ name, revision }) => ({ name, revision }));
+  return deploymentBody(deployment, services, hidesSecrets);
+}
+
+export function deploymentDetails(
+  deployment: StoredDeployment,
+  snapshot: SchemaSnapshot,
+  hidesSecrets = false,
+): Readonly<Record<string, unknown>> {
+  return deploymentBody(deployment, servicesOf(deployment, snapshot), hidesSecrets);
+}
+
+export function servicesOf(
+  deployment: StoredDeployment,
+  snapshot: SchemaSnapshot,
+): readonly unknown[] {
+  return deployment.services.map((service) => serviceBody({ deployment, service }, snapshot));
+}

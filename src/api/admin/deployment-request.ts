@@ -1,0 +1,107 @@
+import { z } from "zod";
+import { Secret } from "#base/secret";
+import {
+  type DeploymentConnection,
+  guardUri,
+  readDeploymentAddress,
+  readFunctionArn,
+  revealUri,
+} from "#runtime/schema/index";
+import { AdminError, invalidField } from "./admin-error.ts";
+
+const HEADER_NAME = /^[!#$%&'*+\-.^_`|~0-9a-zA-Z]+$/;
+const ROLE_ARN = /^arn:aws[a-z-]*:iam::\d{12}:role\/[\x21-\x7e]{1,2000}$/;
+const HEADER_VALUE = /^[\t\x20-\x7e\x80-\u{10ffff}]*$/u;
+
+/** Headers that go with every request to a deployment; names come out in lower case. */
+export const additionalHeadersSchema = z
+  .record(z.string(), z.string())
+  .superRefine((headers, context) => {
+    for (const [name, value] of Object.entries(headers)) {
+      const problem = !HEADER_NAME.test(name)
+        ? `${JSON.stringify(name)} is no valid name of a header`
+        : !HEADER_VALUE.test(value)
+          ? `the value of header '${name}' contains a line break or another control character`
+          : undefined;
+      if (problem !== undefined) context.addIssue({ code: "custom", message: problem });
+    }
+  })
+  .nullish()
+  .transform((headers) => {
+    if (headers === null || headers === undefined) return undefined;
+    return Object.entries(headers).map(
+      ([name, value]) => [name.toLowerCase(), new Secret(value)] as const,
+    );
+  });
+
+export const requireReplaySchema = z
+  .boolean()
+  .default(false)
+  .describe("Change nothing unless recorded calls take the same steps with this code");
+
+/** The fields of a request that say where a deployment is, and how it is reached. */
+export interface ConnectionFields {
+  readonly uri?: string | null | undefined;
+  readonly use_http_11?: boolean | null | undefined;
+  readonly arn?: string | null | undefined;
+  readonly assume_role_arn?: string | null | undefined;
+  readonly additional_headers?: DeploymentConnection["additionalHeaders"] | undefined;
+}
+
+/**
+ * Reads them into the form that is stored. If there are both, `uri` counts and not `arn`.
+ *
+ * @param present the deployment that is updated; it keeps what the request does not name
+ * @throws AdminError that says what is wrong with them
+ */
+export function connectionOf(
+  fields: ConnectionFields,
+  present?: DeploymentConnection,
+): DeploymentConnection {
+  const { uri, arn, assume_role_arn: role, use_http_11: useHttp11 } = fields;
+  const additionalHeaders = fields.additional_headers ?? present?.additionalHeaders ?? [];
+  const address =
+    typeof uri === "string"
+      ? storedAddress("uri", uri)
+      : typeof arn === "string"
+        ? storedAddress("arn", arn)
+        : revealUri(present ?? { uri: "" });
+  if (address.startsWith("arn:")) {
+    if (typeof useHttp11 === "boolean" && typeof arn !== "string")
+      throw otherType("lambda", "http");
+    // As in the original, a role belongs to its ARN: a new one does not inherit it.
+    const kept = typeof arn === "string" ? undefined : present?.lambda?.assumeRoleArn;
+    const assumeRoleArn = typeof role === "string" ? roleOf(role) : kept;
+    return { uri: address, httpVersion: "http1", additionalHeaders, lambda: { assumeRoleArn } };
+  }
+  if (typeof role === "string" && present !== undefined) throw otherType("http", "lambda");
+  const wasHttp1 = present?.httpVersion === "http1" && present.lambda === undefined;
+  return {
+    ...guardUri(address),
+    httpVersion: (useHttp11 ?? wasHttp1) ? "http1" : "h2",
+    additionalHeaders,
+  };
+}
+
+function storedAddress(field: "uri" | "arn", text: string): string {
+  const read = field === "uri" ? readDeploymentAddress(text) : readFunctionArn(text);
+  if (read.ok) return read.address.uri;
+  throw invalidField(field, read.problem);
+}
+
+/** An empty text stands for no role, as a form sends it. */
+function roleOf(text: string): Secret | undefined {
+  const arn = text.trim();
+  if (arn === "") return undefined;
+  if (ROLE_ARN.test(arn)) return new Secret(arn);
+  const example = "arn:aws:iam::123456789012:role/invoker";
+  throw invalidField("assume_role_arn", `It is not the ARN of a role, which looks like ${example}`);
+}
+
+function otherType(present: string, wanted: string): AdminError {
+  return new AdminError(
+    "INVALID_ARGUMENT",
+    `cannot update the deployment, as the deployment type is ${present} while the update ` +
+      `options are for type ${wanted}`,
+  );
+}

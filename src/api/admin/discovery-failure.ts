@@ -1,0 +1,166 @@
+import type { ErrorCode } from "#core/errors/index";
+import { AdminError, restateCodeOf } from "./admin-error.ts";
+import type { DiscoverRequest, DiscoverResponse } from "./discovery.ts";
+
+/** Whether asking again may help, and for how long it is worth it. */
+export type FailureKind =
+  /** The machine answers that no process listens there. */
+  | "refused"
+  /** The machine, or its name, is not there yet, or never will be. */
+  | "absent"
+  /** Something stands before the deployment and says that it is not there yet. */
+  | "unavailable"
+  /** Something went wrong that may be over with the next request. */
+  | "failing"
+  | "final";
+
+/** Characters of a response body that an error message shows. */
+const PRINTED_BODY_MAX = 2_000;
+
+const UNAVAILABLE_STATUSES = new Set([408, 429, 502, 503, 504]);
+const ABSENT_FAILURES = new Set(["CONNECT_FAILED", "CONNECT_TIMEOUT"]);
+/** Transport failures that a peer without HTTP/2 causes. */
+const HTTP_2_FAILURES = new Set(["PROTOCOL_ERROR", "ALPN_MISMATCH"]);
+const FINAL_FAILURES = new Set([
+  "ADDRESS_FORBIDDEN",
+  ...HTTP_2_FAILURES,
+  "BODY_TOO_LARGE",
+  "INVALID_REQUEST",
+  "LAMBDA_REFUSED",
+  // By then, the deployment has had enough time for a cold start.
+  "TIMEOUT",
+]);
+const LOOPBACK = /^https?:\/\/(?:localhost|127\.\d+\.\d+\.\d+|\[::1\])[:/]/;
+const STATUS_NAMES: ReadonlyMap<number, string> = new Map([
+  [301, "Moved Permanently"],
+  [302, "Found"],
+  [307, "Temporary Redirect"],
+  [308, "Permanent Redirect"],
+  [400, "Bad Request"],
+  [401, "Unauthorized"],
+  [403, "Forbidden"],
+  [405, "Method Not Allowed"],
+  [408, "Request Timeout"],
+  [415, "Unsupported Media Type"],
+  [429, "Too Many Requests"],
+  [500, "Internal Server Error"],
+  [501, "Not Implemented"],
+  [502, "Bad Gateway"],
+  [503, "Service Unavailable"],
+  [504, "Gateway Timeout"],
+]);
+
+/** A discovery request that did not lead to a manifest. */
+export interface DiscoveryFailure {
+  readonly kind: FailureKind;
+  readonly error: AdminError;
+}
+
+export function statusFailure(response: DiscoverResponse): DiscoveryFailure {
+  const { status } = response;
+  const kind = UNAVAILABLE_STATUSES.has(status)
+    ? "unavailable"
+    : status === 500
+      ? "failing"
+      : "final";
+  const hint =
+    "Make sure the provided URI has the correct path where the Restate SDK endpoint is mounted. ";
+  const reason = describeAnswer(response, hint);
+  return { kind, error: discoveryError("DEPLOYMENT_UNREACHABLE", reason) };
+}
+
+export function transportFailure(
+  cause: unknown,
+  { uri, httpVersion }: Pick<DiscoverRequest, "uri" | "httpVersion">,
+): DiscoveryFailure {
+  const transportCode = codeOf(cause);
+  const isHttp1Peer = httpVersion === "h2" && HTTP_2_FAILURES.has(transportCode);
+  const code = isHttp1Peer ? "DEPLOYMENT_SPEAKS_HTTP_1" : "DEPLOYMENT_UNREACHABLE";
+  if (transportCode === "ADDRESS_FORBIDDEN" && cause instanceof Error) {
+    return { kind: "final", error: discoveryError("DEPLOYMENT_FORBIDDEN", cause.message, cause) };
+  }
+  const tlsProblem = describeTlsProblem(cause);
+  const reason = isHttp1Peer
+    ? "server possibly supports only HTTP1.1, consider discovery with --use-http1.1."
+    : (tlsProblem ?? `${describe(cause)}${hintFor(cause, uri)}`);
+  const message = whenCalling(uri, reason);
+  const kind = tlsProblem === undefined ? kindOf(transportCode, cause) : "final";
+  return { kind, error: discoveryError(code, message, cause) };
+}
+
+/** Names the deployment in front of a reason, unless its transport has done that. */
+export function whenCalling(uri: string, reason: string): string {
+  const start = `error when calling '${uri}': `;
+  return reason.startsWith(start) ? reason : start + reason;
+}
+
+function kindOf(transportCode: string, error: unknown): FailureKind {
+  if (error instanceof Error && codeOf(error.cause) === "ECONNREFUSED") return "refused";
+  if (ABSENT_FAILURES.has(transportCode)) return "absent";
+  return FINAL_FAILURES.has(transportCode) ? "final" : "failing";
+}
+
+/** Failures of TLS last, and their own words do not help. */
+function describeTlsProblem(error: unknown): string | undefined {
+  const cause = error instanceof Error ? error.cause : undefined;
+  const code = codeOf(cause);
+  if (/^(?:ERR_SSL_WRONG_VERSION|ERR_SSL_PACKET_LENGTH|EPROTO)/.test(code)) {
+    return "the deployment does not speak TLS; register it with http:// instead of https://";
+  }
+  if (!/CERT|UNABLE_TO_VERIFY/.test(code)) return undefined;
+  // What follows is advice for programs that are started by hand.
+  const reason = (cause as Error).message.split(";", 1)[0];
+  return (
+    `its certificate is not accepted (${reason}). Use one that is valid for this host, and add ` +
+    "its authority to those that the system of this server trusts"
+  );
+}
+
+/** Clients show the text alone, so it begins with the code. */
+export function discoveryError(code: ErrorCode, message: string, cause?: unknown): AdminError {
+  const restateCode = restateCodeOf(code);
+  const prefix = restateCode === undefined ? "" : `[${restateCode}] `;
+  return new AdminError(code, `${prefix}${message}`, { cause });
+}
+
+function hintFor(error: unknown, uri: string): string {
+  if (!ABSENT_FAILURES.has(codeOf(error))) return "";
+  const cause = error instanceof Error ? error.cause : undefined;
+  const isOpen = codeOf(cause) === "ECONNRESET" || cause === undefined;
+  if (isOpen && uri.startsWith("http:")) {
+    return ". Something listens there that does not answer; if it speaks TLS, use https://";
+  }
+  const place = LOOPBACK.test(uri)
+    ? ". If this server runs in a container, that address is the container itself: use the name " +
+      "under which it reaches the deployment, such as host.docker.internal"
+    : "";
+  return `. Make sure that the deployment is running and that host and port are right${place}`;
+}
+
+/** Shows an answer that is no success; `notFoundHint` says what a 404 may mean. */
+export function describeAnswer(
+  { status, headers, body }: DiscoverResponse,
+  notFoundHint: string,
+): string {
+  const printedHeaders = [...headers].map(([name, value]) => `"${name}": "${value}"`).join(", ");
+  const printedBody = new TextDecoder().decode(body.subarray(0, PRINTED_BODY_MAX));
+  const hint = status === 404 ? notFoundHint : "";
+  const name = status === 404 ? undefined : STATUS_NAMES.get(status);
+  const printedStatus = name === undefined ? `${status}` : `${status} ${name}`;
+  return (
+    `got status code '${printedStatus}'. ${hint}` +
+    `Response headers: {${printedHeaders}}. Body: ${printedBody}`
+  );
+}
+
+function codeOf(error: unknown): string {
+  return error instanceof Error && "code" in error ? String(error.code) : "";
+}
+
+function describe(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const { message, cause } = error;
+  // The transport quotes its cause where that says more than itself.
+  if (!(cause instanceof Error) || message.includes(cause.message)) return message;
+  return `${message}: ${cause.message}`;
+}

@@ -1,0 +1,51 @@
+import { PathSegmentError } from "#base/url-path";
+import { ERRORS, type ErrorCode, findErrorDefinition, ServerError } from "#core/errors/index";
+import { AdminError, restateCodeOf } from "./admin-error.ts";
+
+/** Failures on the way to the leader of a partition, in the words of the original. */
+const ROUTING_FAILURE = "Error when routing the request internally. Reason: ";
+const ROUTING_CODES: ReadonlySet<ErrorCode> = new Set([
+  "PARTITION_NOT_LEADER",
+  "PARTITION_UNAVAILABLE",
+  "SHUTTING_DOWN",
+]);
+
+/** Gives every error that a route may throw its code and body; undefined: a defect. */
+export function toAdminError(error: unknown): AdminError | undefined {
+  if (error instanceof AdminError) return error;
+  if (error instanceof PathSegmentError) return new AdminError("INVALID_ARGUMENT", error.message);
+  if (error instanceof ServerError) return ofServerError(error);
+  return error instanceof Error && "code" in error ? ofClusterError(error) : undefined;
+}
+
+function ofServerError(error: ServerError): AdminError | undefined {
+  const { code, message } = error;
+  const { status, retryable } = ERRORS[code];
+  if (status === 500) return undefined;
+  if (status === 401) {
+    return new AdminError(code, message, { headers: { "www-authenticate": "Bearer" } });
+  }
+  if (code === "RATE_LIMITED") {
+    const headers = { "retry-after": String(error.details["retryAfterSeconds"]) };
+    return new AdminError(code, message, { headers });
+  }
+  // The same words as at the ingress.
+  if (code === "PARTITION_OVERLOADED") return temporary(code, `${message}. Try again`, error);
+  if (ROUTING_CODES.has(code)) return temporary(code, `${ROUTING_FAILURE}${message}`, error);
+  if (retryable && status === 503) return temporary(code, message, error);
+  const restateCode = restateCodeOf(code);
+  const printed = restateCode === undefined ? message : `[${restateCode}] ${message}`;
+  return new AdminError(code, printed, { cause: error });
+}
+
+/** Errors of the cluster that pass: no leader, a full queue, a node that is gone. */
+function ofClusterError(error: Error & { readonly code: unknown }): AdminError | undefined {
+  const definition = findErrorDefinition(String(error.code));
+  if (definition?.status !== 503 || !definition.retryable) return undefined;
+  return temporary(error.code as ErrorCode, `${ROUTING_FAILURE}${error.message}`, error);
+}
+
+/** The same request may succeed later. */
+function temporary(code: ErrorCode, message: string, cause: Error): AdminError {
+  return new AdminError(code, message, { headers: { "retry-after": "1" }, cause });
+}

@@ -1,0 +1,196 @@
+import type { ServerResponse } from "node:http";
+import { promisify } from "node:util";
+import { gzip } from "node:zlib";
+import { ByteGatherer } from "#base/byte-gatherer";
+import { printJson } from "#base/json-text";
+import { takeTurn } from "#platform/listener/body-turns";
+import type { HttpRequest, HttpResponse } from "#platform/listener/http-server";
+import { AdminError } from "./admin-error.ts";
+import { type BodyHold, tooLarge } from "./body-size.ts";
+import type { ReplyStream } from "./route.ts";
+
+/** Bodies below are not worth compressing. */
+const COMPRESSED_BYTES_MIN = 1024;
+/** A body is put together in blocks of about this size. */
+const BLOCK_BYTES = 1024 * 1024;
+const gzipAsync = promisify(gzip);
+/** Bodies that are sent to several clients are compressed once. */
+const compressed = new WeakMap<Uint8Array, Promise<Uint8Array>>();
+
+export interface Answer {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: Uint8Array;
+}
+
+export interface BodyBounds {
+  readonly bytesMax: number;
+  readonly hold: BodyHold;
+  /** Whether calls go first while a large body is put together. */
+  readonly takesTurns: boolean;
+}
+
+/**
+ * Collects the body of a request as it was sent: a compressed one is never unpacked.
+ *
+ * @throws AdminError when it is too large, there is no room for it, or the client leaves
+ */
+export async function readBody(
+  request: HttpRequest,
+  { bytesMax, hold, takesTurns }: BodyBounds,
+): Promise<Uint8Array> {
+  if (Number(request.headers["content-length"]) > bytesMax) throw tooLarge(`${bytesMax} bytes`);
+  const gathered = new ByteGatherer();
+  const blocks: Uint8Array[] = [];
+  let byteCount = 0;
+  // Leaving early must not take the connection down before the refusal is sent.
+  const body = request.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>;
+  try {
+    for await (const chunk of body) {
+      byteCount += chunk.length;
+      if (byteCount > bytesMax) throw tooLarge(`${bytesMax} bytes`);
+      hold.growTo(byteCount);
+      gathered.add(chunk);
+      if (gathered.byteCount < BLOCK_BYTES) continue;
+      if (takesTurns) await takeTurn();
+      blocks.push(gathered.take());
+    }
+  } catch (cause) {
+    if (cause instanceof AdminError) throw cause;
+    // The client has gone and cannot read this, and nothing of ours has failed.
+    throw new AdminError("REQUEST_ABORTED", "The request was aborted", { form: "empty", cause });
+  }
+  if (blocks.length === 0) return gathered.take();
+  const whole = new Uint8Array(byteCount);
+  let at = 0;
+  for (const block of [...blocks, gathered.take()]) {
+    if (takesTurns) await takeTurn();
+    whole.set(block, at);
+    at += block.length;
+  }
+  return whole;
+}
+
+export function jsonAnswer(
+  status: number,
+  json: unknown,
+  headers: Readonly<Record<string, string>> = {},
+): Answer {
+  return {
+    status,
+    headers: { "content-type": "application/json", ...headers },
+    body: Buffer.from(printJson(json)),
+  };
+}
+
+export function emptyAnswer(
+  status: number,
+  headers: Readonly<Record<string, string>> = {},
+): Answer {
+  return { status, headers, body: Buffer.alloc(0) };
+}
+
+export function errorAnswer(error: AdminError): Answer {
+  const { status, message } = error;
+  const headers = { "stet-error": error.code, ...error.headers };
+  switch (error.form) {
+    case "json":
+      return jsonAnswer(status, { message, restate_code: error.restateCode ?? null }, headers);
+    case "message-only":
+      return jsonAnswer(status, { message }, headers);
+    case "text": {
+      const type = { "content-type": "text/plain; charset=utf-8" };
+      return { status, headers: { ...type, ...headers }, body: Buffer.from(message) };
+    }
+    case "empty":
+      return emptyAnswer(status, headers);
+  }
+}
+
+/** Sends a complete answer; compressed if the client takes it and it is large enough. */
+export async function sendAnswer(
+  request: HttpRequest,
+  response: HttpResponse,
+  answer: Answer,
+): Promise<void> {
+  let { body } = answer;
+  const headers: Record<string, string | number> = { ...answer.headers };
+  if (body.length > 0 || answer.status === 304) headers["vary"] = "accept-encoding";
+  const accepted = String(request.headers["accept-encoding"] ?? "");
+  if (body.length >= COMPRESSED_BYTES_MIN && /\bgzip\b(?!\s*;\s*q=0(?:\.0*)?\b)/.test(accepted)) {
+    const packed = compressed.get(body) ?? gzipAsync(body);
+    compressed.set(body, packed);
+    body = await packed;
+    headers["content-encoding"] = "gzip";
+  }
+  // These two never have a body, and a length would be that of another answer (RFC 9110, 8.6).
+  if (answer.status !== 204 && answer.status !== 304) headers["content-length"] = body.length;
+  write(response, answer.status, headers);
+  if (request.method === "HEAD" || body.length === 0) response.end();
+  else response.end(body);
+}
+
+/** A response whose body is produced while it is sent. */
+export interface StreamedAnswer {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly stream: ReplyStream;
+  /** Aborts when the client has left; responses over HTTP/2 do not say so themselves. */
+  readonly client: AbortSignal;
+}
+
+/**
+ * Sends a body while it is produced; cuts the connection if producing fails, and stops when the
+ * client has left.
+ */
+export async function sendStream(
+  request: HttpRequest,
+  response: HttpResponse,
+  { status, headers, stream, client }: StreamedAnswer,
+): Promise<void> {
+  const { contentType, whole } = stream;
+  if (whole !== undefined) {
+    write(response, status, {
+      "content-type": contentType,
+      "content-length": whole.length,
+      ...headers,
+    });
+    if (request.method === "HEAD") response.end();
+    else response.end(whole);
+    return;
+  }
+  write(response, status, { "content-type": contentType, ...headers });
+  if (request.method === "HEAD") {
+    response.end();
+    return;
+  }
+  let goOn: () => void = () => undefined;
+  response.on("drain", () => goOn());
+  client.addEventListener("abort", () => goOn());
+  try {
+    for await (const chunk of stream.chunks) {
+      if (client.aborted) return;
+      // Both versions of the stream share this method, but not their overloads.
+      const isRoomLeft = (response as ServerResponse).write(chunk, (error) => {
+        if (!error) stream.release?.(chunk);
+      });
+      if (isRoomLeft) continue;
+      await new Promise<void>((resolve) => {
+        goOn = resolve;
+      });
+    }
+    response.end();
+  } catch (error) {
+    response.destroy();
+    throw error;
+  }
+}
+
+function write(
+  response: HttpResponse,
+  status: number,
+  headers: Readonly<Record<string, string | number>>,
+): void {
+  response.statusCode = status;
+  for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
+}

@@ -1,0 +1,162 @@
+import { isPayloadField, type Question } from "#core/filter-words/index";
+import type { InvocationId } from "#core/model/index";
+import {
+  type ChangeReader,
+  limitClient,
+  outsideLimits,
+  type PartitionClient,
+  type PartitionInspection,
+} from "#runtime/partition/index";
+import { limitSnapshot, type SchemaRegistry } from "#runtime/schema/index";
+import type { Identity } from "#security/auth/identity";
+import { isWithin, type Limits, mayConcern } from "#security/permissions/limits";
+import { type View, viewOf } from "#security/permissions/view";
+import { AdminError } from "./admin-error.ts";
+import type { AdminServices, QueryRunner } from "./admin-services.ts";
+import { CauseTrends } from "./views/cause-trends.ts";
+import type { Questions } from "./views/inspectors.ts";
+import { listWithin } from "./views/object-list.ts";
+
+/**
+ * The services as a client may use them: they show nothing that it may not see, and change nothing
+ * outside of its limits. Routes that keep no limits are not reached by clients that have some.
+ */
+export function servicesFor(services: AdminServices, identity: Identity): AdminServices {
+  const view = viewOf(identity);
+  const { limits } = view;
+  const client = `${identity.proof} ${identity.name}`;
+  const introspection =
+    services.introspection && limitQueries(services.introspection, client, view);
+  const sendCall: AdminServices["sendCall"] = (call) => services.sendCall(call, identity.secret);
+  if (limits === undefined) return { ...services, introspection, sendCall };
+  const { registry, live, schedules, changes } = services;
+  const partitions = limitClient(services.partitions, limits);
+  const name = JSON.stringify(limits);
+  const limitedRegistry: Pick<SchemaRegistry, "view"> = {
+    view: () => limitSnapshot(registry.view(), (service) => mayConcern(limits, service)),
+  };
+  return {
+    ...services,
+    introspection,
+    partitions,
+    registry: limitedRegistry as SchemaRegistry,
+    inspection: limitInspection(services.inspection, limits, partitions),
+    changes: { subscribe: () => withoutIds(changes.subscribe()) },
+    // Earlier counts include invocations outside of the limits.
+    trends: new CauseTrends(),
+    // Clients with other limits get other answers.
+    live: {
+      answer: (question, ...rest) =>
+        live.answer({ ...question, name: `${name} ${question.name}` }, ...rest),
+      next: (question, ...rest) =>
+        live.next({ ...question, name: `${name} ${question.name}` }, ...rest),
+    },
+    async *schedules(filter) {
+      for await (const page of schedules(filter)) {
+        yield page.filter(({ definition }) => isWithin(limits, definition.call));
+      }
+    },
+    async sendCall(call) {
+      if (!isWithin(limits, call)) throw outsideLimits(limits);
+      return sendCall(call);
+    },
+  };
+}
+
+function limitQueries(runner: QueryRunner, client: string, view: View): QueryRunner {
+  const { limits } = view;
+  return {
+    query: (sql, format, { signal }) => runner.query(sql, format, { client, view, signal }),
+    ask: async (question, { signal } = {}) =>
+      runner.ask(view.seesPayloads ? question : withoutPayloads(question), {
+        client,
+        view,
+        signal,
+      }),
+    glance: async (question, patienceMs) =>
+      limits === undefined ? runner.glance(question, patienceMs) : undefined,
+    prepare: () => runner.prepare(),
+  };
+}
+
+/** `contains:` then looks at id, key and error alone. */
+function withoutPayloads(question: Question): Question {
+  if (!("terms" in question)) return question;
+  const terms = question.terms.map((term) => {
+    if (term.field === "contains") return { ...term, field: "text" as const };
+    if (!isPayloadField(term.field)) return term;
+    const text = `"${term.field}:" looks at payloads, which the role of this token does not see`;
+    throw new AdminError("ROLE_INSUFFICIENT", text);
+  });
+  return { ...question, terms };
+}
+
+/** Says only that something has changed. */
+function withoutIds(reader: ChangeReader): ChangeReader {
+  return {
+    get hasNews() {
+      return reader.hasNews;
+    },
+    next: async () => (await reader.next()) && { ids: [], isPartial: true },
+    close: () => reader.close(),
+  };
+}
+
+/** What questions name, whichever they are. */
+interface Named {
+  readonly id?: InvocationId;
+  readonly ids?: readonly InvocationId[];
+  readonly service?: string;
+  readonly key?: string;
+  readonly scope?: string | null;
+}
+
+function limitInspection(
+  inspection: PartitionInspection,
+  limits: Limits,
+  partitions: PartitionClient,
+): PartitionInspection {
+  return {
+    allPartitionIds: inspection.allPartitionIds,
+    partitionIds: inspection.partitionIds,
+    partitionOf: (id) => inspection.partitionOf(id),
+    partitionOfKey: (key) => inspection.partitionOfKey(key),
+    async inspect(asked) {
+      const { id, ids = [], service = "", key, scope } = asked.request as Named;
+      switch (asked.name as keyof Questions) {
+        case "console.invocation":
+        case "console.journal":
+        case "console.steps":
+        case "console.times":
+        case "console.state-history":
+        case "console.kept-state":
+        case "console.payload": {
+          const known = id && (await partitions.progress({ invocationId: id, known: undefined }));
+          return known && inspection.inspect(asked);
+        }
+        case "console.payloads": {
+          const found = await Promise.all(
+            ids.map((invocationId) => partitions.progress({ invocationId, known: undefined })),
+          );
+          const request = { ...(asked.request as Named), ids: ids.filter((_, at) => found[at]) };
+          return inspection.inspect({ ...asked, request });
+        }
+        case "console.object":
+        case "console.state-value":
+          if (!isWithin(limits, { service, key, scope: scope ?? undefined })) {
+            throw outsideLimits(limits);
+          }
+          return inspection.inspect(asked);
+        case "console.objects":
+          return listWithin(inspection, asked, limits);
+        // Their ids are from lists, which keep to the limits.
+        case "console.lines":
+        case "console.about":
+        case "console.sampled-times":
+          return inspection.inspect(asked);
+        default:
+          throw outsideLimits(limits);
+      }
+    },
+  };
+}

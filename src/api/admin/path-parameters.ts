@@ -1,0 +1,47 @@
+import {
+  type DeploymentId,
+  type InvocationId,
+  parseDeploymentId,
+  parseInvocationId,
+} from "#core/model/index";
+import type { DeploymentChoice } from "#runtime/partition/index";
+import { AdminError, invalidField, textError } from "./admin-error.ts";
+
+/** Parses the invocation id of a path; 400 as JSON. */
+export function invocationIdOf(text: string | undefined, field = "invocation_id"): InvocationId {
+  const parsed = parseInvocationId(text ?? "");
+  if (!parsed.ok) throw invalidField(field, parsed.error);
+  return parsed.value;
+}
+
+/** Parses the deployment id of a path; 400 in plain text. */
+export function deploymentIdOf(text: string | undefined): DeploymentId {
+  const parsed = parseDeploymentId(text ?? "");
+  if (parsed.ok) return parsed.value;
+  throw textError(
+    "INVALID_ARGUMENT",
+    `Invalid URL: Cannot parse \`deployment\` with value \`${text}\`: ${parsed.error}`,
+  );
+}
+
+/**
+ * Parses `keep`, `latest` or a deployment id.
+ *
+ * @param fallback what an absent value means
+ * @param place    `query parameter` or `request field`, for the error
+ */
+export function deploymentChoiceOf(
+  text: string | undefined,
+  fallback: "keep" | "latest",
+  place: "query parameter" | "request field",
+): DeploymentChoice {
+  if (text === undefined) return { kind: fallback };
+  if (text === "keep" || text === "Keep") return { kind: "keep" };
+  if (text === "latest" || text === "Latest") return { kind: "latest" };
+  const parsed = parseDeploymentId(text);
+  if (parsed.ok) return { kind: "id", id: parsed.value };
+  throw new AdminError(
+    "INVALID_ARGUMENT",
+    `The ${place} 'deployment' is invalid. Reason: ${parsed.error}`,
+  );
+}

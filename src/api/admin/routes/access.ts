@@ -1,0 +1,195 @@
+import { z } from "zod";
+import { formatDuration } from "#base/duration";
+import { isSegment } from "#base/url-path";
+import { hasCode } from "#core/errors/index";
+import { ROLE_NAMES } from "#core/model/role-names";
+import { allows } from "#core/records/formats";
+import { requireFollowed } from "#platform/documents/document-copies";
+import { type ConnectionFacts, isFromHere } from "#platform/listener/connection-facts";
+import { createSecret, hashOf, type StoredToken } from "#security/auth/token-book";
+import type { Rights } from "#security/permissions/grants";
+import type { Limits } from "#security/permissions/limits";
+import { formatRate, parseRate, RATE_FORM } from "#security/permissions/rate";
+import { AdminError, invalidField } from "../admin-error.ts";
+import type { AdminServices } from "../admin-services.ts";
+import { keepSignedIn } from "../cookies.ts";
+import { durationSchema } from "../duration-schema.ts";
+import { route } from "../route.ts";
+
+const NAME = /^[\w.@+-]{1,100}$/;
+const patterns = z.array(z.string().max(200)).min(1).max(100).optional();
+const rateText = z
+  .string()
+  .refine((text) => parseRate(text) !== undefined, `has to be ${RATE_FORM}`)
+  .optional()
+  .describe("Such as 100/s: how many requests each port of each node takes");
+const about = { subject: "everything", tag: "access" } as const;
+
+const listTokens = route({
+  ...about,
+  method: "GET",
+  path: "/stet/access/tokens",
+  operationId: "list_tokens",
+  access: "read",
+  summary: "List the tokens of the admin API, without their secrets",
+  replies: {
+    200: "Names, roles, limits and dates. Without tokens, the admin API is open to everyone",
+  },
+  records: "nothing",
+  handle: (_request, { tokens, signOn }) => ({
+    status: 200,
+    json: {
+      tokens: tokens.list().map(print),
+      sessions: signOn?.sessions.list().map(print),
+    },
+  }),
+});
+
+const createToken = route({
+  ...about,
+  method: "POST",
+  path: "/stet/access/tokens",
+  operationId: "create_token",
+  access: "change",
+  summary: "Create a token of the admin API; the first one closes it to requests without a token",
+  body: z.object({
+    name: z
+      .string()
+      .regex(NAME, "has 1 to 100 letters, digits, or . _ @ + -")
+      .refine(isSegment, "no URL could name it to revoke it"),
+    roles: z.array(z.enum(ROLE_NAMES)).min(1).max(ROLE_NAMES.length),
+    // Nodes of earlier releases refuse a limit that they do not know, and ignore other fields.
+    limits: z
+      .strictObject({ services: patterns, scopes: patterns, keys: patterns, rate: rateText })
+      .optional(),
+    expires_in: durationSchema(),
+  }),
+  replies: { 201: "The token. This is the only answer that contains its secret" },
+  errors: [409, 503],
+  bodySize: "lists",
+  records: ({ body }) => ({
+    target: [body.name],
+    roles: body.roles,
+    services: body.limits?.services,
+    scopes: body.limits?.scopes,
+    keys: body.limits?.keys,
+    rate: body.limits?.rate,
+    expires_in: body.expires_in === undefined ? "never" : formatDuration(body.expires_in),
+  }),
+
+  async handle({ body, connection }, services) {
+    refuseOthers(connection, services);
+    const { tokens, clock } = services;
+    const { name, roles, expires_in: expiresInMs } = body;
+    if (expiresInMs === 0) {
+      throw invalidField(
+        "expires_in",
+        "it is over at once; leave it out for a token without an end",
+      );
+    }
+    const { rate: written, ...reach } = body.limits ?? {};
+    const rate = written === undefined ? undefined : parseRate(written);
+    if (rate !== undefined && !allows(services.format(), "token-rates")) {
+      const text = 'Tokens can have a rate after "stet cluster finish-upgrade"';
+      throw new AdminError("UPGRADE_UNFINISHED", text);
+    }
+    const secret = createSecret();
+    const hash = hashOf(secret);
+    const expiresAtMs = expiresInMs === undefined ? undefined : clock.nowMs() + expiresInMs;
+    await tokens.add({ name, roles, limits: withoutEmpty(reach), rate, hash, expiresAtMs });
+    const limits = withoutEmpty(body.limits);
+    const expires_at = printTime(expiresAtMs);
+    return { status: 201, json: { name, roles, limits, token: secret, expires_at } };
+  },
+});
+
+const revokeToken = route({
+  ...about,
+  method: "DELETE",
+  path: "/stet/access/tokens/{name}",
+  operationId: "revoke_token",
+  access: "change",
+  summary: "Revoke a token of the admin API, or sign someone out",
+  query: z.object({ open: z.stringbool().default(false) }),
+  replies: { 204: "The token is not accepted any more" },
+  errors: [404, 409, 503],
+  records: ({ query }) => ({ open: query.open || undefined }),
+
+  async handle({ params, query }, { tokens, signOn, copies }) {
+    const { name = "" } = params;
+    const isOfIt = (other: { readonly name: string }) => other.name === name;
+    const endedCount = (await signOn?.sessions.end(isOfIt)) ?? 0;
+    if (endedCount > 0 && !tokens.list().some(isOfIt)) return { status: 204 };
+    const whenFollowed = async (done: string) => {
+      requireFollowed(await copies.follow("access/tokens"), done);
+    };
+    await tokens.remove(name, query.open).catch(async (error: unknown) => {
+      // An operator who repeats the request wants to know whether the backups have followed.
+      if (hasCode(error, "NOT_FOUND")) await whenFollowed(`"${name}" is revoked or unknown`);
+      throw error;
+    });
+    await whenFollowed(`"${name}" is revoked`);
+    return { status: 204 };
+  },
+});
+
+const signIn = route({
+  subject: "server",
+  tag: "access",
+  method: "POST",
+  path: "/stet/access/session",
+  operationId: "sign_in",
+  access: "read",
+  summary: "Let a browser keep a token; the console asks with it from then on",
+  body: z.object({
+    token: z.string(),
+    /** Of the admin API, as the browser sees it: a proxy may end TLS. */
+    address: z.string().default(""),
+  }),
+  replies: { 200: "What the token is called, and its roles" },
+  errors: [401],
+  records: "identity",
+
+  handle({ body, connection }, { tokens }) {
+    const token = tokens.find(body.token.trim());
+    if (token === undefined) {
+      throw new AdminError("UNAUTHENTICATED", "This token is unknown, or has expired");
+    }
+    const isEncrypted = connection.isEncrypted === true || body.address.startsWith("https:");
+    const cookies = keepSignedIn(body.token.trim(), token.name, { isEncrypted });
+    const identity = { name: token.name, roles: token.roles, proof: "token" } as const;
+    return { status: 200, json: print(token), cookies, recorded: { identity } };
+  },
+});
+
+export const accessRoutes = [listTokens, createToken, revokeToken, signIn];
+
+function print(token: Omit<StoredToken, "hash"> & Rights) {
+  const { name, roles, grants, rate, createdAtMs, expiresAtMs } = token;
+  const limits = rate === undefined ? token.limits : { ...token.limits, rate: formatRate(rate) };
+  const dates = { created_at: printTime(createdAtMs), expires_at: printTime(expiresAtMs) };
+  return { name, roles, grants, limits, ...dates };
+}
+
+/** Limits that limit nothing are none. */
+function withoutEmpty(limits: Limits = {}): Limits | undefined {
+  return Object.values(limits).some((each) => each !== undefined) ? limits : undefined;
+}
+
+function printTime(atMs: number | undefined): string | undefined {
+  return atMs === undefined ? undefined : new Date(atMs).toISOString();
+}
+
+/**
+ * Lets only this machine give access to the cluster, as long as others prove nothing.
+ *
+ * @throws AdminError `ROLE_INSUFFICIENT`
+ */
+export function refuseOthers(
+  connection: ConnectionFacts,
+  { tokens, authenticators }: Pick<AdminServices, "tokens" | "authenticators">,
+): void {
+  if (tokens.isProtected || authenticators.length > 0 || isFromHere(connection)) return;
+  const text = "Do this on the machine of a node: without tokens, other machines prove nothing";
+  throw new AdminError("ROLE_INSUFFICIENT", text);
+}

@@ -1,0 +1,97 @@
+import { z } from "zod";
+import { type InvocationId, parseInvocationId } from "#core/model/index";
+import type { AdminServices } from "../admin-services.ts";
+import { batchSchema, checkBatchSize } from "../batch.ts";
+import { failedWith, type MakeRequest, runOne, VERBS } from "../bulk/verbs.ts";
+import type { OperationOutcome, OperationRequest } from "../invocation-operation.ts";
+import { deploymentChoiceOf } from "../path-parameters.ts";
+import { type Route, route } from "../route.ts";
+
+/** Time after the start of a batch in which its operations are started. */
+const STARTED_WITHIN_MS = 10_000;
+const CONCURRENCY_MAX = 32;
+
+const bodySchema = z.object({
+  invocation_ids: batchSchema(parseInvocationId),
+  deployment: z.string().nullish().describe("Keep, Latest or an id; for resume and restart"),
+});
+
+export const batchOperations: readonly Route[] = Object.entries<MakeRequest>(VERBS).map(
+  ([verb, makeRequest]) =>
+    route({
+      method: "POST",
+      path: `/internal/invocations_batch_operations/${verb}`,
+      operationId: `batch_${verb.replaceAll("-", "_")}_invocations`,
+      access: "change",
+      subject: "invocations",
+      keepsLimits: true,
+      summary: `Apply ${verb} to many invocations`,
+      tag: "invocation",
+      body: bodySchema,
+      replies: { 200: "What succeeded, and what failed with the reason" },
+      errors: [400, 422],
+      bodySize: "lists",
+      records: ({ body }) => ({ target: [body.invocation_ids, body.deployment] }),
+
+      async handle({ body }, services) {
+        const { invocation_ids: ids } = body;
+        const deployment = body.deployment ?? undefined;
+        deploymentChoiceOf(deployment, "keep", "request field");
+        checkBatchSize(ids);
+        const outcomes = await runAll(
+          ids.map((id) => makeRequest(id, deployment)),
+          services,
+        );
+        return { status: 200, json: summarise(ids, outcomes) };
+      },
+    }),
+);
+
+/**
+ * Runs the operations, a bounded number at a time, and returns outcomes in order. When the time is
+ * over it starts no more of them: the client would give up and learn of no outcome.
+ */
+async function runAll(
+  requests: readonly OperationRequest[],
+  services: AdminServices,
+): Promise<readonly OperationOutcome[]> {
+  const outcomes: OperationOutcome[] = [];
+  const { clock } = services;
+  const endMs = clock.monotonicMs() + STARTED_WITHIN_MS;
+  let next = 0;
+  async function work(): Promise<void> {
+    for (let index = next++; index < requests.length; index = next++) {
+      const request = requests[index];
+      if (request === undefined) continue;
+      const isLate = clock.monotonicMs() > endMs;
+      outcomes[index] = isLate ? NOT_TRIED : await runOne(request, services);
+    }
+  }
+  await Promise.all(Array.from({ length: CONCURRENCY_MAX }, work));
+  return outcomes;
+}
+
+const NOT_TRIED = failedWith(
+  "TOO_MANY_REQUESTS",
+  "Not tried, since the operations before took too long; send it again",
+);
+
+function summarise(
+  ids: readonly InvocationId[],
+  outcomes: readonly OperationOutcome[],
+): { readonly succeeded: readonly unknown[]; readonly failed: readonly unknown[] } {
+  const succeeded: unknown[] = [];
+  const failed: unknown[] = [];
+  for (const [index, id] of ids.entries()) {
+    const outcome = outcomes[index];
+    if (outcome === undefined) continue;
+    if (outcome.kind === "failed") {
+      failed.push({ invocation_id: id, error: outcome.reason.batch });
+    } else if (outcome.kind === "restarted") {
+      succeeded.push({ old_invocation_id: id, new_invocation_id: outcome.newInvocationId });
+    } else {
+      succeeded.push(id);
+    }
+  }
+  return { succeeded, failed };
+}

@@ -1,0 +1,151 @@
+import { z } from "zod";
+import { ServerError } from "#core/errors/index";
+import { ROLE_NAMES } from "#core/model/role-names";
+import { allows } from "#core/records/formats";
+import { requireFollowed } from "#platform/documents/document-copies";
+import { durationSchema } from "../duration-schema.ts";
+import { route } from "../route.ts";
+import { refuseOthers } from "./access.ts";
+
+const DEFAULT_LIFETIME_MS = 3_600_000;
+const about = { subject: "everything", tag: "access", access: "change" } as const;
+/** Common names have at most 64 characters. */
+const name = z.string().regex(/^[\w.@+-]{1,64}$/, "has 1 to 64 letters, digits, or . _ @ + -");
+
+const roles = z
+  .array(z.enum(ROLE_NAMES))
+  .min(1)
+  .max(ROLE_NAMES.length)
+  .describe("What it may do on the node port; everything if left out");
+
+const createAuthority = route({
+  ...about,
+  method: "POST",
+  path: "/stet/access/authority",
+  operationId: "create_authority",
+  summary: "Let this node issue the certificates of the cluster, and give it one",
+  replies: {
+    200:
+      "The file with the certificate that clients have to trust, and whether it is new: a node " +
+      "that has certificates keeps them",
+  },
+  records: "path",
+
+  async handle({ connection }, services) {
+    refuseOthers(connection, services);
+    const { certificates } = services;
+    const { caFile: ca, isNew: is_new } = await certificates.found();
+    return { status: 200, json: { ca, is_new, has_tokens: services.tokens.isProtected } };
+  },
+});
+
+const replaceAuthority = route({
+  ...about,
+  method: "PUT",
+  path: "/stet/access/authority",
+  operationId: "replace_authority",
+  summary: "Create a new authority on this node, after the key of the one before was lost",
+  replies: { 200: "The file with the certificate that clients have to trust from now on" },
+  errors: [400],
+  records: "path",
+
+  async handle({ connection }, services) {
+    refuseOthers(connection, services);
+    return { status: 200, json: { ca: await services.certificates.replace() } };
+  },
+});
+
+const createJoinToken = route({
+  ...about,
+  method: "POST",
+  path: "/stet/access/join-tokens",
+  operationId: "create_join_token",
+  summary: "Invite a node: with the token, it gets its certificate, once",
+  body: z.object({ node: name, expires_in: durationSchema() }),
+  replies: { 201: "The token. This is the only answer that contains it" },
+  errors: [409],
+  records: ({ body }) => ({ target: [body.node] }),
+
+  async handle({ body, connection }, services) {
+    refuseOthers(connection, services);
+    const { certificates } = services;
+    const { node, expires_in: lifetimeMs = DEFAULT_LIFETIME_MS } = body;
+    const { token, expiresAtMs } = await certificates.invite(node, lifetimeMs);
+    const expires_at = new Date(expiresAtMs).toISOString();
+    return { status: 201, json: { node, join_token: token, expires_at } };
+  },
+});
+
+const createCertificate = route({
+  ...about,
+  method: "POST",
+  path: "/stet/access/certificates",
+  operationId: "create_certificate",
+  summary: "Sign a certificate for a tool, such as Prometheus or the commands of an operator",
+  body: z.object({ name, request: z.string().max(16_384), roles: roles.optional() }),
+  replies: { 201: "The certificate, followed by that of the authority" },
+  errors: [409],
+  records: ({ body }) => ({ target: [body.name], roles: body.roles }),
+
+  async handle({ body, connection }, services) {
+    refuseOthers(connection, services);
+    const { name, request, roles } = body;
+    if (roles !== undefined && !allows(services.format(), "certificate-roles")) {
+      const text =
+        'Certificates can have roles after "stet cluster finish-upgrade": until then, a node of ' +
+        "the release before would take them for an admin's";
+      throw new ServerError("UPGRADE_UNFINISHED", text);
+    }
+    const certificate = await services.certificates.certifyTool(name, request, roles ?? []);
+    return { status: 201, json: { name, roles, certificate } };
+  },
+});
+
+const listRevoked = route({
+  ...about,
+  access: "read",
+  method: "GET",
+  path: "/stet/access/revoked-certificates",
+  operationId: "list_revoked_certificates",
+  summary: "List the names whose certificates are revoked",
+  replies: { 200: "Names and dates; certificates that were issued later are valid" },
+  records: "nothing",
+
+  handle(_request, { certificates }) {
+    const revoked = certificates.listRevoked().map(({ name, atMs }) => ({
+      name,
+      revoked_at: new Date(atMs).toISOString(),
+    }));
+    return { status: 200, json: { revoked } };
+  },
+});
+
+const revokeCertificate = route({
+  ...about,
+  method: "POST",
+  path: "/stet/access/revoked-certificates",
+  operationId: "revoke_certificate",
+  summary: "Revoke the certificates of a name: connections with them end at once",
+  body: z.object({ name: z.string().min(1).max(253) }),
+  replies: { 204: "Nodes do not accept them any more" },
+  errors: [409, 503],
+  records: ({ body }) => ({ target: [body.name] }),
+
+  async handle({ body, connection }, services) {
+    refuseOthers(connection, services);
+    const { certificates, copies } = services;
+    await certificates.revoke(body.name);
+    const report = await copies.follow("access/revoked-certificates");
+    requireFollowed(report, `The certificates of "${body.name}" are revoked`);
+    return { status: 204 };
+  },
+});
+
+export const certificateRoutes = [
+  createAuthority,
+  replaceAuthority,
+  createJoinToken,
+  createCertificate,
+  listRevoked,
+  revokeCertificate,
+];

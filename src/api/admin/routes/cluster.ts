@@ -1,0 +1,101 @@
+import { z } from "zod";
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import { SERVICES } from "#base/service-table";
+import { TOOL_REQUESTS } from "#base/tool-requests";
+import type { StatusReply } from "#cluster";
+import { findPause, viewCluster } from "#core/cluster-status/index";
+import { type ErrorCode, findErrorDefinition } from "#core/errors/index";
+import { factsOfTool } from "#security/audit/tool-facts";
+import { AdminError } from "../admin-error.ts";
+import { type Route, route } from "../route.ts";
+
+const STATUS_TIMEOUT_MS = 5_000;
+
+const clusterHealth = route({
+  method: "GET",
+  path: "/cluster-health",
+  operationId: "cluster_health",
+  access: "read",
+  subject: "cluster",
+  summary: "Cluster state",
+  tag: "cluster_health",
+  replies: { 200: "Name and metadata members of the cluster" },
+  errors: [503],
+  records: "nothing",
+
+  handle(_request, services) {
+    const { clusterName: cluster_name, metadataMembers: members } = services.clusterHealth();
+    return { status: 200, json: { cluster_name, metadata_cluster_health: { members } } };
+  },
+});
+
+const clusterStatus = route({
+  method: "GET",
+  path: "/stet/cluster",
+  operationId: "cluster_status",
+  access: "read",
+  subject: "cluster",
+  summary: "See nodes and partitions, and what is wrong with them, as stet cluster status has it",
+  tag: "cluster",
+  replies: { 200: "The cluster" },
+  errors: [503],
+  records: "nothing",
+
+  async handle({ signal }, { askService }) {
+    const options = { signal, timeoutMs: STATUS_TIMEOUT_MS };
+    const ask = async <Reply>(service: "cluster.status" | "cluster.held") =>
+      decodeJson<Reply>(await askService(service, new Uint8Array(), options));
+    const status = await ask<StatusReply>("cluster.status");
+    return { status: 200, json: { ...viewCluster(status), ...(await findPause(status, ask)) } };
+  },
+});
+
+/** What commands for operators ask, answered as on the node port. */
+const operatorServices: readonly Route[] = [...SERVICES.values()]
+  // Nodes that belong to no cluster yet have no admin API either.
+  .filter(({ callers, name }) => callers === "tools" && name !== "cluster.provision")
+  .map((service) =>
+    route({
+      method: "POST",
+      path: `/stet/cluster/${service.name}`,
+      operationId: service.name,
+      access: service.access,
+      subject: service.subject,
+      summary: service.text,
+      tag: "cluster",
+      query: z.object({
+        node: z.coerce.number().int().min(1).optional().describe("Id of the node that answers"),
+      }),
+      ...takenBy(service.name),
+      replies: { 200: "As the command reads it" },
+      errors: [400, 404, 409, 503],
+      records: ({ body, query: { node } }) => ({ ...factsOfTool(service.name, body), node }),
+
+      async handle({ body, query: { node }, signal }, { askService }) {
+        const question = encodeJson(body);
+        const answer = askService(service.name, question, { node, signal });
+        const bytes = await answer.catch(refuse);
+        return { status: 200, bytes, headers: { "content-type": "application/json" } };
+      },
+    }),
+  );
+
+/** What a service has declared for the node port holds here as well. */
+function takenBy(service: string) {
+  const { hasDryRun, isLarge } = TOOL_REQUESTS.get(service) ?? {};
+  const shape = hasDryRun ? { isDryRun: z.boolean().nullish() } : {};
+  return {
+    body: z.looseObject(shape).describe("As the command sends it"),
+    bodySize: isLarge ? "payloads" : "small",
+    dryRun: hasDryRun && ({ in: "body", as: "isDryRun" } as const),
+  } as const;
+}
+
+/** Says the same as the node port. */
+function refuse(error: Error & { readonly code?: string }): never {
+  const { code = "", message } = error;
+  const isKnown = findErrorDefinition(code) !== undefined;
+  throw new AdminError(isKnown ? (code as ErrorCode) : "INTERNAL", message, { cause: error });
+}
+
+export const clusterRoutes = [clusterHealth, clusterStatus, ...operatorServices];

@@ -1,0 +1,178 @@
+import { z } from "zod";
+import type { Completed, InvocationView } from "#core/api-types/views";
+import { type InvocationId, type InvocationResult, parseAwakeableId } from "#core/model/index";
+import { allows } from "#core/records/formats";
+import { AdminError, invalidField } from "../admin-error.ts";
+import type { AdminServices } from "../admin-services.ts";
+import { operationOutcome, outcomeOrThrow } from "../invocation-operation.ts";
+import { invocationIdOf } from "../path-parameters.ts";
+import { route } from "../route.ts";
+import { digestOf } from "../views/journal-view.ts";
+import { findStep, findSteps, resultFields, resultOf, stepField } from "./given-results.ts";
+import { readInvocation } from "./view-invocation.ts";
+
+const LOOKS_MAX = 20;
+const LOOK_MS = 50;
+/** Of what it waits for, so many are named. */
+const NAMED_MAX = 3;
+
+export const completeWait = route({
+  method: "POST",
+  path: "/stet/invocations/{invocation_id}/complete",
+  operationId: "complete_wait",
+  access: "change",
+  subject: "invocations",
+  keepsLimits: true,
+  summary:
+    "Give a value or a failure to an awakeable, promise or step that an invocation waits for",
+  tag: "invocation",
+  body: z.strictObject({
+    awakeable: z.string().optional().describe("Left out with promise: the one that it waits for"),
+    promise: z.string().optional(),
+    step: stepField.describe("Place in the journal, or name, of a run step that has no result"),
+    ...resultFields,
+  }),
+  keeps: ["value"],
+  replies: { 200: "What was completed" },
+  errors: [400, 404, 409, 413, 422, 503],
+  bodySize: "payloads",
+  records: ({ body }) => ({ awakeable: body.awakeable, promise: body.promise, step: body.step }),
+
+  async handle({ params, body }, services) {
+    const id = invocationIdOf(params["invocation_id"]);
+    const result = resultOf(body, services);
+    const view = await findView(id, services);
+    if (view.ended_at !== null) {
+      throw new AdminError("INVOCATION_ALREADY_COMPLETED", `The invocation '${id}' has ended`);
+    }
+    if (body.step !== undefined) {
+      if ((body.awakeable ?? body.promise) !== undefined) {
+        throw invalidField("step", "name a step, an awakeable or a promise, and only one");
+      }
+      const json: Completed = { completed: await completeStep(id, body.step, result, services) };
+      return { status: 200, json };
+    }
+    const completed = chosen(body, view);
+    if ("awakeable" in completed)
+      await completeAwakeable(id, completed.awakeable, result, services);
+    else await completePromise(view, completed.promise, result, services);
+    const json: Completed = { completed };
+    return { status: 200, json };
+  },
+});
+
+async function findView(
+  id: InvocationId,
+  { inspection, pause }: Pick<AdminServices, "inspection" | "pause">,
+): Promise<InvocationView> {
+  for (let looks = 1; ; looks++) {
+    const view = await readInvocation(id, inspection);
+    // Between the end of an attempt and the record of what it awaits, that is not known.
+    const isBetween = view.waiting_for.some(({ kind }) => kind === "slot");
+    if (!isBetween || looks === LOOKS_MAX) return view;
+    await pause(LOOK_MS);
+  }
+}
+
+type Outside = Exclude<Completed["completed"], { readonly step: number }>;
+
+/** What is to be completed. @throws AdminError if that is not clear */
+function chosen(
+  body: { readonly awakeable?: string | undefined; readonly promise?: string | undefined },
+  { waiting_for }: InvocationView,
+): Outside {
+  const { awakeable, promise } = body;
+  if (awakeable !== undefined && promise === undefined) return { awakeable };
+  if (promise !== undefined && awakeable === undefined) return { promise };
+  const known = waiting_for.flatMap((wait): Outside[] => {
+    if (wait.kind === "awakeable") return [{ awakeable: wait.awakeable }];
+    return wait.kind === "promise" ? [{ promise: wait.promise }] : [];
+  });
+  const [only] = known;
+  if (awakeable === undefined && only !== undefined && known.length === 1) return only;
+  throw new AdminError("INVALID_ARGUMENT", explainChoice(body, known, waiting_for));
+}
+
+function explainChoice(
+  { awakeable }: { readonly awakeable?: string | undefined },
+  known: readonly Outside[],
+  waiting: InvocationView["waiting_for"],
+): string {
+  if (awakeable !== undefined) return "Name an 'awakeable' or a 'promise', not both";
+  if (known.length > 0) {
+    const some = known.slice(0, NAMED_MAX).map((each) => JSON.stringify(each));
+    return `It waits for ${known.length}: add the one that you mean, such as ${some.join(" or ")}`;
+  }
+  const kinds = [...new Set(waiting.map(({ kind }) => kind))];
+  const others = kinds.length === 0 ? "" : `, but for: ${kinds.join(", ")}`;
+  const isAtStep = kinds.includes("retry") || kinds.includes("run") || kinds.includes("resume");
+  const advice = isAtStep ? ". To give a step its result, name the 'step'" : "";
+  return `The invocation waits for no awakeable and no promise${others}${advice}`;
+}
+
+async function completeAwakeable(
+  id: InvocationId,
+  awakeable: string,
+  result: InvocationResult,
+  services: Pick<AdminServices, "partitions" | "inspection" | "format">,
+): Promise<void> {
+  const parsed = parseAwakeableId(awakeable);
+  if (!parsed.ok) throw invalidField("awakeable", parsed.error);
+  const { invocationId, index: signal } = parsed.value;
+  if (invocationId !== id) throw invalidField("awakeable", "it belongs to another invocation");
+  // During an upgrade, a leader of the build before cannot be asked for steps.
+  const mayAsk = allows(services.format(), "given-results");
+  const steps = mayAsk ? await findSteps(services, { id, step: awakeable }) : [];
+  const first = steps.find(({ kind }) => kind === "signal");
+  if (first !== undefined) {
+    // A client that has not heard the answer sends the same again.
+    const given = result.kind === "success" ? { result: result.value } : result;
+    if (first.digest === digestOf(given)) return;
+    // Another result would be recorded, and never reach the handler.
+    const message = `The awakeable '${awakeable}' has a result, which stays`;
+    throw new AdminError("INVOCATION_CONFLICT", message);
+  }
+  await services.partitions.request(id, { kind: "append-signal", invocationId, signal, result });
+}
+
+async function completePromise(
+  { id, service, key, scope, service_type }: InvocationView,
+  promise: string,
+  result: InvocationResult,
+  { partitions }: Pick<AdminServices, "partitions">,
+): Promise<void> {
+  if (service_type !== "workflow" || key === null) {
+    throw invalidField("promise", "only workflows have promises");
+  }
+  const invocationId = id as InvocationId;
+  const instance = { service, key, scope: scope ?? undefined };
+  const request = { kind: "complete-promise", invocationId, instance, promise, result } as const;
+  const reply = await partitions.request(invocationId, request);
+  if (reply.kind === "done") return;
+  const message = `The promise '${promise}' has a result, which stays`;
+  throw new AdminError("PROMISE_ALREADY_COMPLETED", message);
+}
+
+/** The step is not tried again: the invocation goes on as if it had brought this. */
+async function completeStep(
+  id: InvocationId,
+  step: number | string,
+  result: InvocationResult,
+  services: Pick<AdminServices, "partitions" | "inspection">,
+): Promise<{ readonly step: number }> {
+  const { index, kind } = await findStep(services, { id, step }, true);
+  if (kind !== "run") throw invalidField("step", `only runs take a result, but this is ${kind}`);
+  const request = {
+    ...({ kind: "resume-invocation", invocationId: id, deployment: { kind: "keep" } } as const),
+    given: { index, result },
+  };
+  const reply = await services.partitions.request(id, request);
+  if (reply.kind === "refused" && reply.reason.kind === "index-out-of-range") {
+    const text =
+      `Step ${index} has a result, which stays. ` +
+      'When the invocation has ended, "stet invocations rerun" can give it another one';
+    throw new AdminError("INVOCATION_CONFLICT", text);
+  }
+  outcomeOrThrow(operationOutcome(request, reply));
+  return { step: index };
+}

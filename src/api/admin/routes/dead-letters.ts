@@ -1,0 +1,203 @@
+/** Single events of a destination: a test event, and those that were not delivered. */
+import { buffer } from "node:stream/consumers";
+import { z } from "zod";
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import {
+  ANSWER_METADATA,
+  eventServiceOf,
+  eventTargetOf,
+  type InvocationId,
+  mintInvocationId,
+  parseInvocationId,
+  ULID_RANDOM_BYTES,
+  ulidFromParts,
+} from "#core/model/index";
+import { AdminError } from "../admin-error.ts";
+import type { AdminServices } from "../admin-services.ts";
+import { runOne, VERBS } from "../bulk/verbs.ts";
+import { route } from "../route.ts";
+import { DESTINATIONS } from "./events.ts";
+
+const PAGE_MAX = 1_000;
+/** Keys whose dead letters are sent again at the same time. */
+const KEYS_AT_ONCE = 32;
+const about = { tag: "event", refusesBodyIn: "json" } as const;
+
+interface DeadLetter {
+  readonly id: InvocationId;
+  readonly event_id: string;
+  readonly key: string;
+  readonly failed_at: string;
+  readonly error: string;
+}
+
+/** An Output, as `sys_journal` prints it. */
+interface OutputJson {
+  readonly Command?: { readonly Output: { readonly result: { readonly Failure?: FailureJson } } };
+}
+
+interface FailureJson {
+  readonly metadata?: readonly { readonly key: string; readonly value: string }[];
+}
+
+interface Selection {
+  readonly name: string | undefined;
+  readonly limit: number;
+  readonly ids?: readonly string[] | undefined;
+  readonly before?: string | undefined;
+}
+
+/** Oldest first, which for each key is the order in which they were sent. */
+async function findDeadLetters(
+  { name = "", limit, ids, before }: Selection,
+  services: AdminServices,
+  signal: AbortSignal,
+): Promise<readonly DeadLetter[]> {
+  // Names of destinations, ids and times are checked, and contain no quotes.
+  await (await services.events()).destination(name);
+  const listed = ids?.map((id) => `'${id}'`).join(", ");
+  const sql = `SELECT id, coalesce(restarted_from, id) AS event_id, target_service_key AS key,
+      completed_at AS failed_at, completion_failure AS error
+    FROM sys_invocation_status
+    WHERE target_service_name = '${eventServiceOf(name)}' AND completion_result = 'failure'
+      ${listed === undefined ? "" : `AND (id IN (${listed}) OR restarted_from IN (${listed}))`}
+      ${before === undefined ? "" : `AND completed_at <= '${new Date(before).toISOString()}'`}
+    ORDER BY completed_at, created_at, id LIMIT ${limit}`;
+  return queryRows<DeadLetter>(sql, services, signal);
+}
+
+/** Adds what the receiver has answered to each error. Only the journal has it. */
+async function withAnswers(
+  letters: readonly DeadLetter[],
+  services: AdminServices,
+  signal: AbortSignal,
+): Promise<readonly DeadLetter[]> {
+  if (letters.length === 0) return letters;
+  const sql = `SELECT id, entry_json FROM sys_journal
+    WHERE id IN (${letters.map(({ id }) => `'${id}'`).join(", ")})
+      AND entry_type = 'Command: Output'`;
+  const rows = await queryRows<{ id: string; entry_json: string }>(sql, services, signal);
+  const outputs = new Map(rows.map(({ id, entry_json }) => [id, entry_json]));
+  return letters.map((letter) => {
+    const output: OutputJson = JSON.parse(outputs.get(letter.id) ?? "{}");
+    const metadata = output.Command?.Output.result.Failure?.metadata;
+    const answer = metadata?.find(({ key }) => key === ANSWER_METADATA)?.value;
+    return answer === undefined ? letter : { ...letter, error: `${letter.error}: ${answer}` };
+  });
+}
+
+async function queryRows<Row>(sql: string, { introspection }: AdminServices, signal: AbortSignal) {
+  if (introspection === undefined) throw new AdminError("NOT_SUPPORTED", "This node has no SQL");
+  const { whole, chunks } = await introspection.query(sql, "json", { signal });
+  return decodeJson<{ readonly rows: Row[] }>(whole ?? (await buffer(chunks))).rows;
+}
+
+const listDeadLetters = route({
+  ...about,
+  subject: "invocations",
+  method: "GET",
+  path: `${DESTINATIONS}/{name}/dead-letters`,
+  operationId: "list_dead_letters",
+  access: "read-payloads",
+  summary: "List the events that were not delivered, the oldest first",
+  query: z.object({ limit: z.coerce.number().int().min(1).max(PAGE_MAX).default(100) }),
+  replies: { 200: "The dead letters, and whether there are more" },
+  errors: [400, 404],
+  records: "path",
+
+  async handle({ params, query: { limit }, signal }, services) {
+    const selection = { name: params["name"], limit: limit + 1 };
+    const found = await findDeadLetters(selection, services, signal);
+    const page = await withAnswers(found.slice(0, limit), services, signal);
+    const json = { dead_letters: page, has_more: found.length > limit };
+    return { status: 200, json };
+  },
+});
+
+const resendDeadLetters = route({
+  ...about,
+  subject: "invocations",
+  method: "POST",
+  path: `${DESTINATIONS}/{name}/dead-letters/resend`,
+  operationId: "resend_dead_letters",
+  access: "change",
+  summary: `Send the oldest ${PAGE_MAX} dead letters again, with their ids and in order per key`,
+  body: z.strictObject({
+    ids: z
+      .array(z.string().refine((id) => parseInvocationId(id).ok, "expected the id of an event"))
+      .min(1)
+      .max(PAGE_MAX)
+      .optional(),
+    before: z.iso.datetime().optional().describe("To continue: as the previous answer has it"),
+  }),
+  replies: {
+    200: "How many were sent again or dropped, which were refused, and whether there are more",
+  },
+  errors: [400, 404],
+  bodySize: "lists",
+  records: ({ body }) => ({ target: [body.ids] }),
+
+  async handle({ params, body, signal }, services) {
+    // Those that fail again meanwhile are not sent a second time.
+    const { ids, before = new Date(services.clock.nowMs()).toISOString() } = body;
+    const selection = { name: params["name"], limit: PAGE_MAX, ids, before };
+    const found = await findDeadLetters(selection, services, signal);
+    const lines = Map.groupBy(found, ({ key }) => key).values();
+    const result = { resent: 0, dropped: 0, refused: [] as { id: string; message: string }[] };
+    const work = async (): Promise<void> => {
+      for (const line of lines) {
+        for (const { id } of line) {
+          const outcome = await runOne(VERBS["restart-as-new"](id, undefined), services);
+          const isLost = outcome.kind === "failed" && outcome.code === "KEY_DESTROYED";
+          if (outcome.kind === "failed" && !isLost) {
+            // Later events of the key must not overtake it.
+            result.refused.push({ id, message: outcome.reason.single });
+            break;
+          }
+          result[isLost ? "dropped" : "resent"]++;
+          await runOne(VERBS.purge(id), services);
+        }
+      }
+    };
+    await Promise.all(Array.from({ length: KEYS_AT_ONCE }, work));
+    return { status: 200, json: { ...result, before, has_more: found.length === PAGE_MAX } };
+  },
+});
+
+const sendTestEvent = route({
+  ...about,
+  subject: "events",
+  method: "POST",
+  path: `${DESTINATIONS}/{name}/test`,
+  operationId: "send_test_event",
+  access: "change",
+  summary: "Send a test event to a destination",
+  replies: { 202: "The id of the event, which is that of its invocation" },
+  errors: [404, 503],
+  records: "path",
+
+  async handle({ params }, { events, partitions, clock, random }) {
+    const { name, retentionMs } = await (await events()).destination(params["name"] ?? "");
+    const nowMs = clock.nowMs();
+    const target = eventTargetOf(name, `test-${Math.floor(nowMs)}`);
+    const ulid = ulidFromParts(nowMs, random.nextBytes(ULID_RANDOM_BYTES));
+    const id = mintInvocationId(target, 0, ulid);
+    const timestamp = new Date(nowMs).toISOString();
+    const request = {
+      id,
+      target,
+      headers: [],
+      payload: encodeJson({ type: "stet.test", timestamp, data: { destination: name } }),
+      idempotencyKey: undefined,
+      limitKey: undefined,
+      executionTimeMs: undefined,
+      retention: { completionMs: retentionMs, journalMs: retentionMs },
+      invokedBy: { kind: "ingress" } as const,
+      traceParent: undefined,
+    };
+    await partitions.request(id, { kind: "append-invocation", request, mode: "send", fresh: true });
+    return { status: 202, json: { event_id: id } };
+  },
+});
+
+export const deadLetterRoutes = [listDeadLetters, resendDeadLetters, sendTestEvent];

@@ -1,0 +1,147 @@
+import { z } from "zod";
+import { parseDeploymentId } from "#core/model/index";
+import type { Identity } from "#security/auth/identity";
+import { mayUse } from "#security/permissions/roles";
+import { deploymentNotFound, unforcedDeletion } from "../admin-error.ts";
+import { batchSchema, checkBatchSize } from "../batch.ts";
+import { findNeeds, requireDrained } from "../code-needs.ts";
+import { deploymentDetails, deploymentSummary } from "../deployment-body.ts";
+import { deploymentIdOf, invocationIdOf } from "../path-parameters.ts";
+import { queryBoolean } from "../request-body.ts";
+import { route } from "../route.ts";
+
+const about = { subject: "deployments", tag: "deployment" } as const;
+
+const REQUIRE_DRAINED = "In place of `force`: refuse if it takes new calls, or anything needs it";
+
+export const listDeployments = route({
+  ...about,
+  method: "GET",
+  path: "/deployments",
+  operationId: "list_deployments",
+  access: "read",
+  keepsLimits: true,
+  summary: "List deployments",
+  replies: { 200: "All registered deployments" },
+  records: "nothing",
+
+  handle({ identity }, { registry }) {
+    const { deployments } = registry.view().document;
+    const shown = deployments.map((each) => deploymentSummary(each, hidesHeadersFrom(identity)));
+    return { status: 200, json: { deployments: shown } };
+  },
+});
+
+export const getDeployment = route({
+  ...about,
+  method: "GET",
+  path: "/deployments/{deployment}",
+  operationId: "get_deployment",
+  access: "read",
+  keepsLimits: true,
+  summary: "Get deployment",
+  replies: { 200: "The deployment with its services" },
+  errors: [400, 404],
+  records: "nothing",
+
+  handle({ params, identity }, { registry }) {
+    const id = deploymentIdOf(params["deployment"]);
+    const snapshot = registry.view();
+    const deployment = snapshot.storedDeployment(id);
+    if (deployment === undefined) throw deploymentNotFound(id);
+    return {
+      status: 200,
+      json: deploymentDetails(deployment, snapshot, hidesHeadersFrom(identity)),
+    };
+  },
+});
+
+export const listNeeds = route({
+  ...about,
+  method: "GET",
+  path: "/stet/deployments/needs",
+  operationId: "list_deployment_needs",
+  access: "read",
+  keepsLimits: true,
+  summary: "List the calls, schedules and subscriptions that need each deployment",
+  query: z.object({ ids: z.string().optional().describe("Only these invocations, with commas") }),
+  replies: { 200: "The state of each deployment, and what needs which of its handlers" },
+  errors: [400, 503],
+  records: "nothing",
+
+  async handle(request, services) {
+    const ids = request.query.ids?.split(",").map((id) => invocationIdOf(id));
+    return { status: 200, json: await findNeeds(services, request, ids) };
+  },
+});
+
+export const deleteDeployment = route({
+  ...about,
+  method: "DELETE",
+  path: "/deployments/{deployment}",
+  operationId: "delete_deployment",
+  access: "change",
+  summary: "Delete deployment",
+  query: z.object({
+    force: queryBoolean(),
+    require_drained: queryBoolean().describe(REQUIRE_DRAINED),
+  }),
+  replies: { 202: "Removed for new calls; those accepted before still finish there" },
+  errors: [400, 404, 409, 501],
+  records: "path",
+
+  async handle(request, services) {
+    const { params, query } = request;
+    const { registry, noteDeploymentChange } = services;
+    const id = deploymentIdOf(params["deployment"]);
+    if (query.require_drained === true) await requireDrained(services, request, [id]);
+    else if (query.force !== true) throw unforcedDeletion();
+    await registry.deleteDeployment(id);
+    noteDeploymentChange();
+    return { status: 202 };
+  },
+});
+
+export const bulkDeleteDeployments = route({
+  ...about,
+  method: "POST",
+  path: "/deployments/bulk-delete",
+  operationId: "bulk_delete_deployments",
+  access: "change",
+  summary: "Delete deployments",
+  body: z.object({
+    deployment_ids: batchSchema(parseDeploymentId),
+    force: z.boolean().default(false).describe("Has to be true"),
+    require_drained: z.boolean().default(false).describe(REQUIRE_DRAINED),
+  }),
+  refusesBodyIn: "json",
+  replies: { 200: "What was removed, and what was not with the reason" },
+  errors: [400, 409, 501],
+  bodySize: "lists",
+  records: ({ body }) => ({ target: [body.deployment_ids] }),
+
+  async handle(request, services) {
+    const { body } = request;
+    const { registry, noteDeploymentChange } = services;
+    const ids = [...new Set(body.deployment_ids)];
+    if (ids.length === 0) return { status: 200, json: { succeeded: [], failed: [] } };
+    if (!body.force && !body.require_drained) throw unforcedDeletion();
+    checkBatchSize(body.deployment_ids);
+    if (body.require_drained) await requireDrained(services, request, ids);
+    const removed = await registry.deleteDeployments(ids);
+    noteDeploymentChange();
+    const failed = ids
+      .filter((id) => !removed.has(id))
+      .map((id) => ({
+        deployment_id: id,
+        reason: "not_found",
+        error: deploymentNotFound(id).message,
+      }));
+    return { status: 200, json: { succeeded: [...removed], failed } };
+  },
+});
+
+/** Only who can send them elsewhere, with a change of the address, sees the values of headers. */
+function hidesHeadersFrom({ roles, limits }: Identity): boolean {
+  return limits !== undefined || !mayUse(roles, deleteDeployment.operation);
+}

@@ -1,0 +1,180 @@
+import { z } from "zod";
+import { decodeJson } from "#base/json-bytes";
+import type { InvocationList, Summary } from "#core/api-types/lists";
+import type { Traffic } from "#core/api-types/overview";
+import { ServerError } from "#core/errors/index";
+import { parseFilter, type Question, SORTS } from "#core/filter-words/index";
+import type { Identity } from "#security/auth/identity";
+import { viewOf } from "#security/permissions/view";
+import { AdminError, invalidField } from "../admin-error.ts";
+import type { AdminServices } from "../admin-services.ts";
+import { queryNumber } from "../request-body.ts";
+import { route } from "../route.ts";
+import { printFilter } from "../route-facts.ts";
+import { addAbout } from "../views/add-about.ts";
+import { describeList, explainCauses, removedIn } from "../views/describe-listed.ts";
+import { NOT_MODIFIED, replyLive, wait } from "./reply-live.ts";
+
+const LIMIT_DEFAULT = 100;
+const LIMIT_MAX = 500;
+/** Calls leave "the last minute" also when no others come. */
+const TRAFFIC_AGE_MS_MAX = 10_000;
+const ROLE_NOTICE = {
+  search_notice:
+    "Only ids, keys and errors were searched: your role does not see inputs and results.",
+};
+const about = {
+  method: "GET",
+  access: "read",
+  subject: "invocations",
+  keepsLimits: true,
+  tag: "invocation",
+  errors: [400, 429, 500, 503],
+} as const;
+
+const getSummary = route({
+  ...about,
+  path: "/stet/summary",
+  operationId: "get_summary",
+  summary: "Count all invocations, and name what is wrong or stuck",
+  query: z.object({ wait }),
+  replies: {
+    200: "Counts, pace of handlers, deployments in use, and causes of trouble",
+    304: NOT_MODIFIED,
+  },
+  records: "nothing",
+
+  handle(request, services) {
+    const answer = async (isRenewal: boolean, signal: AbortSignal) => {
+      const summary = await ask<Summary>(services, signal, {
+        kind: "summary",
+        removed: removedIn(services.registry.view()),
+        ...haste(request.query.wait, isRenewal),
+      });
+      const causes = await withNotes(services.trends.add(summary), request.identity, services);
+      return explainCauses({ ...summary, causes }, services);
+    };
+    return replyLive({ name: "summary", answer }, request, services);
+  },
+});
+
+const getOutlook = route({
+  ...about,
+  path: "/stet/outlook",
+  operationId: "get_outlook",
+  summary: "See which timers and schedules are due, and what has changed lately",
+  replies: { 200: "Sleeps and calls of schedules by minute, failing schedules, and changes" },
+  records: "nothing",
+
+  async handle({ identity }, services) {
+    const outlook = await services.outlook.answer(services, viewOf(identity));
+    const failing_schedules = await withNotes(outlook.failing_schedules, identity, services);
+    return { status: 200, json: { ...outlook, failing_schedules } };
+  },
+});
+
+const getTraffic = route({
+  ...about,
+  path: "/stet/traffic",
+  operationId: "get_traffic",
+  summary: "See who calls which service, and where calls are blocked",
+  query: z.object({ wait }),
+  replies: { 200: "Calls from each source to each service", 304: NOT_MODIFIED },
+  records: "nothing",
+
+  handle(request, services) {
+    const answer = (isRenewal: boolean, signal: AbortSignal) =>
+      ask<Traffic>(services, signal, { kind: "traffic", ...haste(request.query.wait, isRenewal) });
+    return replyLive({ name: "traffic", answer, ageMsMax: TRAFFIC_AGE_MS_MAX }, request, services);
+  },
+});
+
+const listInvocations = route({
+  ...about,
+  path: "/stet/invocations",
+  operationId: "list_invocations",
+  access: "read-payloads",
+  withholdsPayloads: true,
+  summary: "List invocations, page by page",
+  query: z.object({
+    show: z
+      .string()
+      .default("")
+      .describe(
+        "Words that must all match: failing service:Payments,Orders -handler:refund key:ada* " +
+          'error:refused step:"call bank" since:1h took:>5s tries:>3. A comma is or, a minus is ' +
+          "not; other text is looked for in id, key and error. contains:4711 looks in input and " +
+          "result as well, input: and result: in one of them",
+      ),
+    about: z
+      .enum(["true", "false"])
+      .default("false")
+      .describe("Add the business fields of each invocation, and how its input and result begin"),
+    sort: z.enum(SORTS).default(SORTS[0]).describe("What comes first"),
+    after: z.string().max(60).optional().describe("The next_page of the page before"),
+    limit: queryNumber(1).max(LIMIT_MAX).default(LIMIT_DEFAULT),
+    wait,
+  }),
+  replies: {
+    200: "Invocations, how many match, and next_page unless these are the last",
+    304: NOT_MODIFIED,
+  },
+  records: ({ query }) => ({ show: printFilter(query.show) }),
+
+  handle(request, services) {
+    const { show, sort, after, limit } = request.query;
+    const filter = parseFilter(show);
+    if (!filter.ok) throw invalidField("show", filter.problem);
+    const question = { kind: "list", terms: filter.terms, sort, after, limit } as const;
+    const mayRead = viewOf(request.identity).seesPayloads;
+    const notice = filter.terms.some(({ field }) => field === "contains") && ROLE_NOTICE;
+    const hasAbout = mayRead && request.query.about === "true";
+    const answer = async (isRenewal: boolean, signal: AbortSignal) => {
+      const list = await ask<InvocationList>(services, signal, {
+        ...question,
+        ...haste(request.query.wait, isRenewal),
+      });
+      const described = await describeList(list, services);
+      if (!mayRead) return { ...described, searches_payloads: false, ...notice };
+      return hasAbout ? addAbout(described, filter.terms, services) : described;
+    };
+    // Clients that see no payloads never share an answer with those that do.
+    const name = JSON.stringify({ ...question, mayRead, hasAbout });
+    return replyLive({ name, answer }, request, services);
+  },
+});
+
+/** Notes are for the whole cluster, so clients with limits do not get them. */
+async function withNotes<T extends { readonly fingerprint: string }>(
+  causes: readonly T[],
+  { limits }: Identity,
+  { board }: AdminServices,
+): Promise<readonly T[]> {
+  if (limits !== undefined || causes.length === 0) return causes;
+  const marks = await board.knownCauses();
+  const notes = new Map(marks.map(({ fingerprint, ...note }) => [fingerprint, note]));
+  return causes.map((cause) => ({ ...cause, known: notes.get(cause.fingerprint) }));
+}
+
+/** A client that sets a waiting time asks repeatedly; one that renews already has an answer. */
+function haste(waitMs: number | undefined, isRenewal: boolean) {
+  return { isRenewal: waitMs !== undefined, patienceMs: isRenewal ? 0 : waitMs };
+}
+
+async function ask<T>(
+  { introspection }: AdminServices,
+  signal: AbortSignal,
+  question: Question,
+): Promise<T> {
+  if (introspection === undefined) {
+    throw new AdminError("QUERY_UNAVAILABLE", "This node keeps no index of invocations");
+  }
+  try {
+    return decodeJson<T>(await introspection.ask(question, { signal }));
+  } catch (error) {
+    if (!(error instanceof ServerError)) throw error;
+    throw new AdminError(error.code, error.message, { cause: error });
+  }
+}
+
+export const invocationLists = [getSummary, getOutlook, getTraffic, listInvocations];

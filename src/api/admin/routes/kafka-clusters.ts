@@ -1,0 +1,164 @@
+import { z } from "zod";
+import { maskSecrets } from "#base/secret-options";
+import { isSegment } from "#base/url-path";
+import { findIneffective, type GuardedCluster } from "#connectors/kafka/index";
+import { subscriptionBody } from "#connectors/subscriptions/describe";
+import { AdminError } from "../admin-error.ts";
+import type { AdminServices } from "../admin-services.ts";
+import { route } from "../route.ts";
+import { kafkaFacts } from "../route-facts.ts";
+
+const about = { subject: "kafka", tag: "kafka_cluster" } as const;
+const one = { ...about, path: "/kafka-clusters/{name}" } as const;
+const CONFIGURED =
+  "This cluster is defined in the configuration file, and can only be changed there";
+
+const flag = z.enum(["true", "false"]).optional();
+const properties = z.record(z.string(), z.string());
+const name = z
+  .string()
+  .regex(/^[\w.~-]{1,253}$/, "the name must be a valid host name, such as my-cluster")
+  .refine(isSegment, "no URL could name it to change or remove it");
+
+function clusterBody({ name, properties, createdAtMs, isConfigured }: GuardedCluster) {
+  const shown = maskSecrets(properties);
+  const notes = [...(isConfigured ? [CONFIGURED] : []), ...findIneffective(shown)];
+  return {
+    name,
+    properties: shown,
+    created_at: new Date(createdAtMs).toISOString(),
+    info: notes.length === 0 ? undefined : notes.map((message) => ({ message })),
+  };
+}
+
+/** The subscriptions that read from a cluster, as the API shows them. */
+async function readersOf(cluster: string, { subscriptions }: AdminServices) {
+  const all = await subscriptions.list();
+  return all.filter(({ source }) => source.startsWith(`kafka://${cluster}/`)).map(subscriptionBody);
+}
+
+/** Names something that sends to a cluster. */
+async function findWriter(cluster: string, services: AdminServices): Promise<string | undefined> {
+  const { destinations } = await (await services.events()).read();
+  const destination = destinations.find(
+    ({ receiver }) => receiver.type === "kafka" && receiver.cluster === cluster,
+  );
+  if (destination !== undefined) return `The event destination '${destination.name}'`;
+  const { settings } = await (await services.changeFeed()).latest();
+  return settings?.kafka?.cluster === cluster ? "The change feed" : undefined;
+}
+
+const listClusters = route({
+  ...about,
+  method: "GET",
+  path: "/kafka-clusters",
+  operationId: "list_kafka_clusters",
+  access: "read",
+  summary: "List Kafka clusters",
+  replies: { 200: "The clusters, with *** in place of secrets" },
+  records: "nothing",
+
+  async handle(_request, { kafkaClusters }) {
+    await kafkaClusters.refresh();
+    return { status: 200, json: { clusters: kafkaClusters.list().map(clusterBody) } };
+  },
+});
+
+const createCluster = route({
+  ...about,
+  method: "POST",
+  path: "/kafka-clusters",
+  operationId: "create_kafka_cluster",
+  access: "change",
+  summary: "Register a Kafka cluster, with properties of librdkafka",
+  body: z.object({ name, properties }),
+  replies: { 201: "The cluster; info names the properties that have no effect" },
+  errors: [400, 409, 422],
+  bodySize: "lists",
+  records: ({ body }) => ({ target: [body.name], ...kafkaFacts(body.properties) }),
+
+  async handle({ body }, { kafkaClusters }) {
+    const created = await kafkaClusters.create(body.name, body.properties);
+    const headers = { location: `kafka-clusters/${body.name}` };
+    return { status: 201, json: clusterBody(created), headers };
+  },
+});
+
+const getCluster = route({
+  ...one,
+  method: "GET",
+  operationId: "get_kafka_cluster",
+  access: "read",
+  summary: "Describe a Kafka cluster",
+  query: z.object({ include_subscriptions: flag }),
+  replies: { 200: "The cluster, with *** in place of secrets" },
+  errors: [404],
+  records: "nothing",
+
+  async handle({ params, query }, services) {
+    await services.kafkaClusters.refresh();
+    const cluster = services.kafkaClusters.require(params["name"] ?? "");
+    const wantsReaders = query.include_subscriptions === "true";
+    const subscriptions = wantsReaders ? await readersOf(cluster.name, services) : [];
+    return { status: 200, json: { ...clusterBody(cluster), subscriptions } };
+  },
+});
+
+const updateCluster = route({
+  ...one,
+  method: "PATCH",
+  operationId: "patch_kafka_cluster",
+  access: "change",
+  summary: "Replace all properties of a Kafka cluster; a secret given as *** keeps its value",
+  body: z.object({ properties }),
+  replies: { 200: "The cluster; its subscriptions connect again" },
+  errors: [400, 404, 409, 422],
+  bodySize: "lists",
+  records: ({ body }) => kafkaFacts(body.properties),
+
+  async handle({ params, body }, { kafkaClusters }) {
+    const updated = await kafkaClusters.update(params["name"] ?? "", body.properties);
+    return { status: 200, json: clusterBody(updated) };
+  },
+});
+
+const deleteCluster = route({
+  ...one,
+  method: "DELETE",
+  operationId: "delete_kafka_cluster",
+  access: "change",
+  summary: "Remove a Kafka cluster; with force also one that is in use",
+  query: z.object({ force: flag }),
+  replies: { 202: "Removed" },
+  errors: [404, 409],
+  records: "path",
+
+  async handle({ params, query }, services) {
+    const name = params["name"] ?? "";
+    const [reader] = await readersOf(name, services);
+    if (reader !== undefined && query.force !== "true") {
+      throw new AdminError(
+        "KAFKA_CLUSTER_CONFLICT",
+        `Removing the kafka cluster '${name}' leads to subscription '${reader.id}' being orphan. ` +
+          "Remove the subscription first, or use the 'force' flag.",
+      );
+    }
+    const writer = query.force === "true" ? undefined : await findWriter(name, services);
+    if (writer !== undefined) {
+      throw new AdminError(
+        "KAFKA_CLUSTER_CONFLICT",
+        `${writer} sends to the kafka cluster '${name}'. Change that, or use the 'force' flag.`,
+      );
+    }
+    await services.kafkaClusters.remove(name);
+    return { status: 202 };
+  },
+});
+
+export const kafkaClusterRoutes = [
+  listClusters,
+  createCluster,
+  getCluster,
+  updateCluster,
+  deleteCluster,
+];

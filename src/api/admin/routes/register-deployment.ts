@@ -1,0 +1,110 @@
+import { z } from "zod";
+import { findDeployment, type SchemaSnapshot } from "#runtime/schema/index";
+import { AdminError } from "../admin-error.ts";
+import type { AdminServices } from "../admin-services.ts";
+import { servicesOf } from "../deployment-body.ts";
+import {
+  additionalHeadersSchema,
+  connectionOf,
+  requireReplaySchema,
+} from "../deployment-request.ts";
+import { discoverDeployment } from "../discovery.ts";
+import { requireReplay } from "../replay-check.ts";
+import { type RouteReply, route } from "../route.ts";
+import { connectionFacts } from "../route-facts.ts";
+
+type Outcome = Awaited<ReturnType<AdminServices["registry"]["registerDeployment"]>>;
+
+const bodySchema = z
+  .object({
+    uri: z.string().optional().describe("Absolute address of the deployment"),
+    arn: z
+      .string()
+      .optional()
+      .describe("In place of `uri`: a version or alias of a Lambda function"),
+    assume_role_arn: z.string().nullish().describe("Role that nodes assume to call the function"),
+    additional_headers: additionalHeadersSchema,
+    metadata: z.record(z.string(), z.string()).default({}),
+    use_http_11: z.boolean().default(false).describe("Use HTTP/1.1, in request/response mode"),
+    breaking: z.boolean().default(false).describe("Allow incompatible changes"),
+    force: z.boolean().nullish().describe("Overwrite a known deployment; implies breaking"),
+    dry_run: z.boolean().default(false).describe("Discover and validate, but store nothing"),
+    require_replay: requireReplaySchema,
+    auth: z.unknown().optional(),
+  })
+  .refine((body) => body.uri !== undefined || body.arn !== undefined, {
+    error: "missing field `uri`: the address of the deployment",
+  });
+
+export const registerDeployment = route({
+  method: "POST",
+  path: "/deployments",
+  operationId: "create_deployment",
+  access: "change",
+  subject: "deployments",
+  summary: "Register deployment",
+  tag: "deployment",
+  body: bodySchema,
+  replies: {
+    200: "The deployment was known: unchanged, or overwritten if forced",
+    201: "The deployment was created and its services discovered",
+  },
+  errors: [400, 409, 422, 500],
+  bodySize: "lists",
+  dryRun: { in: "body", as: "dry_run" },
+  records: ({ body }) => ({ ...connectionFacts(body), force: body.force || undefined }),
+
+  async handle(request, services) {
+    const { body, apiVersion } = request;
+    if (body.auth !== undefined && body.auth !== null) {
+      throw new AdminError(
+        "NOT_SUPPORTED",
+        "The request field 'auth' is not supported by this server yet",
+      );
+    }
+    const { registry } = services;
+    const connection = connectionOf(body);
+    // Up to version 2 a registration replaced what was there unless told otherwise.
+    const isForced = body.force ?? apiVersion === 2;
+    const snapshot = registry.view();
+    const known = findDeployment(snapshot.document, connection, registry.routingHeaders);
+    if (known !== undefined && !isForced) {
+      return reply({ outcome: "unchanged", deployment: known, snapshot }, apiVersion);
+    }
+    const discovered = await discoverDeployment(services, connection, request);
+    if (body.require_replay) await requireReplay(services, { ...connection, discovered }, request);
+    const registration = {
+      ...connection,
+      metadata: body.metadata,
+      discovered,
+      isForced,
+      isBreakingAllowed: body.breaking,
+    };
+    const outcome = await registry.registerDeployment(registration, body.dry_run);
+    services.noteDeploymentChange();
+    return reply(outcome, apiVersion);
+  },
+});
+
+function reply(
+  { outcome, deployment, snapshot }: Outcome & { readonly snapshot: SchemaSnapshot },
+  apiVersion: number,
+): RouteReply {
+  if (outcome === "unchanged" && apiVersion === 2) {
+    throw new AdminError(
+      "DEPLOYMENT_CONFLICT",
+      `Conflict: deployment ${deployment.id} already exists`,
+    );
+  }
+  return {
+    status: outcome === "created" || (outcome === "overwritten" && apiVersion === 2) ? 201 : 200,
+    headers: { location: `deployments/${deployment.id}` },
+    json: {
+      id: deployment.id,
+      services: servicesOf(deployment, snapshot),
+      min_protocol_version: deployment.minProtocolVersion,
+      max_protocol_version: deployment.maxProtocolVersion,
+      sdk_version: deployment.sdkVersion,
+    },
+  };
+}

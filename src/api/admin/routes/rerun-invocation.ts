@@ -1,0 +1,129 @@
+import { z } from "zod";
+import { decodeJson } from "#base/json-bytes";
+import type { Rerun } from "#core/api-types/views";
+import { allows } from "#core/records/formats";
+import { AdminError, invalidField } from "../admin-error.ts";
+import type { AdminServices } from "../admin-services.ts";
+import { toAdminError } from "../error-mapping.ts";
+import { operationOutcome, outcomeOrThrow } from "../invocation-operation.ts";
+import { deploymentChoiceOf, invocationIdOf } from "../path-parameters.ts";
+import { route } from "../route.ts";
+import { ask } from "../views/inspectors.ts";
+import type { KeptState, KeptStateQuestion } from "../views/kept-state.ts";
+import { payloadOf } from "./call-handler.ts";
+import { findStep, resultFields, resultOf, stepField } from "./given-results.ts";
+import { readInvocation } from "./view-invocation.ts";
+
+const TAKES_RESULTS: ReadonlySet<string> = new Set(["run", "call", "signal"]);
+
+export const rerunInvocation = route({
+  method: "POST",
+  path: "/stet/invocations/{invocation_id}/rerun",
+  operationId: "rerun_invocation",
+  access: "change",
+  // With an input of the client's choice, it is as good as a call.
+  subject: "calls",
+  keepsLimits: true,
+  summary: "Run an ended invocation again, from any step, with another input or result",
+  tag: "invocation",
+  body: z.strictObject({
+    step: stepField.describe(
+      "Place in the journal, or name. Earlier steps keep their results. This one runs again, " +
+        "or gets value or failure instead. Left out: all steps run again",
+    ),
+    ...resultFields,
+    input: z.unknown().optional().describe("Any JSON; left out: the same input"),
+    input_base64: z.base64().optional().describe("Instead of input, for other content types"),
+    content_type: z.string().max(1_000).optional().describe("Left out: what the handler takes"),
+    deployment: z.string().optional().describe("keep, latest (default), or a deployment id"),
+    force: z
+      .boolean()
+      .default(false)
+      .describe("Also if the state of the object has changed since the kept steps used it"),
+  }),
+  keeps: ["value|input"],
+  replies: { 200: "The id of the new invocation" },
+  errors: [400, 404, 409, 410, 413, 422, 425, 503],
+  bodySize: "payloads",
+  records: ({ body }) => ({
+    target: [body.deployment],
+    step: body.step,
+    given: (["input", "input_base64", "value", "failure"] as const).filter(
+      (name) => body[name] !== undefined,
+    ),
+    force: body.force || undefined,
+  }),
+
+  async handle({ params, body }, services) {
+    const id = invocationIdOf(params["invocation_id"]);
+    const deployment = deploymentChoiceOf(body.deployment, "latest", "request field");
+    const isGiven = body.value !== undefined || body.failure !== undefined;
+    if (isGiven && body.step === undefined)
+      throw invalidField("step", "name the step that gets it");
+    const ended = await readInvocation(id, services.inspection);
+    const { step_count: count, service, handler } = ended;
+    const hasInput = body.input !== undefined || body.input_base64 !== undefined;
+    if (!hasInput && body.content_type !== undefined) {
+      throw invalidField("content_type", "it describes a new input, so give one");
+    }
+    const input = hasInput ? payloadOf(body) : undefined;
+    const inputType =
+      input &&
+      services.payloadRules.checkInput({ service, handler, payload: input }, body.content_type);
+    // Without a journal, the partition says why it refuses.
+    const { index = 0, kind = "run" } =
+      body.step === undefined || count === 0
+        ? {}
+        : await findStep(services, { id, step: body.step });
+    if (isGiven && !TAKES_RESULTS.has(kind)) {
+      throw invalidField("step", `runs, calls and signals take a result, but this is ${kind}`);
+    }
+    const from = isGiven ? index : Math.max(0, index - 1);
+    const given = isGiven ? { index, result: resultOf(body, services) } : undefined;
+    const isChecked = from > 0 && ended.service_type === "virtual-object" && !body.force;
+    const checksAtStart = isChecked && allows(services.format(), "checked-reruns");
+    if (isChecked) await requireSameState(services, { id, from }, checksAtStart);
+    const request = {
+      ...({ kind: "restart-invocation", invocationId: id, deployment } as const),
+      ...{ from, input, inputType, given },
+      checksState: checksAtStart ? true : undefined,
+    };
+    const reply = await services.partitions.request(id, request);
+    const outcome = outcomeOrThrow(operationOutcome(request, reply));
+    const json: Rerun = { id: outcome.kind === "restarted" ? outcome.newInvocationId : id };
+    return { status: 200, json };
+  },
+});
+
+/**
+ * @param checksAtStart the leader compares again when the rerun has the key
+ * @throws AdminError if the kept steps have seen another state, or that cannot be ruled out
+ */
+async function requireSameState(
+  { inspection }: AdminServices,
+  question: KeptStateQuestion,
+  checksAtStart: boolean,
+): Promise<void> {
+  const partitionId = inspection.partitionOf(question.id);
+  const answer = await ask(inspection, "console.kept-state", { partitionId, ...question }).catch(
+    (error: unknown) => {
+      // A leader of the release before does not know the question.
+      if (checksAtStart || toAdminError(error)?.code !== "PARTITION_UNAVAILABLE") throw error;
+    },
+  );
+  const kept = answer === undefined ? undefined : decodeJson<KeptState>(answer);
+  if (kept !== undefined && kept.differences.length > 0) {
+    const lines = [
+      "Nothing was started: the state has changed since the kept steps used it.",
+      ...kept.differences.map((line) => `  ${line}`),
+      "The handler would go on with the old values. Rerun from an earlier step, or force it.",
+    ];
+    throw new AdminError("RERUN_STATE_CHANGED", lines.join("\n"));
+  }
+  if (checksAtStart || kept?.mayChange === false) return;
+  throw new AdminError(
+    "UPGRADE_UNFINISHED",
+    'Until "stet cluster finish-upgrade", Stet can check the state for a rerun only while ' +
+      "the key is free and an upgraded node leads its partition. Try again, or force it",
+  );
+}

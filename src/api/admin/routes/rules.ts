@@ -1,0 +1,147 @@
+import { z } from "zod";
+import { queueNumberIn, type SetLimits } from "#core/model/index";
+import { findPatternProblem, type Rule } from "#runtime/schema/index";
+import { invalidField } from "../admin-error.ts";
+import { route } from "../route.ts";
+import { describeValue, wrongType } from "../shape-problem.ts";
+
+const CONCURRENCY_MAX = 4_294_967_295;
+const QUEUE_ID_LENGTH = "vq_1".length + 11 + 22;
+const about = { subject: "rules", tag: "limits" } as const;
+
+/** A pattern of one to three parts. */
+const patternSchema = z.string().superRefine((pattern, context) => {
+  const problem = findPatternProblem(pattern);
+  if (problem !== undefined) context.addIssue({ code: "custom", message: problem });
+});
+
+const concurrencySchema = z
+  .number({ error: (issue) => wrongType(issue.input, "a nonzero u32") })
+  .refine((count) => Number.isInteger(count) && count >= 1 && count <= CONCURRENCY_MAX, {
+    error: ({ input }) =>
+      Number.isInteger(input)
+        ? `invalid value: ${describeValue(input)}, expected a nonzero u32`
+        : wrongType(input, "a nonzero u32"),
+  });
+
+const preconditionSchema = z
+  .discriminatedUnion("type", [
+    z.object({ type: z.literal("none") }),
+    z.object({ type: z.literal("does_not_exist") }),
+    z.object({ type: z.literal("matches"), version: z.int().min(0) }),
+  ])
+  .default({ type: "none" });
+
+const ruleSchema = z.object({
+  pattern: patternSchema,
+  limits: z.object({ concurrency: concurrencySchema.nullish() }).default({}),
+  description: z.string().nullish(),
+  disabled: z.boolean().default(false),
+  precondition: preconditionSchema,
+});
+
+const putRules = route({
+  ...about,
+  method: "PUT",
+  path: "/limits/rules",
+  operationId: "upsert_rules",
+  access: "change",
+  summary: "Add or replace flow-control rules, all or none",
+  body: z.array(ruleSchema),
+  replies: { 200: "The rules as they are now, in the order of the request" },
+  errors: [409, 422],
+  bodySize: "lists",
+  records: ({ body }) => ({ target: [body.map(({ pattern }) => pattern)] }),
+
+  async handle({ body }, { rules }) {
+    const writes = body.map(({ pattern, limits, description, disabled, precondition }) => ({
+      pattern,
+      concurrency: limits.concurrency ?? undefined,
+      description: description ?? undefined,
+      disabled,
+      precondition:
+        precondition.type === "does_not_exist"
+          ? ({ kind: "does-not-exist" } as const)
+          : precondition.type === "matches"
+            ? ({ kind: "matches", version: precondition.version } as const)
+            : ({ kind: "none" } as const),
+    }));
+    return { status: 200, json: (await rules.put(writes)).map(ruleBody) };
+  },
+});
+
+function ruleBody(rule: Rule): Readonly<Record<string, unknown>> {
+  return {
+    pattern: rule.pattern,
+    limits: { concurrency: rule.concurrency } satisfies SetLimits,
+    description: rule.description,
+    disabled: rule.disabled,
+    version: rule.version,
+    last_modified_millis_since_epoch: rule.lastModifiedMs,
+  };
+}
+
+const deleteRules = route({
+  ...about,
+  method: "POST",
+  path: "/limits/rules/bulk-delete",
+  operationId: "delete_rules",
+  access: "change",
+  summary: "Delete flow-control rules, all or none",
+  body: z.array(z.object({ pattern: patternSchema, expected_version: z.int().min(0).nullish() })),
+  replies: { 200: "The patterns that were removed" },
+  errors: [409, 422],
+  bodySize: "lists",
+  records: ({ body }) => ({ target: [body.map(({ pattern }) => pattern)] }),
+
+  async handle({ body }, { rules }) {
+    const deletions = body.map(({ pattern, expected_version: version }) => ({
+      pattern,
+      expectedVersion: version ?? undefined,
+    }));
+    return { status: 200, json: await rules.delete(deletions) };
+  },
+});
+
+const listPausedQueues = route({
+  ...about,
+  method: "GET",
+  path: "/stet/vqueues",
+  operationId: "list_paused_vqueues",
+  access: "read",
+  summary: "List the paused queues; SQL has the others",
+  replies: { 200: "Their ids" },
+  records: "nothing",
+
+  async handle(_request, { rules }) {
+    return { status: 200, json: { paused: rules.view().pausedQueues } };
+  },
+});
+
+const changeQueue = (["pause", "resume"] as const).map((verb) =>
+  route({
+    ...about,
+    method: "POST",
+    path: `/vqueues/{vqueue_id}/${verb}`,
+    operationId: `${verb}_vqueue`,
+    access: "change",
+    summary:
+      verb === "pause"
+        ? "Pause a queue: waiting calls do not start, running ones continue"
+        : "Resume a queue",
+    replies: { 202: "Recorded; partitions hear of it in a moment" },
+    errors: [400, 409, 503],
+    records: "path",
+
+    async handle({ params }, { rules }) {
+      const id = params["vqueue_id"] ?? "";
+      const isShort = id.startsWith("vq_1") && id.length !== QUEUE_ID_LENGTH;
+      if (isShort) throw invalidField("vqueue_id", "bad length");
+      if (queueNumberIn(id) === undefined) throw invalidField("vqueue_id", "bad format");
+      await rules.setPaused(id, verb === "pause");
+      return { status: 202 };
+    },
+  }),
+);
+
+export const ruleRoutes = [putRules, deleteRules, ...changeQueue, listPausedQueues];

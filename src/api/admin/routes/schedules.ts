@@ -1,0 +1,318 @@
+import { z } from "zod";
+import { parseInvocationId, type ScheduleStatus, scheduleIdOf } from "#core/model/index";
+import type { Identity } from "#security/auth/identity";
+import { mayUse, seesPayloads } from "#security/permissions/roles";
+import { invalidField } from "../admin-error.ts";
+import { queryBoolean, queryNumber } from "../request-body.ts";
+import { route } from "../route.ts";
+import { carryOut, planSet } from "../schedules/apply-set.ts";
+import { pauseMany } from "../schedules/pause-many.ts";
+import { printSchedule, printWithTimes } from "../schedules/print-schedule.ts";
+import { readDuration, readEnd, readSchedule, readTime } from "../schedules/read-schedule.ts";
+import { scheduleSchema } from "../schedules/schedule-body.ts";
+import { change, contextOf, find, put } from "../schedules/stored-schedules.ts";
+import { LINES_TYPE, tellProgress } from "../schedules/tell-progress.ts";
+
+const PATH = "/stet/schedules/{name}";
+const PAGE_DEFAULT = 100;
+const PAGE_MAX = 1_000;
+const BACKFILL_PACE = "1s";
+const SET_MAX = 10_000;
+const about = { subject: "schedules", tag: "schedule" } as const;
+const refusesBodyIn = "json";
+
+const force = queryBoolean().describe("Also if the handler is not registered yet");
+
+const listSchedules = route({
+  ...about,
+  method: "GET",
+  path: "/stet/schedules",
+  operationId: "list_schedules",
+  access: "read-payloads",
+  withholdsPayloads: true,
+  keepsLimits: true,
+  summary: "List schedules, page by page and in no particular order",
+  query: z.object({
+    limit: queryNumber(1).max(PAGE_MAX).default(PAGE_DEFAULT),
+    after: z.string().optional().describe("The next_page of the page before"),
+  }),
+  replies: { 200: "Schedules, and next_page unless these are the last" },
+  errors: [400, 503],
+  records: "path",
+
+  async handle({ query: { limit, after }, identity }, { schedules }) {
+    const parsed = after === undefined ? undefined : parseInvocationId(after);
+    if (parsed?.ok === false) throw invalidField("after", "it is no next_page");
+    const found: ScheduleStatus[] = [];
+    for await (const page of schedules(parsed === undefined ? {} : { after: parsed.value })) {
+      found.push(...page);
+      if (found.length > limit) break;
+    }
+    const shown = found.slice(0, limit);
+    const last = found.length > limit ? shown.at(-1) : undefined;
+    const next_page = last === undefined ? null : scheduleIdOf(last.definition.name);
+    const printed = shown.map((status) => printSchedule(shownTo(identity, status)));
+    return { status: 200, json: { schedules: printed, next_page } };
+  },
+});
+
+const getSchedule = route({
+  ...about,
+  method: "GET",
+  path: PATH,
+  operationId: "get_schedule",
+  access: "read-payloads",
+  withholdsPayloads: true,
+  keepsLimits: true,
+  summary: "Get a schedule with its next time and last results",
+  replies: { 200: "The schedule" },
+  errors: [404, 503],
+  records: "path",
+
+  async handle({ params, identity }, services) {
+    const status = await find(services, params["name"] ?? "");
+    return { status: 200, json: printWithTimes(shownTo(identity, status)) };
+  },
+});
+
+/** What calls are given is for those who see payloads, or can change the schedule. */
+function shownTo({ roles }: Identity, status: ScheduleStatus): ScheduleStatus {
+  if (seesPayloads(roles) || mayUse(roles, createSchedule.operation)) return status;
+  const { definition } = status;
+  const call = { ...definition.call, payload: new Uint8Array(0), headers: [] };
+  return { ...status, definition: { ...definition, call } };
+}
+
+const createSchedule = route({
+  ...about,
+  method: "POST",
+  path: "/stet/schedules",
+  operationId: "create_schedule",
+  access: "change",
+  summary: "Create a schedule",
+  refusesBodyIn,
+  query: z.object({ force }),
+  body: scheduleSchema,
+  keeps: ["json"],
+  replies: { 201: "The schedule" },
+  errors: [400, 404, 409, 503],
+  bodySize: "payloads",
+  records: ({ body }) => ({ target: [body.name, body.scope], call: body.call }),
+
+  async handle({ body, query }, services) {
+    await put(services, readSchedule(body, contextOf(services, query.force)), 0);
+    return { status: 201, json: printWithTimes(await find(services, body.name)) };
+  },
+});
+
+const replaceSchedule = route({
+  ...about,
+  method: "PUT",
+  path: PATH,
+  operationId: "put_schedule",
+  access: "change",
+  summary: "Create or change a schedule; its results and running calls stay",
+  refusesBodyIn,
+  query: z.object({
+    force,
+    revision: queryNumber()
+      .optional()
+      .describe("Refuse if it was changed since this revision; 0: if there is one"),
+  }),
+  body: scheduleSchema.partial({ name: true }),
+  keeps: ["json"],
+  replies: { 200: "The schedule" },
+  errors: [400, 404, 409, 503],
+  bodySize: "payloads",
+  records: ({ body }) => ({ target: [body.name, body.scope], call: body.call }),
+
+  async handle({ params, body, query }, services) {
+    const { name = "" } = params;
+    if (body.name !== undefined && body.name !== name) {
+      throw invalidField("name", `the path says "${name}"`);
+    }
+    const definition = readSchedule({ ...body, name }, contextOf(services, query.force));
+    await put(services, definition, query.revision);
+    return { status: 200, json: printWithTimes(await find(services, name)) };
+  },
+});
+
+const deleteSchedule = route({
+  ...about,
+  method: "DELETE",
+  path: PATH,
+  operationId: "delete_schedule",
+  access: "change",
+  summary: "Delete a schedule; running calls continue",
+  replies: { 204: "It is gone" },
+  errors: [404, 503],
+  records: "path",
+
+  async handle({ params }, services) {
+    await change(services, params["name"] ?? "", { kind: "delete" });
+    return { status: 204 };
+  },
+});
+
+const SUMMARIES = {
+  pause: "Pause a schedule: it makes no calls until it is resumed",
+  resume: "Resume a schedule; missed times are skipped",
+} as const;
+
+const pauses = (["pause", "resume"] as const).map((kind) =>
+  route({
+    ...about,
+    method: "POST",
+    path: `${PATH}/${kind}`,
+    operationId: `${kind}_schedule`,
+    access: "change",
+    summary: SUMMARIES[kind],
+    replies: { 200: "The schedule" },
+    errors: [404, 503],
+    records: "path",
+
+    async handle({ params }, services) {
+      const { name = "" } = params;
+      await change(services, name, { kind });
+      return { status: 200, json: printWithTimes(await find(services, name)) };
+    },
+  }),
+);
+
+const JOINT_SUMMARIES = {
+  pause: "Pause the schedules of a set, or all, until they are resumed together",
+  resume: "Resume schedules that were paused together; others stay paused",
+} as const;
+
+const jointPauses = (["pause", "resume"] as const).map((kind) =>
+  route({
+    ...about,
+    method: "POST",
+    path: `/stet/${kind}-schedules`,
+    operationId: `${kind}_schedules`,
+    access: "change",
+    summary: JOINT_SUMMARIES[kind],
+    query: z.object({ set: z.string().optional().describe("All if absent") }),
+    replies: { 200: "Names of those that it changed, and of others that are paused" },
+    errors: [503],
+    records: ({ query }) => ({ target: [query.set] }),
+
+    async handle({ query: { set }, signal }, services) {
+      return { status: 200, json: await pauseMany(services, { kind, set }, { signal }) };
+    },
+  }),
+);
+
+const triggerSchedule = route({
+  ...about,
+  method: "POST",
+  path: `${PATH}/trigger`,
+  operationId: "trigger_schedule",
+  access: "change",
+  summary: "Call the handler of a schedule now, in addition to its times",
+  replies: { 200: "The id of the call", 202: "It waits for the end of the call before" },
+  errors: [404, 409, 503],
+  records: "path",
+
+  async handle({ params }, services) {
+    const reply = await change(services, params["name"] ?? "", { kind: "trigger" });
+    if (reply.kind !== "submitted") return { status: 202, json: { invocation_id: null } };
+    return { status: 200, json: { invocation_id: reply.invocationId } };
+  },
+});
+
+const backfillSchedule = route({
+  ...about,
+  method: "POST",
+  path: `${PATH}/backfill`,
+  operationId: "backfill_schedule",
+  access: "change",
+  summary: "Call for each time of a past range, one after the other",
+  refusesBodyIn,
+  body: z.strictObject({
+    start: z.string().describe("First time that may be due"),
+    end: z
+      .string()
+      .optional()
+      .describe("Last time that may be due; a date alone means all of that day. Now if absent"),
+    every: z.string().default(BACKFILL_PACE).describe("Time between two calls"),
+  }),
+  replies: { 202: "The schedule: calls begin now" },
+  errors: [400, 404, 409, 503],
+  records: ({ body }) => ({ start: body.start, end: body.end }),
+
+  async handle({ params, body }, services) {
+    const { name = "" } = params;
+    const { definition } = await find(services, name);
+    const zone = definition.timing.kind === "cron" ? definition.timing.zone : "UTC";
+    const startMs = readTime("start", body.start, zone);
+    const nowMs = services.clock.nowMs();
+    if (startMs > nowMs) throw invalidField("start", "it has not come yet");
+    const endMs = body.end === undefined ? nowMs : readEnd(body.end, zone);
+    if (endMs < startMs) throw invalidField("end", "it is before the start");
+    if (endMs > nowMs) throw invalidField("end", "it has not come yet");
+    const everyMs = readDuration("every", body.every);
+    await change(services, name, { kind: "backfill", startMs, endMs, everyMs });
+    return { status: 202, json: printWithTimes(await find(services, name)) };
+  },
+});
+
+const putScheduleSet = route({
+  ...about,
+  method: "PUT",
+  path: "/stet/schedule-sets/{set}",
+  operationId: "put_schedule_set",
+  access: "change",
+  summary:
+    "Create and change the schedules of a set as declared, and delete the others of " + "the set",
+  refusesBodyIn,
+  query: z.object({
+    force,
+    dry_run: queryBoolean().describe("Only tell what would change"),
+    replace: queryBoolean().describe(
+      "Also take schedules from other sets, and delete all of this one if none is declared",
+    ),
+  }),
+  body: z.strictObject({
+    schedules: z.array(scheduleSchema.omit({ set: true })).max(SET_MAX),
+  }),
+  keeps: ["schedules", "*", "json"],
+  replies: {
+    200:
+      "What was done to each schedule, or would be. " +
+      `With accept: ${LINES_TYPE} lines say how far it is`,
+  },
+  errors: [400, 404, 409, 503],
+  bodySize: "payloads",
+  dryRun: { in: "query", as: "dry_run" },
+  records: ({ body, query }) => ({
+    target: [body.schedules.map(({ name }) => name)],
+    replace: query.replace,
+  }),
+
+  async handle({ params, body, query, accept, signal }, services) {
+    const { set = "" } = params;
+    const declared = { set, bodies: body.schedules, isReplacing: query.replace === true };
+    const plan = await planSet(services, declared, contextOf(services, query.force));
+    const { changes } = plan;
+    if (query.dry_run === true) return { status: 200, json: { changes } };
+    if (accept?.includes(LINES_TYPE)) {
+      return { status: 200, stream: tellProgress(plan, services, { signal }) };
+    }
+    await carryOut(plan, services, { signal });
+    return { status: 200, json: { changes } };
+  },
+});
+
+export const scheduleRoutes = [
+  listSchedules,
+  createSchedule,
+  getSchedule,
+  replaceSchedule,
+  deleteSchedule,
+  ...pauses,
+  ...jointPauses,
+  triggerSchedule,
+  backfillSchedule,
+  putScheduleSet,
+];

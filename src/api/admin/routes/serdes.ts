@@ -1,0 +1,109 @@
+import { z } from "zod";
+import { revealHeaders } from "#base/secret";
+import { joinSegments } from "#base/url-path";
+import { parseDeploymentId } from "#core/model/index";
+import type { SchemaSnapshot, StoredDeployment } from "#runtime/schema/index";
+import { AdminError, deploymentNotFound } from "../admin-error.ts";
+import type { DiscoverResponse } from "../discovery.ts";
+import { describeAnswer, whenCalling } from "../discovery-failure.ts";
+import { findService } from "../find-service.ts";
+import { type Route, route } from "../route.ts";
+
+/** Deployments tell by it how the conversion is asked for. */
+const PROTOCOL = ["x-restate-serdes-protocol", "v1"] as const;
+
+/** What each direction takes and gives; the other side of both is JSON. */
+const DIRECTIONS = {
+  decode: {
+    summary: "Show a stored value as JSON",
+    headers: [
+      ["content-type", "application/octet-stream"],
+      ["accept", "application/json"],
+    ],
+  },
+  encode: {
+    summary: "Turn JSON into a value as the service stores it",
+    headers: [
+      ["content-type", "application/json"],
+      ["accept", "*/*"],
+    ],
+  },
+} as const;
+
+const querySchema = z.object({
+  deployment: z
+    .string()
+    .refine((text) => parseDeploymentId(text).ok, { error: "bad format" })
+    .optional()
+    .describe("Who converts it; the latest deployment of the service if missing"),
+});
+
+/** POST /internal/services/{service}/serdes/{direction}/{serde}: the deployment does it. */
+export const serdes: readonly Route[] = Object.entries(DIRECTIONS).map(
+  ([direction, { summary, headers }]) =>
+    route({
+      method: "POST",
+      path: `/internal/services/{service}/serdes/${direction}/{serde}`,
+      // Names have slashes, such as greet/input.
+      takesRest: true,
+      operationId: `${direction}_with_serde`,
+      access: "read",
+      subject: "services",
+      summary,
+      tag: "service",
+      query: querySchema,
+      takes: "bytes",
+      replies: { 200: "What the deployment answered" },
+      errors: [400, 404, 500],
+      bodySize: "text",
+      records: "nothing",
+
+      async handle({ params, query, body }, { registry, post }) {
+        const { service = "", serde = "" } = params;
+        const deployment = deploymentOf(registry.view(), service, query.deployment);
+        const { uri, secretUri, httpVersion, lambda, additionalHeaders } = deployment;
+        // Some servers take a backslash for a slash, also an encoded one.
+        const path = `/${joinSegments(["serdes", service, direction, ...serde.split(/[/\\]/)])}`;
+        let answer: DiscoverResponse;
+        try {
+          answer = await post({
+            uri,
+            secretUri,
+            httpVersion,
+            lambda,
+            headers: [...headers, PROTOCOL, ...revealHeaders(additionalHeaders)],
+            path,
+            body,
+          });
+        } catch (cause) {
+          throw failed(whenCalling(uri, reasonOf(cause)), cause);
+        }
+        const isSuccess = answer.status >= 200 && answer.status <= 299;
+        if (isSuccess) return { status: 200, bytes: answer.body };
+        const hint =
+          "This might indicate the SDK doesn't support the serdes endpoint, or the serde name " +
+          "doesn't exist. ";
+        throw failed(describeAnswer(answer, hint));
+      },
+    }),
+);
+
+function deploymentOf(
+  schema: SchemaSnapshot,
+  service: string,
+  id: string | undefined,
+): StoredDeployment {
+  const latest = findService(schema, service);
+  if (id === undefined) return latest.deployment;
+  const deployment = schema.storedDeployment(id);
+  if (deployment === undefined) throw deploymentNotFound(id);
+  return deployment;
+}
+
+function failed(reason: string, cause?: unknown): AdminError {
+  return new AdminError("SERDE_FAILED", `Internal server error: ${reason}`, { cause });
+}
+
+function reasonOf(cause: unknown): string {
+  return cause instanceof Error ? cause.message : String(cause);
+}

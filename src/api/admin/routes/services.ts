@@ -1,0 +1,183 @@
+import { z } from "zod";
+import type { ServiceSettings } from "#core/api-types/views";
+import {
+  mapSettings,
+  parseAboutFields,
+  SERVICE_SETTINGS,
+  type SettingValue,
+} from "#core/model/index";
+import { AdminError } from "../admin-error.ts";
+import { durationSchema } from "../duration-schema.ts";
+import { findService } from "../find-service.ts";
+import { route } from "../route.ts";
+import { handlerBody, serviceBody } from "../service-body.ts";
+import { settingsOf } from "../views/service-settings.ts";
+
+const FIELDS_CHARACTERS_MAX = 2_000;
+const PATH = "/services/{service}";
+const about = {
+  access: "read",
+  subject: "services",
+  keepsLimits: true,
+  tag: "service",
+  errors: [404],
+} as const;
+
+export const listServices = route({
+  ...about,
+  method: "GET",
+  path: "/services",
+  operationId: "list_services",
+  summary: "List services",
+  replies: { 200: "The latest revision of every service" },
+  errors: [],
+  records: "nothing",
+
+  handle(_request, { registry }) {
+    const snapshot = registry.view();
+    const services = snapshot.latestRevisions().map((latest) => serviceBody(latest, snapshot));
+    return { status: 200, json: { services } };
+  },
+});
+
+export const getService = route({
+  ...about,
+  method: "GET",
+  path: PATH,
+  operationId: "get_service",
+  summary: "Get service",
+  replies: { 200: "The latest revision of the service" },
+  records: "nothing",
+
+  handle({ params }, { registry }) {
+    const snapshot = registry.view();
+    const latest = findService(snapshot, params["service"]);
+    return { status: 200, json: serviceBody(latest, snapshot) };
+  },
+});
+
+type SettingName = (typeof SERVICE_SETTINGS)[number]["name"];
+
+function schemaOf({ type, words }: (typeof SERVICE_SETTINGS)[number]) {
+  if (type === "duration") return durationSchema();
+  const fields = z
+    .string()
+    .max(FIELDS_CHARACTERS_MAX)
+    .superRefine((text, context) => {
+      const { problem } = parseAboutFields(text);
+      if (problem !== undefined) context.addIssue({ code: "custom", message: problem });
+    });
+  const schemas = {
+    boolean: z.boolean(),
+    count: z.int().min(0),
+    word: z.enum(words ?? []),
+    fields,
+  };
+  return schemas[type].nullish().transform((value) => value ?? undefined);
+}
+
+const settings = Object.fromEntries(
+  SERVICE_SETTINGS.map((each) => [each.name, schemaOf(each).describe(each.description)]),
+) as Record<SettingName, z.ZodType<SettingValue | undefined>>;
+
+export const modifyService = route({
+  ...about,
+  method: "PATCH",
+  path: PATH,
+  operationId: "modify_service",
+  access: "change",
+  keepsLimits: false,
+  summary: "Modify a service",
+  body: z.object(settings),
+  replies: { 200: "The service with the changes; its revision stays" },
+  errors: [400, 404, 422],
+  records: ({ body }) => body,
+
+  async handle({ params, body }, { registry }) {
+    const name = params["service"] ?? "";
+    const modification = mapSettings(({ name }) => body[name]);
+    if (Object.values(modification).some((value) => value !== undefined)) {
+      await registry.modifyService(name, modification);
+    }
+    const snapshot = registry.view();
+    const latest = findService(snapshot, name);
+    return { status: 200, json: serviceBody(latest, snapshot) };
+  },
+});
+
+export const getServiceOpenApi = route({
+  ...about,
+  method: "GET",
+  path: `${PATH}/openapi`,
+  operationId: "get_service_openapi",
+  summary: "Get service OpenAPI",
+  replies: { 200: "OpenAPI 3.1 of the service on the ingress" },
+  records: "nothing",
+
+  handle({ params }, { registry, openApiOf }) {
+    const latest = findService(registry.view(), params["service"]);
+    return { status: 200, json: openApiOf(latest) };
+  },
+});
+
+export const listHandlers = route({
+  ...about,
+  method: "GET",
+  path: `${PATH}/handlers`,
+  operationId: "list_service_handlers",
+  summary: "List service handlers",
+  tag: "service_handler",
+  replies: { 200: "The handlers of the latest revision" },
+  records: "nothing",
+
+  handle({ params }, { registry }) {
+    const snapshot = registry.view();
+    const latest = findService(snapshot, params["service"]);
+    const handlers = latest.service.handlers.map((handler) =>
+      handlerBody(latest, handler, snapshot),
+    );
+    return { status: 200, json: { handlers } };
+  },
+});
+
+export const getHandler = route({
+  ...about,
+  method: "GET",
+  path: `${PATH}/handlers/{handler}`,
+  operationId: "get_service_handler",
+  summary: "Get service handler",
+  tag: "service_handler",
+  replies: { 200: "The handler of the latest revision" },
+  records: "nothing",
+
+  handle({ params }, { registry }) {
+    const { service = "", handler = "" } = params;
+    const snapshot = registry.view();
+    const latest = snapshot.latestRevision(service);
+    const found = latest?.service.handlers.find(({ name }) => name === handler);
+    if (latest === undefined || found === undefined) {
+      throw new AdminError(
+        "HANDLER_NOT_FOUND",
+        `The requested handler '${handler}' on service '${service}' does not exist`,
+      );
+    }
+    return { status: 200, json: handlerBody(latest, found, snapshot) };
+  },
+});
+
+export const viewSettings = route({
+  ...about,
+  method: "GET",
+  path: "/stet/services/{service}/settings",
+  operationId: "view_service_settings",
+  summary: "Get the settings of a service, each with its origin",
+  replies: { 200: "The settings of the latest revision" },
+  records: "nothing",
+
+  handle({ params }, { registry }) {
+    const snapshot = registry.view();
+    const latest = findService(snapshot, params["service"]);
+    const json: ServiceSettings = { settings: settingsOf(latest, snapshot.defaults) };
+    return { status: 200, json };
+  },
+});

@@ -1,0 +1,203 @@
+/** People sign in at an identity provider, with the console or with a command. */
+import { z } from "zod";
+import { ServerError } from "#core/errors/index";
+import type { FinishedSignIn } from "#security/oidc/sign-in-desk";
+import { allRoles } from "#security/permissions/grants";
+import { AdminError } from "../admin-error.ts";
+import type { AdminServices } from "../admin-services.ts";
+import { attemptIn, forgetSignedIn, keepAttempt, keepSignedIn, tellProblem } from "../cookies.ts";
+import { route } from "../route.ts";
+
+/** Who is about to prove who they are has proved nothing yet. */
+const about = { subject: "server", access: "read", tag: "access" } as const;
+const name = z.string().max(100);
+/** A cookie keeps it, and browsers refuse those of more than 4 kB. */
+const PAGE_LENGTH_MAX = 1_000;
+
+const listProviders = route({
+  ...about,
+  method: "GET",
+  path: "/stet/access/providers",
+  operationId: "list_identity_providers",
+  summary: "List the identity providers at which people can sign in",
+  replies: { 200: "Their names, and what people call them" },
+  records: "nothing",
+  handle: (_request, { signOn }) => ({
+    status: 200,
+    json: { providers: signOn?.desk.list() ?? [] },
+  }),
+});
+
+const beginSignIn = route({
+  ...about,
+  method: "POST",
+  path: "/stet/access/sign-in",
+  operationId: "begin_sign_in",
+  summary: "Begin to sign in at an identity provider with a browser",
+  body: z.object({
+    provider: name,
+    /** Of the admin API, as the browser sees it: proxies may change all of it. */
+    address: z.url({ protocol: /^https?$/ }).max(1_000),
+    /** Where to return to, below the console; without its query if that is long. */
+    page: z.string().default(""),
+  }),
+  replies: { 200: "Where to go with the browser, which has to bring back the cookie" },
+  errors: [401, 404, 429, 503],
+  records: "nothing",
+
+  async handle({ body }, services) {
+    const { provider, address } = body;
+    const [path = ""] = body.page.split("?");
+    const page = [body.page, path].find((each) => each.length <= PAGE_LENGTH_MAX) ?? "";
+    const { location, attempt } = await deskOf(services).begin(provider, { address, page });
+    const isEncrypted = address.startsWith("https:");
+    return {
+      status: 200,
+      json: { location, attempt },
+      cookies: [keepAttempt(attempt, isEncrypted)],
+    };
+  },
+});
+
+const finishSignIn = route({
+  ...about,
+  method: "GET",
+  path: "/stet/access/callback",
+  operationId: "finish_sign_in",
+  summary: "Take back someone whom an identity provider sends, and lead them to the console",
+  query: z.object({
+    code: z.string().optional(),
+    state: z.string().optional(),
+    iss: z.string().optional(),
+    error: z.string().optional(),
+    error_description: z.string().optional(),
+  }),
+  replies: {
+    200: "For programs: the token, and whose it is",
+    303: "For browsers: the console, which shows why if it did not succeed",
+  },
+  errors: [401, 403, 404, 429, 503],
+  records: "identity",
+
+  async handle({ query, credentials, accept }, services) {
+    const given = Object.entries(query).filter(([, value]) => value !== undefined);
+    const answer = new URLSearchParams(given as [string, string][]);
+    const isBrowser = accept?.includes("text/html") === true;
+    try {
+      const finished = await deskOf(services).finish(attemptIn(credentials.cookie), answer);
+      const { session, secret, page, isEncrypted } = finished;
+      if (!isBrowser) return { status: 200, json: print(finished), recorded: signedIn(finished) };
+      const seconds = Math.floor((session.expiresAtMs - session.createdAtMs) / 1_000);
+      const cookies = keepSignedIn(secret, session.name, { seconds, isEncrypted });
+      return {
+        status: 303,
+        headers: { location: consolePage(page) },
+        cookies,
+        recorded: signedIn(finished),
+      };
+    } catch (error) {
+      if (!isBrowser || !(error instanceof ServerError)) throw error;
+      return {
+        status: 303,
+        headers: { location: consolePage("") },
+        cookies: [tellProblem(error.message)],
+        recorded: { error: error.code },
+      };
+    }
+  },
+});
+
+const beginOnDevice = route({
+  ...about,
+  method: "POST",
+  path: "/stet/access/device",
+  operationId: "begin_device_sign_in",
+  summary: "Begin to sign in at an identity provider with a browser on another device",
+  body: z.object({ provider: name }),
+  replies: { 200: "What to enter, and where" },
+  errors: [401, 404, 429, 501, 503],
+  records: "nothing",
+
+  async handle({ body }, services) {
+    const begun = await deskOf(services).beginOnDevice(body.provider);
+    return {
+      status: 200,
+      json: {
+        device_code: begun.deviceCode,
+        user_code: begun.userCode,
+        address: begun.address,
+        whole_address: begun.wholeAddress,
+        interval_ms: begun.intervalMs,
+        lifetime_ms: begun.lifetimeMs,
+      },
+    };
+  },
+});
+
+const finishOnDevice = route({
+  ...about,
+  method: "POST",
+  path: "/stet/access/device/session",
+  operationId: "finish_device_sign_in",
+  summary: "Get the token of someone who has signed in on another device",
+  body: z.object({ provider: name, device_code: z.string().max(10_000) }),
+  replies: { 200: "The token, and whose it is", 202: "Not yet; slow_down: ask less often" },
+  errors: [401, 403, 404, 429, 503],
+  records: "identity",
+
+  async handle({ body }, services) {
+    const desk = deskOf(services);
+    const finished = await desk.finishOnDevice(body.provider, body.device_code);
+    if (typeof finished === "string") return { status: 202, json: { reason: finished } };
+    return { status: 200, json: print(finished), recorded: signedIn(finished) };
+  },
+});
+
+const signOut = route({
+  ...about,
+  method: "DELETE",
+  path: "/stet/access/session",
+  operationId: "sign_out",
+  summary: "Sign out: the session ends on all nodes, and the browser forgets its token",
+  replies: { 204: "Nobody is signed in here any more" },
+  records: "identity",
+
+  async handle({ credentials, connection }, { signOn }) {
+    const identity = await signOn?.sessions.identify({ headers: credentials, connection });
+    await signOn?.sessions.endOf(credentials);
+    return { status: 204, cookies: forgetSignedIn(), recorded: { identity } };
+  },
+});
+
+export const signInRoutes = [
+  listProviders,
+  beginSignIn,
+  finishSignIn,
+  beginOnDevice,
+  finishOnDevice,
+  signOut,
+];
+
+function deskOf({ signOn }: AdminServices) {
+  if (signOn !== undefined) return signOn.desk;
+  throw new AdminError("NOT_FOUND", "This node knows no identity provider");
+}
+
+function print({ session, secret }: FinishedSignIn) {
+  const { name, roles, grants, expiresAtMs } = session;
+  return { name, roles, grants, token: secret, expires_at: new Date(expiresAtMs).toISOString() };
+}
+
+function signedIn({ session }: FinishedSignIn) {
+  const { name, provider } = session;
+  const roles = allRoles(session);
+  return { identity: { name, roles, proof: "provider" }, facts: { provider } } as const;
+}
+
+/** Relative, since a proxy may have put anything before it; never out of the console. */
+function consolePage(page: string): string {
+  const root = "http://console/ui/";
+  const url = URL.parse(page, root);
+  const isInside = url?.href.startsWith(root) === true;
+  return `../..${isInside ? url.pathname + url.search : "/ui/"}`;
+}

@@ -1,0 +1,62 @@
+import { decodeJson } from "#base/json-bytes";
+import type { InvocationView } from "#core/api-types/views";
+import type { InvocationId } from "#core/model/index";
+import { AdminError } from "../admin-error.ts";
+import type { AdminServices, QueryRunner } from "../admin-services.ts";
+import { invocationIdOf } from "../path-parameters.ts";
+import { type RouteReply, route } from "../route.ts";
+import { ask } from "../views/inspectors.ts";
+
+/** For what is told beside the invocation. */
+const PATIENCE_MS = 50;
+
+/** JSON that is written already. */
+export function writtenJson(bytes: Uint8Array): RouteReply {
+  return { status: 200, bytes, headers: { "content-type": "application/json" } };
+}
+
+/** Refuses a question about an invocation that no partition knows. */
+export function unknownInvocation(id: InvocationId): AdminError {
+  return new AdminError("INVOCATION_NOT_FOUND", `The invocation '${id}' is unknown, or forgotten`);
+}
+
+/** @throws AdminError if there is no such invocation */
+export async function readInvocation(
+  id: InvocationId,
+  inspection: AdminServices["inspection"],
+): Promise<InvocationView> {
+  const partitionId = inspection.partitionOf(id);
+  const view = await ask(inspection, "console.invocation", { partitionId, id });
+  if (view === undefined) throw unknownInvocation(id);
+  return decodeJson<InvocationView>(view);
+}
+
+export const viewInvocation = route({
+  method: "GET",
+  path: "/stet/invocations/{invocation_id}",
+  operationId: "view_invocation",
+  access: "read",
+  subject: "invocations",
+  keepsLimits: true,
+  summary: "Get an invocation, with a sentence about what it does, and what it waits for",
+  tag: "invocation",
+  replies: { 200: "The invocation" },
+  errors: [400, 404, 503],
+  records: "nothing",
+
+  async handle({ params }, { inspection, introspection }) {
+    const id = invocationIdOf(params["invocation_id"]);
+    const view = await readInvocation(id, inspection);
+    return { status: 200, json: { ...view, ...(await findUsual(view, introspection)) } };
+  },
+});
+
+/** Nothing unless it is known at once: the invocation itself is what was asked for. */
+async function findUsual(
+  { id: except, service, handler }: InvocationView,
+  introspection: QueryRunner | undefined,
+): Promise<Pick<InvocationView, "usual">> {
+  const question = { kind: "usual", service, handler, except } as const;
+  const found = await introspection?.glance(question, PATIENCE_MS);
+  return found === undefined ? {} : decodeJson(found);
+}

@@ -1,0 +1,207 @@
+import { z } from "zod";
+import { decodeJson } from "#base/json-bytes";
+import type { ListedObject, ObjectList } from "#core/api-types/views";
+import { formatTime, instanceOf, keyedPartitionKey, scopePartitionKey } from "#core/model/index";
+import type { SchemaRegistry } from "#runtime/schema/index";
+import { AdminError, invalidField, serviceNotFound } from "../admin-error.ts";
+import type { AdminServices } from "../admin-services.ts";
+import { queryNumber } from "../request-body.ts";
+import { route } from "../route.ts";
+import { ask } from "../views/inspectors.ts";
+import type { ObjectsAnswer, ObjectsQuestion } from "../views/object-list.ts";
+import { NOT_MODIFIED, replyLive, wait } from "./reply-live.ts";
+import { writtenJson } from "./view-invocation.ts";
+import { attachment } from "./view-journal.ts";
+
+const PATH = "/stet/objects/{service}";
+const about = { subject: "state", keepsLimits: true, tag: "object" } as const;
+const PAGE_DEFAULT = 100;
+const PAGE_MAX = 500;
+const PREVIEW_DEFAULT = 1_000;
+const PREVIEW_MAX = 1024 * 1024;
+/** A page that has found little by then is answered as it is. */
+const SEARCH_MS_MAX = 250;
+
+const scope = z.string().min(1).optional().describe("Scope of the key, if it has one");
+
+const listObjects = route({
+  ...about,
+  method: "GET",
+  path: PATH,
+  operationId: "list_objects",
+  access: "read",
+  summary: "List objects or workflows that have state, a holder or promises, in no order",
+  query: z.object({
+    prefix: z.string().default("").describe("Beginning of the key"),
+    scope,
+    after: z.string().optional().describe("The next_page of the page before"),
+    limit: queryNumber(1).max(PAGE_MAX).default(PAGE_DEFAULT),
+    wait,
+  }),
+  replies: {
+    200: "Objects, and next_page unless these are the last; a page may be empty",
+    304: NOT_MODIFIED,
+  },
+  errors: [400, 404, 429, 500, 503],
+  records: "nothing",
+
+  async handle(request, services) {
+    const { prefix, scope: wanted = null, limit, after } = request.query;
+    const service = keyedServiceOf(request.params["service"], services.registry);
+    const place = placeOf(after, services.inspection.allPartitionIds);
+    const search = { service, prefix, scope: wanted, limit, place };
+    const answer = (_: boolean, signal: AbortSignal) => findObjects(search, services, signal);
+    return replyLive({ name: JSON.stringify(search), answer }, request, services);
+  },
+});
+
+const NOTHING = Buffer.from('{"objects":[],"next":null}');
+
+interface ObjectSearch {
+  readonly service: string;
+  readonly prefix: string;
+  readonly scope: string | null;
+  readonly limit: number;
+  readonly place: ReturnType<typeof placeOf>;
+}
+
+async function findObjects(
+  { service, prefix, scope: wanted, limit: most, place }: ObjectSearch,
+  services: AdminServices,
+  signal: AbortSignal,
+): Promise<ObjectList> {
+  const { clock, queryTimeoutMs } = services;
+  const giveUpAtMs = clock.monotonicMs() + SEARCH_MS_MAX;
+  const bounds = { signal, endMs: clock.monotonicMs() + queryTimeoutMs };
+  const objects: ListedObject[] = [];
+  const pageOf = (next_page: string | null): ObjectList => {
+    return { as_of: formatTime(Math.floor(clock.nowMs())), objects, next_page };
+  };
+  let { after } = place;
+  for (const partitionId of place.partitionIds) {
+    const limit = most - objects.length;
+    if (limit === 0 || clock.monotonicMs() > giveUpAtMs) return pageOf(`${partitionId}.`);
+    const question = { partitionId, service, prefix, scope: wanted, after, limit };
+    const page = await readPage(question, services, bounds);
+    objects.push(...page.objects);
+    if (page.next !== null) return pageOf(`${partitionId}.${encode(page.next)}`);
+    after = null;
+  }
+  return pageOf(null);
+}
+
+/**
+ * Objects of one partition. A `next_page` names an object, so the page of a token with limits ends
+ * only at one of its own, or with the partition.
+ */
+async function readPage(
+  question: ObjectsQuestion & { readonly partitionId: number },
+  { inspection, clock }: AdminServices,
+  { signal, endMs }: { readonly signal: AbortSignal; readonly endMs: number },
+): Promise<ObjectsAnswer> {
+  for (let { after } = question; ; ) {
+    if (signal.aborted) throw new AdminError("REQUEST_ABORTED", "The client has left");
+    const found = await ask(inspection, "console.objects", { ...question, after });
+    const page = decodeJson<ObjectsAnswer>(found ?? NOTHING);
+    if (page.isNextOutside !== true) return page;
+    const last = page.objects.at(-1);
+    if (last !== undefined) {
+      const { key, scope } = last;
+      const next = instanceOf({ service: question.service, key, scope: scope ?? undefined });
+      return { ...page, next };
+    }
+    if (clock.monotonicMs() > endMs) {
+      const message = "The search for objects took longer than admin.query-engine.timeout";
+      throw new AdminError("QUERY_FAILED", message);
+    }
+    after = page.next;
+  }
+}
+
+/** Partitions that are still to be read, and where in the first of them. */
+function placeOf(text: string | undefined, all: readonly number[]) {
+  if (text === undefined) return { partitionIds: all, after: null };
+  const [, id, after = ""] = /^(\d+)\.([\w-]*)$/.exec(text) ?? [];
+  const at = all.indexOf(Number(id ?? -1));
+  if (at < 0) throw invalidField("after", "it is no next_page");
+  const name = Buffer.from(after, "base64url").toString();
+  return { partitionIds: all.slice(at), after: name === "" ? null : name };
+}
+
+function encode(name: string): string {
+  return Buffer.from(name).toString("base64url");
+}
+
+/** @throws AdminError for a service whose calls have no key */
+function keyedServiceOf(name = "", registry: SchemaRegistry): string {
+  const type = registry.view().serviceType(name);
+  if (type === undefined) throw serviceNotFound(name);
+  if (type !== "service") return name;
+  const message = `'${name}' is a service; only objects and workflows have keys`;
+  throw new AdminError("INVALID_ARGUMENT", message);
+}
+
+function partitionKeyOf(key: string, within: string | undefined): bigint {
+  return within === undefined ? keyedPartitionKey(key) : scopePartitionKey(within);
+}
+
+const viewObject = route({
+  ...about,
+  method: "GET",
+  path: `${PATH}/{key}`,
+  operationId: "view_object",
+  access: "read-payloads",
+  summary: "Get an object or workflow: state, holder and queue of its lock, promises",
+  query: z.object({
+    scope,
+    preview: queryNumber()
+      .max(PREVIEW_MAX)
+      .default(PREVIEW_DEFAULT)
+      .describe("Bytes of each value"),
+  }),
+  replies: { 200: "The object; an empty one if it was never used" },
+  errors: [400, 404, 503],
+  records: ({ query }) => ({ scope: query.scope }),
+
+  async handle({ params, query }, { inspection, registry }) {
+    const service = keyedServiceOf(params["service"], registry);
+    const { key = "" } = params;
+    const partitionId = inspection.partitionOfKey(partitionKeyOf(key, query.scope));
+    const view = await ask(inspection, "console.object", {
+      partitionId,
+      service,
+      key,
+      scope: query.scope ?? null,
+      previewBytes: query.preview,
+    });
+    if (view === undefined) throw new AdminError("NOT_FOUND", `There is no object '${key}'`);
+    return writtenJson(view);
+  },
+});
+
+const getStateValue = route({
+  ...about,
+  method: "GET",
+  path: `${PATH}/{key}/state/{name}`,
+  operationId: "get_state_value",
+  access: "read-payloads",
+  summary: "Get a value of the state, as a file",
+  query: z.object({ scope }),
+  replies: { 200: "The bytes" },
+  errors: [400, 404, 503],
+  records: ({ query }) => ({ scope: query.scope }),
+
+  async handle({ params, query }, { inspection, registry }) {
+    const service = keyedServiceOf(params["service"], registry);
+    const { key = "", name = "" } = params;
+    const partitionId = inspection.partitionOfKey(partitionKeyOf(key, query.scope));
+    const question = { partitionId, service, key, scope: query.scope ?? null, name };
+    const value = await ask(inspection, "console.state-value", question);
+    if (value === undefined) {
+      throw new AdminError("NOT_FOUND", `The state of '${key}' has no value '${name}'`);
+    }
+    return attachment(value, "state");
+  },
+});
+
+export const objectRoutes = [listObjects, viewObject, getStateValue];

@@ -1,0 +1,65 @@
+import { z } from "zod";
+import type { InvocationId } from "#core/model/index";
+import { AdminError } from "../admin-error.ts";
+import { invocationIdOf } from "../path-parameters.ts";
+import { queryNumber } from "../request-body.ts";
+import { route } from "../route.ts";
+import { findRuns } from "../views/find-runs.ts";
+import { ask } from "../views/inspectors.ts";
+import { readInvocation, unknownInvocation, writtenJson } from "./view-invocation.ts";
+
+/** Invocations of the key that are read, before it and after it. */
+const NEIGHBOURS_MAX = 100;
+const PREVIEW_DEFAULT = 4_000;
+const PREVIEW_MAX = 1024 * 1024;
+
+export const viewStateHistory = route({
+  method: "GET",
+  path: "/stet/invocations/{invocation_id}/state",
+  operationId: "view_state_history",
+  access: "read-payloads",
+  subject: "state",
+  keepsLimits: true,
+  summary: "Get the state of an object before an invocation, and the changes while it ran",
+  tag: "invocation",
+  query: z.object({
+    preview: queryNumber()
+      .max(PREVIEW_MAX)
+      .default(PREVIEW_DEFAULT)
+      .describe("Bytes of each value"),
+  }),
+  replies: { 200: "Each value, with how it is known" },
+  errors: [400, 404, 429, 503],
+  records: "path",
+
+  async handle({ params, query }, services) {
+    const { inspection } = services;
+    const id = invocationIdOf(params["invocation_id"]);
+    const { service, key, scope, created_at, started_at } = await readInvocation(id, inspection);
+    if (key === null) {
+      const text = `'${service}' is a service: only virtual objects and workflows have state`;
+      throw new AdminError("INVALID_ARGUMENT", text);
+    }
+    const around = (field: "since" | "until") =>
+      findRuns(services, {
+        names: { service, key, ...(scope !== null && { scope }) },
+        others: [{ field, moment: { time: created_at } }],
+        sort: field === "since" ? "oldest" : "newest",
+        limit: NEIGHBOURS_MAX,
+      });
+    const [earlier, later] = await Promise.all([around("until"), around("since")]);
+    // A part of the index may lack the invocation that wrote last.
+    const others = [
+      ...(earlier.isIndexed ? earlier.invocations.toReversed() : []),
+      ...later.invocations,
+    ]
+      .filter((other) => other.scope === scope && other.started_at !== null)
+      .map((other) => other.id as InvocationId);
+    const hasAllLater = later.isWhole || started_at === null;
+    const question = { id, others, hasAllLater, previewBytes: query.preview };
+    const partitionId = inspection.partitionOf(id);
+    const view = await ask(inspection, "console.state-history", { partitionId, ...question });
+    if (view === undefined) throw unknownInvocation(id);
+    return writtenJson(view);
+  },
+});

@@ -1,0 +1,157 @@
+import { layOutJson, printJson } from "#base/json-text";
+import type { ScheduleDefinition } from "#core/model/index";
+import { AdminError, invalidField } from "../admin-error.ts";
+import type { AdminServices } from "../admin-services.ts";
+import { printDefinition } from "./print-schedule.ts";
+import { readSchedule, type ScheduleContext } from "./read-schedule.ts";
+import type { ScheduleBody } from "./schedule-body.ts";
+import { change, put, type ScheduleServices } from "./stored-schedules.ts";
+import { type ChangeFollower, writeMany } from "./write-many.ts";
+
+/** Schedules that cannot be, of which a refusal tells. */
+const REFUSALS_MAX = 20;
+const NAMES_MAX = 3;
+
+export interface ScheduleChange {
+  readonly name: string;
+  readonly change: "created" | "changed" | "unchanged" | "deleted";
+  /** Fields that differ, if it is changed. */
+  readonly fields?: readonly string[];
+}
+
+export interface DeclaredSet {
+  readonly set: string;
+  readonly bodies: readonly ScheduleBody[];
+  /** Takes schedules from other sets, and may leave none of this one. */
+  readonly isReplacing: boolean;
+}
+
+/** What makes the schedules of a set as they are declared. */
+export interface SetPlan {
+  readonly changes: readonly ScheduleChange[];
+  /** What has to be written, by name; undefined: deleted. */
+  readonly writes: ReadonlyMap<string, ScheduleDefinition | undefined>;
+}
+
+/**
+ * Finds out how the stored schedules of a set differ from those that are declared.
+ *
+ * @throws AdminError if one cannot be, or if others seem to have chosen the same name for their set
+ */
+export async function planSet(
+  { schedules }: Pick<ScheduleServices, "schedules">,
+  { set, bodies, isReplacing }: DeclaredSet,
+  context: ScheduleContext,
+): Promise<SetPlan> {
+  const declared = readAll(set, bodies, context);
+  const stored = await readStored(schedules, declared, set);
+  if (!isReplacing) refuseForeign([...stored.values()], declared, set);
+  const removed = [...stored.keys()].filter((name) => !declared.has(name)).sort();
+  const changes = [...declared.values()].map((each) => compare(each, stored.get(each.name)));
+  const written = changes.filter((each) => each.change !== "unchanged").map(({ name }) => name);
+  return {
+    changes: [...changes, ...removed.map((name) => ({ name, change: "deleted" }) as const)],
+    writes: new Map([...written, ...removed].map((name) => [name, declared.get(name)])),
+  };
+}
+
+/**
+ * Carries out a plan. What was written before a failure stays, and is found done next time.
+ *
+ * @throws AdminError that says how far it has come
+ */
+export async function carryOut(
+  { writes }: SetPlan,
+  services: ScheduleServices & Pick<AdminServices, "pause">,
+  follower: ChangeFollower,
+): Promise<void> {
+  const { pause } = services;
+  const write = ([name, definition]: readonly [string, ScheduleDefinition | undefined]) =>
+    definition === undefined
+      ? change(services, name, { kind: "delete" })
+      : put(services, definition);
+  await writeMany([...writes], write, { pause, ...follower });
+}
+
+/** @throws AdminError that names the first of those that cannot be, not only one */
+function readAll(
+  set: string,
+  bodies: readonly ScheduleBody[],
+  context: ScheduleContext,
+): ReadonlyMap<string, ScheduleDefinition> {
+  const declared = new Map<string, ScheduleDefinition>();
+  const refusals: AdminError[] = [];
+  for (const body of bodies) {
+    const { name } = body;
+    try {
+      if (declared.has(name)) throw invalidField("name", "another schedule here has it too");
+      declared.set(name, readSchedule({ ...body, set }, context));
+    } catch (error) {
+      if (!(error instanceof AdminError)) throw error;
+      refusals.push(new AdminError(error.code, `Schedule '${name}': ${error.message}`));
+      if (refusals.length === REFUSALS_MAX) break;
+    }
+  }
+  const [first] = refusals;
+  if (first === undefined) return declared;
+  throw new AdminError(first.code, refusals.map(({ message }) => message).join("\n"));
+}
+
+/** Those of the set, and those that are to join it. */
+async function readStored(
+  schedules: ScheduleServices["schedules"],
+  declared: ReadonlyMap<string, ScheduleDefinition>,
+  set: string,
+): Promise<ReadonlyMap<string, ScheduleDefinition>> {
+  const stored = new Map<string, ScheduleDefinition>();
+  for await (const page of schedules({ set })) {
+    for (const { definition } of page) stored.set(definition.name, definition);
+  }
+  for (const name of declared.keys()) {
+    if (stored.has(name)) continue;
+    for await (const [status] of schedules({ name })) {
+      if (status !== undefined) stored.set(name, status.definition);
+    }
+  }
+  return stored;
+}
+
+/** Files of two teams may have the same name, and declare schedules of the same name. */
+function refuseForeign(
+  stored: readonly ScheduleDefinition[],
+  declared: ReadonlyMap<string, ScheduleDefinition>,
+  set: string,
+): void {
+  const own = stored.filter((each) => each.set === set);
+  if (own.length > 0 && !own.some(({ name }) => declared.has(name))) {
+    const names = own.map(({ name }) => `'${name}'`).sort();
+    const more = own.length > NAMES_MAX ? ` and ${own.length - NAMES_MAX} more` : "";
+    const some = `${names.slice(0, NAMES_MAX).join(", ")}${more}`;
+    const words = `The set '${set}' has ${some}, and none of them is declared`;
+    throw new AdminError("SCHEDULES_OF_OTHERS", words);
+  }
+  const other = stored.find((each) => each.set !== undefined && each.set !== set);
+  if (other === undefined) return;
+  const words = `The schedule '${other.name}' belongs to the set '${other.set}', not to '${set}'`;
+  throw new AdminError("SCHEDULES_OF_OTHERS", words);
+}
+
+function compare(
+  definition: ScheduleDefinition,
+  stored: ScheduleDefinition | undefined,
+): ScheduleChange {
+  const { name } = definition;
+  if (stored === undefined) return { name, change: "created" };
+  const [before, after] = [printDefinition(stored), printDefinition(definition)];
+  const keys = new Set([...Object.keys(before), ...Object.keys(after)]);
+  const fields = [...keys].filter((key) => {
+    const field = key as keyof ScheduleBody;
+    return !isSame(printJson(before[field]), printJson(after[field]));
+  });
+  return fields.length === 0 ? { name, change: "unchanged" } : { name, change: "changed", fields };
+}
+
+/** Spaces between its parts change no value. */
+function isSame(left: string, right: string): boolean {
+  return left === right || layOutJson(left) === layOutJson(right);
+}

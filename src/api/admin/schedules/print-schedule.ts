@@ -1,0 +1,141 @@
+import { formatDuration } from "#base/duration";
+import { isJson, JsonText } from "#base/json-text";
+import { encodeSegment } from "#base/url-path";
+import {
+  DUE_PLACEHOLDER,
+  type Firing,
+  formatTime,
+  type ScheduleDefinition,
+  type ScheduleResult,
+  type ScheduleRun,
+  type ScheduleStatus,
+} from "#core/model/index";
+import { describeSchedule, describeTiming, nextDueOf, stateOf } from "#core/schedules/index";
+import type { ScheduleBody } from "./schedule-body.ts";
+
+const DAY_MS = 86_400_000;
+const UPCOMING_MAX = 5;
+const decoder = new TextDecoder("utf-8", { fatal: true });
+
+/** A definition in the words in which it is sent; what is as by default is left out. */
+export function printDefinition(definition: ScheduleDefinition): ScheduleBody {
+  const { name, set, call, startMs, endMs, callsMax, jitterMs } = definition;
+  const { overlap, catchUp, catchUpWindowMs, failuresMax } = definition;
+  const body = {
+    name,
+    set,
+    call: [call.service, ...(call.key === undefined ? [] : [call.key]), call.handler]
+      .map((segment) => encodeSegment(segment).replaceAll("%7Bdue%7D", DUE_PLACEHOLDER))
+      .join("/"),
+    ...printInput(definition),
+    scope: call.scope,
+    limit_key: call.limitKey,
+    ...printTiming(definition),
+    start: startMs === undefined ? undefined : formatTime(startMs),
+    end: endMs === undefined ? undefined : formatTime(endMs),
+    times: callsMax,
+    jitter: jitterMs === 0 ? undefined : formatDuration(jitterMs),
+    overlap: overlap === "skip" ? undefined : overlap,
+    catch_up: catchUp === "last" ? undefined : catchUp,
+    catch_up_window: catchUpWindowMs === DAY_MS ? undefined : formatDuration(catchUpWindowMs),
+    pause_after_failures: failuresMax === 0 ? undefined : failuresMax,
+  };
+  const given = Object.entries(body).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(given) as ScheduleBody;
+}
+
+function printInput({ call }: ScheduleDefinition): Partial<ScheduleBody> {
+  const { payload, dueMember, headers } = call;
+  const text = decoder.decode(payload);
+  const isNamed = headers.some(([name, value]) => name === "content-type" && value === JSON_TYPE);
+  // A text may be called JSON, and be none.
+  const isTyped = isNamed && isJson(text);
+  const others = headers.filter(([name]) => !isTyped || name !== "content-type");
+  const rest = {
+    due_member: dueMember,
+    headers: others.length === 0 ? undefined : Object.fromEntries(others),
+  };
+  if (payload.length === 0) return rest;
+  return isTyped ? { json: new JsonText(text), ...rest } : { body: text, ...rest };
+}
+
+const JSON_TYPE = "application/json";
+
+function printTiming({ timing }: ScheduleDefinition): Partial<ScheduleBody> {
+  switch (timing.kind) {
+    case "cron":
+      return { cron: timing.expression, zone: timing.zone };
+    case "interval": {
+      const { everyMs, offsetMs } = timing;
+      const offset = offsetMs === 0 ? undefined : formatDuration(offsetMs);
+      return { every: formatDuration(everyMs), offset };
+    }
+    case "dates":
+      return { at: timing.timesMs.map(formatTime) };
+  }
+}
+
+/** A schedule with all that is known of it. */
+export function printSchedule(status: ScheduleStatus): Readonly<Record<string, unknown>> {
+  const { definition, pause, next, backfill, running, waiting, results } = status;
+  return {
+    name: definition.name,
+    state: stateOf(status),
+    sentence: describeSchedule(status),
+    when: describeTiming(definition),
+    next: next === undefined || pause !== undefined ? null : formatTime(next.dueMs),
+    paused_at: pause === undefined ? null : formatTime(pause.atMs),
+    running: running.map(printRun),
+    waiting: waiting.map(printFiring),
+    backfill:
+      backfill === undefined
+        ? null
+        : { next: formatTime(backfill.dueMs), until: formatTime(backfill.endMs) },
+    results: results.map(printResult),
+    calls: status.callCount,
+    failures_in_row: status.failuresInRow,
+    revision: status.revision,
+    created_at: formatTime(status.createdAtMs),
+    modified_at: formatTime(status.modifiedAtMs),
+    definition: printDefinition(definition),
+  };
+}
+
+/** The same of one schedule alone, with its next times. */
+export function printWithTimes(status: ScheduleStatus): Readonly<Record<string, unknown>> {
+  return { ...printSchedule(status), upcoming: upcomingOf(status).map(formatTime) };
+}
+
+/** What is due next; nothing while it is paused. */
+function upcomingOf({ definition, next, pause, dueCallCount }: ScheduleStatus): readonly number[] {
+  const { callsMax = Infinity } = definition;
+  const countMax = Math.min(UPCOMING_MAX, callsMax - dueCallCount);
+  const times: number[] = [];
+  let due = pause === undefined ? next : undefined;
+  while (due !== undefined && times.length < countMax) {
+    times.push(due.dueMs);
+    due = nextDueOf(definition, due.dueMs);
+  }
+  return times;
+}
+
+function printFiring({ dueMs, cause }: Firing) {
+  return { due: formatTime(dueMs), cause };
+}
+
+function printRun(run: ScheduleRun) {
+  const { invocationId: invocation_id, startedAtMs } = run;
+  return { ...printFiring(run), invocation_id, started_at: formatTime(startedAtMs) };
+}
+
+function printResult(result: ScheduleResult) {
+  const { outcome, atMs, invocationId, reason, untilMs } = result;
+  return {
+    ...printFiring(result),
+    outcome,
+    at: formatTime(atMs),
+    invocation_id: invocationId ?? null,
+    reason: reason ?? null,
+    ...(untilMs === undefined ? {} : { until: formatTime(untilMs) }),
+  };
+}

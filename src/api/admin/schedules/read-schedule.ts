@@ -1,0 +1,247 @@
+import { parseDurationMs } from "#base/duration";
+import { DurationError } from "#base/duration-error";
+import { printJson, splitObject } from "#base/json-text";
+import {
+  DUE_PLACEHOLDER,
+  type Header,
+  type ScheduleDefinition,
+  type ScheduledCallee,
+  type ScheduleTiming,
+} from "#core/model/index";
+import { findValueProblem } from "#core/model/scope-name";
+import { dueAfter, findCronProblem, parseLocalTime } from "#core/schedules/index";
+import { checkLimitKey } from "#runtime/calls/flow-control";
+import type { SchemaView } from "#runtime/schema/index";
+import { invalidField } from "../admin-error.ts";
+import type { ScheduleBody } from "./schedule-body.ts";
+
+const PAYLOAD_BYTES_MAX = 1024 * 1024;
+const HEADERS_MAX = 100;
+const HEADERS_BYTES_MAX = 16 * 1024;
+const HEADER_NAME = /^[!#$%&'*+.^_`|~0-9a-z-]+$/;
+const HEADER_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
+const WITH_OFFSET = /(Z|[+-]\d\d:?\d\d)$/i;
+const DATE = /^\d{4}-\d\d-\d\d$/;
+/** Server headers: callers cannot set them either. */
+const RESERVED = /^(x-restate-|stet-)/;
+
+/** What schedules are checked against. */
+export interface ScheduleContext {
+  /** Services that are registered; undefined takes a handler that is not there yet. */
+  readonly schema: SchemaView | undefined;
+  readonly nowMs: number;
+}
+
+/**
+ * What a schedule means.
+ *
+ * @throws AdminError that names the field which cannot be used
+ */
+export function readSchedule(
+  body: ScheduleBody,
+  { schema, nowMs }: ScheduleContext,
+): ScheduleDefinition {
+  const zone = readZone(body.zone);
+  const definition: ScheduleDefinition = {
+    name: body.name,
+    set: body.set,
+    call: readCall(body),
+    timing: readTiming(body, { zone, nowMs }),
+    startMs: body.start === undefined ? undefined : readTime("start", body.start, zone),
+    endMs: body.end === undefined ? undefined : readEnd(body.end, zone),
+    callsMax: body.times,
+    jitterMs: readDuration("jitter", body.jitter ?? "0"),
+    overlap: body.overlap ?? "skip",
+    catchUp: body.catch_up ?? "last",
+    catchUpWindowMs: readDuration("catch_up_window", body.catch_up_window ?? "1d"),
+    failuresMax: body.pause_after_failures ?? 0,
+  };
+  checkDueTimes(definition, nowMs);
+  if (schema !== undefined) checkCallee(definition, schema);
+  return definition;
+}
+
+function readCall(body: ScheduleBody): ScheduledCallee {
+  const segments = body.call.split("/").map(decodeSegment);
+  const [service = "", second = "", third] = segments;
+  const isWhole = segments.length >= 2 && segments.length <= 3 && !segments.includes("");
+  if (!isWhole) throw invalidField("call", "expected Service/handler or Service/key/handler");
+  const { scope } = body;
+  const scopeProblem = scope === undefined ? undefined : findValueProblem(scope);
+  if (scopeProblem !== undefined) throw invalidField("scope", scopeProblem);
+  const limitKey = checkLimitKey(body.limit_key, scope);
+  if (!limitKey.ok) {
+    const { problem } = limitKey;
+    throw invalidField("limit_key", "reason" in problem ? problem.reason : "it needs a scope");
+  }
+  return {
+    service,
+    handler: third ?? second,
+    key: third === undefined ? undefined : second,
+    scope,
+    limitKey: limitKey.value,
+    headers: readHeaders(body),
+    payload: readPayload(body),
+    dueMember: body.due_member,
+  };
+}
+
+function decodeSegment(segment: string): string {
+  try {
+    return decodeURIComponent(segment);
+  } catch {
+    throw invalidField("call", `"${segment}" is not percent-encoded correctly`);
+  }
+}
+
+function readPayload({ json, body, due_member: dueMember }: ScheduleBody): Uint8Array {
+  if (json !== undefined && body !== undefined) {
+    throw invalidField("body", "there is json already");
+  }
+  const given = json === undefined ? undefined : printJson(json);
+  if (dueMember !== undefined) {
+    const isObject = given?.startsWith("{") === true;
+    if (given !== undefined && !isObject) throw invalidField("due_member", "json is no object");
+    if (body !== undefined) throw invalidField("due_member", "it needs json instead of body");
+    if (isObject && splitObject(given).some(([name]) => name === dueMember)) {
+      throw invalidField("due_member", `json has a member "${dueMember}" already`);
+    }
+  }
+  const text = body ?? given ?? (dueMember === undefined ? "" : "{}");
+  const payload = new TextEncoder().encode(text);
+  if (payload.length <= PAYLOAD_BYTES_MAX) return payload;
+  const field = body === undefined ? "json" : "body";
+  throw invalidField(field, `${payload.length} bytes are more than ${PAYLOAD_BYTES_MAX}`);
+}
+
+function readHeaders({ headers = {}, json, due_member }: ScheduleBody): readonly Header[] {
+  const read = Object.entries(headers).map(([name, value]): Header => {
+    const lower = name.toLowerCase();
+    if (!HEADER_NAME.test(lower)) throw invalidField("headers", `"${name}" is no header name`);
+    if (RESERVED.test(lower)) throw invalidField("headers", `"${name}" is set by the server`);
+    if (!HEADER_VALUE.test(value)) throw invalidField("headers", `the value of "${name}"`);
+    return [lower, value];
+  });
+  const bytes = read.reduce((sum, [name, value]) => sum + name.length + value.length, 0);
+  if (read.length > HEADERS_MAX || bytes > HEADERS_BYTES_MAX) {
+    const limits = `${HEADERS_MAX} headers and ${HEADERS_BYTES_MAX} bytes`;
+    throw invalidField("headers", `more than ${limits}`);
+  }
+  const isJson = json !== undefined || due_member !== undefined;
+  const hasType = read.some(([name]) => name === "content-type");
+  return isJson && !hasType ? [...read, ["content-type", "application/json"]] : read;
+}
+
+function readTiming(
+  body: ScheduleBody,
+  { zone, nowMs }: { readonly zone: string; readonly nowMs: number },
+): ScheduleTiming {
+  const { cron, every, at, offset } = body;
+  const given = [cron, every, at].filter((value) => value !== undefined);
+  if (given.length !== 1) {
+    throw invalidField("cron", "exactly one of cron, every and at says when it is due");
+  }
+  if (offset !== undefined && every === undefined) {
+    throw invalidField("offset", "it belongs to every");
+  }
+  if (cron !== undefined) {
+    const timing = { kind: "cron", expression: cron, zone } as const;
+    const problem = findCronProblem(cron);
+    if (problem !== undefined) throw invalidField("cron", problem);
+    try {
+      dueAfter(timing, nowMs);
+    } catch (error) {
+      throw invalidField("cron", (error as Error).message.replace("CronPattern: ", ""));
+    }
+    return timing;
+  }
+  if (at !== undefined) {
+    const timesMs = at.map((time) => readTime("at", time, zone));
+    return { kind: "dates", timesMs: [...new Set(timesMs)].sort((a, b) => a - b) };
+  }
+  const everyMs = readDuration("every", every ?? "0");
+  if (everyMs < 1_000) throw invalidField("every", "the least is a second");
+  return { kind: "interval", everyMs, offsetMs: readDuration("offset", offset ?? "0") };
+}
+
+/** Zones that exist: to find out takes longer than all else about a schedule. */
+const knownZones = new Set<string>();
+
+function readZone(zone = "UTC"): string {
+  if (knownZones.has(zone)) return zone;
+  try {
+    new Intl.DateTimeFormat("en", { timeZone: zone });
+    knownZones.add(zone);
+    return zone;
+  } catch {
+    throw invalidField("zone", `"${zone}" is no time zone; one is "Europe/Berlin"`);
+  }
+}
+
+/**
+ * Reads a time with its offset, or as clocks of a zone show it.
+ *
+ * @throws AdminError that names the field
+ */
+export function readTime(field: string, text: string, zone: string): number {
+  const timeMs = WITH_OFFSET.test(text) ? Date.parse(text) : parseLocalTime(text, zone);
+  if (timeMs !== undefined && timeMs >= 0) return timeMs;
+  throw invalidField(field, `"${text}" is no time; one is "2027-01-31T09:00:00"`);
+}
+
+/** The same for the last time of a range: a date alone means its whole day. */
+export function readEnd(text: string, zone: string): number {
+  return readTime("end", DATE.test(text) ? `${text}T23:59:59` : text, zone);
+}
+
+/**
+ * Reads a duration, in whole milliseconds.
+ *
+ * @throws AdminError that names the field
+ */
+export function readDuration(field: string, text: string): number {
+  try {
+    return Math.round(parseDurationMs(text));
+  } catch (error) {
+    if (error instanceof DurationError) throw invalidField(field, error.message);
+    throw error;
+  }
+}
+
+function checkDueTimes({ timing, startMs, endMs }: ScheduleDefinition, nowMs: number): void {
+  if (startMs !== undefined && endMs !== undefined && endMs < startMs) {
+    throw invalidField("end", "it is before the start");
+  }
+  // Most are due again, which the leader of its partition asks as well. Others may be over.
+  if (startMs === undefined && endMs === undefined && dueAfter(timing, nowMs) !== undefined) return;
+  const firstMs = dueAfter(timing, (startMs ?? 0) - 1);
+  const field = timing.kind === "cron" ? "cron" : timing.kind === "dates" ? "at" : "every";
+  if (firstMs === undefined) throw invalidField(field, "no such time ever comes");
+  if (endMs !== undefined && firstMs > endMs) throw invalidField("end", "nothing is due before it");
+}
+
+function checkCallee({ call, callsMax, timing }: ScheduleDefinition, schema: SchemaView): void {
+  const { service, handler, key } = call;
+  const type = schema.serviceType(service);
+  if (type === undefined) {
+    throw invalidField("call", `service "${service}" is not registered`, "SERVICE_NOT_FOUND");
+  }
+  const resolved = schema.resolveHandler(service, handler);
+  if (resolved === undefined) {
+    const known = schema.handlerNames(service).join(", ");
+    const reason = `service "${service}" has no handler "${handler}"; it has ${known}`;
+    throw invalidField("call", reason, "HANDLER_NOT_FOUND");
+  }
+  if (type === "service" && key !== undefined) {
+    throw invalidField("call", `service "${service}" has no keys: write ${service}/${handler}`);
+  }
+  if (type !== "service" && key === undefined) {
+    throw invalidField("call", `"${service}" has keys: write ${service}/key/${handler}`);
+  }
+  const isOnce = callsMax === 1 || (timing.kind === "dates" && timing.timesMs.length === 1);
+  if (resolved.handlerType === "workflow" && !isOnce && !key?.includes(DUE_PLACEHOLDER)) {
+    const example = `${service}/${key}-${DUE_PLACEHOLDER}/${handler}`;
+    const reason = `a workflow runs once for each key: put ${DUE_PLACEHOLDER} into it`;
+    throw invalidField("call", `${reason}, as in ${example}`);
+  }
+}

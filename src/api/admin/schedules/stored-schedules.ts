@@ -1,0 +1,78 @@
+import type { ErrorCode } from "#core/errors/index";
+import { type ScheduleDefinition, type ScheduleStatus, scheduleIdOf } from "#core/model/index";
+import type { PartitionReply, ScheduleRefusal, ScheduleRequest } from "#runtime/partition/index";
+import { AdminError } from "../admin-error.ts";
+import type { AdminServices } from "../admin-services.ts";
+import type { ScheduleContext } from "./read-schedule.ts";
+
+export type ScheduleServices = Pick<AdminServices, "partitions" | "schedules">;
+
+const REFUSALS: Readonly<Record<ScheduleRefusal, readonly [ErrorCode, string]>> = {
+  differs: ["SCHEDULE_CONFLICT", "was changed since it was read"],
+  gone: ["SCHEDULE_CONFLICT", "was removed since it was read"],
+  busy: ["SCHEDULE_CONFLICT", "has a call that has not ended, and leaves out what overlaps"],
+  "handler-unknown": ["HANDLER_NOT_FOUND", "calls a handler that is not registered"],
+  "nothing-due": ["INVALID_ARGUMENT", "has no time in this range"],
+  "upgrade-unfinished": [
+    "FEATURE_DISABLED",
+    'cannot be stored before the upgrade is finished: run "stet cluster finish-upgrade"',
+  ],
+};
+
+/** A schedule; throws `SCHEDULE_NOT_FOUND`. */
+export async function find(
+  { schedules }: Pick<ScheduleServices, "schedules">,
+  name: string,
+): Promise<ScheduleStatus> {
+  for await (const [status] of schedules({ name })) if (status !== undefined) return status;
+  throw notFound(name);
+}
+
+/** What schedules are checked against; `isForced` takes handlers that are not registered yet. */
+export function contextOf(
+  { registry, clock }: Pick<AdminServices, "registry" | "clock">,
+  isForced = false,
+): ScheduleContext {
+  return { schema: isForced ? undefined : registry.view(), nowMs: clock.nowMs() };
+}
+
+/**
+ * Creates or replaces a schedule.
+ *
+ * @param expected revision that is replaced; 0: none, undefined: any
+ */
+export async function put(
+  { partitions }: Pick<ScheduleServices, "partitions">,
+  definition: ScheduleDefinition,
+  expected?: number,
+): Promise<void> {
+  const { name } = definition;
+  const request = { kind: "put-schedule", definition, expected } as const;
+  const reply = await partitions.request(scheduleIdOf(name), request);
+  if (reply.kind === "schedule-refused" && reply.reason === "differs" && expected === 0) {
+    throw new AdminError("SCHEDULE_CONFLICT", `The schedule '${name}' exists already`);
+  }
+  accept(name, reply);
+}
+
+/** Carries out what is asked of a schedule that exists. */
+export async function change(
+  { partitions }: Pick<ScheduleServices, "partitions">,
+  name: string,
+  asked: ScheduleRequest,
+): Promise<PartitionReply> {
+  const scheduleId = scheduleIdOf(name);
+  const request = { kind: "change-schedule", scheduleId, change: asked } as const;
+  return accept(name, await partitions.request(scheduleId, request));
+}
+
+function accept(name: string, reply: PartitionReply): PartitionReply {
+  if (reply.kind === "not-found") throw notFound(name);
+  if (reply.kind !== "schedule-refused") return reply;
+  const [code, words] = REFUSALS[reply.reason];
+  throw new AdminError(code, `The schedule '${name}' ${words}`);
+}
+
+function notFound(name: string): AdminError {
+  return new AdminError("SCHEDULE_NOT_FOUND", `There is no schedule '${name}'`);
+}

@@ -1,0 +1,141 @@
+/** What invocations are about, from the partition that has their payloads. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { isJson, splitList, splitObject } from "#base/json-text";
+import type { About, AboutField } from "#core/api-types/lists";
+import { findText, type Pattern } from "#core/filter-words/index";
+import {
+  ABOUT_METADATA,
+  type AboutPath,
+  decodeInput,
+  type InvocationId,
+  invocationIdFromBytes,
+  invocationIdToBytes,
+  parseAboutFields,
+  searchedText,
+} from "#core/model/index";
+import type { InspectedPartition } from "#runtime/partition/index";
+import type { SchemaSnapshot } from "#runtime/schema/index";
+import type { Moment } from "./invocation-view.ts";
+
+export interface AboutQuestion {
+  readonly ids: readonly InvocationId[];
+  /** Texts whose place is wanted. */
+  readonly searched: Readonly<Record<"input" | "result", readonly Pattern[]>>;
+}
+
+export interface AboutLines {
+  readonly lines: Readonly<Record<InvocationId, About>>;
+  /** Size of the payloads that were read for them. */
+  readonly readBytes: number;
+}
+
+/** Fields are looked for in inputs up to this size. */
+const PARSED_BYTES_MAX = 256 * 1024;
+/** Larger inputs take milliseconds to parse, so other work has a turn after each. */
+const QUICK_BYTES_MAX = 16 * 1024;
+/** As far as the index looks, and some more. */
+const TEXT_BYTES = 5 * 1024;
+const PREVIEW_CHARACTERS = 200;
+const VALUE_CHARACTERS = 80;
+const CHARACTERS_BEFORE = 12;
+/** The name of a member, and the short beginning of its value. */
+const MEMBER = /"[\w -]{1,30}"\s*:\s*\[?"?[^"{,]{0,20}$/;
+/** Payloads that one question reads; the other invocations are left for the next one. */
+const READ_BYTES_MAX = 4 * 1024 * 1024;
+const EMPTY = new Uint8Array(0);
+
+export async function readAboutLines(
+  partition: InspectedPartition,
+  { ids, searched }: AboutQuestion,
+  { schema }: Moment,
+): Promise<AboutLines> {
+  const lines: Record<InvocationId, About> = {};
+  const tables = await partition.tables();
+  let readBytes = 0;
+  for await (const { id, status, input: entry } of tables.payloads(ids.map(invocationIdToBytes))) {
+    const input = entry === undefined ? EMPTY : decodeInput(entry.body).payload;
+    const ended = status.kind === "completed" ? status.result : undefined;
+    const result = ended?.kind === "success" ? ended.value : EMPTY;
+    const paths = aboutPathsOf(schema, status.metadata.target);
+    lines[invocationIdFromBytes(id)] = aboutOf({ input, result }, paths, searched);
+    readBytes += input.length + result.length;
+    if (readBytes > READ_BYTES_MAX) break;
+    if (paths.length > 0 && input.length > QUICK_BYTES_MAX) await nextTurn();
+  }
+  return { lines, readBytes };
+}
+
+/** The fields of a handler, then those of its service; an operator's replace the latter. */
+export function aboutPathsOf(
+  schema: SchemaSnapshot,
+  target: { readonly service: string; readonly handler: string },
+): readonly AboutPath[] {
+  const service = schema.latestRevision(target.service)?.service;
+  const handler = service?.handlers.find(({ name }) => name === target.handler);
+  const declared = [handler, service].map(
+    (each) => each?.options.about ?? each?.metadata?.[ABOUT_METADATA] ?? "",
+  );
+  return parseAboutFields(declared.join(",")).fields;
+}
+
+export function aboutOf(
+  payloads: Readonly<Record<"input" | "result", Uint8Array>>,
+  paths: readonly AboutPath[],
+  searched: AboutQuestion["searched"],
+): About {
+  const texts = {
+    input: searchedText(payloads.input.subarray(0, TEXT_BYTES)),
+    result: searchedText(payloads.result.subarray(0, TEXT_BYTES)),
+  };
+  const around = (part: "input" | "result"): About["found"] => {
+    const [start] = findText(texts[part], searched[part])[0] ?? [];
+    if (start === undefined) return null;
+    const before = texts[part].slice(0, start);
+    const from =
+      before.search(MEMBER) >= 0 ? before.search(MEMBER) : Math.max(0, start - CHARACTERS_BEFORE);
+    const text = cut(texts[part].slice(from), PREVIEW_CHARACTERS);
+    return { in: part, text: from > 0 ? `…${text}` : text };
+  };
+  return {
+    about: fieldsOf(payloads.input, paths),
+    input: cut(texts.input, PREVIEW_CHARACTERS) || null,
+    result: cut(texts.result, PREVIEW_CHARACTERS) || null,
+    found: around("input") ?? around("result"),
+  };
+}
+
+/** Numbers stay as they were written; a field that the input lacks is left out. */
+function fieldsOf(input: Uint8Array, paths: readonly AboutPath[]): readonly AboutField[] {
+  if (paths.length === 0 || input.length > PARSED_BYTES_MAX) return [];
+  const json = Buffer.from(input.buffer, input.byteOffset, input.length).toString();
+  if (!isJson(json)) return [];
+  const fields = new Map<string, string>();
+  const split = new Map<string, Parts>();
+  const stepInto = (outer: string, step: string | number): string => {
+    const parts = split.get(outer) ?? partsOf(outer);
+    split.set(outer, parts);
+    return parts.get(step) ?? "";
+  };
+  for (const { name, path } of paths) {
+    const value = path.reduce(stepInto, json.trim());
+    if (value === "" || value === "null" || fields.has(name)) continue;
+    fields.set(name, cut(value.startsWith('"') ? JSON.parse(value) : value, VALUE_CHARACTERS));
+  }
+  return [...fields].map(([name, value]) => ({ name, value }));
+}
+
+/** Members by their names, or items by their places. */
+type Parts = ReadonlyMap<string | number, string>;
+
+function partsOf(json: string): Parts {
+  return json.startsWith("[") ? new Map(splitList(json).entries()) : new Map(splitObject(json));
+}
+
+function cut(text: string, length: number): string {
+  const short = text
+    .slice(0, 2 * length)
+    .replace(/\s+/g, " ")
+    .trim();
+  const isWhole = short.length <= length && text.length <= 2 * length;
+  return (isWhole ? short : `${short.slice(0, length)}…`).toWellFormed();
+}

@@ -1,0 +1,88 @@
+/** Puts into lists what each invocation is about. */
+import { decodeJson } from "#base/json-bytes";
+import type { About, InvocationList, ListedInvocation } from "#core/api-types/lists";
+import type { Pattern, Term } from "#core/filter-words/index";
+import type { InvocationId } from "#core/model/index";
+import type { PartitionInspection } from "#runtime/partition/index";
+import type { AboutLines, AboutQuestion } from "./about-lines.ts";
+import type { ListSources } from "./describe-listed.ts";
+import { ask } from "./inspectors.ts";
+
+/** Lines that are remembered, so that a list that follows changes reads only its new rows. */
+const KNOWN_MAX = 2_000;
+const KNOWN_MS = 60_000;
+/** Payloads that are read for one answer; the rows below get their lines with the next one. */
+const READ_BYTES_MAX = 32 * 1024 * 1024;
+const FIRST_ROWS = 12;
+const GROWTH = 16;
+
+interface Known {
+  lines: Map<string, About>;
+  untilMs: number;
+}
+
+const newKnown = (): Known => ({ lines: new Map(), untilMs: 0 });
+
+export async function addAbout(
+  list: InvocationList,
+  terms: readonly Term[],
+  { inspection, registry, caches }: ListSources,
+): Promise<InvocationList> {
+  const searched = { input: patternsIn(terms, "input"), result: patternsIn(terms, "result") };
+  const known = linesOf(caches.of(inspection, newKnown), Date.parse(list.as_of));
+  const asked = `${registry.view().version} ${JSON.stringify(searched)}`;
+  const nameOf = ({ id, created_at, ended_at, step_count }: ListedInvocation) =>
+    `${id} ${created_at} ${ended_at === null ? "" : `${ended_at} ${step_count}`} ${asked}`;
+  const missing = list.invocations.filter((row) => !known.has(nameOf(row)));
+  // From the top of the list, in rounds that grow as long as payloads are small.
+  let [start, count, readBytes] = [0, FIRST_ROWS, 0];
+  while (start < missing.length && readBytes < READ_BYTES_MAX) {
+    const rows = missing.slice(start, start + count);
+    const read = await readLines(inspection, { ids: rows.map(idOf), searched });
+    for (const row of rows) {
+      const line = read.lines[idOf(row)];
+      if (line !== undefined) known.set(nameOf(row), line);
+    }
+    start += count;
+    readBytes += read.readBytes;
+    count = Math.min(count * GROWTH, Math.ceil(((READ_BYTES_MAX - readBytes) * start) / readBytes));
+  }
+  const invocations = list.invocations.map((row) => ({ ...row, ...known.get(nameOf(row)) }));
+  return { ...list, invocations };
+}
+
+/** The index has read it from the id of an invocation. */
+function idOf({ id }: ListedInvocation): InvocationId {
+  return id as InvocationId;
+}
+
+async function readLines(
+  inspection: PartitionInspection,
+  { ids, searched }: AboutQuestion,
+): Promise<AboutLines> {
+  const all = { lines: {}, readBytes: 0 };
+  const byPartition = Map.groupBy(ids, (id) => inspection.partitionOf(id));
+  const reads = [...byPartition].map(async ([partitionId, own]) => {
+    const answer = await ask(inspection, "console.about", { partitionId, ids: own, searched });
+    const { lines, readBytes } = decodeJson<AboutLines>(answer ?? new Uint8Array());
+    Object.assign(all.lines, lines);
+    all.readBytes += readBytes;
+  });
+  // Where a leader is missing, or has an earlier version, rows do without.
+  await Promise.allSettled(reads);
+  return all;
+}
+
+function linesOf(known: Known, nowMs: number): Map<string, About> {
+  if (known.lines.size >= KNOWN_MAX || nowMs >= known.untilMs) {
+    known.lines = new Map();
+    known.untilMs = nowMs + KNOWN_MS;
+  }
+  return known.lines;
+}
+
+function patternsIn(terms: readonly Term[], part: "input" | "result"): readonly Pattern[] {
+  return terms.flatMap((term) =>
+    !term.isNot && (term.field === part || term.field === "contains") ? term.values : [],
+  );
+}

@@ -1,0 +1,63 @@
+/**
+ * Where causes are heading. The index knows when each invocation joined a cause, but not those that
+ * have left it: for these, the node remembers the counts of its earlier summaries.
+ */
+import type { Cause, Summary } from "#core/api-types/lists";
+
+const MINUTE_MS = 60_000;
+/** A trend compares now with this many minutes ago. */
+const TREND_MINUTES = 5;
+/** Failures are over when there was none for so long. */
+const OVER_MS = 30 * MINUTE_MS;
+/** Smaller changes of a count are no trend. */
+const SHARE_MIN = 0.05;
+/** Rates vary more than counts. */
+const RATE_FACTOR = 1.5;
+const RATE_DIFFERENCE_MIN = 3;
+
+/** The highest count in each minute since 1970. */
+type Peaks = Map<number, number>;
+
+export class CauseTrends {
+  #peaks = new Map<string, Peaks>();
+
+  /** Gives each cause its trend, and moves those that are over to the end. */
+  add({ causes, as_of, ended }: Pick<Summary, "causes" | "as_of" | "ended">): readonly Cause[] {
+    const first = Date.parse(ended.last_hour.from) / MINUTE_MS;
+    const before = this.#peaks;
+    this.#peaks = new Map();
+    const judged = causes.map((cause): Cause => {
+      if (cause.state === "failed") return { ...cause, trend: trendOfRate(cause, as_of) };
+      const { fingerprint, count, history } = cause;
+      const peaks: Peaks = before.get(fingerprint) ?? new Map();
+      const last = first + history.length - 1;
+      peaks.set(last, Math.max(count, peaks.get(last) ?? 0));
+      for (const minute of peaks.keys()) if (minute < first) peaks.delete(minute);
+      this.#peaks.set(fingerprint, peaks);
+      const seen = history.map((known, index) => Math.max(known, peaks.get(first + index) ?? 0));
+      return { ...cause, history: seen.with(-1, count), trend: trendOfCount(count, seen) };
+    });
+    return judged.sort(
+      (one, other) => Number(one.trend === "over") - Number(other.trend === "over"),
+    );
+  }
+}
+
+function trendOfCount(count: number, history: readonly number[]): Cause["trend"] {
+  const recent = history.slice(-TREND_MINUTES - 1);
+  if (count < Math.max(...recent) * (1 - SHARE_MIN)) return "recovering";
+  // What came all at once and has stayed so for two minutes does not grow.
+  const isLevel = recent.at(-3) === count;
+  return !isLevel && count > (recent[0] ?? 0) * (1 + SHARE_MIN) ? "growing" : "steady";
+}
+
+function trendOfRate({ history, last_at }: Cause, now: string): Cause["trend"] {
+  if (Date.parse(now) - Date.parse(last_at) > OVER_MS) return "over";
+  const sum = (counts: readonly number[]) => counts.reduce((all, count) => all + count, 0);
+  const recent = sum(history.slice(-TREND_MINUTES));
+  const earlier = sum(history.slice(-2 * TREND_MINUTES, -TREND_MINUTES));
+  if (recent === 0) return "recovering";
+  if (Math.abs(recent - earlier) < RATE_DIFFERENCE_MIN) return "steady";
+  if (recent > earlier * RATE_FACTOR) return "growing";
+  return earlier > recent * RATE_FACTOR * RATE_FACTOR ? "recovering" : "steady";
+}

@@ -1,0 +1,37 @@
+/** When the sleeps of a partition end. */
+import type { InspectedPartition } from "#runtime/partition/index";
+
+export interface TimersQuestion {
+  /** Start of the first minute. */
+  readonly fromMs: number;
+  readonly minutes: number;
+}
+
+export interface ComingTimers {
+  /** For each minute; those that are overdue count for the first. */
+  readonly counts: readonly number[];
+  readonly isWhole: boolean;
+}
+
+const MINUTE_MS = 60_000;
+/** Most partitions have few timers that are due soon, so pages start small and grow. */
+const PAGES = [16, 256, 1_000, 1_000, 1_000, 1_000, 1_000];
+
+export async function countTimers(
+  partition: InspectedPartition,
+  { fromMs, minutes }: TimersQuestion,
+): Promise<ComingTimers> {
+  const tables = await partition.tables();
+  const counts = new Array<number>(minutes).fill(0);
+  let page: Awaited<ReturnType<typeof tables.timers>> = [];
+  for (const limit of PAGES) {
+    page = await tables.timers(page.at(-1), limit);
+    for (const { kind, timeMs } of page) {
+      const minute = Math.max(0, Math.floor((timeMs - fromMs) / MINUTE_MS));
+      if (minute >= minutes) return { counts, isWhole: true };
+      if (kind === "sleep") counts[minute] = (counts[minute] ?? 0) + 1;
+    }
+    if (page.length < limit) return { counts, isWhole: true };
+  }
+  return { counts, isWhole: false };
+}

@@ -1,0 +1,233 @@
+/** What an invocation is doing, in a sentence: pages, commands and lists say the same. */
+import { formatElapsed } from "#base/elapsed";
+import type { InvocationView, SentencePart, WaitingFor } from "#core/api-types/views";
+import { describeMissing } from "./missing-code.ts";
+import { counted, ordinal, plain, quoted, since, strong, until } from "./sentence-parts.ts";
+
+/** What a sentence is made of. */
+export type DescribedInvocation = Pick<
+  InvocationView,
+  | "state"
+  | "created_at"
+  | "started_at"
+  | "ended_at"
+  | "tries"
+  | "next_try_at"
+  | "failure"
+  | "waiting_for"
+  | "needs"
+  | "behind"
+  | "step_count"
+  | "missing_code"
+  | "is_being_cancelled"
+>;
+
+type Parts = readonly SentencePart[];
+
+/** What a sentence needs besides. */
+interface Around {
+  readonly nowMs: number;
+  /** What the invocation does that holds the key, if this one waits for it. */
+  readonly holder?: DescribedInvocation | undefined;
+}
+
+export function describeInvocation(invocation: DescribedInvocation, around: Around): Parts {
+  const { state, missing_code: missing } = invocation;
+  const isCancelled = invocation.is_being_cancelled === true;
+  const doing = [
+    ...(isCancelled ? [strong("Being cancelled"), plain(". ")] : []),
+    ...describeState(invocation, around),
+    ...describeBehind(invocation),
+  ];
+  if (!missing || missing.is_running) return doing;
+  return [...describeMissing(missing, state), plain(" "), ...doing];
+}
+
+function describeBehind({ behind = 0 }: DescribedInvocation): Parts {
+  if (behind === 0) return [];
+  const others = behind === 1 ? "1 other waits" : `${behind.toLocaleString("en")} others wait`;
+  return [plain(" It holds its key: "), strong(others), plain(".")];
+}
+
+function describeState(invocation: DescribedInvocation, { nowMs, holder }: Around): Parts {
+  const { state, waiting_for: waits, step_count: steps } = invocation;
+  const [first] = waits;
+  switch (state) {
+    case "succeeded":
+      return [
+        strong("Finished"),
+        plain(` after ${tookOf(invocation)}, ${counted(steps, "step")}.`),
+      ];
+    case "cancelled":
+    case "killed":
+      return [strong(state === "killed" ? "Killed" : "Cancelled"), plain(afterOf(invocation))];
+    case "failed":
+      return [strong("Failed"), plain(` after ${tookOf(invocation)}`), ...errorOf(invocation)];
+    case "failing":
+      return describeFailing(invocation, nowMs);
+    case "paused":
+      return [strong("Paused"), ...errorOf(invocation), plain(" It goes on when it is resumed.")];
+    case "scheduled":
+      if (first?.kind !== "start") return [strong("Starts later"), plain(".")];
+      return [
+        strong("Starts later"),
+        plain(", in "),
+        until(timeOf(first.until), nowMs),
+        plain("."),
+      ];
+    case "queued":
+      return describeQueue(first, nowMs, holder);
+    case "waiting":
+      return describeWaits(invocation, nowMs);
+    case "running":
+      return describeRunning(invocation, nowMs);
+  }
+}
+
+function timeOf(text: string): number {
+  return Date.parse(text);
+}
+
+function tookOf({ created_at, started_at, ended_at }: DescribedInvocation): string {
+  return formatElapsed(timeOf(ended_at ?? created_at) - timeOf(started_at ?? created_at));
+}
+
+function afterOf(invocation: DescribedInvocation): string {
+  return invocation.started_at === null ? " before it began." : ` after ${tookOf(invocation)}.`;
+}
+
+function errorOf({ failure }: DescribedInvocation): Parts {
+  return failure === null ? [plain(".")] : [plain(": "), quoted(failure.message), plain(".")];
+}
+
+function describeFailing(invocation: DescribedInvocation, nowMs: number): Parts {
+  const { tries, failure, next_try_at: next } = invocation;
+  const step = failure?.step ?? "";
+  const at = step === "" ? [] : [plain(" at “"), quoted(step), plain("”")];
+  const isWaiting = next !== null && timeOf(next) > nowMs;
+  // Counted by the node that runs it, since its own start.
+  const failed = (isWaiting || tries === null ? tries : tries - 1) ?? 1;
+  return [
+    strong(failed > 1 ? `Try ${failed} failed` : "Failing"),
+    ...at,
+    ...errorOf(invocation),
+    ...(isWaiting
+      ? [plain(" Next try in "), until(timeOf(next), nowMs), plain(".")]
+      : [plain(" It is being tried again.")]),
+  ];
+}
+
+function describeQueue(
+  wait: WaitingFor | undefined,
+  nowMs: number,
+  holder: DescribedInvocation | undefined,
+): Parts {
+  const for_ = wait?.since ? [plain(" since "), since(timeOf(wait.since), nowMs)] : [];
+  if (wait?.kind === "limit") {
+    const taken = wait.limit === null ? "" : `: all ${wait.limit} are taken`;
+    return [
+      strong("Waits for a slot"),
+      plain(" of “"),
+      quoted(wait.path),
+      plain(`”${taken},`),
+      ...for_,
+      plain("."),
+    ];
+  }
+  if (wait?.kind === "queue") {
+    const end = plain(": it goes on when an operator resumes that.");
+    return [strong("Its queue is paused"), plain(" ("), quoted(wait.queue), plain(")"), end];
+  }
+  if (wait?.kind !== "lock") {
+    return [strong("Waits for a place to run"), ...for_, plain(": its node runs all it may.")];
+  }
+  const place = [strong(`${ordinal(wait.position)} in line`)];
+  if (wait.holder === null) return [...place, ...for_, plain(".")];
+  const { id, handler: text } = wait.holder;
+  return [
+    ...place,
+    plain(" behind "),
+    { text, is: "invocation", id },
+    ...(holder === undefined ? [] : [plain(", which "), ...doing(holder, nowMs)]),
+    plain("."),
+  ];
+}
+
+/** What another invocation does, after "which". */
+function doing(invocation: DescribedInvocation, nowMs: number): Parts {
+  const [first] = invocation.waiting_for;
+  const { missing_code: missing } = invocation;
+  if (missing && !missing.is_running) return [plain("has lost its deployment")];
+  if (invocation.state === "failing")
+    return [plain("keeps failing"), ...errorOf(invocation).slice(0, 2)];
+  if (invocation.state === "paused") return [plain("is paused")];
+  if (invocation.state === "queued" && first?.kind === "queue") {
+    return [plain("waits until its queue is resumed")];
+  }
+  if (invocation.state !== "waiting" || first === undefined) return [plain("is running")];
+  if (first.kind === "timer")
+    return [plain("sleeps for another "), until(timeOf(first.until), nowMs)];
+  return [plain("waits for "), ...nameOf(first)];
+}
+
+const HOW_WAITS_END: Readonly<Partial<Record<WaitingFor["kind"], string>>> = {
+  awakeable: " It goes on when a client or a handler completes it.",
+  signal: " It goes on when a client or a handler sends it.",
+  promise: " It goes on when a client or a handler completes it.",
+  call: " It goes on when that has ended.",
+};
+
+function describeWaits({ waiting_for: waits, needs }: DescribedInvocation, nowMs: number): Parts {
+  const [first] = waits;
+  if (first === undefined) return [strong("Waiting"), plain(".")];
+  const others = waits.length - 1;
+  const end = others > 0 ? undefined : HOW_WAITS_END[first.kind];
+  const together = needs === "one" ? "or" : "and";
+  return [
+    strong("Waiting"),
+    plain(" for "),
+    ...nameOf(first),
+    ...(first.kind === "timer" ? [plain(" that ends in "), until(timeOf(first.until), nowMs)] : []),
+    plain(others === 0 ? "" : ` ${together} ${counted(others, "other")}`),
+    ...(first.since === null || first.kind === "timer"
+      ? []
+      : [plain(", since "), since(timeOf(first.since), nowMs)]),
+    plain(`.${end ?? ""}`),
+  ].filter(({ text }) => text !== "");
+}
+
+/** Names what is awaited. */
+function nameOf(wait: WaitingFor): Parts {
+  switch (wait.kind) {
+    case "timer":
+      return wait.name === null ? [plain("a timer")] : [plain("timer "), quoted(wait.name)];
+    case "awakeable":
+      return [plain("awakeable "), quoted(wait.awakeable)];
+    case "promise":
+      return [plain("promise “"), quoted(wait.promise), plain("”")];
+    case "signal":
+      return [plain("signal “"), quoted(wait.signal), plain("”")];
+    case "call": {
+      const { id, service, handler } = wait.called;
+      return [{ text: service === "" ? id : `${service} / ${handler}`, is: "invocation", id }];
+    }
+    case "run":
+      return wait.name === null ? [plain("its own code")] : [plain("step "), quoted(wait.name)];
+    default:
+      return [plain("its turn")];
+  }
+}
+
+function describeRunning(invocation: DescribedInvocation, nowMs: number): Parts {
+  const { started_at, created_at, step_count: steps, waiting_for: waits } = invocation;
+  const [first] = waits;
+  const at = first?.kind === "run" ? [plain(" “"), quoted(first.name ?? ""), plain("”")] : [];
+  const began = since(timeOf((at.length > 0 && first?.since) || (started_at ?? created_at)), nowMs);
+  return [
+    strong("Running"),
+    ...at,
+    plain(" since "),
+    began,
+    plain(`, ${counted(steps, "step")} so far.`),
+  ];
+}

@@ -1,0 +1,45 @@
+/** Invocations as lists show them, from the partition that has them. */
+
+import type { SentencePart } from "#core/api-types/views";
+import type { State } from "#core/filter-words/index";
+import type { InvocationId } from "#core/model/index";
+import type { InspectedPartition } from "#runtime/partition/index";
+import { type Moment, viewInvocation } from "./invocation-view.ts";
+
+/** What a partition says of an invocation. */
+export interface Line {
+  /** Missing in answers of earlier builds. */
+  readonly state?: State;
+  readonly sentence: string;
+  readonly error: string | null;
+}
+
+export type Lines = Readonly<Record<InvocationId, Line>>;
+
+/** Ids in one question. */
+export const LINES_MAX = 100;
+const ERROR_CHARACTERS_MAX = 300;
+
+export async function describeLines(
+  partition: InspectedPartition,
+  { ids }: { readonly ids: readonly InvocationId[] },
+  moment: Moment,
+): Promise<Lines> {
+  const lines: Record<InvocationId, Line> = {};
+  for (const id of ids.slice(0, LINES_MAX)) {
+    const view = await viewInvocation(partition, id, moment);
+    if (view === undefined) continue;
+    const { state, sentence, failure } = view;
+    lines[id] = { state, sentence: textOf(sentence), error: firstLineOf(failure?.message) };
+  }
+  return lines;
+}
+
+/** A sentence without its links. */
+export function textOf(parts: readonly SentencePart[]): string {
+  return parts.map(({ text }) => text).join("");
+}
+
+function firstLineOf(message: string | undefined): string | null {
+  return message?.split("\n", 1)[0]?.slice(0, ERROR_CHARACTERS_MAX) ?? null;
+}

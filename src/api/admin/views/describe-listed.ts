@@ -1,0 +1,122 @@
+/** Puts into lists what each invocation does, in the words of its own page. */
+import { decodeJson } from "#base/json-bytes";
+import type { Cause, InvocationList, ListedInvocation, Summary } from "#core/api-types/lists";
+import type { ContentCaches, DeploymentId, InvocationId } from "#core/model/index";
+import type { PartitionInspection } from "#runtime/partition/index";
+import { findDeployment, type SchemaRegistry, type SchemaSnapshot } from "#runtime/schema/index";
+import { describeInvocation } from "./describe-invocation.ts";
+import { LINES_MAX, type Line, type Lines, textOf } from "./describe-lines.ts";
+import { ask } from "./inspectors.ts";
+import type { Moment } from "./invocation-view.ts";
+import { describeMissing, findMissingCode } from "./missing-code.ts";
+
+/** Invocations of a page that are looked at where they are kept; the index describes the others. */
+const INSPECTED_MAX = LINES_MAX;
+
+export interface ListSources {
+  readonly inspection: PartitionInspection;
+  readonly registry: Pick<SchemaRegistry, "view">;
+  readonly caches: ContentCaches;
+}
+
+export async function describeList(
+  list: InvocationList,
+  { inspection, registry }: ListSources,
+): Promise<InvocationList> {
+  const moment = { nowMs: Date.parse(list.as_of), schema: registry.view() };
+  const unfinished = list.invocations.filter(({ ended_at }) => ended_at === null);
+  const lines = await inspect(
+    inspection,
+    unfinished.map(({ id }) => id),
+  );
+  return {
+    ...list,
+    invocations: list.invocations.map((row) => {
+      const line = lines.get(row.id);
+      if (line === undefined) return { ...row, sentence: describeRow(row, moment) };
+      const { state = row.state, sentence, error } = line;
+      return { ...row, state, sentence, error: row.error ?? error };
+    }),
+  };
+}
+
+/** Adds what the index does not have: why invocations were paused, and whose code is gone. */
+export async function explainCauses(
+  summary: Summary,
+  { inspection, registry, caches }: ListSources,
+): Promise<Summary> {
+  const isUnexplained = ({ state, message }: Cause) => state === "paused" && message === null;
+  const unexplained = summary.causes.filter(isUnexplained);
+  const explained = caches.of(inspection, newExplained);
+  const known = explained.errors;
+  const isNew = (cause: Cause) => !known.has(nameOf(cause));
+  const ids = unexplained.filter(isNew).flatMap((cause) => cause.ids.slice(0, 1));
+  const lines = await inspect(inspection, ids);
+  const errors = new Map<string, string | null>();
+  for (const cause of unexplained) {
+    const name = nameOf(cause);
+    const error = lines.get(cause.ids[0] ?? "")?.error ?? known.get(name);
+    // Where a leader is missing, it is asked again.
+    if (error !== undefined) errors.set(name, error);
+  }
+  explained.errors = errors;
+  const schema = registry.view();
+  const causes = summary.causes.map((cause) => {
+    const error = isUnexplained(cause) ? errors.get(nameOf(cause)) : cause.message;
+    return { ...cause, message: withMissing(cause, error ?? null, schema) };
+  });
+  return { ...summary, causes };
+}
+
+function withMissing(cause: Cause, error: string | null, schema: SchemaSnapshot): string | null {
+  const { state, service, handler, lost_deployment: deployment } = cause;
+  if (state === "failed" || deployment === null || handler === null) return error;
+  if (state !== "waiting") return `Its deployment was removed. ${error ?? ""}`.trimEnd();
+  const pin = { deploymentId: deployment as DeploymentId };
+  const missing = findMissingCode(schema, { target: { service, handler }, pin });
+  return missing && textOf(describeMissing({ ...missing, is_running: false }, state));
+}
+
+/** Removed deployments at whose address nothing is registered again. */
+export function removedIn({ document }: SchemaSnapshot): readonly string[] {
+  const isBack = ({ uri }: { readonly uri: string }) =>
+    findDeployment(document, { uri, additionalHeaders: [] }, []) !== undefined;
+  return document.removed.filter((each) => !isBack(each)).map(({ id }) => id);
+}
+
+/** Errors of the last summary: they stay the same until another invocation is paused. */
+const newExplained = () => ({ errors: new Map<string, string | null>() });
+
+function nameOf({ fingerprint, ids, last_at }: Cause): string {
+  return `${fingerprint} ${ids[0]} ${last_at}`;
+}
+
+async function inspect(
+  inspection: PartitionInspection,
+  listed: readonly string[],
+): Promise<ReadonlyMap<string, Line>> {
+  // The index has read them from ids of invocations.
+  const ids = listed.slice(0, INSPECTED_MAX) as InvocationId[];
+  const found = new Map<string, Line>();
+  const byPartition = Map.groupBy(ids, (id) => inspection.partitionOf(id));
+  const asked = [...byPartition].map(async ([partitionId, members]) => {
+    const answer = await ask(inspection, "console.lines", { partitionId, ids: members });
+    const lines = decodeJson<Lines>(answer ?? new Uint8Array());
+    for (const [id, line] of Object.entries(lines)) found.set(id, line);
+  });
+  // Where a leader is missing, or has an earlier version, the index has to do.
+  await Promise.allSettled(asked);
+  return found;
+}
+
+function describeRow(row: ListedInvocation, { nowMs, schema }: Omit<Moment, "queues">): string {
+  const { error, step, ended_at, state } = row;
+  const failure =
+    error === null ? null : { code: 0, message: error, stack: null, step_index: null, step };
+  const pin =
+    row.deployment === null ? undefined : { deploymentId: row.deployment as DeploymentId };
+  const missing = ended_at === null ? findMissingCode(schema, { target: row, pin }) : null;
+  const missing_code = missing && { ...missing, is_running: state === "running" };
+  const facts = { ...row, failure, missing_code, waiting_for: [], needs: "all" } as const;
+  return textOf(describeInvocation(facts, { nowMs }));
+}

@@ -1,0 +1,82 @@
+/** Why an invocation takes as long as it does, in a sentence. */
+import { formatElapsed } from "#base/elapsed";
+import type { SentencePart, SpentOn } from "#core/api-types/views";
+import { plain, quoted, since, strong } from "./sentence-parts.ts";
+import type { StepGroup, TimeSpent } from "./time-spent.ts";
+
+/** What took longest, in the invocation itself or in one that it called. */
+export interface Culprit {
+  readonly run: TimeSpent;
+  readonly group: StepGroup;
+  /** Of all steps of the group together; undefined if too few others are known. */
+  readonly usualMs: number | undefined;
+}
+
+interface Timing {
+  readonly run: TimeSpent;
+  readonly culprit: Culprit | undefined;
+  /** Of a whole invocation of the handler. */
+  readonly usualMs: number | undefined;
+  readonly nowMs: number;
+}
+
+type Parts = readonly SentencePart[];
+
+/** Shorter waits in a queue are not worth a word. */
+const QUEUED_MS_MIN = 100;
+
+/** Goes on where the sentence about its state ends. */
+export function describeTiming({ run, culprit, usualMs, nowMs }: Timing): Parts {
+  const queuedMs = run.groups.find(({ kind }) => kind === "queue")?.totalMs ?? 0;
+  const wasQueued = queuedMs >= Math.max(QUEUED_MS_MIN, run.tookMs / 4);
+  const sentences = [
+    culprit === undefined ? [] : describeCulprit(run, culprit, nowMs),
+    wasQueued ? [plain("Before it started, it was queued for "), took(queuedMs), plain(".")] : [],
+    usualMs === undefined ? [] : [plain(`A whole run usually takes ${formatElapsed(usualMs)}.`)],
+  ].filter((parts) => parts.length > 0);
+  return sentences.flatMap((parts, index) => (index === 0 ? parts : [plain(" "), ...parts]));
+}
+
+function describeCulprit(own: TimeSpent, { run, group, usualMs }: Culprit, nowMs: number): Parts {
+  const { pathMs, count, failedTries, longest } = group;
+  const link = { text: `${run.service} / ${run.handler}`, is: "invocation", id: run.id } as const;
+  const what = [
+    ...nameOf(group),
+    ...(count > 1 ? [plain(` (${count.toLocaleString("en")} times)`)] : []),
+    ...(run === own ? [] : [plain(" in "), link]),
+  ];
+  const usual = usualMs === undefined ? "" : `, usually ${formatElapsed(usualMs)}`;
+  if (longest?.isOpen === true && count === 1) {
+    const end = [plain(": "), since(longest.startMs, nowMs), plain(` so far${usual}.`)];
+    return [plain("The time goes into "), ...what, ...end];
+  }
+  const tries = failedTries === 1 ? "1 try" : `${failedTries} tries`;
+  const because = failedTries === 0 ? "" : `; ${tries} failed`;
+  return [
+    plain(own.hasEnded ? "The longest part was " : "The longest part so far was "),
+    ...[...what, plain(": "), took(pathMs), plain(`${usual}${because}.`)],
+  ];
+}
+
+function took(durationMs: number): SentencePart {
+  return strong(formatElapsed(durationMs));
+}
+
+/** Without a name, and before one. */
+const WORDS: Readonly<Record<SpentOn, readonly [string, string?]>> = {
+  run: ["a step without a name", ""],
+  call: ["a call", "the call to "],
+  attach: ["waiting for another invocation", "waiting for "],
+  sleep: ["sleeping", "the sleep "],
+  "get-promise": ["waiting for a promise", "waiting for promise "],
+  signal: ["waiting for an awakeable", "waiting for signal "],
+  queue: ["the wait in the queue"],
+  between: ["the time between steps"],
+};
+
+function nameOf({ kind, name }: StepGroup): Parts {
+  const [unnamed, before = ""] = WORDS[kind];
+  if (name === "") return [plain(unnamed)];
+  if (kind === "call" || kind === "attach") return [plain(before), quoted(name)];
+  return [plain(`${before}“`), quoted(name), plain("”")];
+}

@@ -1,0 +1,187 @@
+/** What an invocation cannot go on without. */
+
+import type { WaitingFor } from "#core/api-types/views";
+import { nameOfSignal, type Step, stepsIn } from "#core/journal/index";
+import {
+  CANCEL_SIGNAL,
+  type Future,
+  formatTime,
+  type InboxedStatus,
+  type InvocationId,
+  type InvocationStatus,
+  instanceOf,
+  queueIdOf,
+} from "#core/model/index";
+import { findFullLimit, findPause, type PartitionState } from "#runtime/partition/index";
+import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
+import { type KeyQueue, positionIn } from "./key-queue.ts";
+
+/** All that is missing, and whether one of it is enough. */
+export interface Waits {
+  readonly waitingFor: readonly WaitingFor[];
+  readonly needs: "one" | "all";
+}
+
+/** An invocation, where its partition is led. */
+export interface Inspected {
+  readonly id: InvocationId;
+  readonly status: InvocationStatus;
+  readonly state: PartitionState;
+  readonly attemptOf: AttemptOf;
+  /** Those that wait for its key. */
+  readonly keyQueue: KeyQueue;
+}
+
+/** From this version of the protocol on, handlers say what they await. */
+const AWAITING_VERSION = 7;
+/** Ids of awaited things that are named; a handler may await thousands. */
+const WAITS_MAX = 100;
+
+export function findWaits(inspected: Inspected): Waits {
+  const { id, status, attemptOf } = inspected;
+  const since = formatTime(status.kind === "completed" ? 0 : status.modifiedAtMs);
+  const one = (wait: object): Waits => ({
+    waitingFor: [{ since, step_index: null, ...wait } as WaitingFor],
+    needs: "all",
+  });
+  switch (status.kind) {
+    case "scheduled": {
+      const { executionTimeMs = status.modifiedAtMs } = status.metadata;
+      return one({ kind: "start", until: formatTime(executionTimeMs) });
+    }
+    case "inboxed":
+      return one({ ...queueOf(inspected, status), since: formatTime(status.inboxedAtMs) });
+    case "paused":
+      return one({ kind: "resume" });
+    case "suspended":
+      return awaited(inspected, status.awaiting);
+    case "invoked":
+      return duringAttempt(inspected, attemptOf(id)) ?? one({ kind: "slot" });
+    case "completed":
+      return NOTHING;
+  }
+}
+
+const NOTHING: Waits = { waitingFor: [], needs: "all" };
+
+function queueOf(inspected: Inspected, status: InboxedStatus): object {
+  const { id, state, attemptOf } = inspected;
+  const { queue, metadata } = status;
+  if (queue.kind === "limit" && findPause(state, id, metadata) !== undefined) {
+    return { kind: "queue", queue: queueIdOf({ id, ...metadata }) };
+  }
+  if (queue.kind === "limit") {
+    const limit = findFullLimit(state, status);
+    const path = limit?.path ?? metadata.target.scope ?? "";
+    return { kind: "limit", path, limit: limit?.concurrency ?? null };
+  }
+  const instance = instanceOf(metadata.target);
+  const owner = state.lock(instance);
+  const position = positionIn(inspected.keyQueue, queue.sequence);
+  const holder = owner === undefined ? undefined : linkTo(state, owner, { attemptOf });
+  return { kind: "lock", holder: holder ?? null, position };
+}
+
+/** Undefined: no attempt has begun. */
+function duringAttempt(inspected: Inspected, attempt: Attempt | undefined): Waits | undefined {
+  if (attempt === undefined || attempt.phase === "ready") return undefined;
+  if (attempt.phase === "running") return awaited(inspected, attempt.lastAwaitingOn);
+  const { nextRetryAtMs, lastFailure } = attempt;
+  const until = formatTime(Math.floor(nextRetryAtMs ?? inspected.status.modifiedAtMs));
+  const { id, state } = inspected;
+  const step_index = stepsIn(id, state.journal(id).entries).placeOf(
+    lastFailure?.relatedCommandIndex,
+  );
+  return { waitingFor: [{ kind: "retry", until, since: null, step_index }], needs: "all" };
+}
+
+/**
+ * What has not come of a future. Without one, it is the handler's own step, if one is at work; of
+ * handlers that do not say what they await, it is what they have asked for.
+ */
+function awaited({ id, status, state, attemptOf }: Inspected, future: Future | undefined): Waits {
+  const { entries, notifications } = state.journal(id);
+  const reader = stepsIn(id, entries);
+  const steps: Step[] = [];
+  const waitingFor: WaitingFor[] = [];
+  if (future === undefined) {
+    const open = [...reader.open];
+    const own = open.filter(({ kind }) => kind === "run");
+    const saysAwaits = "pin" in status && (status.pin?.protocolVersion ?? 0) >= AWAITING_VERSION;
+    steps.push(...(own.length > 0 || saysAwaits ? own : open));
+  } else {
+    const { completions, signals } = flatten(future);
+    for (const completion of completions) {
+      const step = reader.waitingFor(completion);
+      if (step !== undefined) steps.push(step);
+    }
+    const isOver = completions.length > steps.length && needsOne(future);
+    const open = signals.filter((signal) => {
+      return signal !== CANCEL_SIGNAL && !notifications.has(keyOf(signal));
+    });
+    if (isOver) return NOTHING;
+    for (const signal of open.slice(0, WAITS_MAX)) waitingFor.push(waitForSignal(id, signal));
+  }
+  for (const step of steps.slice(0, WAITS_MAX - waitingFor.length)) {
+    waitingFor.push(waitForStep(step, { state, attemptOf }));
+  }
+  return { waitingFor, needs: future !== undefined && needsOne(future) ? "one" : "all" };
+}
+
+function keyOf(signal: number | string): number | string {
+  return typeof signal === "number" ? -signal : signal;
+}
+
+/** Cancellation would do as well, and is left out: what is left may be a single future. */
+function needsOne({ combinator, completions, signals, namedSignals, nested }: Future): boolean {
+  const own = [
+    ...completions,
+    ...signals.filter((each) => each !== CANCEL_SIGNAL),
+    ...namedSignals,
+  ];
+  const [only] = nested;
+  if (own.length === 0 && only !== undefined && nested.length === 1) return needsOne(only);
+  return !combinator.startsWith("all-");
+}
+
+function flatten(future: Future): {
+  readonly completions: readonly number[];
+  readonly signals: readonly (number | string)[];
+} {
+  const nested = future.nested.map(flatten);
+  return {
+    completions: [...future.completions, ...nested.flatMap(({ completions }) => completions)],
+    signals: [
+      ...future.signals,
+      ...future.namedSignals,
+      ...nested.flatMap(({ signals }) => signals),
+    ],
+  };
+}
+
+function waitForSignal(id: InvocationId, signal: number | string): WaitingFor {
+  const name = nameOfSignal(id, signal);
+  const facts = { since: null, step_index: null };
+  return typeof signal === "string"
+    ? { kind: "signal", signal: name, ...facts }
+    : { kind: "awakeable", awakeable: name, ...facts };
+}
+
+function waitForStep(
+  { kind, name, index, startMs, called, untilMs }: Step,
+  { state, attemptOf }: Pick<Inspected, "state" | "attemptOf">,
+): WaitingFor {
+  const facts = { since: formatTime(startMs), step_index: index };
+  if (kind === "sleep" && untilMs !== undefined) {
+    return { kind: "timer", name: name === "" ? null : name, until: formatTime(untilMs), ...facts };
+  }
+  if (kind === "get-promise") return { kind: "promise", promise: name, ...facts };
+  const id = called?.id as InvocationId | null | undefined;
+  const target = called?.target ?? null;
+  if (id !== undefined && id !== null) {
+    const link = linkTo(state, id, { attemptOf, target });
+    const unknown = { id, service: "", key: null, handler: "", scope: null, state: null };
+    return { kind: "call", called: link ?? unknown, ...facts };
+  }
+  return { kind: "run", name: name === "" ? kind : name, ...facts };
+}

@@ -1,0 +1,26 @@
+/** Other invocations that pages link to. */
+
+import type { InvocationLink, TargetView } from "#core/api-types/views";
+import { stateOf, targetOf } from "#core/journal/index";
+import type { InvocationId } from "#core/model/index";
+import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
+
+/** What the node that runs an invocation knows of its attempts. */
+export type Attempt = NonNullable<ReturnType<InspectedPartition["attemptOf"]>>;
+
+export type AttemptOf = InspectedPartition["attemptOf"];
+
+/** Another invocation; what is kept in other partitions is not looked at. */
+export function linkTo(
+  state: PartitionState,
+  id: InvocationId,
+  { attemptOf, target }: { readonly attemptOf: AttemptOf; readonly target?: TargetView | null },
+): InvocationLink | undefined {
+  const status = state.isLocal(id) ? state.invocation(id) : undefined;
+  const known = target ?? (status && targetOf(status.metadata.target));
+  if (known === undefined || known === null) return undefined;
+  if (status === undefined) return { id, ...known, state: null };
+  const attempt = attemptOf(id);
+  const isIdle = attempt?.lastAwaitingOn !== undefined;
+  return { id, ...known, state: stateOf(status, attempt, { isIdle }) };
+}

@@ -1,0 +1,249 @@
+/** One invocation with all that is known of it, from one read of its partition. */
+
+import type { FailureView, InvocationView, MissingCode, TraceView } from "#core/api-types/views";
+import { adviceBesideError } from "#core/errors/index";
+import { type StepReader, stateOf, stepsIn, targetOf } from "#core/journal/index";
+import {
+  CANCEL_SIGNAL,
+  type Failure,
+  formatTime,
+  type InvocationId,
+  type InvocationMetadata,
+  type InvocationStatus,
+  instanceOf,
+  type Pin,
+  resultExpiresAtMs,
+} from "#core/model/index";
+import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
+import type { SchemaSnapshot } from "#runtime/schema/index";
+import { describeInvocation } from "./describe-invocation.ts";
+import { findWaits, type Inspected } from "./find-waits.ts";
+import { stepsInTurns } from "./in-turns.ts";
+import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
+import { type KeyQueues, NO_QUEUE } from "./key-queue.ts";
+import { findMissingCode } from "./missing-code.ts";
+import { plain } from "./sentence-parts.ts";
+
+/** When it is looked at, and what is registered then. */
+export interface Moment {
+  readonly nowMs: number;
+  readonly schema: SchemaSnapshot;
+  readonly queues: KeyQueues;
+  readonly traceOf?:
+    | ((id: InvocationId, metadata: InvocationMetadata) => TraceView | undefined)
+    | undefined;
+}
+
+/** Undefined if there is no such invocation. */
+export async function viewInvocation(
+  partition: InspectedPartition,
+  id: InvocationId,
+  moment: Moment,
+): Promise<InvocationView | undefined> {
+  const { nowMs } = moment;
+  const attemptOf: AttemptOf = (each) => partition.attemptOf(each);
+  const before = await partition.read((state) => state.invocation(id));
+  const reason = before?.kind === "paused" ? await reasonOfPause(partition, id) : undefined;
+  const target = before?.kind === "completed" ? undefined : before?.metadata.target;
+  const keyQueue =
+    target?.key === undefined ? NO_QUEUE : await moment.queues.read(partition, instanceOf(target));
+  if (before !== undefined) await readAhead(partition, id);
+  const known = { attemptOf, keyQueue, ...moment };
+  return partition.read((state) => {
+    const view = factsOf(state, id, known);
+    if (view === undefined) return undefined;
+    const facts = view.state === "paused" ? { ...view, failure: reason ?? null } : view;
+    const [wait] = facts.waiting_for;
+    const holderId = wait?.kind === "lock" ? (wait.holder?.id as InvocationId) : undefined;
+    const holder = holderId && factsOf(state, holderId, known);
+    const isCounted = (facts.tries ?? 0) >= eventCountOf(state, id);
+    // A node counts from its own start on; the page has all failed attempts.
+    const described = isCounted ? facts : { ...facts, tries: null };
+    const sentence = describeInvocation(described, { nowMs, holder });
+    const status = state.invocation(id);
+    const isPausing = status?.kind === "invoked" && status.isPausing === true;
+    return { ...facts, sentence: isPausing ? [...sentence, PAUSING] : sentence };
+  });
+}
+
+/** Reads the steps of what an invocation's view is about: its own, or those of its key's holder. */
+async function readAhead(partition: InspectedPartition, id: InvocationId): Promise<void> {
+  const journal = await partition.read((state) => {
+    const status = state.invocation(id);
+    const isBehind = status?.kind === "inboxed" && status.queue.kind !== "limit";
+    const atWork = isBehind ? state.lock(instanceOf(status.metadata.target)) : id;
+    const kind = atWork && state.invocation(atWork)?.kind;
+    if (atWork === undefined || (kind !== "invoked" && kind !== "suspended")) return undefined;
+    return { id: atWork, entries: state.journal(atWork).entries };
+  });
+  if (journal !== undefined) await stepsInTurns(journal.id, journal.entries);
+}
+
+const PAUSING = plain(" It pauses when the step that is running has ended.");
+
+function eventCountOf(state: PartitionState, id: InvocationId): number {
+  const status = state.invocation(id);
+  return status?.kind === "invoked" ? status.journal.eventCount : 0;
+}
+
+type Facts = Omit<InvocationView, "sentence">;
+type Known = Moment & Pick<Inspected, "attemptOf" | "keyQueue">;
+
+function factsOf(
+  state: PartitionState,
+  id: InvocationId,
+  { attemptOf, keyQueue, nowMs, schema, traceOf }: Known,
+): Facts | undefined {
+  const status = state.invocation(id);
+  if (status === undefined) return undefined;
+  const attempt = status.kind === "invoked" ? attemptOf(id) : undefined;
+  const { waitingFor, needs } = findWaits({ id, status, state, attemptOf, keyQueue });
+  const { metadata } = status;
+  const { invokedBy, restartedFrom } = metadata;
+  const target = targetOf(metadata.target);
+  const isIdle = waitingFor.some(({ kind }) => kind !== "run");
+  const { serviceType: service_type } = metadata.target;
+  const trace = traceOf?.(id, metadata);
+  return {
+    as_of: formatTime(nowMs),
+    id,
+    state: stateOf(status, attempt, { isIdle }),
+    ...target,
+    service_type,
+    waiting_for: waitingFor,
+    needs,
+    behind: holdsKey(state, id, status) ? keyQueue.length : 0,
+    ...timesOf(status),
+    ...attemptFacts(attempt),
+    failure: failureIn(status, attempt, () => stepsIn(id, state.journal(id).entries)),
+    step_count: stepCountOf(status),
+    deployment: pinOf(status)?.deploymentId ?? attempt?.lastAttemptDeploymentId ?? null,
+    is_being_cancelled: isBeingCancelled(state, id, status),
+    missing_code: missingCodeOf(status, attempt, schema),
+    idempotency_key: metadata.idempotencyKey ?? null,
+    limit_key: metadata.limitKey ?? null,
+    called_by:
+      invokedBy.kind === "service"
+        ? (linkTo(state, invokedBy.invocationId, {
+            attemptOf,
+            target: targetOf(invokedBy.target),
+          }) ?? null)
+        : null,
+    came_by: invokedBy.kind === "subscription" ? invokedBy.subscriptionId : cameBy(invokedBy.kind),
+    restarted_from: restartedFrom ?? null,
+    ...(trace && { trace }),
+  };
+}
+
+function cameBy(kind: string): string | null {
+  return kind === "ingress" ? kind : null;
+}
+
+function timeOrNull(timeMs: number | undefined): string | null {
+  return timeMs === undefined || timeMs === 0 ? null : formatTime(Math.floor(timeMs));
+}
+
+/** When its first attempt began; undefined if none has. */
+export function startedAtOf(status: InvocationStatus): number | undefined {
+  const started = status.kind === "inboxed" ? status.resumed : status;
+  return (started && "runningAtMs" in started && started.runningAtMs) || undefined;
+}
+
+function holdsKey(state: PartitionState, id: InvocationId, status: InvocationStatus): boolean {
+  const { target } = status.metadata;
+  if (status.kind === "completed" || target.key === undefined) return false;
+  return state.lock(instanceOf(target)) === id;
+}
+
+function timesOf(status: InvocationStatus) {
+  const { createdAtMs, executionTimeMs } = status.metadata;
+  const isEnded = status.kind === "completed";
+  return {
+    created_at: formatTime(createdAtMs),
+    start_at: timeOrNull(executionTimeMs),
+    started_at: timeOrNull(startedAtOf(status)),
+    modified_at: formatTime(status.modifiedAtMs),
+    ended_at: timeOrNull(isEnded ? status.completedAtMs : undefined),
+    expires_at: timeOrNull(isEnded ? resultExpiresAtMs(status) : undefined),
+  };
+}
+
+function attemptFacts(attempt: Attempt | undefined) {
+  return {
+    tries: attempt?.retryCount ?? null,
+    next_try_at: timeOrNull(attempt?.nextRetryAtMs),
+  };
+}
+
+function failureIn(
+  status: InvocationStatus,
+  attempt: Attempt | undefined,
+  steps: () => StepReader,
+): FailureView | null {
+  if (status.kind === "completed") {
+    return status.result.kind === "failure" ? failureView(status.result.failure) : null;
+  }
+  const cause = attempt?.lastFailure;
+  return cause === undefined ? null : attemptFailureView(cause, steps());
+}
+
+/** An error, with the step at which an attempt failed. */
+export function attemptFailureView(
+  cause: NonNullable<Attempt["lastFailure"]>,
+  steps: StepReader,
+): FailureView {
+  const { failure, relatedCommandIndex, relatedCommandName, relatedCommandType } = cause;
+  return {
+    ...failureView(failure),
+    advice: adviceBesideError(cause.documentedCode),
+    step_index: steps.placeOf(relatedCommandIndex),
+    step: relatedCommandName || relatedCommandType || null,
+  };
+}
+
+function failureView({ code, message, stacktrace }: Failure): FailureView {
+  return { code, message, stack: stacktrace ?? null, step_index: null, step: null };
+}
+
+function stepCountOf(status: InvocationStatus): number {
+  if (status.kind === "completed") return status.journalLength === 0 ? 0 : status.commandCount;
+  const started = status.kind === "inboxed" ? status.resumed : status;
+  return started !== undefined && "journal" in started ? started.journal.commandCount : 0;
+}
+
+function pinOf(status: InvocationStatus): Pin | undefined {
+  const started = status.kind === "inboxed" ? status.resumed : status;
+  return started !== undefined && "pin" in started ? started.pin : undefined;
+}
+
+function isBeingCancelled(state: PartitionState, id: InvocationId, { kind }: InvocationStatus) {
+  const hasBegun = kind === "invoked" || kind === "suspended" || kind === "paused";
+  return hasBegun && state.journal(id).notifications.has(-CANCEL_SIGNAL);
+}
+
+/** Null if what runs it is registered, or if it has ended. */
+export function missingCodeOf(
+  status: InvocationStatus,
+  attempt: Attempt | undefined,
+  schema: SchemaSnapshot,
+): MissingCode | null {
+  if (status.kind === "completed") return null;
+  const { target } = status.metadata;
+  const missing = findMissingCode(schema, { target, pin: pinOf(status) });
+  const is_running = attempt?.phase === "running" && attempt.isFailing !== true;
+  return missing && { ...missing, is_running };
+}
+
+async function reasonOfPause(
+  partition: InspectedPartition,
+  id: InvocationId,
+): Promise<FailureView | undefined> {
+  let reason: Attempt["lastFailure"];
+  const tables = await partition.tables();
+  for await (const [, { event }] of tables.events(id)) {
+    if (event.kind !== "suspended") reason = event.cause ?? reason;
+  }
+  if (reason === undefined) return undefined;
+  const { entries } = await partition.read((state) => state.journal(id));
+  return attemptFailureView(reason, await stepsInTurns(id, entries));
+}

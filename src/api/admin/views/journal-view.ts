@@ -1,0 +1,167 @@
+/** The journal of an invocation, and single payloads of it. */
+
+import { hash } from "node:crypto";
+import type { FailedAttempt, JournalView } from "#core/api-types/views";
+import { type Step, StepReader } from "#core/journal/index";
+import {
+  formatTime,
+  type InvocationId,
+  type InvocationStatus,
+  type JournalEntry,
+} from "#core/model/index";
+import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
+import { stepsInTurns } from "./in-turns.ts";
+import { attemptFailureView, type Moment } from "./invocation-view.ts";
+import { columnsOf } from "./step-columns.ts";
+
+export interface JournalQuestion {
+  readonly id: InvocationId;
+  /** Place of the first step. */
+  readonly from: number;
+  readonly limit: number;
+  readonly previewBytes: number;
+}
+
+export interface PayloadQuestion {
+  readonly id: InvocationId;
+  readonly index: number;
+  readonly part: "input" | "result";
+}
+
+const PREVIEW_BYTES_MAX = 4 * 1024 * 1024;
+const ATTEMPTS_MAX = 50;
+const COUNTED_ATTEMPTS_MAX = 1_000;
+const FOUND_MAX = 10;
+
+/** Undefined if there is no such invocation. */
+export async function viewJournal(
+  partition: InspectedPartition,
+  { id, from, limit, previewBytes }: JournalQuestion,
+  { nowMs }: Moment,
+): Promise<JournalView | undefined> {
+  const stepsMax = Math.min(limit, Math.ceil(PREVIEW_BYTES_MAX / Math.max(1, 2 * previewBytes)));
+  const view = await partition.read((state) => {
+    const status = state.invocation(id);
+    if (status === undefined) return undefined;
+    const { entries } = isForgotten(status) ? { entries: [] } : state.journal(id);
+    const steps = readSteps(id, entries).filter(({ index }) => index >= from);
+    const epochMs = entries[0]?.appendedAtMs ?? status.metadata.createdAtMs;
+    const shown = steps.slice(0, stepsMax);
+    return {
+      as_of: formatTime(nowMs),
+      length: entries.length,
+      next: steps[stepsMax]?.index ?? null,
+      steps: columnsOf(shown, { epochMs, previewBytes }),
+      status,
+    };
+  });
+  if (view === undefined) return undefined;
+  const { status, ...answer } = view;
+  const attempts = await failedAttempts(partition, id, { status });
+  return { ...answer, attempts: attempts.slice(-ATTEMPTS_MAX) };
+}
+
+function hasEvents(status: InvocationStatus): boolean {
+  if (status.kind === "completed") return status.eventCount > 0;
+  const started = status.kind === "inboxed" ? status.resumed : status;
+  return started !== undefined && "journal" in started && started.journal.eventCount > 0;
+}
+
+/** Undefined if there is no such step, or nothing in it. */
+export function readPayload(
+  partition: InspectedPartition,
+  { id, index, part }: PayloadQuestion,
+): Promise<Uint8Array | undefined> {
+  return partition.read((state) => {
+    const status = state.invocation(id);
+    if (status === undefined || isForgotten(status)) return undefined;
+    const steps = readSteps(id, state.journal(id).entries);
+    return steps.find((step) => step.index === index)?.[part];
+  });
+}
+
+function readSteps(id: InvocationId, entries: readonly JournalEntry[]): readonly Step[] {
+  const reader = new StepReader(id);
+  // Results change steps that are in the list already.
+  return [...new Set(entries.flatMap((entry) => reader.add(entry) ?? []))];
+}
+
+/**
+ * The steps that an invocation has taken itself, without those that a restart has copied; undefined
+ * if it is unknown, or its journal is not kept.
+ */
+export function ownSteps(state: PartitionState, id: InvocationId) {
+  const status = state.invocation(id);
+  if (status === undefined || isForgotten(status)) return undefined;
+  const { restartedFrom, createdAtMs } = status.metadata;
+  const steps = readSteps(id, state.journal(id).entries);
+  const isOwn = ({ startMs }: Step) => startMs > createdAtMs;
+  return { status, steps: restartedFrom === undefined ? steps : steps.filter(isOwn) };
+}
+
+export function isForgotten(status: InvocationStatus): boolean {
+  return status.kind === "completed" && status.journalLength === 0;
+}
+
+export interface StepsQuestion {
+  readonly id: InvocationId;
+  /** Place in the journal, or name; of a call, `Service/handler`. */
+  readonly step: number | string;
+}
+
+export interface FoundStep extends Pick<Step, "index" | "kind" | "name"> {
+  readonly isOpen: boolean;
+  /** Of a signal: `digestOf` what it has brought. */
+  readonly digest?: string | undefined;
+}
+
+/** The same for the same value, or the same message of a failure. */
+export function digestOf({ result, failure }: Partial<Pick<Step, "result" | "failure">>): string {
+  if (failure !== undefined) return `failure ${hash("sha256", failure.message)}`;
+  return hash("sha256", result ?? "");
+}
+
+/** The last few that match. */
+export function findSteps(
+  partition: InspectedPartition,
+  { id, step: wanted }: StepsQuestion,
+): Promise<readonly FoundStep[]> {
+  return partition.read((state) => {
+    const status = state.invocation(id);
+    if (status === undefined || isForgotten(status)) return [];
+    return readSteps(id, state.journal(id).entries)
+      .filter(({ index, name, called }) => {
+        const target = called?.target && `${called.target.service}/${called.target.handler}`;
+        return index === wanted || name === wanted || target === wanted;
+      })
+      .slice(-FOUND_MAX)
+      .map((step) => {
+        const { index, kind, name, endMs } = step;
+        const digest = kind === "signal" ? digestOf(step) : undefined;
+        return { index, kind, name, isOpen: endMs === undefined, digest };
+      });
+  });
+}
+
+/**
+ * The oldest first.
+ *
+ * @param reader has read the journal already
+ */
+export async function failedAttempts(
+  partition: InspectedPartition,
+  id: InvocationId,
+  { status, reader }: { readonly status: InvocationStatus; readonly reader?: StepReader },
+): Promise<readonly FailedAttempt[]> {
+  if (!hasEvents(status)) return [];
+  const steps =
+    reader ?? (await stepsInTurns(id, await partition.read((state) => state.journal(id).entries)));
+  const attempts: FailedAttempt[] = [];
+  const tables = await partition.tables();
+  for await (const [, { event, appendedAtMs }] of tables.events(id)) {
+    if (event.kind !== "transient-error") continue;
+    attempts.push({ at: formatTime(appendedAtMs), ...attemptFailureView(event.cause, steps) });
+    if (attempts.length > COUNTED_ATTEMPTS_MAX) attempts.shift();
+  }
+  return attempts;
+}

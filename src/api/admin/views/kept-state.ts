@@ -1,0 +1,55 @@
+/** Whether the steps that a rerun keeps still agree with the state of its object. */
+import { findStaleState, type StaleValue } from "#core/journal/index";
+import { type InvocationId, instanceOf, shortenText } from "#core/model/index";
+import type { InspectedPartition } from "#runtime/partition/index";
+import { previewOf } from "./payload-preview.ts";
+
+export interface KeptStateQuestion {
+  readonly id: InvocationId;
+  /** Last entry that is kept. */
+  readonly from: number;
+}
+
+export interface KeptState {
+  /** For people: a line for each key that differs, or for the first ones. */
+  readonly differences: readonly string[];
+  /** The kept steps use the state, and another invocation may change it before the rerun starts. */
+  readonly mayChange: boolean;
+}
+
+const SHOWN_MAX = 10;
+const SHOWN_BYTES_MAX = 120;
+
+export function compareKeptState(
+  partition: InspectedPartition,
+  { id, from }: KeptStateQuestion,
+): Promise<KeptState> {
+  return partition.read((state) => {
+    const status = state.invocation(id);
+    let mayChange = false;
+    // The partition says why it cannot run again.
+    if (status?.kind !== "completed" || status.journalLength === 0) {
+      return { differences: [], mayChange };
+    }
+    const instance = instanceOf(status.metadata.target);
+    const stale = findStaleState({ id, entries: state.journal(id).entries }, from, () => {
+      mayChange = state.lock(instance) !== undefined;
+      return state.stateValues(instance);
+    });
+    const more = stale.length > SHOWN_MAX ? [`and ${stale.length - SHOWN_MAX} more`] : [];
+    return { differences: [...stale.slice(0, SHOWN_MAX).map(describe), ...more], mayChange };
+  });
+}
+
+function describe({ name, seen, now }: StaleValue): string {
+  const key = JSON.stringify(shortenText(name, SHOWN_BYTES_MAX));
+  return `${key} was ${seen === "listed" ? "set" : show(seen)}, and is now ${show(now)}`;
+}
+
+function show(value: Uint8Array | undefined): string {
+  if (value === undefined) return "not set";
+  if (value.length === 0) return "empty";
+  const { text, isText, isWhole } = previewOf(value, SHOWN_BYTES_MAX);
+  const line = isText ? text.replace(/\p{Cc}+/gu, " ") : `0x${text}`;
+  return isWhole ? line : `${line}… (${value.length} bytes)`;
+}

@@ -1,0 +1,72 @@
+/** Who waits for the key of an object, counted without taking a long queue into memory. */
+import type { Clock } from "#base/clock";
+import type { InspectedPartition } from "#runtime/partition/index";
+
+/** The sequence numbers of those that wait, in their order. */
+export type KeyQueue = Float64Array;
+
+export const NO_QUEUE: KeyQueue = new Float64Array(0);
+/** The store has as many in memory anyway; longer queues are counted on disk. */
+const SHORT_MAX = 1_000;
+const COUNTED_MAX = 1_000_000;
+/** Counting takes some 3 µs for each, so a queue is counted again after 30 times that. */
+const KEPT_MS_EACH = 0.1;
+const KEPT_MS_MAX = 30_000;
+const KEPT_MAX = 16;
+
+interface Kept {
+  readonly queue: Promise<KeyQueue>;
+  untilMs: number;
+}
+
+/** Remembers long queues for a moment, since a list asks about each of its rows. */
+export class KeyQueues {
+  readonly #clock: Pick<Clock, "monotonicMs">;
+  readonly #kept = new Map<string, Kept>();
+
+  constructor(clock: Pick<Clock, "monotonicMs">) {
+    this.#clock = clock;
+  }
+
+  async read(partition: InspectedPartition, instance: string): Promise<KeyQueue> {
+    const nowMs = this.#clock.monotonicMs();
+    for (const [name, { untilMs }] of this.#kept) if (untilMs < nowMs) this.#kept.delete(name);
+    if (!this.#kept.has(instance)) {
+      const front = await partition.read((state) => state.inbox(instance, SHORT_MAX + 1));
+      if (front.size <= SHORT_MAX) return Float64Array.from(front.keys());
+    }
+    return this.#kept.get(instance)?.queue ?? this.#count(partition, instance);
+  }
+
+  async #count(partition: InspectedPartition, instance: string): Promise<KeyQueue> {
+    const kept = { queue: readFromDisk(partition, instance), untilMs: Number.POSITIVE_INFINITY };
+    if (this.#kept.size >= KEPT_MAX) this.#kept.clear();
+    this.#kept.set(instance, kept);
+    let length = 0;
+    try {
+      ({ length } = await kept.queue);
+      return kept.queue;
+    } finally {
+      kept.untilMs = this.#clock.monotonicMs() + Math.min(KEPT_MS_MAX, length * KEPT_MS_EACH);
+    }
+  }
+}
+
+async function readFromDisk(partition: InspectedPartition, instance: string): Promise<KeyQueue> {
+  const sequences: number[] = [];
+  for await (const { sequence } of (await partition.tables()).inbox(instance)) {
+    if (sequences.push(sequence) === COUNTED_MAX) break;
+  }
+  return Float64Array.from(sequences);
+}
+
+/** 1 for the first in the queue. */
+export function positionIn(queue: KeyQueue, sequence: number): number {
+  let [low, high] = [0, queue.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((queue[middle] as number) < sequence) low = middle + 1;
+    else high = middle;
+  }
+  return low + 1;
+}

@@ -1,0 +1,83 @@
+/** Whether what runs an invocation is still registered, and what to do if it is not. */
+
+import type { InvocationView, MissingCode, SentencePart } from "#core/api-types/views";
+import type { DeploymentId } from "#core/model/index";
+import { findDeployment, type SchemaSnapshot } from "#runtime/schema/index";
+import { plain, quoted, strong } from "./sentence-parts.ts";
+
+/** What decides where an invocation runs. */
+export interface RunsOn {
+  readonly target: { readonly service: string; readonly handler: string };
+  /** Where it has begun; the version is left out if it is not known. */
+  readonly pin:
+    | { readonly deploymentId: DeploymentId; readonly protocolVersion?: number }
+    | undefined;
+}
+
+/** Null: its next attempt finds its handler. */
+export function findMissingCode(
+  schema: SchemaSnapshot,
+  { target: { service, handler }, pin }: RunsOn,
+): Omit<MissingCode, "is_running"> | null {
+  const latest = schema.resolveHandler(service, handler)?.deploymentId;
+  const has = (id: DeploymentId) => schema.resolvePinnedHandler(id, service, handler) !== undefined;
+  if (pin === undefined ? latest !== undefined : has(pin.deploymentId)) return null;
+  // What was accepted earlier still goes to removed deployments.
+  const known = schema.forAcceptedCalls;
+  const id = pin?.deploymentId ?? known.resolveHandler(service, handler)?.deploymentId;
+  const address = (id && known.deployment(id)?.uri) ?? null;
+  const facts = {
+    deployment: id ?? null,
+    address,
+    is_bound: pin !== undefined,
+    elsewhere: latest !== undefined && canMove(schema, latest, pin) ? latest : null,
+  };
+  if (id === undefined || address === null) return { reason: "unknown", ...facts };
+  if (schema.deployment(id) !== undefined) {
+    return pin === undefined ? null : { reason: "replaced", ...facts };
+  }
+  const again = findDeployment(schema.document, { uri: address, additionalHeaders: [] }, []);
+  return again !== undefined && has(again.id) ? null : { reason: "removed", ...facts };
+}
+
+/** What has begun keeps its version of the protocol. */
+function canMove(schema: SchemaSnapshot, id: DeploymentId, pin: RunsOn["pin"]): boolean {
+  const { minProtocolVersion: min = 0, maxProtocolVersion: max = 0 } = schema.deployment(id) ?? {};
+  const { protocolVersion: version = max } = pin ?? {};
+  return version >= min && version <= max;
+}
+
+/** Says what is missing, and how the invocation can go on. */
+export function describeMissing(
+  { reason, deployment, address, elsewhere, is_bound }: MissingCode,
+  state: InvocationView["state"],
+): readonly SentencePart[] {
+  const isAtRest = state === "waiting" || state === "paused";
+  const remedy = is_bound
+    ? new Intl.ListFormat("en").format([
+        ...(elsewhere === null ? ["register another deployment"] : []),
+        ...(isAtRest ? [] : ["pause it"]),
+        elsewhere === null ? "resume it there" : "resume it on the latest deployment",
+      ])
+    : "register a deployment that has its handler";
+  switch (reason) {
+    case "removed":
+      return [
+        strong("Its deployment was removed"),
+        plain(": it can only go on if "),
+        quoted(address ?? ""),
+        plain(` still answers, or if you ${remedy}.`),
+      ];
+    case "replaced":
+      return [
+        strong("Its deployment no longer has this handler"),
+        plain(": register one that has it at "),
+        quoted(address ?? ""),
+        plain(`, with force, or ${remedy}.`),
+      ];
+    case "unknown":
+      return deployment === null
+        ? [strong("No deployment has its handler"), plain(": register one that has it.")]
+        : [strong("Its deployment is gone"), plain(`: ${remedy}.`)];
+  }
+}

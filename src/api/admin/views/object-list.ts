@@ -1,0 +1,105 @@
+/** Objects of a service, read page by page from one partition. */
+
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import type { ListedObject } from "#core/api-types/views";
+import type { InspectedPartition, PartitionInspection } from "#runtime/partition/index";
+import { splitInstance } from "#runtime/partition/index";
+import { isWithin, type Limits } from "#security/permissions/limits";
+import type { Moment } from "./invocation-view.ts";
+import type { KeyQueues } from "./key-queue.ts";
+
+export interface ObjectsQuestion {
+  readonly service: string;
+  /** Beginning of the key. */
+  readonly prefix: string;
+  /** Null: all scopes, and none. */
+  readonly scope: string | null;
+  /** `next` of the answer before: the name of an instance. */
+  readonly after: string | null;
+  readonly limit: number;
+  /** Of the token that asks. */
+  readonly limits?: Limits | undefined;
+}
+
+export interface ObjectsAnswer {
+  readonly objects: readonly ListedObject[];
+  /** Null: nothing follows in this partition. */
+  readonly next: string | null;
+  /** `next` names an object outside of the limits: it must not leave the cluster. */
+  readonly isNextOutside?: boolean;
+}
+
+type Tables = Awaited<ReturnType<InspectedPartition["tables"]>>;
+
+/** Objects that are looked at for one answer: most may be of other services. */
+const LOOKS_MAX = 20_000;
+/** State that is looked at for one answer. */
+const STATE_BYTES_MAX = 16 * 1024 * 1024;
+
+export async function listObjects(
+  partition: InspectedPartition,
+  { service, prefix, scope, after, limit, limits }: ObjectsQuestion,
+  { queues }: Moment,
+): Promise<ObjectsAnswer> {
+  const tables = await partition.tables();
+  const objects: ListedObject[] = [];
+  let bytes = 0;
+  let looks = 0;
+  let last = after;
+  for await (const instance of tables.instances(after ?? undefined)) {
+    if (objects.length >= limit || bytes > STATE_BYTES_MAX || looks++ >= LOOKS_MAX) {
+      return { objects, next: last };
+    }
+    last = instance;
+    const named = splitInstance(instance);
+    if (named.service !== service || !named.key.startsWith(prefix)) continue;
+    if ((scope !== null && named.scope !== scope) || !isWithin(limits, named)) continue;
+    const object = await lineOf(partition, instance, { queues, tables });
+    if (object !== undefined) objects.push(object);
+    bytes += object?.state_bytes ?? 0;
+  }
+  return { objects, next: null };
+}
+
+/** Has a leader list the objects within some limits, also one of an earlier release. */
+export async function listWithin(
+  inspection: PartitionInspection,
+  asked: Parameters<PartitionInspection["inspect"]>[0],
+  limits: Limits,
+): Promise<Uint8Array | undefined> {
+  const question = { ...(asked.request as ObjectsQuestion), limits };
+  const answer = await inspection.inspect({ ...asked, request: question });
+  if (answer === undefined) return undefined;
+  const { objects, next } = decodeJson<ObjectsAnswer>(answer);
+  const { service } = question;
+  // Those leaders ignore the limits.
+  const shown = objects.filter(({ key, scope }) =>
+    isWithin(limits, { service, key, scope: scope ?? undefined }),
+  );
+  const isNextOutside = next !== null && !isWithin(limits, splitInstance(next));
+  return encodeJson({ objects: shown, next, isNextOutside } satisfies ObjectsAnswer);
+}
+
+/** Undefined for one that is gone by now. Its state passes through, since it may be very large. */
+async function lineOf(
+  partition: InspectedPartition,
+  instance: string,
+  { queues, tables }: { readonly queues: KeyQueues; readonly tables: Tables },
+): Promise<ListedObject | undefined> {
+  const { length: waiting } = await queues.read(partition, instance);
+  const holder = (await partition.read((state) => state.lock(instance))) ?? null;
+  let [count, bytes] = [0, 0];
+  for await (const { key, value } of tables.state(instance)) {
+    count++;
+    bytes += key.length + value.length;
+  }
+  if (count === 0 && holder === null && (await isEmpty(tables.promises(instance))))
+    return undefined;
+  const { key, scope = null } = splitInstance(instance);
+  return { key, scope, state_keys: count, state_bytes: bytes, holder, waiting };
+}
+
+async function isEmpty(rows: AsyncIterable<unknown>): Promise<boolean> {
+  for await (const _row of rows) return false;
+  return true;
+}

@@ -1,0 +1,145 @@
+/** One object or workflow: its state, who holds it, who waits, its promises. */
+
+import type { ObjectView, PromiseView, QueuedView, StateValue } from "#core/api-types/views";
+import {
+  formatTime,
+  type InvocationStatus,
+  instanceOf,
+  type ResponseSink,
+  stateVersion,
+} from "#core/model/index";
+import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
+import type { SchemaSnapshot } from "#runtime/schema/index";
+import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
+import { type Moment, missingCodeOf } from "./invocation-view.ts";
+import { previewOf } from "./payload-preview.ts";
+
+interface NamedObject {
+  readonly service: string;
+  readonly key: string;
+  readonly scope: string | null;
+}
+
+export interface ObjectQuestion extends NamedObject {
+  readonly previewBytes: number;
+}
+
+export interface StateValueQuestion extends NamedObject {
+  readonly name: string;
+}
+
+const VALUES_MAX = 1_000;
+const QUEUE_MAX = 100;
+const PROMISES_MAX = 1_000;
+/** Values of one answer; of those beyond, little is shown. */
+const SHOWN_BYTES_MAX = 4 * 1024 * 1024;
+const LITTLE_BYTES = 120;
+
+function isMissing(
+  status: InvocationStatus | undefined,
+  attempt: Attempt | undefined,
+  schema: SchemaSnapshot,
+): boolean {
+  return status !== undefined && missingCodeOf(status, attempt, schema)?.is_running === false;
+}
+
+/** An object that was never used is an empty one. */
+export async function viewObject(
+  partition: InspectedPartition,
+  { service, key, scope, previewBytes }: ObjectQuestion,
+  { nowMs, schema, queues }: Moment,
+): Promise<ObjectView> {
+  const attemptOf: AttemptOf = (id) => partition.attemptOf(id);
+  const instance = instanceOf({ service, key, scope: scope ?? undefined });
+  const { length: waiting } = await queues.read(partition, instance);
+  return partition.read((state) => {
+    const values = state.stateValues(instance);
+    const owner = state.lock(instance);
+    return {
+      as_of: formatTime(nowMs),
+      service,
+      key,
+      scope,
+      version: stateVersion(values),
+      state: valuesOf(values, previewBytes),
+      state_bytes: [...values].reduce((sum, [name, value]) => sum + name.length + value.length, 0),
+      has_more_state: values.size > VALUES_MAX,
+      holder: (owner && linkTo(state, owner, { attemptOf })) ?? null,
+      has_lost_holder:
+        owner !== undefined && isMissing(state.invocation(owner), attemptOf(owner), schema),
+      waiting,
+      queue: queueOf(state, instance, attemptOf),
+      promises: promisesOf(state, instance, previewBytes),
+    };
+  });
+}
+
+/** Undefined if there is none of this name. */
+export function readStateValue(
+  partition: InspectedPartition,
+  { service, key, scope, name }: StateValueQuestion,
+): Promise<Uint8Array | undefined> {
+  const instance = instanceOf({ service, key, scope: scope ?? undefined });
+  return partition.read((state) => state.stateValue(instance, name));
+}
+
+function valuesOf(
+  values: ReadonlyMap<string, Uint8Array>,
+  previewBytes: number,
+): readonly StateValue[] {
+  let left = SHOWN_BYTES_MAX;
+  return [...values]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .slice(0, VALUES_MAX)
+    .map(([name, value]) => {
+      const shown = Math.min(previewBytes, Math.max(LITTLE_BYTES, left));
+      const { text, isText, isWhole } = previewOf(value, shown);
+      left -= text.length;
+      return { name, value: text, bytes: value.length, is_text: isText, is_whole: isWhole };
+    });
+}
+
+function queueOf(
+  state: PartitionState,
+  instance: string,
+  attemptOf: AttemptOf,
+): readonly QueuedView[] {
+  const queue: QueuedView[] = [];
+  for (const item of state.inbox(instance, QUEUE_MAX).values()) {
+    if (item.kind === "mutation") queue.push({ kind: "state-change" });
+    else {
+      const link = linkTo(state, item.invocationId, { attemptOf });
+      if (link !== undefined) queue.push({ kind: "invocation", ...link });
+    }
+  }
+  return queue;
+}
+
+function promisesOf(
+  state: PartitionState,
+  instance: string,
+  previewBytes: number,
+): readonly PromiseView[] {
+  return [...state.promises(instance)].slice(0, PROMISES_MAX).map(([name, promise]) => {
+    const { result, listeners, listenerPage } = promise;
+    const isRejected = result?.kind === "failure";
+    return {
+      name,
+      state: result === undefined ? "open" : isRejected ? "rejected" : "resolved",
+      value: result?.kind === "success" ? previewOf(result.value, previewBytes).text : null,
+      failure: isRejected ? { code: result.failure.code, message: result.failure.message } : null,
+      waiting: listeners.length + listenersOn(state, listenerPage),
+    };
+  });
+}
+
+function listenersOn(state: PartitionState, firstPage: number | undefined): number {
+  let count = 0;
+  for (let page = firstPage; page !== undefined; ) {
+    const sinks: readonly ResponseSink[] = state.sinkPage(page);
+    const next = sinks.find((sink) => sink.kind === "page");
+    count += sinks.length - (next === undefined ? 0 : 1);
+    page = next?.page;
+  }
+  return count;
+}

@@ -1,0 +1,137 @@
+/** What operators and pipelines have done lately, from the times that the cluster keeps anyway. */
+import type { AuditRow } from "#core/api-types/audit";
+import type { Operation } from "#core/api-types/bulk";
+import type { Change } from "#core/api-types/overview";
+import { parseFilter } from "#core/filter-words/index";
+import { formatTime, type ScheduleStatus } from "#core/model/index";
+import type { RuleBook, SchemaSnapshot } from "#runtime/schema/index";
+
+const NAMES_MAX = 3;
+/** An entry of the audit log this close to a change of its kind is about that change. */
+const SAME_MS = 5_000;
+/** Operations of the audit log that other sources describe better. */
+const DESCRIBED: readonly (readonly [Change["kind"], RegExp])[] = [
+  ["deployment", /^(create|delete)_deployment/],
+  ["settings", /^modify_service$/],
+  ["rule", /^upsert_rules$/],
+  ["schedule", /^(create|pause)_schedule/],
+  ["operation", /^start_operation$/],
+];
+/** These change nothing about how calls run. */
+const HARMLESS = /view|known|sign_|call_handler|query|replay/;
+
+type Document = SchemaSnapshot["document"];
+
+function change(kind: Change["kind"], atMs: number, text: string, services: string[] = []): Change {
+  return { at: formatTime(atMs), kind, text, services, by: null };
+}
+
+function listed(names: readonly string[]): string {
+  const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : "";
+  return names.slice(0, NAMES_MAX).join(", ") + more;
+}
+
+export function changesOfDeployments({ deployments, removed }: Document): readonly Change[] {
+  const registered = [...deployments, ...removed].map(({ uri, createdAtMs, services }) => {
+    const names = services.map(({ name }) => name);
+    const verb = services.some(({ revision }) => revision > 1) ? "took over" : "added";
+    return change("deployment", createdAtMs, `Deployment ${uri} ${verb} ${listed(names)}`, names);
+  });
+  const gone = removed.map(({ uri, removedAtMs, services }) => {
+    const names = services.map(({ name }) => name);
+    return change("deployment", removedAtMs, `Deployment ${uri} was removed`, names);
+  });
+  return [...registered, ...gone];
+}
+
+/** Settings have no time of their own: a node notes it when it sees them change. */
+export function changesOfSettings(before: Document, after: Document, atMs: number): Change[] {
+  const earlier = new Map(before.deployments.map(({ id, services }) => [id, services]));
+  return after.deployments.flatMap(({ id, services }) =>
+    services.flatMap(({ name, revision, options, operatorOptions = [] }) => {
+      if (operatorOptions.length === 0) return [];
+      const old = earlier.get(id)?.find((each) => each.name === name && each.revision === revision);
+      if (old === undefined) return [];
+      const valueIn = (all: object, option: string) => JSON.stringify(Reflect.get(all, option));
+      const words = operatorOptions
+        .filter((option) => valueIn(options, option) !== valueIn(old.options, option))
+        .map((option) => option.replace(/Ms$/, "").replace(/[A-Z]/g, " $&").toLowerCase());
+      const text = `Settings of ${name} changed: ${listed(words)}`;
+      return words.length === 0 ? [] : [change("settings", atMs, text, [name])];
+    }),
+  );
+}
+
+export function changesOfRules({ rules }: RuleBook): readonly Change[] {
+  return rules.map(({ pattern, concurrency, disabled, lastModifiedMs }) => {
+    const limit = concurrency === undefined ? "changed" : `set to ${concurrency} at a time`;
+    return change("rule", lastModifiedMs, `Limit ${pattern} was ${disabled ? "disabled" : limit}`);
+  });
+}
+
+/** A schedule's time of modification is also that of its last call, so it names no change. */
+export function changesOfSchedules(schedules: readonly ScheduleStatus[]): readonly Change[] {
+  return schedules.map(({ definition: { name, call }, createdAtMs, pause }) => {
+    const [verb, atMs] =
+      pause?.reason === "operator" ? ["paused", pause.atMs] : ["created", createdAtMs];
+    return change("schedule", atMs, `Schedule ${name} was ${verb}`, [call.service]);
+  });
+}
+
+const DONE: Readonly<Record<Operation["verb"], string>> = {
+  cancel: "cancelled",
+  kill: "killed",
+  pause: "paused",
+  resume: "resumed",
+  "restart-as-new": "restarted",
+  purge: "purged",
+};
+
+export function changesOfOperations(operations: readonly Operation[]): readonly Change[] {
+  return operations
+    .filter(({ changed }) => changed > 0)
+    .map(({ verb, changed, show, created_at }) => {
+      const filter = parseFilter(show ?? "");
+      const services = (filter.ok ? filter.terms : []).flatMap((term) =>
+        term.field === "service" && !term.isNot
+          ? term.values.map(({ parts }) => parts.join("*"))
+          : [],
+      );
+      const runs = changed === 1 ? "1 run" : `${changed.toLocaleString("en")} runs`;
+      const whose = services.length === 0 ? "" : ` of ${listed(services)}`;
+      const text = `${runs}${whose} ${changed === 1 ? "was" : "were"} ${DONE[verb]}`;
+      return change("operation", Date.parse(created_at), text, services);
+    });
+}
+
+/** Names who made each change, and adds what only the audit log knows. */
+export function withAudit(changes: readonly Change[], entries: readonly AuditRow[]): Change[] {
+  const kindOf = ({ operation }: AuditRow) => DESCRIBED.find(([, is]) => is.test(operation))?.[0];
+  const made = entries.filter(
+    ({ access, operation, dry_run }) =>
+      access === "change" && !dry_run && !HARMLESS.test(operation),
+  );
+  const signed = changes.map((each) => {
+    const distance = ({ time }: AuditRow) => Math.abs(Date.parse(time) - Date.parse(each.at));
+    const [entry] = made
+      .filter((entry) => kindOf(entry) === each.kind && distance(entry) < SAME_MS)
+      .sort((left, right) => distance(left) - distance(right));
+    return { ...each, by: whoMade(entry) };
+  });
+  const others = made
+    .filter((entry) => kindOf(entry) === undefined)
+    .map((entry) => {
+      const { time, operation, target = "" } = entry;
+      const words = operation.replaceAll("_", " ").replace(/^./, (first) => first.toUpperCase());
+      return {
+        ...change("action", Date.parse(time), `${words} ${target}`.trim()),
+        by: whoMade(entry),
+      };
+    });
+  return [...signed, ...others];
+}
+
+/** Without tokens, the log has no name to give. */
+function whoMade(entry: AuditRow | undefined): string | null {
+  return entry?.proof === "open" ? null : (entry?.identity ?? null);
+}

@@ -1,0 +1,73 @@
+/** What schedules will do in the next minutes, and which of them fail. */
+import { createHash } from "node:crypto";
+import type { FailingSchedule, NextSchedule } from "#core/api-types/overview";
+import { formatTime, type ScheduleStatus, troubleOf } from "#core/model/index";
+import { nextDueOf } from "#core/schedules/index";
+import type { TimersQuestion } from "./coming-timers.ts";
+
+const MINUTE_MS = 60_000;
+const NEXT_MAX = 5;
+const FAILING_MAX = 20;
+/** Due times that one answer works out; a cron expression costs as much as many intervals. */
+const BUDGET = 20_000;
+const CRON_COST = 50;
+const FINGERPRINT_CHARACTERS = 12;
+
+/** Calls in each minute. */
+export function countCalls(
+  schedules: readonly ScheduleStatus[],
+  { fromMs, minutes }: TimersQuestion,
+): { readonly counts: readonly number[]; readonly isWhole: boolean } {
+  const counts = new Array<number>(minutes).fill(0);
+  let budget = BUDGET;
+  for (const { definition, next, pause, dueCallCount } of schedules) {
+    let due = pause === undefined ? next : undefined;
+    let left = (definition.callsMax ?? Infinity) - dueCallCount;
+    while (due !== undefined && due.dueMs < fromMs + minutes * MINUTE_MS && left-- > 0) {
+      const minute = Math.max(0, Math.floor((due.dueMs - fromMs) / MINUTE_MS));
+      counts[minute] = (counts[minute] ?? 0) + 1;
+      budget -= definition.timing.kind === "cron" ? CRON_COST : 1;
+      due = budget > 0 ? nextDueOf(definition, due.dueMs) : undefined;
+    }
+  }
+  return { counts, isWhole: budget > 0 };
+}
+
+export function findNext(schedules: readonly ScheduleStatus[]): readonly NextSchedule[] {
+  return schedules
+    .flatMap(({ definition: { name }, next, pause }) =>
+      next === undefined || pause !== undefined ? [] : [{ name, dueMs: next.dueMs }],
+    )
+    .sort((left, right) => left.dueMs - right.dueMs)
+    .slice(0, NEXT_MAX)
+    .map(({ name, dueMs }) => ({ name, at: formatTime(dueMs) }));
+}
+
+/** One that an operator has paused, or that has nothing more to do, needs no attention. */
+export function findFailing(schedules: readonly ScheduleStatus[]): readonly FailingSchedule[] {
+  const goesOn = ({ pause, next }: ScheduleStatus) => pause === undefined && next !== undefined;
+  return schedules
+    .filter((each) => each.failuresInRow > 0 && (goesOn(each) || troubleOf(each) === "stopped"))
+    .sort((left, right) => right.failuresInRow - left.failuresInRow)
+    .slice(0, FAILING_MAX)
+    .map(failingOf);
+}
+
+function failingOf(status: ScheduleStatus): FailingSchedule {
+  const { definition, failuresInRow, results, next, pause, modifiedAtMs } = status;
+  const failures = results.filter(({ outcome }) => outcome === "failed").slice(0, failuresInRow);
+  const [last] = failures;
+  const hash = createHash("sha256").update(JSON.stringify(["schedule", definition.name]));
+  return {
+    name: definition.name,
+    fingerprint: hash.digest("hex").slice(0, FINGERPRINT_CHARACTERS),
+    failures_in_row: failuresInRow,
+    is_stopped: pause !== undefined,
+    reason: last?.reason ?? null,
+    since: formatTime(failures.at(-1)?.atMs ?? modifiedAtMs),
+    last_at: formatTime(last?.atMs ?? modifiedAtMs),
+    next_at: next === undefined || pause !== undefined ? null : formatTime(next.dueMs),
+    invocation: last?.invocationId ?? null,
+    service: definition.call.service,
+  };
+}

@@ -1,0 +1,45 @@
+/** Pieces of sentences. */
+import { formatElapsed } from "#base/elapsed";
+import type { SentencePart } from "#core/api-types/views";
+import { formatTime } from "#core/model/index";
+
+/** Longer texts of users are cut: a sentence has one line. */
+const QUOTED_LENGTH_MAX = 300;
+
+/** `1 step`, `2 steps` */
+export function counted(count: number, one: string): string {
+  return `${count.toLocaleString("en")} ${one}${count === 1 ? "" : "s"}`;
+}
+
+/** `1st`, `2nd`, `3rd`, `11th` */
+export function ordinal(position: number): string {
+  const isTeen = Math.floor(position / 10) % 10 === 1;
+  const ending = isTeen ? undefined : ["th", "st", "nd", "rd"][position % 10];
+  return `${position}${ending ?? "th"}`;
+}
+
+export function plain(text: string): SentencePart {
+  return { text };
+}
+
+export function strong(text: string): SentencePart {
+  return { text, is: "strong" };
+}
+
+/** Words of a user, on one line. */
+export function quoted(text: string): SentencePart {
+  const line = text
+    .slice(0, QUOTED_LENGTH_MAX + 1)
+    .replaceAll(/\s+/g, " ")
+    .trim();
+  const isCut = line.length > QUOTED_LENGTH_MAX;
+  return { text: isCut ? `${line.slice(0, QUOTED_LENGTH_MAX)}…` : line, is: "quoted" };
+}
+
+export function until(atMs: number, nowMs: number): SentencePart {
+  return { text: formatElapsed(atMs - nowMs), is: "until", at: formatTime(atMs) };
+}
+
+export function since(atMs: number, nowMs: number): SentencePart {
+  return { text: formatElapsed(nowMs - atMs), is: "since", at: formatTime(atMs) };
+}

@@ -1,0 +1,87 @@
+/** Settings of a service, each with where it comes from. */
+import { formatDuration } from "#base/duration";
+import type { ServiceSetting } from "#core/api-types/views";
+import {
+  ABOUT_METADATA,
+  type ManifestOptions,
+  SERVICE_SETTINGS,
+  type SetOptions,
+} from "#core/model/index";
+import {
+  limited,
+  resolveServiceOptions,
+  type SchemaDefaults,
+  type ServiceRevision,
+  statePreloadOf,
+} from "#runtime/schema/index";
+import { printSetting } from "../service-body.ts";
+
+export function settingsOf(revision: ServiceRevision, defaults: SchemaDefaults): ServiceSetting[] {
+  const { deployment, service } = revision;
+  const { options, handlers, type } = service;
+  const effective = resolveServiceOptions(deployment, service, defaults);
+  const whoSay = (option: keyof ManifestOptions): string[] =>
+    handlers.filter((each) => each.options[option] !== undefined).map(({ name }) => name);
+  const hidden = handlers.filter((each) => each.options.public === false).map(({ name }) => name);
+  const from = (option: keyof ManifestOptions) => {
+    if (service.operatorOptions?.includes(option) === true) return "operator";
+    return options[option] === undefined ? "server" : "service";
+  };
+  const fallbacks: SetOptions = defaults;
+  const changeable = SERVICE_SETTINGS.filter(
+    ({ isForWorkflows }) => !isForWorkflows || type === "workflow",
+  ).map(({ key, name, type }): ServiceSetting => {
+    if (key === "about") return aboutSetting(service);
+    const wanted = options[key] ?? fallbacks[key];
+    const isUnused = key === "inactivityTimeoutMs" && deployment.protocolMode !== "bidi-stream";
+    const isLimited = limited(wanted, key, defaults.maxima) !== wanted;
+    return {
+      name,
+      value: printSetting({ type }, effective[key]),
+      from: isUnused ? "transport" : isLimited ? "limit" : from(key),
+      handlers: key === "public" ? hidden : whoSay(key),
+      can_change: !isUnused,
+    };
+  });
+  const preload = statePreloadOf(options) ?? "all";
+  const fixed = { can_change: false };
+  return [
+    ...changeable,
+    {
+      name: "retry_policy",
+      value: printPolicy(effective.retryPolicy),
+      from: from("retryPolicy"),
+      handlers: whoSay("retryPolicy"),
+      ...fixed,
+    },
+    {
+      name: "state_sent_at_start",
+      value: preload === "all" ? "all" : preload.join(", ") || "none",
+      from: statePreloadOf(options) === undefined ? "server" : "service",
+      handlers: handlers.filter((each) => statePreloadOf(each.options)).map(({ name }) => name),
+      ...fixed,
+    },
+  ];
+}
+
+/** Code sets it in its metadata, for the service or for single handlers. */
+function aboutSetting({ options, metadata, handlers }: ServiceRevision["service"]): ServiceSetting {
+  const own = metadata?.[ABOUT_METADATA];
+  const naming = handlers.filter((each) => each.metadata?.[ABOUT_METADATA] !== undefined);
+  return {
+    name: "about",
+    value: options.about ?? own ?? "",
+    from: options.about !== undefined ? "operator" : own === undefined ? "server" : "service",
+    handlers: naming.map(({ name }) => name),
+    can_change: true,
+  };
+}
+
+function printPolicy(policy: SchemaDefaults["retryPolicy"]): string {
+  const { initialIntervalMs, factor, maxIntervalMs, maxAttempts, onMaxAttempts } = policy;
+  const growth =
+    factor === 1 ? "" : `, each ${factor} times longer up to ${formatDuration(maxIntervalMs)}`;
+  const end =
+    maxAttempts === undefined ? "for ever" : `${maxAttempts} times, then ${onMaxAttempts}`;
+  return `after ${formatDuration(initialIntervalMs)}${growth}; ${end}`;
+}

@@ -1,0 +1,244 @@
+/**
+ * The state of an object before an invocation. No earlier state is stored: it follows from what
+ * journals say was read and written, and from the state as it is now.
+ */
+
+import type { PastValue, StateChange, StateHistory } from "#core/api-types/views";
+import { factsOfKind, type Step } from "#core/journal/index";
+import {
+  formatTime,
+  type InvocationId,
+  type InvocationStatus,
+  instanceOf,
+} from "#core/model/index";
+import type { InspectedPartition } from "#runtime/partition/index";
+import { type Moment, startedAtOf } from "./invocation-view.ts";
+import { ownSteps } from "./journal-view.ts";
+import { previewOf } from "./payload-preview.ts";
+
+export interface HistoryQuestion {
+  readonly id: InvocationId;
+  /** Invocations of the same key, before it and after it. */
+  readonly others: readonly InvocationId[];
+  /** No invocation that came after it is left out. */
+  readonly hasAllLater: boolean;
+  readonly previewBytes: number;
+}
+
+/** A value was read or written; without a name, all were cleared. */
+export interface Sighting {
+  readonly invocation: string;
+  readonly index: number;
+  readonly atMs: number;
+  readonly name: string | undefined;
+  readonly value: Uint8Array | undefined;
+  readonly isWrite: boolean;
+}
+
+/** What was seen of a state, each in its order. */
+export interface Sightings {
+  readonly earlier: readonly Sighting[];
+  /** By the invocation itself, and by others while it ran. */
+  readonly during: readonly Sighting[];
+  readonly later: readonly Sighting[];
+  /** Undefined if writes of later invocations may be missing. */
+  readonly now: ReadonlyMap<string, Uint8Array> | undefined;
+}
+
+const NAMES_MAX = 1_000;
+const CHANGES_MAX = 10_000;
+const NAMES_LENGTH_MAX = 1024 * 1024;
+/** Of the journals of others, before the invocation and again after it. */
+const STEPS_MAX = 50_000;
+const READ_BYTES_MAX = 16 * 1024 * 1024;
+/** Of the values before, and again of the changes; beyond, little of each is shown. */
+const SHOWN_BYTES_MAX = 2 * 1024 * 1024;
+const LITTLE_BYTES = 120;
+const NEVER = Number.MAX_SAFE_INTEGER;
+
+/** Undefined if there is no such invocation. */
+export async function viewStateHistory(
+  partition: InspectedPartition,
+  question: HistoryQuestion,
+  { nowMs }: Moment,
+): Promise<StateHistory | undefined> {
+  const { id, previewBytes } = question;
+  const own = await partition.read((state) => {
+    const status = state.invocation(id);
+    if (status === undefined) return undefined;
+    const values = new Map(state.stateValues(instanceOf(status.metadata.target)));
+    return { status, values, steps: ownSteps(state, id)?.steps };
+  });
+  if (own === undefined) return undefined;
+  const { status, values, steps } = own;
+  const [startMs, endMs] = [startedAtOf(status) ?? NEVER, endOf(status) ?? NEVER];
+  const { before, after, isWhole } = await readOthers(partition, question, { startMs, endMs });
+  // The key changes hands within a millisecond, and others write while a shared handler runs.
+  const isEarlier = ({ atMs }: Sighting) => atMs <= startMs;
+  const isDuring = ({ atMs }: Sighting) => isShared(status) && atMs <= endMs;
+  const earlier = before.filter(isEarlier);
+  const since = [...before.filter((each) => !isEarlier(each)), ...after];
+  const later = since.filter((each) => !isDuring(each));
+  const seen = [...sightingsIn(id, steps ?? []), ...since.filter(isDuring)].sort(byTime);
+  const isKnown = question.hasAllLater && isWhole && steps !== undefined;
+  const sightings = { earlier, during: seen, later, now: isKnown ? values : undefined };
+  const names = new Set(
+    [...seen, ...earlier.toReversed(), ...later].flatMap(({ name }) => name ?? []),
+  );
+  const all = [...new Set([...names, ...values.keys()])];
+  const shown = all.filter(counting(NAMES_MAX)).sort();
+  const writes = seen.filter(({ isWrite }) => isWrite);
+  // The latest first, since values are cut short when the answer is full.
+  const latestFirst = shownWrites(writes, shown).toReversed();
+  const show = showing(previewBytes);
+  const changes = latestFirst.map(({ invocation, index, atMs, name, value }): StateChange => {
+    return { invocation, index, at: formatTime(atMs), name: name ?? null, value: show(value) };
+  });
+  return {
+    as_of: formatTime(nowMs),
+    before: valuesBefore(id, shown, sightings, showing(previewBytes)),
+    changes: changes.reverse(),
+    is_cut: all.length > shown.length || writes.length > changes.length,
+  };
+}
+
+/** An invocation that has held the key. */
+interface Holder {
+  readonly id: InvocationId;
+  readonly startMs: number;
+  readonly endMs: number;
+}
+
+/**
+ * Reads the journals of others, from the nearest one outwards. Each direction ends at the first
+ * journal that is missing or beyond the bounds: it may have overwritten what farther ones say.
+ */
+async function readOthers(
+  partition: InspectedPartition,
+  { id, others: ids }: HistoryQuestion,
+  own: Omit<Holder, "id">,
+) {
+  const holders = await findHolders(partition, new Set(ids.filter((other) => other !== id)));
+  const read = async (nearestFirst: readonly Holder[]) => {
+    const seen: Sighting[][] = [];
+    let [stepCount, byteCount] = [0, 0];
+    for (const holder of nearestFirst) {
+      if (stepCount >= STEPS_MAX || byteCount >= READ_BYTES_MAX) return { seen, gap: holder };
+      const steps = await partition.read((state) => ownSteps(state, holder.id)?.steps);
+      if (steps === undefined) return { seen, gap: holder };
+      stepCount += steps.length;
+      for (const step of steps) byteCount += bytesOf(step);
+      seen.push(sightingsIn(holder.id, steps));
+    }
+    return { seen, gap: undefined };
+  };
+  const isOfEarlier = ({ startMs }: Holder) => startMs < own.endMs;
+  const back = await read(holders.filter(isOfEarlier).reverse());
+  const forth = await read(holders.filter((holder) => !isOfEarlier(holder)));
+  const isWhole = forth.gap === undefined && (back.gap?.endMs ?? 0) <= own.startMs;
+  return { before: back.seen.reverse().flat(), after: forth.seen.flat(), isWhole };
+}
+
+/** In the order in which they held it. */
+async function findHolders(partition: InspectedPartition, ids: ReadonlySet<InvocationId>) {
+  const holders: Holder[] = [];
+  for (const id of ids) {
+    const status = await partition.read((state) => state.invocation(id));
+    // Shared handlers write nothing, and may read what was there when their attempt began.
+    if (status === undefined || isShared(status)) continue;
+    const startMs = startedAtOf(status);
+    if (startMs !== undefined) holders.push({ id, startMs, endMs: endOf(status) ?? NEVER });
+  }
+  return holders.sort((left, right) => left.startMs - right.startMs || left.endMs - right.endMs);
+}
+
+function bytesOf({ name, input, result }: Step): number {
+  return name.length + (input?.length ?? 0) + (result?.length ?? 0);
+}
+
+/**
+ * The first writes, and in any case the last one of each name: otherwise the state would seem to
+ * end with a value that was overwritten.
+ */
+function shownWrites(writes: readonly Sighting[], names: readonly string[]): readonly Sighting[] {
+  const lastOf = firstOf(writes.toReversed());
+  const last = new Set(names.map(lastOf));
+  const isFirst = counting(CHANGES_MAX);
+  return writes.filter((write) => isFirst(write.name ?? "") || last.has(write));
+}
+
+/** Says of each further name whether an answer has room for it. */
+function counting(countMax: number): (name: string) => boolean {
+  let [count, length] = [0, 0];
+  return (name) => {
+    length += name.length;
+    return ++count <= countMax && length <= NAMES_LENGTH_MAX;
+  };
+}
+
+function byTime(left: Sighting, right: Sighting): number {
+  return left.atMs - right.atMs;
+}
+
+function isShared({ metadata }: InvocationStatus): boolean {
+  return metadata.target.handlerType === "shared";
+}
+
+function endOf(status: InvocationStatus): number | undefined {
+  return status.kind === "completed" ? status.completedAtMs : undefined;
+}
+
+function sightingsIn(invocation: string, steps: readonly Step[]): Sighting[] {
+  return steps.flatMap(({ index, kind, name, startMs: atMs, input, result }) => {
+    const { state } = factsOfKind(kind);
+    if (state === undefined) return [];
+    const isWrite = state === "writes";
+    const named = kind === "clear-all-state" ? undefined : name;
+    return { invocation, index, atMs, name: named, value: isWrite ? input : result, isWrite };
+  });
+}
+
+type Show = (value: Uint8Array | undefined) => PastValue["value"];
+
+function showing(previewBytes: number): Show {
+  let left = SHOWN_BYTES_MAX;
+  return (value) => {
+    if (value === undefined) return null;
+    const bytesMax = Math.min(previewBytes, Math.max(LITTLE_BYTES, left));
+    const { text, isText, isWhole } = previewOf(value, bytesMax);
+    left -= text.length;
+    return { text, bytes: value.length, is_text: isText, is_whole: isWhole };
+  };
+}
+
+/** What each name had before an invocation, from the best witness there is. */
+export function valuesBefore(
+  id: string,
+  names: readonly string[],
+  { earlier, during, later, now }: Sightings,
+  show: Show,
+): readonly PastValue[] {
+  const [lastBefore, firstAfter] = [firstOf(earlier.toReversed()), firstOf([...during, ...later])];
+  return names.map((name) => {
+    const [before, after] = [lastBefore(name), firstAfter(name)];
+    const from = (source: PastValue["source"], { invocation, value }: Sighting): PastValue => {
+      return { name, source, invocation, value: show(value) };
+    };
+    if (after?.isWrite === false && after.invocation === id) return from("read", after);
+    if (before !== undefined) return from("earlier", before);
+    if (after?.isWrite === false && now !== undefined) return from("later", after);
+    const isAsNow = after === undefined && now !== undefined;
+    const value = isAsNow ? show(now.get(name)) : null;
+    return { name, source: isAsNow ? "now" : "unknown", invocation: null, value };
+  });
+}
+
+/** Finds the first sighting that is about a name. */
+function firstOf(sightings: readonly Sighting[]): (name: string) => Sighting | undefined {
+  const first = new Map<string | undefined, Sighting>();
+  for (const each of sightings) {
+    if (!first.has(each.name)) first.set(each.name, each);
+    if (each.name === undefined) break;
+  }
+  return (name) => first.get(name) ?? first.get(undefined);
+}

@@ -1,0 +1,58 @@
+/** Steps as the columns that pages read. */
+
+import type { StepColumns } from "#core/api-types/views";
+import type { Step } from "#core/journal/index";
+import { formatTime, shortenText } from "#core/model/index";
+import { previewOf } from "./payload-preview.ts";
+
+/** Longest message of a failure; stack traces of handlers may stand in it. */
+const MESSAGE_LENGTH_MAX = 2_000;
+const NOTHING = { text: null, bytes: 0 };
+
+/** @param previewBytes bytes of each payload that are shown */
+export function columnsOf(
+  steps: readonly Step[],
+  { epochMs, previewBytes }: { readonly epochMs: number; readonly previewBytes: number },
+): StepColumns {
+  const inputs = steps.map(({ input }) => cellOf(input, previewBytes));
+  const results = steps.map(({ result }) => cellOf(result, previewBytes));
+  return {
+    index: steps.map(({ index }) => index),
+    kind: steps.map(({ kind }) => kind),
+    name: steps.map(({ name }) => name),
+    epoch: formatTime(epochMs),
+    start_ms: steps.map(({ startMs }) => startMs - epochMs),
+    took_ms: steps.map(({ startMs, endMs }) => (endMs === undefined ? null : endMs - startMs)),
+    input: inputs.map(({ text }) => text),
+    input_bytes: inputs.map(({ bytes }) => bytes),
+    result: results.map(({ text }) => text),
+    result_bytes: results.map(({ bytes }) => bytes),
+    failures: rowsWith(steps, ({ failure }) => {
+      if (failure === undefined) return undefined;
+      return { code: failure.code, message: shortenText(failure.message, MESSAGE_LENGTH_MAX) };
+    }),
+    called: rowsWith(steps, ({ called }) => called),
+    until: rowsWith(steps, ({ untilMs }) => {
+      return untilMs === undefined ? undefined : { at: formatTime(untilMs) };
+    }),
+  };
+}
+
+function cellOf(
+  payload: Uint8Array | undefined,
+  previewBytes: number,
+): { readonly text: string | null; readonly bytes: number } {
+  if (payload === undefined) return NOTHING;
+  const { text, isText } = previewOf(payload, previewBytes);
+  return { text, bytes: isText ? payload.length : -payload.length };
+}
+
+function rowsWith<T extends object>(
+  steps: readonly Step[],
+  factsOf: (step: Step) => T | undefined,
+): readonly ({ readonly row: number } & T)[] {
+  return steps.flatMap((step, row) => {
+    const facts = factsOf(step);
+    return facts === undefined ? [] : [{ row, ...facts }];
+  });
+}

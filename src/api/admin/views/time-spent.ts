@@ -1,0 +1,220 @@
+/** What invocations have spent their time on, from the partition that has them. */
+
+import type { SpentOn } from "#core/api-types/views";
+import {
+  criticalPath,
+  groupOf,
+  patternOf,
+  type Span,
+  type Step,
+  StepReader,
+} from "#core/journal/index";
+import { type InvocationId, type InvocationStatus, parseAwakeableId } from "#core/model/index";
+import type { InspectedPartition } from "#runtime/partition/index";
+import { entriesOfRun, type StoredRun } from "#runtime/partition/stored-runs";
+import { inTurns } from "./in-turns.ts";
+import { type Moment, startedAtOf } from "./invocation-view.ts";
+import { failedAttempts, isForgotten } from "./journal-view.ts";
+
+/** Steps of one invocation that do the same. */
+export interface StepGroup {
+  readonly kind: SpentOn;
+  readonly name: string;
+  readonly count: number;
+  readonly totalMs: number;
+  /** The part of it that is on the critical path. */
+  readonly pathMs: number;
+  readonly failedTries: number;
+  /** The longest of them, those on the critical path first; null for time outside of steps. */
+  readonly longest: Timed | null;
+}
+
+/** A step, or the wait that a signal has ended. */
+export interface Timed extends Span {
+  readonly index: number;
+  readonly kind: SpentOn;
+  readonly name: string;
+  readonly isOpen: boolean;
+  readonly calledId: string | null;
+}
+
+export interface TimeSpent {
+  readonly id: InvocationId;
+  readonly service: string;
+  readonly handler: string;
+  readonly hasEnded: boolean;
+  /** From its first attempt to its end, or to the last thing that it did. */
+  readonly tookMs: number;
+  /** Of the payloads in its journal. */
+  readonly bytes: number;
+  /** In the order in which they first happened. */
+  readonly groups: readonly StepGroup[];
+}
+
+export interface TimesQuestion {
+  readonly ids: readonly InvocationId[];
+  /** Once journals of this size are read, the other invocations are left out. */
+  readonly bytesMax?: number;
+}
+
+const NAME_CHARACTERS_MAX = 200;
+/** Of an invocation; the shorter ones are left out. */
+const GROUPS_MAX = 200;
+const TIMED_KINDS: ReadonlySet<string> = new Set([
+  "run",
+  "call",
+  "sleep",
+  "attach",
+  "get-promise",
+  "signal",
+]);
+
+/** Without those that are unknown, have not begun, or have no journal any more. */
+export async function readTimeSpent(
+  partition: InspectedPartition,
+  { ids, bytesMax = Number.POSITIVE_INFINITY }: TimesQuestion,
+  { nowMs }: Moment,
+): Promise<readonly TimeSpent[]> {
+  const found: TimeSpent[] = [];
+  const statuses = await partition.read((state) => ids.map((id) => state.invocation(id)));
+  const tables = await partition.tables();
+  for (const [at, id] of ids.entries()) {
+    if (bytesOf(found) >= bytesMax) break;
+    const status = statuses[at];
+    if (status === undefined || isForgotten(status) || startedAtOf(status) === undefined) continue;
+    const { reader, ...read } = await readTimedSteps(tables.journalRuns(id), id, status);
+    const attempts = await failedAttempts(partition, id, { status, reader });
+    const failedAt = attempts.map(({ step_index }) => step_index);
+    found.push(await timeSpentBy(id, { ...read, status, failedAt, nowMs }));
+  }
+  return found;
+}
+
+/** From the disk and without their payloads, since a journal may have gigabytes. */
+async function readTimedSteps(
+  pages: AsyncIterable<readonly StoredRun[]>,
+  id: InvocationId,
+  { metadata: { restartedFrom, createdAtMs } }: InvocationStatus,
+) {
+  const reader = new StepReader(id);
+  const steps: Step[] = [];
+  let bytes = 0;
+  const add = (step: Step | undefined): void => {
+    // A restart has copied the steps before it.
+    if (step === undefined || (restartedFrom !== undefined && step.startMs <= createdAtMs)) return;
+    const isNew = step.index === reader.length - 1;
+    bytes +=
+      (isNew ? step.name.length : 0) + (step.input?.length ?? 0) + (step.result?.length ?? 0);
+    Object.assign(step, { input: undefined, result: undefined, failure: undefined });
+    if (isNew && TIMED_KINDS.has(step.kind)) steps.push(step);
+  };
+  for await (const page of pages) {
+    for await (const runs of inTurns(page, ({ count }) => count)) {
+      for (const entry of runs.flatMap(entriesOfRun)) add(reader.add(entry));
+    }
+  }
+  return { reader, steps, bytes };
+}
+
+export function bytesOf(runs: readonly TimeSpent[]): number {
+  return runs.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
+interface Recorded {
+  readonly status: InvocationStatus;
+  readonly steps: readonly Step[];
+  /** Of the payloads in its journal. */
+  readonly bytes: number;
+  /** For each failed attempt, the place of its step. */
+  readonly failedAt: readonly (number | null)[];
+  readonly nowMs: number;
+}
+
+export async function timeSpentBy(id: InvocationId, recorded: Recorded): Promise<TimeSpent> {
+  const { status, steps, bytes, failedAt } = recorded;
+  const { target, createdAtMs, executionTimeMs = 0 } = status.metadata;
+  const startMs = startedAtOf(status) ?? createdAtMs;
+  const hasEnded = status.kind === "completed";
+  const timed = await timedSteps(steps, startMs, hasEnded ? undefined : recorded.nowMs);
+  const lastMs = timed.reduce((last, { endMs }) => Math.max(last, endMs), startMs);
+  const tookMs = (hasEnded ? status.completedAtMs : lastMs) - startMs;
+  const failures = Map.groupBy(failedAt, (index) => index);
+  const groups = await groupSteps(timed, (index) => failures.get(index)?.length ?? 0);
+  const inSteps = groups.reduce((sum, { pathMs }) => sum + pathMs, 0);
+  const triedInSteps = groups.reduce((sum, { failedTries }) => sum + failedTries, 0);
+  const kept = new Set(groups.toSorted((a, b) => b.totalMs - a.totalMs).slice(0, GROUPS_MAX));
+  return {
+    ...{ id, service: target.service, handler: target.handler, hasEnded, tookMs },
+    bytes,
+    groups: [
+      ...outside("queue", startMs - Math.max(createdAtMs, executionTimeMs), 0),
+      ...groups.filter((group) => kept.has(group)),
+      ...outside("between", tookMs - inSteps, failedAt.length - triedInSteps),
+    ],
+  };
+}
+
+function outside(kind: SpentOn, totalMs: number, failedTries: number): readonly StepGroup[] {
+  const group = { kind, name: "", count: 1, totalMs, pathMs: totalMs, failedTries, longest: null };
+  return totalMs > 0 ? [group] : [];
+}
+
+/** @param nowMs undefined if it has ended: then it did not wait for what has no result */
+async function timedSteps(steps: readonly Step[], startMs: number, nowMs?: number) {
+  // Of several that are open, earlier ones are mostly timeouts.
+  const open = steps.findLast(({ kind, endMs }) => endMs === undefined && isAtWork(kind));
+  const timedOf = (step: Step): Timed | [] => {
+    const { index, kind, called, previousMs } = step;
+    const endMs = step === open ? nowMs : step.endMs;
+    if (endMs === undefined || !TIMED_KINDS.has(kind)) return [];
+    return {
+      ...{ index, kind: kind as SpentOn, name: nameOf(step), isOpen: step === open, endMs },
+      // A journal does not say since when a signal was awaited: at the latest since its last entry.
+      startMs: Math.max(startMs, kind === "signal" ? previousMs : step.startMs),
+      calledId: kind === "call" ? (called?.id ?? null) : null,
+    };
+  };
+  const timed: Timed[] = [];
+  for await (const some of inTurns(steps)) timed.push(...some.flatMap(timedOf));
+  return timed;
+}
+
+function isAtWork(kind: string): boolean {
+  return kind === "run" || kind === "call";
+}
+
+/** Without what differs from one invocation to the next. */
+function nameOf({ kind, name, called }: Step): string {
+  if (called?.target) return `${called.target.service} / ${called.target.handler}`;
+  if (kind === "signal" && parseAwakeableId(name).ok) return "";
+  return name.slice(0, NAME_CHARACTERS_MAX).toWellFormed();
+}
+
+async function groupSteps(timed: readonly Timed[], failuresAt: (index: number) => number) {
+  const path = new Set(criticalPath(timed));
+  const lengthOf = ({ startMs, endMs }: Span) => Math.max(0, endMs - startMs);
+  const sum = (steps: readonly Timed[]) => steps.reduce((ms, step) => ms + lengthOf(step), 0);
+  const alike = new Map<string, Timed[]>();
+  for await (const some of inTurns(timed)) {
+    for (const [name, steps] of Map.groupBy(some, groupOf)) {
+      if (alike.get(name)?.push(...steps) === undefined) alike.set(name, steps);
+    }
+  }
+  const describe = (steps: readonly Timed[]): StepGroup => {
+    const onPath = steps.filter((step) => path.has(step));
+    const longest = (onPath.length > 0 ? onPath : steps).reduce((most, step) =>
+      lengthOf(step) > lengthOf(most) ? step : most,
+    );
+    const { kind, name } = longest;
+    return {
+      ...{ kind, count: steps.length, totalMs: sum(steps), pathMs: sum(onPath), longest },
+      name: steps.every((step) => step.name === name) ? name : patternOf(name),
+      failedTries: steps.reduce((count, { index }) => count + failuresAt(index), 0),
+    };
+  };
+  const groups: StepGroup[] = [];
+  for await (const some of inTurns([...alike.values()], ({ length }) => length)) {
+    groups.push(...some.map(describe));
+  }
+  return groups;
+}

@@ -1,0 +1,98 @@
+/** The critical path through an invocation and those that it called, beside what is usual. */
+import { decodeJson } from "#base/json-bytes";
+import type { HandlerSteps, PathStep, TimingView } from "#core/api-types/views";
+import { groupOf } from "#core/journal/index";
+import { formatTime, type InvocationId } from "#core/model/index";
+import type { AdminServices } from "../admin-services.ts";
+import { describeTiming } from "./describe-timing.ts";
+import { ask } from "./inspectors.ts";
+import type { StepGroup, TimeSpent } from "./time-spent.ts";
+import { sampleOf, usualStepsIn } from "./usual-steps.ts";
+
+/** Called invocations that are read; the longest calls come first. */
+const CALLED_MAX = 32;
+/** A call that has a smaller part in the whole is not looked into. */
+const CALL_SHARE_MIN = 0.05;
+/** With fewer others, nothing is usual yet. */
+const USUAL_RUNS_MIN = 3;
+
+type Called = ReadonlyMap<StepGroup, TimeSpent>;
+
+export async function viewTiming(id: InvocationId, services: AdminServices): Promise<TimingView> {
+  const nowMs = Math.floor(services.clock.nowMs());
+  const as_of = formatTime(nowMs);
+  const run = await readOne(id, services);
+  if (run === undefined) return { as_of, sentence: [], path: [], usual: null };
+  const [called, usual] = await Promise.all([readCalled(run, services), usualFor(run, services)]);
+  const found = longestIn(run, called, true);
+  const usualThere = found && (found.run === run ? usual : await usualFor(found.run, services));
+  const culprit = found && { ...found, usualMs: usualOf(found.group, usualThere ?? null) };
+  const usualMs = usual?.median_ms ?? undefined;
+  const sentence = describeTiming({ run, culprit, usualMs, nowMs });
+  return { as_of, sentence, path: pathOf(run, called, usual), usual };
+}
+
+async function readOne(id: InvocationId, { inspection }: AdminServices) {
+  const partitionId = inspection.partitionOf(id);
+  const answer = await ask(inspection, "console.times", { partitionId, id });
+  return answer && decodeJson<readonly TimeSpent[]>(answer)[0];
+}
+
+async function readCalled(root: TimeSpent, services: AdminServices): Promise<Called> {
+  const called = new Map<StepGroup, TimeSpent>();
+  const calls = [...root.groups];
+  for (let reads = 0; reads < CALLED_MAX; ) {
+    const group = calls.sort((left, right) => left.pathMs - right.pathMs).pop();
+    if (group === undefined || group.pathMs < root.tookMs * CALL_SHARE_MIN) break;
+    const id = group.longest?.calledId;
+    if (typeof id !== "string") continue;
+    reads++;
+    const run = await readOne(id as InvocationId, services);
+    if (run === undefined) continue;
+    called.set(group, run);
+    calls.push(...run.groups);
+  }
+  return called;
+}
+
+/** Null as well if the index does not answer: the invocation itself is what was asked for. */
+async function usualFor(run: TimeSpent, services: AdminServices): Promise<HandlerSteps | null> {
+  const sample = await sampleOf(run, services).catch(() => []);
+  const others = sample.filter(({ id }) => id !== run.id);
+  return others.length < USUAL_RUNS_MIN ? null : usualStepsIn(others);
+}
+
+function usualOf(group: StepGroup, usual: HandlerSteps | null): number | undefined {
+  const step = usual?.steps.find((each) => groupOf(each) === groupOf(group));
+  // Steps that ran at the same time took only as long as those on the path.
+  return step && Math.round((step.median_ms * group.count * group.pathMs) / (group.totalMs || 1));
+}
+
+/** Goes down into a call as long as one thing in it took most of the time. */
+function longestIn(
+  run: TimeSpent,
+  called: Called,
+  isRoot = false,
+): { readonly run: TimeSpent; readonly group: StepGroup } | undefined {
+  const hasSteps = run.groups.some(({ longest }) => longest !== null);
+  const [group] = run.groups
+    .filter(({ kind, pathMs }) => pathMs > 0 && (kind === "queue" ? !isRoot : hasSteps))
+    .sort((left, right) => right.pathMs - left.pathMs);
+  if (group === undefined) return undefined;
+  const callee = group.count === 1 ? called.get(group) : undefined;
+  const inner = callee && longestIn(callee, called);
+  return inner !== undefined && inner.group.pathMs > group.pathMs / 2 ? inner : { run, group };
+}
+
+function pathOf(run: TimeSpent, called: Called, usual: HandlerSteps | null, depth = 0): PathStep[] {
+  return run.groups.flatMap((group) => {
+    const { kind, name, count, pathMs, failedTries, longest } = group;
+    if (pathMs === 0) return [];
+    const step: PathStep = {
+      ...{ invocation: run.id, depth, index: longest?.index ?? null, kind, name, count },
+      ...{ took_ms: pathMs, usual_ms: usualOf(group, usual) ?? null, failed_tries: failedTries },
+    };
+    const callee = called.get(group);
+    return [step, ...(callee === undefined ? [] : pathOf(callee, called, null, depth + 1))];
+  });
+}

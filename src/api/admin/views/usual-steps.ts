@@ -1,0 +1,117 @@
+/** How the steps of a handler usually go, from its latest invocations that have succeeded. */
+import { decodeJson } from "#base/json-bytes";
+import type { HandlerSteps, UsualStep } from "#core/api-types/views";
+import { groupOf, patternOf } from "#core/journal/index";
+import type { InvocationId } from "#core/model/index";
+import type { AdminServices } from "../admin-services.ts";
+import { findRuns } from "./find-runs.ts";
+import { ask } from "./inspectors.ts";
+import { bytesOf, type TimeSpent } from "./time-spent.ts";
+
+export interface NamedHandler {
+  readonly service: string;
+  readonly handler: string;
+}
+
+const SAMPLE_MAX = 100;
+/** Steps of a sample; of long invocations, fewer are read. */
+const SAMPLE_STEPS_MAX = 30_000;
+/** Payloads in its journals; it ends with the invocation that reaches this. */
+const SAMPLE_BYTES_MAX = 16 * 1024 * 1024;
+const STEPS_MAX = 200;
+/** Every open page of a handler's invocations asks: they share a sample for this long. */
+const KEPT_MS = 5_000;
+const KEPT_MAX = 100;
+
+interface Kept {
+  readonly untilMs: number;
+  readonly sample: Promise<readonly TimeSpent[]>;
+}
+
+const newSamples = () => new Map<string, Kept>();
+
+/** Empty while the index of invocations is built. */
+export function sampleOf(of: NamedHandler, services: AdminServices): Promise<readonly TimeSpent[]> {
+  // Clients with limits have an inspection of their own for each request, and so share nothing.
+  const kept = services.caches.of(services.inspection, newSamples);
+  const [name, nowMs] = [`${of.service}/${of.handler}`, services.clock.monotonicMs()];
+  for (const [each, { untilMs }] of kept) {
+    if (untilMs < nowMs || kept.size > KEPT_MAX) kept.delete(each);
+  }
+  const sample = kept.get(name)?.sample ?? readSample(of, services);
+  if (!kept.has(name)) kept.set(name, { untilMs: nowMs + KEPT_MS, sample });
+  const forget = () => kept.delete(name);
+  sample.then((runs) => runs.length === 0 && forget(), forget);
+  return sample;
+}
+
+async function readSample(
+  { service, handler }: NamedHandler,
+  services: AdminServices,
+): Promise<readonly TimeSpent[]> {
+  const { invocations } = await findRuns(services, {
+    names: { service, handler },
+    others: [{ field: "state", values: ["succeeded"] }],
+    sort: "newest",
+    limit: SAMPLE_MAX,
+  });
+  let steps = 0;
+  const ids = invocations.flatMap(({ id, step_count: count }) => {
+    const hasRoom = steps < SAMPLE_STEPS_MAX;
+    steps += count;
+    return hasRoom ? [id as InvocationId] : [];
+  });
+  const { inspection } = services;
+  const sample: TimeSpent[] = [];
+  let failure: unknown;
+  for (const [partitionId, own] of Map.groupBy(ids, (id) => inspection.partitionOf(id))) {
+    const bytesMax = SAMPLE_BYTES_MAX - bytesOf(sample);
+    if (bytesMax <= 0) break;
+    try {
+      const question = { partitionId, ids: own, bytesMax };
+      const answer = await ask(inspection, "console.sampled-times", question);
+      if (answer !== undefined) sample.push(...decodeJson<readonly TimeSpent[]>(answer));
+    } catch (error) {
+      failure = error;
+    }
+  }
+  // The runs of the other partitions are a sample as well.
+  if (sample.length === 0 && failure !== undefined) throw failure;
+  return sample;
+}
+
+/** The steps of a sample; those that cost the most time come first. */
+export function usualStepsIn(sample: readonly TimeSpent[]): HandlerSteps {
+  const all = sample.flatMap(({ id, groups }) => groups.map((group) => ({ ...group, id })));
+  const wholeMs = all.reduce((sum, { pathMs }) => sum + pathMs, 0);
+  const steps = [...Map.groupBy(all, groupOf).values()].map((groups) => {
+    const sum = (of: "count" | "totalMs" | "pathMs" | "failedTries") =>
+      groups.reduce((total, group) => total + group[of], 0);
+    const slowest = groups.reduce((most, group) => (group.totalMs > most.totalMs ? group : most));
+    const { kind, name } = slowest;
+    const times = groups.map(({ totalMs, count }) => totalMs / count);
+    const step: UsualStep = {
+      kind,
+      name: groups.every((group) => group.name === name) ? name : patternOf(name),
+      count: sum("count"),
+      total_ms: sum("totalMs"),
+      median_ms: quantile(times, 0.5),
+      p95_ms: quantile(times, 0.95),
+      share: Number((sum("pathMs") / Math.max(1, wholeMs)).toFixed(3)),
+      failed_tries: sum("failedTries"),
+      slowest: { invocation: slowest.id, index: slowest.longest?.index ?? null },
+    };
+    return step;
+  });
+  const took = sample.map(({ tookMs }) => tookMs);
+  return {
+    sampled: sample.length,
+    median_ms: sample.length === 0 ? null : quantile(took, 0.5),
+    steps: steps.sort((left, right) => right.total_ms - left.total_ms).slice(0, STEPS_MAX),
+  };
+}
+
+function quantile(values: readonly number[], part: number): number {
+  const sorted = values.toSorted((left, right) => left - right);
+  return Number((sorted[Math.ceil(part * sorted.length) - 1] ?? 0).toFixed(1));
+}

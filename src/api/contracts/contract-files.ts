@@ -1,0 +1,164 @@
+/** Which files of a descriptor set a service needs, and of these no more than it needs. */
+import {
+  create,
+  createFileRegistry,
+  type DescFile,
+  type DescMessage,
+  type DescService,
+  type FileRegistry,
+  fromBinary,
+  toBinary,
+} from "@bufbuild/protobuf";
+import { nestedTypes, protoCamelCase } from "@bufbuild/protobuf/reflect";
+import {
+  type DescriptorProto,
+  type FileDescriptorProto,
+  FileDescriptorProtoSchema,
+  type FileDescriptorSet,
+  FileDescriptorSetSchema,
+} from "@bufbuild/protobuf/wkt";
+import { ServerError } from "#core/errors/index";
+import { type RawFile, withImports } from "./raw-files.ts";
+
+/** Options that users add to fields, methods and others: nothing that a message consists of. */
+const OPTIONS = /^\.?google\.protobuf\.\w+Options$/;
+
+/** Where the message that holds anything is: in the second one, the gRPC loader of Node has it. */
+const ANY_FILES: ReadonlySet<string> = new Set([
+  "google/protobuf/any.proto",
+  "google_protobuf.proto",
+]);
+
+/** Types of a set, by name. @throws ServerError `CONTRACT_INVALID` if they do not fit together */
+export function registryOf(set: FileDescriptorSet): FileRegistry {
+  for (const { messageType } of set.file) messageType.forEach(nameFields);
+  try {
+    return createFileRegistry(set);
+  } catch (error) {
+    const text = `the descriptor set does not fit together: ${(error as Error).message}`;
+    throw new ServerError("CONTRACT_INVALID", text);
+  }
+}
+
+/** Some compilers leave out the names that fields have in JSON: they follow from the others. */
+function nameFields({ field, nestedType }: DescriptorProto): void {
+  for (const each of field) {
+    if (each.jsonName === "") each.jsonName = protoCamelCase(each.name);
+  }
+  nestedType.forEach(nameFields);
+}
+
+/** Decodes files, those first that others import. @throws ServerError `CONTRACT_INVALID` */
+export function readFiles(files: readonly RawFile[]): FileDescriptorSet {
+  try {
+    const file = files.map(({ bytes }) => fromBinary(FileDescriptorProtoSchema, bytes));
+    return create(FileDescriptorSetSchema, { file });
+  } catch (error) {
+    const text = `the descriptor set cannot be read: ${(error as Error).message}`;
+    throw new ServerError("CONTRACT_INVALID", text);
+  }
+}
+
+/**
+ * A file with what it imports. A message that holds anything may hold what no file imports: then it
+ * is all files.
+ *
+ * @throws ServerError `CONTRACT_INVALID` if imported files are missing
+ */
+export function filesOf(all: readonly RawFile[], start: RawFile): FileDescriptorSet {
+  const imported = filesWithImports(all, [start]);
+  const holdsAny = imported.some(({ name }) => ANY_FILES.has(name));
+  return readFiles(holdsAny ? filesWithImports(all, all) : imported);
+}
+
+function filesWithImports(all: readonly RawFile[], starts: readonly RawFile[]): readonly RawFile[] {
+  const { files, missing } = withImports(all, starts);
+  if (missing.length === 0) return files;
+  const text = `the descriptor set lacks ${missing.join(", ")}; let protoc add it`;
+  throw new ServerError("CONTRACT_INVALID", `${text} with --include_imports`);
+}
+
+/** The files that a service cannot do without, as a `FileDescriptorSet`. */
+export function encodeNeededFiles(registry: FileRegistry, service: DescService): Uint8Array {
+  const needed = findNeeded(registry, service.file);
+  // In the order of the registry, in which imported files come first.
+  const files = [...registry.files].filter((file) => needed.has(file));
+  const set = create(FileDescriptorSetSchema, {
+    file: files.map((file) => reduced(file.proto, namesOf(referencesOf(file), file))),
+  });
+  return toBinary(FileDescriptorSetSchema, set);
+}
+
+function namesOf(references: ReadonlySet<DescFile>, file: DescFile): string[] {
+  return [...references].filter((other) => other !== file).map(({ proto }) => proto.name);
+}
+
+function findNeeded(registry: FileRegistry, start: DescFile): ReadonlySet<DescFile> {
+  const needed = new Set<DescFile>();
+  const waiting = [start];
+  for (let file = waiting.pop(); file !== undefined; file = waiting.pop()) {
+    if (needed.has(file)) continue;
+    needed.add(file);
+    waiting.push(...referencesOf(file));
+    if (holdsAny(file)) waiting.push(...filesWithMessages(registry));
+    if (waiting.length === 0) waiting.push(...filesThatExtend(registry, needed));
+  }
+  return needed;
+}
+
+/** Those that could be in a message that holds anything. */
+function filesWithMessages({ files }: FileRegistry): DescFile[] {
+  return [...files].filter(({ messages, proto }) => {
+    return messages.length > 0 && proto.name !== "google/protobuf/descriptor.proto";
+  });
+}
+
+function holdsAny(file: DescFile): boolean {
+  return ANY_FILES.has(file.proto.name);
+}
+
+function filesThatExtend(registry: FileRegistry, needed: ReadonlySet<DescFile>): DescFile[] {
+  return [...registry.files].filter(
+    (file) =>
+      !needed.has(file) &&
+      file.extensions.some(
+        ({ extendee }) => needed.has(extendee.file) && !OPTIONS.test(extendee.typeName),
+      ),
+  );
+}
+
+/** Files with the types that a file mentions. */
+function referencesOf(file: DescFile): ReadonlySet<DescFile> {
+  const found = new Set<DescFile>();
+  const addFields = ({ fields }: Pick<DescMessage, "fields">): void => {
+    for (const { message, enum: enumeration } of fields) {
+      if (message !== undefined) found.add(message.file);
+      if (enumeration !== undefined) found.add(enumeration.file);
+    }
+  };
+  for (const type of nestedTypes(file)) {
+    if (type.kind === "message") addFields(type);
+    if (type.kind === "service") {
+      for (const { input, output } of type.methods) found.add(input.file).add(output.file);
+    }
+    if (type.kind === "extension" && !OPTIONS.test(type.extendee.typeName)) {
+      found.add(type.extendee.file);
+      if (type.message !== undefined) found.add(type.message.file);
+      if (type.enum !== undefined) found.add(type.enum.file);
+    }
+  }
+  return found;
+}
+
+/** A file without options that others have defined. */
+function reduced(file: FileDescriptorProto, dependency: string[]): FileDescriptorProto {
+  const bytes = toBinary(FileDescriptorProtoSchema, file);
+  const plain = fromBinary(FileDescriptorProtoSchema, bytes, { readUnknownFields: false });
+  return Object.assign(plain, {
+    dependency,
+    publicDependency: [],
+    weakDependency: [],
+    optionDependency: [],
+    extension: plain.extension.filter(({ extendee }) => !OPTIONS.test(extendee)),
+  });
+}

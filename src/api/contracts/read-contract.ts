@@ -1,0 +1,132 @@
+/** Makes a contract of a descriptor set; loaded with the first registration. */
+import type { DescService } from "@bufbuild/protobuf";
+import { WireFormatError } from "#base/byte-reader";
+import { ServerError } from "#core/errors/index";
+import type { StoredContract } from "./contract-document.ts";
+import { encodeNeededFiles, filesOf, registryOf } from "./contract-files.ts";
+import { ContractMethods } from "./contract-methods.ts";
+import { findProblems } from "./find-problems.ts";
+import { findKeys } from "./key-field.ts";
+import { linkFiles } from "./link-files.ts";
+import { type RawFile, readRawFiles } from "./raw-files.ts";
+
+/** Bytes of what a service needs of its set. Types of so many take half a second to read. */
+const NEEDED_BYTES_MAX = 1024 * 1024;
+/** Problems that a refusal names. */
+const NAMED_PROBLEMS_MAX = 50;
+
+/** A contract as a request describes it. */
+export interface ContractRequest {
+  /** Name under which the service is registered. */
+  readonly service: string;
+  /** Full name of the protobuf service; found by its name if it is not given. */
+  readonly protobufService: string | undefined;
+  /** Fields that hold keys; undefined leaves them as they are. */
+  readonly keys: readonly string[] | undefined;
+  /** A `FileDescriptorSet`. */
+  readonly descriptorSet: Uint8Array;
+  readonly isForced: boolean;
+}
+
+/**
+ * Makes the contract that takes the place of the one before.
+ *
+ * @throws ServerError `CONTRACT_INVALID`, `CONTRACT_INCOMPATIBLE`
+ */
+export function readContract(
+  request: ContractRequest,
+  before: StoredContract | undefined,
+  nowMs: number,
+): StoredContract {
+  const raw = readSet(request.descriptorSet);
+  const protobufService = chooseService(raw, request, before?.protobufService);
+  const file = raw.find(({ services }) => services.includes(protobufService)) as RawFile;
+  const registry = registryOf(filesOf(raw, file));
+  const service = registry.getService(protobufService) as DescService;
+  const keySettings = request.keys?.filter((key) => key !== "") ?? before?.keySettings ?? [];
+  const isKept = request.keys === undefined;
+  const keys = findKeys(service, { settings: keySettings, isKept, registry });
+  if (before !== undefined && !request.isForced) requireCompatible(before, { service, keys });
+  const needed = encodeNeededFiles(registry, service);
+  if (needed.length > NEEDED_BYTES_MAX) {
+    const text =
+      `the messages of ${protobufService} take ${needed.length} bytes to describe, and may take ` +
+      `${NEEDED_BYTES_MAX}; build the set from the files that the service needs`;
+    throw new ServerError("CONTRACT_INVALID", text);
+  }
+  const contract = {
+    ...before,
+    service: request.service,
+    protobufService,
+    revision: (before?.revision ?? 0) + 1,
+    updatedAtMs: nowMs,
+    keys,
+    keySettings,
+    descriptorSet: Buffer.from(needed).toString("base64"),
+  };
+  // Whatever is wrong with it shows here, and not in calls.
+  new ContractMethods(contract);
+  return contract;
+}
+
+function readSet(bytes: Uint8Array): readonly RawFile[] {
+  const start = Buffer.from(bytes.subarray(0, 1_000)).toString("latin1");
+  if (/^\s*(\/\/|\/\*|syntax\b|edition\b|package\b)/.test(start)) {
+    throw invalid("this is a .proto file, and not a descriptor set");
+  }
+  try {
+    const given = readRawFiles(bytes);
+    const isLinked = given.some(({ dependencies }) => dependencies.length > 0);
+    const files = isLinked ? given : readRawFiles(linkFiles(bytes));
+    if (files.some(({ services }) => services.length > 0)) return files;
+  } catch (error) {
+    if (!(error instanceof WireFormatError)) throw error;
+    throw invalid(`this is no descriptor set: ${error.message}`);
+  }
+  throw invalid("the descriptor set has no service");
+}
+
+/** @throws ServerError if it is not clear which one is meant */
+function chooseService(
+  files: readonly RawFile[],
+  { service, protobufService }: ContractRequest,
+  before: string | undefined,
+): string {
+  const names = files.flatMap(({ services }) => services);
+  const list = names.join(", ");
+  if (protobufService !== undefined) {
+    if (names.includes(protobufService)) return protobufService;
+    throw invalid(`the descriptor set has no service ${protobufService}, but ${list}`);
+  }
+  const known = names.find((name) => name === before || name === service);
+  if (known !== undefined) return known;
+  const simple = names.filter((name) => simpleNameOf(name) === simpleNameOf(service));
+  const candidates = simple.length === 0 ? names : simple;
+  if (candidates.length === 1) return candidates[0] as string;
+  const how = "name one of them as protobuf_service, which the command has as --protobuf-service";
+  throw invalid(`several services could stand for '${service}': ${list}; ${how}`);
+}
+
+function simpleNameOf(name: string): string {
+  return name.slice(name.lastIndexOf(".") + 1);
+}
+
+function requireCompatible(
+  before: StoredContract,
+  after: Parameters<typeof findProblems>[1],
+): void {
+  const { service } = new ContractMethods(before);
+  const problems = findProblems({ service, keys: before.keys }, after);
+  if (problems.length === 0) return;
+  const named = problems.slice(0, NAMED_PROBLEMS_MAX).map((problem) => `\n- ${problem}`);
+  const rest = problems.length - named.length;
+  const more = rest > 0 ? `\n- and ${rest} more` : "";
+  const text = `the new contract of '${before.service}' does not fit the present one:`;
+  throw new ServerError("CONTRACT_INCOMPATIBLE", `${text}${named.join("")}${more}`, {
+    details: { problems },
+  });
+}
+
+function invalid(text: string): ServerError {
+  return new ServerError("CONTRACT_INVALID", text);
+}

@@ -1,0 +1,55 @@
+import type { IngressResponse, ServerExchange } from "#platform/listener/server-exchange";
+import { findHeader } from "#runtime/submit/header-fields";
+import { IngressError, methodNotAllowed } from "#runtime/submit/ingress-error";
+import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
+import { admitRequest } from "./admit-request.ts";
+import { answerGrpc, refusalOf } from "./grpc/answer-grpc.ts";
+import { BUILT_IN_METHODS } from "./grpc/built-in-methods.ts";
+import { grpcFormatOf } from "./grpc/grpc-format.ts";
+import type { RouteAnswer, RouteEnvironment } from "./http/environment.ts";
+import { findHttpRoute } from "./http/find-http-route.ts";
+import type { IngressRequest } from "./http/ingress-request.ts";
+import { ingressErrorResponse } from "./http/responses.ts";
+
+/**
+ * Answers a request in the protocol that its content type names. What it asks for is known before
+ * anything is done for it.
+ *
+ * @throws IngressError also as a rejection
+ */
+export function answerRequest(request: IngressRequest, environment: RouteEnvironment): RouteAnswer {
+  const format = grpcFormatOf(findHeader(request.exchange.headers, "content-type"));
+  if (format === undefined) {
+    const route = findHttpRoute(request.segments);
+    const { operation } = route;
+    request.operation = operation;
+    const { gate } = environment;
+    if (gate === undefined) return route.answer(request, environment);
+    const answer = (allowed: RouteEnvironment) => route.answer(request, allowed);
+    return admitRequest(request, gate, environment, { operation, answer });
+  }
+  if (request.exchange.method !== "POST") throw methodNotAllowed("POST");
+  if (request.exchange.httpVersion === 1 && !format.isWeb) {
+    const text = "gRPC needs HTTP/2; over HTTP/1.1 there is gRPC-Web, or plain JSON";
+    throw new IngressError("NOT_SUPPORTED", text);
+  }
+  const method = BUILT_IN_METHODS.get(request.path);
+  const { operation } = method ?? { operation: INGRESS_OPERATIONS.call };
+  request.operation = operation;
+  const { gate } = environment;
+  if (gate === undefined) return answerGrpc({ request, format, environment }, method);
+  const answer = (allowed: RouteEnvironment) =>
+    answerGrpc({ request, format, environment: allowed }, method);
+  return admitRequest(request, gate, environment, { operation, answer });
+}
+
+/** What a client is told that is refused before its route, or by it, in its own protocol. */
+export function refuseRequest(
+  { headers, httpVersion }: Pick<ServerExchange, "headers" | "httpVersion">,
+  error: IngressError,
+): IngressResponse {
+  const format = grpcFormatOf(findHeader(headers, "content-type"));
+  const isHeard = format !== undefined && (httpVersion === 2 || format.isWeb);
+  if (!isHeard) return ingressErrorResponse(error);
+  return refusalOf(format, error, { headers: error.code === "RATE_LIMITED" ? error.headers : [] });
+}

@@ -1,0 +1,122 @@
+/** Calls of handlers by others than the ports of the ingress, such as the console. */
+
+import type { Secret } from "#base/secret";
+import { encodeSegment } from "#base/url-path";
+import { ServerError } from "#core/errors/index";
+import type { InvocationId } from "#core/model/index";
+import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
+import type { NamedCall, PayloadRules } from "#runtime/calls/named-call";
+import type { SchemaView } from "#runtime/schema/index";
+import { admitCall, type Entrance, prepareCall } from "#runtime/submit/enter-call";
+import { findHeader, findTraceParent, recordHeaders } from "#runtime/submit/header-fields";
+import { handlerNotFound, IngressError, serviceNotFound } from "#runtime/submit/ingress-error";
+import { validateInput } from "#runtime/submit/input-rules";
+import type { FindProviderToken } from "#security/auth/without-credentials";
+import { inputTypeOf } from "./grpc/payload-form.ts";
+
+/** A call that is durable. */
+export interface SentCall {
+  readonly invocationId: InvocationId;
+  /** False: the idempotency key, or workflow, has this invocation already. */
+  readonly isNew: boolean;
+}
+
+/**
+ * Sends a call, and does not wait for its end; rejects with `ServerError` if it is refused.
+ *
+ * @param accepted the secret by which the sender was let in
+ */
+export type SendCall = (call: NamedCall, accepted?: Secret) => Promise<SentCall>;
+
+/** What sending takes. */
+export interface CallerOptions extends Entrance {
+  readonly requestBytesMax: number;
+  /** Undefined on nodes that know no identity provider. */
+  readonly findProviderToken?: FindProviderToken | undefined;
+  schema(): SchemaView;
+}
+
+/** Sends calls, and checks payloads, under the same rules as the ports do. */
+export function createCaller(options: CallerOptions): {
+  readonly sendCall: SendCall;
+  readonly payloadRules: PayloadRules;
+} {
+  const handlers = new HandlerCache(() => options.schema());
+  const checkSize = ({ length }: Uint8Array): void => {
+    if (length <= options.requestBytesMax) return;
+    const limit = `${options.requestBytesMax}, which is ingress.request-size-limit`;
+    throw new ServerError("PAYLOAD_TOO_LARGE", `It has ${length} bytes; the limit is ${limit}`);
+  };
+  const checkInput: PayloadRules["checkInput"] = (call, givenType) => {
+    checkSize(call.payload);
+    try {
+      const entry = findEntry(call, handlers);
+      const contentType = givenType ?? contentTypeOf(call.payload, entry);
+      const bodyIsEmpty = call.payload.length === 0;
+      validateInput(entry.resolved.inputRules, { contentType, bodyIsEmpty });
+      return contentType;
+    } catch (error) {
+      return refuse(error);
+    }
+  };
+  const sendCall: SendCall = async (call, accepted) => {
+    checkSize(call.payload);
+    return send({ call, accepted }, handlers, options).catch(refuse);
+  };
+  return { sendCall, payloadRules: { checkSize, checkInput } };
+}
+
+function refuse(error: unknown): never {
+  if (!(error instanceof IngressError)) throw error;
+  throw new ServerError(error.code, error.message, { cause: error });
+}
+
+function findEntry(
+  { service, handler }: Pick<NamedCall, "service" | "handler">,
+  handlers: HandlerCache,
+): HandlerEntry {
+  const found = handlers.service(service);
+  if (found === undefined) throw serviceNotFound(service);
+  const entry = handlers.handler(found, handler);
+  if (entry === undefined) throw handlerNotFound(service, handler);
+  return entry;
+}
+
+function contentTypeOf(payload: Uint8Array, entry: HandlerEntry): string | undefined {
+  return payload.length === 0 ? undefined : inputTypeOf(entry);
+}
+
+async function send(
+  { call, accepted }: { readonly call: NamedCall; readonly accepted: Secret | undefined },
+  handlers: HandlerCache,
+  entrance: CallerOptions,
+): Promise<SentCall> {
+  const credentials = { accepted, findProviderToken: entrance.findProviderToken };
+  const entry = findEntry(call, handlers);
+  const admitted = admitCall({ ...call, entry }, entrance);
+  const givenType = findHeader(call.headers.flat(), "content-type");
+  const contentType = givenType ?? contentTypeOf(call.payload, entry);
+  const typed = contentType === undefined ? [] : ["content-type", contentType];
+  const send = prepareCall(
+    admitted,
+    {
+      ...call,
+      mode: "send",
+      contentType,
+      headers: () => recordHeaders([...typed, ...call.headers.flat()], pathOf(call), credentials),
+      startMs: () => call.startMs,
+      traceParent: findTraceParent(call.headers.flat()),
+      caller: undefined,
+    },
+    entrance,
+  );
+  const reply = await send();
+  if (reply.kind !== "submitted") throw new Error(`Unexpected reply to a call: ${reply.kind}`);
+  return { invocationId: reply.invocationId, isNew: reply.status === "accepted" };
+}
+
+/** The path under which the same call comes over HTTP. */
+function pathOf({ service, key, handler }: NamedCall): string {
+  const parts = key === undefined ? [service, handler] : [service, key, handler];
+  return `/${parts.map(encodeSegment).join("/")}/send`;
+}

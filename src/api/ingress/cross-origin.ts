@@ -1,0 +1,40 @@
+/** Cross-origin access is wide open. */
+
+import { EMPTY_BODY, type IngressResponse } from "#platform/listener/server-exchange";
+import { findHeader } from "#runtime/submit/header-fields";
+
+const VARY = "origin, access-control-request-method, access-control-request-headers";
+
+/** Adds to a response what browsers need; `headers` are those of the request. */
+export function allowCrossOrigin(
+  response: IngressResponse,
+  headers: readonly string[],
+): IngressResponse {
+  const { status, body, trailers } = response;
+  const extended = withCrossOrigin(response.headers, headers);
+  return trailers === undefined
+    ? { status, headers: extended, body }
+    : { status, headers: extended, body, trailers };
+}
+
+/** Headers of a response with what browsers need; `headers` are those of the request. */
+export function withCrossOrigin(own: readonly string[], headers: readonly string[]): string[] {
+  const origin = findHeader(headers, "origin");
+  const extended = [...own, "vary", VARY, "access-control-allow-credentials", "true"];
+  if (origin === undefined) return extended;
+  extended.push("access-control-allow-origin", origin);
+  // Of others a page sees nothing, `x-restate-id` among them. A `*` does not do with credentials.
+  const names = own.filter((name, i) => i % 2 === 0 && !name.startsWith("access-control-"));
+  if (names.length > 0) extended.push("access-control-expose-headers", names.join(", "));
+  return extended;
+}
+
+/** Answer to `OPTIONS` on any path: methods and headers are mirrored. */
+export function preflightResponse(headers: readonly string[]): IngressResponse {
+  const mirrored: string[] = [];
+  const method = findHeader(headers, "access-control-request-method");
+  if (method !== undefined) mirrored.push("access-control-allow-methods", method);
+  const names = findHeader(headers, "access-control-request-headers");
+  if (names !== undefined) mirrored.push("access-control-allow-headers", names);
+  return allowCrossOrigin({ status: 200, headers: mirrored, body: EMPTY_BODY }, headers);
+}

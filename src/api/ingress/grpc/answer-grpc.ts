@@ -1,0 +1,160 @@
+/** Everything that comes as gRPC: methods of services, and what is built in. */
+
+import type { Contract } from "#api/contracts/index";
+import { loadMessages } from "#core/messages/message";
+import type { IngressResponse } from "#platform/listener/server-exchange";
+import type { StreamedResponse } from "#platform/listener/streamed-response";
+import { findHeader } from "#runtime/submit/header-fields";
+import { IngressError } from "#runtime/submit/ingress-error";
+import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
+import type { RouteResponse } from "../http/environment.ts";
+import { type IngressRequest, READ_BYTES_MAX, withBody } from "../http/ingress-request.ts";
+import {
+  BUILT_IN_SERVICES,
+  type BuiltInMethod,
+  type GrpcCall,
+  type StreamingMethod,
+} from "./built-in-methods.ts";
+import { callContract, findContractCall } from "./call-contract.ts";
+import { callMethod } from "./call-method.ts";
+import { dialInHeaders } from "./dial-in.ts";
+import { type GrpcFormat, grpcResponse, type UnaryAnswer } from "./grpc-format.ts";
+import { refusalTrailers } from "./grpc-status.ts";
+import { HEALTH_SERVICE } from "./health.ts";
+import { type BodyFacts, readMessage } from "./message-frame.ts";
+import { type OnTooLarge, readMessages, streamAnswers } from "./message-stream.ts";
+import type { Method } from "./method.ts";
+import { findMethod } from "./method-names.ts";
+import { RESTATE_INGEST_PATH } from "./restate-ingest.ts";
+
+const ENCODINGS = ["identity", "gzip"];
+/** What clients and load balancers expect of a path without a method. */
+const UNIMPLEMENTED = 12;
+
+/** Answers a call over gRPC, by a built-in method or a handler; refusals end with a status. */
+export async function answerGrpc(
+  call: GrpcCall,
+  builtIn: BuiltInMethod | undefined,
+): Promise<RouteResponse> {
+  const { request, format, environment } = call;
+  try {
+    if (request.path === RESTATE_INGEST_PATH && !environment.takesIngestion) {
+      throw new IngressError("NOT_SUPPORTED", "ingress.ingestion-api.disable is set here");
+    }
+    if (builtIn !== undefined && "stream" in builtIn) return await openStream(call, builtIn.stream);
+    const contract = builtIn ? undefined : environment.contracts?.find(request.segments[0] ?? "");
+    const method =
+      contract === undefined ? findUnary(call, builtIn) : await findOfContract(call, contract);
+    await loadFor(request);
+    const received = await withBody(request, (body) => unpack(call, body));
+    return grpcResponse(format, await method(received));
+  } catch (error) {
+    return refuse(call, error);
+  }
+}
+
+/** Probes do without protobufjs. */
+async function loadFor({ segments }: IngressRequest): Promise<void> {
+  if (segments[0] !== HEALTH_SERVICE) await loadMessages();
+}
+
+/**
+ * Answers a message. What is called is known before the body is read: a stream that is refused may
+ * never end, and load balancers ask for a method that does not exist without a message.
+ */
+type UnaryMethod = (received: Uint8Array) => UnaryAnswer | Promise<UnaryAnswer>;
+
+function findUnary(
+  call: GrpcCall,
+  builtIn: Extract<BuiltInMethod, { readonly answer: Method }> | undefined,
+): UnaryMethod {
+  const { request, environment } = call;
+  if (builtIn !== undefined) {
+    return (received) => builtIn.answer({ request, received, environment });
+  }
+  const [service = "", name = ""] = request.segments;
+  if (BUILT_IN_SERVICES.includes(service)) {
+    throw new IngressError("NOT_SUPPORTED", `the method ${request.path} does not exist`);
+  }
+  const entry = findMethod(environment.handlers, service, name);
+  return (received) => callMethod(entry, { ...call, received });
+}
+
+async function findOfContract(call: GrpcCall, contract: Contract): Promise<UnaryMethod> {
+  const target = await findContractCall(contract, call.request, call.environment);
+  return (received) => callContract(target, { ...call, received });
+}
+
+function unpack(call: GrpcCall, body: Uint8Array): Uint8Array | Promise<Uint8Array> {
+  return readMessage(bytesOf(call.format, body), bodyFactsOf(call));
+}
+
+function bytesOf({ isText }: GrpcFormat, body: Uint8Array): Uint8Array {
+  return isText ? Buffer.from(Buffer.from(body).toString("latin1"), "base64") : body;
+}
+
+function bodyFactsOf({ request, environment }: GrpcCall): BodyFacts {
+  const encoding = findHeader(request.exchange.headers, "grpc-encoding");
+  const { requestBytesMax: most } = environment;
+  const isRead = request.operation?.access === "read";
+  return { encoding, bytesMax: isRead ? Math.min(most, READ_BYTES_MAX) : most };
+}
+
+/** @throws what is no refusal, and therefore a fault of ours */
+function refuse({ request, format }: GrpcCall, error: unknown): IngressResponse {
+  if (!(error instanceof IngressError)) throw error;
+  const isPathUnknown =
+    (error.code === "SERVICE_NOT_FOUND" || error.code === "HANDLER_NOT_FOUND") &&
+    !BUILT_IN_SERVICES.includes(request.segments[0] ?? "");
+  return refusalOf(format, error, {
+    headers: encodingHeaders(request),
+    status: isPathUnknown ? UNIMPLEMENTED : undefined,
+  });
+}
+
+/** Ends a call that was refused with a status. */
+export function refusalOf(
+  format: GrpcFormat,
+  error: IngressError,
+  {
+    headers = [],
+    status,
+  }: { readonly headers?: readonly string[]; readonly status?: number | undefined } = {},
+): IngressResponse {
+  const isTooLarge = error.code === "PAYLOAD_TOO_LARGE";
+  const text = isTooLarge ? "the message is larger than the server takes" : error.message;
+  const trailers = refusalTrailers(error.code, text, { status });
+  return grpcResponse(format, { headers, message: undefined, trailers });
+}
+
+/** Tells a client which compressions there are if it uses another. */
+function encodingHeaders({ exchange }: IngressRequest): readonly string[] {
+  const encoding = findHeader(exchange.headers, "grpc-encoding") ?? "identity";
+  return ENCODINGS.includes(encoding) ? [] : ["grpc-accept-encoding", ENCODINGS.join(",")];
+}
+
+/** @throws IngressError also as a rejection, if the client cannot be understood */
+async function openStream(call: GrpcCall, method: StreamingMethod): Promise<StreamedResponse> {
+  const { request, format, environment } = call;
+  await loadFor(request);
+  const facts = { ...bodyFactsOf(call), budget: environment.bodies };
+  // Browsers say all before they listen.
+  const parts = format.isWeb
+    ? inOnePart(bytesOf(format, await withBody(request, (body) => body)))
+    : request.exchange.readParts();
+  const read = (onTooLarge?: OnTooLarge) => readMessages(parts, { ...facts, onTooLarge });
+  const headers = [...dialInHeaders(call), ...encodingHeaders(request)];
+  const answer = (signal: AbortSignal) => {
+    const { pass, operation } = request;
+    const { gate } = environment;
+    if (pass === undefined || gate === undefined) return method(call, read, signal);
+    // Each record is a call.
+    const paced: typeof read = (onTooLarge) => gate.pace(read(onTooLarge), pass.identity, signal);
+    return pass.watch(method(call, operation === INGRESS_OPERATIONS.ingest ? paced : read, signal));
+  };
+  return streamAnswers(format, answer, headers);
+}
+
+async function* inOnePart(body: Uint8Array): AsyncGenerator<Uint8Array> {
+  yield body;
+}

@@ -1,0 +1,121 @@
+/** The methods that every node has over gRPC, whatever is registered. */
+
+import type { Operation } from "#base/operation";
+import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
+import type { RouteEnvironment } from "../http/environment.ts";
+import type { IngressRequest } from "../http/ingress-request.ts";
+import { DIAL_IN_SERVICE, deskOf, factsOf, pieceFactsOf } from "./dial-in.ts";
+import { follow } from "./follow.ts";
+import { followChanges } from "./follow-changes.ts";
+import type { GrpcFormat } from "./grpc-format.ts";
+import { okTrailers } from "./grpc-status.ts";
+import { checkHealth, HEALTH_SERVICE, watchHealth } from "./health.ts";
+import { ingest } from "./ingest.ts";
+import { INGRESS_METHODS, INGRESS_SERVICE } from "./ingress-service.ts";
+import type { OnTooLarge } from "./message-stream.ts";
+import type { Method } from "./method.ts";
+import type { Reflection } from "./reflection.ts";
+import { ingestAsRestate, RESTATE_INGEST_PATH } from "./restate-ingest.ts";
+
+/** A call over gRPC on its way through its method. */
+export interface GrpcCall {
+  readonly request: IngressRequest;
+  readonly format: GrpcFormat;
+  readonly environment: RouteEnvironment;
+}
+
+/** A method whose requests and answers are streams; it begins to read when it likes. */
+export type StreamingMethod = (
+  call: GrpcCall,
+  read: (onTooLarge?: OnTooLarge) => AsyncGenerator<Uint8Array>,
+  signal: AbortSignal,
+) => AsyncIterable<Uint8Array>;
+
+/** A method: it answers one message, or a stream. */
+export type BuiltInMethod = { readonly operation: Operation } & (
+  | { readonly answer: Method }
+  | { readonly stream: StreamingMethod }
+);
+
+const REFLECTION_SERVICES = [
+  "grpc.reflection.v1.ServerReflection",
+  "grpc.reflection.v1alpha.ServerReflection",
+];
+
+/** Services whose methods are built in, as health checks and reflection name them. */
+export const BUILT_IN_SERVICES: readonly string[] = [
+  INGRESS_SERVICE,
+  HEALTH_SERVICE,
+  ...REFLECTION_SERVICES,
+];
+
+const builtIn = BUILT_IN_SERVICES;
+const { health, ingest: records, reflect: reflection, serve } = INGRESS_OPERATIONS;
+
+const METHODS: Readonly<Record<string, BuiltInMethod>> = {
+  [`/${INGRESS_SERVICE}/Ingest`]: {
+    operation: records,
+    stream: (call, read) => ingest(read, call),
+  },
+  [`/${INGRESS_SERVICE}/Follow`]: {
+    operation: INGRESS_OPERATIONS.follow,
+    stream: ({ environment }, read, signal) => follow(read(), environment, signal),
+  },
+  [`/${INGRESS_SERVICE}/FollowChanges`]: {
+    operation: INGRESS_OPERATIONS.follow_changes,
+    stream: (call, read, signal) => followChanges(read(), call, signal),
+  },
+  [RESTATE_INGEST_PATH]: {
+    operation: records,
+    stream: (call, read) => ingestAsRestate(read(), call),
+  },
+  [`/${HEALTH_SERVICE}/Check`]: {
+    operation: health,
+    answer: async ({ received, environment }) => ({
+      headers: [],
+      message: checkHealth(received, { ...environment, builtIn }),
+      trailers: okTrailers(),
+    }),
+  },
+  [`/${HEALTH_SERVICE}/Watch`]: {
+    operation: health,
+    stream: ({ environment }, read, signal) =>
+      watchHealth(read(), { ...environment, builtIn }, signal),
+  },
+  [`/${DIAL_IN_SERVICE}/Serve`]: {
+    operation: serve,
+    stream: (call, read, signal) => deskOf(call).carry(factsOf(call.request), read(), signal),
+  },
+  [`/${DIAL_IN_SERVICE}/Continue`]: {
+    operation: serve,
+    stream: (call, read) => deskOf(call).takePiece(pieceFactsOf(call.request), read()),
+  },
+  [`/${DIAL_IN_SERVICE}/Follow`]: {
+    operation: serve,
+    stream: (call, _, signal) => deskOf(call).follow(signal),
+  },
+};
+
+export const BUILT_IN_METHODS: ReadonlyMap<string, BuiltInMethod> = new Map<string, BuiltInMethod>([
+  ...Object.entries(METHODS),
+  ...Object.entries(INGRESS_METHODS).map(
+    ([name, method]) => [`/${INGRESS_SERVICE}/${name}`, method] as const,
+  ),
+  ...REFLECTION_SERVICES.map(
+    (name) =>
+      [`/${name}/ServerReflectionInfo`, { operation: reflection, stream: reflect }] as const,
+  ),
+]);
+
+const reflections = new WeakMap<RouteEnvironment, Reflection>();
+
+/** Few ask, so that what describes the services is loaded with the first question. */
+async function* reflect(
+  { environment }: GrpcCall,
+  read: () => AsyncGenerator<Uint8Array>,
+): AsyncGenerator<Uint8Array> {
+  const { Reflection } = await import("./reflection.ts");
+  const answering = reflections.get(environment) ?? new Reflection(environment, builtIn);
+  reflections.set(environment, answering);
+  for await (const received of read()) yield await answering.answer(received);
+}

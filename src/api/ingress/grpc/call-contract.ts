@@ -1,0 +1,152 @@
+/** Methods of contracts: `/acme.v1.Greeter/Greet` calls the handler `greet` of `Greeter`. */
+
+import {
+  type Contract,
+  type ContractMethod,
+  findHandlerName,
+  type MessageForms,
+} from "#api/contracts/index";
+import { EMPTY_BODY } from "#platform/listener/server-exchange";
+import type { HandlerCache, HandlerEntry, ServiceEntry } from "#runtime/calls/handler-cache";
+import type { CallReply } from "#runtime/submit/enter-call";
+import {
+  handlerNotFound,
+  IngressError,
+  invalidArgument,
+  serviceNotFound,
+} from "#runtime/submit/ingress-error";
+import type { RouteEnvironment } from "../http/environment.ts";
+import type { IngressRequest } from "../http/ingress-request.ts";
+import { type ReceivedCall, readMetadata } from "./call-method.ts";
+import type { UnaryAnswer } from "./grpc-format.ts";
+import { failureTrailers, okTrailers, refusalTrailers } from "./grpc-status.ts";
+import { type HandlerCall, invokeHandler } from "./invoke-handler.ts";
+import { inputFormOf, outputFormOf } from "./payload-form.ts";
+
+/** A method with the handler that it stands for. */
+export interface ContractCall {
+  readonly method: ContractMethod;
+  readonly entry: HandlerEntry;
+}
+
+/** Finds what a path names, before its message is read. @throws IngressError also as a rejection */
+export async function findContractCall(
+  contract: Contract,
+  { path, segments }: IngressRequest,
+  { handlers }: RouteEnvironment,
+): Promise<ContractCall> {
+  const { service: name, protobufService } = contract.stored;
+  const [, methodName = ""] = segments;
+  const method = (await contract.methods()).find(methodName);
+  if (method === undefined) {
+    const text = `the contract ${protobufService} has no method '${methodName}'`;
+    throw new IngressError("NOT_SUPPORTED", text);
+  }
+  if (method.isStreaming) {
+    const text = `${path} is a method with a stream, which handlers cannot serve`;
+    throw new IngressError("NOT_SUPPORTED", `${text}; offer one with one request and one answer`);
+  }
+  const service = handlers.service(name);
+  if (service === undefined) throw serviceNotFound(name);
+  const entry = handlerOf(handlers, service, methodName);
+  if (entry === undefined) throw handlerNotFound(name, methodName);
+  return { method, entry };
+}
+
+/** By service, which is another object after each change of its handlers. */
+const found = new WeakMap<ServiceEntry, Map<string, HandlerEntry>>();
+
+function handlerOf(
+  handlers: HandlerCache,
+  service: ServiceEntry,
+  method: string,
+): HandlerEntry | undefined {
+  const known = found.get(service) ?? new Map<string, HandlerEntry>();
+  found.set(service, known);
+  const before = known.get(method);
+  if (before !== undefined) return before;
+  const name = findHandlerName(handlers.handlerNames(service.name), method);
+  const entry = name === undefined ? undefined : handlers.handler(service, name);
+  if (entry !== undefined) known.set(method, entry);
+  return entry;
+}
+
+/** Calls the handler with a message that is already unpacked. @throws IngressError */
+export async function callContract(
+  { method, entry }: ContractCall,
+  { request, received, format, environment }: ReceivedCall,
+): Promise<UnaryAnswer> {
+  const metadata = readMetadata(request.exchange.headers);
+  const isBinaryInside = inputFormOf(entry) === "bytes";
+  const { payload, key } = readRequest(method, received, {
+    isJson: format.isJson,
+    isBinaryInside,
+  });
+  const call: HandlerCall = {
+    ...metadata,
+    entry,
+    key: chooseKey(metadata.key, entry.plainTarget.serviceType === "service" ? undefined : key),
+    payload: isInputNeeded(method, entry) ? payload : EMPTY_BODY,
+  };
+  if (call.key === undefined && method.key !== undefined) requireKey(method, entry);
+  const reply = await invokeHandler(request, call, environment);
+  return answerOf(reply, method, {
+    isJson: format.isJson,
+    isBinaryInside: outputFormOf(entry) === "bytes",
+  });
+}
+
+function readRequest(
+  method: ContractMethod,
+  received: Uint8Array,
+  forms: MessageForms,
+): ReturnType<ContractMethod["readRequest"]> {
+  try {
+    return method.readRequest(received, forms);
+  } catch (error) {
+    throw invalidArgument(`the message is no ${method.inputType}: ${(error as Error).message}`);
+  }
+}
+
+/** Handlers without input get none; a message that can say nothing is none, if none will do. */
+function isInputNeeded({ hasInput }: ContractMethod, { resolved }: HandlerEntry): boolean {
+  return resolved.inputRules.some(
+    (rule) => rule.kind === "content-type" && (hasInput || rule.bodyRequired),
+  );
+}
+
+function chooseKey(named: string | undefined, held: string | undefined): string | undefined {
+  if (named === undefined || held === undefined || named === held) return named ?? held;
+  const text = `the key is '${held}' in the message and '${named}' in the metadata; leave one out`;
+  throw invalidArgument(text);
+}
+
+function requireKey({ inputType, key }: ContractMethod, { plainTarget }: HandlerEntry): void {
+  const { service, serviceType } = plainTarget;
+  if (serviceType === "service") return;
+  const text = `'${service}' has one instance per key: name it in '${key}' of ${inputType}`;
+  throw invalidArgument(text);
+}
+
+function answerOf(reply: CallReply, method: ContractMethod, forms: MessageForms): UnaryAnswer {
+  const { invocationId } = reply;
+  const headers = ["x-restate-id", invocationId];
+  if (reply.kind === "submitted") {
+    const message = forms.isJson ? Buffer.from("{}") : EMPTY_BODY;
+    return { headers, message, trailers: okTrailers() };
+  }
+  const { result } = reply;
+  if (result.kind === "failure") {
+    const trailers = failureTrailers(invocationId, result.failure);
+    return { headers, message: undefined, trailers };
+  }
+  try {
+    const message = method.writeResult(result.value, forms);
+    return { headers, message, trailers: okTrailers() };
+  } catch (error) {
+    const reason = `the result of ${invocationId} is no ${method.outputType}`;
+    const text = `${reason}: ${(error as Error).message}`;
+    const trailers = refusalTrailers("RESULT_AGAINST_CONTRACT", text, { id: invocationId });
+    return { headers, message: undefined, trailers };
+  }
+}

@@ -1,0 +1,42 @@
+/** Messages that name a handler and what it is called with. */
+import { EMPTY_BODY } from "#platform/listener/server-exchange";
+import { invalidArgument } from "#runtime/submit/ingress-error";
+import type { RouteEnvironment } from "../http/environment.ts";
+import type { HandlerCall } from "./invoke-handler.ts";
+import { decodeToJson } from "./json-value.ts";
+import { findNamed } from "./method-names.ts";
+
+/** Fields that a client may leave out. */
+export type Maybe<T> = { readonly [K in keyof T]?: T[K] | undefined };
+
+export type Target = Maybe<{ service: string; handler: string; key: string; scope: string }>;
+
+/** JSON as a message that is not unpacked yet, or bytes. */
+export type Payload = Maybe<{ json: Uint8Array; data: Uint8Array }>;
+
+export type Call = Maybe<{
+  target: Target;
+  input: Payload;
+  idempotencyKey: string;
+  limitKey: string;
+}>;
+/** @throws IngressError if there is no such handler, or the input cannot be read */
+export function understand(
+  { target, input, idempotencyKey, limitKey }: Call,
+  { handlers }: RouteEnvironment,
+): Omit<HandlerCall, "isSend" | "delay"> {
+  const { service = "", handler = "", key, scope } = target ?? {};
+  const entry = findNamed(handlers, service, handler);
+  const payload = payloadOf(input);
+  return { entry, key, keyPlace: "'key' of the target", scope, limitKey, idempotencyKey, payload };
+}
+
+/** @throws IngressError if it cannot be read */
+export function payloadOf(payload: Payload | undefined): Uint8Array {
+  if (payload?.json === undefined) return payload?.data ?? EMPTY_BODY;
+  try {
+    return Buffer.from(decodeToJson(payload.json), "utf8");
+  } catch (error) {
+    throw invalidArgument(`the JSON of the message cannot be read: ${(error as Error).message}`);
+  }
+}

@@ -1,0 +1,93 @@
+/** Handlers as methods: `/Greeter/greet` calls the handler `greet` of the service `Greeter`. */
+import type { HandlerEntry } from "#runtime/calls/handler-cache";
+import type { CallReply } from "#runtime/submit/enter-call";
+import { findAsciiHeader, findHeader } from "#runtime/submit/header-fields";
+import { invalidArgument } from "#runtime/submit/ingress-error";
+import type { RouteEnvironment } from "../http/environment.ts";
+import type { IngressRequest } from "../http/ingress-request.ts";
+import type { GrpcFormat, UnaryAnswer } from "./grpc-format.ts";
+import { failureTrailers, okTrailers } from "./grpc-status.ts";
+import { type HandlerCall, invokeHandler } from "./invoke-handler.ts";
+import {
+  inputFormOf,
+  outputFormOf,
+  type PayloadForm,
+  toMessage,
+  toPayload,
+} from "./payload-form.ts";
+
+/** Metadata that says more than the message. */
+const METADATA = {
+  key: "stet-key",
+  /** For keys that are not ASCII: gRPC sends it as base64. */
+  binaryKey: "stet-key-bin",
+  scope: "stet-scope",
+  limitKey: "stet-limit-key",
+  /** Any value but false. */
+  send: "stet-send",
+  delay: "stet-delay",
+  idempotencyKey: "idempotency-key",
+} as const;
+
+const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+/** A call with its message, which is already unpacked. */
+export interface ReceivedCall {
+  readonly request: IngressRequest;
+  readonly received: Uint8Array;
+  readonly format: GrpcFormat;
+  readonly environment: RouteEnvironment;
+}
+
+/** Calls the handler that the path names. */
+export async function callMethod(
+  entry: HandlerEntry,
+  { request, received, format, environment }: ReceivedCall,
+): Promise<UnaryAnswer> {
+  const metadata = readMetadata(request.exchange.headers);
+  const payload = format.isJson ? received : toPayload(received, inputFormOf(entry));
+  const reply = await invokeHandler(request, { ...metadata, entry, payload }, environment);
+  return answerOf(reply, { format, form: outputFormOf(entry) });
+}
+
+/** What the metadata says of a call. @throws IngressError if it is not readable */
+export function readMetadata(headers: readonly string[]): Omit<HandlerCall, "entry" | "payload"> {
+  const send = findAsciiHeader(headers, METADATA.send);
+  return {
+    key: keyOf(headers),
+    keyPlace: `'${METADATA.key}' in the metadata`,
+    scope: findAsciiHeader(headers, METADATA.scope),
+    limitKey: findAsciiHeader(headers, METADATA.limitKey),
+    idempotencyKey: findAsciiHeader(headers, METADATA.idempotencyKey),
+    isSend: send !== undefined && send !== "false",
+    delay: findAsciiHeader(headers, METADATA.delay),
+  };
+}
+
+function keyOf(headers: readonly string[]): string | undefined {
+  const binary = findHeader(headers, METADATA.binaryKey);
+  if (binary === undefined) return findAsciiHeader(headers, METADATA.key);
+  try {
+    return strictUtf8.decode(Buffer.from(binary, "base64"));
+  } catch {
+    throw invalidArgument(`the key in ${METADATA.binaryKey} is not UTF-8`);
+  }
+}
+
+function answerOf(
+  reply: CallReply,
+  { format, form }: { readonly format: GrpcFormat; readonly form: PayloadForm },
+): UnaryAnswer {
+  const headers = ["x-restate-id", reply.invocationId];
+  if (reply.kind === "submitted") {
+    const message = format.isJson ? Buffer.from("null") : toMessage(new Uint8Array(0), form);
+    return { headers, message, trailers: okTrailers() };
+  }
+  const { result, invocationId } = reply;
+  if (result.kind === "failure") {
+    const trailers = failureTrailers(invocationId, result.failure);
+    return { headers, message: undefined, trailers };
+  }
+  const message = format.isJson ? result.value : toMessage(result.value, form);
+  return { headers, message, trailers: okTrailers() };
+}

@@ -1,0 +1,71 @@
+/** Handlers that no node can reach: who of them may dial in, and under which name. */
+import { DIAL_IN_NAME_RULE, isDialInName } from "#core/model/index";
+import { findHeader } from "#runtime/submit/header-fields";
+import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
+import type { DialInDesk, RouteEnvironment } from "../http/environment.ts";
+import type { IngressRequest } from "../http/ingress-request.ts";
+import type { GrpcFormat } from "./grpc-format.ts";
+
+export const DIAL_IN_SERVICE = "stet.deployment.v1.DialIn";
+
+const PATHS = `/${DIAL_IN_SERVICE}/`;
+
+/** Whether a request comes from handlers that dial in, or want to. */
+export function isOfDialIns(target: string): boolean {
+  return target.startsWith(PATHS);
+}
+
+interface DialInCall {
+  readonly format: GrpcFormat;
+  readonly request: IngressRequest;
+  readonly environment: RouteEnvironment;
+}
+
+/** The desk that accepts the process. @throws IngressError if it may not dial in */
+export function deskOf({ request, format, environment }: DialInCall): DialInDesk {
+  const { headers, connection } = request.exchange;
+  const { dialIns } = environment;
+  if (dialIns === undefined) {
+    throw new IngressError("FEATURE_DISABLED", "handlers may not dial in here; see docs/grpc.md");
+  }
+  if (format.isWeb) throw new IngressError("NOT_SUPPORTED", "handlers dial in with gRPC itself");
+  // Else a page in a browser beside a node could take its calls.
+  if (findHeader(headers, "origin") !== undefined) {
+    throw new IngressError("UNAUTHENTICATED", "browsers may not dial in");
+  }
+  if (request.pass !== undefined) return dialIns;
+  const problem = dialIns.findProblem(findHeader(headers, "stet-secret"), connection);
+  if (problem !== undefined) throw new IngressError("UNAUTHENTICATED", problem);
+  return dialIns;
+}
+
+/** Identifies the process that dials in. @throws IngressError if its name is not valid */
+export function factsOf({ exchange }: IngressRequest): {
+  readonly name: string;
+  readonly process: string;
+  readonly stream: string | undefined;
+} {
+  const name = findHeader(exchange.headers, "stet-name") ?? "";
+  const process = findHeader(exchange.headers, "stet-process") ?? "";
+  const stream = findHeader(exchange.headers, "stet-stream");
+  if (isDialInName(name)) return { name, process, stream };
+  throw invalidArgument(`'${name}' is no name: ${DIAL_IN_NAME_RULE}`);
+}
+
+/** Which piece of an answer comes, and of which stream. */
+export function pieceFactsOf({ exchange }: IngressRequest): {
+  readonly stream: string;
+  readonly number: number;
+} {
+  const stream = findHeader(exchange.headers, "stet-stream") ?? "";
+  return { stream, number: Number(findHeader(exchange.headers, "stet-piece")) };
+}
+
+/** Behind a load balancer they cannot know which node they have reached, nor what it can do. */
+export function dialInHeaders({ request, environment }: DialInCall): readonly string[] {
+  const isDialIn = request.segments[0] === DIAL_IN_SERVICE;
+  const nodeId = environment.dialIns?.nodeId;
+  return isDialIn && nodeId !== undefined
+    ? ["stet-node", String(nodeId), "stet-takes-pieces", "1"]
+    : [];
+}

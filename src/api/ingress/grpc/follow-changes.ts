@@ -1,0 +1,112 @@
+/** The change feed over gRPC. */
+
+import type { FeedEvent } from "#connectors/change-feed/feed-event";
+import { ServerError } from "#core/errors/index";
+import { EMPTY_BODY } from "#platform/listener/server-exchange";
+import { IngressError } from "#runtime/submit/ingress-error";
+import { shuttingDown } from "#runtime/submit/routing-failure";
+import { feedFacts, printFacts } from "#security/audit/facts";
+import { NO_AUDIT } from "#security/audit/no-audit";
+import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
+import type { RouteEnvironment } from "../http/environment.ts";
+import type { IngressRequest } from "../http/ingress-request.ts";
+import { ingressMessage } from "./ingress-message.ts";
+import { failureMessageOf } from "./outcome.ts";
+
+/** A quiet stream sends its cursor this often. */
+const QUIET_MS = 10_000;
+/** Most clients refuse messages above 4 MiB. */
+const VALUE_BYTES_DEFAULT = 4 * 1024 * 1024 - 64 * 1024;
+const TYPES = { set: 1, clear: 2, "clear-all": 3, completed: 4 } as const;
+
+const requestMessage = ingressMessage<{
+  cursor: string;
+  services: string[];
+  maxValueBytes: number;
+}>("FollowChangesRequest");
+const responseMessage = ingressMessage<{ cursor: string; change: object }>("FollowChangesResponse");
+
+interface Asked {
+  readonly request: IngressRequest;
+  readonly environment: RouteEnvironment;
+}
+
+/** @throws IngressError */
+export async function* followChanges(
+  messages: AsyncIterator<Uint8Array>,
+  call: Asked,
+  client: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  const { changeFeed, gate, limits, stopping } = call.environment;
+  const { value } = await messages.next();
+  const { cursor, services, maxValueBytes } = requestMessage.decode(value ?? EMPTY_BODY);
+  const ended = new AbortController();
+  const signal = AbortSignal.any([client, stopping, ended.signal]);
+  try {
+    const feed = await changeFeed?.();
+    if (feed === undefined) throw new IngressError("CHANGE_FEED_OFF", "the change feed is off");
+    await feed.settings();
+    // An ingress is often public, and the feed shows the state of every object.
+    const isAllowed = (): boolean =>
+      gate !== undefined || feed.document.settings?.isIngressOpen !== false;
+    const asked = { cursor: cursor || "now", services, limits, signal };
+    const reader = await recordReader(call, asked, () => {
+      if (!isAllowed()) throw needsTokens();
+      return feed.follow(asked);
+    });
+    let isQuiet = true;
+    while (!reader.isOver) {
+      if (isQuiet) yield responseMessage.encode({ cursor: reader.cursor });
+      isQuiet = true;
+      const events = await reader.next(QUIET_MS);
+      if (!isAllowed()) throw needsTokens();
+      for (const event of events) {
+        isQuiet = false;
+        const change = changeOf(event, maxValueBytes || VALUE_BYTES_DEFAULT);
+        yield responseMessage.encode({ cursor: reader.cursor, change });
+      }
+    }
+  } catch (error) {
+    throw error instanceof ServerError ? new IngressError(error.code, error.message) : error;
+  } finally {
+    ended.abort();
+  }
+  // The client goes on at another node.
+  if (!client.aborted) throw shuttingDown();
+}
+
+/** The feed shows all state, so its readers are in the audit log even if calls are not. */
+async function recordReader<T>(
+  { request, environment: { feedAudit = NO_AUDIT } }: Asked,
+  { cursor, services = [] }: { readonly cursor: string; readonly services: string[] | undefined },
+  open: () => Promise<T>,
+): Promise<T> {
+  const identity = request.pass?.identity;
+  const event = {
+    operation: INGRESS_OPERATIONS.follow_changes,
+    identity: identity ?? ({ name: "anyone", proof: "open", roles: [] } as const),
+    address: request.exchange.connection.remoteAddress,
+    // Strangers could cause entries without a bound, with other names each time.
+    ...(identity && printFacts(feedFacts(cursor, services))),
+  };
+  return await feedAudit.record(event, open, (outcome) => {
+    if (!("error" in outcome)) return {};
+    const { error } = outcome;
+    const isKnown = error instanceof ServerError || error instanceof IngressError;
+    return { error: isKnown ? error.code : "INTERNAL" };
+  });
+}
+
+function changeOf(event: FeedEvent, valueBytesMax: number): object {
+  const { type, value, failure } = event;
+  const omitted = value &&
+    value.length > valueBytesMax && { value: undefined, omittedBytes: value.length };
+  return { ...event, type: TYPES[type], failure: failure && failureMessageOf(failure), ...omitted };
+}
+
+function needsTokens(): IngressError {
+  const text =
+    "this ingress asks for no tokens, so it does not serve the change feed. Set " +
+    'ingress.require-token, or allow everyone with "stet change-feed enable --open-ingress"';
+  return new IngressError("ROLE_INSUFFICIENT", text);
+}

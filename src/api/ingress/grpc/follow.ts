@@ -1,0 +1,153 @@
+/** The stream of those who follow an invocation. */
+
+import { COMMAND_TYPES, type InvocationId, type InvocationResult } from "#core/model/index";
+import { EMPTY_BODY } from "#platform/listener/server-exchange";
+import {
+  callerOf,
+  InvocationFollower,
+  type KnownProgress,
+  type PartitionClient,
+} from "#runtime/partition/index";
+import { IngressError } from "#runtime/submit/ingress-error";
+import { refuseRoutingFailure, shuttingDown } from "#runtime/submit/routing-failure";
+import type { RouteEnvironment } from "../http/environment.ts";
+import type { Payload } from "./call-message.ts";
+import { ingressMessage } from "./ingress-message.ts";
+import { idOf, type NamedInvocation, unknownInvocation } from "./named-invocation.ts";
+import { toldOutcome } from "./outcome.ts";
+import { statusOf } from "./status.ts";
+import { stepOf } from "./step.ts";
+
+const requestMessage = ingressMessage<{ invocation: NamedInvocation; cursor: string }>(
+  "FollowRequest",
+);
+
+interface FollowEvent {
+  readonly cursor: string;
+  readonly status: ReturnType<typeof statusOf>;
+  readonly step: ReturnType<typeof stepOf>;
+  readonly end: { readonly output: Payload | undefined; readonly stepsAreLost: boolean };
+}
+const eventMessage = ingressMessage<FollowEvent>("FollowEvent");
+
+/** Mark of a cursor behind the last event. */
+const OVER = "over";
+const CURSOR = /^(\d{1,15})\.(\d{1,15})\.([a-z]+(?:-[a-z0-9]+)*)?$/;
+
+/**
+ * Tells what an invocation does until it has ended: steps in the order of its journal, its status
+ * whenever that is another one.
+ *
+ * @throws IngressError
+ */
+export async function* follow(
+  messages: AsyncIterator<Uint8Array>,
+  environment: RouteEnvironment,
+  client: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  const { value } = await messages.next();
+  const { invocation, cursor } = requestMessage.decode(value ?? EMPTY_BODY);
+  const id = idOf(invocation);
+  const known = cursor === undefined || cursor === "" ? NOTHING_KNOWN : parseCursor(cursor);
+  if (known.mark === OVER) return;
+  const { stopping } = environment;
+  const signal = AbortSignal.any([client, stopping]);
+  const events = new FollowMessages(id, known, environment.partitions);
+  try {
+    while (!events.isOver && !signal.aborted) yield* events.next(signal);
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  }
+  // The client goes on at another node.
+  if (!events.isOver && stopping.aborted) throw shuttingDown();
+}
+
+const NOTHING_KNOWN: KnownProgress = { incarnation: undefined, entryCount: 0, mark: undefined };
+
+/** @throws IngressError if no node can have given out such a cursor */
+function parseCursor(text: string): KnownProgress {
+  const [, incarnation, entryCount, mark] = CURSOR.exec(text) ?? [];
+  if (incarnation === undefined) {
+    throw new IngressError("INVALID_ARGUMENT", `'${text}' is no cursor of an event`);
+  }
+  return { incarnation: Number(incarnation), entryCount: Number(entryCount), mark };
+}
+
+function encodeEvent(known: KnownProgress, event: Partial<FollowEvent>): Uint8Array {
+  const { incarnation = 0, entryCount, mark = "" } = known;
+  return eventMessage.encode({ cursor: `${incarnation}.${entryCount}.${mark}`, ...event });
+}
+
+/** Prints what is heard of an invocation as messages. */
+class FollowMessages {
+  readonly #id: InvocationId;
+  readonly #partitions: PartitionClient;
+  readonly #follower: InvocationFollower;
+  #lastType: number | undefined;
+  /** Waits for a result that the partition does not keep. */
+  #result: Promise<InvocationResult | undefined> | undefined;
+  isOver = false;
+
+  constructor(id: InvocationId, known: KnownProgress, partitions: PartitionClient) {
+    this.#id = id;
+    this.#partitions = partitions;
+    this.#follower = new InvocationFollower(partitions, id, known);
+  }
+
+  /** Waits for news, and tells them. */
+  async *next(signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    const news = await this.#follower
+      .next(signal)
+      .catch((error: unknown) => refuseRoutingFailure(error, "read"));
+    if (news.kind === "gone") {
+      yield this.#end(await this.#unkeptResult(), false);
+      return;
+    }
+    if (news.kind === "replaced") {
+      const text = "the cursor is of an earlier run with the same id: follow this one without it";
+      throw new IngressError("INVOCATION_NOT_FOUND", text);
+    }
+    const { progress, before } = news;
+    const { known } = this.#follower;
+    for (const [offset, entry] of progress.entries.entries()) {
+      const index = before.entryCount + offset;
+      this.#lastType = entry.type;
+      const told = { ...known, entryCount: index + 1, mark: before.mark };
+      yield encodeEvent(told, { step: stepOf(this.#id, index, entry) });
+    }
+    if (progress.hasMore) return;
+    if (known.mark !== before.mark) {
+      yield encodeEvent(known, { status: statusOf(this.#id, progress) });
+    }
+    if (progress.result !== undefined) yield this.#end(progress.result, progress.isJournalKept);
+    else if (!progress.isResultKept) this.#result ??= this.#attach(signal);
+  }
+
+  #end(result: InvocationResult, isJournalKept: boolean): Uint8Array {
+    this.isOver = true;
+    const stepsAreLost = !isJournalKept && this.#lastType !== COMMAND_TYPES.output;
+    const { value: output, ...told } = toldOutcome(result);
+    const known = { ...this.#follower.known, mark: OVER };
+    return encodeEvent(known, { end: { ...told, output, stepsAreLost } });
+  }
+
+  /** Has the result sent here, since it is forgotten with the end of the invocation. */
+  async #attach(signal: AbortSignal): Promise<InvocationResult | undefined> {
+    const request = { kind: "attach-invocation", invocationId: this.#id } as const;
+    try {
+      const reply = await this.#partitions.request(this.#id, request, callerOf(signal));
+      return reply.kind === "result" ? reply.result : undefined;
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** @throws IngressError if it is lost, or never was */
+  async #unkeptResult(): Promise<InvocationResult> {
+    const result = await this.#result;
+    if (result !== undefined) return result;
+    if (this.#follower.known.incarnation === undefined) throw unknownInvocation(this.#id);
+    const text = `the invocation ${this.#id} has ended, and its handler keeps no results`;
+    throw new IngressError("INVOCATION_NOT_FOUND", text);
+  }
+}

@@ -1,0 +1,57 @@
+/** The forms of gRPC that clients speak: over HTTP/2, and gRPC-Web for browsers. */
+import type { IngressResponse } from "#platform/listener/server-exchange";
+import { frameOf, trailersFrame } from "./message-frame.ts";
+
+/** What a content type of gRPC says. */
+export interface GrpcFormat {
+  readonly contentType: string;
+  /** Trailers are the end of the body. */
+  readonly isWeb: boolean;
+  /** The whole body is base64. */
+  readonly isText: boolean;
+  /** Messages are JSON, and not protobuf. */
+  readonly isJson: boolean;
+}
+
+const CONTENT_TYPE = /^application\/grpc(-web)?(-text)?(?:\+(proto|json))?(?:;.*)?$/;
+const formats = new Map<string, GrpcFormat>();
+const FORMATS_MAX = 64;
+
+/** Reads a content type; undefined if it is none of gRPC. */
+export function grpcFormatOf(contentType: string | undefined): GrpcFormat | undefined {
+  if (contentType?.startsWith("application/grpc") !== true) return undefined;
+  const known = formats.get(contentType);
+  if (known !== undefined) return known;
+  const match = CONTENT_TYPE.exec(contentType);
+  if (match === null) return undefined;
+  const [, web, text, subtype] = match;
+  const format = {
+    contentType,
+    isWeb: web !== undefined,
+    isText: text !== undefined,
+    isJson: subtype === "json",
+  };
+  if (formats.size < FORMATS_MAX) formats.set(contentType, format);
+  return format;
+}
+
+/** The answer to a unary call; without a message if it failed. */
+export interface UnaryAnswer {
+  /** Names in lower case, alternating with values. */
+  readonly headers: readonly string[];
+  readonly message: Uint8Array | undefined;
+  readonly trailers: readonly string[];
+}
+
+export function grpcResponse(format: GrpcFormat, answer: UnaryAnswer): IngressResponse {
+  const headers = ["content-type", format.contentType, ...answer.headers];
+  const body = answer.message === undefined ? new Uint8Array(0) : frameOf(answer.message);
+  if (!format.isWeb) return { status: 200, headers, body, trailers: answer.trailers };
+  const whole = Buffer.concat([body, trailersFrame(answer.trailers)]);
+  return { status: 200, headers, body: format.isText ? textOf(whole) : whole };
+}
+
+/** Bytes as clients get them that can read only text. */
+export function textOf(bytes: Uint8Array): Uint8Array {
+  return Buffer.from(Buffer.from(bytes).toString("base64"), "latin1");
+}

@@ -1,0 +1,147 @@
+/** How a call over gRPC ends: status, message, and details that programs can read. */
+import { encodeLone } from "#base/lone-codec";
+import { bytes, field, message, pair, repeated, string, uint } from "#base/wire-codec";
+import { type ErrorCode, grpcStatusOf } from "#core/errors/index";
+import type { Failure, InvocationId } from "#core/model/index";
+
+const OK: readonly string[] = ["grpc-status", "0"];
+const UNKNOWN = 2;
+/** HTTP statuses, which handlers give their failures, as statuses of gRPC. */
+const STATUS_OF_CODE: ReadonlyMap<number, number> = new Map([
+  [400, 3],
+  [401, 16],
+  [403, 7],
+  [404, 5],
+  [408, 4],
+  [409, 10],
+  [412, 9],
+  [413, 8],
+  [416, 11],
+  [429, 8],
+  [499, 1],
+  [501, 12],
+  [503, 14],
+  [504, 4],
+]);
+const DOMAIN = "stet";
+/**
+ * Clients in Java take trailers of 8 KiB, and may end the connection with all its calls after
+ * larger ones; those in Python refuse some from 8 KiB on. Proxies may add the rest.
+ */
+const TRAILERS_BYTES_MAX = 7_680;
+/** What surrounds the details, and what clients count for each trailer: 32 bytes and its name. */
+const ENVELOPE_BYTES = 256;
+/** What an entry of the metadata takes beside its key and value. */
+const ENTRY_BYTES = 16;
+const MESSAGE_CHARACTERS_MAX = 2_048;
+/** Of the message as it is sent: a character of Japanese takes 9 bytes. */
+const ENCODED_MESSAGE_BYTES_MAX = 3_072;
+
+interface ErrorInfo {
+  readonly reason: string;
+  readonly domain: string;
+  readonly metadata: readonly (readonly [string, string])[];
+}
+
+/** `google.rpc.ErrorInfo`. */
+const errorInfoCodec = message<ErrorInfo>({
+  reason: field(1, string),
+  domain: field(2, string),
+  metadata: repeated(3, pair(string, string)),
+});
+
+interface Detail {
+  readonly typeUrl: string;
+  readonly value: Uint8Array;
+}
+
+/** `google.rpc.Status`, with its details as `google.protobuf.Any`. */
+const statusCodec = message<{ code: number; message: string; details: readonly Detail[] }>({
+  code: field(1, uint),
+  message: field(2, string),
+  details: repeated(3, message<Detail>({ typeUrl: field(1, string), value: field(2, bytes) })),
+});
+
+/** Trailers of a call that ended well. */
+export function okTrailers(): readonly string[] {
+  return OK;
+}
+
+interface RefusalOptions {
+  /** Of the invocation, if there is one all the same. */
+  readonly id?: InvocationId;
+  /** Instead of the usual one of the error. */
+  readonly status?: number | undefined;
+}
+
+export function refusalTrailers(
+  code: ErrorCode,
+  text: string,
+  { id, status = grpcStatusOf(code) }: RefusalOptions = {},
+): readonly string[] {
+  const metadata = id === undefined ? [] : [["invocation_id", id] as const];
+  return trailersOf(status, text, { reason: code, domain: DOMAIN, metadata });
+}
+
+/** Trailers of an invocation that failed. */
+export function failureTrailers(id: InvocationId, failure: Failure): readonly string[] {
+  const { code, message, metadata = [] } = failure;
+  return trailersOf(STATUS_OF_CODE.get(code) ?? UNKNOWN, message, {
+    reason: "INVOCATION_FAILED",
+    domain: DOMAIN,
+    metadata: [["code", String(code)], ["invocation_id", id], ...metadata],
+  });
+}
+
+function trailersOf(code: number, text: string, info: ErrorInfo): readonly string[] {
+  const { message, encoded } = shortenMessage(text);
+  const detailsBytesMax = ((TRAILERS_BYTES_MAX - encoded.length) * 3) / 4;
+  const roomBytes = detailsBytesMax - Buffer.byteLength(message) - ENVELOPE_BYTES;
+  const fitting = { ...info, metadata: entriesWithin(roomBytes, info.metadata) };
+  const typeUrl = "type.googleapis.com/google.rpc.ErrorInfo";
+  const details = [{ typeUrl, value: encodeLone(errorInfoCodec, fitting) }];
+  const status = encodeLone(statusCodec, { code, message, details });
+  return [
+    "grpc-status",
+    String(code),
+    "grpc-message",
+    encoded,
+    "grpc-status-details-bin",
+    Buffer.from(status).toString("base64").replaceAll("=", ""),
+  ];
+}
+
+/** Leaves out whole entries: half a value could be taken for another. */
+function entriesWithin(bytesMax: number, metadata: ErrorInfo["metadata"]): ErrorInfo["metadata"] {
+  let roomBytes = bytesMax;
+  return metadata.filter(([key, value]) => {
+    const bytes = Buffer.byteLength(key) + Buffer.byteLength(value) + ENTRY_BYTES;
+    if (bytes > roomBytes) return false;
+    roomBytes -= bytes;
+    return true;
+  });
+}
+
+/** Printable ASCII without the percent sign; a space at an end would get lost on the way. */
+const PLAIN_MESSAGE = /^(?! )[\x20-\x24\x26-\x7e]*(?<! )$/;
+const PLAIN_CHARACTER = /^[\x20-\x24\x26-\x7e]$/;
+
+/** Cuts a text between two characters, and percent-encodes what is not plain. */
+function shortenMessage(text: string): { readonly message: string; readonly encoded: string } {
+  const beginning = text.slice(0, MESSAGE_CHARACTERS_MAX);
+  if (PLAIN_MESSAGE.test(beginning)) return { message: beginning, encoded: beginning };
+  let encoded = "";
+  let length = 0;
+  for (const character of text) {
+    const next = PLAIN_CHARACTER.test(character) ? character : percentEncode(character);
+    const isTooLong = encoded.length + next.length > ENCODED_MESSAGE_BYTES_MAX;
+    if (isTooLong || length + character.length > MESSAGE_CHARACTERS_MAX) break;
+    encoded += next;
+    length += character.length;
+  }
+  return { message: text.slice(0, length), encoded: encoded.replaceAll(/^ | $/g, "%20") };
+}
+
+function percentEncode(character: string): string {
+  return Buffer.from(character, "utf8").toString("hex").toUpperCase().replaceAll(/../g, "%$&");
+}

@@ -1,0 +1,69 @@
+/** `grpc.health.v1.Health`, which load balancers and probes ask. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { decodeLone, encodeLone } from "#base/lone-codec";
+import { field, message, optional, string, uint } from "#base/wire-codec";
+import { serviceNotFound } from "#runtime/submit/ingress-error";
+import { shuttingDown } from "#runtime/submit/routing-failure";
+import type { RouteEnvironment } from "../http/environment.ts";
+import { readSent } from "./ingress-message.ts";
+import { findServiceByGrpcName } from "./method-names.ts";
+
+/** Full name of the service. */
+export const HEALTH_SERVICE = "grpc.health.v1.Health";
+const SERVING = 1;
+const NOT_SERVING = 2;
+const SERVICE_UNKNOWN = 3;
+/** How often a watched service is looked up, in milliseconds. */
+const WATCH_MS = 1_000;
+
+const requestCodec = message<{ service: string | undefined }>({
+  service: optional(1, string),
+});
+const responseCodec = message<{ status: number }>({ status: field(1, uint) });
+
+/**
+ * Answers a check: a node that answers serves, unless it is about to stop.
+ *
+ * @throws IngressError for an unknown service
+ */
+export function checkHealth(received: Uint8Array, { stopping, ...known }: Watched): Uint8Array {
+  const { service = "" } = readSent(() => decodeLone(requestCodec, received));
+  if (!isKnown(service, known)) throw serviceNotFound(service);
+  return encodeLone(responseCodec, { status: stopping.aborted ? NOT_SERVING : SERVING });
+}
+
+/** Says how a service fares, now and whenever that changes. @throws IngressError */
+export async function* watchHealth(
+  messages: AsyncIterator<Uint8Array>,
+  { stopping, ...known }: Watched,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  const first = await messages.next();
+  if (first.done === true) return;
+  const { service = "" } = readSent(() => decodeLone(requestCodec, first.value));
+  const isOver = AbortSignal.any([signal, stopping]);
+  let told: number | undefined;
+  while (!isOver.aborted) {
+    const status = isKnown(service, known) ? SERVING : SERVICE_UNKNOWN;
+    if (status !== told) yield encodeLone(responseCodec, { status });
+    told = status;
+    // It ends early without harm.
+    await sleep(WATCH_MS, undefined, { signal: isOver }).catch(() => {});
+  }
+  yield encodeLone(responseCodec, { status: NOT_SERVING });
+  throw shuttingDown();
+}
+
+/** Services that a client may ask about. */
+interface Known extends Pick<RouteEnvironment, "handlers" | "contracts"> {
+  readonly builtIn: readonly string[];
+}
+
+/** What a watch looks at. */
+interface Watched extends Known, Pick<RouteEnvironment, "stopping"> {}
+
+function isKnown(service: string, { handlers, contracts, builtIn }: Known): boolean {
+  if (service === "" || builtIn.includes(service)) return true;
+  if (contracts?.find(service) !== undefined) return true;
+  return findServiceByGrpcName(handlers, service) !== undefined;
+}

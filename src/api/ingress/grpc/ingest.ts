@@ -1,0 +1,119 @@
+/** The stream of a producer: records in, what has become of them out. */
+import { ByteReader, WireFormatError } from "#base/byte-reader";
+import { type RecordProgress, RecordStream } from "#runtime/calls/record-stream";
+import {
+  finalRefusalOf,
+  progressOf,
+  type RecordedCall,
+  type RefusedRecord,
+  readRecord,
+  refusedRecord,
+} from "#runtime/submit/enter-record";
+import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
+import { type Call, type Maybe, understand } from "./call-message.ts";
+import { ingressMessage } from "./ingress-message.ts";
+import { type RecordSource, recordedCall } from "./invoke-handler.ts";
+import type { OnTooLarge } from "./message-stream.ts";
+
+type Record = Maybe<{ offset: number; call: Call }>;
+const requestMessage = ingressMessage<{ producer: string; record: Record }>("IngestRequest");
+const progressMessage = ingressMessage<RecordProgress<RefusedRecord>>("IngestResponse");
+
+/** Takes records, and tells what has become of them. @throws IngressError */
+export async function* ingest(
+  read: (onTooLarge: OnTooLarge) => AsyncGenerator<Uint8Array>,
+  source: RecordSource,
+): AsyncGenerator<Uint8Array> {
+  const stream = new RecordStream({}, finalRefusalOf);
+  void new RecordReader(stream, source).run(read);
+  for await (const progress of progressOf(stream, source.environment.stopping)) {
+    yield progressMessage.encode(progress);
+  }
+}
+
+/** Reads what a producer sends. */
+class RecordReader {
+  readonly #stream: RecordStream<RefusedRecord>;
+  readonly #source: RecordSource;
+  #producer: string | undefined;
+  #lastOffset = -1;
+
+  constructor(stream: RecordStream<RefusedRecord>, source: RecordSource) {
+    this.#stream = stream;
+    this.#source = source;
+  }
+
+  async run(read: (onTooLarge: OnTooLarge) => AsyncGenerator<Uint8Array>): Promise<void> {
+    try {
+      const messages = read((beginning) => this.#refuseTooLarge(beginning));
+      for await (const message of messages) {
+        const { producer, record } = requestMessage.decode(message);
+        this.#producer ??= named(producer);
+        if (record !== undefined) await this.#take(record, this.#producer);
+      }
+      named(this.#producer);
+      this.#stream.end();
+    } catch (error) {
+      this.#stream.fail(error);
+    }
+  }
+
+  async #take({ offset = 0, call = {} }: Record, producer: string): Promise<void> {
+    if (!Number.isSafeInteger(offset)) {
+      throw invalidArgument("an offset is 2^53 or more");
+    }
+    if (offset <= this.#lastOffset) {
+      throw invalidArgument(`offset ${offset} follows ${this.#lastOffset}: offsets have to rise`);
+    }
+    this.#lastOffset = offset;
+    const callOf = (): RecordedCall => {
+      const understood = understand(call, this.#source.environment);
+      const { plainTarget } = understood.entry;
+      const isRun = plainTarget.handlerType === "workflow";
+      // Many clients send an empty text for one that is not set.
+      const given = understood.idempotencyKey || undefined;
+      const idempotencyKey = given ?? (isRun ? undefined : `${producer}/${offset}`);
+      const record = { ...understood, idempotencyKey, isSend: true, delay: undefined };
+      return recordedCall(record, this.#source);
+    };
+    const read = readRecord(offset, callOf);
+    await ("submit" in read ? this.#stream.add(read) : this.#stream.refuse(offset, read));
+  }
+
+  /** Such a record costs no other one its place. */
+  async #refuseTooLarge(beginning: Uint8Array): Promise<void> {
+    const { requestBytesMax: bytesMax } = this.#source.environment;
+    const offset = offsetIn(beginning) ?? 0;
+    if (this.#producer === undefined || offset <= this.#lastOffset) {
+      const text = `the record behind offset ${this.#lastOffset} has more than ${bytesMax} bytes`;
+      throw new IngressError("PAYLOAD_TOO_LARGE", text);
+    }
+    this.#lastOffset = offset;
+    const text = `the record has more than ${bytesMax} bytes, which is ingress.request-size-limit`;
+    const error = new IngressError("PAYLOAD_TOO_LARGE", text);
+    await this.#stream.refuse(offset, refusedRecord(offset, error));
+  }
+}
+
+/** @throws IngressError if it is no name */
+function named(producer: string | undefined): string {
+  if (producer !== undefined && producer !== "") return producer;
+  throw invalidArgument("the first request has to name the producer");
+}
+
+/** Tags of the fields before a record's call: all of `Record` begins with its offset. */
+const RECORD_TAG = 0x12;
+const OFFSET_TAG = 0x08;
+
+/** The offset of a record of which there is only the beginning; undefined if it does not say. */
+function offsetIn(beginning: Uint8Array): number | undefined {
+  const reader = new ByteReader(beginning);
+  try {
+    if (reader.readVarint() !== RECORD_TAG) return undefined;
+    reader.readVarint();
+    return reader.readVarint() === OFFSET_TAG ? reader.readVarint() : undefined;
+  } catch (error) {
+    if (error instanceof WireFormatError) return undefined;
+    throw error;
+  }
+}

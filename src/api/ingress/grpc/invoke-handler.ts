@@ -1,0 +1,110 @@
+/** A call over gRPC once it is known what is called, and with what. */
+import type { Clock } from "#base/clock";
+import {
+  admitCall,
+  type CallAddress,
+  type CallContent,
+  type CallReply,
+  prepareCall,
+} from "#runtime/submit/enter-call";
+import type { RecordedCall } from "#runtime/submit/enter-record";
+import { findTraceParent, recordHeaders } from "#runtime/submit/header-fields";
+import { invalidArgument } from "#runtime/submit/ingress-error";
+import { parseExecutionTime, parseTime } from "../http/delay.ts";
+import type { RouteEnvironment } from "../http/environment.ts";
+import { credentialsIn, type IngressRequest } from "../http/ingress-request.ts";
+import { inputTypeOf } from "./payload-form.ts";
+
+export interface HandlerCall extends CallAddress {
+  /** Where the caller names it, for people. */
+  readonly keyPlace: string;
+  readonly limitKey: string | undefined;
+  /** The answer only says that the call is accepted; so it is with a delay. */
+  readonly isSend: boolean;
+  /** How long to wait before the handler runs. */
+  readonly delay: string | undefined;
+  /** When it runs, instead of a delay. */
+  readonly time?: string | undefined;
+  readonly payload: Uint8Array;
+}
+
+/** Belongs to the transport, and is nothing that a handler should see. */
+const TRANSPORT_HEADER = /^(content-type|content-length|te|grpc-.*|stet-.*)$/;
+
+/** @throws IngressError also as a rejection, if the call is refused */
+export async function invokeHandler(
+  request: IngressRequest,
+  call: HandlerCall,
+  environment: RouteEnvironment,
+): Promise<CallReply> {
+  return prepareHandler(request, call, environment)();
+}
+
+/**
+ * Checks all that can be wrong with a call itself; what is returned submits it.
+ *
+ * @throws IngressError if the call is refused
+ */
+export function prepareHandler(
+  request: IngressRequest,
+  call: HandlerCall,
+  environment: RouteEnvironment,
+): () => Promise<CallReply> {
+  const { entry, payload, limitKey } = call;
+  const startMs = startOf(call, environment.clock);
+  const mode = startMs !== undefined || call.isSend ? "send" : "call";
+  request.call = { service: entry.resolved.service, mode };
+  const admitted = admitCall(call, environment, call.keyPlace);
+  const contentType = inputTypeOf(entry);
+  const { headers } = request.exchange;
+  const content: CallContent = {
+    mode,
+    limitKey,
+    payload,
+    contentType: payload.length === 0 ? undefined : contentType,
+    headers: () =>
+      recordHeaders(
+        withoutTransport(headers, contentType),
+        request.path,
+        credentialsIn(request, environment),
+      ),
+    startMs: () => startMs,
+    traceParent: findTraceParent(headers),
+    clientAddress: request.exchange.connection.remoteAddress,
+    // Many sends may come over one exchange, and are answered soon.
+    caller: mode === "call" ? request.exchange : undefined,
+  };
+  return prepareCall(admitted, content, environment);
+}
+
+export interface RecordSource {
+  readonly request: IngressRequest;
+  readonly environment: RouteEnvironment;
+}
+
+/** A call that came as a record in the body of a request. @throws IngressError if it is refused */
+export function recordedCall(
+  call: HandlerCall,
+  { request, environment }: RecordSource,
+): RecordedCall {
+  const submit = prepareHandler({ ...request, call: undefined }, call, environment);
+  return { address: call, byteCount: call.payload.length, submit };
+}
+
+/** When the handler is to run; undefined: at once. @throws IngressError */
+function startOf({ delay, time }: HandlerCall, clock: Clock): number | undefined {
+  if (delay !== undefined && time !== undefined) {
+    throw invalidArgument("give a delay or a time, and not both");
+  }
+  if (time !== undefined) return parseTime(time);
+  return delay === undefined ? undefined : parseExecutionTime(delay, clock.nowMs(), "delay");
+}
+
+function withoutTransport(headers: readonly string[], contentType: string): readonly string[] {
+  const kept = ["content-type", contentType];
+  for (let i = 0; i + 1 < headers.length; i += 2) {
+    const name = headers[i] as string;
+    if (!TRANSPORT_HEADER.test(name)) kept.push(name, headers[i + 1] as string);
+  }
+  return kept;
+}

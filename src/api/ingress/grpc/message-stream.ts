@@ -1,0 +1,138 @@
+/** The messages of a body that arrives in parts, and the answers that leave one by one. */
+import { ByteGatherer } from "#base/byte-gatherer";
+import { BodyError } from "#platform/listener/server-exchange";
+import type { StreamedResponse } from "#platform/listener/streamed-response";
+import { IngressError } from "#runtime/submit/ingress-error";
+import { overloaded } from "#runtime/submit/routing-failure";
+import { bodyRefusal } from "../http/ingress-request.ts";
+import type { BodyBudget } from "../transport/body-budget.ts";
+import { type GrpcFormat, textOf } from "./grpc-format.ts";
+import { okTrailers, refusalTrailers } from "./grpc-status.ts";
+import {
+  BEGINNING_BYTES,
+  type BodyFacts,
+  beginningOf,
+  endOfMessage,
+  frameOf,
+  messageTooLarge,
+  PREFIX_BYTES,
+  readMessage,
+  trailersFrame,
+} from "./message-frame.ts";
+
+/** How long a client may leave a message unfinished, in milliseconds. */
+const UNFINISHED_MS = 60_000;
+
+/** What bounds the messages of a stream. */
+export interface StreamFacts extends BodyFacts {
+  /** Counts what is held of unfinished messages, over all streams. */
+  readonly budget: BodyBudget;
+  readonly unfinishedMs?: number;
+  /** Hears how a message begins that is too large and left out; without it, the stream ends. */
+  readonly onTooLarge?: OnTooLarge | undefined;
+}
+
+/** Rejects if the stream cannot go on without the message. */
+export type OnTooLarge = (beginning: Uint8Array) => Promise<void>;
+
+/** The messages of a stream, as they arrive. @throws IngressError, BodyError */
+export async function* readMessages(
+  parts: AsyncIterable<Uint8Array>,
+  facts: StreamFacts,
+): AsyncGenerator<Uint8Array> {
+  const { budget, onTooLarge, unfinishedMs = UNFINISHED_MS } = facts;
+  const source = parts[Symbol.asyncIterator]();
+  const held = new ByteGatherer();
+  const hold = (bytes: Uint8Array): void => {
+    if (!budget.take(bytes.length)) throw overloaded();
+    held.add(bytes);
+  };
+  let wantedBytes = PREFIX_BYTES;
+  /** Still to come of a message that is left out. */
+  let unwantedBytes = 0;
+  try {
+    for (;;) {
+      const arriving = source.next();
+      const isBetween = held.byteCount === 0 && unwantedBytes === 0;
+      const part = await (isBetween ? arriving : inTime(arriving, unfinishedMs));
+      if (part.done === true) break;
+      const wanted = part.value.subarray(unwantedBytes);
+      unwantedBytes -= part.value.length - wanted.length;
+      if (wanted.length === 0) continue;
+      hold(wanted);
+      if (held.byteCount < wantedBytes) continue;
+      budget.release(held.byteCount);
+      let rest = held.take();
+      for (;;) {
+        const end = endOfMessage(rest);
+        const isTooLarge = end - PREFIX_BYTES > facts.bytesMax;
+        if (isTooLarge && onTooLarge === undefined) throw messageTooLarge(facts);
+        wantedBytes = isTooLarge ? Math.min(end, PREFIX_BYTES + BEGINNING_BYTES) : end;
+        if (wantedBytes > rest.length) break;
+        const message = await readOrLeave(rest.subarray(0, end), isTooLarge, facts);
+        if (message !== undefined) yield message;
+        unwantedBytes = Math.max(0, end - rest.length);
+        rest = rest.subarray(end);
+      }
+      if (rest.length > 0) hold(rest);
+    }
+  } finally {
+    budget.release(held.byteCount);
+  }
+  if (held.byteCount + unwantedBytes === 0) return;
+  throw new IngressError("BODY_UNREADABLE", "cannot read body: a message of gRPC is cut off");
+}
+
+/** Undefined for a message that is too large, also if that shows only when it is unpacked. */
+async function readOrLeave(
+  frame: Uint8Array,
+  isTooLarge: boolean,
+  { onTooLarge, ...facts }: StreamFacts,
+): Promise<Uint8Array | undefined> {
+  if (onTooLarge === undefined) return await readMessage(frame, facts);
+  try {
+    if (!isTooLarge) return await readMessage(frame, facts);
+  } catch (error) {
+    if (!(error instanceof IngressError) || error.code !== "PAYLOAD_TOO_LARGE") throw error;
+  }
+  await onTooLarge(beginningOf(frame));
+  return undefined;
+}
+
+async function inTime<T>(arriving: Promise<T>, timeoutMs: number): Promise<T> {
+  const { promise: late, reject } = Promise.withResolvers<never>();
+  const text = `cannot read body: a message is not complete after ${timeoutMs / 1000} s`;
+  const timer = setTimeout(() => reject(new IngressError("REQUEST_TIMED_OUT", text)), timeoutMs);
+  try {
+    return await Promise.race([arriving, late]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Sends answers as they are made; what stops them becomes the status of the stream. */
+export function streamAnswers(
+  format: GrpcFormat,
+  answers: (signal: AbortSignal) => AsyncIterable<Uint8Array>,
+  headers: readonly string[] = [],
+): StreamedResponse {
+  const pack = (frame: Uint8Array) => (format.isText ? textOf(frame) : frame);
+  let trailers = okTrailers();
+  return {
+    status: 200,
+    headers: ["content-type", format.contentType, ...headers],
+    async *parts(signal) {
+      try {
+        for await (const answer of answers(signal)) yield pack(frameOf(answer));
+      } catch (error) {
+        // A client that leaves is no failure of ours.
+        if (error instanceof BodyError && error.reason === "aborted") return;
+        const refusal = error instanceof BodyError ? bodyRefusal(error) : error;
+        if (!(refusal instanceof IngressError)) throw error;
+        trailers = refusalTrailers(refusal.code, refusal.message);
+      }
+      if (format.isWeb) yield pack(trailersFrame(trailers));
+    },
+    trailers: () => (format.isWeb ? [] : trailers),
+  };
+}

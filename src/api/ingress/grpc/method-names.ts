@@ -1,0 +1,67 @@
+/** Services and handlers by the names that protobuf allows for them. */
+import type { HandlerCache, HandlerEntry, ServiceEntry } from "#runtime/calls/handler-cache";
+import { handlerNotFound, invalidArgument, serviceNotFound } from "#runtime/submit/ingress-error";
+
+const NOT_IN_NAMES = /[^A-Za-z0-9_.]/g;
+
+/** The name under which gRPC knows a service or handler. */
+export function grpcNameOf(name: string): string {
+  return name.replaceAll(NOT_IN_NAMES, "_");
+}
+
+/**
+ * Finds a handler that a message names: its own name wins over those that gRPC has for others.
+ *
+ * @throws IngressError if there is none, or more than one
+ */
+export function findNamed(
+  handlers: HandlerCache,
+  serviceName: string,
+  handlerName: string,
+): HandlerEntry {
+  if (serviceName === "" || handlerName === "") {
+    throw invalidArgument("name the service and the handler in 'target'");
+  }
+  const service = handlers.service(serviceName);
+  const exact = service && handlers.handler(service, handlerName);
+  return exact ?? findMethod(handlers, serviceName, handlerName);
+}
+
+/**
+ * Finds the handler that a method stands for.
+ *
+ * @throws IngressError if there is none, or more than one
+ */
+export function findMethod(
+  handlers: HandlerCache,
+  serviceName: string,
+  methodName: string,
+): HandlerEntry {
+  const service = findServiceByGrpcName(handlers, serviceName);
+  if (service === undefined) throw serviceNotFound(serviceName);
+  const exact = handlers.handler(service, methodName);
+  if (exact !== undefined) return exact;
+  const name = findName(handlers.handlerNames(service.name), methodName);
+  const found = name === undefined ? undefined : handlers.handler(service, name);
+  if (found === undefined) throw handlerNotFound(service.name, methodName);
+  return found;
+}
+
+/** @throws IngressError if the name stands for more than one service */
+export function findServiceByGrpcName(
+  handlers: HandlerCache,
+  grpcName: string,
+): ServiceEntry | undefined {
+  const exact = handlers.service(grpcName);
+  // Only a name with such a character can stand for others as well.
+  if (exact !== undefined && !grpcName.includes("_")) return exact;
+  const name = findName(handlers.serviceNames(), grpcName);
+  return name === undefined ? undefined : handlers.service(name);
+}
+
+function findName(names: readonly string[], grpcName: string): string | undefined {
+  const found = names.filter((name) => grpcNameOf(name) === grpcName);
+  if (found.length <= 1) return found[0];
+  const text = `'${grpcName}' stands for ${found.map((name) => `'${name}'`).join(" and ")}`;
+  throw invalidArgument(`${text}; rename one, or call them by name`);
+}

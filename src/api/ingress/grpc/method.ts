@@ -1,0 +1,39 @@
+/** What the methods of built-in services have in common. */
+
+import type { Message } from "#core/messages/message";
+import type { InvocationId } from "#core/model/index";
+import { EMPTY_BODY } from "#platform/listener/server-exchange";
+import type { PartitionReply, PartitionRequest } from "#runtime/partition/index";
+import { type PartitionOperation, refuseRoutingFailure } from "#runtime/submit/routing-failure";
+import type { RouteEnvironment } from "../http/environment.ts";
+import type { IngressRequest } from "../http/ingress-request.ts";
+import type { UnaryAnswer } from "./grpc-format.ts";
+import { okTrailers } from "./grpc-status.ts";
+
+export interface MethodRequest {
+  readonly request: IngressRequest;
+  readonly received: Uint8Array;
+  readonly environment: RouteEnvironment;
+}
+
+/** Answers a request; refusals are thrown, or rejected, as `IngressError`. */
+export type Method = (request: MethodRequest) => Promise<UnaryAnswer>;
+
+/** Asks the partition of an invocation. */
+export function ask(
+  { request: { exchange }, environment }: Omit<MethodRequest, "received">,
+  request: Extract<PartitionRequest, { readonly invocationId: InvocationId }>,
+  operation: PartitionOperation,
+): Promise<PartitionReply> {
+  return environment.partitions
+    .request(request.invocationId, request, exchange)
+    .catch((error: unknown) => refuseRoutingFailure(error, operation));
+}
+
+/** An answer that says something. */
+export function answer<T>(message: Message<T>, fields: Partial<T>): UnaryAnswer {
+  return { headers: [], message: message.encode(fields), trailers: okTrailers() };
+}
+
+/** An answer that says only that it is done. */
+export const DONE: UnaryAnswer = { headers: [], message: EMPTY_BODY, trailers: okTrailers() };

@@ -1,0 +1,61 @@
+/** What handlers take and give, as messages: JSON as a `Value`, anything else as bytes. */
+
+import { messageOf } from "#core/messages/message";
+import { EMPTY_BODY } from "#platform/listener/server-exchange";
+import type { HandlerEntry } from "#runtime/calls/handler-cache";
+import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
+import { matchesContentType } from "#runtime/submit/input-rules";
+import { decodeToJson, encodeJson } from "./json-value.ts";
+
+/** The message of a payload. */
+export type PayloadForm = "json" | "bytes";
+
+const JSON_TYPE = "application/json";
+const BYTES_TYPE = "application/octet-stream";
+
+const bytesMessage = messageOf<{ value: Uint8Array }>("google.protobuf.BytesValue");
+
+/** The form in which a handler takes its input. */
+export function inputFormOf({ resolved }: HandlerEntry): PayloadForm {
+  const takesJson = resolved.inputRules.every(
+    (rule) => rule.kind === "nothing" || matchesContentType(JSON_TYPE, rule.contentType),
+  );
+  return takesJson ? "json" : "bytes";
+}
+
+/** The content type that a handler's input has, since messages do not say one. */
+export function inputTypeOf(entry: HandlerEntry): string {
+  if (inputFormOf(entry) === "json") return JSON_TYPE;
+  for (const rule of entry.resolved.inputRules) {
+    if (rule.kind === "content-type" && !rule.contentType.includes("*")) return rule.contentType;
+  }
+  return BYTES_TYPE;
+}
+
+/** The form in which a handler gives its result. */
+export function outputFormOf({ resolved }: HandlerEntry): PayloadForm {
+  const { contentType } = resolved.output;
+  return contentType === undefined || matchesContentType(contentType, JSON_TYPE) ? "json" : "bytes";
+}
+
+/** @throws IngressError if the message is not in that form */
+export function toPayload(received: Uint8Array, form: PayloadForm): Uint8Array {
+  try {
+    if (form === "bytes") return bytesMessage.decode(received).value ?? EMPTY_BODY;
+    return Buffer.from(decodeToJson(received), "utf8");
+  } catch (error) {
+    const name = form === "bytes" ? "BytesValue" : "Value";
+    throw invalidArgument(`the message is no google.protobuf.${name}: ${(error as Error).message}`);
+  }
+}
+
+/** @throws IngressError if the handler's result is not in that form */
+export function toMessage(payload: Uint8Array, form: PayloadForm): Uint8Array {
+  if (form === "bytes") return bytesMessage.encode({ value: payload });
+  try {
+    return encodeJson(payload);
+  } catch (error) {
+    const reason = `the result of the handler is not JSON: ${(error as Error).message}`;
+    throw new IngressError("RESULT_UNREADABLE", `${reason}; ask for it over HTTP`);
+  }
+}

@@ -1,0 +1,96 @@
+/** Promises of workflows, and signals, from outside. */
+import type { PromiseRequest } from "#runtime/partition/index";
+import { IngressError, invalidArgument, serviceNotFound } from "#runtime/submit/ingress-error";
+import type { RouteEnvironment } from "../http/environment.ts";
+import { readProgress } from "../http/stage.ts";
+import type { Maybe, Payload } from "./call-message.ts";
+import type { UnaryAnswer } from "./grpc-format.ts";
+import { ingressMessage } from "./ingress-message.ts";
+import { answer, ask, DONE, type MethodRequest } from "./method.ts";
+import { findServiceByGrpcName } from "./method-names.ts";
+import {
+  idOf,
+  idOfSubject,
+  type NamedInvocation,
+  unknownInvocation,
+  type WorkflowRun,
+} from "./named-invocation.ts";
+import { type FailureMessage, failureMessageOf, outcomeOf, packed } from "./outcome.ts";
+
+type NamedPromise = Maybe<{ workflow: WorkflowRun; name: string }>;
+const promiseMessage = ingressMessage<NamedPromise>("Promise");
+const completionMessage = ingressMessage<{
+  promise: NamedPromise;
+  value: Payload;
+  failure: string;
+}>("CompletePromiseRequest");
+const resultMessage = ingressMessage<{ value: Payload; failure: FailureMessage }>("PromiseResult");
+const signalMessage = ingressMessage<{
+  invocation: NamedInvocation;
+  name: string;
+  value: Payload;
+  failure: string;
+}>("SendSignalRequest");
+
+/** Ends the wait for a promise; also of a workflow that has not begun. */
+export async function completePromise(method: MethodRequest): Promise<UnaryAnswer> {
+  const { promise, value, failure } = completionMessage.decode(method.received);
+  const named = requestOf(promise, method.environment);
+  const result = outcomeOf(value, failure, "promise");
+  const request = { kind: "complete-promise", ...named, result } as const;
+  const reply = await ask(method, request, "complete");
+  if (reply.kind === "done") return DONE;
+  throw new IngressError("PROMISE_ALREADY_COMPLETED", "promise was already completed");
+}
+
+/** Tells what a promise was completed with. */
+export async function peekPromise(method: MethodRequest): Promise<UnaryAnswer> {
+  const named = requestOf(promiseMessage.decode(method.received), method.environment);
+  const reply = await ask(method, { kind: "peek-promise", ...named }, "read");
+  if (reply.kind !== "result") return answer(resultMessage, {});
+  const { result } = reply;
+  return result.kind === "success"
+    ? answer(resultMessage, { value: packed(result.value, "json") })
+    : answer(resultMessage, { failure: failureMessageOf(result.failure) });
+}
+
+/** @throws IngressError if no workflow, or no promise of it, is named */
+function requestOf(
+  promise: NamedPromise | undefined,
+  { handlers }: RouteEnvironment,
+): PromiseRequest {
+  const { workflow: name, key, scope } = promise?.workflow ?? {};
+  if (name === undefined || key === undefined || !promise?.name) {
+    throw invalidArgument("name the workflow, its key, and the promise");
+  }
+  const found = findServiceByGrpcName(handlers, name);
+  if (found === undefined) throw serviceNotFound(name);
+  const { name: service, type } = found;
+  if (type !== "workflow") {
+    throw invalidArgument(`'${service}' is no workflow, and only workflows have promises`);
+  }
+  const isPublic = handlers
+    .handlerNames(service)
+    .some((each) => handlers.handler(found, each)?.resolved.options.public);
+  if (!isPublic) throw new IngressError("SERVICE_NOT_PUBLIC", "the workflow is not public");
+  const invocationId = idOfSubject({ kind: "workflow", workflow: service, key, scope });
+  return { invocationId, instance: { service, key, scope }, promise: promise.name };
+}
+
+/** Gives a handler a signal that it waits for by name, now or later. */
+export async function sendSignal(method: MethodRequest): Promise<UnaryAnswer> {
+  const { invocation, name, value, failure } = signalMessage.decode(method.received);
+  const invocationId = idOf(invocation);
+  if (!name) throw invalidArgument("name the signal");
+  const result = outcomeOf(value, failure, "signal");
+  // No handler would ever see a signal that comes before the journal has begun.
+  const progress = await readProgress(method.environment, invocationId);
+  if (progress === undefined) throw unknownInvocation(invocationId);
+  if (!progress.hasStarted) {
+    const text = `the invocation ${invocationId} has not begun, and takes no signals yet`;
+    throw new IngressError("INVOCATION_NOT_STARTED", text);
+  }
+  const request = { kind: "append-signal", invocationId, signal: name, result } as const;
+  await ask(method, request, "complete");
+  return DONE;
+}

@@ -1,0 +1,184 @@
+/**
+ * The stream in which integrations of Restate push records. It goes on where ours would refuse: a
+ * record that is sent again runs again, and the first one that is at fault ends the stream.
+ */
+
+import type { ErrorCode } from "#core/errors/index";
+import { messageOf } from "#core/messages/message";
+import { EMPTY_BODY } from "#platform/listener/server-exchange";
+import { RecordStream } from "#runtime/calls/record-stream";
+import { progressOf, type RefusedRecord, readRecord } from "#runtime/submit/enter-record";
+import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
+import type { RouteEnvironment } from "../http/environment.ts";
+import type { Maybe } from "./call-message.ts";
+import { fromClients } from "./ingress-message.ts";
+import { type HandlerCall, type RecordSource, recordedCall } from "./invoke-handler.ts";
+
+/** Path of its only method. */
+export const RESTATE_INGEST_PATH = "/dev.restate.ingress.ingestion.v1.IngestionSvc/Ingest";
+
+/** What a client may send before it hears of anything; told with the first answer. */
+const FIRST_WINDOW_BYTES = 98_304;
+/** Kinds of errors. */
+const PROTOCOL_VIOLATION = 2;
+const TARGET_NOT_FOUND = 3;
+const BAD_REQUEST = 4;
+
+/** What is called, unless an invocation says otherwise; each message replaces the one before. */
+type Defaults = Maybe<{
+  scope: string;
+  limitKey: string;
+  service: string;
+  handler: string;
+  key: string;
+}>;
+type Invocation = Defaults & Maybe<{ offset: number; idempotencyKey: string; payload: Uint8Array }>;
+type Request = Maybe<{ start: object; defaults: Defaults; invocation: Uint8Array }>;
+type Problem = Maybe<{ offset: number; kind: number; message: string }>;
+type Response = Maybe<{
+  lastCommitted: number;
+  ack: Maybe<{ incrementBytes: number }>;
+  error: Problem;
+}>;
+
+const PACKAGE = "dev.restate.ingress.ingestion.v1";
+const requestMessage = fromClients(messageOf<Request>(`${PACKAGE}.IngestRequest`));
+const invocationMessage = fromClients(messageOf<Invocation>(`${PACKAGE}.Invocation`));
+const responseMessage = messageOf<Response>(`${PACKAGE}.IngestResponse`);
+
+/** Takes records, and acknowledges what is durable. */
+export async function* ingestAsRestate(
+  messages: AsyncGenerator<Uint8Array>,
+  source: RecordSource,
+): AsyncGenerator<Uint8Array> {
+  const stream = new RecordStream<never>();
+  const reader = new RecordReader(stream, source);
+  void reader.run(messages);
+  let lastCommitted: number | undefined;
+  let windowBytes = FIRST_WINDOW_BYTES;
+  for await (const { committedOffset } of progressOf(stream, source.environment.stopping)) {
+    lastCommitted = committedOffset;
+    const incrementBytes = windowBytes + reader.forget(committedOffset);
+    yield responseMessage.encode({ lastCommitted, ack: { incrementBytes } });
+    windowBytes = 0;
+  }
+  const { problem: error } = reader;
+  yield responseMessage.encode({
+    lastCommitted,
+    ...(error === undefined ? { ack: {} } : { error }),
+  });
+}
+
+/** Reads what an integration sends, up to the first record that is at fault. */
+class RecordReader {
+  /** What has ended the stream; all records before it are taken, and none behind it. */
+  problem: Problem | undefined;
+  readonly #stream: RecordStream<never>;
+  readonly #source: RecordSource;
+  /** Sizes of the records that are not acknowledged, in their order. */
+  readonly #sizes: { readonly offset: number; readonly bytes: number }[] = [];
+  #isStarted = false;
+  #defaults: Defaults | undefined;
+  #lastOffset = -1;
+
+  constructor(stream: RecordStream<never>, source: RecordSource) {
+    this.#stream = stream;
+    this.#source = source;
+  }
+
+  async run(messages: AsyncGenerator<Uint8Array>): Promise<void> {
+    try {
+      for await (const message of messages) {
+        this.problem = await this.#take(requestMessage.decode(message));
+        if (this.problem !== undefined) break;
+      }
+      this.#stream.end();
+    } catch (error) {
+      this.#stream.fail(error);
+    }
+  }
+
+  /** Sizes of the records up to here, together. */
+  forget(committedOffset = -1): number {
+    let sum = 0;
+    while (this.#sizes[0] !== undefined && this.#sizes[0].offset <= committedOffset) {
+      sum += this.#sizes.shift()?.bytes ?? 0;
+    }
+    return sum;
+  }
+
+  /** Resolves with what is wrong, when there is room for the next record. */
+  async #take({ start, defaults, invocation }: Request): Promise<Problem | undefined> {
+    if (start !== undefined && this.#isStarted) return violation("Unexpected Start message");
+    if (start === undefined && !this.#isStarted) return violation("Expecting Start message");
+    this.#isStarted = true;
+    this.#defaults = defaults ?? this.#defaults;
+    if (invocation === undefined) return undefined;
+    const read = invocationMessage.decode(invocation);
+    const { offset = 0 } = read;
+    if (!Number.isSafeInteger(offset)) throw badRequest("an offset is 2^53 or more");
+    if (offset <= this.#lastOffset) return violation("offset value violation");
+    this.#lastOffset = offset;
+    const record = readRecord(offset, () =>
+      recordedCall(callOf(read, this.#defaults, this.#source.environment), this.#source),
+    );
+    if (!("submit" in record)) return problemOf(record);
+    this.#sizes.push({ offset, bytes: invocation.length });
+    await this.#stream.add(record);
+    return undefined;
+  }
+}
+
+/** The client does not keep to the order of messages. */
+function violation(text: string): Problem {
+  const message = `Protocol violation: ${text}`;
+  return { kind: PROTOCOL_VIOLATION, message };
+}
+
+/** @throws IngressError in the words that integrations know */
+function callOf(
+  { idempotencyKey, payload = EMPTY_BODY, ...own }: Invocation,
+  defaults: Defaults | undefined,
+  { handlers }: RouteEnvironment,
+): HandlerCall {
+  const service = own.service ?? defaults?.service;
+  const handler = own.handler ?? defaults?.handler ?? "";
+  const key = own.key ?? defaults?.key;
+  const scope = own.scope ?? defaults?.scope;
+  const limitKey = own.limitKey ?? defaults?.limitKey;
+  if (service === undefined) throw badRequest("Missing service key");
+  const known = handlers.service(service);
+  if (known === undefined)
+    throw new IngressError("SERVICE_NOT_FOUND", `Unknown service ${service}`);
+  const entry = handlers.handler(known, handler);
+  if (entry === undefined) {
+    const text = `Unknown service handler ${service}/${handler}`;
+    throw new IngressError("HANDLER_NOT_FOUND", text);
+  }
+  const { serviceType, handlerType } = entry.plainTarget;
+  if (key === undefined && serviceType !== "service")
+    throw badRequest("Missing required service key");
+  if (key !== undefined && serviceType === "service") throw badRequest("Unexpected service key");
+  if (idempotencyKey !== undefined && handlerType === "workflow") {
+    throw badRequest("Unexpected idempotency key for the handler type");
+  }
+  const mode = { isSend: true, delay: undefined, keyPlace: "key" };
+  return { entry, key, scope, limitKey, idempotencyKey, payload, ...mode };
+}
+
+function badRequest(text: string): IngressError {
+  return invalidArgument(text);
+}
+
+const NOT_FOUND: ReadonlySet<ErrorCode> = new Set(["SERVICE_NOT_FOUND", "HANDLER_NOT_FOUND"]);
+
+function problemOf({ offset, code, message }: RefusedRecord): Problem {
+  const place = `for invocation at offset ${offset}`;
+  return NOT_FOUND.has(code)
+    ? {
+        offset,
+        kind: TARGET_NOT_FOUND,
+        message: `Invocation target not found ${place}: ${message}`,
+      }
+    : { offset, kind: BAD_REQUEST, message: `Bad request ${place}: ${message}` };
+}

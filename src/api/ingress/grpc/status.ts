@@ -1,0 +1,58 @@
+/** What an invocation does, as a message. */
+import type { InvocationId } from "#core/model/index";
+import type { InvocationProgress, ProgressState } from "#runtime/partition/index";
+import { readProgress } from "../http/stage.ts";
+import type { Target } from "./call-message.ts";
+import type { UnaryAnswer } from "./grpc-format.ts";
+import { ingressMessage } from "./ingress-message.ts";
+import { answer, type MethodRequest } from "./method.ts";
+import { idOf, invocationMessage, unknownInvocation } from "./named-invocation.ts";
+import { type FailureMessage, failureMessageOf } from "./outcome.ts";
+
+const STATES: Readonly<Record<ProgressState, number>> = {
+  scheduled: 1,
+  pending: 2,
+  running: 3,
+  "backing-off": 4,
+  suspended: 5,
+  paused: 6,
+  completed: 7,
+};
+
+const statusMessage = ingressMessage<StatusMessage>("InvocationStatus");
+
+interface StatusMessage {
+  readonly invocationId: InvocationId;
+  readonly state: number;
+  readonly target: Target;
+  readonly createdAt: string;
+  readonly nextStartAt: string | undefined;
+  readonly attempts: number;
+  readonly failure: FailureMessage | undefined;
+}
+
+export function statusOf(id: InvocationId, progress: InvocationProgress): StatusMessage {
+  const { state, target, createdAtMs, nextStartAtMs, attemptCount: attempts, failure } = progress;
+  return {
+    invocationId: id,
+    state: STATES[state],
+    target,
+    createdAt: formatTime(createdAtMs),
+    nextStartAt: nextStartAtMs === undefined ? undefined : formatTime(nextStartAtMs),
+    attempts,
+    failure: failure && failureMessageOf(failure),
+  };
+}
+
+/** RFC 3339 with milliseconds. */
+export function formatTime(timeMs: number): string {
+  return new Date(timeMs).toISOString();
+}
+
+/** Answers what an invocation does now. */
+export async function status({ received, environment }: MethodRequest): Promise<UnaryAnswer> {
+  const id = idOf(invocationMessage.decode(received));
+  const progress = await readProgress(environment, id);
+  if (progress === undefined) throw unknownInvocation(id);
+  return answer(statusMessage, statusOf(id, progress));
+}

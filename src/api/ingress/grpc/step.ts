@@ -1,0 +1,26 @@
+/** Entries of a journal, as those who follow an invocation are told. */
+import { describeEntry } from "#core/journal/index";
+import {
+  entryTypeName,
+  type InvocationId,
+  isNotificationType,
+  type JournalEntry,
+} from "#core/model/index";
+import { toldOutcome } from "./outcome.ts";
+import { formatTime } from "./status.ts";
+
+/** Describes an entry, by the names of the message `Step`. */
+export function stepOf(id: InvocationId, index: number, entry: JournalEntry) {
+  const { name, input, result, failure, untilMs, ...details } = describeEntry(id, entry);
+  const value = result ?? input;
+  return {
+    index,
+    time: formatTime(entry.appendedAtMs),
+    type: entryTypeName(entry.type).replace(/^.*: /, ""),
+    isResult: isNotificationType(entry.type),
+    name: name === "" ? undefined : name,
+    until: untilMs === undefined ? undefined : formatTime(untilMs),
+    ...details,
+    ...toldOutcome(failure ? { kind: "failure", failure } : value && { kind: "success", value }),
+  };
+}

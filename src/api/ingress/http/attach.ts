@@ -1,0 +1,89 @@
+/** Attach and output: results of invocations that were started earlier. */
+
+import { type InvocationId, NOT_FOUND, parseInvocationId } from "#core/model/index";
+import type { IngressResponse } from "#platform/listener/server-exchange";
+import { type CallSubject, invocationIdOf } from "#runtime/calls/call-subject";
+import type { HandlerCache } from "#runtime/calls/handler-cache";
+import type { Caller, PartitionReply } from "#runtime/partition/index";
+import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
+import { refuseRoutingFailure } from "#runtime/submit/routing-failure";
+import type { RouteAnswer, RouteEnvironment } from "./environment.ts";
+import { DEFAULT_FORMAT, failureResponse, type ResultFormat, resultResponse } from "./responses.ts";
+import { answerWithStage } from "./stage.ts";
+
+/** Attach waits for the end of the invocation, output does not; status tells how far it is. */
+export type ResultMode = "attach" | "output" | "status";
+
+/** An invocation whose result is asked for. */
+export interface ResultSubject {
+  readonly invocationId: InvocationId;
+  /** Service and handler, if the request names them; they decide the content type. */
+  readonly handler: { readonly service: string; readonly handler: string } | undefined;
+}
+
+export function subjectOfId(text: string): ResultSubject {
+  const parsed = parseInvocationId(text);
+  if (parsed.ok) return { invocationId: parsed.value, handler: undefined };
+  throw invalidArgument(`bad invocation id '${text}': ${parsed.error}`);
+}
+
+/** An invocation by what its caller knows of it; nothing need be registered. */
+export function subjectOf(named: CallSubject): ResultSubject {
+  const handler = named.kind === "workflow" ? { service: named.workflow, handler: "run" } : named;
+  return { invocationId: invocationIdOf(named), handler };
+}
+
+export function answerWithResult(
+  subject: ResultSubject,
+  { mode, caller }: { readonly mode: ResultMode; readonly caller: Caller },
+  environment: RouteEnvironment,
+): RouteAnswer {
+  const { invocationId } = subject;
+  if (mode === "status") return answerWithStage(invocationId, environment);
+  const kind = mode === "attach" ? "attach-invocation" : "get-invocation-output";
+  return environment.partitions.request(invocationId, { kind, invocationId }, caller).then(
+    (reply) => answerOf(reply, { subject, mode, handlers: environment.handlers }),
+    (error: unknown) => refuseRoutingFailure(error, "read"),
+  );
+}
+
+interface AnswerFacts {
+  readonly subject: ResultSubject;
+  readonly mode: ResultMode;
+  readonly handlers: HandlerCache;
+}
+
+function answerOf(
+  reply: PartitionReply,
+  { subject, mode, handlers }: AnswerFacts,
+): IngressResponse {
+  switch (reply.kind) {
+    case "result":
+      return resultResponse(reply, formatOf(targetOf(reply) ?? subject.handler, handlers));
+    case "not-found":
+      // The two shapes differ in the original, and clients know them apart.
+      if (mode === "attach") return failureResponse(subject.invocationId, NOT_FOUND, undefined);
+      throw new IngressError("INVOCATION_NOT_FOUND", "invocation not found");
+    case "not-completed":
+      throw new IngressError(
+        "INVOCATION_NOT_READY",
+        "the invocation exists but has not completed yet",
+      );
+    default:
+      throw new Error(`Unexpected reply to ${mode}: ${reply.kind}`);
+  }
+}
+
+/** What was invoked, where the partition says so. */
+function targetOf(reply: PartitionReply): ResultSubject["handler"] {
+  return reply.kind === "result" ? reply.target : undefined;
+}
+
+function formatOf(named: ResultSubject["handler"], handlers: HandlerCache): ResultFormat {
+  if (named === undefined) return DEFAULT_FORMAT;
+  const service = handlers.service(named.service);
+  const entry = service === undefined ? undefined : handlers.handler(service, named.handler);
+  if (entry === undefined) return DEFAULT_FORMAT;
+  const { setContentTypeIfEmpty } = entry.resolved.output;
+  return { contentType: entry.contentType, setContentTypeIfEmpty };
+}

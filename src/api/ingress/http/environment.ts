@@ -1,0 +1,95 @@
+import type { ContractRegistry } from "#api/contracts/index";
+import type { Clock } from "#base/clock";
+import type { Random } from "#base/random";
+import type { ChangeFeed } from "#connectors/change-feed/change-feed";
+import type { ServerError } from "#core/errors/index";
+import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { IngressResponse } from "#platform/listener/server-exchange";
+import type { StreamedResponse } from "#platform/listener/streamed-response";
+import type { CallTracer } from "#runtime/calls/call-tracer";
+import type { FlowFeatures } from "#runtime/calls/flow-control";
+import type { HandlerCache } from "#runtime/calls/handler-cache";
+import type { PartitionClient } from "#runtime/partition/index";
+import type { Audit } from "#security/audit/no-audit";
+import type { Gate } from "#security/auth/gate";
+import type { FindProviderToken } from "#security/auth/without-credentials";
+import type { Limits } from "#security/permissions/limits";
+import type { BodyBudget } from "../transport/body-budget.ts";
+import type { IngressRequest } from "./ingress-request.ts";
+
+/** Takes handlers that dial in, instead of being reached. */
+export interface DialInDesk {
+  /** Why a process may not; undefined if all is well. */
+  findProblem(secret: string | undefined, connection: ConnectionFacts): string | undefined;
+  /** Carries one request over a stream of theirs: parts of the answer in, of the request out. */
+  carry(
+    facts: {
+      readonly name: string;
+      readonly process: string;
+      readonly stream: string | undefined;
+    },
+    answers: AsyncIterator<Uint8Array>,
+    signal: AbortSignal,
+  ): AsyncIterable<Uint8Array>;
+  /** Takes a piece of an answer that comes in a request of its own. */
+  takePiece(
+    facts: { readonly stream: string; readonly number: number },
+    parts: AsyncIterator<Uint8Array>,
+  ): AsyncIterable<Uint8Array>;
+  /** The nodes there are, now and after every change. */
+  follow(signal: AbortSignal): AsyncIterable<Uint8Array>;
+  readonly nodeId: number;
+  /** Called with the URL of the ingress for other machines, once it is open. */
+  advertise(url: string): void;
+  /** No more processes are taken: those that wait go to other nodes. */
+  retire(): void;
+}
+
+/** Finds contracts by the protobuf service that they are for. */
+export type ContractSource = Pick<ContractRegistry, "find" | "all">;
+
+export interface RouteEnvironment {
+  readonly handlers: HandlerCache;
+  readonly partitions: PartitionClient;
+  readonly random: Random;
+  readonly clock: Clock;
+  readonly features: FlowFeatures;
+  /** Integrations of Restate may push records. */
+  readonly takesIngestion: boolean;
+  readonly dialIns: DialInDesk | undefined;
+  /** Loads the change feed. */
+  readonly changeFeed?: (() => Promise<ChangeFeed>) | undefined;
+  /** Messages that users have given their services. */
+  readonly contracts: ContractSource | undefined;
+  /** Largest body, and what a packed one may become. */
+  readonly requestBytesMax: number;
+  /** What arrives, over all connections. */
+  readonly bodies: BodyBudget;
+  /** Aborts when the node is about to stop: streams that would never end go elsewhere. */
+  readonly stopping: AbortSignal;
+  /** Asks for tokens; undefined: everyone may call. */
+  readonly gate: Gate | undefined;
+  /** Undefined on nodes that know no identity provider. */
+  readonly findProviderToken?: FindProviderToken | undefined;
+  /** Of the token of the request; `partitions` keeps to them. */
+  readonly limits: Limits | undefined;
+  /** Told of requests outside of these limits. */
+  readonly onOutside?: (() => void) | undefined;
+  /** Undefined unless the node exports traces. */
+  readonly tracer?: CallTracer | undefined;
+  /** Why a scope takes no calls any more; undefined if it does. */
+  readonly problemOfScope?: ((scope: string | undefined) => ServerError | undefined) | undefined;
+  /** Records every request that is let in; undefined: only refusals are recorded. */
+  readonly audit: Audit | undefined;
+  /** Records readers of the change feed, with or without a gate. */
+  readonly feedAudit?: Audit | undefined;
+}
+
+/** A response that is complete, or made while it is sent. */
+export type RouteResponse = IngressResponse | StreamedResponse;
+
+/** Response of a route, at once or later. Refusals are thrown, or rejected, as `IngressError`. */
+export type RouteAnswer = RouteResponse | Promise<RouteResponse>;
+
+/** Answers the requests of one family of paths. */
+export type Route = (request: IngressRequest, environment: RouteEnvironment) => RouteAnswer;

@@ -1,0 +1,24 @@
+import { notFound } from "#runtime/submit/ingress-error";
+import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
+import { invoke } from "./invoke.ts";
+import { parseShortInvokePath } from "./invoke-path.ts";
+import { findRestateRoute, type HttpRoute } from "./restate-routes.ts";
+
+/** `/{service}/{handler}` and its like. */
+const SHORT_CALL: HttpRoute = {
+  operation: INGRESS_OPERATIONS.call,
+  answer: (request, environment) =>
+    invoke(request, parseShortInvokePath(request.segments, environment.handlers), environment),
+};
+
+/** Finds what answers a path over HTTP. @throws IngressError if nothing does */
+export function findHttpRoute(segments: readonly string[]): HttpRoute {
+  switch (segments[0]) {
+    case "restate":
+      return findRestateRoute(segments);
+    case "openapi":
+      throw notFound();
+    default:
+      return SHORT_CALL;
+  }
+}

@@ -1,0 +1,110 @@
+/** Call and send: the checks, in the order in which the original makes them. */
+import type { Clock } from "#base/clock";
+import type { IngressResponse } from "#platform/listener/server-exchange";
+import type { HandlerEntry, ServiceEntry } from "#runtime/calls/handler-cache";
+import {
+  type AdmittedCall,
+  admitCall,
+  type CallContent,
+  type CallReply,
+  prepareCall,
+} from "#runtime/submit/enter-call";
+import {
+  findAsciiHeader,
+  findHeader,
+  findTraceParent,
+  recordHeaders,
+} from "#runtime/submit/header-fields";
+import { handlerNotFound, methodNotAllowed } from "#runtime/submit/ingress-error";
+import { parseExecutionTime } from "./delay.ts";
+import type { RouteAnswer, RouteEnvironment } from "./environment.ts";
+import { credentialsIn, type IngressRequest, withBody } from "./ingress-request.ts";
+import { findQueryParameter } from "./query-parameters.ts";
+import { resultResponse, submissionResponse } from "./responses.ts";
+
+/** What a path says about a call or send. */
+export interface InvokePath {
+  readonly service: ServiceEntry;
+  readonly handler: string;
+  /** Decoded; undefined exactly for plain services. */
+  readonly key: string | undefined;
+  /** Decoded, not yet checked. */
+  readonly scope: string | undefined;
+  readonly mode: "call" | "send";
+}
+
+/** Invokes a handler: waits for its result, or only for the durable accept. */
+export function invoke(
+  request: IngressRequest,
+  path: InvokePath,
+  environment: RouteEnvironment,
+): RouteAnswer {
+  const { service, mode } = path;
+  request.call = { service: service.name, mode };
+  const entry = environment.handlers.handler(service, path.handler);
+  if (entry === undefined) throw handlerNotFound(service.name, path.handler);
+  const { headers, method } = request.exchange;
+  const idempotencyKey = findAsciiHeader(headers, "idempotency-key");
+  const { key, scope } = path;
+  const admitted = admitCall({ entry, key, scope, idempotencyKey }, environment);
+  // Not HEAD: its senders do not expect that something runs.
+  if (method !== "POST" && method !== "GET") throw methodNotAllowed("GET, POST");
+  return withBody(request, (payload) => {
+    const content = { mode, payload };
+    return submit(request, { admitted, content }, environment);
+  });
+}
+
+/** Runs the checks that follow the body, then asks the partition. */
+function submit(
+  request: IngressRequest,
+  {
+    admitted,
+    content,
+  }: {
+    readonly admitted: AdmittedCall;
+    readonly content: Pick<CallContent, "mode" | "payload">;
+  },
+  environment: RouteEnvironment,
+): RouteAnswer {
+  const { headers } = request.exchange;
+  const send = prepareCall(
+    admitted,
+    {
+      ...content,
+      contentType: findHeader(headers, "content-type"),
+      limitKey: limitKeyOf(request),
+      headers: () =>
+        recordHeaders(headers, ingressPathOf(request), credentialsIn(request, environment)),
+      startMs: () => startOf(request, environment.clock),
+      traceParent: findTraceParent(headers),
+      clientAddress: request.exchange.connection.remoteAddress,
+      caller: request.exchange,
+    },
+    environment,
+  );
+  return send().then((reply) => answerOf(reply, admitted.entry));
+}
+
+function startOf({ query }: IngressRequest, clock: Clock): number | undefined {
+  const delay = findQueryParameter(query, "delay");
+  return delay === undefined ? undefined : parseExecutionTime(delay, clock.nowMs());
+}
+
+function ingressPathOf({ path, query }: IngressRequest): string {
+  return query === undefined ? path : `${path}?${query}`;
+}
+
+/** The header wins over the query parameter even when it is empty. */
+function limitKeyOf({ exchange, query }: IngressRequest): string | undefined {
+  return (
+    findAsciiHeader(exchange.headers, "x-restate-limit-key") ??
+    findQueryParameter(query, "limit-key")
+  );
+}
+
+function answerOf(reply: CallReply, entry: HandlerEntry): IngressResponse {
+  if (reply.kind === "submitted") return submissionResponse(reply);
+  const { setContentTypeIfEmpty } = entry.resolved.output;
+  return resultResponse(reply, { contentType: entry.contentType, setContentTypeIfEmpty });
+}

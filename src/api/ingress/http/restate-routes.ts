@@ -1,0 +1,195 @@
+/** Everything under `/restate/`. */
+
+import type { Operation } from "#base/operation";
+import { badPathShape, methodNotAllowed, notFound } from "#runtime/submit/ingress-error";
+import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
+import { mayConcern } from "#security/permissions/limits";
+import { credentialsOf } from "../admit-request.ts";
+import { answerWithResult, type ResultMode, subjectOf, subjectOfId } from "./attach.ts";
+import { completeAwakeable } from "./awakeable.ts";
+import type { Route, RouteAnswer, RouteEnvironment } from "./environment.ts";
+import { type IngressRequest, withBody } from "./ingress-request.ts";
+import { invoke } from "./invoke.ts";
+import { findService, LONG_SHAPE, parseLongInvokePath, splitTarget } from "./invoke-path.ts";
+import { decodeKey } from "./request-path.ts";
+import { jsonResponse } from "./responses.ts";
+import { parseTargetBody } from "./target-body.ts";
+
+const INVOCATION_SHAPE =
+  "either /restate/invocation/:invocation_id/output or " +
+  "/restate/invocation/:invocation_id/attach or " +
+  "/restate/invocation/:invocation_target/:idempotency_key/output or " +
+  "/restate/invocation/:invocation_target/:idempotency_key/attach";
+const WORKFLOW_SHAPE =
+  "either /restate/workflow/:workflow_name/:workflow_key/output or " +
+  "/restate/workflow/:workflow_name/:workflow_key/attach";
+
+/** What answers an operation over HTTP. */
+export interface HttpRoute {
+  readonly operation: Operation;
+  readonly answer: Route;
+}
+
+/** The same by the last segment of the path. */
+type ResultRoutes = Readonly<Record<ResultMode, HttpRoute>>;
+
+const { attach, output, status } = INGRESS_OPERATIONS;
+const call: HttpRoute = { operation: INGRESS_OPERATIONS.call, answer: invokeByLongPath };
+const completion: HttpRoute = {
+  operation: INGRESS_OPERATIONS.complete_awakeable,
+  answer: completeAwakeable,
+};
+
+/** Routes by the segment after `/restate/`. */
+export const RESTATE_ROUTES: ReadonlyMap<string, HttpRoute | ResultRoutes> = new Map<
+  string,
+  HttpRoute | ResultRoutes
+>([
+  ["health", { operation: INGRESS_OPERATIONS.health, answer: health }],
+  ["call", call],
+  ["send", call],
+  ["scope", { operation: INGRESS_OPERATIONS.call, answer: invokeInScope }],
+  ["attach", { operation: attach, answer: resultByIdOrBody }],
+  ["output", { operation: output, answer: resultByIdOrBody }],
+  ["status", { operation: status, answer: resultByIdOrBody }],
+  ["lookup", { operation: INGRESS_OPERATIONS.lookup, answer: lookup }],
+  ["invocation", resultRoutes(resultByInvocationPath)],
+  ["workflow", resultRoutes(resultByWorkflowPath)],
+  ["awakeables", completion],
+  ["a", completion],
+]);
+
+function resultRoutes(answer: Route): ResultRoutes {
+  return {
+    attach: { operation: attach, answer },
+    output: { operation: output, answer },
+    status: { operation: status, answer },
+  };
+}
+
+/** Finds what answers a path below `/restate/`. @throws IngressError if nothing does */
+export function findRestateRoute(segments: readonly string[]): HttpRoute {
+  const found = RESTATE_ROUTES.get(segments[1] as string);
+  if (found === undefined) throw notFound();
+  if ("answer" in found) return found;
+  const mode = segments.at(-1) as string;
+  // Any other word is refused there, together with the shape of the path.
+  return isResultMode(mode) ? found[mode] : found.output;
+}
+
+/** Probes need no token. Services are listed for those who may also see them by reflection. */
+function health({ exchange }: IngressRequest, { handlers, gate }: RouteEnvironment): RouteAnswer {
+  requireMethod(exchange.method, "GET");
+  const names = handlers.serviceNames();
+  if (gate === undefined) return jsonResponse({ services: names });
+  const { reflect } = INGRESS_OPERATIONS;
+  return gate.peek(reflect, credentialsOf(exchange, reflect)).then((identity) => {
+    const isShown = (name: string) => identity !== undefined && mayConcern(identity.limits, name);
+    return jsonResponse({ services: names.filter(isShown) });
+  });
+}
+
+function invokeByLongPath(request: IngressRequest, environment: RouteEnvironment): RouteAnswer {
+  const at = { start: 1, scope: undefined };
+  const path = parseLongInvokePath(request.segments, at, environment.handlers);
+  return invoke(request, path, environment);
+}
+
+function invokeInScope(request: IngressRequest, environment: RouteEnvironment): RouteAnswer {
+  const { segments } = request;
+  if (segments[2] === undefined) throw badPathShape(LONG_SHAPE);
+  const at = { start: 3, scope: decodeKey(segments[2]) };
+  const path = parseLongInvokePath(segments, at, environment.handlers);
+  return invoke(request, path, environment);
+}
+
+/** `GET /restate/attach/{id}`, `POST /restate/attach` with a target body; output, status alike. */
+function resultByIdOrBody(request: IngressRequest, environment: RouteEnvironment): RouteAnswer {
+  const { segments, exchange } = request;
+  const mode = segments[1] as ResultMode;
+  if (segments.length > 3) throw badPathShape(LONG_SHAPE);
+  const id = segments[2];
+  if (id !== undefined) {
+    requireMethod(exchange.method, "GET");
+    return answerWithResult(subjectOfId(id), { mode, caller: exchange }, environment);
+  }
+  requireMethod(exchange.method, "POST");
+  return withBody(request, (body) =>
+    answerWithResult(parseTargetBody(body), { mode, caller: exchange }, environment),
+  );
+}
+
+/** `POST /restate/lookup`: computes an invocation id, whether or not anything has it. */
+function lookup(request: IngressRequest): RouteAnswer {
+  if (request.segments.length > 2) throw badPathShape(LONG_SHAPE);
+  requireMethod(request.exchange.method, "POST");
+  return withBody(request, (body) => {
+    const { invocationId } = parseTargetBody(body);
+    return jsonResponse({ invocationId });
+  });
+}
+
+/** `GET /restate/invocation/{id or target and idempotency key}/{attach, output or status}`. */
+function resultByInvocationPath(
+  request: IngressRequest,
+  environment: RouteEnvironment,
+): RouteAnswer {
+  const { segments, exchange } = request;
+  const last = segments.at(-1) as string;
+  if (segments.length < 4) throw badPathShape(INVOCATION_SHAPE);
+  if (segments.length === 4) {
+    const mode = requireResultMode(last);
+    requireMethod(exchange.method, "GET");
+    return answerWithResult(
+      subjectOfId(segments[2] as string),
+      { mode, caller: exchange },
+      environment,
+    );
+  }
+  const service = findService(segments[2] as string, environment.handlers);
+  const { key, handler, rest } = splitTarget(segments, 3, service);
+  const idempotencyKey = segments[rest];
+  if (handler === undefined || idempotencyKey === undefined || rest + 2 !== segments.length) {
+    throw badPathShape(INVOCATION_SHAPE);
+  }
+  const mode = requireResultMode(last);
+  requireMethod(exchange.method, "GET");
+  const named = { service: service.name, key, handler, idempotencyKey, scope: undefined };
+  return answerWithResult(
+    subjectOf({ kind: "idempotent-request", ...named }),
+    { mode, caller: exchange },
+    environment,
+  );
+}
+
+/** `GET /restate/workflow/{name}/{key}/{attach, output or status}`. */
+function resultByWorkflowPath(request: IngressRequest, environment: RouteEnvironment): RouteAnswer {
+  const [, , name, key, verb] = request.segments;
+  if (name === undefined || key === undefined || verb === undefined) {
+    throw badPathShape(WORKFLOW_SHAPE);
+  }
+  const decodedKey = decodeKey(key);
+  const mode = requireResultMode(verb);
+  requireMethod(request.exchange.method, "GET");
+  const named = { workflow: name, key: decodedKey, scope: undefined };
+  return answerWithResult(
+    subjectOf({ kind: "workflow", ...named }),
+    { mode, caller: request.exchange },
+    environment,
+  );
+}
+
+function requireResultMode(verb: string): ResultMode {
+  if (isResultMode(verb)) return verb;
+  throw notFound();
+}
+
+function isResultMode(verb: string): verb is ResultMode {
+  return verb === "attach" || verb === "output" || verb === "status";
+}
+
+/** @throws IngressError 405 */
+function requireMethod(method: string, expected: "GET" | "POST"): void {
+  if (method === expected || (method === "HEAD" && expected === "GET")) return;
+  throw methodNotAllowed(expected === "GET" ? "GET, HEAD" : expected);
+}

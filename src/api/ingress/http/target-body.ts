@@ -1,0 +1,108 @@
+import { decodeText } from "#base/decode-text";
+import { findValueProblem } from "#core/model/scope-name";
+import { invalidArgument } from "#runtime/submit/ingress-error";
+import { type ResultSubject, subjectOf, subjectOfId } from "./attach.ts";
+
+/**
+ * Reads the JSON body of lookup, attach and output; unknown fields are ignored.
+ *
+ * @throws IngressError 400 for anything that is not such a body
+ */
+export function parseTargetBody(body: Uint8Array): ResultSubject {
+  const fields = new Fields(parseJson(body));
+  const target = fields.text("target");
+  switch (target) {
+    case "invocation":
+      return subjectOfId(fields.text("invocationId"));
+    case "workflow": {
+      const workflow = fields.text("workflowName");
+      const key = fields.text("workflowKey");
+      return subjectOf({ kind: "workflow", workflow, key, scope: scopeOf(fields) });
+    }
+    case "idempotentInvocation":
+      return subjectOf({
+        kind: "idempotent-request",
+        service: fields.text("service"),
+        key: fields.optionalText("key"),
+        handler: fields.text("handler"),
+        idempotencyKey: fields.text("idempotencyKey"),
+        scope: scopeOf(fields),
+      });
+    default:
+      throw fields.refuse(
+        `unknown variant \`${target}\`, ` +
+          "expected one of `workflow`, `idempotentInvocation`, `invocation`",
+      );
+  }
+}
+
+function scopeOf(fields: Fields): string | undefined {
+  const scope = fields.optionalText("scope");
+  const reason = scope === undefined ? undefined : findValueProblem(scope);
+  if (reason !== undefined) throw invalidArgument(`bad scope value: ${reason}`);
+  return scope;
+}
+
+function parseJson(body: Uint8Array): unknown {
+  try {
+    return JSON.parse(decodeText(body));
+  } catch (error) {
+    throw invalid(body.length === 0 ? EMPTY_JSON : (error as Error).message);
+  }
+}
+
+const EMPTY_JSON = "EOF while parsing a value at line 1 column 0";
+
+function invalid(reason: string): Error {
+  return invalidArgument(`invalid request body: ${reason}`);
+}
+
+/** String fields of a JSON object. */
+class Fields {
+  readonly #object: Readonly<Record<string, unknown>>;
+
+  constructor(value: unknown) {
+    if (value === null || typeof value !== "object") {
+      const found = describe(value);
+      throw invalid(
+        `invalid type: ${found}, expected internally tagged enum InvocationTargetRequest`,
+      );
+    }
+    this.#object = value as Readonly<Record<string, unknown>>;
+  }
+
+  text(name: string): string {
+    const value = this.#get(name);
+    if (typeof value === "string") return value;
+    if (value === undefined) throw this.refuse(`missing field \`${name}\``);
+    throw this.refuse(`invalid type: ${describe(value)}, expected a string`);
+  }
+
+  optionalText(name: string): string | undefined {
+    const value = this.#get(name);
+    return value === undefined || value === null ? undefined : this.text(name);
+  }
+
+  refuse(reason: string): Error {
+    return invalid(reason);
+  }
+
+  #get(name: string): unknown {
+    return Object.hasOwn(this.#object, name) ? this.#object[name] : undefined;
+  }
+}
+
+function describe(value: unknown): string {
+  if (value === null) return "null";
+  if (Array.isArray(value)) return "sequence";
+  switch (typeof value) {
+    case "number":
+      return Number.isInteger(value) ? `integer \`${value}\`` : `floating point \`${value}\``;
+    case "boolean":
+      return `boolean \`${value}\``;
+    case "string":
+      return `string ${JSON.stringify(value)}`;
+    default:
+      return "map";
+  }
+}

@@ -1,0 +1,89 @@
+import {
+  type PartSink,
+  type StreamedResponse,
+  sendParts,
+} from "#platform/listener/streamed-response";
+import type { RequestHead } from "./request-head.ts";
+import { encodeResponseHead, mayHaveBody } from "./response-encoder.ts";
+
+/** Writes to the connection; false if the client has to read before there is more. */
+export type Write = (part: string | Uint8Array) => boolean;
+
+/** A response that is made while it is sent: in chunks, or up to the end of the connection. */
+export class AnswerStream implements PartSink {
+  readonly #response: StreamedResponse;
+  readonly #head: RequestHead;
+  readonly #client = new AbortController();
+  readonly #sent = Promise.withResolvers<void>();
+  #write: Write = () => true;
+  #onRoom: (() => void) | undefined;
+
+  constructor(response: StreamedResponse, head: RequestHead) {
+    this.#response = response;
+    this.#head = head;
+  }
+
+  get signal(): AbortSignal {
+    return this.#client.signal;
+  }
+
+  /** Resolves when the response is out, or its client has left; rejects if it breaks off. */
+  get sent(): Promise<void> {
+    return this.#sent.promise;
+  }
+
+  /** True if only the end of the connection tells the end of the response. */
+  get endsConnection(): boolean {
+    return this.#head.minorVersion === 0;
+  }
+
+  /** Sends everything; some bytes of its head may have left already. */
+  start(
+    write: Write,
+    {
+      close,
+      date,
+      earlyBytes,
+    }: { readonly close: boolean; readonly date: string; readonly earlyBytes: number },
+  ): void {
+    this.#write = write;
+    const { method, minorVersion } = this.#head;
+    const framing = { method, minorVersion, close, date, bodyLength: undefined };
+    write(encodeResponseHead(this.#response, framing).slice(earlyBytes));
+    const isBodiless = !mayHaveBody(this.#response.status, method);
+    const sending = isBodiless ? Promise.resolve() : this.#sendBody();
+    sending.then(this.#sent.resolve, this.#sent.reject);
+  }
+
+  send(part: Uint8Array): Promise<void> | undefined {
+    if (!this.endsConnection) this.#write(`${part.length.toString(16)}\r\n`);
+    const hasRoom = this.#write(part);
+    if (!this.endsConnection) this.#write("\r\n");
+    if (hasRoom || this.signal.aborted) return undefined;
+    return new Promise((resolve) => {
+      this.#onRoom = resolve;
+    });
+  }
+
+  /** The client has read what was written. */
+  drained(): void {
+    this.#onRoom?.();
+  }
+
+  /** The client has left. */
+  abort(): void {
+    this.#client.abort();
+    this.#onRoom?.();
+    this.#sent.resolve();
+  }
+
+  async #sendBody(): Promise<void> {
+    await sendParts(this.#response, this);
+    if (this.signal.aborted || this.endsConnection) return;
+    const trailers = this.#response.trailers?.() ?? [];
+    let end = "0\r\n";
+    for (let i = 0; i + 1 < trailers.length; i += 2)
+      end += `${trailers[i]}: ${trailers[i + 1]}\r\n`;
+    this.#write(`${end}\r\n`);
+  }
+}

@@ -1,0 +1,112 @@
+import { Abandonable } from "#base/abandonable";
+import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import {
+  type IngressResponse,
+  inOnePart,
+  type ServerExchange,
+} from "#platform/listener/server-exchange";
+import type { StreamedResponse } from "#platform/listener/streamed-response";
+import { BodyCollector, type BodyLimits } from "../transport/body-collector.ts";
+import { AnswerStream } from "./answer-stream.ts";
+import type { RequestHead } from "./request-head.ts";
+
+export interface ExchangeOwner {
+  readonly facts: ConnectionFacts;
+  /** The body is wanted and has not arrived: a client that waits for it has to be told. */
+  onBodyWanted(exchange: Http1Exchange): void;
+  onResponse(exchange: Http1Exchange): void;
+}
+
+/** One request of a connection, and its response until it is written. */
+export class Http1Exchange extends Abandonable implements ServerExchange {
+  readonly head: RequestHead;
+  readonly body: BodyCollector;
+  readonly #owner: ExchangeOwner;
+  #response: IngressResponse | undefined;
+  #stream: AnswerStream | undefined;
+  #continueWanted = false;
+
+  constructor(head: RequestHead, bodies: BodyLimits, owner: ExchangeOwner) {
+    super();
+    this.head = head;
+    this.body = new BodyCollector(bodies);
+    this.#owner = owner;
+  }
+
+  readonly httpVersion = 1;
+
+  get method(): string {
+    return this.head.method;
+  }
+
+  get target(): string {
+    return this.head.target;
+  }
+
+  get headers(): readonly string[] {
+    return this.head.headers;
+  }
+
+  get contentLength(): number | undefined {
+    return this.head.contentLength;
+  }
+
+  get connection(): ConnectionFacts {
+    return this.#owner.facts;
+  }
+
+  get response(): IngressResponse | undefined {
+    return this.#response;
+  }
+
+  /** The response, if it is sent while it is made. */
+  get answerStream(): AnswerStream | undefined {
+    return this.#stream;
+  }
+
+  get isAnswered(): boolean {
+    return this.#response !== undefined || this.#stream !== undefined;
+  }
+
+  /** True if the client waits for `100 Continue` and a route wants the body. */
+  get wantsContinue(): boolean {
+    return this.#continueWanted && !this.body.settled && !this.isAnswered;
+  }
+
+  readBody(): Uint8Array | Promise<Uint8Array> {
+    if (!this.body.settled) {
+      this.#continueWanted = this.head.expectsContinue;
+      this.#owner.onBodyWanted(this);
+    }
+    return this.body.read();
+  }
+
+  readParts(): AsyncIterable<Uint8Array> {
+    return inOnePart(this);
+  }
+
+  respond(response: IngressResponse): void {
+    if (this.isAnswered) return;
+    this.#response = response;
+    this.body.discard();
+    this.#owner.onResponse(this);
+  }
+
+  stream(response: StreamedResponse): Promise<void> {
+    if (this.isAnswered) return Promise.resolve();
+    this.#stream = new AnswerStream(response, this.head);
+    this.body.discard();
+    this.#owner.onResponse(this);
+    return this.#stream.sent;
+  }
+
+  /** The client has left. */
+  leave(): void {
+    if (this.isAnswered) this.#stream?.abort();
+    else this.abandon();
+  }
+
+  onContinueSent(): void {
+    this.#continueWanted = false;
+  }
+}

@@ -1,0 +1,130 @@
+import type { Socket } from "node:net";
+import type { Clock } from "#base/clock";
+import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionServer } from "#platform/listener/connection-server";
+import type { IdleConnection } from "#platform/listener/idle-connection";
+import type { ExchangeHandler, IngressResponse } from "#platform/listener/server-exchange";
+import type { AnswerBudget } from "../transport/answer-budget.ts";
+import type { BodyLimits } from "../transport/body-collector.ts";
+import { DateHeader } from "../transport/date-header.ts";
+import { Http1Connection, type WaitReason } from "./http1-connection.ts";
+
+/** Options of the own HTTP/1 server. */
+export interface Http1ServerOptions {
+  readonly onExchange: ExchangeHandler;
+  readonly bodies: BodyLimits;
+  readonly answers: AnswerBudget;
+  readonly clock: Clock;
+  /** Time between two sweeps, in milliseconds; the unit of all waits. */
+  readonly sweepIntervalMs?: number;
+}
+
+const SWEEP_INTERVAL_MS = 1_000;
+
+/**
+ * How long a client may keep a connection waiting, in sweeps.
+ *
+ * Between requests it may wait long: closing an idle connection races with the next request on it,
+ * and the original never does. Peers that are gone are found by TCP keep-alive.
+ */
+const SWEEPS_MAX: Readonly<Record<WaitReason, number>> = {
+  request: 3_600,
+  head: 60,
+  body: 60,
+  drain: 300,
+  close: 5,
+  // It is our turn, however long the answer takes.
+  presence: Number.POSITIVE_INFINITY,
+};
+/** The same for an answer that stands still, while all unread answers together take much. */
+const STALLED_SWEEPS_MAX = 10;
+
+/**
+ * HTTP/1.0 and HTTP/1.1 on plain sockets: keep-alive, pipelining, chunked bodies, `100 Continue`.
+ *
+ * Serves only what the ingress needs: there are no upgrades, and trailers of requests are dropped.
+ */
+export class Http1Server implements ConnectionServer {
+  readonly #options: Http1ServerOptions;
+  readonly #date: DateHeader;
+  readonly #connections = new Set<Http1Connection>();
+  #sweeper: NodeJS.Timeout | undefined;
+  #sweepCount = 0;
+  #ending: "not" | "retiring" | "draining" = "not";
+
+  constructor(options: Http1ServerOptions) {
+    this.#options = options;
+    this.#date = new DateHeader(options.clock);
+  }
+
+  get connectionCount(): number {
+    return this.#connections.size;
+  }
+
+  idle(): readonly IdleConnection[] {
+    const sweepMs = this.#options.sweepIntervalMs ?? SWEEP_INTERVAL_MS;
+    return [...this.#connections]
+      .filter(({ waitReason }) => waitReason === "request")
+      .map((connection) => ({
+        idleMs: (this.#sweepCount - connection.since) * sweepMs,
+        close: () => connection.yieldPlace(),
+      }));
+  }
+
+  accept(socket: Socket, first: Buffer, facts: ConnectionFacts): void {
+    const { onExchange, bodies, answers } = this.#options;
+    const connection = new Http1Connection(socket, {
+      facts,
+      onExchange,
+      bodies,
+      answers,
+      date: this.#date,
+      now: () => this.#sweepCount,
+      onClosed: (closed) => this.#remove(closed),
+    });
+    this.#connections.add(connection);
+    this.#sweeper ??= this.#startSweeper();
+    if (this.#ending === "retiring") connection.retire();
+    connection.receive(first);
+    if (this.#ending === "draining") connection.drain();
+  }
+
+  retire(): void {
+    this.#ending = "retiring";
+    for (const connection of this.#connections) connection.retire();
+  }
+
+  drain(): void {
+    this.#ending = "draining";
+    for (const connection of this.#connections) connection.drain();
+  }
+
+  abandon(response: IngressResponse): void {
+    for (const connection of this.#connections) connection.abandon(response);
+  }
+
+  #remove(connection: Http1Connection): void {
+    this.#connections.delete(connection);
+    if (this.#connections.size > 0) return;
+    clearInterval(this.#sweeper);
+    this.#sweeper = undefined;
+  }
+
+  /** One timer for all connections; it only runs while there are any. */
+  #startSweeper(): NodeJS.Timeout {
+    const intervalMs = this.#options.sweepIntervalMs ?? SWEEP_INTERVAL_MS;
+    return setInterval(() => this.#sweep(), intervalMs).unref();
+  }
+
+  #sweep(): void {
+    this.#sweepCount += 1;
+    for (const connection of this.#connections) {
+      const reason = connection.waitReason;
+      if (reason === undefined) continue;
+      if (reason === "presence") connection.probe();
+      const isUrgent = reason === "drain" && this.#options.answers.isTight;
+      const sweepsMax = isUrgent ? STALLED_SWEEPS_MAX : SWEEPS_MAX[reason];
+      if (this.#sweepCount - connection.since > sweepsMax) connection.expire(reason);
+    }
+  }
+}

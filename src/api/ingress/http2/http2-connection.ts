@@ -1,0 +1,555 @@
+/**
+ * One HTTP/2 connection of a client (RFC 9113): its streams, both windows, and its end.
+ *
+ * | state    | how it gets there                  | new streams                       |
+ * |----------|------------------------------------|-----------------------------------|
+ * | open     | created                            | up to the setting, others refused |
+ * | draining | end of `Farewell`, client's GOAWAY | refused: safe to send elsewhere   |
+ * | closed   | last stream, fault, socket         | no                                |
+ *
+ * Requests are handed over when the chunk that brought them is parsed: their bodies are mostly in
+ * it. Everything written within one turn of the event loop leaves in one write at its end.
+ */
+import type { Socket } from "node:net";
+import { ChurningMap } from "#base/churning-map";
+import { FrameParser } from "#platform/http2/frame-parser";
+import {
+  type FrameEvents,
+  FrameReceiver,
+  type PeerSettings,
+  type ReceivedData,
+} from "#platform/http2/frame-receiver";
+import type { ByteRange } from "#platform/http2/output-buffer";
+import {
+  CONNECTION_PREFACE,
+  ConnectionFault,
+  DEFAULT_WINDOW_BYTES,
+  encodeSettings,
+  FLAG,
+  FRAME,
+  FRAME_PAYLOAD_BYTES_MAX,
+  goawayPayload,
+  HTTP2_ERROR,
+  NO_HEADER_TABLE,
+  SETTING,
+  UINT31_MAX,
+} from "#platform/http2/protocol";
+import { ReceiveWindow } from "#platform/http2/receive-window";
+import { SocketWriter, type WriterOwner } from "#platform/http2/socket-writer";
+import { WaitingSenders } from "#platform/http2/waiting-senders";
+import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import {
+  EMPTY_BODY,
+  type ExchangeHandler,
+  type IngressResponse,
+} from "#platform/listener/server-exchange";
+import type { AnswerBudget } from "../transport/answer-budget.ts";
+import type { BodyLimits } from "../transport/body-collector.ts";
+import type { DateHeader } from "../transport/date-header.ts";
+import { ClosedStreams, type StreamEnd } from "./closed-streams.ts";
+import { Farewell, type FarewellOwner } from "./farewell.ts";
+import { Http2Exchange, STREAM_WINDOW_BYTES } from "./http2-exchange.ts";
+import { type RequestHead, requestHeadDecoder } from "./request-head.ts";
+import type { ResponseFields } from "./response-fields.ts";
+import { UnwantedUploads } from "./unwanted-uploads.ts";
+
+/** Bytes that a client may send on all streams of a connection together. */
+const CONNECTION_WINDOW_BYTES = 8_388_608;
+const HEADER_LIST_BYTES_MAX = 65_536;
+/** Behind one connection of a gateway are many callers: so many may leave in a second. */
+const IDLE_FRAMES_MAX = 20_000;
+/** Frames without use that an answer, and a frame of it, may legitimately bring. */
+const FRAMES_PER_ANSWER = 8;
+const FRAMES_PER_DATA_FRAME = 4;
+/** The windows do not grow: a client far away has enough with the ones it gets. */
+const NO_PATH = { heardAtMs: 0, roundTripMs: 0 };
+const PING_BYTES = 8;
+/** Within that time clients have read their last answer, in milliseconds. */
+const READING_MS = 5_000;
+
+/** How long a client may keep the server waiting, in milliseconds. */
+export interface Http2Waits {
+  /** On a connection without streams; then it takes no more, and closes. */
+  readonly idleMs: number;
+  /** With a body that arrives; then the request is answered with 408. */
+  readonly bodyMs: number;
+  /** With reading its response; then the stream is reset. */
+  readonly drainMs: number;
+  /** The same while all unread responses together take much. */
+  readonly stallMs: number;
+}
+
+export interface Http2Host {
+  readonly onExchange: ExchangeHandler;
+  readonly bodies: BodyLimits;
+  readonly answers: AnswerBudget;
+  readonly fields: ResponseFields;
+  readonly date: DateHeader;
+  readonly concurrentStreamsMax: number;
+  readonly waits: Http2Waits;
+  readonly nowMs: () => number;
+  readonly onClosed: (connection: Http2Connection) => void;
+}
+
+/** Speaks HTTP/2 on a socket. */
+export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, FarewellOwner {
+  readonly facts: ConnectionFacts;
+  readonly #host: Http2Host;
+  readonly #socket: Socket;
+  readonly #receiver: FrameReceiver<RequestHead>;
+  readonly #parser: FrameParser;
+  readonly #writer: SocketWriter;
+  readonly #streams = new ChurningMap<number, Http2Exchange>();
+  readonly #closedStreams = new ClosedStreams();
+  readonly #unwanted = new UnwantedUploads();
+  readonly #farewell = new Farewell(this);
+  readonly #receiveWindow = new ReceiveWindow(CONNECTION_WINDOW_BYTES, CONNECTION_WINDOW_BYTES);
+  #state: "open" | "draining" | "closed" = "open";
+  /** Streams whose heads were read and that no route has seen. */
+  #arrived: Http2Exchange[] = [];
+  readonly #waiting = new WaitingSenders();
+  #lastStreamId = 0;
+  /** The first header block says that no table is kept, for clients that allow less than usual. */
+  #hasSentFields = false;
+  /** What the client allows us to send over all streams. */
+  #sendWindow = DEFAULT_WINDOW_BYTES;
+  #peerWindowBytes = DEFAULT_WINDOW_BYTES;
+  #idleSinceMs: number;
+  /** The connection ends long after its last answer: a reset does no harm. */
+  #isAllRead = false;
+  /** What had left at the last look, and since when nothing has. */
+  #sentBytes = 0;
+  #stuckSinceMs: number;
+
+  constructor(socket: Socket, facts: ConnectionFacts, host: Http2Host) {
+    this.#socket = socket;
+    this.facts = facts;
+    this.#host = host;
+    this.#idleSinceMs = host.nowMs();
+    this.#stuckSinceMs = this.#idleSinceMs;
+    this.#receiver = new FrameReceiver(this, {
+      role: "server",
+      heads: requestHeadDecoder(HEADER_LIST_BYTES_MAX),
+      nowMs: host.nowMs,
+      idleFramesMax: IDLE_FRAMES_MAX,
+    });
+    this.#parser = new FrameParser(this.#receiver, FRAME_PAYLOAD_BYTES_MAX);
+    this.#writer = new SocketWriter(socket, this);
+    socket.on("data", (bytes: Buffer) => this.receive(bytes));
+    // No client that still listens shuts its side.
+    socket.on("end", () => socket.destroy());
+    socket.on("close", () => this.#onSocketClosed());
+    this.#greet();
+  }
+
+  get bodies(): BodyLimits {
+    return this.#host.bodies;
+  }
+
+  get answers(): AnswerBudget {
+    return this.#host.answers;
+  }
+
+  nowMs(): number {
+    return this.#host.nowMs();
+  }
+
+  #greet(): void {
+    this.#sendControl(
+      FRAME.SETTINGS,
+      0,
+      encodeSettings([
+        [SETTING.MAX_CONCURRENT_STREAMS, this.#host.concurrentStreamsMax],
+        [SETTING.INITIAL_WINDOW_SIZE, STREAM_WINDOW_BYTES],
+        [SETTING.MAX_HEADER_LIST_SIZE, HEADER_LIST_BYTES_MAX],
+      ]),
+    );
+    this.sendWindowUpdate(0, this.#receiveWindow.initialIncrement);
+  }
+
+  /** Parses the first bytes, which begin with the preface. */
+  start(first: Buffer): void {
+    this.receive(first.subarray(CONNECTION_PREFACE.length));
+  }
+
+  /** Parses what arrived, and hands over the requests in it. */
+  receive(bytes: Buffer): void {
+    if (this.#state === "closed") return;
+    try {
+      this.#parser.push(bytes, bytes.length);
+    } catch (error) {
+      if (!(error instanceof ConnectionFault)) throw error;
+      this.#close(error.http2Code);
+    }
+    const arrived = this.#arrived;
+    if (arrived.length === 0) return;
+    this.#arrived = [];
+    for (const exchange of arrived) {
+      // One that was cancelled at once has lost its body.
+      if (!exchange.isOver) this.#host.onExchange(exchange);
+    }
+  }
+
+  /** Ends with the last stream, and takes no more as soon as the client knows. */
+  drain(): void {
+    if (this.#state === "open") this.#farewell.begin(this.#lastStreamId > 0);
+  }
+
+  get isWorking(): boolean {
+    return this.#streams.size > 0;
+  }
+
+  sendPing(): void {
+    this.#sendControl(FRAME.PING, 0, Buffer.alloc(PING_BYTES));
+  }
+
+  sendNotice(): void {
+    this.#sendGoaway(HTTP2_ERROR.NO_ERROR, UINT31_MAX);
+  }
+
+  refuseStreams(): void {
+    if (this.#state !== "open") return;
+    this.#state = "draining";
+    if (this.#streams.size === 0) this.#close(HTTP2_ERROR.NO_ERROR);
+    else this.#sendGoaway(HTTP2_ERROR.NO_ERROR);
+  }
+
+  /** When the last stream ended; undefined while there are any. */
+  get idleSinceMs(): number | undefined {
+    return this.#streams.size === 0 ? this.#idleSinceMs : undefined;
+  }
+
+  /** Closes an idle connection at once, since others need its place. */
+  yieldPlace(): void {
+    this.#close(HTTP2_ERROR.NO_ERROR);
+    this.#socket.destroySoon();
+  }
+
+  /** Answers what is under way with the same response. */
+  abandon(response: IngressResponse): void {
+    for (const exchange of [...this.#streams.values()]) exchange.respond(response);
+  }
+
+  /** Gives up what the client has kept waiting for too long. */
+  sweep(nowMs: number): void {
+    const { waits, answers } = this.#host;
+    const drainMs = answers.isTight ? Math.min(waits.stallMs, waits.drainMs) : waits.drainMs;
+    if (this.#streams.size === 0 && nowMs - this.#idleSinceMs > waits.idleMs) this.drain();
+    if (!this.#writer.isWriting || this.#writer.bytesSent !== this.#sentBytes) {
+      this.#sentBytes = this.#writer.bytesSent;
+      this.#stuckSinceMs = nowMs;
+    } else if (nowMs - this.#stuckSinceMs > drainMs) {
+      this.#socket.destroy();
+      return;
+    }
+    this.#resetUnwanted();
+    for (const exchange of [...this.#streams.values()]) {
+      const { wait } = exchange;
+      if (wait === undefined) continue;
+      const waitedMs = nowMs - wait.sinceMs;
+      if (wait.kind === "drain" && waitedMs > drainMs) this.violate(exchange, HTTP2_ERROR.CANCEL);
+      if (wait.kind === "body" && waitedMs > waits.bodyMs) exchange.respond(TIMED_OUT);
+    }
+  }
+
+  // --- for exchanges ----------------------------------------------------------------------------
+
+  /** @throws InvalidHeadError if a header cannot be sent; the stream is reset then */
+  sendHead(
+    exchange: Http2Exchange,
+    response: { readonly status: number; readonly headers: readonly string[] },
+    bodyLength: number | undefined,
+  ): void {
+    const { fields, date } = this.#host;
+    try {
+      const head = fields.head(response, { date: date.text, bodyLength });
+      this.#sendFields(exchange, head);
+    } catch (error) {
+      this.violate(exchange, HTTP2_ERROR.INTERNAL_ERROR);
+      throw error;
+    }
+    this.#receiver.guard.earn(FRAMES_PER_ANSWER);
+  }
+
+  sendTrailers(exchange: Http2Exchange, trailers: readonly string[]): void {
+    this.#sendFields(exchange, this.#host.fields.trailers(trailers));
+  }
+
+  /** Lets a client send its body that has asked whether it is wanted. */
+  sendContinue(exchange: Http2Exchange): void {
+    this.#sendFields(exchange, this.#host.fields.interim(100));
+  }
+
+  #sendFields(exchange: Http2Exchange, fields: Buffer): void {
+    const block = this.#hasSentFields ? fields : Buffer.concat([NO_HEADER_TABLE, fields]);
+    this.#hasSentFields = true;
+    this.#writer.output.writeHeaders(exchange.id, block, exchange.lastFrame);
+    this.#writer.schedule();
+  }
+
+  /** Body bytes that may be written now, over all streams. */
+  sendRoomBytes(): number {
+    return Math.min(this.#sendWindow, this.#writer.roomBytes);
+  }
+
+  /** Writes one DATA frame; the exchange keeps to `sendRoomBytes` and its own window. */
+  sendData(exchange: Http2Exchange, range: ByteRange): void {
+    const bytes = range.end - range.start;
+    this.#sendWindow -= bytes;
+    exchange.sendWindow -= bytes;
+    this.#writer.output.writeData(exchange.id, range, exchange.lastFrame);
+    this.#receiver.guard.earn(FRAMES_PER_DATA_FRAME);
+    this.#writer.schedule();
+  }
+
+  /** The response is complete; a request that still arrives is left out, and soon reset. */
+  endStream(exchange: Http2Exchange): void {
+    this.#writer.output.endStream(exchange.id, exchange.lastFrame);
+    this.#writer.schedule();
+    if (!exchange.isRequestEnded) {
+      this.#unwanted.add(exchange.id, this.nowMs());
+      this.#resetUnwanted();
+    }
+    this.#remove(exchange, exchange.isRequestEnded ? "ended" : "reset");
+  }
+
+  #resetUnwanted(): void {
+    if (this.#state === "closed") return;
+    const streamIds = this.#unwanted.take(this.nowMs(), this.#host.concurrentStreamsMax);
+    for (const streamId of streamIds) this.#reset(streamId, HTTP2_ERROR.NO_ERROR);
+  }
+
+  /** The exchange has something to send and waits for the connection's window or socket. */
+  park(exchange: Http2Exchange): void {
+    this.#waiting.add(exchange);
+  }
+
+  /** Resets a stream. */
+  violate(exchange: Http2Exchange, http2Code: number): void {
+    this.#reset(exchange.id, http2Code);
+    this.#remove(exchange, "reset");
+  }
+
+  sendWindowUpdate(streamId: number, bytes: number): void {
+    this.#writer.output.writeNumberFrame(FRAME.WINDOW_UPDATE, streamId, bytes);
+    this.#writer.schedule();
+  }
+
+  #reset(streamId: number, http2Code: number): void {
+    this.#writer.output.writeNumberFrame(FRAME.RST_STREAM, streamId, http2Code);
+    this.#writer.schedule();
+  }
+
+  #remove(exchange: Http2Exchange, how: StreamEnd): void {
+    if (!this.#streams.delete(exchange.id)) return;
+    this.#closedStreams.add(exchange.id, how);
+    exchange.close();
+    if (this.#streams.size > 0) return;
+    this.#idleSinceMs = this.nowMs();
+    if (this.#state === "draining") this.#close(HTTP2_ERROR.NO_ERROR);
+    else this.#farewell.onIdle();
+  }
+
+  // --- events of the receiver -------------------------------------------------------------------
+
+  isIdle(streamId: number): boolean {
+    return streamId % 2 === 0 || streamId > this.#lastStreamId;
+  }
+
+  onHead(streamId: number, head: RequestHead, endStream: boolean): void {
+    const open = this.#streams.get(streamId);
+    if (open !== undefined) {
+      const areTrailers = endStream && head.method === "" && head.fault === undefined;
+      if (areTrailers || open.isRequestEnded) open.receiveEnd();
+      else this.violate(open, HTTP2_ERROR.PROTOCOL_ERROR);
+    } else if (streamId <= this.#lastStreamId) {
+      this.#onLateFrame(streamId, endStream);
+    } else {
+      this.#lastStreamId = streamId;
+      this.#open(streamId, head, endStream);
+    }
+  }
+
+  #open(id: number, head: RequestHead, endStream: boolean): void {
+    const isRefused =
+      this.#state !== "open" || this.#streams.size >= this.#host.concurrentStreamsMax;
+    const isMalformed = head.fault !== undefined || (head.method === "" && !head.isTooLarge);
+    if (isRefused || isMalformed) {
+      this.#reset(id, isRefused ? HTTP2_ERROR.REFUSED_STREAM : HTTP2_ERROR.PROTOCOL_ERROR);
+      this.#closedStreams.add(id, "reset");
+      return;
+    }
+    const exchange = new Http2Exchange(this, { id, head, sendWindow: this.#peerWindowBytes });
+    this.#streams.set(id, exchange);
+    this.#farewell.onRequest(this.#streams.size === 1);
+    if (endStream) exchange.receiveEnd();
+    if (head.isTooLarge) exchange.respond(HEADERS_TOO_LARGE);
+    else this.#arrived.push(exchange);
+  }
+
+  onData({ streamId, chunk, flowBytes, endStream }: ReceivedData): void {
+    if (!this.#receiveWindow.receive(flowBytes)) {
+      const message = "DATA exceeds the connection's window";
+      throw new ConnectionFault(HTTP2_ERROR.FLOW_CONTROL_ERROR, message);
+    }
+    const exchange = this.#streams.get(streamId);
+    if (exchange === undefined) this.#onLateFrame(streamId, endStream);
+    else {
+      exchange.receiveData(chunk, flowBytes);
+      if (endStream && this.#streams.has(streamId)) exchange.receiveEnd();
+    }
+    const increment = this.#receiveWindow.takeCredit(NO_PATH);
+    if (increment > 0) this.sendWindowUpdate(0, increment);
+  }
+
+  /** Something for a stream that is not open any more. */
+  #onLateFrame(streamId: number, endStream: boolean): void {
+    switch (this.#closedStreams.find(streamId)) {
+      case "ended":
+        throw new ConnectionFault(HTTP2_ERROR.STREAM_CLOSED, "Frame behind the end of its stream");
+      case "cancelled":
+        // Other calls of the connection go on.
+        this.#reset(streamId, HTTP2_ERROR.STREAM_CLOSED);
+        this.#closedStreams.add(streamId, "reset");
+        break;
+      case "unused":
+        throw new ConnectionFault(HTTP2_ERROR.PROTOCOL_ERROR, "Streams are opened out of order");
+      default:
+        // Under way when the stream was reset. A large upload has many frames: they count as data.
+        if (endStream) this.#unwanted.delete(streamId);
+    }
+  }
+
+  onReset(streamId: number): void {
+    const exchange = this.#streams.get(streamId);
+    if (exchange !== undefined) this.#remove(exchange, "cancelled");
+    else {
+      this.#unwanted.delete(streamId);
+      this.#closedStreams.add(streamId, "cancelled");
+    }
+  }
+
+  onStreamFault(streamId: number, http2Code: number): void {
+    const exchange = this.#streams.get(streamId);
+    if (exchange !== undefined) this.violate(exchange, http2Code);
+  }
+
+  onSettings({ initialWindowBytes }: PeerSettings): void {
+    this.#sendControl(FRAME.SETTINGS, FLAG.ACK, EMPTY_BODY);
+    if (initialWindowBytes !== undefined) this.#moveWindows(initialWindowBytes);
+  }
+
+  onSettingsAck(): void {
+    // Our settings only loosen limits: it makes no difference whether the client knows them yet.
+  }
+
+  onPing(payload: Buffer): void {
+    this.#sendControl(FRAME.PING, FLAG.ACK, payload);
+  }
+
+  onPingAck(): void {
+    this.#farewell.onPingAck();
+  }
+
+  /** A client that ends well still reads the answers to what it has asked. */
+  onGoaway(_lastStreamId: number, http2Code: number): void {
+    if (http2Code === HTTP2_ERROR.NO_ERROR) this.refuseStreams();
+    else this.#close(HTTP2_ERROR.NO_ERROR);
+  }
+
+  onWindowUpdate(streamId: number, increment: number): void {
+    if (streamId === 0) {
+      this.#sendWindow += increment;
+      if (this.#sendWindow > UINT31_MAX) {
+        const message = "WINDOW_UPDATE raises the connection's window too far";
+        throw new ConnectionFault(HTTP2_ERROR.FLOW_CONTROL_ERROR, message);
+      }
+      this.#sendWaiting();
+      return;
+    }
+    const exchange = this.#streams.get(streamId);
+    if (exchange === undefined) return;
+    exchange.sendWindow += increment;
+    if (exchange.sendWindow > UINT31_MAX) this.violate(exchange, HTTP2_ERROR.FLOW_CONTROL_ERROR);
+    else exchange.pump();
+  }
+
+  /** A new initial window moves the windows of open streams by the difference (6.9.2). */
+  #moveWindows(initialWindowBytes: number): void {
+    const difference = initialWindowBytes - this.#peerWindowBytes;
+    this.#peerWindowBytes = initialWindowBytes;
+    for (const exchange of [...this.#streams.values()]) {
+      exchange.sendWindow += difference;
+      if (exchange.sendWindow > UINT31_MAX) {
+        const message = "Initial window raises a stream's window too far";
+        throw new ConnectionFault(HTTP2_ERROR.FLOW_CONTROL_ERROR, message);
+      }
+      if (difference > 0) exchange.pump();
+    }
+  }
+
+  // --- the socket -------------------------------------------------------------------------------
+
+  #sendWaiting(): void {
+    this.#waiting.release(() => this.sendRoomBytes() > 0);
+  }
+
+  onWritten(): void {
+    this.#sendWaiting();
+  }
+
+  onOverflow(): void {
+    this.#socket.destroy();
+  }
+
+  /** The last frames are written: a reset, for what still arrives, must not overtake them. */
+  onFinished(): void {
+    if (this.#isAllRead) {
+      this.#socket.destroySoon();
+      return;
+    }
+    this.#socket.end();
+    this.#socket.resume();
+  }
+
+  #sendControl(type: number, flags: number, payload: Uint8Array): void {
+    this.#writer.output.writeFrame(type, flags, 0, payload);
+    this.#writer.schedule();
+  }
+
+  #sendGoaway(http2Code: number, lastStreamId = this.#lastStreamId): void {
+    const named = this.#farewell.nameLastStream(lastStreamId);
+    this.#sendControl(FRAME.GOAWAY, 0, goawayPayload(named, http2Code));
+  }
+
+  /** Says why, then closes the socket. */
+  #close(http2Code: number): void {
+    if (this.#state === "closed") return;
+    const isFault = http2Code !== HTTP2_ERROR.NO_ERROR;
+    const idleMs = this.nowMs() - (this.idleSinceMs ?? Number.POSITIVE_INFINITY);
+    // Many clients do not notice the end before their next request: the node need not wait.
+    this.#isAllRead = !isFault && idleMs > READING_MS;
+    this.#sendGoaway(http2Code);
+    this.#finish();
+    // The last responses may still be on their way to a client that reads slowly.
+    this.#writer.finish(isFault ? undefined : this.#host.waits.drainMs);
+  }
+
+  #onSocketClosed(): void {
+    this.#finish();
+    this.#host.onClosed(this);
+  }
+
+  #finish(): void {
+    this.#state = "closed";
+    this.#farewell.end();
+    this.#parser.stop();
+    this.#waiting.clear();
+    const streams = [...this.#streams.values()];
+    this.#streams.clear();
+    for (const exchange of streams) exchange.close();
+  }
+}
+
+const TIMED_OUT: IngressResponse = { status: 408, headers: [], body: EMPTY_BODY };
+const HEADERS_TOO_LARGE: IngressResponse = { status: 431, headers: [], body: EMPTY_BODY };

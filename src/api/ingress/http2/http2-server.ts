@@ -1,0 +1,99 @@
+import type { Socket } from "node:net";
+import type { Clock } from "#base/clock";
+import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionServer } from "#platform/listener/connection-server";
+import type { IdleConnection } from "#platform/listener/idle-connection";
+import type { ExchangeHandler, IngressResponse } from "#platform/listener/server-exchange";
+import type { AnswerBudget } from "../transport/answer-budget.ts";
+import type { BodyLimits } from "../transport/body-collector.ts";
+import { DateHeader } from "../transport/date-header.ts";
+import { Http2Connection, type Http2Host, type Http2Waits } from "./http2-connection.ts";
+import { ResponseFields } from "./response-fields.ts";
+
+/** Options of the own HTTP/2 server. */
+export interface Http2ServerOptions {
+  readonly onExchange: ExchangeHandler;
+  readonly bodies: BodyLimits;
+  readonly answers: AnswerBudget;
+  readonly concurrentStreamsMax: number;
+  readonly clock: Clock;
+  readonly waits?: Partial<Http2Waits>;
+}
+
+/**
+ * How long a client may keep the server waiting; the same as `Http1Server` allows.
+ *
+ * A connection without streams may wait long: closing it races with the next request on it.
+ */
+const WAITS: Http2Waits = { idleMs: 3_600_000, bodyMs: 60_000, drainMs: 300_000, stallMs: 10_000 };
+const SWEEP_INTERVAL_MS = 1_000;
+
+/** HTTP/2 with prior knowledge on plain sockets. */
+export class Http2Server implements ConnectionServer {
+  readonly #host: Http2Host;
+  readonly #connections = new Set<Http2Connection>();
+  #sweeper: NodeJS.Timeout | undefined;
+  #isDraining = false;
+
+  constructor({ clock, waits, ...options }: Http2ServerOptions) {
+    this.#host = {
+      ...options,
+      fields: new ResponseFields(),
+      date: new DateHeader(clock),
+      waits: { ...WAITS, ...waits },
+      nowMs: () => performance.now(),
+      onClosed: (connection) => this.#remove(connection),
+    };
+  }
+
+  get connectionCount(): number {
+    return this.#connections.size;
+  }
+
+  idle(): readonly IdleConnection[] {
+    const nowMs = this.#host.nowMs();
+    return [...this.#connections].flatMap((connection) => {
+      const { idleSinceMs } = connection;
+      if (idleSinceMs === undefined) return [];
+      return [{ idleMs: nowMs - idleSinceMs, close: () => connection.yieldPlace() }];
+    });
+  }
+
+  accept(socket: Socket, first: Buffer, facts: ConnectionFacts): void {
+    const connection = new Http2Connection(socket, facts, this.#host);
+    this.#connections.add(connection);
+    this.#sweeper ??= this.#startSweeper();
+    connection.start(first);
+    if (this.#isDraining) connection.drain();
+  }
+
+  retire(): void {
+    // GOAWAY names the last stream that is served, so clients know what to repeat elsewhere.
+    this.drain();
+  }
+
+  drain(): void {
+    this.#isDraining = true;
+    for (const connection of this.#connections) connection.drain();
+  }
+
+  abandon(response: IngressResponse): void {
+    for (const connection of this.#connections) connection.abandon(response);
+  }
+
+  #remove(connection: Http2Connection): void {
+    this.#connections.delete(connection);
+    if (this.#connections.size > 0) return;
+    clearInterval(this.#sweeper);
+    this.#sweeper = undefined;
+  }
+
+  /** One timer for all connections; it only runs while there are any. */
+  #startSweeper(): NodeJS.Timeout {
+    const { waits, nowMs } = this.#host;
+    const intervalMs = Math.min(SWEEP_INTERVAL_MS, ...Object.values(waits));
+    return setInterval(() => {
+      for (const connection of this.#connections) connection.sweep(nowMs());
+    }, intervalMs).unref();
+  }
+}

@@ -1,0 +1,108 @@
+/** Request heads of HTTP/2, checked (RFC 9113, sections 8.2 and 8.3). */
+
+import {
+  CONNECTION_FIELDS,
+  HeadDecoder,
+  INVALID_FIELD_VALUE,
+  VALID_FIELD_NAME,
+} from "#platform/http2/head-decoder";
+import { tidyFields } from "../transport/request-fields.ts";
+
+/** A decoded block: the head of a request, or trailers. Requests with equal blocks share it. */
+export interface RequestHead {
+  /** Empty for trailers. */
+  readonly method: string;
+  readonly target: string;
+  /** Names in lower case, alternating with values. */
+  readonly headers: readonly string[];
+  readonly contentLength: number | undefined;
+  /** More than is taken; the fields are left out. */
+  readonly isTooLarge: boolean;
+  /** Why the block is malformed, which ends the stream; undefined if it is fine. */
+  readonly fault: string | undefined;
+}
+
+const VALID_LENGTH = /^[0-9]{1,15}$/;
+const VALID_METHOD = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/;
+const VALID_TARGET = /^[\x21-\x7e\x80-\xff]+$/;
+const CONNECT = "CONNECT";
+
+/** The decoder of one connection. */
+export function requestHeadDecoder(headerListBytesMax: number): HeadDecoder<RequestHead> {
+  return new HeadDecoder({ headerListBytesMax, toHead });
+}
+
+function toHead(pairs: readonly string[] | undefined): RequestHead {
+  if (pairs === undefined) return { ...EMPTY, isTooLarge: true };
+  const pseudo: PseudoFields = { method: "", path: "", scheme: "", authority: undefined };
+  const start = readPseudoFields(pairs, pseudo);
+  if (typeof start === "string") return { ...EMPTY, fault: start };
+  const headers = tidyFields(pairs.slice(start));
+  const fault = faultOf(headers) ?? (start === 0 ? undefined : requestFault(pseudo));
+  if (fault !== undefined) return { ...EMPTY, fault };
+  const length = lengthOf(headers);
+  if (typeof length === "string") return { ...EMPTY, fault: length };
+  return { ...EMPTY, method: pseudo.method, target: pseudo.path, headers, contentLength: length };
+}
+
+const EMPTY: RequestHead = {
+  method: "",
+  target: "",
+  headers: [],
+  contentLength: undefined,
+  isTooLarge: false,
+  fault: undefined,
+};
+
+interface PseudoFields {
+  method: string;
+  path: string;
+  scheme: string;
+  authority: string | undefined;
+}
+
+/** Returns where the other fields begin, or what is wrong. */
+function readPseudoFields(pairs: readonly string[], pseudo: PseudoFields): number | string {
+  let index = 0;
+  for (; pairs[index]?.startsWith(":") === true; index += 2) {
+    const name = (pairs[index] as string).slice(1);
+    const isKnown =
+      name === "method" || name === "path" || name === "scheme" || name === "authority";
+    if (!isKnown) return `Pseudo header field ":${name}" is unknown`;
+    if (pseudo[name] !== "" && pseudo[name] !== undefined) return `":${name}" is repeated`;
+    pseudo[name] = pairs[index + 1] as string;
+  }
+  return index;
+}
+
+function requestFault({ method, path, scheme }: PseudoFields): string | undefined {
+  if (!VALID_METHOD.test(method)) return "Request has no valid method";
+  if (method === CONNECT) return path === "" ? undefined : "CONNECT has a path";
+  if (scheme === "") return "Request has no scheme";
+  return VALID_TARGET.test(path) ? undefined : "Request has no valid path";
+}
+
+function faultOf(headers: readonly string[]): string | undefined {
+  for (let i = 0; i + 1 < headers.length; i += 2) {
+    const name = headers[i] as string;
+    const value = headers[i + 1] as string;
+    const isMisplaced = CONNECTION_FIELDS.has(name) || (name === "te" && value !== "trailers");
+    if (isMisplaced || !VALID_FIELD_NAME.test(name) || INVALID_FIELD_VALUE.test(value)) {
+      return `Header "${name}" is not allowed`;
+    }
+  }
+  return undefined;
+}
+
+/** The announced length of the body, or what is wrong with it. */
+function lengthOf(headers: readonly string[]): number | string | undefined {
+  let length: string | undefined;
+  for (let i = 0; i + 1 < headers.length; i += 2) {
+    if (headers[i] !== "content-length") continue;
+    const value = headers[i + 1] as string;
+    if (!VALID_LENGTH.test(value)) return `Content length "${value}" is no number`;
+    if (length !== undefined && length !== value) return "Two content lengths differ";
+    length = value;
+  }
+  return length === undefined ? undefined : Number(length);
+}

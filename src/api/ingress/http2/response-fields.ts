@@ -1,0 +1,64 @@
+import { FieldWriter } from "#platform/http2/field-writer";
+
+/** Places in the static table (RFC 7541, appendix A). */
+const STATUS_NAME = 8;
+const STATUS_PLACES: ReadonlyMap<number, number> = new Map([
+  [200, 8],
+  [204, 9],
+  [206, 10],
+  [304, 11],
+  [400, 12],
+  [404, 13],
+  [500, 14],
+]);
+
+/** What a response head says beside the status and the headers of its route. */
+export interface ResponseFraming {
+  readonly date: string;
+  /** Undefined if the length shows only at the end. */
+  readonly bodyLength: number | undefined;
+}
+
+/** Encodes the heads and trailers of responses; one for all connections. */
+export class ResponseFields {
+  readonly #writer = new FieldWriter();
+
+  /** Returns a head; valid until the next call. */
+  head(
+    { status, headers }: { readonly status: number; readonly headers: readonly string[] },
+    { date, bodyLength }: ResponseFraming,
+  ): Buffer {
+    const writer = this.#writer;
+    this.#start(status);
+    this.#writeAll(headers);
+    if (bodyLength !== undefined) writer.writeField("content-length", String(bodyLength));
+    writer.writeField("date", date);
+    return writer.bytes;
+  }
+
+  /** Returns a head that another one follows; valid until the next call. */
+  interim(status: number): Buffer {
+    this.#start(status);
+    return this.#writer.bytes;
+  }
+
+  /** Returns trailers; valid until the next call. */
+  trailers(headers: readonly string[]): Buffer {
+    this.#writer.start();
+    this.#writeAll(headers);
+    return this.#writer.bytes;
+  }
+
+  #start(status: number): void {
+    this.#writer.start();
+    const place = STATUS_PLACES.get(status);
+    if (place === undefined) this.#writer.writeValue(STATUS_NAME, String(status));
+    else this.#writer.writeIndexed(place);
+  }
+
+  #writeAll(headers: readonly string[]): void {
+    for (let i = 0; i + 1 < headers.length; i += 2) {
+      this.#writer.writeField(headers[i] as string, headers[i + 1] as string);
+    }
+  }
+}

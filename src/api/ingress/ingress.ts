@@ -1,0 +1,284 @@
+import type { Clock } from "#base/clock";
+import type { Conditions } from "#base/conditions";
+import type { Logger } from "#base/logger";
+import type { Random } from "#base/random";
+import type { ServerError } from "#core/errors/index";
+import type { ConnectionServer } from "#platform/listener/connection-server";
+import {
+  type BoundAddress,
+  type ListenAddress,
+  Listener,
+  type PortTls,
+} from "#platform/listener/listener";
+import type { ExchangeHandler } from "#platform/listener/server-exchange";
+import type { CallTracer } from "#runtime/calls/call-tracer";
+import { ALL_FLOW_FEATURES, type FlowFeatures } from "#runtime/calls/flow-control";
+import { HandlerCache } from "#runtime/calls/handler-cache";
+import type { PartitionClient } from "#runtime/partition/index";
+import type { SchemaView } from "#runtime/schema/index";
+import { shuttingDown } from "#runtime/submit/routing-failure";
+import type { Audit } from "#security/audit/no-audit";
+import type { Gate } from "#security/auth/gate";
+import { RequestRates } from "#security/auth/request-rates";
+import type { FindProviderToken } from "#security/auth/without-credentials";
+import { perSecond } from "#security/permissions/rate";
+import { answerRequest } from "./answer-request.ts";
+import { allowCrossOrigin } from "./cross-origin.ts";
+import { HEALTH_SERVICE } from "./grpc/health.ts";
+import type { ContractSource, DialInDesk, RouteEnvironment } from "./http/environment.ts";
+import { ingressErrorResponse } from "./http/responses.ts";
+import { Http1Server } from "./http1/http1-server.ts";
+import { Http2Server } from "./http2/http2-server.ts";
+import type { IngressMetrics } from "./ingress-metrics.ts";
+import { ProbeWatch } from "./probe-watch.ts";
+import { HEALTH_PATH, RequestHandler } from "./request-handler.ts";
+import { AnswerBudget } from "./transport/answer-budget.ts";
+import { BodyBudget } from "./transport/body-budget.ts";
+import { NodeHttp2Server } from "./transport/node-http2-server.ts";
+
+export interface IngressLimits {
+  readonly requestBytesMax: number;
+  /** Bytes of all bodies that are arriving; what does not fit is refused with 429. */
+  readonly bodiesBytesMax?: number;
+  /** Bytes of all answers that clients have not read; beyond it requests are refused with 429. */
+  readonly answersBytesMax?: number;
+  /** Requests in flight, long polls included; more are refused with 429. Undefined: unlimited. */
+  readonly concurrentRequestsMax: number | undefined;
+  /** Streams of one HTTP/2 connection. */
+  readonly http2ConcurrentStreamsMax: number;
+  /** Connections of one listener; more are closed as they arrive. */
+  readonly connectionsMax?: number;
+  readonly connectionsPerClientMax?: number | undefined;
+  readonly requestsPerSecondPerClientMax?: number | undefined;
+  /** Time that `close` leaves to what is in flight; then it is refused. */
+  readonly drainMs?: number;
+}
+
+export interface IngressOptions {
+  /** The registry as it is now; called for every request. */
+  readonly schema: () => SchemaView;
+  readonly partitions: PartitionClient;
+  readonly random: Random;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly limits: IngressLimits;
+  readonly metrics: IngressMetrics;
+  readonly conditions?: Conditions | undefined;
+  /** Handlers may dial in here. */
+  readonly dialIns?: DialInDesk | undefined;
+  readonly changeFeed?: RouteEnvironment["changeFeed"];
+  /** Messages that users have given their services. */
+  readonly contracts?: ContractSource;
+  /** Both on unless switched off. */
+  readonly features?: Partial<FlowFeatures>;
+  /** Integrations of Restate may push records; they may unless that is switched off. */
+  readonly takesIngestion?: boolean;
+  /** Asks for tokens; everyone may call without it. */
+  readonly gate?: Gate | undefined;
+  /** Undefined on nodes that know no identity provider. */
+  readonly findProviderToken?: FindProviderToken | undefined;
+  /** Undefined unless the node exports traces. */
+  readonly tracer?: CallTracer | undefined;
+  /** Why a scope takes no calls any more; undefined if it does. */
+  readonly problemOfScope?: ((scope: string | undefined) => ServerError | undefined) | undefined;
+  /** Records every request that the gate lets in. */
+  readonly audit?: Audit | undefined;
+  /** Records readers of the change feed, with or without a gate. */
+  readonly feedAudit?: Audit | undefined;
+  /** Which HTTP/2 server to use: the own one, or that of Node. */
+  readonly http2?: "own" | "node";
+  /** Lets an address speak TLS, too. */
+  openTls?(): PortTls | undefined;
+}
+
+/** What load balancers ask. */
+const PROBES: ReadonlySet<string> = new Set([HEALTH_PATH, `/${HEALTH_SERVICE}/Check`, "/"]);
+const BODIES_BYTES_MAX = 512 * 1024 * 1024;
+const ANSWERS_BYTES_MAX = 1024 * 1024 * 1024;
+const DRAIN_MS = 5_000;
+/** Time in which connections may still begin to speak. */
+const SILENT_MS = 200;
+/** Time in which the refusals of what was not finished may leave. */
+const ABANDON_MS = 200;
+
+/** The HTTP ingress: serves client requests on any number of addresses. */
+export class Ingress {
+  /**
+   * Answers a request, also one that came another way; connections of `listen` end here as well.
+   */
+  readonly handle: ExchangeHandler;
+  readonly #options: IngressOptions;
+  readonly #servers: readonly ConnectionServer[];
+  readonly #http1: ConnectionServer;
+  readonly #http2: ConnectionServer;
+  readonly #listeners: Listener[] = [];
+  readonly #heldByRequests: () => Readonly<Record<string, number>>;
+  readonly #stopping = new AbortController();
+  readonly #probes = new ProbeWatch();
+  #closing: Promise<void> | undefined;
+
+  constructor(options: IngressOptions) {
+    this.#options = options;
+    const { limits } = options;
+    const answers = new AnswerBudget(limits.answersBytesMax ?? ANSWERS_BYTES_MAX);
+    const budget = new BodyBudget(limits.bodiesBytesMax ?? BODIES_BYTES_MAX);
+    const { signal: stopping } = this.#stopping;
+    const handler = requestHandlerOf(options, { answers, bodies: budget, stopping });
+    const onExchange: ExchangeHandler = (exchange) => {
+      if (PROBES.has(exchange.target)) this.#noteProbe();
+      handler.handle(exchange);
+    };
+    this.handle = onExchange;
+    this.#heldByRequests = () => ({
+      requests: handler.inFlight,
+      bodyBytes: budget.heldBytes,
+      answerBytes: answers.heldBytes,
+    });
+    const bodies = { requestBytesMax: limits.requestBytesMax, budget };
+    this.#http1 = new Http1Server({ onExchange, bodies, answers, clock: options.clock });
+    const concurrentStreamsMax = limits.http2ConcurrentStreamsMax;
+    const http2 = { onExchange, bodies, answers, concurrentStreamsMax };
+    this.#http2 =
+      options.http2 === "node"
+        ? new NodeHttp2Server(http2)
+        : new Http2Server({ ...http2, clock: options.clock });
+    this.#servers = [this.#http1, this.#http2];
+  }
+
+  /** How much of everything is held for clients now; all 0 when there are none. */
+  held(): Readonly<Record<string, number>> {
+    const counts = this.#listeners.map((listener) => listener.counts);
+    return {
+      ...this.#heldByRequests(),
+      openConnections: sum(counts.map(({ open }) => open)),
+      silentConnections: sum(counts.map(({ silent }) => silent)),
+      servedConnections: sum(this.#servers.map(({ connectionCount }) => connectionCount)),
+    };
+  }
+
+  /** Starts to listen; port 0 picks one. Rejects if the address cannot be bound. */
+  listen(address: ListenAddress): Promise<BoundAddress> {
+    const { metrics } = this.#options;
+    const listener = new Listener({
+      port: "ingress",
+      servers: {
+        http1: this.#http1,
+        http2: this.#http2,
+        idle: () => this.#servers.flatMap((server) => server.idle()),
+      },
+      conditions: this.#options.conditions,
+      tls: this.#options.openTls?.(),
+      connectionsMax: this.#options.limits.connectionsMax,
+      connectionsPerClientMax: this.#options.limits.connectionsPerClientMax,
+      onConnectionOpened: () => metrics.onConnectionOpened(),
+      onConnectionClosed: () => metrics.onConnectionClosed(),
+      onSilentEnd: () => this.#noteProbe(),
+    });
+    this.#listeners.push(listener);
+    return listener.listen(address);
+  }
+
+  /** Must be called with the URL for other machines, once it is known. */
+  advertise(url: string): void {
+    this.#options.dialIns?.advertise(url);
+  }
+
+  /** Whether a load balancer asks regularly how this node is, and so learns late that it stops. */
+  isWatched(): boolean {
+    return this.#probes.isWatched(this.#options.clock.monotonicMs());
+  }
+
+  #noteProbe(): void {
+    this.#probes.note(this.#options.clock.monotonicMs());
+  }
+
+  /**
+   * Serves on, new connections included, but lets probes know that the node will stop, and ends
+   * connections with their answers: clients go elsewhere without an error.
+   */
+  retire(): void {
+    this.#stopping.abort();
+    this.#options.dialIns?.retire();
+    for (const server of this.#servers) server.retire();
+  }
+
+  /** Stops accepting, finishes what is in flight for up to 5 s, then refuses it. Idempotent. */
+  close(drainMs = this.#options.limits.drainMs ?? DRAIN_MS): Promise<void> {
+    this.#closing ??= this.#drain(drainMs);
+    return this.#closing;
+  }
+
+  async #drain(drainMs: number): Promise<void> {
+    this.#stopping.abort();
+    await Promise.all(this.#listeners.map((listener) => listener.stopAccepting()));
+    const drained = Promise.all(this.#listeners.map((listener) => listener.drained));
+    for (const server of this.#servers) server.drain();
+    // A client that has just connected is about to send a request.
+    await within(SILENT_MS, drained);
+    for (const listener of this.#listeners) listener.dropSilent();
+    await within(drainMs, drained);
+    const refusal = allowCrossOrigin(ingressErrorResponse(shuttingDown()), []);
+    for (const server of this.#servers) server.abandon(refusal);
+    await within(ABANDON_MS, drained);
+    for (const listener of this.#listeners) listener.destroyConnections();
+  }
+}
+
+function sum(counts: readonly number[]): number {
+  return counts.reduce((total, count) => total + count, 0);
+}
+
+/** Waits for something, but no longer than that. */
+async function within(timeoutMs: number, awaited: Promise<unknown>): Promise<void> {
+  const { promise: expired, resolve: expire } = Promise.withResolvers<void>();
+  const timer = setTimeout(expire, timeoutMs);
+  await Promise.race([awaited, expired]);
+  clearTimeout(timer);
+}
+
+interface IngressState {
+  readonly answers: AnswerBudget;
+  readonly bodies: BodyBudget;
+  /** Aborts when the node is about to stop. */
+  readonly stopping: AbortSignal;
+}
+
+function requestHandlerOf(
+  options: IngressOptions,
+  { answers, bodies, stopping }: IngressState,
+): RequestHandler {
+  const { schema, partitions, random, clock, logger, limits, features, metrics } = options;
+  const { requestsPerSecondPerClientMax: count } = limits;
+  const rate = count === undefined ? undefined : perSecond(count);
+  const rates = new RequestRates(clock);
+  return new RequestHandler({
+    answers,
+    isStopping: () => stopping.aborted,
+    route: answerRequest,
+    environment: {
+      handlers: new HandlerCache(schema),
+      partitions,
+      random,
+      clock,
+      features: { ...ALL_FLOW_FEATURES, ...features },
+      takesIngestion: options.takesIngestion ?? true,
+      requestBytesMax: limits.requestBytesMax,
+      bodies,
+      stopping,
+      dialIns: options.dialIns,
+      changeFeed: options.changeFeed,
+      contracts: options.contracts,
+      gate: options.gate,
+      findProviderToken: options.findProviderToken,
+      audit: options.audit,
+      feedAudit: options.feedAudit,
+      limits: undefined,
+      tracer: options.tracer,
+      problemOfScope: options.problemOfScope,
+    },
+    concurrentRequestsMax: limits.concurrentRequestsMax,
+    waitMsOf: rate && ((client) => rates.waitMsOf(client, rate)),
+    metrics,
+    logger,
+  });
+}

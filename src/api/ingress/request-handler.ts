@@ -1,0 +1,226 @@
+/** What every request passes through before and after its route, whatever the transport. */
+import type { Logger } from "#base/logger";
+import { clientOf } from "#platform/listener/client-counts";
+import type { IngressResponse, ServerExchange } from "#platform/listener/server-exchange";
+import type { StreamedResponse } from "#platform/listener/streamed-response";
+import { findHeader } from "#runtime/submit/header-fields";
+import { IngressError } from "#runtime/submit/ingress-error";
+import { overloaded, shuttingDown } from "#runtime/submit/routing-failure";
+import { refuseRequest } from "./answer-request.ts";
+import { allowCrossOrigin, preflightResponse, withCrossOrigin } from "./cross-origin.ts";
+import { isOfDialIns } from "./grpc/dial-in.ts";
+import type { Route, RouteEnvironment, RouteResponse } from "./http/environment.ts";
+import type { CallFacts, IngressRequest } from "./http/ingress-request.ts";
+import { parseRequestPath } from "./http/request-path.ts";
+import { type IngressMetrics, outcomeOf } from "./ingress-metrics.ts";
+import type { AnswerBudget } from "./transport/answer-budget.ts";
+
+export interface RequestHandlerOptions {
+  /** Answers what is admitted. */
+  readonly route: Route;
+  readonly environment: RouteEnvironment;
+  /**
+   * Requests in flight, long polls included; undefined is unlimited. Handlers that dial in are no
+   * callers: callers wait for them, so that the limit must not keep them out.
+   */
+  readonly concurrentRequestsMax: number | undefined;
+  /** Counts a request of a client address, as `RequestRates` does; undefined: no limit. */
+  readonly waitMsOf?: ((client: string) => number) | undefined;
+  readonly answers: AnswerBudget;
+  /** The node is about to stop: probes hear it while requests are still served. */
+  readonly isStopping: () => boolean;
+  readonly metrics: IngressMetrics;
+  readonly logger: Logger;
+}
+
+/** The one answer that is not JSON: an announced body above the limit. */
+const LENGTH_LIMIT_EXCEEDED: IngressResponse = {
+  status: 413,
+  headers: ["content-type", "text/plain; charset=utf-8"],
+  body: Buffer.from("length limit exceeded", "latin1"),
+};
+
+/** What probes ask; it has to be answered when nothing else is. */
+export const HEALTH_PATH = "/restate/health";
+
+/** Answers exchanges, in this order: body limit, preflight, probe, overload, route. */
+export class RequestHandler {
+  readonly #options: RequestHandlerOptions;
+  #inFlight = 0;
+
+  constructor(options: RequestHandlerOptions) {
+    this.#options = options;
+  }
+
+  /** Requests of callers that were admitted and not yet answered. */
+  get inFlight(): number {
+    return this.#inFlight;
+  }
+
+  /** Answers one exchange; never throws. */
+  handle(exchange: ServerExchange): void {
+    const { environment, metrics } = this.#options;
+    const { headers, contentLength } = exchange;
+    const isOfCaller = !isOfDialIns(exchange.target);
+    if (contentLength !== undefined && contentLength > environment.requestBytesMax) {
+      exchange.respond(tooLong(exchange, environment.requestBytesMax));
+    } else if (exchange.method === "OPTIONS") {
+      exchange.respond(preflightResponse(headers));
+    } else if (exchange.target === HEALTH_PATH && this.#options.isStopping()) {
+      exchange.respond(allowCrossOrigin(refuseRequest(exchange, shuttingDown()), headers));
+    } else if (this.#isFull(isOfCaller) && exchange.target !== HEALTH_PATH) {
+      metrics.onRequestRateLimited();
+      exchange.respond(allowCrossOrigin(tryLater(exchange), headers));
+    } else if (!this.#isInRate(exchange)) {
+      metrics.onRequestRateLimited();
+    } else {
+      if (isOfCaller) {
+        this.#inFlight += 1;
+        metrics.onRequestAdmitted();
+      }
+      this.#route(exchange, isOfCaller);
+    }
+  }
+
+  /** False if the client sends too much, and has been told so. */
+  #isInRate(exchange: ServerExchange): boolean {
+    const { waitMsOf } = this.#options;
+    const { remoteAddress } = exchange.connection;
+    if (waitMsOf === undefined || remoteAddress === undefined) return true;
+    const waitMs = waitMsOf(clientOf(remoteAddress));
+    if (waitMs === 0 || exchange.target === HEALTH_PATH) return true;
+    const error = new IngressError("TOO_MANY_REQUESTS", "too many requests of this client");
+    const refusal = refuseRequest(exchange, error);
+    const headers = [...refusal.headers, "retry-after", `${Math.ceil(waitMs / 1_000)}`];
+    exchange.respond(allowCrossOrigin({ ...refusal, headers }, exchange.headers));
+    return false;
+  }
+
+  #isFull(isOfCaller: boolean): boolean {
+    const { concurrentRequestsMax = Number.POSITIVE_INFINITY, answers } = this.#options;
+    return (isOfCaller && this.#inFlight >= concurrentRequestsMax) || answers.isFull;
+  }
+
+  #route(exchange: ServerExchange, isOfCaller: boolean): void {
+    const admission: Admission = {
+      exchange,
+      isOfCaller,
+      startedAtMs: this.#options.environment.clock.monotonicMs(),
+      request: undefined,
+    };
+    try {
+      const path = parseRequestPath(exchange.target);
+      const request: IngressRequest = {
+        ...path,
+        exchange,
+        operation: undefined,
+        pass: undefined,
+        call: undefined,
+      };
+      admission.request = request;
+      const answer = this.#options.route(request, this.#options.environment);
+      if (!(answer instanceof Promise)) {
+        this.#finish(admission, answer);
+        return;
+      }
+      answer.then(
+        (response) => this.#finish(admission, response),
+        (error: unknown) => this.#finish(admission, this.#refusal(error, admission)),
+      );
+    } catch (error) {
+      this.#finish(admission, this.#refusal(error, admission));
+    }
+  }
+
+  #finish(admission: Admission, response: RouteResponse): void {
+    if ("parts" in response) {
+      void this.#stream(admission, response);
+      return;
+    }
+    const { exchange } = admission;
+    // The next request of the connection may begin before `respond` returns.
+    if (admission.isOfCaller) this.#inFlight -= 1;
+    try {
+      exchange.respond(allowCrossOrigin(response, exchange.headers));
+    } catch (error) {
+      this.#logUnsent(exchange, error);
+    }
+    this.#count(admission, response);
+  }
+
+  /** A request whose answer is still being made is in flight. */
+  async #stream(admission: Admission, response: StreamedResponse): Promise<void> {
+    const { exchange } = admission;
+    const { status, trailers } = response;
+    const headers = withCrossOrigin(response.headers, exchange.headers);
+    const parts = (signal: AbortSignal) => response.parts(signal);
+    try {
+      await exchange.stream({ status, headers, parts, ...(trailers && { trailers }) });
+    } catch (error) {
+      this.#logUnsent(exchange, error);
+    }
+    if (admission.isOfCaller) this.#inFlight -= 1;
+    this.#count(admission, response);
+  }
+
+  #count({ request, startedAtMs, isOfCaller }: Admission, response: RouteResponse): void {
+    if (!isOfCaller) return;
+    const { metrics, environment } = this.#options;
+    const durationMs = environment.clock.monotonicMs() - startedAtMs;
+    metrics.onRequestFinished(finishedOf(request?.call, response, durationMs));
+  }
+
+  /** One response that cannot be sent must not take the server down. */
+  #logUnsent({ method, target }: ServerExchange, error: unknown): void {
+    this.#options.logger.error("Response could not be sent", { method, target, error });
+  }
+
+  #refusal(error: unknown, { exchange, request }: Admission): IngressResponse {
+    const { method, target } = exchange;
+    const operation = request?.operation?.name;
+    const { logger } = this.#options;
+    if (error instanceof IngressError) {
+      const { code, message } = error;
+      logger.debug("Request refused", { code, method, target, operation, reason: message });
+      return refuseRequest(exchange, error);
+    }
+    const code = "INTERNAL";
+    logger.error("Request failed inside the ingress", { code, method, target, operation, error });
+    return refuseRequest(exchange, new IngressError("INTERNAL", "internal server error"));
+  }
+}
+
+/** Answer to a request that says itself that it is too large. */
+function tooLong(exchange: ServerExchange, bytesMax: number): IngressResponse {
+  const text = `the request has ${exchange.contentLength} bytes, and ${bytesMax} are allowed`;
+  const refusal = refuseRequest(exchange, new IngressError("PAYLOAD_TOO_LARGE", text));
+  // gRPC says what is wrong behind the answer, whose status is 200.
+  const isHttp = refusal.status !== 200;
+  return allowCrossOrigin(isHttp ? LENGTH_LIMIT_EXCEEDED : refusal, exchange.headers);
+}
+
+/** Nothing was read of the request, so that it can be sent again. */
+function tryLater(exchange: ServerExchange): IngressResponse {
+  const refusal = refuseRequest(exchange, overloaded());
+  return { ...refusal, headers: [...refusal.headers, "retry-after", "1"] };
+}
+
+interface Admission {
+  readonly exchange: ServerExchange;
+  /** Whether it counts as in flight. */
+  readonly isOfCaller: boolean;
+  readonly startedAtMs: number;
+  /** Undefined until its path is known to be well-formed. */
+  request: IngressRequest | undefined;
+}
+
+function finishedOf(
+  call: CallFacts | undefined,
+  response: RouteResponse,
+  durationMs: number,
+): Parameters<IngressMetrics["onRequestFinished"]>[0] {
+  if (call === undefined) return undefined;
+  const errorSource = findHeader(response.headers, "x-restate-error-source");
+  const outcome = outcomeOf(response.status, errorSource);
+  return { service: call.service, mode: call.mode, outcome, durationMs };
+}

@@ -1,0 +1,354 @@
+import {
+  constants,
+  createServer,
+  type Http2Server,
+  type IncomingHttpHeaders,
+  type ServerHttp2Session,
+  type ServerHttp2Stream,
+} from "node:http2";
+import type { Socket } from "node:net";
+import { assertPresent } from "#base/assert";
+import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionServer } from "#platform/listener/connection-server";
+import {
+  HTTP2_SESSION_LIMITS,
+  onStandstill,
+  stopUpload,
+  unread,
+} from "#platform/listener/http2-connection";
+import {
+  BodyError,
+  EMPTY_BODY,
+  type ExchangeHandler,
+  type IngressResponse,
+  type ServerExchange,
+} from "#platform/listener/server-exchange";
+import { type StreamedResponse, sendParts } from "#platform/listener/streamed-response";
+import { announcedLength } from "./announced-length.ts";
+import type { AnswerBudget } from "./answer-budget.ts";
+import { BodyCollector, type BodyLimits } from "./body-collector.ts";
+import { expectsContinue, tidyFields } from "./request-fields.ts";
+
+/** Bytes that a client may send on one stream before it has to wait for the window. */
+const STREAM_WINDOW_BYTES = 1_048_576;
+/** Bytes that a client may send on all streams of a connection together. */
+const CONNECTION_WINDOW_BYTES = 8_388_608;
+const HEADER_LIST_BYTES_MAX = 65_536;
+/**
+ * How long a client may keep the server waiting; the same as `Http1Server` allows.
+ *
+ * A connection without streams may wait long: closing it races with the next request on it.
+ */
+const WAITS: Http2Waits = { idleMs: 3_600_000, bodyMs: 60_000, drainMs: 300_000, stallMs: 10_000 };
+/** Part of a body that is handed to the session at once. */
+const PART_BYTES = 262_144;
+/** First status that `node:http2` cannot send. */
+const STATUS_END = 600;
+
+/** Limits of silence, in milliseconds. */
+export interface Http2Waits {
+  /** Of a connection; then it takes no more streams, and closes with its last one. */
+  readonly idleMs: number;
+  /** Of a body that arrives; then the request is answered with 408. */
+  readonly bodyMs: number;
+  /** Of a client that does not read its response; then the stream is reset. */
+  readonly drainMs: number;
+  /** The same while all unread responses together take much. */
+  readonly stallMs: number;
+}
+
+/** Options of the HTTP/2 server. */
+export interface NodeHttp2ServerOptions {
+  readonly onExchange: ExchangeHandler;
+  readonly bodies: BodyLimits;
+  readonly answers: AnswerBudget;
+  readonly concurrentStreamsMax: number;
+  readonly waits?: Partial<Http2Waits>;
+}
+
+/** HTTP/2 with prior knowledge through `node:http2`. */
+export class NodeHttp2Server implements ConnectionServer {
+  readonly #server: Http2Server;
+  readonly #sessions = new Set<ServerHttp2Session>();
+  /** Of the connection whose session is being made. */
+  #facts: ConnectionFacts | undefined;
+  readonly #exchanges = new Set<Http2Exchange>();
+
+  constructor(options: NodeHttp2ServerOptions) {
+    const { onExchange, bodies, answers, concurrentStreamsMax } = options;
+    const waits = { ...WAITS, ...options.waits };
+    this.#server = createServer({
+      ...HTTP2_SESSION_LIMITS,
+      settings: {
+        maxConcurrentStreams: concurrentStreamsMax,
+        initialWindowSize: STREAM_WINDOW_BYTES,
+        maxHeaderListSize: HEADER_LIST_BYTES_MAX,
+      },
+    });
+    this.#server.on("session", (session: ServerHttp2Session) => {
+      const connection = assertPresent(this.#facts, "a session begins with `accept`");
+      this.#sessions.add(session);
+      session.on("close", () => this.#sessions.delete(session));
+      session.on("error", () => session.destroy());
+      session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
+      onStandstill(session, waits.idleMs, () => session.close());
+      // Asked later, a stream that was reset at once would not know its session.
+      session.on("stream", (stream, fields, _flags, rawHeaders: readonly string[]) => {
+        stream.on("error", () => {});
+        const exchange = new Http2Exchange(stream, {
+          connection,
+          fields,
+          rawHeaders,
+          bodies,
+          answers,
+          waits,
+        });
+        this.#exchanges.add(exchange);
+        stream.on("close", () => this.#exchanges.delete(exchange));
+        onExchange(exchange);
+      });
+    });
+    this.#server.on("sessionError", () => {});
+  }
+
+  get connectionCount(): number {
+    return this.#sessions.size;
+  }
+
+  /** Node does not tell which are. */
+  idle(): readonly [] {
+    return [];
+  }
+
+  accept(socket: Socket, first: Buffer, facts: ConnectionFacts): void {
+    this.#facts = facts;
+    this.#server.emit("connection", unread(socket, first));
+  }
+
+  retire(): void {
+    // GOAWAY names the last stream that is served, so clients know what to repeat elsewhere.
+    this.drain();
+  }
+
+  drain(): void {
+    // Sends GOAWAY; streams that are open still end normally.
+    for (const session of this.#sessions) session.close();
+  }
+
+  abandon(response: IngressResponse): void {
+    for (const exchange of this.#exchanges) exchange.respond(response);
+  }
+}
+
+interface Http2ExchangeOptions {
+  readonly connection: ConnectionFacts;
+  readonly fields: IncomingHttpHeaders;
+  readonly rawHeaders: readonly string[];
+  readonly bodies: BodyLimits;
+  readonly answers: AnswerBudget;
+  readonly waits: Http2Waits;
+}
+
+class Http2Exchange implements ServerExchange {
+  readonly httpVersion = 2;
+  readonly method: string;
+  readonly target: string;
+  readonly headers: readonly string[];
+  readonly contentLength: number | undefined;
+  readonly connection: ConnectionFacts;
+  readonly #stream: ServerHttp2Stream;
+  readonly #bodies: BodyLimits;
+  readonly #answers: AnswerBudget;
+  readonly #waits: Http2Waits;
+  #isReadInParts = false;
+
+  constructor(stream: ServerHttp2Stream, options: Http2ExchangeOptions) {
+    const { fields, rawHeaders, bodies, answers, waits } = options;
+    this.#stream = stream;
+    this.connection = options.connection;
+    this.#bodies = bodies;
+    this.#answers = answers;
+    this.#waits = waits;
+    this.method = fields[":method"] ?? "";
+    this.target = fields[":path"] ?? "";
+    this.headers = withoutPseudoHeaders(rawHeaders);
+    const length = fields["content-length"];
+    this.contentLength = length === undefined ? undefined : Number(length);
+  }
+
+  readBody(): Uint8Array | Promise<Uint8Array> {
+    const stream = this.#stream;
+    this.#sendContinue();
+    const collector = new BodyCollector(this.#bodies);
+    stream.on("data", (chunk: Buffer) => collector.add(chunk));
+    // A body that is broken off ends as well, behind this event.
+    stream.on("aborted", () => collector.fail("aborted"));
+    stream.on("end", () => {
+      stream.setTimeout(0);
+      collector.end();
+    });
+    stream.on("error", () => collector.fail("aborted"));
+    stream.on("close", () => collector.fail("aborted"));
+    stream.setTimeout(this.#waits.bodyMs, () => {
+      this.respond({ status: 408, headers: [], body: EMPTY_BODY });
+      collector.fail("aborted");
+    });
+    return collector.read();
+  }
+
+  readParts(): AsyncIterable<Uint8Array> {
+    this.#isReadInParts = true;
+    this.#sendContinue();
+    return this.#parts();
+  }
+
+  #sendContinue(): void {
+    const stream = this.#stream;
+    if (stream.destroyed || stream.closed || stream.endAfterHeaders) return;
+    if (expectsContinue(this.headers)) stream.additionalHeaders({ ":status": 100 });
+  }
+
+  async *#parts(): AsyncGenerator<Uint8Array> {
+    try {
+      // Leaving early must not reset the stream before it is answered.
+      for await (const part of this.#stream.iterator({ destroyOnReturn: false })) yield part;
+    } catch {
+      throw new BodyError("aborted");
+    }
+  }
+
+  onAbandoned(callback: () => void): void {
+    const stream = this.#stream;
+    if (stream.destroyed) callback();
+    else stream.once("close", () => stream.headersSent || callback());
+  }
+
+  respond(response: IngressResponse): void {
+    const { status, headers, body, trailers } = response;
+    const stream = this.#stream;
+    if (stream.destroyed || stream.closed || stream.headersSent) return;
+    const fields = fieldsOf([":status", sendableStatus(status), ...headers]);
+    const waitForTrailers = trailers !== undefined;
+    if (waitForTrailers) stream.once("wantTrailers", () => stream.sendTrailers(fieldsOf(trailers)));
+    const isBodiless = body.length === 0 || !this.#mayHaveBody(status);
+    const length = announcedLength(response);
+    if (length !== undefined) fields["content-length"] = length;
+    stream.respond(fields, { endStream: isBodiless && !waitForTrailers, waitForTrailers });
+    if (!isBodiless) this.#send(body);
+    else if (waitForTrailers) stream.end();
+    this.#stopUpload();
+  }
+
+  async stream(response: StreamedResponse): Promise<void> {
+    const stream = this.#stream;
+    if (stream.destroyed || stream.closed || stream.headersSent) return;
+    const { status, headers, trailers } = response;
+    const fields = fieldsOf([":status", sendableStatus(status), ...headers]);
+    const isBodiless = !this.#mayHaveBody(status);
+    stream.respond(fields, { endStream: isBodiless, waitForTrailers: trailers !== undefined });
+    this.#stopUpload();
+    if (isBodiless) return;
+    stream.once("wantTrailers", () => stream.sendTrailers(fieldsOf(trailers?.() ?? [])));
+    const client = new AbortController();
+    stream.once("close", () => client.abort());
+    try {
+      await sendParts(response, {
+        signal: client.signal,
+        send: (part) => this.#sendPart(part),
+      });
+      stream.end();
+    } catch (error) {
+      // The client must not take the beginning for the whole: `close` would end the body first.
+      stream.destroy(error as Error);
+      throw error;
+    }
+  }
+
+  #mayHaveBody(status: number): boolean {
+    return status !== 204 && status !== 304 && this.method !== "HEAD";
+  }
+
+  /** Resolves when the client has made room, or has left. */
+  #sendPart(part: Uint8Array): Promise<void> {
+    const stream = this.#stream;
+    const watch = this.#watchReader();
+    this.#answers.add(part.length);
+    return new Promise((resolve) => {
+      const done = (): void => {
+        stream.off("close", done);
+        this.#answers.add(-part.length);
+        watch.stop();
+        resolve();
+      };
+      stream.once("close", done);
+      stream.write(part, done);
+    });
+  }
+
+  /**
+   * Sends a body as fast as the client reads it. One that stands still is given up after a while,
+   * and soon when memory is short.
+   */
+  #send(body: Uint8Array): void {
+    const stream = this.#stream;
+    const watch = this.#watchReader();
+    let offset = 0;
+    const sendNext = (): void => {
+      watch.onRead();
+      const part = body.subarray(offset, offset + PART_BYTES);
+      offset += part.length;
+      if (offset === body.length) stream.end(part);
+      else stream.write(part, sendNext);
+    };
+    this.#answers.add(body.length);
+    stream.once("close", () => this.#answers.add(-body.length));
+    sendNext();
+  }
+
+  /** Ends the stream when its client reads nothing for long; soon, when memory is short. */
+  #watchReader(): { readonly onRead: () => void; readonly stop: () => void } {
+    const stream = this.#stream;
+    const { drainMs, stallMs } = this.#waits;
+    const stepMs = Math.min(stallMs, drainMs);
+    let stalledMs = 0;
+    const onSilence = (): void => {
+      stalledMs += stepMs;
+      if (stalledMs >= drainMs || this.#answers.isTight) stream.close(constants.NGHTTP2_CANCEL);
+      else stream.setTimeout(stepMs, onSilence);
+    };
+    stream.setTimeout(stepMs, onSilence);
+    return {
+      onRead() {
+        stalledMs = 0;
+      },
+      stop: () => stream.setTimeout(0),
+    };
+  }
+
+  /** A body that is not read would hold the connection's window: refuse the rest of it. */
+  #stopUpload(): void {
+    if (!this.#isReadInParts) stopUpload(this.#stream);
+  }
+}
+
+/** `node:http2` refuses statuses from 600 on; the body still has the code. */
+function sendableStatus(status: number): number {
+  return status < STATUS_END ? status : 500;
+}
+
+function fieldsOf(headers: readonly (string | number)[]): Record<string, string | number> {
+  const fields: Record<string, string | number> = {};
+  for (let i = 0; i + 1 < headers.length; i += 2) {
+    fields[headers[i] as string] = headers[i + 1] as string | number;
+  }
+  return fields;
+}
+
+function withoutPseudoHeaders(rawHeaders: readonly string[]): string[] {
+  const headers: string[] = [];
+  for (let i = 0; i + 1 < rawHeaders.length; i += 2) {
+    const name = rawHeaders[i] as string;
+    if (!name.startsWith(":")) headers.push(name, rawHeaders[i + 1] as string);
+  }
+  return tidyFields(headers);
+}

@@ -1,0 +1,322 @@
+import { STATES } from "#core/filter-words/index";
+import {
+  formatTarget,
+  futureJson,
+  partitionKeyOf,
+  queueIdOf,
+  queueNumberOf,
+} from "#core/model/index";
+import type { InvocationRow } from "#runtime/partition/index";
+import { formatAttemptFailure, formatFailure } from "./failure-text.ts";
+import { errorOf, holdsKey, problemOf } from "./lists/problem.ts";
+import {
+  CAUSES,
+  causeOf,
+  ENTRY_STATUSES,
+  entryStatusOf,
+  queueIdSql,
+  STAGES,
+  stageOf,
+} from "./queue-facts.ts";
+import type { Cell, Column, ColumnType, TableFacts } from "./table.ts";
+
+/** What tables call them. */
+export const SERVICE_TYPES = {
+  service: "service",
+  "virtual-object": "virtual_object",
+  workflow: "workflow",
+} as const;
+const INVOKED_BY = {
+  ingress: "ingress",
+  service: "service",
+  subscription: "subscription",
+  "restart-as-new": "restart_as_new",
+} as const;
+const STORED_STATUSES = {
+  pending: "inboxed",
+  scheduled: "scheduled",
+  ready: "invoked",
+  running: "invoked",
+  "backing-off": "invoked",
+  suspended: "suspended",
+  paused: "paused",
+  completed: "completed",
+} as const;
+
+/** A column: its type, what users should know of it, and how it follows from what is known. */
+export type InvocationColumn = readonly [
+  type: ColumnType,
+  description: string,
+  value: (row: InvocationRow, facts: TableFacts) => Cell,
+  /** All values that there are, if they are few: a hundred times faster to count and to filter. */
+  words?: readonly string[] | undefined,
+  /** How the engine makes it of other columns, instead of storing it. */
+  sql?: string,
+];
+
+/** For columns that are always null. */
+export const nothing = (): undefined => undefined;
+/** For columns with the version of the server. */
+export const serverVersion = (_row: unknown, facts: TableFacts): string => facts.serverVersion;
+
+/**
+ * Columns of what is known of an invocation, by name. Tables pick from them, the mirror has them
+ * all: a new one is a line here.
+ */
+export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
+  partition_key: [
+    "uint64",
+    "Number that determines the partition",
+    (row) => partitionKeyOf(row.id),
+  ],
+  id: ["text", "Id of the invocation", (row) => row.id],
+  canonical_id: [
+    "text",
+    "Its id, and the position in the log where it was created",
+    (row) => `${row.id}_${row.incarnation}`,
+    undefined,
+    `"id" || '_' || "sequence_number"`,
+  ],
+  vqueue_id: [
+    "text",
+    "Queue in which it waits, or has waited",
+    queueIdOf,
+    undefined,
+    queueIdSql('"id"', '"queue_number"'),
+  ],
+  queue_number: ["uint64", "Number in the id of its queue", queueNumberOf],
+  sequence_number: ["uint64", "Position in the log where it was created", (row) => row.incarnation],
+  stage: ["text", STAGES.join(", "), stageOf, STAGES],
+  entry_status: ["text", ENTRY_STATUSES.join(", "), entryStatusOf, ENTRY_STATUSES],
+  cause: ["text", "What it waits for, or has waited for", causeOf, CAUSES],
+  target: [
+    "text",
+    "Service, key and handler, as service/key/handler",
+    (row) => formatTarget(row.target),
+  ],
+  target_service_name: ["text", "Service that is called", (row) => row.target.service],
+  target_service_key: ["text", "Key of the object or workflow", (row) => row.target.key],
+  target_handler_name: ["text", "Handler that is called", (row) => row.target.handler],
+  target_service_ty: [
+    "text",
+    "service, virtual_object or workflow",
+    (row) => SERVICE_TYPES[row.target.serviceType],
+    Object.values(SERVICE_TYPES),
+  ],
+  scope: ["text", "Scope of the call", (row) => row.target.scope],
+  limit_key: ["text", "Limit key of the call", (row) => row.limitKey],
+  idempotency_key: [
+    "text",
+    "Idempotency key; generated if the client sent none",
+    (row) => row.idempotencyKey,
+  ],
+  invoked_by: [
+    "text",
+    "ingress, service, subscription or restart_as_new",
+    (row) => INVOKED_BY[row.invokedBy.kind],
+    Object.values(INVOKED_BY),
+  ],
+  invoked_by_service_name: [
+    "text",
+    "Service of the handler that called",
+    (row) => callerOf(row)?.target.service,
+  ],
+  invoked_by_id: ["text", "Invocation that called", (row) => callerOf(row)?.invocationId],
+  invoked_by_subscription_id: [
+    "text",
+    "Subscription that called",
+    ({ invokedBy }) => (invokedBy.kind === "subscription" ? invokedBy.subscriptionId : undefined),
+  ],
+  invoked_by_target: [
+    "text",
+    "Handler that called, as service/key/handler",
+    (row) => {
+      const caller = callerOf(row);
+      return caller === undefined ? undefined : formatTarget(caller.target);
+    },
+  ],
+  restarted_from: ["text", "Invocation of which this one is a restart", (row) => row.restartedFrom],
+  pinned_deployment_id: [
+    "text",
+    "Deployment that runs it to its end",
+    (row) => row.pinnedDeploymentId,
+  ],
+  pinned_service_protocol_version: [
+    "uint32",
+    "Protocol version that it keeps",
+    (row) => row.pinnedProtocolVersion,
+  ],
+  trace_id: [
+    "text",
+    "OpenTelemetry trace that it belongs to",
+    (row) => row.traceParent?.split("-")[1],
+  ],
+  journal_size: [
+    "uint32",
+    "Entries in the journal",
+    (row) => (hasStarted(row) ? row.journalSize : undefined),
+  ],
+  journal_commands_size: [
+    "uint32",
+    "Steps in the journal",
+    (row) => (hasStarted(row) ? row.journalCommandsSize : undefined),
+  ],
+  created_at: ["timestamp", "When it was accepted", (row) => row.createdAtMs],
+  created_using_restate_version: ["text", "Version of the server", serverVersion],
+  modified_at: ["timestamp", "When its state last changed", (row) => row.modifiedAtMs],
+  inboxed_at: ["timestamp", "When it joined the queue of its key", (row) => row.inboxedAtMs],
+  scheduled_at: [
+    "timestamp",
+    "When it began to wait for its start time",
+    (row) => row.scheduledAtMs,
+  ],
+  scheduled_start_at: ["timestamp", "When it should start", (row) => row.scheduledStartAtMs],
+  running_at: ["timestamp", "When it first ran", (row) => row.runningAtMs],
+  completed_at: ["timestamp", "When it ended", (row) => row.completedAtMs],
+  completion_retention: [
+    "duration",
+    "How long its result is kept",
+    (row) => row.completionRetentionMs,
+  ],
+  journal_retention: ["duration", "How long its journal is kept", (row) => row.journalRetentionMs],
+  // Of the outermost future only, as in the original; the column below has the whole tree.
+  suspended_waiting_for_completions: [
+    "uint32-list",
+    "Steps that it waits for, if suspended",
+    (row) => ifSuspended(row, ({ completions }) => completions),
+  ],
+  suspended_waiting_for_signals: [
+    "uint32-list",
+    "Signals that it waits for, if suspended",
+    (row) => ifSuspended(row, ({ signals }) => signals),
+  ],
+  suspended_waiting_future_json: [
+    "text",
+    "All that it waits for, if suspended",
+    (row) => ifSuspended(row, (future) => JSON.stringify(futureJson(future))),
+  ],
+  in_flight: [
+    "boolean",
+    "Whether an attempt runs now",
+    ({ attempt }) => attempt && attempt.phase === "running",
+  ],
+  retry_count: ["uint64", "Attempts so far", (row) => row.attempt?.retryCount],
+  last_start_at: [
+    "timestamp",
+    "When the last attempt started",
+    (row) => row.attempt?.lastStartAtMs,
+  ],
+  next_retry_at: ["timestamp", "When the next attempt starts", (row) => row.attempt?.nextRetryAtMs],
+  last_attempt_deployment_id: [
+    "text",
+    "Deployment of the last attempt",
+    (row) => row.attempt?.lastAttemptDeploymentId,
+  ],
+  last_attempt_server: ["text", "SDK of the last attempt", (row) => row.attempt?.lastAttemptServer],
+  last_failure: [
+    "text",
+    "Why the last attempt failed",
+    (row) => withFailure(row, formatAttemptFailure),
+  ],
+  last_failure_error_code: [
+    "text",
+    "Code of that error, such as RT0010: see errors.md",
+    (row) => row.attempt?.lastFailure?.documentedCode,
+  ],
+  // Filled by protocol versions that are not spoken any more.
+  last_failure_related_entry_index: ["uint64", "Always null", nothing],
+  last_failure_related_entry_name: ["text", "Always null", nothing],
+  last_failure_related_entry_type: ["text", "Always null", nothing],
+  last_failure_related_command_index: [
+    "uint64",
+    "Step at which it failed",
+    (row) => row.attempt?.lastFailure?.relatedCommandIndex,
+  ],
+  last_failure_related_command_name: [
+    "text",
+    "Name of that step",
+    (row) => row.attempt?.lastFailure?.relatedCommandName,
+  ],
+  last_failure_related_command_type: [
+    "text",
+    "Kind of that step",
+    (row) => row.attempt?.lastFailure?.relatedCommandType,
+  ],
+  last_awaiting_on_future_json: [
+    "text",
+    "What the attempt waits for, if it says so",
+    ({ attempt }) => attempt?.lastAwaitingOn && JSON.stringify(futureJson(attempt.lastAwaitingOn)),
+  ],
+  status: [
+    "text",
+    "pending, scheduled, ready, running, backing-off, suspended, paused or completed",
+    (row) => row.status,
+    Object.keys(STORED_STATUSES),
+  ],
+  stored_status: [
+    "text",
+    "inboxed, scheduled, invoked, suspended, paused or completed",
+    (row) => STORED_STATUSES[row.status],
+    Object.values(STORED_STATUSES),
+  ],
+  completion_result: [
+    "text",
+    "success or failure, once it has ended",
+    (row) => row.completionResult,
+    ["success", "failure"],
+  ],
+  completion_failure: [
+    "text",
+    "Error with which it ended",
+    ({ completionFailure }) =>
+      completionFailure === undefined ? undefined : formatFailure(completionFailure),
+  ],
+  // For lists; no table shows them.
+  state: ["text", "A word of STATES", (row) => row.state, STATES],
+  failing_since: ["timestamp", "When its retries began", (row) => row.attempt?.failingSinceMs],
+  holds_key: ["boolean", "Whether others wait for their turn until it ends", holdsKey],
+  error: ["text", "First line of the last error, without its code", errorOf],
+  problem: ["text", "The same without what differs between invocations", problemOf],
+};
+
+/**
+ * Picks columns by name, in the order of a table.
+ *
+ * @param names separated by spaces; `status=stored_status` renames
+ */
+export function invocationColumns(names: string): readonly Column<InvocationRow>[] {
+  return names
+    .trim()
+    .split(/\s+/)
+    .map((entry) => {
+      const [name = "", source = name] = entry.split("=");
+      const definition = INVOCATION_COLUMNS[source];
+      if (definition === undefined) throw new Error(`There is no column "${source}"`);
+      const [type, description, value] = definition;
+      return { name, type, description, value, source };
+    });
+}
+
+function callerOf({
+  invokedBy,
+}: InvocationRow): Extract<InvocationRow["invokedBy"], { readonly kind: "service" }> | undefined {
+  return invokedBy.kind === "service" ? invokedBy : undefined;
+}
+
+function hasStarted(row: InvocationRow): boolean {
+  return row.runningAtMs !== undefined || row.journalSize > 0;
+}
+
+function ifSuspended<T>(
+  row: InvocationRow,
+  print: (future: NonNullable<InvocationRow["awaiting"]>) => T,
+): T | undefined {
+  return row.status === "suspended" && row.awaiting !== undefined ? print(row.awaiting) : undefined;
+}
+
+function withFailure(
+  { attempt }: InvocationRow,
+  print: (failure: NonNullable<NonNullable<InvocationRow["attempt"]>["lastFailure"]>) => string,
+): string | undefined {
+  return attempt?.lastFailure === undefined ? undefined : print(attempt.lastFailure);
+}

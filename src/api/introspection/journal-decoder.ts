@@ -1,0 +1,142 @@
+import {
+  entryTypeName,
+  invocationIdFromBytes,
+  type JournalEntry,
+  partitionKeyOf,
+} from "#core/model/index";
+import { entriesOfRun, type StoredRun } from "#runtime/partition/stored-runs";
+import type { CallTargets } from "./call-targets.ts";
+import { isCall } from "./journal-entry-json.ts";
+import { sqlError } from "./query-error.ts";
+import { JsonWriter } from "./results/json-writer.ts";
+
+/** What the entries of a journal have in common; each is calculated when a column needs it. */
+class Journal {
+  readonly idBytes: Uint8Array;
+  readonly callTargets: CallTargets;
+  readonly writer: JsonWriter;
+  #id: ReturnType<typeof invocationIdFromBytes> | undefined;
+  #partitionKey: bigint | undefined;
+
+  constructor(idBytes: Uint8Array, callTargets: CallTargets, writer: JsonWriter) {
+    this.idBytes = idBytes;
+    this.callTargets = callTargets;
+    this.writer = writer;
+  }
+
+  get id() {
+    this.#id ??= invocationIdFromBytes(this.idBytes);
+    return this.#id;
+  }
+
+  get partitionKey(): bigint {
+    this.#partitionKey ??= partitionKeyOf(this.id);
+    return this.#partitionKey;
+  }
+}
+
+/** A row of `sys_journal`. */
+export interface JournalRow {
+  readonly journal: Journal;
+  readonly index: number;
+  readonly entry: JournalEntry;
+  /** The entry behind it, which names the callee of a call. */
+  next: JournalEntry | undefined;
+}
+
+/** Entries that a statement needs; the decoder may leave out the others. */
+export interface WantedEntries {
+  readonly indexMin: number;
+  readonly indexMax: number;
+  /** As `entry_type` has them; undefined: all. */
+  readonly types: readonly string[] | undefined;
+  /** Of one journal: so many at its end, the last one first. */
+  readonly lastCount?: number | undefined;
+}
+
+/** Rows, and bytes of their entries, that are handed on together. */
+const ROWS_MAX = 2_048;
+const BYTES_MAX = 512 * 1024;
+const FIRST_JSON_BYTES = 4 * 1024;
+/** Bytes of the last entries, which wait until the end of the journal is known. */
+const TAIL_BYTES_MAX = 256 * 1024 * 1024;
+
+/** Makes rows of stored journals. It runs in the query process, to spare the event loop. */
+export class JournalDecoder {
+  /** Has the memory of the JSON of rows. */
+  readonly writer = new JsonWriter(FIRST_JSON_BYTES);
+  #wanted: WantedEntries;
+  #callTargets: CallTargets = {};
+  #journal: Journal | undefined;
+  #rows: JournalRow[] = [];
+  #bytes = 0;
+  #tail: readonly StoredRun[] = [];
+
+  constructor(wanted: WantedEntries) {
+    this.#wanted = wanted;
+  }
+
+  /** Takes a page; the first comes with the targets. A call at its end waits for the next one. */
+  *decode(runs: readonly StoredRun[], callTargets?: CallTargets): Iterable<readonly JournalRow[]> {
+    this.#callTargets = callTargets ?? this.#callTargets;
+    const { lastCount } = this.#wanted;
+    if (lastCount === undefined) yield* this.#rowsOf(runs);
+    else this.#keepTail(runs, lastCount);
+  }
+
+  /** The rows that are left. */
+  finish(): Iterable<readonly JournalRow[]> {
+    const pages = [...this.#rowsOf(this.#tail), this.#rows];
+    return pages.toReversed().map((rows) => rows.toReversed());
+  }
+
+  #keepTail(runs: readonly StoredRun[], lastCount: number): void {
+    const last = runs.at(-1);
+    if (last === undefined) return;
+    const indexMin = last.first + last.count - lastCount;
+    this.#wanted = { ...this.#wanted, indexMin };
+    this.#tail = [...this.#tail, ...runs].filter(({ first, count }) => first + count > indexMin);
+    if (this.#tail.reduce((sum, { chunk }) => sum + chunk.length, 0) <= TAIL_BYTES_MAX) return;
+    const text = `the last ${lastCount} entries are too large; lower the LIMIT, or omit DESC`;
+    throw sqlError("QUERY_FAILED", `Resources exhausted: ${text}`);
+  }
+
+  *#rowsOf(runs: readonly StoredRun[]): Iterable<readonly JournalRow[]> {
+    const { indexMin, indexMax } = this.#wanted;
+    for (const run of runs) {
+      // The entry behind the last wanted one may name its callee.
+      if (run.first + run.count <= indexMin || run.first > indexMax + 1) continue;
+      if (this.#rows.length + run.count > ROWS_MAX || this.#bytes > BYTES_MAX) yield* this.#take();
+      this.#add(run);
+    }
+    yield* this.#take();
+  }
+
+  #add(run: StoredRun): void {
+    const { indexMin, indexMax, types } = this.#wanted;
+    const known = this.#journal;
+    const isSame = run.first > 0 && known?.idBytes.every((byte, at) => byte === run.id[at]);
+    const journal = known && isSame ? known : new Journal(run.id, this.#callTargets, this.writer);
+    this.#journal = journal;
+    const entries = entriesOfRun(run);
+    const before = this.#rows.at(-1);
+    if (before?.journal === journal && before.index === run.first - 1) before.next = entries[0];
+    for (let at = 0; at < entries.length; at++) {
+      const index = run.first + at;
+      const entry = entries[at] as JournalEntry;
+      if (index < indexMin || index > indexMax) continue;
+      if (types !== undefined && !types.includes(entryTypeName(entry.type))) continue;
+      this.#rows.push({ journal, index, entry, next: entries[at + 1] });
+    }
+    this.#bytes += run.chunk.length;
+  }
+
+  *#take(): Iterable<readonly JournalRow[]> {
+    const rows = this.#rows;
+    const last = rows.at(-1);
+    const isWaiting = last !== undefined && last.next === undefined && isCall(last.entry.type);
+    this.#rows = isWaiting ? rows.splice(-1) : [];
+    this.#bytes = 0;
+    if (rows.length > 0) yield rows;
+  }
+}

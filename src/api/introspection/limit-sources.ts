@@ -1,0 +1,103 @@
+/** What a token with limits sees of the tables: rows that are outside never reach a statement. */
+
+import { type InvocationId, invocationIdFromBytes } from "#core/model/index";
+import type { PartitionScanner, ScheduleFilter } from "#runtime/partition/index";
+import { limitSnapshot, type RuleBook } from "#runtime/schema/index";
+import { type Belongings, isWithin, type Limits, mayConcern } from "#security/permissions/limits";
+import type { TableSources } from "./table.ts";
+
+/** Invocations of which a scan remembers whether they are within the limits. */
+const KNOWN_MAX = 10_000;
+
+export function limitSources(sources: TableSources, limits: Limits | undefined): TableSources {
+  if (limits === undefined) return sources;
+  return {
+    scanner: limitScanner(sources.scanner, limits),
+    schema: () => limitSnapshot(sources.schema(), (name) => mayConcern(limits, name)),
+    rules: () => limitRules(sources.rules(), limits),
+  };
+}
+
+/** Rules and paused queues say nothing of services; the first part of a pattern is a scope. */
+function limitRules(book: RuleBook, { scopes }: Limits): RuleBook {
+  const isShown = (scope = "") => scope === "*" || isWithin({ scopes }, { service: "", scope });
+  return { ...book, rules: book.rules.filter(({ pattern }) => isShown(pattern.split("/")[0])) };
+}
+
+function limitScanner(scanner: PartitionScanner, limits: Limits): PartitionScanner {
+  const within = (belongings: Belongings): boolean => isWithin(limits, belongings);
+  const ownsState = ({ service, scope, serviceKey: key }: StateOwner) =>
+    within({ service, scope, key });
+  // Their rows do not say all that limits are about.
+  const byInvocation = <Row>(
+    pages: AsyncIterable<readonly Row[]>,
+    idOf: (row: Row) => InvocationId,
+  ): AsyncIterable<readonly Row[]> => ofInvocations(pages, idOf, new Known(scanner, within));
+  return {
+    invocations: (filter) => filtered(scanner.invocations(filter), ({ target }) => within(target)),
+    journal: (filter) =>
+      byInvocation(scanner.journal(filter), ({ id }) => invocationIdFromBytes(id)),
+    journalEvents: (filter) =>
+      byInvocation(scanner.journalEvents(filter), (row) => row.invocationId),
+    inbox: (filter) => byInvocation(scanner.inbox(filter), (row) => row.invocationId),
+    locks: (filter) => byInvocation(scanner.locks(filter), (row) => row.invocationId),
+    // It tells of everybody.
+    async *audit() {},
+    state: (filter) => filtered(scanner.state(filter), ownsState),
+    promises: (filter) => filtered(scanner.promises(filter), ownsState),
+    schedules: (filter: ScheduleFilter) =>
+      filtered(scanner.schedules(filter), ({ definition }) => within(definition.call)),
+  };
+}
+
+interface StateOwner {
+  readonly service: string;
+  readonly serviceKey: string;
+  readonly scope: string | undefined;
+}
+
+async function* filtered<Row>(
+  pages: AsyncIterable<readonly Row[]>,
+  isShown: (row: Row) => boolean,
+): AsyncGenerator<readonly Row[]> {
+  for await (const page of pages) yield page.filter(isShown);
+}
+
+async function* ofInvocations<Row>(
+  pages: AsyncIterable<readonly Row[]>,
+  idOf: (row: Row) => InvocationId,
+  known: Known,
+): AsyncGenerator<readonly Row[]> {
+  for await (const page of pages) {
+    const ids = page.map(idOf);
+    const shown = await known.among(new Set(ids));
+    yield page.filter((_row, index) => shown.has(ids[index] as InvocationId));
+  }
+}
+
+/** Finds out which invocations are within the limits. */
+class Known {
+  readonly #scanner: PartitionScanner;
+  readonly #isWithin: (belongings: Belongings) => boolean;
+  #known = new Map<InvocationId, boolean>();
+
+  constructor(scanner: PartitionScanner, isWithinLimits: (belongings: Belongings) => boolean) {
+    this.#scanner = scanner;
+    this.#isWithin = isWithinLimits;
+  }
+
+  async among(ids: ReadonlySet<InvocationId>): Promise<ReadonlySet<InvocationId>> {
+    if (this.#known.size > KNOWN_MAX) this.#known = new Map();
+    const unknown = [...ids].filter((id) => !this.#known.has(id));
+    await Promise.all(unknown.map((id) => this.#learn(id)));
+    return new Set([...ids].filter((id) => this.#known.get(id) === true));
+  }
+
+  async #learn(invocationId: InvocationId): Promise<void> {
+    let isShown = false;
+    for await (const page of this.#scanner.invocations({ invocationId })) {
+      isShown ||= page.some(({ target }) => this.#isWithin(target));
+    }
+    this.#known.set(invocationId, isShown);
+  }
+}

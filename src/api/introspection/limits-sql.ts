@@ -1,0 +1,24 @@
+import type { Patterns } from "#core/model/role-names";
+import type { Limits } from "#security/permissions/limits";
+import { fitsSql } from "./pattern-sql.ts";
+
+/** Columns of the mirror that limits are about. */
+const COLUMNS = {
+  services: "target_service_name",
+  scopes: "scope",
+  keys: "target_service_key",
+} as const satisfies Readonly<Record<keyof Patterns, string>>;
+
+/** Rows of the mirror within the limits of a token, as a condition; undefined: all. */
+export function withinSql(limits: Limits | undefined): string | undefined {
+  const kinds = Object.entries(COLUMNS) as [keyof Patterns, string][];
+  const conditions = kinds.flatMap(([kind, column]) => {
+    const patterns = limits?.[kind];
+    if (patterns === undefined) return [];
+    const fits = patterns.map((pattern) => fitsSql(`coalesce(${column}, '')`, pattern.split("*")));
+    return [`(${fits.join(" OR ") || "false"})`];
+  });
+  const choices = limits?.anyOf?.map((each) => `(${withinSql(each) ?? "true"})`);
+  if (choices !== undefined) conditions.push(`(${choices.join(" OR ") || "false"})`);
+  return conditions.length === 0 ? undefined : conditions.join(" AND ");
+}

@@ -1,0 +1,216 @@
+import { createHash } from "node:crypto";
+import type { Cause, StateCounts } from "#core/api-types/lists";
+import { printWord, type State } from "#core/filter-words/index";
+import { quote } from "../engine/query-engine.ts";
+import { DIFFERS } from "./problem.ts";
+import { type Row, type RowSource, readByState, textOrNull, timeAt, timeOf } from "./row-source.ts";
+import { MINUTE_MS, type Steps, spread } from "./timeline.ts";
+
+const CAUSES_MAX = 200;
+const IDS_MAX = 3;
+const DAY_MS = 24 * 3_600_000;
+/** A replica that is behind may still add failures of this time. */
+const FRESH_MS = 5 * MINUTE_MS;
+/** The states in which an invocation may hold its key, the most likely first. */
+const HOLDING = ["running", "waiting", "failing", "queued", "paused"] as const;
+const FINGERPRINT_CHARACTERS = 12;
+/** Most urgent first. */
+const ORDER = ["failing", "paused", "waiting", "queued", "failed"] as const;
+
+/** What a summary knows before it looks for causes. */
+export interface Known {
+  readonly counts: StateCounts;
+  /** Ids of deployments. */
+  readonly removed: readonly string[];
+  readonly hour: Steps;
+}
+
+/** Invocations that fail, failed in the last day, or wait for others, grouped by what it is. */
+export async function findCauses(
+  source: RowSource,
+  { counts, removed, hour }: Known,
+): Promise<readonly Cause[]> {
+  // All that came before the hour are in the minute before it.
+  const minutes = `histogram(greatest(epoch_ms(since) // ${MINUTE_MS}, ${hour.first - 1}))`;
+  const grouped = `count(*) AS count, epoch_ms(min(last)) AS first, epoch_ms(max(last)) AS last,
+    epoch_ms(min(next_retry_at)) AS next_try, max_by(id, last, ${IDS_MAX}) AS ids,
+    epoch_ms(min(since)) AS since, map_keys(${minutes}) AS minutes,
+    map_values(${minutes}) AS arrivals`;
+  const hasAny = (states: readonly State[]) => states.some((state) => (counts[state] ?? 0) > 0);
+  const rows = (last: string) => `
+    SELECT state, target_service_name AS service, target_handler_name AS handler,
+      last_failure_related_command_name AS step, problem, error, next_retry_at, id,
+      pinned_deployment_id AS deployment, ${last} AS last,
+      coalesce(completed_at, failing_since, modified_at) AS since
+    FROM ${source.table}`;
+  const isRemoved =
+    removed.length === 0
+      ? "false"
+      : `coalesce(deployment IN (${removed.map(quote).join()}), false)`;
+  const byError = (last: string, where: string) => `
+    SELECT state, service, handler, step, problem, ${grouped},
+      CASE WHEN min(error) = max(error) THEN min(error) END AS error,
+      CASE WHEN bool_and(${isRemoved}) THEN max(deployment) END AS deployment
+    FROM (${rows(last)} WHERE ${where}) GROUP BY ALL ORDER BY count DESC LIMIT ${CAUSES_MAX}`;
+  const failing = await readByState(
+    source,
+    { name: "causes", states: (["failing", "paused"] as const).filter((state) => hasAny([state])) },
+    (isInState) => byError("coalesce(last_start_at, modified_at)", isInState),
+  );
+  const failed = await readFailed(source, hour, (where) => byError("completed_at", where));
+  const queued = !hasAny(["queued"])
+    ? []
+    : await source.readAfter(
+        "queued",
+        "queues",
+        `SELECT 'queued' AS state, target_service_name AS service,
+          target_service_key AS service_key, ${grouped}
+        FROM (SELECT *, coalesce(inboxed_at, created_at) AS last, last AS since
+          FROM ${source.table} WHERE status = 'pending' AND target_service_key IS NOT NULL)
+        GROUP BY ALL ORDER BY count DESC LIMIT ${CAUSES_MAX}`,
+      );
+  // While its attempt goes on, its code is there.
+  const stranded =
+    removed.length === 0 || !hasAny(["waiting"])
+      ? []
+      : await source.readAfter(
+          "waiting",
+          "stranded",
+          `
+    SELECT state, service, handler, deployment, ${grouped}
+    FROM (${rows("modified_at")} WHERE status = 'suspended'
+      AND ${isRemoved})
+    GROUP BY ALL ORDER BY count DESC LIMIT ${CAUSES_MAX}`,
+        );
+  return [...failing, ...failed, ...stranded, ...(await withHolders(source, queued, counts))]
+    .map((row) => causeOf(row, hour))
+    .sort((left, right) => urgencyOf(left) - urgencyOf(right) || right.count - left.count)
+    .slice(0, CAUSES_MAX);
+}
+
+/** The failures of a day are many, and seldom change: only the last minutes are read each time. */
+async function readFailed(
+  source: RowSource,
+  hour: Steps,
+  sqlOf: (where: string) => string,
+): Promise<readonly Row[]> {
+  const nowMs = (hour.first + hour.length - 1) * MINUTE_MS;
+  const [from, fresh] = [timeAt(nowMs - DAY_MS), timeAt(nowMs - FRESH_MS)];
+  const since = (time: string) => `state = 'failed' AND completed_at > ${time}`;
+  const earlier = sqlOf(`${since(from)} AND completed_at <= ${fresh}`);
+  const rows = [
+    ...(await source.readAfter("no longer failed", "failed earlier", earlier)),
+    ...(await source.readAfter("failed", "failed lately", sqlOf(since(fresh)))),
+  ];
+  const byCause = Map.groupBy(rows, ({ service, handler, step, problem }) =>
+    JSON.stringify([service, handler, step, problem]),
+  );
+  return [...byCause.values()].map((parts) => parts.reduce(joinFailed));
+}
+
+function joinFailed(earlier: Row, later: Row): Row {
+  const both = (name: string) => [...itemsOf(later[name]), ...itemsOf(earlier[name])];
+  const same = (name: string) => (earlier[name] === later[name] ? later[name] : null);
+  return {
+    ...earlier,
+    count: Number(earlier["count"]) + Number(later["count"]),
+    last: later["last"],
+    ids: { items: both("ids").slice(0, IDS_MAX) },
+    minutes: { items: both("minutes") },
+    arrivals: { items: both("arrivals") },
+    error: same("error"),
+    deployment: earlier["deployment"] && later["deployment"],
+  };
+}
+
+/** Adds to each queue the invocation that holds its key. */
+async function withHolders(
+  source: RowSource,
+  queues: readonly Row[],
+  counts: StateCounts,
+): Promise<readonly Row[]> {
+  const nameOf = ({ service, service_key }: Row) => `${service}/${service_key}`;
+  const holders = new Map<string, Row>();
+  for (const state of HOLDING) {
+    const lacking = queues.filter((queue) => !holders.has(nameOf(queue)));
+    if (lacking.length === 0 || counts[state] === undefined) continue;
+    const keys = lacking.map((queue) => quote(String(queue["service_key"]))).sort();
+    const sql = `
+      SELECT target_service_name AS service, target_service_key AS service_key,
+        target_handler_name AS handler, id AS holder FROM ${source.table}
+      WHERE state = '${state}' AND holds_key AND target_service_key IN (${keys.join()})`;
+    const rows = await source.readAfter(state, `holders ${state}`, sql);
+    for (const row of rows) holders.set(nameOf(row), row);
+  }
+  return queues.map((queue) => ({ ...queue, ...holders.get(nameOf(queue)) }));
+}
+
+function urgencyOf({ state }: Cause): number {
+  return ORDER.indexOf(state);
+}
+
+function itemsOf(list: unknown): readonly unknown[] {
+  return (list as { readonly items: readonly unknown[] }).items;
+}
+
+/** Failures of each minute; of others, how many had come by its end. */
+function historyOf(row: Row, hour: Steps): readonly number[] {
+  const arrivals = itemsOf(row["arrivals"]);
+  const rows = itemsOf(row["minutes"]).map((step, index) => ({ step, count: arrivals[index] }));
+  const counts = spread(rows, { ...hour, first: hour.first - 1, length: hour.length + 1 });
+  let sum = 0;
+  return (row["state"] === "failed" ? counts : counts.map((count) => (sum += count))).slice(1);
+}
+
+function causeOf(row: Row, hour: Steps): Cause {
+  // The statements find no others.
+  const state = row["state"] as Cause["state"];
+  const service = String(row["service"]);
+  const handler = textOrNull(row["handler"]);
+  const key = textOrNull(row["service_key"]);
+  const step = textOrNull(row["step"]);
+  const problem = textOrNull(row["problem"]);
+  const deployment = textOrNull(row["deployment"]);
+  const isStranded = state === "waiting";
+  const parts = [state, service, key ?? handler, step, problem];
+  if (isStranded) parts.push(deployment);
+  return {
+    state,
+    fingerprint: createHash("sha256")
+      .update(JSON.stringify(parts))
+      .digest("hex")
+      .slice(0, FINGERPRINT_CHARACTERS),
+    count: Number(row["count"]),
+    service,
+    handler,
+    key,
+    step,
+    message: textOrNull(row["error"]) ?? problem,
+    lost_deployment: deployment,
+    held_by: textOrNull(row["holder"]),
+    since: timeOf(row["since"]) ?? "",
+    history: historyOf(row, hour),
+    // The admin API knows earlier counts, and judges by them.
+    trend: "steady",
+    first_at: timeOf(row["first"]) ?? "",
+    last_at: timeOf(row["last"]) ?? "",
+    next_try_at: timeOf(row["next_try"]),
+    ids: itemsOf(row["ids"]).map(String),
+    show: [
+      state,
+      printWord("service", [service]),
+      ...(key === null ? [] : [printWord("key", [key])]),
+      ...(key !== null || handler === null ? [] : [printWord("handler", [handler])]),
+      ...(isStranded ? [printWord("deployment", [deployment ?? ""])] : []),
+      ...(step === null ? [] : [printWord("step", [step])]),
+      ...(problem === null ? [] : [printError(problem)]),
+      ...(state === "failed" ? ["ended-since:1d"] : []),
+    ].join(" "),
+  };
+}
+
+/** What differs between invocations may be anything. */
+function printError(problem: string): string {
+  const parts = problem.split(DIFFERS).map((part) => printWord(undefined, [part]));
+  return `error:${parts.join("*")}`;
+}

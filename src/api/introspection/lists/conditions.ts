@@ -1,0 +1,143 @@
+import {
+  type Moment,
+  type Pattern,
+  type Term,
+  type TextField,
+  UNFINISHED,
+  type Wait,
+} from "#core/filter-words/index";
+import { invocationIdToBytes, parseInvocationId } from "#core/model/index";
+import { AWAITED } from "#runtime/partition/feed/mirror-source";
+import { quote } from "../engine/query-engine.ts";
+import { fitsSql } from "../pattern-sql.ts";
+import { keyOf } from "../sql-index/mirror-store.ts";
+import { timeBefore } from "./row-source.ts";
+
+/** Columns of the mirror in which a text is looked for; it has to be the whole value. */
+const EXACT: Readonly<Partial<Record<TextField, readonly string[]>>> = {
+  service: ["target_service_name"],
+  handler: ["target_handler_name"],
+  key: ["target_service_key"],
+  scope: ["scope"],
+  id: ["id"],
+  step: ["last_failure_related_command_name"],
+  deployment: ["pinned_deployment_id", "last_attempt_deployment_id"],
+  by: ["invoked_by_id", "invoked_by_service_name"],
+};
+/** Columns in which it may be a part of the value, whatever its case. */
+const CONTAINED: Readonly<Partial<Record<TextField, readonly string[]>>> = {
+  error: ["error"],
+  text: ["id", "target_service_key", "error"],
+  contains: ["target_service_key", "error"],
+};
+/** What `contains:` looks for in ids as well: no number, nor what is in many of them by chance. */
+const PART_OF_ID = /^(?!\d+$)\w{7,}$/;
+const WAITS: Readonly<Record<Wait, string>> = {
+  lock: "status = 'pending'",
+  time: "status = 'scheduled'",
+  signal: awaits(AWAITED.awakeable | AWAITED.namedSignal),
+  awakeable: awaits(AWAITED.awakeable),
+  step: awaits(AWAITED.step),
+  timer: awaits(AWAITED.timer),
+  call: awaits(AWAITED.call),
+  promise: awaits(AWAITED.promise),
+  // One that has ended since was there when they were searched.
+  lost: `row_key IN (SELECT row_key FROM temp.lost_waits) AND completed_at IS NULL`,
+};
+/** Table of the invocations that wait in vain, for the connection that is asked. */
+export const LOST = "lost_waits";
+/** Milliseconds from the first attempt to the end, or until now. */
+export const TOOK = `epoch_ms(coalesce(completed_at, now())) - epoch_ms(running_at)`;
+
+export const IS_UNFINISHED = `state IN (${UNFINISHED.map(quote).join(", ")})`;
+
+/** Statements that select the `payload_key` of all that terms find; others look at no payloads. */
+export type FoundKeys = ReadonlyMap<Term, string>;
+
+/** Filter words as a condition on the mirror. */
+export function conditionOn(terms: readonly Term[], found?: FoundKeys): string {
+  if (terms.length === 0) return "true";
+  return terms
+    .map((term) => {
+      const condition = conditionOf(term, found?.get(term));
+      return term.isNot ? `NOT coalesce(${condition}, false)` : condition;
+    })
+    .map((condition) => `(${condition})`)
+    .join(" AND ");
+}
+
+function conditionOf(term: Term, found: string | undefined): string {
+  switch (term.field) {
+    case "state":
+      return `state IN (${term.values.map(quote).join(", ")})`;
+    case "waits":
+      return any(term.values.map((wait) => WAITS[wait]));
+    case "since":
+      return `${term.isOfEnd ? "completed_at" : "created_at"} >= ${timeOf(term.moment)}`;
+    case "until":
+      return `${term.isOfEnd ? "completed_at" : "created_at"} < ${timeOf(term.moment)}`;
+    case "took":
+    case "tries": {
+      const value = term.field === "took" ? TOOK : "retry_count";
+      return `${value} ${term.comparison === "below" ? "<" : ">="} ${term.limit}`;
+    }
+    default:
+      if (found !== undefined) return `payload_key IN (${found})`;
+      return any(term.values.flatMap((value) => matches(term.field, value)));
+  }
+}
+
+function matches(field: TextField, pattern: Pattern): readonly string[] {
+  const { parts } = pattern;
+  const exact = EXACT[field] ?? [];
+  const [whole = ""] = parts;
+  const mayBeId = field === "contains" && PART_OF_ID.test(parts.join(""));
+  return [
+    ...exact.map((column) => (parts.length === 1 ? equals(column, whole) : fitsSql(column, parts))),
+    ...(CONTAINED[field] ?? []).map((column) => containsSql(column, pattern)),
+    ...(mayBeId ? [containsAsTyped("id", pattern)] : []),
+  ];
+}
+
+/** Ids take ten times as long to read as the numbers that stand for them. */
+function equals(column: string, text: string): string {
+  const id = column === "id" ? parseInvocationId(text) : undefined;
+  if (id?.ok === true)
+    return `row_key = ${keyOf(invocationIdToBytes(id.value))}::UBIGINT AND id = ${quote(text)}`;
+  return `${column} = ${quote(text)}`;
+}
+
+/** The condition that a column has a text in it. */
+export function containsAsTyped(column: string, { parts }: Pattern): string {
+  return fitsSql(column, ["", ...parts, ""]);
+}
+
+/** The same, whatever its case. */
+function containsSql(column: string, pattern: Pattern): string {
+  const [whole = "", ...others] = pattern.parts;
+  if (others.length > 0) {
+    return fitsSql(
+      `lower(${column})`,
+      ["", ...pattern.parts, ""],
+      (text) => `lower(${quote(text)})`,
+    );
+  }
+  const asTyped = containsAsTyped(column, pattern);
+  if (whole.toLowerCase() === whole.toUpperCase()) return asTyped;
+  // Changing the case takes several times as long as looking.
+  const inAnyCase = `contains(lower(${column}), lower(${quote(whole)}))`;
+  return `CASE WHEN ${asTyped} THEN true ELSE ${inAnyCase} END`;
+}
+
+function timeOf(moment: Moment): string {
+  if ("time" in moment) return `TIMESTAMPTZ ${quote(moment.time)}`;
+  return timeBefore(moment.agoMs);
+}
+
+function any(conditions: readonly string[]): string {
+  return conditions.map((condition) => `(${condition})`).join(" OR ") || "false";
+}
+
+function awaits(bits: number): string {
+  return `(awaits & ${bits}) > 0`;
+}

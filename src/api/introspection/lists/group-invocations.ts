@@ -1,0 +1,51 @@
+import type { InvocationGroups, ShortInvocation } from "#core/api-types/lists";
+import type { GroupsQuestion } from "#core/filter-words/index";
+import { quote } from "../engine/query-engine.ts";
+import { conditionOn } from "./conditions.ts";
+import { factsSql, lineOf } from "./invocation-line.ts";
+import type { RowSource } from "./row-source.ts";
+
+const EXAMPLES_MAX = 10;
+const SHORT = ["id", "state", "service", "key", "handler", "scope", "created_at"] as const;
+
+/** Counts invocations by what decides whether they can be changed. */
+export async function groupInvocations(
+  source: RowSource,
+  { terms }: GroupsQuestion,
+): Promise<Omit<InvocationGroups, "indexing">> {
+  const rows = await source.read(`
+    SELECT status::VARCHAR AS status,
+      coalesce(target_service_ty = 'workflow', false) AS is_workflow,
+      coalesce(journal_size, 0) > 0 AS has_journal, count(*) AS count,
+      array_to_string(min_by(id, created_at, ${EXAMPLES_MAX}), ',') AS ids
+    FROM ${source.table} WHERE ${conditionOn(terms, source.found)} GROUP BY 1, 2, 3`);
+  const groups = rows.map((row) => ({
+    status: String(row["status"]),
+    is_workflow: row["is_workflow"] === true,
+    has_journal: row["has_journal"] === true,
+    count: Number(row["count"]),
+    ids: String(row["ids"]).split(","),
+  }));
+  const examples = await readExamples(
+    source,
+    groups.flatMap(({ ids }) => ids),
+  );
+  return {
+    groups: groups.map(({ ids, ...group }) => ({
+      ...group,
+      examples: examples.filter(({ id }) => ids.includes(id)),
+    })),
+  };
+}
+
+/** The oldest first. */
+async function readExamples(
+  source: RowSource,
+  ids: readonly string[],
+): Promise<readonly ShortInvocation[]> {
+  if (ids.length === 0) return [];
+  const rows = await source.read(`
+    SELECT ${factsSql(SHORT)} FROM ${source.table}
+    WHERE id IN (${ids.map(quote).join()}) ORDER BY created_at, id`);
+  return rows.map((row) => lineOf(row, SHORT));
+}

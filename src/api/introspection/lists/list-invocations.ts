@@ -1,0 +1,169 @@
+import type { IdPage, InvocationList, OverTime } from "#core/api-types/lists";
+import type { IdsQuestion, ListQuestion, Sort, Term } from "#core/filter-words/index";
+import { QueryError } from "../query-error.ts";
+import { conditionOn } from "./conditions.ts";
+import { factsSql, lineOf } from "./invocation-line.ts";
+import { type Row, type RowSource, timeAt, timeOf } from "./row-source.ts";
+
+type Order = readonly [value: string, order: "ASC" | "DESC"];
+/** What a list is ordered by, and which end comes first. */
+const ORDERS: Readonly<Record<Exclude<Sort, "longest">, Order>> = {
+  newest: ["epoch_us(created_at)", "DESC"],
+  oldest: ["epoch_us(created_at)", "ASC"],
+  changed: ["epoch_us(modified_at)", "DESC"],
+  tries: ["coalesce(retry_count, 0)::BIGINT", "DESC"],
+};
+/** The same columns as they are, so that the engine skips what lies elsewhere. */
+const TIMES: Readonly<Partial<Record<Sort, string>>> = {
+  newest: "created_at",
+  oldest: "created_at",
+  changed: "modified_at",
+};
+const BARS_MAX = 60;
+const BAR_MS_MIN = 1_000;
+/** Place in the order, row, and for some orders when the first page was asked for. */
+const CURSOR = /^(-?\d{1,19})\.(\d{1,20})(?:\.(\d{1,15}))?$/;
+
+/** Invocations that match, page by page, each in one line. */
+export async function listInvocations(
+  source: RowSource,
+  question: ListQuestion,
+): Promise<Omit<InvocationList, "as_of" | "indexing">> {
+  const { terms, sort, after, limit } = question;
+  const atMs = momentOf(after);
+  const { count, states, over_time } = await countMatches(source, terms);
+  const read = (bound: string) => readPage(source, question, { atMs, bound });
+  // A search would otherwise compare all rows with all that it has found.
+  const isBounded = sort === "newest" && after === undefined && hasSearch(source);
+  const bound = isBounded ? boundOfNewest(over_time, limit + 1) : undefined;
+  const newest = bound === undefined ? [] : await read(bound);
+  const rows = newest.length > limit ? newest : await read("true");
+  const shown = rows.slice(0, limit);
+  const last = rows.length > limit ? shown.at(-1) : undefined;
+  const [all = {}] = await source.read(`SELECT count(*) AS total FROM ${source.table}`);
+  return {
+    invocations: shown.map((row) => lineOf(row)),
+    next_page: last === undefined ? null : nextPage(last, sort === "longest" ? atMs : undefined),
+    count,
+    total: Number(all["total"]),
+    states,
+    over_time: after === undefined ? over_time : null,
+  };
+}
+
+function hasSearch({ found }: RowSource): boolean {
+  return found !== undefined && found.size > 0;
+}
+
+/** One row more than the page has. */
+function readPage(
+  source: RowSource,
+  { terms, sort, after, limit }: ListQuestion,
+  { atMs, bound }: { readonly atMs: number; readonly bound: string },
+): Promise<readonly Row[]> {
+  const [value, order] = orderOf(sort, atMs);
+  const behind = after === undefined ? "true" : conditionBehind(sort, after);
+  const first = (where: string) => `FROM ${source.table} WHERE ${where} AND ${bound}
+    ORDER BY ${TIMES[sort] ?? value} ${order} NULLS LAST, row_key LIMIT ${limit + 1}`;
+  const matching = first(`${conditionOn(terms, source.found)} AND ${behind}`);
+  // Behind a join, the engine would read all columns of all rows before it sorts them.
+  const narrowed = first(`payload_key IN (SELECT payload_key ${matching})`);
+  const rows = hasSearch(source) ? narrowed : matching;
+  return source.read(`SELECT ${factsSql()}, ${value} AS place, row_key::VARCHAR AS name ${rows}`);
+}
+
+/** A condition that leaves the last bars, which had this many when they were counted. */
+function boundOfNewest(bars: OverTime | null, count: number): string | undefined {
+  if (bars === null) return undefined;
+  let sum = 0;
+  const bar = bars.counts.findLastIndex((each) => {
+    sum += each;
+    return sum >= count;
+  });
+  if (bar < 0) return undefined;
+  return `created_at >= ${timeAt(Date.parse(bars.from) + bar * bars.step_ms)}`;
+}
+
+/** Counts all states, also those that the words leave out: pages offer them. */
+async function countMatches(
+  source: RowSource,
+  terms: readonly Term[],
+): Promise<Pick<InvocationList, "count" | "states" | "over_time">> {
+  const { state: ofState = [], other = [] } = Object.groupBy(terms, ({ field }) =>
+    field === "state" ? "state" : "other",
+  );
+  const rows = await source.recall(
+    `count ${JSON.stringify(terms)}`,
+    `
+    WITH matches AS MATERIALIZED (
+      SELECT state, epoch_us(created_at) AS us FROM ${source.table}
+      WHERE ${conditionOn(other, source.found)}),
+    span AS (
+      SELECT min(us) AS first,
+        greatest(${BAR_MS_MIN}, (max(us) - min(us)) // ${BARS_MAX * 1_000} + 1) AS step_ms
+      FROM matches WHERE ${conditionOn(ofState)})
+    SELECT state::VARCHAR AS name, bar, count, first // 1000 AS first, step_ms FROM (
+      SELECT state, count(*) AS count,
+        CASE WHEN ${conditionOn(ofState)} THEN (us - first) // (step_ms * 1000) END AS bar
+      FROM matches, span GROUP BY ALL), span ORDER BY name`,
+  );
+  const states: Record<string, number> = {};
+  const bars: number[] = [];
+  for (const { name, bar, count } of rows) {
+    states[String(name)] = (states[String(name)] ?? 0) + Number(count);
+    if (bar !== null) bars[Number(bar)] = (bars[Number(bar)] ?? 0) + Number(count);
+  }
+  const counts = Array.from(bars, (count) => count ?? 0);
+  const [{ first, step_ms } = {}] = rows;
+  const over_time = { from: timeOf(first) ?? "", step_ms: Number(step_ms), counts };
+  const count = counts.reduce((sum, each) => sum + each, 0);
+  return { count, states, over_time: count === 0 ? null : over_time };
+}
+
+/** Ids of those that match, the oldest first: a page of thousands costs no more than a list. */
+export async function listIds(
+  source: RowSource,
+  { terms, after, limit }: IdsQuestion,
+): Promise<IdPage> {
+  const behind = after === undefined ? "true" : conditionBehind("oldest", after);
+  const rows = await source.read(`
+    SELECT id, ${ORDERS.oldest[0]} AS place, row_key::VARCHAR AS name
+    FROM ${source.table} WHERE ${conditionOn(terms, source.found)} AND ${behind}
+    ORDER BY created_at ASC NULLS LAST, row_key LIMIT ${limit + 1}`);
+  const last = rows.length > limit ? rows[limit - 1] : undefined;
+  return {
+    ids: rows.slice(0, limit).map((row) => String(row["id"])),
+    next_page: last === undefined ? null : nextPage(last),
+  };
+}
+
+/**
+ * What is under way takes longer with each page that is read: all pages compare how long it had
+ * taken when the first was asked for.
+ */
+function orderOf(sort: Sort, atMs: number): Order {
+  if (sort !== "longest") return ORDERS[sort];
+  const until = `least(coalesce(epoch_ms(completed_at), ${atMs}), ${atMs})`;
+  return [`coalesce(${until} - epoch_ms(running_at), -1)`, "DESC"];
+}
+
+function nextPage({ place, name }: Row, atMs?: number): string {
+  return `${place}.${name}${atMs === undefined ? "" : `.${atMs}`}`;
+}
+
+function momentOf(after = ""): number {
+  return Number(CURSOR.exec(after)?.[3] ?? Date.now());
+}
+
+function conditionBehind(sort: Sort, after: string): string {
+  const [, place, rowKey] = CURSOR.exec(after) ?? [];
+  if (place === undefined || rowKey === undefined) {
+    throw new QueryError("QUERY_INVALID", "after: it is no next_page");
+  }
+  const [value, order] = orderOf(sort, momentOf(after));
+  const column = TIMES[sort];
+  const [left, right] =
+    column === undefined ? [value, place] : [column, `make_timestamptz(${place})`];
+  const sign = order === "DESC" ? "<" : ">";
+  return `(${left} ${sign} ${right} OR (${left} = ${right} AND row_key > ${rowKey}::UBIGINT))`;
+}

@@ -1,0 +1,41 @@
+/** What a search is told where the index has no inputs and results. */
+import type { InvocationList } from "#core/api-types/lists";
+import { isPayloadField, type Term } from "#core/filter-words/index";
+import { QueryError } from "../query-error.ts";
+
+const REASONS = {
+  encrypted: "inputs and results are encrypted, and stay out of the index",
+  disabled: "this node keeps inputs and results out of its index (admin.disable-payload-search)",
+} as const;
+
+export type NotSearched = keyof typeof REASONS;
+
+/**
+ * `input:order` would find nothing although the order is there. `-input:keep` would match all, and
+ * commands cancel and purge what matches.
+ *
+ * @throws QueryError
+ */
+export function refuseUnsearched(terms: readonly Term[], why: NotSearched | undefined): void {
+  if (why === undefined) return;
+  const term = terms.find(
+    ({ field, isNot }) => isPayloadField(field) && (isNot || field !== "contains"),
+  );
+  if (term === undefined) return;
+  const minus = term.isNot ? "-" : "";
+  throw new QueryError(
+    "QUERY_INVALID",
+    `"${minus}${term.field}:" cannot be used, because ${REASONS[why]}. ` +
+      `Use other words, such as ${minus}key: or ${minus}error:`,
+  );
+}
+
+export function searchFacts(
+  terms: readonly Term[],
+  why: NotSearched | undefined,
+): Pick<InvocationList, "searches_payloads" | "search_notice"> {
+  if (why === undefined) return { searches_payloads: true };
+  if (!terms.some(({ field }) => field === "contains")) return { searches_payloads: false };
+  const search_notice = `Only ids, keys and errors were searched: ${REASONS[why]}.`;
+  return { searches_payloads: false, search_notice };
+}

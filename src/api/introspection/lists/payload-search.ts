@@ -1,0 +1,170 @@
+import {
+  isPayloadField,
+  type Pattern,
+  type PayloadField,
+  type Term,
+} from "#core/filter-words/index";
+import type { EngineConnection } from "../engine/engine-connection.ts";
+import { MIRROR_TABLE } from "../sql-index/mirror-store.ts";
+import { inOneCase, PAYLOAD_TABLE, type PayloadPlace } from "../sql-index/payload-table.ts";
+import { selectBlocksWithout } from "../sql-index/signatures.ts";
+import { conditionOn, containsAsTyped, type FoundKeys } from "./conditions.ts";
+
+/** Searches that are kept: a filter has at most as many words. */
+const SEARCHES_MAX = 50;
+/** Keys that they may have together, before a question adds its own. */
+const KEYS_MAX = 4_000_000;
+const COLUMNS: Readonly<Record<PayloadField, readonly string[]>> = {
+  contains: ["input", "result"],
+  input: ["input"],
+  result: ["result"],
+};
+
+interface Wanted {
+  readonly columns: readonly string[];
+  /** One of them; in lower case. */
+  readonly patterns: readonly Pattern[];
+}
+
+interface Found {
+  readonly term: Term;
+  /** A statement that selects them. */
+  readonly keys: string;
+  readonly keyCount: number;
+}
+
+interface Search {
+  readonly table: string;
+  place: PayloadPlace;
+  keyCount: number;
+}
+
+/**
+ * Finds texts in inputs and results. It keeps what it has found, so the next page, and a list that
+ * follows changes, only look at the payloads that have come since.
+ */
+export class PayloadSearch {
+  readonly #connection: EngineConnection;
+  /** The least recently used first. */
+  readonly #searches = new Map<string, Search>();
+  #lastNumber = 0;
+
+  constructor(connection: EngineConnection) {
+    this.#connection = connection;
+  }
+
+  /** True if it has searched for one of these terms before. */
+  knows(terms: readonly Term[]): boolean {
+    return searchedIn(terms).some(({ wanted }) => this.#searches.has(JSON.stringify(wanted)));
+  }
+
+  /** Finds what each term means once, for all statements of a question. */
+  async find(terms: readonly Term[], place: PayloadPlace): Promise<FoundKeys> {
+    const searched = searchedIn(terms);
+    const used = new Set(searched.map(({ wanted }) => JSON.stringify(wanted)));
+    await this.#makeRoom(used, place);
+    const found: Found[] = [];
+    for (const [index, { term, wanted }] of searched.entries()) {
+      const { table, keyCount } = await this.#search(wanted, place);
+      if (term.field !== "contains") {
+        found.push({ term, keys: `FROM ${table}`, keyCount });
+        continue;
+      }
+      // Errors change, so what is found in rows themselves is not kept.
+      const rows = await this.#connection.read(
+        `CREATE OR REPLACE TEMP TABLE found_rows_${index} AS SELECT payload_key
+         FROM ${MIRROR_TABLE} WHERE ${conditionOn([{ ...term, isNot: false }])}`,
+      );
+      const keys = `FROM ${table} UNION ALL FROM temp.found_rows_${index}`;
+      found.push({ term, keys, keyCount: keyCount + Number(rows[0]?.[0]) });
+    }
+    return narrowed(found);
+  }
+
+  async #search(wanted: Wanted, place: PayloadPlace): Promise<Search> {
+    const name = JSON.stringify(wanted);
+    const search = this.#searches.get(name) ?? (await this.#begin(place));
+    this.#searches.delete(name);
+    this.#searches.set(name, search);
+    if (search.place.batch === place.batch) return search;
+    const isNew = `batch > ${search.place.batch} AND batch <= ${place.batch}`;
+    const isCandidate = search.place.batch === 0 ? await this.#findCandidates(wanted) : "true";
+    // The engine skips rows unread only if each condition is about one column.
+    const selects = wanted.columns.map((column) => {
+      const hasText = wanted.patterns.map((each) => containsAsTyped(column, each)).join(" OR ");
+      return `SELECT payload_key FROM ${PAYLOAD_TABLE}
+        WHERE ${isCandidate} AND ${isNew} AND (${hasText})`;
+    });
+    const rows = await this.#connection.read(
+      `INSERT INTO ${search.table} ${selects.join(" UNION ALL ")}`,
+    );
+    search.keyCount += Number(rows[0]?.[0]);
+    search.place = place;
+    return search;
+  }
+
+  /** The condition that the signature of a payload's block does not rule out all patterns. */
+  async #findCandidates({ patterns }: Wanted): Promise<string> {
+    const select = selectBlocksWithout(patterns.map(({ parts }) => parts));
+    const rows = select === undefined ? [] : await this.#connection.read(select);
+    return isNoneOf(rows.map(([block]) => Number(block)));
+  }
+
+  async #begin({ edition }: PayloadPlace): Promise<Search> {
+    const name = `found_${++this.#lastNumber}`;
+    await this.#connection.run(`CREATE TEMP TABLE ${name} (payload_key UBIGINT)`);
+    return { table: `temp.${name}`, place: { edition, batch: 0 }, keyCount: 0 };
+  }
+
+  async #makeRoom(used: ReadonlySet<string>, { edition }: PayloadPlace): Promise<void> {
+    let keyCount = [...this.#searches.values()].reduce((sum, each) => sum + each.keyCount, 0);
+    for (const [name, search] of this.#searches) {
+      const isFull = this.#searches.size > SEARCHES_MAX || keyCount > KEYS_MAX;
+      if (search.place.edition === edition && (used.has(name) || !isFull)) continue;
+      this.#searches.delete(name);
+      keyCount -= search.keyCount;
+      await this.#connection.run(`DROP TABLE ${search.table}`);
+    }
+  }
+}
+
+/** All terms have to match, so the keys of the rarest spare the engine a table of all others. */
+function narrowed(found: readonly Found[]): FoundKeys {
+  const [rarest] = found
+    .filter(({ term }) => !term.isNot)
+    .sort((left, right) => left.keyCount - right.keyCount);
+  return new Map(
+    found.map(({ term, keys, keyCount }) => {
+      const isWorthIt = rarest !== undefined && keyCount > 2 * rarest.keyCount;
+      return [term, isWorthIt ? `FROM (${keys}) WHERE payload_key IN (${rarest.keys})` : keys];
+    }),
+  );
+}
+
+function searchedIn(terms: readonly Term[]) {
+  return terms.flatMap((term) =>
+    "values" in term && isPayloadField(term.field)
+      ? [{ term, wanted: wantedBy(term.field, term.values as readonly Pattern[]) }]
+      : [],
+  );
+}
+
+function wantedBy(field: PayloadField, patterns: readonly Pattern[]): Wanted {
+  const lowered = patterns.map(({ parts }) => ({ parts: parts.map(inOneCase) }));
+  return { columns: COLUMNS[field], patterns: lowered };
+}
+
+/**
+ * With `NOT IN`, the engine would unpack the texts first.
+ *
+ * @param blocks ascending
+ */
+function isNoneOf(blocks: readonly number[]): string {
+  const [first] = blocks;
+  if (first === undefined) return "true";
+  // The first and the last bit stand for all blocks before and behind these.
+  const bits = new Array<number>((blocks.at(-1) ?? first) - first + 3).fill(1);
+  for (const block of blocks) bits[block - first + 1] = 0;
+  const place = `least(greatest(block::BIGINT - ${first - 1}, 0), ${bits.length - 1})::INTEGER`;
+  return `get_bit('${bits.join("")}'::BIT, ${place}) = 1`;
+}

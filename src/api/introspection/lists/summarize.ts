@@ -1,0 +1,169 @@
+import type {
+  DeploymentUse,
+  HandlerSummary,
+  Pace,
+  StateCounts,
+  Summary,
+} from "#core/api-types/lists";
+import { STATES, type State, UNFINISHED } from "#core/filter-words/index";
+import { findCauses } from "./causes.ts";
+import { IS_UNFINISHED } from "./conditions.ts";
+import { type Row, type RowSource, readByState, timeBefore } from "./row-source.ts";
+import { MINUTE_MS, readDue, readEnded, readMinutes, spread, stepsUntil } from "./timeline.ts";
+
+const HANDLERS_MAX = 500;
+const DEPLOYMENTS_MAX = 200;
+/** With more in five minutes, the pace of these is not worked out for every answer. */
+const BUSY_RUNS = 20_000;
+const WINDOWS = {
+  last_5_minutes: 5 * MINUTE_MS,
+  last_hour: 60 * MINUTE_MS,
+  last_day: 24 * 60 * MINUTE_MS,
+} as const;
+type Window = keyof typeof WINDOWS;
+const NOTHING: Pace = { ended: 0, failed: 0, per_second: 0, median_ms: null, p95_ms: null };
+
+/** All invocations in numbers, and what is wrong with some of them. */
+export async function summarize(
+  source: RowSource,
+  removed: readonly string[] = [],
+): Promise<Omit<Summary, "as_of" | "indexing">> {
+  const handler = "target_service_name AS service, target_handler_name AS handler, state";
+  const open = await readByState(
+    source,
+    { name: "open", states: UNFINISHED },
+    (isInState) => `
+    SELECT ${handler}, pinned_deployment_id AS deployment, count(*) AS count
+    FROM ${source.table} WHERE ${isInState} GROUP BY ALL`,
+  );
+  const ended = await source.recall(
+    "ended",
+    `
+    SELECT ${handler}, count(*) AS count
+    FROM ${source.table} WHERE NOT ${IS_UNFINISHED} GROUP BY ALL`,
+  );
+  const counted = [...open, ...ended];
+  const total = countsOf(counted);
+  const byHandler = Map.groupBy(counted, ({ service, handler }) => nameOf(service, handler));
+  const nowMs = Date.now();
+  const hour = stepsUntil(nowMs);
+  const minutes = await readMinutes(source, hour);
+  const lately = spread(minutes, hour).slice(-5);
+  const paces = await readPaces(source, lately.reduce((sum, count) => sum + count) > BUSY_RUNS);
+  const minutesOf = Map.groupBy(minutes, ({ service, handler }) => nameOf(service, handler));
+  const handlers = [...byHandler].map(([name, rows]): HandlerSummary => {
+    return {
+      service: String(rows[0]?.["service"]),
+      handler: String(rows[0]?.["handler"]),
+      counts: countsOf(rows),
+      last_5_minutes: paces.last_5_minutes.get(name) ?? NOTHING,
+      last_hour: paces.last_hour.get(name) ?? NOTHING,
+      last_day: paces.last_day.get(name) ?? NOTHING,
+      per_minute: spread(minutesOf.get(name) ?? [], hour),
+    };
+  });
+  handlers.sort((left, right) => weightOf(right) - weightOf(left));
+  const causes = await findCauses(source, { counts: total, removed, hour });
+  const stranded = causes.filter(({ state }) => state === "waiting");
+  const strandedCount = stranded.reduce((sum, { count }) => sum + count, 0);
+  return {
+    sentence: sentenceOf({ ...total, stranded: strandedCount }, source.isWhole),
+    counts: total,
+    handlers: handlers.slice(0, HANDLERS_MAX),
+    has_more_handlers: handlers.length > HANDLERS_MAX,
+    deployments: deploymentsOf(open),
+    causes,
+    ended: await readEnded(source, minutes, hour),
+    due: await readDue(source, nowMs, (total.scheduled ?? 0) + (total.failing ?? 0) > 0),
+  };
+}
+
+function nameOf(service: unknown, handler: unknown): string {
+  return `${String(service)}/${String(handler)}`;
+}
+
+/** Adds up rows with a `state` and a `count`. */
+export function countsOf(rows: readonly Row[]): StateCounts {
+  const counts = new Map<State, number>();
+  for (const { state, count } of rows) {
+    // The mirror stores no other words.
+    const word = state as State;
+    counts.set(word, (counts.get(word) ?? 0) + Number(count));
+  }
+  const present = STATES.filter((state) => counts.has(state));
+  return Object.fromEntries(present.map((state) => [state, counts.get(state)]));
+}
+
+/** What is in flight counts most, then what has ended lately. */
+function weightOf({ counts, last_day }: HandlerSummary): number {
+  const inFlight = UNFINISHED.reduce((sum, state) => sum + (counts[state] ?? 0), 0);
+  return inFlight * 1e9 + last_day.ended;
+}
+
+type Paces = ReadonlyMap<string, Pace>;
+
+async function readPaces(
+  source: RowSource,
+  isBusy: boolean,
+): Promise<Readonly<Record<Window, Paces>>> {
+  const took = "(epoch_us(completed_at) - epoch_us(coalesce(running_at, created_at))) // 1000";
+  const read = async (window: Window): Promise<Paces> => {
+    const statement = `
+      SELECT target_service_name AS service, target_handler_name AS handler, count(*) AS ended,
+        count(*) FILTER (completion_result = 'failure') AS failed,
+        reservoir_quantile(${took}, [0.5, 0.95], 2000) AS took
+      FROM ${source.table} WHERE completed_at > ${timeBefore(WINDOWS[window])} GROUP BY ALL`;
+    const isShort = window === "last_5_minutes" && !isBusy;
+    const rows = await (isShort ? source.read(statement) : source.recall(window, statement));
+    return new Map(
+      rows.map((row) => [nameOf(row["service"], row["handler"]), paceOf(row, window)]),
+    );
+  };
+  return {
+    last_5_minutes: await read("last_5_minutes"),
+    last_hour: await read("last_hour"),
+    last_day: await read("last_day"),
+  };
+}
+
+function paceOf(row: Row, window: Window): Pace {
+  const { items } = row["took"] as { readonly items: readonly unknown[] };
+  const ended = Number(row["ended"]);
+  return {
+    ended,
+    failed: Number(row["failed"]),
+    per_second: Number(((ended * 1_000) / WINDOWS[window]).toPrecision(3)),
+    median_ms: Number(items[0]),
+    p95_ms: Number(items[1]),
+  };
+}
+
+/** What keeps deployments in use. */
+function deploymentsOf(open: readonly Row[]): readonly DeploymentUse[] {
+  const pinned = open.filter(({ deployment }) => typeof deployment === "string");
+  return [...Map.groupBy(pinned, ({ deployment }) => String(deployment))]
+    .map(([id, found]) => ({ id, counts: countsOf(found) }))
+    .slice(0, DEPLOYMENTS_MAX);
+}
+
+const SENTENCES = [
+  ["failing", "keeps failing", "keep failing"],
+  ["paused", "is paused", "are paused"],
+  ["stranded", "has lost its deployment", "have lost their deployment"],
+  ["queued", "waits for its turn", "wait for their turn"],
+  ["waiting", "waits for something outside", "wait for something outside"],
+  ["scheduled", "starts later", "start later"],
+  ["running", "is running", "are running"],
+] as const;
+
+/** @param all those whose deployment was removed are counted among the waiting ones as well */
+function sentenceOf(all: StateCounts & { readonly stranded: number }, isWhole: boolean): string {
+  const counts = { ...all, waiting: (all.waiting ?? 0) - all.stranded };
+  const parts = SENTENCES.flatMap(([state, one, many]) => {
+    const count = counts[state] ?? 0;
+    return count === 0 ? [] : [`${count.toLocaleString("en")} ${count === 1 ? one : many}`];
+  });
+  if (isWhole) return parts.length === 0 ? "Nothing is under way." : `${parts.join(", ")}.`;
+  if (parts.length === 0) return "Still counting; nothing runs at this moment.";
+  return `${parts.join(", ")}; what waits or has ended is not counted yet.`;
+}

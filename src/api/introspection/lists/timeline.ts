@@ -1,0 +1,114 @@
+/** What has ended and what is due, in steps that begin at round times, so that bars stay put. */
+import type { Due, Ended, OverTime } from "#core/api-types/lists";
+import { formatTime } from "#core/model/index";
+import { type Row, type RowSource, readByState, timeAt } from "./row-source.ts";
+
+export const MINUTE_MS = 60_000;
+/** Of the past. */
+export const MINUTES = 60;
+const MINUTES_AHEAD = 30;
+/** These are counted for every answer; earlier ones no longer change. */
+const FRESH_MINUTES = 2;
+const HALF_HOUR_MS = 30 * MINUTE_MS;
+const HALF_HOURS = 48;
+
+/** Steps of equal length; `first` counts from 1970, as the column `step` of rows does. */
+export interface Steps {
+  readonly first: number;
+  readonly length: number;
+  readonly stepMs: number;
+}
+
+/** The steps up to now; the last one is not over yet. */
+export function stepsUntil(nowMs: number, length = MINUTES, stepMs = MINUTE_MS): Steps {
+  return { first: Math.floor(nowMs / stepMs) - length + 1, length, stepMs };
+}
+
+/** Adds up a column by step. Clocks of nodes differ: what lies outside counts for the nearest. */
+export function spread(rows: readonly Row[], { first, length }: Steps, column = "count"): number[] {
+  const counts = new Array<number>(length).fill(0);
+  for (const row of rows) {
+    const index = Math.max(0, Math.min(length - 1, Number(row["step"]) - first));
+    counts[index] = (counts[index] ?? 0) + Number(row[column]);
+  }
+  return counts;
+}
+
+const COUNTS = "count(*) AS count, count(*) FILTER (completion_result = 'failure') AS failed";
+
+/** Ended invocations by `service`, `handler` and `step`. */
+export async function readMinutes(source: RowSource, { first, length }: Steps): Promise<Row[]> {
+  const since = (minute: number) => `
+    SELECT target_service_name AS service, target_handler_name AS handler, ${COUNTS},
+      epoch_ms(completed_at) // ${MINUTE_MS} AS step
+    FROM ${source.table} WHERE completed_at >= ${timeAt(minute * MINUTE_MS)} GROUP BY ALL`;
+  const fresh = first + length - FRESH_MINUTES;
+  const earlier = await source.recall(`minutes from ${first}`, since(first));
+  return [
+    ...earlier.filter(({ step }) => Number(step) >= first && Number(step) < fresh),
+    ...(await source.read(since(fresh))),
+  ];
+}
+
+/** @param minutes of `readMinutes` for `hour` */
+export async function readEnded(source: RowSource, minutes: readonly Row[], hour: Steps) {
+  const day = stepsUntil((hour.first + hour.length - 1) * MINUTE_MS, HALF_HOURS, HALF_HOUR_MS);
+  const recalled = await source.recall(
+    "half hours",
+    `SELECT ${COUNTS}, epoch_us(completed_at) // ${HALF_HOUR_MS * 1_000} AS step
+    FROM ${source.table} WHERE completed_at >= ${timeAt(day.first * HALF_HOUR_MS)} GROUP BY ALL`,
+  );
+  // The minutes cover the last two half hours, and are newer.
+  const fresh = day.first + day.length - 2;
+  const halves = minutes.map((row) => ({
+    ...row,
+    step: Math.floor((Number(row["step"]) * MINUTE_MS) / HALF_HOUR_MS),
+  }));
+  const rows = [
+    ...recalled.filter(({ step }) => Number(step) >= day.first && Number(step) < fresh),
+    ...halves.filter(({ step }) => step >= fresh),
+  ];
+  return { last_hour: endedOf(minutes, hour), last_day: endedOf(rows, day) };
+}
+
+function endedOf(rows: readonly Row[], steps: Steps): Ended {
+  return { ...overTime(rows, steps), failed: spread(rows, steps, "failed") };
+}
+
+function overTime(rows: readonly Row[], steps: Steps): OverTime {
+  const from = formatTime(steps.first * steps.stepMs);
+  return { from, step_ms: steps.stepMs, counts: spread(rows, steps) };
+}
+
+/** @param hasAny false spares the statement */
+export async function readDue(source: RowSource, nowMs: number, hasAny: boolean): Promise<Due> {
+  const steps = { first: Math.floor(nowMs / MINUTE_MS), length: MINUTES_AHEAD, stepMs: MINUTE_MS };
+  const at = "CASE state WHEN 'scheduled' THEN scheduled_start_at ELSE next_retry_at END";
+  const rows = !hasAny
+    ? []
+    : await readByState(
+        source,
+        { name: "due", states: ["scheduled", "failing"] },
+        (isInState) => `
+    SELECT state, target_service_name AS service, target_handler_name AS handler,
+      count(*) AS count, epoch_ms(${at}) // ${MINUTE_MS} AS step
+    FROM ${source.table} WHERE ${isInState}
+      AND ${at} < ${timeAt((steps.first + steps.length) * MINUTE_MS)}
+    GROUP BY ALL ORDER BY count DESC, step, service, handler`,
+      );
+  const { scheduled = [], failing = [] } = Object.groupBy(rows, ({ state }) => String(state));
+  const [most] = scheduled;
+  return {
+    starts: overTime(scheduled, steps),
+    retries: overTime(failing, steps),
+    most:
+      most === undefined
+        ? null
+        : {
+            service: String(most["service"]),
+            handler: String(most["handler"]),
+            count: Number(most["count"]),
+            at: formatTime(Math.max(steps.first, Number(most["step"])) * MINUTE_MS),
+          },
+  };
+}

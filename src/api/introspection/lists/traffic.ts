@@ -1,0 +1,55 @@
+import type { Traffic, TrafficRoute } from "#core/api-types/overview";
+import { UNFINISHED } from "#core/filter-words/index";
+import { type Row, type RowSource, readByState, textOrNull, timeBefore } from "./row-source.ts";
+import { countsOf } from "./summarize.ts";
+
+const ROUTES_MAX = 300;
+const MINUTE_MS = 60_000;
+const DAY_MS = 24 * 60 * MINUTE_MS;
+/** A busy key always has a short queue. */
+const QUEUED_MS_MAX = 10_000;
+/** Restarts count as calls of a client. */
+const ROUTE = `CASE invoked_by WHEN 'restart_as_new' THEN 'ingress' ELSE invoked_by::VARCHAR END
+  AS kind, invoked_by_service_name AS caller, target_service_name AS service`;
+
+/** Who calls which service, how often, and where calls are stuck. */
+export async function findTraffic(source: RowSource): Promise<Pick<Traffic, "routes">> {
+  const isOld = `modified_at < ${timeBefore(QUEUED_MS_MAX)}`;
+  const open = await readByState(
+    source,
+    { name: "routes", states: UNFINISHED },
+    (isInState, state) => `
+    SELECT ${ROUTE}, state, count(*) AS count,
+      count(*) FILTER (${state === "queued" ? isOld : "state IN ('failing', 'paused')"}) AS blocked
+    FROM ${source.table} WHERE ${isInState} GROUP BY ALL`,
+  );
+  const recent = await source.read(`
+    SELECT ${ROUTE}, count(*) AS calls, count(*) FILTER (state = 'failed') AS failed
+    FROM ${source.table} WHERE created_at > ${timeBefore(MINUTE_MS)} GROUP BY ALL`);
+  const earlier = await source.recall(
+    "routes",
+    `SELECT DISTINCT ${ROUTE} FROM ${source.table} WHERE created_at > ${timeBefore(DAY_MS)}`,
+  );
+  const byRoute = Map.groupBy([...open, ...recent, ...earlier], ({ kind, caller, service }) =>
+    JSON.stringify([service, kind, caller]),
+  );
+  const routes = [...byRoute]
+    .sort(([left], [right]) => (left < right ? -1 : 1))
+    .map(([, rows]) => routeOf(rows))
+    .sort((left, right) => right.blocked - left.blocked || right.calls - left.calls);
+  return { routes: routes.slice(0, ROUTES_MAX) };
+}
+
+function routeOf(rows: readonly Row[]): TrafficRoute {
+  const sum = (column: string) => rows.reduce((all, row) => all + Number(row[column] ?? 0), 0);
+  return {
+    // The statements find no others.
+    by: rows[0]?.["kind"] as TrafficRoute["by"],
+    from: textOrNull(rows[0]?.["caller"]),
+    to: String(rows[0]?.["service"]),
+    calls: sum("calls"),
+    failed: sum("failed"),
+    counts: countsOf(rows.filter(({ state }) => state !== undefined)),
+    blocked: sum("blocked"),
+  };
+}

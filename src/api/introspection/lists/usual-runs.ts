@@ -1,0 +1,84 @@
+import type { UsualRun } from "#core/api-types/lists";
+import type { UsualQuestion } from "#core/filter-words/index";
+import type { EngineConnection } from "../engine/engine-connection.ts";
+import type { QueryEngine } from "../engine/query-engine.ts";
+import { Turns } from "../engine/turns.ts";
+import type { Mirror } from "../sql-index/mirror.ts";
+import { MIRROR_TABLE } from "../sql-index/mirror-store.ts";
+
+/** The latest runs of a handler that have succeeded. */
+interface LatestRuns {
+  readonly medianMs: number;
+  readonly ids: readonly string[];
+}
+
+interface Known {
+  readonly runs: Promise<LatestRuns | undefined>;
+  untilMs: number;
+}
+
+const HANDLERS_MAX = 1_000;
+/** Pages ask for each run that they show: this part of a core is enough for a handler. */
+const SHARE = 0.1;
+const KNOWN_MS_MIN = 1_000;
+const LATEST = `
+  SELECT median(took) AS median, list(id)[:2] AS ids FROM (
+    SELECT id, epoch_ms(completed_at) - epoch_ms(coalesce(running_at, created_at)) AS took
+    FROM ${MIRROR_TABLE}
+    WHERE state = 'succeeded' AND target_service_name = $1 AND target_handler_name = $2
+    ORDER BY completed_at DESC LIMIT 100)`;
+
+/** Tells how runs of a handler usually go, from the mirror; waits for none who ask for lists. */
+export class UsualRuns {
+  readonly #engine: () => Promise<QueryEngine>;
+  readonly #mirror: Mirror;
+  readonly #turns = new Turns();
+  readonly #known = new Map<string, Known>();
+  #connection: Promise<EngineConnection> | undefined;
+
+  constructor({ engine, mirror }: { engine: () => Promise<QueryEngine>; mirror: Mirror }) {
+    this.#engine = engine;
+    this.#mirror = mirror;
+  }
+
+  /** Says nothing while the mirror is built. */
+  async answer(question: UsualQuestion): Promise<{ readonly usual?: UsualRun | null }> {
+    if (!this.#isReady()) return {};
+    const runs = await this.#find(question);
+    if (runs === undefined) return { usual: null };
+    const latest = runs.ids.find((id) => id !== question.except) ?? null;
+    return { usual: { median_ms: runs.medianMs, latest } };
+  }
+
+  #isReady(): boolean {
+    return this.#mirror.progress.state === "ready";
+  }
+
+  #find({ service, handler }: UsualQuestion): Promise<LatestRuns | undefined> {
+    const name = JSON.stringify([service, handler]);
+    const found = this.#known.get(name);
+    if (found !== undefined && performance.now() < found.untilMs) return found.runs;
+    if (this.#known.size >= HANDLERS_MAX) this.#known.clear();
+    const runs = this.#turns.run(async () => {
+      const startMs = performance.now();
+      const read = await this.#read(service, handler);
+      const endMs = performance.now();
+      known.untilMs = endMs + Math.max(KNOWN_MS_MIN, (endMs - startMs) / SHARE);
+      return read;
+    });
+    const known: Known = { runs, untilMs: Number.POSITIVE_INFINITY };
+    this.#known.set(name, known);
+    runs.catch(() => this.#known.delete(name));
+    return runs;
+  }
+
+  async #read(service: string, handler: string): Promise<LatestRuns | undefined> {
+    await this.#mirror.refresh();
+    this.#connection ??= this.#engine().then((engine) => engine.connect());
+    const connection = await this.#connection;
+    const [[median, ids] = []] = await connection.read(LATEST, [service, handler]);
+    if (median === null || median === undefined) return undefined;
+    const { items } = ids as { readonly items: readonly unknown[] };
+    return { medianMs: Math.round(Number(median)), ids: items.map(String) };
+  }
+}

@@ -1,0 +1,68 @@
+import { queueNumberIn } from "#core/model/index";
+import { CATALOG_NAME, SCHEMA_NAME, SQL_TYPES, TABLES } from "../catalogue.ts";
+import { type AnyTable, type Cell, type ColumnLine, columnsOf, table } from "../table.ts";
+
+const PREFIX = "stet_information_schema_";
+
+/** Name under which a table of `information_schema` is known to the engine. */
+export function informationTableName(name: string): string {
+  return `${PREFIX}${name.toLowerCase()}`;
+}
+
+type Line = readonly Cell[];
+type Head = ColumnLine<Line>[0];
+
+/** A table whose rows are there from the start. */
+function informationTable(name: string, heads: readonly Head[], rows: readonly Line[]): AnyTable {
+  return table<Line>({
+    name: informationTableName(name),
+    description: `The ${name} that SQL knows`,
+    columns: columnsOf(heads.map((head, at) => [head, "", (row: Line) => row[at]])),
+    pushed: {},
+    scan: () => [rows],
+  });
+}
+
+const PLACE = ["text table_catalog", "text table_schema", "text table_name"] as const;
+const placeOf = ({ name }: AnyTable): Line => [CATALOG_NAME, SCHEMA_NAME, name];
+const all = [...TABLES.values()];
+
+const columns = informationTable(
+  "columns",
+  [
+    ...PLACE,
+    ...(["text column_name", "uint64 ordinal_position", "text column_default"] as const),
+    ...(["text is_nullable", "text data_type"] as const),
+  ],
+  all.flatMap((described) =>
+    described.columns.map(({ name, type, isNullable }, index) => {
+      const facts = [name, index, undefined, isNullable === false ? "NO" : "YES", SQL_TYPES[type]];
+      return [...placeOf(described), ...facts];
+    }),
+  ),
+);
+const tables = informationTable(
+  "tables",
+  [...PLACE, "text table_type"],
+  all.map((each) => [...placeOf(each), each.isView === true ? "VIEW" : "BASE TABLE"]),
+);
+const views = informationTable("views", [...PLACE, "text definition"], all.map(placeOf));
+const schemata = informationTable(
+  "schemata",
+  ["text catalog_name", "text schema_name"],
+  [SCHEMA_NAME, "information_schema"].map((name) => [CATALOG_NAME, name]),
+);
+
+/** Numbers of the paused queues: other tables need them, and users do not query them. */
+export const pausedQueues = table<string>({
+  name: "stet_paused_queues",
+  description: "Queues that are paused",
+  columns: columnsOf([["uint64 number", "", queueNumberIn]]),
+  pushed: {},
+  scan: ({ rules }) => [rules().pausedQueues],
+});
+
+/** Tables that describe the tables, by the names that the engine knows them by. */
+export const INFORMATION_TABLES: ReadonlyMap<string, AnyTable> = new Map(
+  [columns, tables, views, schemata, pausedQueues].map((described) => [described.name, described]),
+);

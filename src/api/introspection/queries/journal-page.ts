@@ -1,0 +1,44 @@
+/** Journals on their way to the query process, still encoded: two arrays are cheap to copy. */
+import { INVOCATION_ID_BYTES } from "#core/model/index";
+import type { StoredRun } from "#runtime/partition/stored-runs";
+
+export interface JournalPage {
+  /** For each run: the index of its first entry, their count, and where its bytes end. */
+  readonly numbers: Uint32Array;
+  /** For each run: its id, then its entries. */
+  readonly bytes: Uint8Array;
+}
+
+const NUMBERS = 3;
+
+export function packJournal(runs: readonly StoredRun[]): JournalPage {
+  const numbers = new Uint32Array(runs.length * NUMBERS);
+  const size = runs.reduce((sum, { chunk }) => sum + INVOCATION_ID_BYTES + chunk.length, 0);
+  const bytes = new Uint8Array(size);
+  let at = 0;
+  let end = 0;
+  for (const { id, first, count, chunk } of runs) {
+    bytes.set(id, end);
+    bytes.set(chunk, end + INVOCATION_ID_BYTES);
+    end += INVOCATION_ID_BYTES + chunk.length;
+    numbers[at++] = first;
+    numbers[at++] = count;
+    numbers[at++] = end;
+  }
+  return { numbers, bytes };
+}
+
+export function unpackJournal({ numbers, bytes }: JournalPage): readonly StoredRun[] {
+  const runs: StoredRun[] = [];
+  for (let at = 0, start = 0; at < numbers.length; at += NUMBERS) {
+    const end = numbers[at + 2] as number;
+    runs.push({
+      id: bytes.subarray(start, start + INVOCATION_ID_BYTES),
+      first: numbers[at] as number,
+      count: numbers[at + 1] as number,
+      chunk: bytes.subarray(start + INVOCATION_ID_BYTES, end),
+    });
+    start = end;
+  }
+  return runs;
+}

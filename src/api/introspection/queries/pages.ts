@@ -1,0 +1,66 @@
+import type { ScanFilter } from "#runtime/partition/index";
+import {
+  type AnyTable,
+  type Cell,
+  type Column,
+  NO_VALUE,
+  type TableFacts,
+  type TableSources,
+} from "../table.ts";
+
+/** Scans that begin together: those of invocations have one row each, others may be large. */
+const POINT_READS_AT_ONCE = 100;
+const SCANS_AT_ONCE = 8;
+
+/** Rows of a table that pass one of several filters, some at a time. */
+export async function* pagesOf(
+  table: AnyTable,
+  sources: TableSources,
+  filters: readonly ScanFilter[],
+): AsyncGenerator<readonly never[]> {
+  const [first] = filters;
+  if (first !== undefined && filters.length === 1) {
+    yield* table.scan(sources, first);
+    return;
+  }
+  // Each id is a scan of its own, and the store reads what is asked for at the same time at once.
+  const atOnce = table.mirrored === undefined ? SCANS_AT_ONCE : POINT_READS_AT_ONCE;
+  for (let start = 0; start < filters.length; start += atOnce) {
+    const some = filters.slice(start, start + atOnce);
+    yield* inTurn(some.map((filter) => pagesOf(table, sources, [filter])));
+  }
+}
+
+/** The pages of one scan after those of the other. Scans of one page share a page. */
+async function* inTurn<Row>(
+  scans: readonly AsyncGenerator<readonly Row[]>[],
+): AsyncGenerator<readonly Row[]> {
+  try {
+    const firsts = await Promise.all(scans.map((scan) => scan.next()));
+    let rows: readonly Row[] = [];
+    for (const [index, scan] of scans.entries()) {
+      rows = rows.concat(firsts[index]?.value ?? []);
+      for await (const page of scan) {
+        yield rows;
+        rows = page;
+      }
+    }
+    yield rows;
+  } finally {
+    await Promise.all(scans.map((scan) => scan.return(undefined)));
+  }
+}
+
+/** The values of rows, by column. */
+export function valuesOf(
+  columns: readonly Column<never>[],
+  rows: readonly never[],
+  facts: TableFacts,
+): readonly Cell[][] {
+  return columns.map(({ value }) => {
+    const cells = new Array<Cell>(rows.length).fill(undefined);
+    if (value === NO_VALUE) return cells;
+    for (let at = 0; at < rows.length; at++) cells[at] = value(rows[at] as never, facts);
+    return cells;
+  });
+}

@@ -1,0 +1,157 @@
+import type { ScanFilter } from "#runtime/partition/index";
+import { TABLES } from "../catalogue.ts";
+import {
+  conjuncts,
+  type Equality,
+  isPlain,
+  type Query,
+  type Select,
+  type SelectItem,
+  wholeNumber,
+} from "../dialect/index.ts";
+import { toEngineValue } from "../results/engine-value.ts";
+import type { ResultValue, RowChunk } from "../results/row-chunk.ts";
+import { utf8OrAbsent } from "../results/utf8-text.ts";
+import { type AnyTable, type Cell, type ColumnType, isWholeKey } from "../table.ts";
+import { sysJournal } from "../tables/sys-journal.ts";
+import type { TableScan } from "./scan-plan.ts";
+import type { PreparedStatement } from "./statement.ts";
+
+/** A statement that names the rows that it wants: the store has them, and no engine is needed. */
+export interface PointRead {
+  readonly scan: TableScan;
+  /** For each column of the answer, which one it is of those that are read. */
+  readonly places: readonly { readonly place: number; readonly type: ColumnType }[];
+  /** What the columns that are read have to be, to the letter. */
+  readonly conditions: readonly { readonly place: number; readonly values: ReadonlySet<unknown> }[];
+  readonly rowsMax: number;
+}
+
+/**
+ * Finds out whether a statement does nothing but read columns: of journals, or of rows that are
+ * named by an id, or by service and key.
+ */
+export function planPointRead({
+  query,
+  reading,
+  scans,
+  isExplained,
+}: PreparedStatement): PointRead | undefined {
+  const { expressions, body, orderBy, limit, offset } = query;
+  const [scan, ...others] = scans;
+  if (isExplained || scan === undefined || others.length > 0) return undefined;
+  if (expressions.length > 0 || offset !== undefined) return undefined;
+  if (body.kind !== "select" || !isPlain(body)) return undefined;
+  const rowsMax = limit === undefined ? Number.POSITIVE_INFINITY : wholeNumber(limit);
+  const [from] = body.from;
+  const isAlone = body.from.length === 1 && from?.kind === "table" && !from.alias?.columns.length;
+  if (rowsMax === undefined || !isAlone) return undefined;
+  const table = TABLES.get(scan.table);
+  if (table === undefined || table.derived !== undefined) return undefined;
+  const items = itemsOf(body.items, table);
+  const { equalities = [], ranges = [] } = reading.tables[0] ?? {};
+  const isJournal = table === sysJournal;
+  // The decoder of journals keeps to these.
+  const indexes = ranges.filter(({ column }) => isJournal && column === "index");
+  if (conjuncts(body.where).length !== equalities.length + indexes.length) return undefined;
+  const isNamed = areNamed(scan.filters, table);
+  if (items === undefined || !(isNamed || isJournal)) return undefined;
+  const read = readOf(table, scan, { items, equalities, rowsMax });
+  if (orderBy.length === 0) return read;
+  const isOneJournal = isJournal && isNamed && scan.filters.length <= 1;
+  return isOneJournal ? inOrder(read, body, orderBy) : undefined;
+}
+
+/** Entries at the end of a journal that are held, to be answered from the last to the first. */
+const LAST_ENTRIES_MAX = 100_000;
+
+/** The read of one journal, if that can give its entries in this order. */
+function inOrder(
+  read: PointRead,
+  { items, where }: Select,
+  [order, ...others]: Query["orderBy"],
+): PointRead | undefined {
+  const { expression, isDescending } = order ?? {};
+  const isByIndex = expression?.kind === "column" && expression.names.at(-1) === "index";
+  // An alias would come first.
+  const isOther = items.some((item) => item.kind === "expression" && item.alias === "index");
+  if (!isByIndex || isOther || others.length > 0) return undefined;
+  if (isDescending !== true) return read;
+  const { scan, rowsMax: lastCount } = read;
+  if (conjuncts(where).length > 1 || lastCount > LAST_ENTRIES_MAX) return undefined;
+  return scan.entries && { ...read, scan: { ...scan, entries: { ...scan.entries, lastCount } } };
+}
+
+function readOf(
+  table: AnyTable,
+  scan: TableScan,
+  {
+    items,
+    equalities,
+    rowsMax,
+  }: {
+    readonly items: readonly string[];
+    readonly equalities: readonly Equality[];
+    readonly rowsMax: number;
+  },
+): PointRead {
+  const placeOf = (name: string): number => scan.columns.indexOf(name);
+  const typeOf = (name: string): ColumnType =>
+    table.columns.find((column) => column.name === name)?.type ?? "text";
+  return {
+    scan,
+    places: items.map((name) => ({ place: placeOf(name), type: typeOf(name) })),
+    conditions: equalities.map(({ column, values }) => ({
+      place: placeOf(column),
+      values: new Set(values),
+    })),
+    rowsMax,
+  };
+}
+
+/** Rows of invocations by their ids, all others by service and key as well. */
+function areNamed(filters: readonly ScanFilter[], table: AnyTable): boolean {
+  return filters.every(
+    (filter) =>
+      filter.invocationId !== undefined || (table.mirrored === undefined && isWholeKey(filter)),
+  );
+}
+
+/** Names of the columns of the answer; undefined if one has to be calculated. */
+function itemsOf(items: readonly SelectItem[], table: AnyTable): readonly string[] | undefined {
+  const names: string[] = [];
+  for (const item of items) {
+    if (item.kind === "star") names.push(...table.columns.map(({ name }) => name));
+    else if (item.expression.kind !== "column") return undefined;
+    else names.push(item.expression.names.at(-1) ?? "");
+  }
+  return names;
+}
+
+/** The rows of a page that were asked for; undefined if there are none. */
+export function selectRows(
+  { places, conditions }: PointRead,
+  columns: readonly (readonly Cell[])[],
+  rowsMax: number,
+): RowChunk | undefined {
+  const all = columns[0] ?? [];
+  const isKept = (row: number): boolean =>
+    conditions.every(({ place, values }) => values.has(textOf(columns[place]?.[row])));
+  const rows: number[] = [];
+  for (let row = 0; row < all.length && rows.length < rowsMax; row++) {
+    if (isKept(row)) rows.push(row);
+  }
+  if (rows.length === 0) return undefined;
+  return places.map(({ place, type }) => {
+    const cells = columns[place];
+    const isWhole = cells !== undefined && rows.length === all.length;
+    const kept = isWhole ? cells : rows.map((row) => cells?.[row]);
+    // Encoders take the other types as tables have them.
+    if (type !== "duration" && !type.endsWith("list")) return kept as readonly ResultValue[];
+    return kept.map((cell) => toEngineValue(cell, type));
+  });
+}
+
+function textOf(cell: Cell): Cell {
+  return cell instanceof Uint8Array ? utf8OrAbsent(cell) : cell;
+}

@@ -1,0 +1,233 @@
+import type { StoredRun } from "#runtime/partition/stored-runs";
+import type { View } from "#security/permissions/view";
+import { callTargetsOf } from "../call-targets.ts";
+import type { Request } from "../process/supervisor.ts";
+import { QueryError, sqlError, toQueryFailure } from "../query-error.ts";
+import { release } from "../results/release.ts";
+import type { AnyTable, TableFacts, TableSources } from "../table.ts";
+import { sysJournal } from "../tables/sys-journal.ts";
+import { packJournal } from "./journal-page.ts";
+import type { PageGate } from "./page-gate.ts";
+import { pagesOf, valuesOf } from "./pages.ts";
+import { type TableScan, tableNamed } from "./scan-plan.ts";
+import type { PreparedStatement } from "./statement.ts";
+import type { FromRequest, QueryFormat, ToWorker } from "./worker-protocol.ts";
+
+/** In the place of `rowsMax`: an entry of a journal costs far less than a row of another table. */
+const ENTRIES_MAX = 20_000_000;
+
+/** An answer that is made while it is consumed; leaving early cancels the query. */
+export interface QueryAnswer {
+  readonly contentType: string;
+  readonly chunks: AsyncIterable<Uint8Array>;
+  /** All of them together, if they are there. */
+  readonly whole?: Uint8Array;
+  /** Frees the memory of a chunk that has been sent. */
+  readonly release?: (chunk: Uint8Array) => void;
+}
+
+/** What a query needs of its surroundings. */
+export interface QueryHandleOptions {
+  readonly client: string;
+  readonly statement: string | PreparedStatement;
+  readonly format: QueryFormat;
+  /** They keep to the limits of `view`. */
+  readonly sources: TableSources;
+  readonly view: View;
+  readonly facts: TableFacts;
+  /** Rows that may be read of one table. */
+  readonly rowsMax: number;
+  /** Shared by all queries. */
+  readonly gate: PageGate;
+  /** Called when the reader leaves before the end. */
+  readonly onLeft: () => void;
+  readonly onGone: () => void;
+}
+
+/** The query in one process. */
+interface Attempt {
+  readonly queryId: number;
+  readonly post: (message: ToWorker) => void;
+}
+
+/** One query as the event loop sees it: serves scans, hands the answer on. */
+export class QueryHandle implements Request {
+  readonly kind = "statement";
+  readonly client: string;
+  readonly onGone: () => void;
+  isRepeatable = true;
+  #attempt: Attempt | undefined;
+  readonly #options: QueryHandleOptions;
+  readonly #started = Promise.withResolvers<string>();
+  readonly #chunks: Uint8Array[] = [];
+  #wakeReader: () => void = () => undefined;
+  #wakeScan: () => void = () => undefined;
+  #isDone = false;
+  /** Since when the reader has a chunk, and has not asked for the next one. */
+  #handedOnAtMs: number | undefined;
+  #failure: QueryError | undefined;
+
+  constructor(options: QueryHandleOptions) {
+    this.#options = options;
+    this.client = options.client;
+    this.onGone = options.onGone;
+  }
+
+  /** Waits for the start of the answer. */
+  async answer(): Promise<QueryAnswer> {
+    const contentType = await this.#started.promise;
+    return { contentType, chunks: this.#read(), release };
+  }
+
+  start(queryId: number, post: Attempt["post"]): void {
+    const { statement, format, view } = this.#options;
+    this.#attempt = { queryId, post };
+    // A scan for the process before ends.
+    this.#wakeScan();
+    post({ kind: "query", queryId, statement, format, view });
+  }
+
+  /** Takes a message of the query process. */
+  accept(message: FromRequest): void {
+    switch (message.kind) {
+      case "scan":
+        if (this.#attempt !== undefined) void this.#serveScan(message.scan, this.#attempt);
+        break;
+      case "page-taken":
+        this.#wakeScan();
+        break;
+      case "started":
+        this.isRepeatable = false;
+        this.#started.resolve(message.contentType);
+        break;
+      case "chunk":
+        this.#chunks.push(message.bytes);
+        this.#wakeReader();
+        break;
+      case "end":
+        this.#finish(undefined);
+        break;
+      case "failed":
+        this.fail(new QueryError(message.failure.code, message.failure.message));
+        break;
+      default:
+    }
+  }
+
+  /** Ends the query with a failure. */
+  fail(failure: QueryError): void {
+    this.#finish(failure);
+  }
+
+  #finish(failure: QueryError | undefined): void {
+    if (this.#isDone) return;
+    this.#isDone = true;
+    this.#attempt = undefined;
+    this.#failure = failure;
+    if (failure !== undefined) {
+      this.#started.promise.catch(() => undefined);
+      this.#started.reject(failure);
+    }
+    this.#wakeReader();
+    this.#wakeScan();
+  }
+
+  async *#read(): AsyncGenerator<Uint8Array> {
+    try {
+      for (;;) {
+        const chunk = this.#chunks.shift();
+        if (chunk !== undefined) {
+          this.#handedOnAtMs = performance.now();
+          yield chunk;
+          this.#handedOnAtMs = undefined;
+          this.#attempt?.post({ kind: "chunk-taken", queryId: this.#attempt.queryId });
+          continue;
+        }
+        if (this.#failure !== undefined) throw this.#failure;
+        if (this.#isDone) return;
+        await new Promise<void>((resolve) => {
+          this.#wakeReader = resolve;
+        });
+      }
+    } finally {
+      this.#options.onLeft();
+    }
+  }
+
+  /** True if the reader has taken nothing for that long, though there is more. */
+  isStalled(stallMs: number): boolean {
+    const sinceMs = this.#isDone ? undefined : this.#handedOnAtMs;
+    return sinceMs !== undefined && performance.now() - sinceMs >= stallMs;
+  }
+
+  /** Reads a table and sends it page by page; never rejects. */
+  async #serveScan(scan: TableScan, attempt: Attempt): Promise<void> {
+    const { queryId, post } = attempt;
+    try {
+      await this.#sendPages(scan, attempt);
+      post({ kind: "scan-end", queryId });
+    } catch (error) {
+      post({ kind: "scan-failed", queryId, failure: toQueryFailure(error, externalError) });
+    }
+  }
+
+  async #sendPages(scan: TableScan, attempt: Attempt): Promise<void> {
+    const { sources, facts, gate } = this.#options;
+    const { queryId } = attempt;
+    const asked = tableNamed(scan.table);
+    const table = asked.derived?.source ?? asked;
+    const isJournal = table === sysJournal;
+    const columns = table.columns.filter(({ name }) => scan.columns.includes(name));
+    const rowsMax = isJournal ? ENTRIES_MAX : this.#options.rowsMax;
+    let rowCount = 0;
+    const toMessage = (rows: readonly never[]): ToWorker => {
+      if (!isJournal) {
+        rowCount += rows.length;
+        return { kind: "page", queryId, columns: valuesOf(columns, rows, facts) };
+      }
+      const runs: readonly StoredRun[] = rows;
+      const callTargets = rowCount === 0 ? callTargetsOf(sources.schema()) : undefined;
+      for (const { count } of runs) rowCount += count;
+      return { kind: "journal-page", queryId, page: packJournal(runs), callTargets };
+    };
+    const pages = pagesOf(table, sources, scan.filters);
+    try {
+      for (;;) {
+        const taken = await gate.run(async () => {
+          const { done, value: rows } = await pages.next();
+          if (done === true || this.#attempt !== attempt) return undefined;
+          return { stored: rows.length === 0 ? undefined : this.#sendPage(toMessage(rows)) };
+        });
+        if (taken === undefined) return;
+        await taken.stored;
+        if (this.#attempt !== attempt) return;
+        // The entry behind a call names its callee.
+        if (scan.rowsMax !== undefined && rowCount >= scan.rowsMax + (isJournal ? 1 : 0)) return;
+        if (rowCount > rowsMax) throw tooManyRows(asked, rowsMax);
+      }
+    } finally {
+      await pages.return(undefined);
+    }
+  }
+
+  /** Sends a page and waits until it was taken, so that at most one is on its way. */
+  #sendPage(page: ToWorker): Promise<void> {
+    this.#attempt?.post(page);
+    return new Promise<void>((resolve) => {
+      this.#wakeScan = resolve;
+    });
+  }
+}
+
+function tooManyRows(table: AnyTable, rowsMax: number): QueryError {
+  const filters = Object.values(table.pushed).map((name) => `${name} = '…'`);
+  const hint = filters.length === 0 ? "" : `; add a condition such as ${filters.join(" or ")}`;
+  return sqlError(
+    "QUERY_FAILED",
+    `Resources exhausted: the query reads more than ${rowsMax} rows of ${table.name}${hint}`,
+  );
+}
+
+function externalError(message: string): string {
+  return `External error: ${message}`;
+}

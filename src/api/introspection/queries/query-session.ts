@@ -1,0 +1,357 @@
+import type { DuckDBResult } from "@duckdb/node-api";
+import type { View } from "#security/permissions/view";
+import type { ResultColumn } from "../dialect/index.ts";
+import { JournalDecoder, type JournalRow } from "../journal-decoder.ts";
+import { isMemoryFull, tooLarge } from "../process/refusals.ts";
+import type { Watchdog } from "../process/watchdog.ts";
+import { QueryError, toQueryFailure } from "../query-error.ts";
+import { encodeRows } from "../results/encode-rows.ts";
+import { chunksIn, type RowChunk } from "../results/row-chunk.ts";
+import type { Mirror, MirrorProgress } from "../sql-index/mirror.ts";
+import { selectFromMirror } from "../sql-index/mirror-columns.ts";
+import { MIRROR_TABLE } from "../sql-index/mirror-store.ts";
+import { type Cell, isWholeKey } from "../table.ts";
+import { unpackJournal } from "./journal-page.ts";
+import { isWorthKeeping } from "./kept-journals.ts";
+import { valuesOf } from "./pages.ts";
+import { type PointRead, planPointRead, selectRows } from "./point-read.ts";
+import type { QueryDatabase, QueryDatabases } from "./query-database.ts";
+import { readStatement } from "./read-statement.ts";
+import { columnsOf, sourceOf, type TableScan, tableNamed } from "./scan-plan.ts";
+import type { PreparedStatement } from "./statement.ts";
+import {
+  CONTENT_TYPES,
+  type FromWorker,
+  type QueryFormat,
+  type ToWorker,
+  type WorkerSettings,
+} from "./worker-protocol.ts";
+
+/** Between two reports of a statement that waits for the index. */
+const REPORT_MS = 100;
+/**
+ * The node takes a chunk in one turn of its event loop, and holds it until the client has read it.
+ */
+const CHUNK_BYTES_MAX = 1024 * 1024;
+
+/** What a session needs, beside its statement. */
+export interface Surroundings {
+  /** What its answer may show. */
+  readonly view: View;
+  readonly settings: WorkerSettings;
+  readonly databases: QueryDatabases;
+  /** Without one, all tables are filled with rows that the event loop reads. */
+  readonly mirror: Mirror | undefined;
+  readonly watchdog: Pick<Watchdog, "except">;
+  readonly send: (message: FromWorker) => void;
+}
+
+/** What the event loop tells a query that runs. */
+export type ToSession = Exclude<
+  Extract<ToWorker, { readonly queryId: number }>,
+  { readonly kind: "query" | "question" | "cancel" }
+>;
+
+type ScanMessage = Exclude<ToSession, { readonly kind: "chunk-taken" }>;
+
+/** One query in the query process: plans, fills tables, runs, encodes. */
+export class QuerySession {
+  readonly #queryId: number;
+  readonly #settings: WorkerSettings;
+  readonly #view: View;
+  readonly #databases: QueryDatabases;
+  readonly #mirror: Mirror | undefined;
+  readonly #send: (message: FromWorker) => void;
+  readonly #inbox: ScanMessage[] = [];
+  #wakeScan: () => void = () => undefined;
+  #wakeChunk: () => void = () => undefined;
+  readonly #watchdog: Surroundings["watchdog"];
+  readonly #cancelled = new AbortController();
+  readonly #over = Promise.withResolvers<void>();
+  #hasStarted = false;
+  #database: QueryDatabase | undefined;
+  /** Resolves when the client has taken the last chunk. */
+  #taken: Promise<void> | undefined;
+
+  constructor(queryId: number, surroundings: Surroundings) {
+    const { settings, databases, mirror, watchdog, send, view } = surroundings;
+    this.#watchdog = watchdog;
+    this.#view = view;
+    this.#queryId = queryId;
+    this.#databases = databases;
+    this.#mirror = mirror;
+    this.#settings = settings;
+    this.#send = send;
+  }
+
+  /** Takes a message of the event loop. */
+  accept(message: ToSession): void {
+    if (message.kind === "chunk-taken") this.#wakeChunk();
+    else {
+      this.#inbox.push(message);
+      this.#wakeScan();
+    }
+  }
+
+  /** True while it may hold memory of the engine. */
+  get hasDatabase(): boolean {
+    return this.#database !== undefined;
+  }
+
+  /** Stops as soon as possible; resolves when it has given back its memory. */
+  cancel(reason: QueryError): Promise<void> {
+    this.#cancelled.abort(reason);
+    this.#wakeScan();
+    this.#wakeChunk();
+    return this.#over.promise;
+  }
+
+  /** Runs the statement and reports its end; never rejects. */
+  async run(statement: string | PreparedStatement, format: QueryFormat): Promise<void> {
+    const { signal } = this.#cancelled;
+    const { memoryBytesMax } = this.#settings;
+    let isDone = false;
+    try {
+      const read =
+        typeof statement === "string"
+          ? await readStatement(statement, this.#view, signal)
+          : statement;
+      // The watchdog would find it, at the price of a restart.
+      if (read.reading.valueBytes > memoryBytesMax) throw tooLarge(memoryBytesMax);
+      await this.#answerSoundly(read, format);
+      isDone = true;
+      this.#send({ kind: "end", queryId: this.#queryId });
+    } catch (error) {
+      const cause = signal.reason ?? (isMemoryFull(error) ? tooLarge(memoryBytesMax) : error);
+      const failure = toQueryFailure(cause, withoutLine);
+      this.#send({ kind: "failed", queryId: this.#queryId, failure });
+    } finally {
+      const database = this.#database;
+      this.#database = undefined;
+      if (database !== undefined) await this.#databases.giveBack(database, isDone);
+      this.#over.resolve();
+    }
+  }
+
+  /** Answers once more if the mirror was damaged, which is built again then. */
+  async #answerSoundly(statement: PreparedStatement, format: QueryFormat): Promise<void> {
+    try {
+      await this.#answer(statement, format);
+    } catch (error) {
+      if (this.#hasStarted || !(await this.#mirror?.giveUpDamaged(error))) throw error;
+      if (this.#database !== undefined) await this.#databases.giveBack(this.#database, false);
+      this.#database = undefined;
+      await this.#answer(statement, format);
+    }
+  }
+
+  async #answer(statement: PreparedStatement, format: QueryFormat): Promise<void> {
+    const read = planPointRead(statement);
+    if (read !== undefined) {
+      await this.#sendRows(this.#readPoints(read), statement.columns, format);
+      return;
+    }
+    const database = await this.#databases.take(statement.scans.some((scan) => this.#keeps(scan)));
+    this.#database = database;
+    await database.until(this.#cancelled.signal, async () => {
+      for (const scan of statement.scans) await this.#provide(database, scan);
+      const { sql, columns, isExplained } = statement;
+      const result = await database.run(isExplained ? `EXPLAIN ${sql}` : sql);
+      await this.#sendRows(chunksOf(database, result), columns, format);
+    });
+  }
+
+  async #provide(database: QueryDatabase, scan: TableScan): Promise<void> {
+    if (isMirrored(scan) && (await this.#refreshMirror())) await this.#showMirror(database, scan);
+    else if (!(await this.#showKept(database, scan))) await this.#fill(database, scan);
+  }
+
+  /** Rows as the stores have them. */
+  async *#readPoints(read: PointRead): AsyncGenerator<RowChunk> {
+    let left = read.rowsMax;
+    for await (const cells of this.#cellsOf(read.scan, "once")) {
+      const rows = selectRows(read, cells, left);
+      if (rows !== undefined) yield rows;
+      left -= rows?.[0]?.length ?? 0;
+      if (left === 0) return;
+    }
+  }
+
+  /** Journals are no reason to build a mirror. With encryption, tables cannot spill to disk. */
+  #keeps(scan: TableScan): boolean {
+    const isForAll = this.#view.limits === undefined && !this.#settings.isSecret;
+    return isForAll && this.#mirror?.progress.state === "ready" && isWorthKeeping(scan);
+  }
+
+  async #showKept(database: QueryDatabase, scan: TableScan): Promise<boolean> {
+    if (!this.#keeps(scan) || !(await this.#refreshMirror())) return false;
+    return database.keepJournals(scan, (name, part) => this.#readInto(database, name, part));
+  }
+
+  /** True once the mirror has all that was applied before. */
+  async #refreshMirror(): Promise<boolean> {
+    const isCancelled = new Promise<void>((resolve) => {
+      this.#wakeScan = resolve;
+    });
+    // One that has failed begins anew. Without one, the stores answer, if there are few rows.
+    const refresh = () => this.#mirror?.refresh();
+    const isFresh = refresh()
+      ?.catch(refresh)
+      .catch(() => false);
+    const canAnswer = await this.#awaitIndex(Promise.race([isFresh, isCancelled]));
+    this.#cancelled.signal.throwIfAborted();
+    return canAnswer === true;
+  }
+
+  /** Tells the node, which keeps the deadline, as long as the index grows. */
+  async #awaitIndex<T>(waiting: Promise<T>): Promise<T> {
+    const queryId = this.#queryId;
+    let reportedRows = 0;
+    const timer = setInterval(() => {
+      const { state, part, rows } = this.#mirror?.progress ?? IDLE;
+      if (state !== "building" || rows === reportedRows) return;
+      reportedRows = rows;
+      const indexed = { part, rows: this.#view.limits === undefined ? rows : undefined };
+      this.#send({ kind: "indexing", queryId, indexed });
+    }, REPORT_MS);
+    try {
+      return await this.#watchdog.except(waiting);
+    } finally {
+      clearInterval(timer);
+      if (reportedRows > 0) this.#send({ kind: "indexing", queryId, indexed: undefined });
+    }
+  }
+
+  /** Lets a table be a view of the mirror. */
+  async #showMirror(database: QueryDatabase, scan: TableScan): Promise<void> {
+    const { serverVersion: version } = this.#settings;
+    const { derived } = tableNamed(scan.table);
+    const { queueNumbers } = scan;
+    const { limits } = this.#view;
+    const selection = { from: MIRROR_TABLE, version, queueNumbers, limits };
+    const rows = selectFromMirror(sourceOf(scan), selection);
+    await database.createView(scan.table, derived?.select(`(${rows})`) ?? rows);
+  }
+
+  async #fill(database: QueryDatabase, scan: TableScan): Promise<void> {
+    const { derived } = tableNamed(scan.table);
+    const name = derived === undefined ? scan.table : `source of ${scan.table}`;
+    await database.createTable(name, columnsOf(scan));
+    await this.#readInto(database, name, scan);
+    if (derived !== undefined) {
+      await database.createView(scan.table, derived.select(`"${name}"`));
+    }
+  }
+
+  async #readInto(database: QueryDatabase, name: string, scan: TableScan): Promise<void> {
+    const filler = await database.appendTo(name, columnsOf(scan));
+    for await (const cells of this.#cellsOf(scan, "kept")) filler.append(cells);
+    filler.finish();
+  }
+
+  /**
+   * Values that the event loop reads, page by page and by column.
+   *
+   * @param use "once" if the caller is done with a page when it asks for the next one
+   */
+  async *#cellsOf(scan: TableScan, use: "once" | "kept"): AsyncGenerator<readonly Cell[][]> {
+    const queryId = this.#queryId;
+    const facts = { serverVersion: this.#settings.serverVersion };
+    const decoder = scan.entries && new JournalDecoder(scan.entries);
+    const columns = columnsOf(scan);
+    function* decoded(pages: Iterable<readonly JournalRow[]> = []): Iterable<readonly Cell[][]> {
+      for (const rows of pages) {
+        if (use === "once") decoder?.writer.rewind();
+        yield valuesOf(columns, rows as readonly never[], facts);
+      }
+    }
+    this.#send({ kind: "scan", queryId, scan });
+    for (;;) {
+      const message = await this.#nextScanMessage();
+      if (message.kind === "scan-failed") throw failureOf(message);
+      if (message.kind === "scan-end") break;
+      // The event loop reads the next page while this one is stored.
+      this.#send({ kind: "page-taken", queryId });
+      if (message.kind === "page") yield message.columns;
+      else yield* decoded(decoder?.decode(unpackJournal(message.page), message.callTargets));
+    }
+    yield* decoded(decoder?.finish());
+  }
+
+  async #nextScanMessage(): Promise<ScanMessage> {
+    for (;;) {
+      this.#cancelled.signal.throwIfAborted();
+      const message = this.#inbox.shift();
+      if (message !== undefined) return message;
+      await new Promise<void>((resolve) => {
+        this.#wakeScan = resolve;
+      });
+    }
+  }
+
+  async #sendRows(
+    rows: AsyncGenerator<RowChunk>,
+    columns: readonly ResultColumn[],
+    format: QueryFormat,
+  ): Promise<void> {
+    const chunks = await begun(rows);
+    this.#hasStarted = true;
+    this.#send({ kind: "started", queryId: this.#queryId, contentType: CONTENT_TYPES[format] });
+    for await (const piece of encodeRows(chunks, columns, format)) {
+      for (let start = 0; start < piece.length; start += CHUNK_BYTES_MAX) {
+        // The next chunk is made while this one is on its way.
+        await this.#whenTaken();
+        this.#taken = new Promise<void>((resolve) => {
+          this.#wakeChunk = resolve;
+        });
+        const bytes = piece.subarray(start, start + CHUNK_BYTES_MAX);
+        this.#send({ kind: "chunk", queryId: this.#queryId, bytes });
+      }
+    }
+    await this.#whenTaken();
+  }
+
+  async #whenTaken(): Promise<void> {
+    await this.#taken;
+    this.#cancelled.signal.throwIfAborted();
+  }
+}
+
+/** Rows that are named by their ids, or found by their keys, are read from the stores. */
+function isMirrored(scan: TableScan): boolean {
+  const { mirrored, isReadByKey } = sourceOf(scan);
+  const isNamed = scan.filters.every(
+    (filter) => filter.invocationId !== undefined || (isReadByKey === true && isWholeKey(filter)),
+  );
+  return mirrored !== undefined && !isNamed;
+}
+
+async function* chunksOf(database: QueryDatabase, result: DuckDBResult): AsyncGenerator<RowChunk> {
+  for (;;) {
+    const chunk = await database.fetch(result);
+    if (chunk === undefined) return;
+    yield* chunksIn(chunk);
+  }
+}
+
+/** The first rows are fetched before the answer starts, so that most failures have a status. */
+async function begun(rows: AsyncGenerator<RowChunk>): Promise<AsyncGenerator<RowChunk>> {
+  const first = await rows.next();
+  async function* all(): AsyncGenerator<RowChunk> {
+    if (first.done === true) return;
+    yield first.value;
+    yield* rows;
+  }
+  return all();
+}
+
+function failureOf({ failure }: ScanMessage & { readonly kind: "scan-failed" }): QueryError {
+  return new QueryError(failure.code, failure.message);
+}
+
+const IDLE: MirrorProgress = { state: "off", part: 0, rows: 0 };
+
+/** The engine shows the line of the statement where it failed, which clients do not expect. */
+function withoutLine(message: string): string {
+  return message.split("\n\nLINE ", 1)[0] ?? message;
+}

@@ -1,0 +1,164 @@
+/**
+ * The query process: owns the SQL engine, so that no statement can hold up the node or take its
+ * memory. Asks the node for the rows that a statement needs, page by page, and sends the encoded
+ * answer back in chunks.
+ */
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { Socket } from "node:net";
+import { join } from "node:path";
+import process from "node:process";
+import { assertPresent } from "#base/assert";
+import { QueryEngine } from "../engine/query-engine.ts";
+import { InvocationLists } from "../lists/invocation-lists.ts";
+import { Channel } from "../process/channel.ts";
+import { CANCELLED, isMemoryFull, tooLarge } from "../process/refusals.ts";
+import { Watchdog } from "../process/watchdog.ts";
+import { toQueryFailure } from "../query-error.ts";
+import { Mirror } from "../sql-index/mirror.ts";
+import { mirrorPaths, withCompanions } from "../sql-index/mirror-paths.ts";
+import { QueryDatabases } from "./query-database.ts";
+import { QuerySession } from "./query-session.ts";
+import type { FromWorker, ToWorker, WorkerSettings } from "./worker-protocol.ts";
+
+/** The node has opened it, behind standard input, output and error. */
+const SOCKET_DESCRIPTOR = 3;
+// The node starts this process with exactly these settings.
+const settings = JSON.parse(process.argv[2] ?? "") as WorkerSettings;
+const { folder, serverVersion, isSecret, memoryBytesMax } = settings;
+const watchdog = new Watchdog(memoryBytesMax);
+const sessions = new Map<number, QuerySession>();
+const questions = new Map<number, AbortController>();
+const databases = new QueryDatabases(openEngine);
+const socket = new Socket({ fd: SOCKET_DESCRIPTOR });
+const channel = new Channel<FromWorker, ToWorker>(socket, accept);
+const send = (message: FromWorker): void => channel.send(message);
+
+const notSearched = isSecret ? "encrypted" : settings.searchesPayloads ? undefined : "disabled";
+const paths = folder === undefined ? [] : mirrorPaths(folder);
+if (folder !== undefined) {
+  // What an earlier process has left, but for a copy to go on with.
+  const useless = settings.mayResume ? join(folder, "spill") : folder;
+  attempt(() => rmSync(useless, { recursive: true, force: true }));
+}
+const mirror =
+  folder === undefined
+    ? undefined
+    : new Mirror({
+        engine: openEngine,
+        paths,
+        facts: { serverVersion },
+        memoryRowsMax: isSecret ? settings.memoryRowsMax : undefined,
+        keepsPayloads: notSearched === undefined,
+        send,
+        // The next process goes on with the file, which a mirror that has failed would delete.
+        onMemoryFull: () => runningSessions().length > 0 && watchdog.endForMemory(),
+      });
+const lists =
+  mirror &&
+  new InvocationLists({
+    engine: openEngine,
+    mirror,
+    facts: { serverVersion },
+    notSearched,
+    watchdog,
+    isReplacement: settings.isReplacement,
+  });
+let engine: Promise<QueryEngine> | undefined;
+
+process.title = "stet query";
+// An orderly exit would wait for statements that may never end.
+const die = () => process.kill(process.pid, "SIGKILL");
+socket.on("close", die);
+process.on("exit", die);
+process.on("uncaughtException", (error) => {
+  attempt(() => writeFileSync(process.stderr.fd, `${error.stack}\n`));
+  die();
+});
+// Terminals and supervisors send these to all processes. This one ends with the node.
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGUSR1"])
+  process.on(signal, () => undefined);
+// If the machine runs out of memory, Linux takes this process and not the node.
+attempt(() => writeFileSync("/proc/self/oom_score_adj", "1000"));
+// A full heap ends it with a core dump, which must not put keys and contents on the disk.
+if (isSecret) attempt(() => writeFileSync("/proc/self/coredump_filter", "0"));
+// The first query fails with the same error, and reports it.
+void openEngine()
+  .catch(() => undefined)
+  .then(() => send({ kind: "ready" }));
+
+function attempt(step: () => void): void {
+  try {
+    step();
+  } catch {
+    // Queries are answered without it.
+  }
+}
+
+function openEngine(): Promise<QueryEngine> {
+  // Where nothing can be written, statements are answered without a copy.
+  engine ??= openIn(folder).catch(() => openIn(undefined));
+  return engine;
+}
+
+async function openIn(place: string | undefined): Promise<QueryEngine> {
+  if (place !== undefined) mkdirSync(place, { recursive: true });
+  return QueryEngine.open({
+    memoryBytesMax,
+    spillFolder: isSecret ? undefined : place && join(place, "spill"),
+    databasePaths: paths.flatMap(withCompanions),
+  });
+}
+
+/** Those that hold memory of the engine. */
+function runningSessions(): readonly QuerySession[] {
+  return [...sessions.values()].filter(({ hasDatabase }) => hasDatabase);
+}
+
+async function answer({ queryId, question, ...facts }: ToWorker & { kind: "question" }) {
+  const client = new AbortController();
+  questions.set(queryId, client);
+  const ask = () =>
+    assertPresent(lists, "lists need a mirror").answer(question, facts, client.signal);
+  try {
+    const bytes = await ask().catch(async (error: unknown) => {
+      const others = isMemoryFull(error) ? runningSessions() : [];
+      if (others.length === 0) throw error;
+      // Lists go first when statements have taken all memory.
+      await Promise.all(others.map((session) => session.cancel(tooLarge(memoryBytesMax))));
+      return ask();
+    });
+    send({ kind: "answer", queryId, bytes });
+    send({ kind: "end", queryId });
+  } catch (error) {
+    await mirror?.giveUpDamaged(error);
+    const cause = isMemoryFull(error) ? tooLarge(memoryBytesMax) : error;
+    send({ kind: "failed", queryId, failure: toQueryFailure(cause, (message) => message) });
+  } finally {
+    questions.delete(queryId);
+  }
+}
+
+async function run({ queryId, statement, format, view }: ToWorker & { kind: "query" }) {
+  const surroundings = { settings, databases, mirror, watchdog, send, view };
+  const session = new QuerySession(queryId, surroundings);
+  sessions.set(queryId, session);
+  await watchdog.during(() => session.run(statement, format));
+  sessions.delete(queryId);
+}
+
+async function buildIndex(): Promise<void> {
+  await mirror?.refresh().catch(() => undefined);
+  send({ kind: "index-ready" });
+}
+
+function accept(message: ToWorker): void {
+  if (message.kind === "build-index") void buildIndex();
+  else if (!("queryId" in message)) mirror?.accept(message);
+  else if (message.kind === "question") void answer(message);
+  else if (message.kind === "query") void run(message);
+  else if (message.kind !== "cancel") sessions.get(message.queryId)?.accept(message);
+  else {
+    questions.get(message.queryId)?.abort(CANCELLED);
+    void sessions.get(message.queryId)?.cancel(CANCELLED);
+  }
+}

@@ -1,0 +1,59 @@
+import { once } from "node:events";
+import { createContext, Script } from "node:vm";
+import { Worker } from "node:worker_threads";
+import type { View } from "#security/permissions/view";
+import { QueryError, type QueryFailure } from "../query-error.ts";
+import { type PreparedStatement, prepareStatement } from "./statement.ts";
+
+/** A statement that takes longer to translate gets a thread of its own. */
+const TURN_MS = 100;
+const HEAP_MIB_MAX = 256;
+/** The bundle has it beside the file of the process. */
+const THREAD = `./statement-thread${import.meta.url.endsWith(".ts") ? ".ts" : ".mjs"}`;
+const CALL = new Script("read()");
+const context = createContext();
+
+/**
+ * As `prepareStatement`, without keeping other requests waiting: each level of a nested statement
+ * may double the work of its translation.
+ */
+export async function readStatement(
+  text: string,
+  view: View,
+  signal: AbortSignal,
+): Promise<PreparedStatement> {
+  const given = [text, Date.now(), view] as const;
+  context["read"] = () => prepareStatement(...given);
+  try {
+    return CALL.runInContext(context, { timeout: TURN_MS }) as PreparedStatement;
+  } catch (error) {
+    if (codeOf(error) !== "ERR_SCRIPT_EXECUTION_TIMEOUT") throw error;
+  } finally {
+    context["read"] = undefined;
+  }
+  const thread = new Worker(new URL(THREAD, import.meta.url), {
+    workerData: given,
+    resourceLimits: { maxOldGenerationSizeMb: HEAP_MIB_MAX },
+  });
+  try {
+    const [read] = (await once(thread, "message", { signal })) as [
+      PreparedStatement | QueryFailure,
+    ];
+    if ("code" in read) throw new QueryError(read.code, read.message);
+    return read;
+  } catch (error) {
+    throw codeOf(error) === "ERR_WORKER_OUT_OF_MEMORY" ? TOO_NESTED : error;
+  } finally {
+    thread.on("error", () => undefined);
+    await thread.terminate();
+  }
+}
+
+const TOO_NESTED = new QueryError(
+  "QUERY_INVALID",
+  "The statement is too large or too deeply nested to be translated; ask in parts",
+);
+
+function codeOf(error: unknown): unknown {
+  return (error as { readonly code?: unknown }).code;
+}

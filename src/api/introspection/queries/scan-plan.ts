@@ -1,0 +1,124 @@
+import { assertPresent } from "#base/assert";
+import { parseInvocationId, queueNumberIn } from "#core/model/index";
+import type { ScanFilter } from "#runtime/partition/index";
+import { TABLES } from "../catalogue.ts";
+import type { Equality, TableReading } from "../dialect/index.ts";
+import type { WantedEntries } from "../journal-decoder.ts";
+import type { AnyTable, PushedColumns } from "../table.ts";
+import { sysJournal } from "../tables/sys-journal.ts";
+import { sysRules } from "../tables/sys-rules.ts";
+import { INFORMATION_TABLES, pausedQueues } from "./information-schema.ts";
+
+/** What to read of one table. */
+export interface TableScan {
+  readonly table: string;
+  /** Names of the columns that are read, in the order of the table; at least one. */
+  readonly columns: readonly string[];
+  /** One scan for each; several for `id IN (…)`. */
+  readonly filters: readonly ScanFilter[];
+  /** Rows after which the scan may stop; undefined reads all. */
+  readonly rowsMax: number | undefined;
+  /** Numbers of the queues whose rows are wanted; undefined: all. */
+  readonly queueNumbers: readonly bigint[] | undefined;
+  /** Set for the table of journals. */
+  readonly entries?: WantedEntries;
+}
+
+/** Point reads into which an `IN` list is split; a longer list is filtered by the engine. */
+const POINT_READS_MAX = 1_000;
+const WHOLE = { filters: [{}], rowsMax: undefined, queueNumbers: undefined } as const;
+
+/** Finds a table that a statement may read, by the name that the engine has for it. */
+export function tableNamed(name: string): AnyTable {
+  const table = TABLES.get(name) ?? INFORMATION_TABLES.get(name);
+  return assertPresent(table, "statements are translated for tables of the catalogue");
+}
+
+/** The table whose rows are read. */
+export function sourceOf(scan: TableScan): AnyTable {
+  const table = tableNamed(scan.table);
+  return table.derived?.source ?? table;
+}
+
+export function columnsOf(scan: TableScan): AnyTable["columns"] {
+  return sourceOf(scan).columns.filter(({ name }) => scan.columns.includes(name));
+}
+
+/** Plans what has to be read for a statement: tables, columns, filters, limits. */
+export function planScans(readings: readonly TableReading[]): readonly TableScan[] {
+  const byTable = Map.groupBy(readings, ({ table }) => table);
+  const scans = [...byTable.values()].map(planTable);
+  if (!scans.some(({ table }) => TABLES.get(table)?.derived?.needsRules)) return scans;
+  const rules = [sysRules, pausedQueues].map(({ name: table, columns }) => {
+    return { table, columns: columns.map(({ name }) => name), ...WHOLE };
+  });
+  const others = scans.filter(({ table }) => rules.every((needed) => needed.table !== table));
+  return [...rules, ...others];
+}
+
+function planTable(readings: readonly TableReading[]): TableScan {
+  // A table that is named twice is read once, so that what holds for one use must hold for all.
+  const [first, ...others] = readings;
+  const demands = first !== undefined && others.length === 0 ? first : ANY_ROW;
+  const { equalities, rowsMax } = demands;
+  const table = tableNamed(first?.table ?? "");
+  const { name, columns, pushed, derived } = table;
+  const rows = {
+    filters: filtersOf(pushed, equalities),
+    queueNumbers: queueNumbersOf(pushed, equalities),
+    ...(table === sysJournal && { entries: entriesOf(demands) }),
+  };
+  if (derived !== undefined) {
+    const all = derived.source.columns.map((column) => column.name);
+    return { table: name, columns: all, ...rows, rowsMax: undefined };
+  }
+  const wanted = columns.filter((column) => readings.some((each) => each.columns.has(column.name)));
+  const cheapest = table === sysJournal ? "index" : "id";
+  const least = columns.find((column) => column.name === cheapest) ?? columns[0];
+  const read = wanted.length === 0 && least !== undefined ? [least] : wanted;
+  return { table: name, columns: read.map((column) => column.name), ...rows, rowsMax };
+}
+
+const ANY_ROW = { equalities: [], ranges: [], rowsMax: undefined };
+
+function entriesOf({ equalities, ranges }: Omit<TableReading, "table" | "columns">): WantedEntries {
+  const indexes = ranges.filter(({ column }) => column === "index");
+  return {
+    indexMin: indexes.reduce((most, { min }) => Math.max(most, min), 0),
+    indexMax: indexes.reduce((least, { max }) => Math.min(least, max), Infinity),
+    types: equalities.find(({ column }) => column === "entry_type")?.values,
+  };
+}
+
+/** Numbers of the queues that rows have to be in. */
+function queueNumbersOf(
+  { queueId }: PushedColumns,
+  equalities: readonly Equality[],
+): readonly bigint[] | undefined {
+  const ids = equalities.find(({ column }) => column === queueId)?.values;
+  return ids?.map(queueNumberIn).filter((number) => number !== undefined);
+}
+
+/** What to read so that no row is missing that meets all of these. */
+function filtersOf(pushed: PushedColumns, equalities: readonly Equality[]): readonly ScanFilter[] {
+  let filter: ScanFilter = {};
+  let ids: readonly string[] | undefined;
+  for (const { column, values } of equalities) {
+    const [value] = values;
+    if (column === pushed.invocationId) ids ??= values;
+    else if (column === pushed.canonicalId) ids ??= values.map((id) => id.replace(/_\d+$/, ""));
+    else if (values.length !== 1 || value === undefined) continue;
+    else if (column === pushed.service) filter = { ...filter, service: value };
+    else if (column === pushed.serviceKey) filter = { ...filter, serviceKey: value };
+    else if (column === pushed.lockName) {
+      const [service = "", ...key] = value.split("/");
+      filter = { ...filter, service, serviceKey: key.join("/") };
+    }
+  }
+  if (ids === undefined || ids.length > POINT_READS_MAX) return [filter];
+  return [...new Set(ids)].flatMap((id) => {
+    const parsed = parseInvocationId(id);
+    // Nothing has such an id.
+    return parsed.ok ? [{ ...filter, invocationId: parsed.value }] : [];
+  });
+}

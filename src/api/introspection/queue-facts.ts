@@ -1,0 +1,57 @@
+/** What the queue tables say of an invocation. */
+import { lockNameOf, QUEUE_ID_PARTS } from "#core/model/index";
+import type { InvocationRow } from "#runtime/partition/index";
+
+/** Failures of what an operator or a caller has ended. */
+const ABORTED = 409;
+
+/** How the engine writes the id, from columns with the id of an invocation and with the number. */
+export function queueIdSql(id: string, number: string): string {
+  const { keyStart, keyEnd, numberDigits } = QUEUE_ID_PARTS;
+  const digits = `lpad(CAST(${number} AS VARCHAR), ${numberDigits}, '0')`;
+  return `'vq_1' || substr(${id}, ${keyStart + 1}, ${keyEnd - keyStart}) || ${digits}`;
+}
+
+export const STAGES = ["inbox", "running", "suspended", "paused", "finished"] as const;
+
+export function stageOf({ status }: InvocationRow): (typeof STAGES)[number] {
+  switch (status) {
+    case "pending":
+    case "scheduled":
+    case "backing-off":
+      return "inbox";
+    case "ready":
+    case "running":
+      return "running";
+    case "completed":
+      return "finished";
+    default:
+      return status;
+  }
+}
+
+export const ENTRY_STATUSES = [
+  ...["new", "scheduled", "started", "backing-off"],
+  ...["succeeded", "failed", "killed", "cancelled"],
+];
+
+export function entryStatusOf(row: InvocationRow): string {
+  const { status, runningAtMs, completionFailure, wasCancelled } = row;
+  if (status === "scheduled" || status === "backing-off") return status;
+  if (status !== "completed") return runningAtMs === undefined ? "new" : "started";
+  if (completionFailure === undefined) return "succeeded";
+  if (completionFailure.code !== ABORTED || wasCancelled === false) return "failed";
+  return completionFailure.message === "killed" ? "killed" : "cancelled";
+}
+
+export const CAUSES = ["lock", "limit", "slot"] as const;
+
+/** What it waits for; of what has started, what holds up others of its kind. */
+export function causeOf(row: InvocationRow): (typeof CAUSES)[number] | undefined {
+  if (row.status === "scheduled") return undefined;
+  // Without a scope there is no limit: its queue is paused.
+  const isPaused = row.waitsFor === "limit" && row.target.scope === undefined;
+  if (row.waitsFor !== undefined && !isPaused) return row.waitsFor;
+  if (lockNameOf(row) !== undefined) return "lock";
+  return row.target.scope === undefined ? "slot" : "limit";
+}

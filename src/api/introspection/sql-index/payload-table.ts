@@ -1,0 +1,170 @@
+import { sealedKindOf, searchedText } from "#core/model/index";
+import type { EngineConnection } from "../engine/engine-connection.ts";
+import { MIRROR } from "./mirror-paths.ts";
+import { RowAppender } from "./row-appender.ts";
+import { OpenBlock, SIGNATURE_COLUMNS, SIGNATURE_TABLE } from "./signatures.ts";
+
+/** The beginnings of inputs and results in lower case, for searches; joined by `payload_key`. */
+export const PAYLOAD_TABLE = `${MIRROR}.payload`;
+/** Keys whose rows are removed before the file is written. */
+const DROPPED = `${MIRROR}.dropped`;
+
+/** The engine would choose the same, after trying all others. */
+const TEXT = "VARCHAR USING COMPRESSION fsst";
+const COLUMNS = [
+  { name: "payload_key", form: "uint64", sqlType: "UBIGINT", words: [] },
+  { name: "batch", form: "uint64", sqlType: "UBIGINT", words: [] },
+  { name: "block", form: "uint32", sqlType: "UINTEGER", words: [] },
+  { name: "input", form: "text", sqlType: TEXT, words: [] },
+  { name: "result", form: "text", sqlType: TEXT, words: [] },
+] as const;
+export const PAYLOAD_COLUMNS = COLUMNS.map(({ name, sqlType }) => `${name} ${sqlType}`).join(", ");
+/** Texts that wait in memory for the table. */
+const UNFLUSHED_CHARACTERS_MAX = 8 * 1024 * 1024;
+/** A block that has kept less than one row in so many is searched without a signature. */
+const THINNED_OUT = 8;
+
+/** What a search has to know to go on from an earlier one. */
+export interface PayloadPlace {
+  /** Another one whenever rows may have been added out of order. */
+  readonly edition: symbol;
+  /** All rows of batches up to this one are in the table. */
+  readonly batch: number;
+}
+
+/** Takes the payloads of one batch. */
+export interface PayloadWriter {
+  add(key: bigint, input: Uint8Array | undefined, result: Uint8Array | undefined): void;
+  close(): void;
+}
+
+/**
+ * The key of the payloads of an invocation. A later invocation with the same id has another one,
+ * and so has one whose input is no longer kept: no search finds what is left of the past.
+ */
+export function payloadKey(rowKey: bigint, createdAtMs: number, keepsInput: boolean): bigint {
+  return rowKey ^ BigInt(Math.floor(createdAtMs) * 2 + (keepsInput ? 0 : 1));
+}
+
+/** A text as the table has it. The lower case of Σ and İ is not always what people type. */
+export function inOneCase(text: string): string {
+  return text.toLowerCase().replaceAll("ς", "σ").replaceAll("i\u0307", "i");
+}
+
+/**
+ * Rows are only added, each payload once, however often its invocation changes. They are removed
+ * now and then, many at a time.
+ */
+export class PayloadTable {
+  readonly #connection: EngineConnection;
+  readonly #block = new OpenBlock();
+  #lastBatch = 0;
+  #hasDropped = false;
+  place: PayloadPlace = { edition: Symbol(), batch: 0 };
+  /** Added since the caller has last set it to 0. */
+  characterCount = 0;
+
+  constructor(connection: EngineConnection) {
+    this.#connection = connection;
+  }
+
+  async create(): Promise<void> {
+    await this.#connection.run(`CREATE TABLE ${PAYLOAD_TABLE} (${PAYLOAD_COLUMNS})`);
+    await this.#connection.run(`CREATE TABLE ${DROPPED} (payload_key UBIGINT)`);
+    await this.#connection.run(`CREATE TABLE ${SIGNATURE_TABLE} (${SIGNATURE_COLUMNS})`);
+  }
+
+  async resume(): Promise<void> {
+    const [[batch, block] = []] = await this.#connection.read(
+      `SELECT max(batch), greatest(max(block), (SELECT max(block) FROM ${SIGNATURE_TABLE}))
+       FROM ${PAYLOAD_TABLE}`,
+    );
+    this.#lastBatch = Number(batch ?? 0);
+    // The block that was open stays without a signature.
+    this.#block.number = Number(block ?? 0) + 1;
+    this.#hasDropped = true;
+    this.publish();
+  }
+
+  /** Lets searches have what was added; once it is committed. */
+  publish(edition = this.place.edition): void {
+    this.place = { edition, batch: this.#lastBatch };
+  }
+
+  /** Begins a batch. */
+  async open(): Promise<PayloadWriter> {
+    const batch = ++this.#lastBatch;
+    const rows = new RowAppender(await this.#connection.appendTo("payload", MIRROR), COLUMNS);
+    const signatures = await this.#connection.appendTo("signature", MIRROR);
+    const block = this.#block;
+    let unflushed = 0;
+    return {
+      add: (key, inputBytes, resultBytes) => {
+        const [input, result] = [textOf(inputBytes), textOf(resultBytes)];
+        const length = input.length + result.length;
+        if (length === 0) return;
+        rows.set(0, key);
+        rows.set(1, batch);
+        rows.set(2, block.number);
+        rows.set(3, input || undefined);
+        rows.set(4, result || undefined);
+        rows.endRow();
+        block.add(input, result);
+        if (block.isFull) block.seal(signatures);
+        this.characterCount += length;
+        unflushed += length;
+        if (unflushed < UNFLUSHED_CHARACTERS_MAX) return;
+        unflushed = 0;
+        rows.flush();
+      },
+      close: () => {
+        rows.close();
+        signatures.closeSync();
+      },
+    };
+  }
+
+  /** Notes keys that no invocation has any more. */
+  async drop(keys: readonly bigint[]): Promise<void> {
+    if (keys.length === 0) return;
+    const appender = await this.#connection.appendTo("dropped", MIRROR);
+    const rows = new RowAppender(appender, COLUMNS.slice(0, 1));
+    for (const key of keys) {
+      rows.set(0, key);
+      rows.endRow();
+    }
+    rows.close();
+    this.#hasDropped = true;
+  }
+
+  /** Removes the rows of dropped keys, and signatures that are larger than what is left. */
+  async sweep(): Promise<void> {
+    if (!this.#hasDropped) return;
+    this.#hasDropped = false;
+    await this.#connection.run(
+      `DELETE FROM ${PAYLOAD_TABLE} WHERE payload_key IN (SELECT payload_key FROM ${DROPPED})`,
+    );
+    await this.#connection.run(`DELETE FROM ${DROPPED}`);
+    await this.#connection.run(
+      `DELETE FROM ${SIGNATURE_TABLE} WHERE block IN (
+         SELECT block FROM ${SIGNATURE_TABLE}
+         LEFT JOIN (SELECT block, count(*) AS kept FROM ${PAYLOAD_TABLE} GROUP BY block)
+           USING (block)
+         WHERE slot = 0 AND coalesce(kept, 0) * ${THINNED_OUT} < row_count)`,
+    );
+  }
+
+  /** Removes what batches up to one have of the keys that a statement selects. */
+  async removeUpTo(batch: number, keysSql: string): Promise<void> {
+    // The next sweep removes their signatures.
+    this.#hasDropped = true;
+    await this.#connection.run(
+      `DELETE FROM ${PAYLOAD_TABLE} WHERE batch <= ${batch} AND payload_key IN (${keysSql})`,
+    );
+  }
+}
+
+function textOf(payload: Uint8Array | undefined): string {
+  const isReadable = payload !== undefined && sealedKindOf(payload) === undefined;
+  return isReadable ? inOneCase(searchedText(payload)) : "";
+}

@@ -1,0 +1,135 @@
+/** Reads the steps of journals within a bounded memory, however long and large they are. */
+import { type Step, StepReader } from "#core/journal/index";
+import { type Failure, type InvocationId, invocationIdFromBytes } from "#core/model/index";
+import type { PartitionScanner, ScanFilter } from "#runtime/partition/index";
+import { entriesOfRun, type StoredRun } from "#runtime/partition/stored-runs";
+import { sqlError } from "./query-error.ts";
+
+/** A row of `sys_step`; its step has no payloads. */
+export interface StepRow {
+  readonly id: InvocationId;
+  readonly step: Step;
+  readonly failedAttempts: number;
+}
+
+/** Entries that are read, and rows that are handed on, before the event loop does other work. */
+const PAGE_ROWS = 1_000;
+/** About what a step takes, without its name. */
+const STEP_BYTES = 200;
+/** Steps wait for the end of their journal, so that they stay in order, until they take so much. */
+const HELD_BYTES = 4 * 1024 * 1024;
+/** Those without a result have to wait. */
+const OPEN_BYTES_MAX = 64 * 1024 * 1024;
+const FAILURES_MAX = 500_000;
+const FAILED: Failure = { code: 0, message: "", metadata: undefined, stacktrace: undefined };
+
+/** Pages may be empty: a step is known only when its result has been read. */
+export async function* scanSteps(
+  scanner: PartitionScanner,
+  filter: ScanFilter,
+): AsyncIterable<readonly StepRow[]> {
+  const failures = new Map<InvocationId, number[]>();
+  yield* readFailures(scanner, filter, failures);
+  let journal: JournalSteps | undefined;
+  let rows: StepRow[] = [];
+  let entryCount = 0;
+  for await (const runs of scanner.journal(filter)) {
+    for (const run of runs) {
+      const id = invocationIdFromBytes(run.id);
+      if (id !== journal?.id) {
+        journal?.moveAll(rows);
+        journal = new JournalSteps(id, failures.get(id) ?? []);
+      }
+      journal.add(run, rows);
+      entryCount += run.count;
+      if (entryCount < PAGE_ROWS && run !== runs.at(-1)) continue;
+      yield* pagesOf(rows);
+      [rows, entryCount] = [[], 0];
+    }
+  }
+  journal?.moveAll(rows);
+  yield* pagesOf(rows);
+}
+
+function* pagesOf(rows: readonly StepRow[]): Iterable<readonly StepRow[]> {
+  yield rows.slice(0, PAGE_ROWS);
+  for (let at = PAGE_ROWS; at < rows.length; at += PAGE_ROWS) yield rows.slice(at, at + PAGE_ROWS);
+}
+
+/** The steps of one journal that are not rows yet. */
+class JournalSteps {
+  readonly id: InvocationId;
+  readonly #reader: StepReader;
+  /** The commands at which attempts failed, once for each attempt. */
+  readonly #failedCommands: readonly number[];
+  #steps: Step[] = [];
+  #bytes = 0;
+  #openBytes = 0;
+
+  constructor(id: InvocationId, failedCommands: readonly number[]) {
+    this.id = id;
+    this.#reader = new StepReader(id);
+    this.#failedCommands = failedCommands;
+  }
+
+  /** Reads entries; if too many steps wait then, those that have ended become rows. */
+  add(run: StoredRun, rows: StepRow[]): void {
+    for (const entry of entriesOfRun(run)) {
+      const step = this.#reader.add(entry);
+      if (step === undefined) continue;
+      // Payloads are views, which would keep all that was read.
+      Object.assign(step, { input: undefined, result: undefined, failure: step.failure && FAILED });
+      if (step.index !== this.#reader.length - 1) continue;
+      this.#steps.push(step);
+      this.#bytes += bytesOf(step);
+    }
+    if (this.#bytes < this.#openBytes + HELD_BYTES) return;
+    const open = this.#steps.filter(({ endMs }) => endMs === undefined);
+    this.#steps = this.#steps.filter(({ endMs }) => endMs !== undefined);
+    this.moveAll(rows);
+    this.#steps = open;
+    this.#openBytes = open.reduce((sum, step) => sum + bytesOf(step), 0);
+    this.#bytes = this.#openBytes;
+    if (this.#openBytes <= OPEN_BYTES_MAX) return;
+    throw exhausted(`${this.id} has too many open steps for sys_step; read sys_journal instead`);
+  }
+
+  moveAll(rows: StepRow[]): void {
+    const { id } = this;
+    const failed = Map.groupBy(this.#failedCommands, (command) => this.#reader.placeOf(command));
+    for (const step of this.#steps) {
+      rows.push({ id, step, failedAttempts: failed.get(step.index)?.length ?? 0 });
+    }
+  }
+}
+
+function bytesOf({ name, called }: Step): number {
+  return STEP_BYTES + name.length + (called?.target?.key?.length ?? 0);
+}
+
+/** Notes for each invocation the commands at which its attempts failed. Its pages are empty. */
+async function* readFailures(
+  scanner: PartitionScanner,
+  filter: ScanFilter,
+  failures: Map<InvocationId, number[]>,
+): AsyncIterable<readonly StepRow[]> {
+  let count = 0;
+  for await (const events of scanner.journalEvents({ ...filter, withRepeats: true })) {
+    for (const { invocationId, failedCommand } of events) {
+      if (failedCommand === undefined) continue;
+      const own = failures.get(invocationId) ?? [];
+      own.push(failedCommand);
+      failures.set(invocationId, own);
+      count++;
+    }
+    if (count > FAILURES_MAX) {
+      const hint = "add a condition such as id = '…'";
+      throw exhausted(`the query reads more than ${FAILURES_MAX} failed attempts; ${hint}`);
+    }
+    yield [];
+  }
+}
+
+function exhausted(text: string): Error {
+  return sqlError("QUERY_FAILED", `Resources exhausted: ${text}`);
+}

@@ -1,0 +1,18 @@
+import type { InboxRow } from "#runtime/partition/index";
+import { columnsOf, PARTITION_KEY, table } from "../table.ts";
+
+export const sysInbox = table<InboxRow>({
+  name: "sys_inbox",
+  description: "One row for each invocation that waits for the invocation that holds its key",
+  columns: columnsOf([
+    [...PARTITION_KEY, "partitionKey"],
+    ["text service_name", "Service of the object", "service"],
+    ["text service_key", "Key of the object", "serviceKey"],
+    ["text id", "Id of the invocation that waits", "invocationId"],
+    ["uint64 sequence_number", "Place in the queue; lower ones come first", "sequence"],
+    // Null in the original too.
+    ["timestamp created_at", "Always null"],
+  ]),
+  pushed: { service: "service_name", serviceKey: "service_key" },
+  scan: ({ scanner }, filter) => scanner.inbox(filter),
+});

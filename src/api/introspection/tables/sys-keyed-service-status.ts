@@ -1,0 +1,15 @@
+import type { LockRow } from "#runtime/partition/index";
+import { columnsOf, PARTITION_KEY, table } from "../table.ts";
+
+export const sysKeyedServiceStatus = table<LockRow>({
+  name: "sys_keyed_service_status",
+  description: "One row for each key that an invocation holds while others wait",
+  columns: columnsOf([
+    [...PARTITION_KEY, "partitionKey"],
+    ["text service_name", "Service of the object", "service"],
+    ["text service_key", "Key of the object", "serviceKey"],
+    ["text invocation_id", "Invocation that holds it", "invocationId"],
+  ]),
+  pushed: { service: "service_name", serviceKey: "service_key" },
+  scan: ({ scanner }, filter) => scanner.locks(filter),
+});

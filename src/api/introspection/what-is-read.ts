@@ -1,0 +1,71 @@
+/** What the audit log says of a statement, in place of its text, which may hold secrets. */
+
+import { FREE_BYTES, takeTurn } from "#platform/listener/body-turns";
+import { TABLES } from "./catalogue.ts";
+
+/** Only words of the catalogue, and names that Stet stores unencrypted anyway. */
+export interface WhatIsRead {
+  readonly tables: readonly string[];
+  /** Of these tables; `*` and those with payloads first. */
+  readonly columns: readonly string[];
+  /** What it compares ids, services, keys and scopes with, such as `service_key=ada`. */
+  readonly names: readonly string[];
+}
+
+const PIECE_LENGTH = 32 * 1024;
+/** A word or a comparison that begins in a piece may end this far behind it. */
+const OVERLAP = 2 * 1024;
+const NAMES_MAX = 100;
+
+const KNOWN: ReadonlySet<string> = new Set([
+  "*",
+  ...[...TABLES.values()].flatMap((table) => [table, ...table.columns].map(({ name }) => name)),
+]);
+const NAMING = /^(?:id|scope|(?:target_)?(?:service_name|service_key|handler_name))$/;
+/** With these flags, `\w` has all letters whose lower case is one of ASCII. */
+const WORD = /\w+|\*(?!\))/giu;
+const LITERAL = /'((?:[^']|''){0,256})'(?!')/g;
+const COMPARED = new RegExp(
+  String.raw`"?\s{0,20}(?:=\s{0,20}${LITERAL.source}|in\s{0,20}\((?:\s{0,20}${LITERAL.source},?)+)`,
+  "iy",
+);
+
+/**
+ * Looks at every word, also in comments and literals. So it may name too many tables, but no way of
+ * writing a statement hides one, and it needs no statement that is valid.
+ */
+export async function whatIsRead(sql: string): Promise<WhatIsRead> {
+  const words = new Set<string>();
+  const names: string[] = [];
+  for (let start = 0; start < sql.length; start += PIECE_LENGTH) {
+    if (sql.length > FREE_BYTES) await takeTurn();
+    // With the character before, the end of a word is not taken for a word.
+    const before = Math.min(start, 1);
+    const piece = sql.slice(start - before, start + PIECE_LENGTH + OVERLAP);
+    for (const { 0: written, index } of piece.matchAll(WORD)) {
+      const word = written.toLowerCase();
+      if (index < before || index >= before + PIECE_LENGTH || !KNOWN.has(word)) continue;
+      words.add(word);
+      if (names.length >= NAMES_MAX || !NAMING.test(word)) continue;
+      names.push(...comparedAt(piece, index + written.length).map((name) => `${word}=${name}`));
+    }
+  }
+  const tables = [...TABLES.values()].filter(({ name }) => words.has(name));
+  const columns = new Set([
+    "*",
+    ...tables.flatMap(({ payloads = [] }) => payloads),
+    ...tables.flatMap((table) => table.columns.map(({ name }) => name)),
+  ]);
+  return {
+    tables: tables.map(({ name }) => name),
+    columns: [...columns].filter((name) => words.has(name)),
+    names: [...new Set(names)],
+  };
+}
+
+/** The literals of `= 'a'` or `IN ('a', 'b')` at a place. */
+function comparedAt(piece: string, at: number): readonly string[] {
+  COMPARED.lastIndex = at;
+  const literals = (COMPARED.exec(piece)?.[0] ?? "").matchAll(LITERAL);
+  return [...literals].map(([, text = ""]) => text.replaceAll("''", "'"));
+}

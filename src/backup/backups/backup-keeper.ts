@@ -1,0 +1,390 @@
+import { pause } from "#async/sleep";
+import type { BackupFailure, BackupStatus, RunningBackup } from "#core/api-types/backups";
+import { ServerError } from "#core/errors/index";
+import { type Catalog, type CatalogEntry, isoTime } from "./backup-format.ts";
+import { type BackupHost, isAutomatic } from "./backup-host.ts";
+import type { CatalogEditor } from "./catalog.ts";
+import { Cutter, requireCuts } from "./cutter.ts";
+import { FolderCare } from "./folder-care.ts";
+import { LogArchiver } from "./log-archiver.ts";
+import { makeBackup } from "./make-backup.ts";
+import { Ownership } from "./ownership.ts";
+import { findExpired, removeBackup, without, withoutRunning } from "./retention.ts";
+
+export interface Order {
+  readonly name: string;
+  readonly isFull: boolean;
+  /** It is made only since the archive has a gap. */
+  readonly isRepair?: true | undefined;
+}
+
+/** Times that a backup is begun, while nodes or the store fail. */
+const ATTEMPTS_MAX = 5;
+const ATTEMPT_PAUSE_MS = 2_000;
+/** Time after a failure before the keeper begins the next backup by itself. */
+const FAILURE_PAUSE_MS = 60_000;
+/** Attempts may each write all data: after those the pause doubles, up to this or the interval. */
+const FAILURE_PAUSE_MS_MAX = 3_600_000;
+/** How long operators are told of a gap, unless one of them asks for a backup. */
+const GAP_REPORT_MS = 24 * 3_600_000;
+
+/**
+ * Makes and removes the backups of the cluster, and archives its log. The node that leads partition
+ * 0 has one, until it stops leading; the next keeper begins again what this one leaves unfinished.
+ */
+export class BackupKeeper {
+  readonly ownership: Ownership;
+  readonly #host: BackupHost;
+  readonly #announce: () => Promise<void>;
+  readonly #editor: CatalogEditor;
+  readonly #cutter: Cutter;
+  readonly #care: FolderCare;
+  readonly #closing = new AbortController();
+  readonly #startMs: number;
+  #archiver: LogArchiver | undefined;
+  #isLoaded = false;
+  #running: RunningBackup | undefined;
+  #runningId: number | undefined;
+  #endedId = 0;
+  #failure: BackupFailure | undefined;
+  #pausedUntilMs = 0;
+  /** Backups that were given up since the last one that has succeeded. */
+  #givenUp = 0;
+  /** The last chain for whose gap this keeper has begun a backup. */
+  #notedChain: number | undefined;
+  /** Nodes that have said that they know nothing of backups. */
+  strangers: readonly number[] = [];
+
+  /** @param announce notes in the store that the cluster works, so that a restored copy waits */
+  constructor(host: BackupHost, announce: () => Promise<void>) {
+    this.#host = host;
+    this.#announce = announce;
+    this.ownership = new Ownership(host);
+    this.#editor = this.ownership.own.editor;
+    this.#cutter = new Cutter(host);
+    const { signal } = this.#closing;
+    this.#care = new FolderCare(host, this.ownership, { signal, announce });
+    this.#startMs = host.clock.nowMs();
+  }
+
+  /** What the other nodes are told; undefined until the keeper has an opinion. */
+  get news() {
+    if (!this.#isLoaded && this.#failure === undefined) return undefined;
+    const { releasedIndexes: released, archivedIndexes: archived } = this.#archiver ?? {};
+    const [runningId, endedId] = [this.#runningId, this.#endedId];
+    return { status: this.status, released, archived, runningId, endedId };
+  }
+
+  get status(): BackupStatus {
+    const { backups, failure, gap } = this.#editor.catalog;
+    const { root, origin, clock } = this.#host;
+    const { isOwner, inherited } = this.ownership;
+    const dueMs = this.#dueMs();
+    const isRecent = clock.nowMs() < Date.parse(gap?.time ?? "") + GAP_REPORT_MS;
+    return {
+      location: this.#host.store.location,
+      intervalMs: dueMs === undefined ? undefined : this.#host.settings.intervalMs,
+      dueAt: dueMs === undefined ? undefined : isoTime(dueMs),
+      count: backups.length,
+      last: backups.at(-1)?.summary,
+      running: this.#running,
+      failure: isOwner === false ? undefined : (this.#failure ?? failure),
+      archive: this.#archiver?.status,
+      gap: isRecent && isOwner !== false ? gap : undefined,
+      isTaken: isOwner === false || undefined,
+      keysFailure: this.#care.keysFailure,
+      inherited:
+        inherited.length === 0
+          ? undefined
+          : {
+              destination: root.location,
+              heir: origin.clusterFingerprint,
+              count: inherited.reduce((sum, { editor }) => sum + editor.catalog.backups.length, 0),
+            },
+    };
+  }
+
+  /** @param applied index of each partition, as far as the nodes have told */
+  tick(applied: readonly number[]): void {
+    const { archiveIntervalMs: intervalMs } = this.#host.settings;
+    const { signal } = this.#closing;
+    // A destroyed key or a revoked token must not wait for the next backup.
+    void this.#care.look();
+    if (this.ownership.isOwner === false) {
+      this.#archiver = undefined;
+      return;
+    }
+    if (intervalMs !== undefined && isAutomatic(this.#host)) {
+      this.#archiver ??= new LogArchiver(this.#host, {
+        intervalMs,
+        signal,
+        cutter: this.#cutter,
+        prepare: () => this.ownership.require(),
+        saveKeys: () => this.ownership.own.newest.save(),
+      });
+      void this.#archiver.tick(applied);
+    }
+    if (this.#host.clock.monotonicMs() < this.#pausedUntilMs) return;
+    this.load().then(
+      () => this.#beginIfDue(),
+      (error: unknown) => this.#fail(nameAt(this.#host.clock.nowMs()), error),
+    );
+  }
+
+  /** A document has changed of which the folders have the newest version. */
+  onDocument(): void {
+    void this.#care.look();
+  }
+
+  /** Resolves when the catalog was read, once. */
+  async load(): Promise<void> {
+    await this.#care.load();
+    if (this.#isLoaded) return;
+    [this.#isLoaded, this.#failure] = [true, undefined];
+    const { running } = this.#editor.catalog;
+    if (running !== undefined && this.ownership.isOwner)
+      this.#begin(running).catch(() => undefined);
+  }
+
+  /** Resolves when the catalog says that the backup is under way. */
+  async create(order: Order): Promise<void> {
+    requireCuts(this.#host.cluster.format);
+    await this.load();
+    if (this.ownership.isOwner === false) await this.ownership.require();
+    // The same request may come again.
+    if (this.#running?.name === order.name) return;
+    this.#requireNoneRunning();
+    if (this.#editor.catalog.backups.some(({ summary }) => summary.name === order.name)) {
+      throw new ServerError("BACKUP_CONFLICT", `There is a backup named "${order.name}" already`);
+    }
+    await this.#begin(order, { gap: undefined });
+  }
+
+  /** Lets this copy of the cluster write to its folder, or to that of another cluster as well. */
+  async takeOver(fingerprint: string | undefined): Promise<void> {
+    await this.load();
+    const { ownership } = this;
+    if (fingerprint !== undefined && fingerprint !== ownership.own.fingerprint) {
+      await ownership.adopt(fingerprint);
+    } else if (ownership.isOwner === false) {
+      await ownership.takeOver();
+      await this.#editor.load();
+      await ownership.own.newest.save(true);
+      // Until then, the newest backup is one of the other copy. An archive makes one by itself.
+      const isArchived = this.#host.settings.archiveIntervalMs && isAutomatic(this.#host);
+      if (!isArchived) await this.create({ name: nameAt(this.#host.clock.nowMs()), isFull: false });
+    }
+    this.#pausedUntilMs = 0;
+    await this.#announce();
+  }
+
+  async delete(name: string): Promise<void> {
+    await this.load();
+    this.#requireNoneRunning();
+    if (this.ownership.isOwner !== undefined) await this.ownership.require();
+    const named = ({ backups }: Catalog) => backups.filter(({ summary }) => summary.name === name);
+    const folder = this.ownership.folders.findLast(
+      ({ editor }) => named(editor.catalog).length > 0,
+    );
+    if (folder === undefined) {
+      throw new ServerError("BACKUP_NOT_FOUND", `There is no backup named "${name}"`);
+    }
+    await folder.editor.edit((catalog) => without(catalog, named(catalog)));
+    this.#care.clean();
+  }
+
+  close(): void {
+    this.#closing.abort();
+  }
+
+  #requireNoneRunning(): void {
+    if (this.#running === undefined) return;
+    throw new ServerError("BACKUP_CONFLICT", `Backup "${this.#running.name}" is under way`);
+  }
+
+  /** Undefined if backups are made only on request. */
+  #dueMs(): number | undefined {
+    const { intervalMs } = this.#host.settings;
+    const isOff = !isAutomatic(this.#host) || this.ownership.isOwner === false;
+    if (intervalMs === undefined || isOff) return undefined;
+    const last = this.#editor.catalog.backups.findLast(({ isRepair }) => !isRepair);
+    const lastMs = last && Date.parse(last.summary.time);
+    // One from the future was made by a node with a wrong clock.
+    const isValid = lastMs !== undefined && lastMs < this.#host.clock.nowMs() + intervalMs;
+    return isValid ? lastMs + intervalMs : this.#startMs;
+  }
+
+  #beginIfDue(): void {
+    const nowMs = this.#host.clock.nowMs();
+    const { backups } = this.#editor.catalog;
+    if (this.#running !== undefined || this.#closing.signal.aborted) return;
+    if (this.ownership.isOwner === false) return;
+    const archiver = this.#archiver;
+    const chain = archiver?.next?.chain;
+    // The archive is about to say where it goes on.
+    if (archiver !== undefined && chain === undefined && !archiver.status.failure) return;
+    const hasBase = chain === undefined || backups.some(({ log }) => log?.chain === chain);
+    const isDue = nowMs >= (this.#dueMs() ?? Number.POSITIVE_INFINITY);
+    if (hasBase && !isDue) return;
+    const name = nameAt(nowMs);
+    if (backups.some(({ summary }) => summary.name === name)) return;
+    const gap = this.#gapBefore(chain);
+    if (gap !== undefined) this.#notedChain = chain;
+    const isRepair = (gap !== undefined && !isDue) || undefined;
+    this.#begin({ name, isFull: false, isRepair }, gap && { gap }).catch(() => undefined);
+  }
+
+  /** The gap that lies before a chain, as long as no backup leads to that. */
+  #gapBefore(chain: number | undefined): Catalog["gap"] {
+    const chains = this.#editor.catalog.backups.flatMap(({ log }) => log?.chain ?? []);
+    if (chain === undefined || chains.length === 0 || chains.includes(chain)) return undefined;
+    const reason = this.#archiver?.gapReason ?? "its last records or its last segment were lost";
+    return { time: isoTime(this.#host.clock.nowMs()), reason };
+  }
+
+  /** Resolves when the catalog says that the backup is under way; it goes on by itself. */
+  async #begin(order: Order, notes: Pick<Catalog, "gap"> = {}): Promise<void> {
+    const { clock, partitions } = this.#host;
+    const partitionCount = partitions.allPartitionIds.length;
+    const startedAt = isoTime(clock.nowMs());
+    this.#running = { name: order.name, startedAt, partitionCount, partitionsDone: 0, bytes: 0 };
+    try {
+      void this.#run(order, await this.#claim(order, notes));
+    } catch (error) {
+      this.#running = undefined;
+      this.#fail(order.name, error);
+      throw error;
+    }
+  }
+
+  async #run(order: Order, claimed: Catalog): Promise<void> {
+    const { signal } = this.#closing;
+    await this.#announce();
+    for (let attempt = 1; !signal.aborted; attempt++) {
+      try {
+        await this.#attempt(order, attempt === 1 ? claimed : await this.#claim(order));
+        break;
+      } catch (error) {
+        // The answer to the last write may be all that was lost.
+        await this.#editor.load().catch(() => undefined);
+        const last = this.#editor.catalog.backups.at(-1);
+        if (last?.summary.name === order.name) {
+          this.#succeed(last);
+          break;
+        }
+        if (attempt < ATTEMPTS_MAX) await pause(this.#host.scheduler, ATTEMPT_PAUSE_MS, signal);
+        else {
+          await this.#giveUp(order, error);
+          break;
+        }
+      }
+    }
+    this.#running = undefined;
+    this.#care.clean();
+  }
+
+  /** Takes the next id. A backup that was under way can no longer be added. */
+  async #claim({ name, isFull, isRepair }: Order, notes = {}): Promise<Catalog> {
+    await this.ownership.require();
+    return this.#editor.edit((catalog) => {
+      this.#closing.signal.throwIfAborted();
+      if (catalog.backups.some(({ summary }) => summary.name === name)) {
+        throw new ServerError("BACKUP_CONFLICT", `There is a backup named "${name}" already`);
+      }
+      const id = Math.max(Math.floor(this.#host.clock.nowMs()), catalog.lastId + 1);
+      const running = { id, name, isFull, isRepair };
+      return { ...withoutRunning(catalog), ...notes, lastId: id, running };
+    });
+  }
+
+  async #attempt(order: Order, { lastId: id, backups }: Catalog): Promise<void> {
+    const { name, isFull, isRepair } = order;
+    const { clock, settings } = this.#host;
+    const parentId = isFull ? undefined : backups.at(-1)?.id;
+    const ended = new AbortController();
+    const started = { ...(this.#running as RunningBackup), partitionsDone: 0, bytes: 0 };
+    [this.#running, this.#runningId] = [started, id];
+    try {
+      const entry = await makeBackup(this.#host, {
+        id,
+        name,
+        parentId,
+        log: this.#archiver?.next,
+        cutter: this.#cutter,
+        isRepair,
+        saveKeys: async () => {
+          await this.ownership.require();
+          return this.ownership.own.newest.save(true);
+        },
+        signal: AbortSignal.any([ended.signal, this.#closing.signal]),
+        onPartition: (bytes) => {
+          started.partitionsDone++;
+          started.bytes += bytes;
+        },
+      }).catch(async (error: unknown) => {
+        ended.abort();
+        await this.#discard(id);
+        throw error;
+      });
+      this.#givenUp = 0;
+      // The archive may have begun anew since this backup was ordered.
+      const isNoted = isRepair || entry.log?.chain === this.#notedChain;
+      const gap = isNoted ? undefined : this.#gapBefore(entry.log?.chain);
+      await this.#editor.edit((catalog) => {
+        if (catalog.backups.some((backup) => backup.id === id)) return catalog;
+        const hasParent = parentId === undefined || catalog.backups.at(-1)?.id === parentId;
+        if (catalog.running?.id !== id || !hasParent) throw new Error("Another node took over");
+        const backups = [...catalog.backups, entry];
+        const added = { ...catalog, backups, running: undefined, failure: undefined };
+        return without(
+          { ...added, gap: gap ?? catalog.gap },
+          findExpired(backups, settings, clock.nowMs()),
+        );
+      });
+      this.#succeed(entry);
+    } finally {
+      ended.abort();
+      [this.#runningId, this.#endedId] = [undefined, id];
+    }
+  }
+
+  #succeed({ summary }: CatalogEntry): void {
+    [this.#failure, this.#pausedUntilMs] = [undefined, 0];
+    this.#host.logger.info("Made a backup", { ...summary });
+    this.#care.expireInherited();
+  }
+
+  async #giveUp({ name }: Order, error: unknown): Promise<void> {
+    const { intervalMs = FAILURE_PAUSE_MS_MAX } = this.#host.settings;
+    const pauseMs = Math.min(FAILURE_PAUSE_MS * 2 ** this.#givenUp++, FAILURE_PAUSE_MS_MAX);
+    const failure = this.#fail(name, error, Math.min(pauseMs, intervalMs));
+    const note = (catalog: Catalog): Catalog => {
+      this.#closing.signal.throwIfAborted();
+      return catalog.running?.name === name ? { ...withoutRunning(catalog), failure } : catalog;
+    };
+    // The store may be what has failed.
+    if (this.ownership.isOwner) await this.#editor.edit(note).catch(() => undefined);
+  }
+
+  #fail(name: string, error: unknown, pauseMs = 0): BackupFailure {
+    const { clock, logger } = this.#host;
+    const hint = this.strangers.map((nodeId) => `. Node ${nodeId} has no backup.destination`);
+    const reason = (error as Error).message + hint.join("");
+    if (!this.#closing.signal.aborted) logger.warn("A backup has failed", { name, reason });
+    this.#pausedUntilMs = clock.monotonicMs() + Math.max(pauseMs, FAILURE_PAUSE_MS);
+    this.#failure = { name, time: isoTime(clock.nowMs()), reason };
+    return this.#failure;
+  }
+
+  /** Removes what an attempt has written, without a write to the catalog: the store may be full. */
+  async #discard(id: number): Promise<void> {
+    if (this.#closing.signal.aborted) return;
+    // What stays, or arrives late, is removed as that of any backup that was given up.
+    await removeBackup(this.#host.store, this.#editor.catalog, id).catch(() => undefined);
+  }
+}
+
+/** Such as `2026-03-01T130500Z`: it sorts by time, and needs no quotes in a shell. */
+export function nameAt(timeMs: number): string {
+  return isoTime(timeMs).replace(/:|\.\d+/g, "");
+}

@@ -1,0 +1,272 @@
+import { z } from "zod";
+import { pause } from "#async/sleep";
+import { Heartbeat } from "#backup/snapshots/index";
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import type { BackupList, BackupName, BackupStatus } from "#core/api-types/backups";
+import { ServerError } from "#core/errors/index";
+import { FOLLOWED_DOCUMENTS } from "#platform/documents/document-table";
+import { notLeader } from "#runtime/partition/inspection/leader-question";
+import { isoTime } from "./backup-format.ts";
+import { type BackupHost, isAutomatic } from "./backup-host.ts";
+import { BackupKeeper, nameAt, type Order } from "./backup-keeper.ts";
+import { readCatalog } from "./catalog.ts";
+import { folderOf, readFolderBook, readOwner } from "./folder-book.ts";
+import { LeaderCall } from "./leader-call.ts";
+import { MoveGate } from "./move-gate.ts";
+import { PartitionWork } from "./partition-work.ts";
+import { describeFolder } from "./restore-point.ts";
+
+/** The node that leads it keeps the backups. */
+const KEEPER_PARTITION = 0;
+const SYNC_SERVICE = "backups.sync";
+/** Time between two cuts while the log is archived, and between two syncs otherwise. */
+const CUT_MS = 1_000;
+const SYNC_MS = 2_000;
+
+const CREATE = new LeaderCall<Order, undefined>("create");
+const DELETE = new LeaderCall<string, undefined>("delete");
+const TAKE_OVER = new LeaderCall<{ fingerprint?: string | undefined }, undefined>("take-over");
+const STATUS = new LeaderCall<null, BackupStatus>("status");
+
+const NAME_RULE = 'up to 64 letters, digits, ".", "_" and "-", and not "latest"';
+const nameSchema = z.string().regex(/^(?!latest$)[A-Za-z0-9][\w.-]{0,63}$/);
+const createSchema = z.object({ name: nameSchema.optional(), isFull: z.boolean().optional() });
+
+const takeOverSchema = z.object({
+  fingerprint: z
+    .string()
+    .regex(/^\d{1,20}$/)
+    .optional(),
+});
+const EXPECTED: Readonly<Record<string, string>> = {
+  name: NAME_RULE,
+  isFull: "true or false",
+  fingerprint: "the number that the folder of a cluster is named by",
+};
+
+/** A partition, how far a node has applied it, and whether a move waits for its next cut. */
+type Progress = [partitionId: number, appliedIndex: number, wantsCut?: boolean];
+type News = Partial<NonNullable<BackupKeeper["news"]>>;
+
+/** The part of backups that every node has: it answers operators and the keeper, or is that. */
+export class BackupNode {
+  readonly #host: BackupHost;
+  readonly #work: PartitionWork;
+  readonly #heartbeat: Heartbeat;
+  readonly #moves: MoveGate;
+  #unwatch: readonly (() => void)[] = [];
+  readonly #closing = new AbortController();
+  readonly #startedAt: string;
+  /** With the leadership that it belongs to. */
+  #keeping: { readonly term: number; readonly keeper: BackupKeeper } | undefined;
+  #status: BackupStatus | undefined;
+  #released: readonly number[] = [];
+
+  constructor(host: BackupHost) {
+    this.#host = host;
+    this.#work = new PartitionWork(host);
+    this.#moves = new MoveGate(host);
+    this.#startedAt = isoTime(host.clock.nowMs());
+    this.#heartbeat = new Heartbeat({
+      ...host,
+      folder: async () => (this.#ownership()?.isOwner === true ? host.store : undefined),
+      inherited: () => this.#ownership()?.inherited.map(({ store }) => store) ?? [],
+      // A node that stops has handed its leadership over, unless it is the last one.
+      isWriting: () => this.#leadingTerm() !== undefined,
+    });
+    this.#answerAsKeeper();
+    this.#answerOperators();
+    host.cluster.calls.register(SYNC_SERVICE, async (payload) =>
+      encodeJson(this.#hear(decodeJson(payload))),
+    );
+  }
+
+  /** As of a few seconds ago. A node that has heard nothing expects a backup since its start. */
+  get status(): BackupStatus {
+    const { store, settings } = this.#host;
+    const intervalMs = isAutomatic(this.#host) ? settings.intervalMs : undefined;
+    const dueAt = intervalMs === undefined ? undefined : this.#startedAt;
+    return this.#status ?? { location: store.location, count: 0, intervalMs, dueAt };
+  }
+
+  /** Index up to which the log of a partition may be cut; undefined if backups have no say. */
+  archivedIndex(partitionId: number): number | undefined {
+    const archived = this.#isArchived() ? (this.#released[partitionId] ?? 0) : undefined;
+    const needed = this.#work.neededIndex(partitionId);
+    return needed === undefined ? archived : Math.min(needed - 1, archived ?? needed);
+  }
+
+  /** Whether a partition that this node leads may lose a replica, and its log with it. */
+  mayShrink(partitionId: number, change: string): boolean {
+    return !this.#isArchived() || this.#moves.isOpen(partitionId, change, this.#status?.archive);
+  }
+
+  start(): void {
+    this.#unwatch = FOLLOWED_DOCUMENTS.map((name) =>
+      this.#host.cluster.metadata.watch(name, () => this.#keeper()?.onDocument()),
+    );
+    void this.#run();
+    this.#heartbeat.start();
+  }
+
+  /** Call it before the store is closed, and `whenIdle` after that. */
+  async close(): Promise<void> {
+    this.#closing.abort();
+    for (const unwatch of this.#unwatch) unwatch();
+    this.#keeping?.keeper.close();
+    await this.#heartbeat.close();
+  }
+
+  /** Resolves when the engine is not read any more. */
+  whenIdle(): Promise<void> {
+    return this.#work.close();
+  }
+
+  async #run(): Promise<void> {
+    const { clock, scheduler, settings } = this.#host;
+    const { signal } = this.#closing;
+    const { archiveIntervalMs } = settings;
+    const tickMs = archiveIntervalMs === undefined ? SYNC_MS : Math.min(CUT_MS, archiveIntervalMs);
+    while (!signal.aborted) {
+      const startMs = clock.monotonicMs();
+      this.#work.hear(undefined, 0);
+      const keeper = this.#keeper();
+      const applied = keeper && (await this.#sync(keeper));
+      if (applied !== undefined && keeper === this.#keeper()) keeper?.tick(applied);
+      await pause(scheduler, Math.max(0, startMs + tickMs - clock.monotonicMs()), signal);
+    }
+  }
+
+  #isArchived(): boolean {
+    const isOn = this.#host.settings.archiveIntervalMs !== undefined && isAutomatic(this.#host);
+    return isOn && this.#status?.isTaken !== true;
+  }
+
+  #ownership() {
+    return this.#keeping?.keeper.ownership;
+  }
+
+  /** Undefined unless this node is the keeper now. */
+  #keeper(): BackupKeeper | undefined {
+    if (this.#closing.signal.aborted) return undefined;
+    const term = this.#leadingTerm();
+    if (term !== this.#keeping?.term) {
+      this.#keeping?.keeper.close();
+      const announce = () => this.#heartbeat.beatNow();
+      this.#keeping =
+        term === undefined ? term : { term, keeper: new BackupKeeper(this.#host, announce) };
+    }
+    return this.#keeping?.keeper;
+  }
+
+  #leadingTerm(): number | undefined {
+    const processor = this.#host.partitions.processor(KEEPER_PARTITION);
+    return processor?.isLeader === true ? processor.log.term : undefined;
+  }
+
+  /** Tells all nodes the news; resolves with the highest applied index of each partition. */
+  async #sync(keeper: BackupKeeper): Promise<number[]> {
+    const { calls, membership } = this.#host.cluster;
+    const news = encodeJson(keeper.news ?? {});
+    const applied: number[] = [];
+    const strangers: number[] = [];
+    const tell = async ({ nodeId }: { readonly nodeId: number }) => {
+      try {
+        const target = { nodeId, service: SYNC_SERVICE };
+        const answer = await calls.call(target, news, { timeoutMs: CUT_MS });
+        for (const [id, index, wantsCut] of decodeJson<Progress[]>(answer)) {
+          // The archiver makes a cut whenever a partition is ahead of the last one.
+          applied[id] = Math.max(wantsCut ? Number.POSITIVE_INFINITY : index, applied[id] ?? 0);
+        }
+      } catch (error) {
+        // A node that cannot be reached hears the next news.
+        if ((error as { code?: string }).code === "SERVICE_UNKNOWN") strangers.push(nodeId);
+      }
+    };
+    const nodes = membership.nodes().filter(({ isAlive }) => isAlive);
+    await Promise.all(nodes.map(tell));
+    keeper.strangers = strangers;
+    return applied;
+  }
+
+  #hear({ status, released, archived = released, runningId, endedId = 0 }: News): Progress[] {
+    const { partitions } = this.#host;
+    this.#status = status ?? this.#status;
+    this.#released = released ?? this.#released;
+    this.#work.hear(runningId, endedId);
+    if (archived !== undefined) this.#moves.archived = archived;
+    return partitions.partitionIds.map((id) => {
+      return [id, partitions.processor(id)?.appliedIndex ?? 0, this.#moves.waitsFor(id)];
+    });
+  }
+
+  #answerAsKeeper(): void {
+    const asKeeper = async <T>(work: (keeper: BackupKeeper) => Promise<T>): Promise<T> => {
+      const keeper = this.#keeper();
+      if (keeper === undefined) throw notLeader(KEEPER_PARTITION);
+      return work(keeper).catch((error: unknown) => {
+        throw keeper === this.#keeper() ? error : notLeader(KEEPER_PARTITION);
+      });
+    };
+    const done = () => undefined;
+    CREATE.answer(this.#host, (order) => asKeeper((keeper) => keeper.create(order).then(done)));
+    DELETE.answer(this.#host, (name) => asKeeper((keeper) => keeper.delete(name).then(done)));
+    TAKE_OVER.answer(this.#host, ({ fingerprint }) =>
+      asKeeper((keeper) => keeper.takeOver(fingerprint).then(done)),
+    );
+    STATUS.answer(this.#host, () =>
+      asKeeper(async (keeper) => {
+        // What is wrong with the store may be in the status already.
+        if (keeper.news === undefined) await keeper.load();
+        return keeper.status;
+      }),
+    );
+  }
+
+  #answerOperators(): void {
+    const host = this.#host;
+    const { calls } = host.cluster;
+    calls.register("backups.create", async (payload) => {
+      const request = parse(createSchema, payload);
+      const { name = nameAt(host.clock.nowMs()), isFull = false } = request;
+      await CREATE.ask(host, KEEPER_PARTITION, { name, isFull });
+      return encodeJson({ name } satisfies BackupName);
+    });
+    calls.register("backups.delete", async (payload) => {
+      const { name } = parse(z.object({ name: nameSchema }), payload);
+      await DELETE.ask(host, KEEPER_PARTITION, name);
+      return encodeJson({ name } satisfies BackupName);
+    });
+    calls.register("backups.takeOver", async (payload) => {
+      await TAKE_OVER.ask(host, KEEPER_PARTITION, parse(takeOverSchema, payload));
+      return encodeJson(await STATUS.ask(host, KEEPER_PARTITION, null));
+    });
+    calls.register("backups.status", async () =>
+      encodeJson(await STATUS.ask(host, KEEPER_PARTITION, null)),
+    );
+    calls.register("backups.list", async () => encodeJson(await listKept(host)));
+  }
+}
+
+async function listKept({ root, store, origin, cluster }: BackupHost): Promise<BackupList> {
+  const { catalog = { ...origin, backups: [] } } = await readCatalog(store);
+  const { book } = await readFolderBook(cluster.metadata);
+  const inherited: BackupList[] = [];
+  for (const fingerprint of new Set(book.inherited?.map((each) => each.fingerprint))) {
+    const store = folderOf(root, fingerprint);
+    const [{ owner }, { catalog }] = [await readOwner(store), await readCatalog(store)];
+    if (catalog === undefined || owner?.clusterFingerprint !== origin.clusterFingerprint) continue;
+    inherited.push(await describeFolder({ store, catalog }));
+  }
+  const own = await describeFolder({ store, catalog });
+  return inherited.length === 0 ? own : { ...own, inherited };
+}
+
+function parse<T>(schema: z.ZodType<T>, payload: Uint8Array): T {
+  const { data, error } = schema.safeParse(decodeJson(payload));
+  if (error === undefined) return data;
+  const field = `${error.issues[0]?.path[0]?.toString() ?? "name"}`;
+  const expected = EXPECTED[field] ?? NAME_RULE;
+  const text = `"${field}" of a backup is ${expected}`;
+  throw new ServerError("INVALID_ARGUMENT", text, { details: { field, expected } });
+}

@@ -1,0 +1,56 @@
+import { assertPresent } from "#base/assert";
+import { encodeJson } from "#base/json-bytes";
+import type { Logger } from "#base/logger";
+import type { ClusterSeed } from "#cluster";
+import { RESTORED_DOCUMENT, type RestoredBackup } from "#core/api-types/backups";
+import { baseBlock } from "#runtime/partition/backup/restore-image";
+import { isoTime } from "./backup-format.ts";
+import { PartSpool } from "./part-spool.ts";
+import { readParts } from "./parts.ts";
+import { readArchived, walkArchive } from "./point-reader.ts";
+import type { RestorePoint } from "./restore-point.ts";
+
+export interface BackupSeedOptions {
+  /** For what waits to be read; it is made only if that is much. */
+  readonly spoolFolder: string;
+  readonly addedDocuments: ClusterSeed["documents"];
+  readonly logger: Logger;
+}
+
+/**
+ * What a new cluster starts with: for each partition its image, and the records up to the cut.
+ * Nothing is read before the first of them is; a node that joins a restored cluster reads none.
+ */
+export function backupSeed(point: RestorePoint, options: BackupSeedOptions): ClusterSeed {
+  const { store, manifest, target, timeMs } = point;
+  const { indexes, terms } = target?.cut ?? manifest.cut;
+  const { name, partitionCount } = manifest.summary;
+  const restored: RestoredBackup = { location: store.location, name, time: isoTime(timeMs) };
+  const report = { name: RESTORED_DOCUMENT, contents: encodeJson(restored) };
+  const spool = new PartSpool(options.spoolFolder);
+  let walking: Promise<ClusterSeed["documents"]> | undefined;
+  let documents: ClusterSeed["documents"] | undefined;
+  return {
+    origin: manifest.clusterFingerprint,
+    formerOrigin: point.formerOrigin,
+    partitionCount,
+    get documents() {
+      const read = assertPresent(documents, "documents are asked for after the images");
+      return [...read, report, ...options.addedDocuments];
+    },
+    partitions: manifest.partitions.map(({ index, image, records }, partitionId) => ({
+      partitionId,
+      index: indexes[partitionId] ?? 0,
+      term: terms[partitionId] ?? 0,
+      async *chunks() {
+        if (walking === undefined) options.logger.info("Restoring a backup", { ...restored });
+        walking ??= walkArchive(point, (parts) => spool.add(parts));
+        documents = await walking;
+        yield baseBlock(index);
+        yield* readParts(store, [...image, ...records]);
+        yield* readArchived(store, spool.take(partitionId));
+        options.logger.info("Read a partition", { partition: partitionId, partitionCount });
+      },
+    })),
+  };
+}

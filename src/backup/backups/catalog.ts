@@ -1,0 +1,120 @@
+/** The list of the backups of a cluster. A backup counts once it is in there. */
+
+import { pause } from "#async/sleep";
+import type { Scheduler } from "#base/clock";
+import { hasCode } from "#core/errors/index";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import {
+  CATALOG_KEY,
+  type Catalog,
+  catalogSchema,
+  decodeFile,
+  encodeFile,
+  getObject,
+  MANIFESTS_FOLDER,
+  type Manifest,
+  manifestSchema,
+  type Origin,
+  readFile,
+} from "./backup-format.ts";
+
+const EDIT_TRIES_MAX = 5;
+const EDIT_PAUSE_MS = 200;
+
+interface StoredCatalog {
+  /** Undefined in a folder without any trace of backups. */
+  readonly catalog: Catalog | undefined;
+  readonly version: string | undefined;
+}
+
+/** Reads the catalog. One that is damaged or missing is made again from the manifests. */
+export async function readCatalog(store: ObjectStore): Promise<StoredCatalog> {
+  const object = await getObject(store, CATALOG_KEY);
+  const version = object?.version;
+  try {
+    if (object) return { catalog: decodeFile(object.bytes, CATALOG_KEY, catalogSchema), version };
+  } catch (error) {
+    if (!hasCode(error, "BACKUP_DAMAGED")) throw error;
+  }
+  let catalog: Catalog | undefined;
+  for (const { key } of await store.list(`${MANIFESTS_FOLDER}/`)) {
+    const manifest = await findManifest(store, key);
+    if (manifest === undefined) continue;
+    const { id, summary, log, isRepair, clusterName, clusterFingerprint } = manifest;
+    const backups = [...(catalog?.backups ?? []), { id, summary, log, isRepair }];
+    catalog = { clusterName, clusterFingerprint, lastId: id, backups, removing: [] };
+  }
+  return { catalog, version };
+}
+
+/** Undefined if it is damaged or missing. */
+export async function findManifest(store: ObjectStore, key: string): Promise<Manifest | undefined> {
+  try {
+    return await readFile(store, key, manifestSchema);
+  } catch (error) {
+    if (hasCode(error, "BACKUP_DAMAGED")) return undefined;
+    throw error;
+  }
+}
+
+/** Changes the catalog by conditional writes, so that two nodes cannot undo each other's work. */
+export class CatalogEditor {
+  readonly #store: ObjectStore;
+  readonly #scheduler: Scheduler;
+  #catalog: Catalog;
+  #version: string | undefined;
+  #queue: Promise<unknown> = Promise.resolve();
+
+  constructor(store: ObjectStore, origin: Origin, scheduler: Scheduler) {
+    this.#store = store;
+    this.#scheduler = scheduler;
+    this.#catalog = { ...origin, lastId: 0, backups: [], removing: [] };
+  }
+
+  /** As it was read or written last. */
+  get catalog(): Catalog {
+    return this.#catalog;
+  }
+
+  get isStored(): boolean {
+    return this.#version !== undefined;
+  }
+
+  load(): Promise<Catalog> {
+    return this.#inTurn(() => this.#load());
+  }
+
+  /**
+   * @param change may throw. It is called again if another write came first; that may have been
+   *        its own, whose answer was lost.
+   */
+  edit(change: (catalog: Catalog) => Catalog): Promise<Catalog> {
+    return this.#inTurn(async () => {
+      for (let tries = 1; ; tries++) {
+        const catalog = change(await this.#load());
+        const replaces = { version: this.#version };
+        try {
+          this.#version = await this.#store.put(CATALOG_KEY, encodeFile(catalog), { replaces });
+          this.#catalog = catalog;
+          return catalog;
+        } catch (error) {
+          if (!hasCode(error, "OBJECT_CHANGED") || tries >= EDIT_TRIES_MAX) throw error;
+          await pause(this.#scheduler, EDIT_PAUSE_MS);
+        }
+      }
+    });
+  }
+
+  async #load(): Promise<Catalog> {
+    const { catalog, version } = await readCatalog(this.#store);
+    this.#version = version;
+    this.#catalog = catalog ?? { ...this.#catalog, backups: [], running: undefined };
+    return this.#catalog;
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#queue.then(work);
+    this.#queue = result.catch(() => undefined);
+    return result;
+  }
+}

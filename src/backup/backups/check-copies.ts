@@ -1,0 +1,86 @@
+/** Any node can read in the store whether the backups have the last change of a document. */
+import { type Metadata, seedOriginOf } from "#cluster";
+import type { FollowedDocumentName } from "#platform/documents/document-table";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import { CLUSTERS_FOLDER, type Origin } from "./backup-format.ts";
+import { readCatalog } from "./catalog.ts";
+import { folderOf, knowsToken, readFolderBook, readOwner } from "./folder-book.ts";
+import { keysIdOf, readFollowed, readNewest } from "./newest-documents.ts";
+import { forAll } from "./parts.ts";
+
+const FOLDERS_AT_ONCE = 8;
+
+/** Where a cluster keeps its backups. */
+export interface BackupPlace {
+  readonly root: ObjectStore;
+  readonly origin: Origin;
+}
+
+/** Folders that the cluster keeps up, by location, with the reason if one is behind. */
+export type KeptCopies = ReadonlyMap<string, string | undefined>;
+
+const MISSING = 'the backups are missing there: mount the folder, or run "stet backup create"';
+
+/** Rejects while the store or the metadata does not answer. */
+export async function checkCopies(
+  { root, origin }: BackupPlace,
+  metadata: Metadata,
+  name: FollowedDocumentName,
+): Promise<KeptCopies> {
+  const { inherited } = (await readFolderBook(metadata)).book;
+  const original = inherited === undefined ? await seedOriginOf(metadata) : undefined;
+  const kept = (inherited ?? []).filter(({ isRemoved }) => !isRemoved);
+  const read = async (fingerprint: string) => {
+    const store = folderOf(root, fingerprint);
+    const reads = [readOwner(store), readCatalog(store), readNewest(store)] as const;
+    const [{ owner }, { catalog }, { documents }] = await Promise.all(reads);
+    return { location: store.location, owner, catalog, documents };
+  };
+  // All at once, so that a slow store answers while the command waits.
+  const [own, replaced, ...others] = await Promise.all([
+    read(origin.clusterFingerprint),
+    original === undefined ? undefined : read(original),
+    ...kept.map(({ fingerprint }) => read(fingerprint)),
+  ]);
+  const { book } = await readFolderBook(metadata);
+  const copies = new Map<string, string | undefined>();
+  if (!knowsToken(book, own.owner)) return copies;
+  const latest = await metadata.get(name);
+  const check = ({ location, documents }: typeof own) => {
+    const stored = documents.find((each) => each.name === name);
+    const isSame = latest === undefined || stored?.contents.equals(latest.contents) === true;
+    copies.set(location, isSame ? undefined : "the cluster has not written the change yet");
+  };
+  // A folder that is not mounted looks empty, and has its backups all the same.
+  if (own.catalog === undefined && own.location in book.tokens) copies.set(own.location, MISSING);
+  else if (own.owner !== undefined || own.catalog !== undefined) check(own);
+  for (const folder of others) {
+    if (folder.owner?.clusterFingerprint === origin.clusterFingerprint) check(folder);
+  }
+  if (replaced?.catalog?.clusterName === origin.clusterName) {
+    copies.set(replaced.location, 'the cluster takes them over after "stet cluster release"');
+  }
+  return copies;
+}
+
+/**
+ * Locations of all folders that have a version of this cluster's keys: its own, and those of any
+ * cluster that it descends from, or that was restored from it.
+ */
+export async function findKeyHolders(
+  { root, origin }: BackupPlace,
+  metadata: Metadata,
+): Promise<string[]> {
+  const id = keysIdOf(await readFollowed(metadata));
+  const names = id === undefined ? [] : await root.listFolders(CLUSTERS_FOLDER);
+  const { inherited = [] } = (await readFolderBook(metadata)).book;
+  // These need not be read, which a slow store would not do in time.
+  const known = [origin.clusterFingerprint, ...inherited.map(({ fingerprint }) => fingerprint)];
+  const found: string[] = [];
+  await forAll(names, FOLDERS_AT_ONCE, async (name) => {
+    const store = folderOf(root, name);
+    const hasKeys = known.includes(name) || keysIdOf((await readNewest(store)).documents) === id;
+    if (hasKeys) found.push(store.location);
+  });
+  return found.sort();
+}

@@ -1,0 +1,34 @@
+/**
+ * Tells whether records continue the history that a cut belongs to. An index alone cannot: a copy
+ * of a disk reaches the same indexes with other records. But the record right behind a cut carries
+ * its number, and no other history has made that number.
+ */
+
+import { decodeRecord } from "#core/records/command-codec";
+import { readEntries } from "#runtime/partition/backup/log-blocks";
+import { readBlocks } from "#runtime/partition-store/index";
+
+/** A cut in the log of one partition. */
+export interface CutMark {
+  readonly number: number;
+  /** The last index before the cut. */
+  readonly index: number;
+}
+
+/**
+ * Whether these blocks of records continue from the cut; undefined if they end before it.
+ *
+ * @throws WireFormatError
+ */
+export async function continuesFrom(
+  { number, index }: CutMark,
+  blocks: Uint8Array,
+): Promise<boolean | undefined> {
+  for await (const block of readBlocks([blocks])) {
+    const entry = readEntries(block).find((each) => each.index > index);
+    if (entry === undefined) continue;
+    const { command } = decodeRecord(entry.data);
+    return entry.index === index + 1 && "cut" in command && command.cut === number;
+  }
+  return undefined;
+}

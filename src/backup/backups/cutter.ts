@@ -1,0 +1,88 @@
+import { readDocuments, versionsOf } from "#backup/snapshots/index";
+import { encodeJson } from "#base/json-bytes";
+import { ServerError } from "#core/errors/index";
+import { allows } from "#core/records/formats";
+import { takesNewest } from "#platform/documents/document-table";
+import { type Cut, encodeDocument } from "./backup-format.ts";
+import type { BackupHost } from "./backup-host.ts";
+import { KEY_DOCUMENT } from "./newest-documents.ts";
+import { MARK } from "./partition-work.ts";
+
+/** The documents of the cluster at a cut. The same object as long as they do not change. */
+export interface CutDocuments {
+  readonly versions: string;
+  readonly bytes: Uint8Array;
+}
+
+export interface WholeCut {
+  readonly cut: Cut;
+  readonly documents: CutDocuments;
+}
+
+/** The number of a cut is a time and a node, so that no two nodes make the same. */
+const NODES = 1_024;
+const TRIES_MAX = 5;
+/** A cut that took longer contains too much of what came after its time: it is made again, once. */
+const SLOW_MS = 1_000;
+
+/** Makes cuts through all partitions, one at a time. */
+export class Cutter {
+  readonly #host: BackupHost;
+  #lastNumber = 0;
+  #documents: CutDocuments | undefined;
+  #queue: Promise<unknown> = Promise.resolve();
+
+  constructor(host: BackupHost) {
+    this.#host = host;
+  }
+
+  /** The cut contains everything that was acknowledged before the call. */
+  make(): Promise<WholeCut> {
+    const made = this.#queue.then(async () => {
+      requireCuts(this.#host.cluster.format);
+      const cut = await this.#mark();
+      // Read after the cut, they know every deployment that an invocation before it has used.
+      await this.#host.cluster.metadata.getLatest(KEY_DOCUMENT);
+      return { cut, documents: await this.documents() };
+    });
+    this.#queue = made.catch(() => undefined);
+    return made;
+  }
+
+  /** As this node knows them. */
+  async documents(): Promise<CutDocuments> {
+    const all = await readDocuments(this.#host.cluster.metadata);
+    const documents = all.filter(({ name }) => !takesNewest(name));
+    const versions = versionsOf(documents);
+    if (this.#documents?.versions !== versions) {
+      this.#documents = { versions, bytes: encodeJson(documents.map(encodeDocument)) };
+    }
+    return this.#documents;
+  }
+
+  async #mark(): Promise<Cut> {
+    const { clock, cluster, partitions } = this.#host;
+    for (let tries = 1; tries <= TRIES_MAX; tries++) {
+      const [timeMs, startMs] = [Math.floor(clock.nowMs()), clock.monotonicMs()];
+      const round = Math.max(timeMs, Math.floor(this.#lastNumber / NODES) + 1);
+      const number = round * NODES + (cluster.membership.self.nodeId % NODES);
+      this.#lastNumber = number;
+      const marks = await Promise.all(
+        partitions.allPartitionIds.map((id) => MARK.ask(this.#host, id, number)),
+      );
+      this.#lastNumber = Math.max(...marks.map((mark) => mark.number));
+      const isSlow = tries === 1 && clock.monotonicMs() - startMs > SLOW_MS;
+      if (this.#lastNumber !== number || isSlow) continue;
+      const [indexes, terms] = [marks.map(({ index }) => index), marks.map(({ term }) => term)];
+      return { number, timeMs, indexes, terms };
+    }
+    throw new Error("Another node makes cuts at the same time");
+  }
+}
+
+/** @throws ServerError `UPGRADE_UNFINISHED` */
+export function requireCuts(format: number): void {
+  if (allows(format, "cuts")) return;
+  const text = 'The cluster makes backups after "stet cluster finish-upgrade"';
+  throw new ServerError("UPGRADE_UNFINISHED", text);
+}

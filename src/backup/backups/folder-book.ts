@@ -1,0 +1,74 @@
+/** What a cluster knows of its folders in the store, and what those say of their owner. */
+
+import { seeBeat } from "#backup/snapshots/index";
+import type { Clock } from "#base/clock";
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import type { Metadata } from "#cluster";
+import { FOLDERS_DOCUMENT, type FolderBook } from "#core/api-types/backups";
+import { hasCode } from "#core/errors/index";
+import { FolderStore } from "#platform/object-store/folder-store";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import {
+  CLUSTERS_FOLDER,
+  decodeFile,
+  getObject,
+  OWNER_KEY,
+  type Owner,
+  ownerSchema,
+} from "./backup-format.ts";
+import { digestKeys } from "./newest-documents.ts";
+
+const EDIT_TRIES_MAX = 5;
+
+export function folderOf(root: ObjectStore, fingerprint: string): ObjectStore {
+  return new FolderStore(root, `${CLUSTERS_FOLDER}/${fingerprint}`);
+}
+
+/** The document that a cluster starts with, which is about to be restored from this folder. */
+export async function firstFolderBook(store: ObjectStore, clock: Clock) {
+  const [heartbeat, keysDigest] = [await seeBeat(store, clock), await digestKeys(store)];
+  return {
+    name: FOLDERS_DOCUMENT,
+    contents: encodeJson({ tokens: {}, heartbeat, keysDigest } satisfies FolderBook),
+  };
+}
+
+export async function readFolderBook(metadata: Pick<Metadata, "getLatest">) {
+  const document = await metadata.getLatest(FOLDERS_DOCUMENT);
+  const book = document === undefined ? { tokens: {} } : decodeJson<FolderBook>(document.contents);
+  return { book: book as FolderBook, version: document?.version ?? 0 };
+}
+
+export async function editFolderBook(
+  metadata: Pick<Metadata, "getLatest" | "put">,
+  change: (book: FolderBook) => FolderBook,
+): Promise<void> {
+  for (let tries = 0; tries < EDIT_TRIES_MAX; tries++) {
+    const { book, version } = await readFolderBook(metadata);
+    if ((await metadata.put(FOLDERS_DOCUMENT, encodeJson(change(book)), version)).isWritten) return;
+  }
+  throw new Error("Another node keeps the backups at the same time");
+}
+
+/** There is no owner if the file is damaged, or only earlier releases have written there. */
+export async function readOwner(
+  store: ObjectStore,
+): Promise<{ readonly owner?: Owner | undefined; readonly version: string | undefined }> {
+  const object = await getObject(store, OWNER_KEY);
+  const version = object?.version;
+  try {
+    return { owner: object && decodeFile(object.bytes, OWNER_KEY, ownerSchema), version };
+  } catch (error) {
+    if (hasCode(error, "BACKUP_DAMAGED")) return { version };
+    throw error;
+  }
+}
+
+/**
+ * Whether this copy of the cluster has written `owner.json` of its own folder last. Read that file
+ * before the book, which gets each token first.
+ */
+export function knowsToken({ tokens }: FolderBook, owner: Owner | undefined): boolean {
+  // Nodes may mount one shared folder under different paths.
+  return owner === undefined || Object.values(tokens).some((each) => each.includes(owner.token));
+}

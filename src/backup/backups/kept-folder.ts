@@ -1,0 +1,53 @@
+import type { ObjectStore } from "#platform/object-store/object-store";
+import { CATALOG_KEY, OWNER_KEY } from "./backup-format.ts";
+import type { BackupHost } from "./backup-host.ts";
+import { CatalogEditor } from "./catalog.ts";
+import { folderOf } from "./folder-book.ts";
+import { NewestCopy } from "./newest-documents.ts";
+import { deleteAll, removeBackup, removeLog } from "./retention.ts";
+
+/** A folder that the keeper looks after: that of its cluster, or an inherited one. */
+export class KeptFolder {
+  readonly fingerprint: string;
+  readonly store: ObjectStore;
+  readonly editor: CatalogEditor;
+  readonly newest: NewestCopy;
+  readonly #isOwn: boolean;
+
+  /** @param confirm resolves if the folder may get other keys and tokens */
+  constructor(host: BackupHost, fingerprint: string, confirm: () => Promise<void>) {
+    const { root, origin, scheduler, cluster } = host;
+    this.fingerprint = fingerprint;
+    this.store = folderOf(root, fingerprint);
+    const named = { ...origin, clusterFingerprint: fingerprint };
+    this.editor = new CatalogEditor(this.store, named, scheduler);
+    this.newest = new NewestCopy(this.store, cluster.metadata, confirm);
+    this.#isOwn = fingerprint === origin.clusterFingerprint;
+  }
+
+  /** Removes the objects that the catalog no longer needs. */
+  async clean(signal: AbortSignal): Promise<void> {
+    const { catalog } = this.editor;
+    for (const id of catalog.removing) {
+      signal.throwIfAborted();
+      await removeBackup(this.store, catalog, id);
+      await this.editor.edit((now) => ({
+        ...now,
+        removing: now.removing.filter((other) => other !== id),
+      }));
+    }
+    signal.throwIfAborted();
+    await removeLog(this.store, this.editor.catalog, this.#isOwn);
+  }
+
+  /** Removes all that is left. The owner goes last, so that an interrupted removal continues. */
+  async remove(): Promise<void> {
+    const last = [CATALOG_KEY, OWNER_KEY];
+    const keys = (await this.store.list("")).map(({ key }) => key);
+    await deleteAll(
+      this.store,
+      keys.filter((key) => !last.includes(key)),
+    );
+    for (const key of last) await this.store.delete(key);
+  }
+}

@@ -1,0 +1,44 @@
+import { decodeJson } from "#base/json-bytes";
+import { hasCode, ServerError } from "#core/errors/index";
+import { notLeader } from "#runtime/partition/inspection/leader-question";
+import type { PartitionProcessor } from "#runtime/partition/processor";
+import type { BackupHost } from "./backup-host.ts";
+
+/** Questions that the leader of a partition answers, each with its request and its answer. */
+export class LeaderCall<Request, Answer> {
+  readonly #name: string;
+
+  constructor(name: string) {
+    this.#name = `backups.${name}`;
+  }
+
+  /** The answer may be asked for twice. Its errors reach the caller with their codes. */
+  answer(
+    { partitions }: Pick<BackupHost, "partitions">,
+    find: (request: Request, processor: PartitionProcessor) => Promise<Answer>,
+  ): void {
+    partitions.addInspector(this.#name, async ({ partitionId }, request) => {
+      const processor = partitions.processor(partitionId);
+      if (processor?.isLeader !== true) throw notLeader(partitionId);
+      try {
+        return { value: await find(request as Request, processor) };
+      } catch (error) {
+        if (!(error instanceof ServerError) || hasCode(error, "PARTITION_NOT_LEADER")) throw error;
+        return { error: { code: error.code, message: error.message } };
+      }
+    });
+  }
+
+  async ask(
+    { partitions }: Pick<BackupHost, "partitions">,
+    partitionId: number,
+    request: Request,
+  ): Promise<Answer> {
+    const bytes = await partitions.inspect({ partitionId, name: this.#name, request });
+    const { value, error } = decodeJson<{ value: Answer; error?: ServerError }>(
+      bytes ?? new Uint8Array(0),
+    );
+    if (error !== undefined) throw new ServerError(error.code, error.message);
+    return value;
+  }
+}

@@ -1,0 +1,244 @@
+import type { ArchiveStatus } from "#core/api-types/backups";
+import { hasCode } from "#core/errors/index";
+import {
+  type Cut,
+  encodeFile,
+  isoTime,
+  type LogPlace,
+  type Part,
+  type Segment,
+  segmentKey,
+  segmentPrefix,
+} from "./backup-format.ts";
+import type { BackupHost } from "./backup-host.ts";
+import type { CutDocuments, Cutter, WholeCut } from "./cutter.ts";
+import { type ArchivedCut, findEnd, listChains } from "./log-chain.ts";
+import { writePart } from "./parts.ts";
+import { type MissingRecords, saveRecords } from "./save-records.ts";
+
+export interface LogArchiverOptions {
+  readonly intervalMs: number;
+  readonly cutter: Cutter;
+  readonly signal: AbortSignal;
+  /** Resolves when the store may be written to. */
+  prepare(): Promise<void>;
+  saveKeys(): Promise<boolean>;
+}
+
+/** An idle cluster makes a cut that often, which shows that nothing has happened until then. */
+const IDLE_CUT_MS = 30_000;
+const CUTS_PER_SEGMENT_MAX = 300;
+/** Cuts that wait for the store; beyond, every other one is dropped. */
+const WAITING_CUTS_MAX = 3_600;
+/** Records of all partitions, and of one, that stand in a segment instead of objects. */
+const INLINE_BYTES = 2 * 1024 * 1024;
+const PARTITION_INLINE_BYTES = 128 * 1024;
+/** A chain whose end is further ahead was written by a node with a wrong clock. */
+const AHEAD_MS_MAX = 60_000;
+/**
+ * How long the archive waits for a replica that may have its records, and a move for the archive.
+ */
+export const PATIENCE_MS = 5 * 60_000;
+
+/** Makes a cut whenever something has happened, and writes the log up to the last one. */
+export class LogArchiver {
+  readonly #host: BackupHost;
+  readonly #options: LogArchiverOptions;
+  #waiting: WholeCut[] = [];
+  #last: (WholeCut & { readonly madeMs: number }) | undefined;
+  /** The end of the chain in the store; undefined while it is unknown. */
+  #end: ArchivedCut | undefined;
+  #documents: CutDocuments | undefined;
+  #isCutting = false;
+  #isWriting = false;
+  #nextWriteMs = 0;
+  #cuttingSinceMs: number | undefined;
+  #missingSinceMs: number | undefined;
+  readonly #failures: { cut?: string | undefined; write?: string | undefined } = {};
+  /**
+   * Up to where nodes may cut their logs. It is one segment behind, since a cut may pass through a
+   * large record that the log has in parts.
+   */
+  releasedIndexes: readonly number[] | undefined;
+  /** Why this archiver has given up a chain last, if it has. */
+  gapReason: string | undefined;
+
+  constructor(host: BackupHost, options: LogArchiverOptions) {
+    this.#host = host;
+    this.#options = options;
+  }
+
+  /** Where the next segment goes; undefined while that is unknown. */
+  get next(): LogPlace | undefined {
+    return this.#end && { chain: this.#end.chain, segment: this.#end.segment + 1 };
+  }
+
+  /** Up to where the store has the log of each partition; undefined while that is unknown. */
+  get archivedIndexes(): readonly number[] | undefined {
+    return this.#end?.cut.indexes;
+  }
+
+  get status(): ArchiveStatus {
+    const sinceMs = this.#waiting[0]?.cut.timeMs ?? this.#cuttingSinceMs;
+    return {
+      until: this.#end && isoTime(this.#end.cut.timeMs),
+      waitingSince: sinceMs === undefined ? undefined : isoTime(sinceMs),
+      failure: this.#failures.cut ?? this.#failures.write,
+    };
+  }
+
+  /** @param applied index of each partition, as far as the nodes have told */
+  async tick(applied: readonly number[]): Promise<void> {
+    if (!this.#isCutting) {
+      this.#isCutting = true;
+      await this.#attempt("cut", () => this.#cut(applied));
+      this.#isCutting = false;
+    }
+    const nowMs = this.#host.clock.monotonicMs();
+    if (this.#isWriting || this.#waiting.length === 0 || nowMs < this.#nextWriteMs) return;
+    this.#isWriting = true;
+    // Ticks are not exact: one that is a little early must not lose its turn.
+    this.#nextWriteMs = nowMs + 0.75 * this.#options.intervalMs;
+    await this.#attempt("write", () => this.#write());
+    this.#isWriting = false;
+  }
+
+  async #attempt(step: "cut" | "write", work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+      this.#failures[step] = undefined;
+    } catch (error) {
+      if (this.#options.signal.aborted) return;
+      if (this.#failures[step] === undefined) {
+        this.#host.logger.warn("The log cannot be archived now", { error });
+      }
+      this.#failures[step] = (error as Error).message;
+    }
+  }
+
+  async #cut(applied: readonly number[]): Promise<void> {
+    const { clock } = this.#host;
+    const { cutter } = this.#options;
+    const last = this.#last;
+    const isIdle =
+      last !== undefined &&
+      clock.monotonicMs() - last.madeMs < IDLE_CUT_MS &&
+      // Behind the cut is only its mark.
+      last.cut.indexes.every((index, partitionId) => applied[partitionId] === index + 1) &&
+      last.documents === (await cutter.documents());
+    if (isIdle) return;
+    this.#cuttingSinceMs ??= clock.nowMs();
+    const made = await cutter.make();
+    this.#cuttingSinceMs = undefined;
+    this.#last = { ...made, madeMs: clock.monotonicMs() };
+    if (this.#waiting.length >= WAITING_CUTS_MAX) {
+      this.#waiting = this.#waiting.filter((_, position) => position % 2 === 0);
+    }
+    this.#waiting.push(made);
+  }
+
+  async #write(): Promise<void> {
+    await this.#options.prepare();
+    const end = this.#end ?? (await this.#findEnd());
+    // The keeper before this one may have written later cuts meanwhile.
+    this.#forget(end?.cut.number ?? 0);
+    const cuts = this.#waiting.slice(0, CUTS_PER_SEGMENT_MAX);
+    const last = cuts.at(-1)?.cut;
+    if (last === undefined) return;
+    if (end !== undefined) {
+      const records = await this.#records(end, last);
+      if (!("reason" in records)) {
+        this.#missingSinceMs = undefined;
+        await this.#put({ chain: end.chain, segment: end.segment + 1 }, { end, cuts, records });
+        return;
+      }
+      // While this node stood still, another keeper may have archived and released the records.
+      const newest = await this.#findEnd();
+      if (newest?.chain !== end.chain || newest.segment !== end.segment) {
+        [this.#end, this.#documents] = [undefined, undefined];
+        return;
+      }
+      this.#giveUp(end, records);
+    }
+    const first = this.#waiting.at(-1) as WholeCut;
+    // Chains sort by their numbers, also after a node with a wrong clock.
+    const chain = Math.max(first.cut.number, (end?.chain ?? 0) + 1);
+    await this.#put({ chain, segment: 0 }, { cuts: [first], records: [] });
+  }
+
+  async #findEnd(): Promise<ArchivedCut | undefined> {
+    const { store } = this.#host;
+    const chain = (await listChains(store)).at(-1);
+    return chain === undefined ? undefined : findEnd(store, chain);
+  }
+
+  /** Has the replicas write their records, unless the chain cannot go on. */
+  async #records(end: ArchivedCut, last: Cut): Promise<Part[][] | MissingRecords> {
+    const { number: cut, indexes, terms, timeMs } = end.cut;
+    if (timeMs > last.timeMs + AHEAD_MS_MAX) {
+      return { reason: "a node with a clock that was ahead has written its end" };
+    }
+    const place = segmentPrefix({ chain: end.chain, segment: end.segment + 1 });
+    const inlineBytesMax = Math.min(PARTITION_INLINE_BYTES, INLINE_BYTES / last.indexes.length);
+    const answers = await Promise.all(
+      last.indexes.map((upTo, partitionId) => {
+        const [after = 0, term = 0] = [indexes[partitionId], terms[partitionId]];
+        const prefix = `${place}-${partitionId}-`;
+        const request = { after, cut, upTo, isFollowed: true, prefix, inlineBytesMax };
+        return saveRecords(this.#host, { partitionId, term }, request);
+      }),
+    );
+    const missing = answers.filter((answer) => "reason" in answer);
+    return missing.find(({ mayAppear }) => !mayAppear) ?? missing[0] ?? (answers as Part[][]);
+  }
+
+  /** Ends a chain; throws as long as it is worth waiting for its records. */
+  #giveUp(end: ArchivedCut, { reason, mayAppear }: MissingRecords): void {
+    const { clock, logger } = this.#host;
+    this.#missingSinceMs ??= clock.monotonicMs();
+    if (mayAppear && clock.monotonicMs() - this.#missingSinceMs < PATIENCE_MS) {
+      throw new Error(`The archive waits: ${reason}`);
+    }
+    this.#missingSinceMs = undefined;
+    const until = isoTime(end.cut.timeMs);
+    this.gapReason = `it ends at ${until}, since ${reason}`;
+    logger.warn("The archive has a gap, and goes on from a new backup", { until, reason });
+  }
+
+  async #put(
+    place: LogPlace,
+    { end, cuts, records }: { end?: ArchivedCut; cuts: readonly WholeCut[]; records: Part[][] },
+  ): Promise<void> {
+    const { store, cluster } = this.#host;
+    const prefix = `${segmentPrefix(place)}-documents-`;
+    const written: Segment["cuts"] = [];
+    let [before, timeMs] = [end && this.#documents, end?.cut.timeMs ?? 0];
+    for (const { cut, documents } of cuts) {
+      const options = { store, prefix, inlineBytesMax: 0 };
+      const part = documents === before ? undefined : await writePart(options, documents.bytes);
+      // Restores search by time, which the clocks of two keepers may disagree about.
+      timeMs = Math.max(timeMs, cut.timeMs);
+      written.push({ ...cut, timeMs, documents: part });
+      before = documents;
+    }
+    const cut = written.at(-1) as Cut;
+    const hasKeys = await this.#options.saveKeys();
+    const after = (end?.cut ?? cut).indexes;
+    const segment: Segment = { format: cluster.format, hasKeys, after, cuts: written, records };
+    this.#options.signal.throwIfAborted();
+    try {
+      await store.put(segmentKey(place), encodeFile(segment), { replaces: { version: undefined } });
+    } catch (error) {
+      // It may be there all the same, or one of another node.
+      [this.#end, this.#documents] = [undefined, undefined];
+      if (hasCode(error, "OBJECT_CHANGED")) return;
+      throw error;
+    }
+    [this.#end, this.#documents, this.releasedIndexes] = [{ ...place, cut }, before, after];
+    this.#forget(cut.number);
+  }
+
+  #forget(number: number): void {
+    this.#waiting = this.#waiting.filter(({ cut }) => cut.number > number);
+  }
+}

@@ -1,0 +1,93 @@
+/** Reads the archived log. A chain is a run of segments without a gap, numbered from 0. */
+import { hasCode, ServerError } from "#core/errors/index";
+import { NEWEST_FORMAT } from "#core/records/formats";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import {
+  type Cut,
+  isoTime,
+  LOG_FOLDER,
+  type LogPlace,
+  readFile,
+  type Segment,
+  segmentKey,
+  segmentOfKey,
+  segmentSchema,
+  tooNew,
+} from "./backup-format.ts";
+
+/** A cut with the segment that it is in. */
+export interface ArchivedCut extends LogPlace {
+  readonly cut: Cut;
+}
+
+/** Oldest first. */
+export async function listChains(store: ObjectStore): Promise<number[]> {
+  const names = await store.listFolders(LOG_FOLDER);
+  const chains = names.map(Number).filter(Number.isSafeInteger);
+  return chains.sort((left, right) => left - right);
+}
+
+export async function readSegment(store: ObjectStore, place: LogPlace): Promise<Segment> {
+  const segment = await readFile(store, segmentKey(place), segmentSchema);
+  if (segment.format > NEWEST_FORMAT) throw tooNew(segmentKey(place));
+  return segment;
+}
+
+/** Number of the last segment of a chain; undefined if it has none. */
+async function findLastSegment(store: ObjectStore, chain: number): Promise<number | undefined> {
+  const folders = await store.listFolders(`${LOG_FOLDER}/${chain}`);
+  for (const folder of folders.toSorted().reverse()) {
+    const objects = await store.list(`${LOG_FOLDER}/${chain}/${folder}/`);
+    const last = objects.findLast(({ key }) => /\/\d+\.json$/.test(key));
+    if (last !== undefined) return segmentOfKey(last.key);
+  }
+  return undefined;
+}
+
+/** The last cut of a chain; undefined if it has none, or its last segment is damaged. */
+export async function findEnd(store: ObjectStore, chain: number): Promise<ArchivedCut | undefined> {
+  const segment = await findLastSegment(store, chain);
+  if (segment === undefined) return undefined;
+  const last = await readSegment(store, { chain, segment }).catch(damageOf);
+  return last instanceof ServerError ? undefined : { chain, segment, cut: last.cuts.at(-1) as Cut };
+}
+
+/** Where a search by time has ended. */
+export interface FoundCut {
+  /** The last cut at or before that time. */
+  readonly found?: ArchivedCut;
+  /** What comes behind it: a later cut, the end of the chain, or a segment that is damaged. */
+  readonly next: "later" | "end" | ServerError;
+}
+
+/** Searches from a segment to the end of its chain. Damage hides only what lies behind it. */
+export async function findCut(store: ObjectStore, from: LogPlace, atMs: number): Promise<FoundCut> {
+  let result: FoundCut = { next: "end" };
+  const last = (await findLastSegment(store, from.chain)) ?? -1;
+  for (let [low, high] = [from.segment, last]; low <= high; ) {
+    const place = { chain: from.chain, segment: Math.floor((low + high) / 2) };
+    const segment = await readSegment(store, place).catch(damageOf);
+    const cuts = segment instanceof ServerError ? [] : segment.cuts;
+    const cut = cuts.findLast(({ timeMs }) => timeMs <= atMs);
+    if (cut === undefined) {
+      result = { ...result, next: segment instanceof ServerError ? segment : "later" };
+      high = place.segment - 1;
+      continue;
+    }
+    result = { ...result, found: { ...place, cut } };
+    if (cut !== cuts.at(-1)) return { ...result, next: "later" };
+    low = place.segment + 1;
+  }
+  return result;
+}
+
+/** Says how far a restore gets in spite of an error. */
+export function readableUntil(error: unknown, timeMs: number): unknown {
+  (error as Error).message += `. The archive could be read up to ${isoTime(timeMs)}`;
+  return error;
+}
+
+function damageOf(error: unknown): ServerError {
+  if (hasCode(error, "BACKUP_DAMAGED")) return error;
+  throw error;
+}

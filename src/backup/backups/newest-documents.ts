@@ -1,0 +1,144 @@
+/**
+ * The documents of which a folder has the newest version, which all of its backups share: a
+ * destroyed key or a revoked token is gone from every one of them.
+ */
+
+import { versionsOf } from "#backup/snapshots/index";
+import { decodeJson } from "#base/json-bytes";
+import type { ClusterSeed, Metadata } from "#cluster";
+import { withNewestWebhooks } from "#connectors/events/index";
+import { hasCode } from "#core/errors/index";
+import {
+  FOLLOWED_DOCUMENTS,
+  type MergedDocumentName,
+  takesNewest,
+} from "#platform/documents/document-table";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import {
+  decodeDocument,
+  decodeFile,
+  documentsSchema,
+  encodeDocument,
+  encodeFile,
+  getObject,
+  KEYS_KEY,
+  sha256Of,
+} from "./backup-format.ts";
+
+type Documents = ClusterSeed["documents"];
+type Merge = (restored: Uint8Array, newest: Uint8Array) => Uint8Array;
+
+export const KEY_DOCUMENT = "schema/keys";
+
+const MERGES: Readonly<Record<string, Merge>> = {
+  "schema/events": withNewestWebhooks,
+} satisfies Record<MergedDocumentName, Merge>;
+
+/** What a restored cluster starts with, given the documents of its moment and the newest ones. */
+export function combineDocuments(restored: Documents, newest: Documents): Documents {
+  const byName = new Map(restored.map(({ name, contents }) => [name, contents]));
+  for (const { name, contents } of newest) {
+    const [merge, before] = [MERGES[name], byName.get(name)];
+    if (merge === undefined) byName.set(name, contents);
+    else if (before !== undefined) byName.set(name, merge(before, contents));
+  }
+  return [...byName].map(([name, contents]) => ({ name, contents }));
+}
+
+/** The documents in `keys.json`; none if it is missing or damaged. */
+export async function readNewest(store: ObjectStore) {
+  const object = await getObject(store, KEYS_KEY);
+  try {
+    const listed = object === undefined ? [] : decodeFile(object.bytes, KEYS_KEY, documentsSchema);
+    return { object, documents: listed.map(decodeDocument) };
+  } catch (error) {
+    if (hasCode(error, "BACKUP_DAMAGED")) return { object, documents: [] };
+    throw error;
+  }
+}
+
+/** Changes with the keys, tokens and revocations of a folder. */
+export async function digestKeys(store: ObjectStore): Promise<string> {
+  const documents = (await readNewest(store)).documents.filter(({ name }) => takesNewest(name));
+  return sha256Of(documents.map(({ name, contents }) => `${name} ${sha256Of(contents)}`).join());
+}
+
+/** Whether the backups of a folder are encrypted with other keys than those of this cluster. */
+export function hasOtherKeys(stored: Documents, own: Documents): boolean {
+  return keysIdOf(stored) !== undefined && keysIdOf(stored) !== keysIdOf(own);
+}
+
+/** The key for receipts, which is made with the others and never changes. */
+export function keysIdOf(documents: Documents): string | undefined {
+  const found = documents.find(({ name }) => name === KEY_DOCUMENT);
+  return found && decodeJson<{ readonly publicKey: string }>(found.contents).publicKey;
+}
+
+/** The scopes whose keys a folder has lost, and this cluster still has. */
+export function findUndestroyed(stored: Documents, own: Documents): string[] {
+  type Book = { readonly destroyed: readonly { readonly scope: string }[] };
+  const scopesOf = (documents: Documents) => {
+    const found = documents.find(({ name }) => name === KEY_DOCUMENT);
+    return new Set(found && decodeJson<Book>(found.contents).destroyed.map(({ scope }) => scope));
+  };
+  return [...scopesOf(stored).difference(scopesOf(own))];
+}
+
+export async function readFollowed(metadata: Pick<Metadata, "get">) {
+  const documents = await Promise.all(FOLLOWED_DOCUMENTS.map((name) => metadata.get(name)));
+  return documents.filter((document) => document !== undefined);
+}
+
+/** Keeps `keys.json` of one folder up to date. */
+export class NewestCopy {
+  readonly #store: ObjectStore;
+  readonly #metadata: Pick<Metadata, "get" | "getLatest">;
+  readonly #prepare: () => Promise<void>;
+  #savedVersions = "";
+  #saving: Promise<unknown> = Promise.resolve();
+
+  /** @param prepare is called before each write, and rejects to prevent it */
+  constructor(
+    store: ObjectStore,
+    metadata: Pick<Metadata, "get" | "getLatest">,
+    prepare: () => Promise<void>,
+  ) {
+    this.#store = store;
+    this.#metadata = metadata;
+    this.#prepare = prepare;
+  }
+
+  /**
+   * Resolves with whether the cluster has any such document, once the store has them.
+   *
+   * @param isChecked looks at the store even if this node has written them
+   */
+  save(isChecked = false): Promise<boolean> {
+    const saved = this.#saving.then(() => this.#save(isChecked));
+    this.#saving = saved.catch(() => undefined);
+    return saved;
+  }
+
+  async #save(isChecked: boolean): Promise<boolean> {
+    const known = await readFollowed(this.#metadata);
+    if (known.length === 0) return false;
+    if (!isChecked && versionsOf(known) === this.#savedVersions) return true;
+    const { object: before, documents: stored } = await readNewest(this.#store);
+    // Read after the copy, they are as new or newer. Versions cannot tell: recoveries reset them.
+    const latest = await readFollowed({ get: (name) => this.#metadata.getLatest(name) });
+    if (hasOtherKeys(stored, latest)) {
+      throw new Error(
+        `The backups in ${this.#store.location} are encrypted with keys that this cluster does ` +
+          "not have. Move that folder elsewhere, or set another backup.destination",
+      );
+    }
+    const file = encodeFile(latest.map(encodeDocument));
+    if (before === undefined || Buffer.compare(before.bytes, file) !== 0) {
+      this.#savedVersions = "";
+      await this.#prepare();
+      await this.#store.put(KEYS_KEY, file, { replaces: { version: before?.version } });
+    }
+    this.#savedVersions = versionsOf(latest);
+    return true;
+  }
+}

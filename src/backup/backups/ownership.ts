@@ -1,0 +1,276 @@
+import { hasStopped } from "#backup/snapshots/index";
+import { seedOriginOf } from "#cluster";
+import type { FolderBook, InheritedFolder } from "#core/api-types/backups";
+import { hasCode, ServerError } from "#core/errors/index";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import { requireConditionalWrites } from "#platform/object-store/probe-conditions";
+import { CLUSTERS_FOLDER, encodeFile, OWNER_KEY, type Owner } from "./backup-format.ts";
+import type { BackupHost } from "./backup-host.ts";
+import { readCatalog } from "./catalog.ts";
+import { editFolderBook, folderOf, knowsToken, readFolderBook, readOwner } from "./folder-book.ts";
+import { KeptFolder } from "./kept-folder.ts";
+import {
+  digestKeys,
+  findUndestroyed,
+  hasOtherKeys,
+  readFollowed,
+  readNewest,
+} from "./newest-documents.ts";
+
+const RENEW_MS = 20_000;
+const TOKEN_BYTES = 12;
+/** Writes of earlier keepers may still arrive. */
+const TOKENS_KEPT = 16;
+const LOCATIONS_KEPT = 32;
+
+/**
+ * Decides which folders the keeper may write to.
+ *
+ * A copy of the disks has the fingerprint of its original, and so the same folder. The keeper
+ * therefore keeps replacing a token there, which it notes in the metadata first. A copy, or a node
+ * that starts from an older disk, finds a token that it does not know, and writes nothing.
+ */
+export class Ownership {
+  readonly own: KeptFolder;
+  /** The folders of the clusters that this one has replaced. */
+  inherited: readonly KeptFolder[] = [];
+  /** Undefined until the store was asked. */
+  isOwner: boolean | undefined;
+  readonly #host: BackupHost;
+  #checkedMs = Number.NEGATIVE_INFINITY;
+  #checking: Promise<void> | undefined;
+  #isProbed = false;
+  /** Why the store has not taken the last token. */
+  #refusal: unknown;
+
+  constructor(host: BackupHost) {
+    this.#host = host;
+    this.own = this.#keep(host.origin.clusterFingerprint);
+  }
+
+  /** Those that the keeper writes to now, the cluster's own one last. */
+  get folders(): readonly KeptFolder[] {
+    return this.isOwner === true ? [...this.inherited, this.own] : [];
+  }
+
+  /** Asks the store, unless it was asked a moment ago; claims a folder that has no owner. */
+  async check(): Promise<void> {
+    if (this.#host.clock.monotonicMs() - this.#checkedMs < RENEW_MS) return;
+    this.#checking ??= this.#renew({ isForced: false }).finally(() => {
+      this.#checking = undefined;
+    });
+    await this.#checking;
+  }
+
+  /** @throws ServerError `BACKUP_FOLDER_TAKEN` */
+  async require(): Promise<void> {
+    await this.check();
+    if (this.isOwner === true) return;
+    const text = `Another copy of this cluster has written to ${this.own.store.location} last`;
+    throw new ServerError("BACKUP_FOLDER_TAKEN", text);
+  }
+
+  /**
+   * Makes this copy the owner of its folder, whoever has written there last.
+   *
+   * @throws ServerError `BACKUP_CONFLICT`
+   */
+  async takeOver(): Promise<void> {
+    await this.#requireSameKeys(this.own.store);
+    await this.#checking?.catch(() => undefined);
+    await this.#renew({ isForced: true });
+  }
+
+  /**
+   * Lets a restored cluster decide, once, whether it replaces its original: it does if that has the
+   * same name and destination, and nothing speaks against it.
+   */
+  async inherit(signal: AbortSignal): Promise<void> {
+    const { root, cluster, origin, logger } = this.#host;
+    const original = await seedOriginOf(cluster.metadata);
+    if (original === undefined) return;
+    const { book } = await readFolderBook(cluster.metadata);
+    if (book.inherited !== undefined) return;
+    const store = folderOf(root, original);
+    const isAdopted = (await readOwner(store)).owner?.clusterFingerprint === this.own.fingerprint;
+    const isNamesake = (await readCatalog(store)).catalog?.clusterName === origin.clusterName;
+    const reason = isNamesake && !isAdopted ? await this.#findObjection(store, book) : undefined;
+    signal.throwIfAborted();
+    if (isAdopted || (isNamesake && reason === undefined)) return this.adopt(original);
+    await editFolderBook(cluster.metadata, (now) => ({ inherited: [], ...now }));
+    if (reason === undefined) return;
+    logger.warn(
+      "This cluster does not inherit the backups of its original. If it replaces that cluster, " +
+        `run "stet backup take-over ${original}"`,
+      { reason },
+    );
+  }
+
+  /**
+   * Takes the folder of another cluster, and all that have the same owner.
+   *
+   * @throws ServerError `BACKUP_NOT_FOUND`, `BACKUP_CONFLICT`, `BACKUP_FOLDER_TAKEN`
+   */
+  async adopt(fingerprint: string): Promise<void> {
+    const { root, cluster, logger } = this.#host;
+    await this.require();
+    // Nodes take a folder of their own without a catalog for one that is not mounted.
+    if (!this.own.editor.isStored) await this.own.editor.edit((catalog) => catalog);
+    const named = folderOf(root, fingerprint);
+    if ((await readCatalog(named)).catalog === undefined) {
+      throw new ServerError("BACKUP_NOT_FOUND", `There are no backups in ${named.location}`);
+    }
+    await this.#requireSameKeys(named);
+    const ownerOf = async (name: string) =>
+      (await readOwner(folderOf(root, name))).owner?.clusterFingerprint ?? name;
+    const owners = [await ownerOf(fingerprint), this.own.fingerprint];
+    const others = (await root.listFolders(CLUSTERS_FOLDER)).filter(
+      (name) => name !== fingerprint && name !== this.own.fingerprint,
+    );
+    const taken: InheritedFolder[] = [];
+    // The named one comes last: until then it tells the next keeper whose folders are meant.
+    for (const name of [...others, fingerprint]) {
+      if (!owners.includes(await ownerOf(name))) continue;
+      const store = folderOf(root, name);
+      await this.#write(store, this.#newToken(), (await readOwner(store)).version);
+      taken.push({ fingerprint: name, location: store.location });
+    }
+    await editFolderBook(cluster.metadata, ({ inherited = [], ...book }) => {
+      const isKnown = (each: InheritedFolder) =>
+        taken.some(({ location }) => location === each.location);
+      return { ...book, inherited: [...inherited.filter((each) => !isKnown(each)), ...taken] };
+    });
+    await this.#findInherited();
+    const locations = taken.map(({ location }) => location);
+    logger.info("This cluster keeps the backups of the one that it replaces", { locations });
+  }
+
+  /** Removes an inherited folder that has no backups any more. */
+  async remove(folder: KeptFolder): Promise<void> {
+    this.inherited = this.inherited.filter((each) => each !== folder);
+    await folder.remove();
+    await editFolderBook(this.#host.cluster.metadata, ({ inherited = [], ...book }) => ({
+      ...book,
+      inherited: inherited.map((each) =>
+        each.fingerprint === folder.fingerprint ? { ...each, isRemoved: true } : each,
+      ),
+    }));
+  }
+
+  /**
+   * Each change of keys or tokens gets a new token before it reaches a folder. So a disk from
+   * before that change cannot undo it there, however young it is.
+   */
+  #keep(fingerprint: string): KeptFolder {
+    return new KeptFolder(this.#host, fingerprint, async () => {
+      await this.#checking?.catch(() => undefined);
+      this.#checkedMs = Number.NEGATIVE_INFINITY;
+      await this.require();
+      if (this.#refusal !== undefined) throw this.#refusal;
+      if (this.folders.some((folder) => folder.fingerprint === fingerprint)) return;
+      throw new Error("This cluster no longer keeps that folder");
+    });
+  }
+
+  async #renew({ isForced }: { readonly isForced: boolean }): Promise<void> {
+    const { cluster, clock, random, logger } = this.#host;
+    const { store } = this.own;
+    const startMs = clock.monotonicMs();
+    const { owner, version } = await readOwner(store);
+    const isKnown = knowsToken((await readFolderBook(cluster.metadata)).book, owner);
+    // A folder that is not mounted keeps its token, which new ones would push out of the book.
+    const isMissing = this.isOwner && !owner && (await readCatalog(store)).catalog === undefined;
+    if (isMissing) await this.#findInherited();
+    else if (isKnown || isForced) {
+      if (!this.#isProbed) await requireConditionalWrites(store, "probes", random);
+      this.#isProbed = true;
+      const token = this.#newToken();
+      await this.#note(isKnown ? owner?.token : undefined, token);
+      this.#refusal = undefined;
+      await this.#write(store, token, version).catch((error: unknown) => {
+        this.#refusal = error;
+        // A store that is full still lets its owner remove backups.
+        if (owner === undefined || !isKnown || hasCode(error, "OBJECT_CHANGED")) throw error;
+      });
+      await this.#findInherited();
+    } else if (this.isOwner !== false) {
+      const fields = { location: store.location };
+      logger.warn("Another copy of this cluster writes its backups there; this one stops", fields);
+    }
+    [this.isOwner, this.#checkedMs] = [isKnown || isForced, startMs];
+  }
+
+  /** The token that the store has stays known until the next one has replaced it there. */
+  #note(stored: string | undefined, next: string): Promise<void> {
+    const { location } = this.own.store;
+    return editFolderBook(this.#host.cluster.metadata, (book) => {
+      const { [location]: known = [], ...others } = book.tokens;
+      const earlier = known.filter((token) => token !== stored).slice(-TOKENS_KEPT);
+      const own = [...earlier, ...(stored === undefined ? [] : [stored]), next];
+      const tokens = [...Object.entries(others).slice(-LOCATIONS_KEPT), [location, own] as const];
+      return { ...book, tokens: Object.fromEntries(tokens) };
+    });
+  }
+
+  async #write(store: ObjectStore, token: string, version: string | undefined): Promise<void> {
+    const restoredFrom = await seedOriginOf(this.#host.cluster.metadata);
+    const owner: Owner = { clusterFingerprint: this.own.fingerprint, token, restoredFrom };
+    await store.put(OWNER_KEY, encodeFile(owner), { replaces: { version } });
+  }
+
+  /** A cluster that has come back may have taken its folder again. */
+  async #findInherited(): Promise<void> {
+    const { book } = await readFolderBook(this.#host.cluster.metadata);
+    const listed = (book.inherited ?? []).filter(({ isRemoved }) => !isRemoved);
+    const found: KeptFolder[] = [];
+    for (const fingerprint of new Set(listed.map((each) => each.fingerprint))) {
+      const known = this.inherited.find((each) => each.fingerprint === fingerprint);
+      const folder = known ?? this.#keep(fingerprint);
+      const { owner } = await readOwner(folder.store);
+      if (owner?.clusterFingerprint !== this.own.fingerprint) continue;
+      if (known === undefined) await folder.editor.load();
+      found.push(folder);
+    }
+    this.inherited = found;
+  }
+
+  /** Why only an operator can give this cluster the folder of its original. */
+  async #findObjection(store: ObjectStore, book: FolderBook): Promise<string | undefined> {
+    if (!(await hasStopped(store, book.heartbeat, this.#host))) return "The original still works";
+    if (book.keysDigest !== undefined && book.keysDigest !== (await digestKeys(store))) {
+      return "The original has changed its keys or tokens since the restore";
+    }
+    if (book.keysDigest === undefined) {
+      // The restore may be long ago, and an original that still works may be down for its upgrade.
+      const last = (await readCatalog(store)).catalog?.backups.at(-1);
+      const [first] = this.own.editor.catalog.backups;
+      if (last && first && last.id > first.id) return "Both have made backups side by side";
+    }
+    return this.#findKeyConflict(store);
+  }
+
+  async #requireSameKeys(store: ObjectStore): Promise<void> {
+    const conflict = await this.#findKeyConflict(store);
+    if (conflict !== undefined) throw new ServerError("BACKUP_CONFLICT", conflict);
+  }
+
+  /** Why the keys of this cluster must not replace those of a folder; undefined if they may. */
+  async #findKeyConflict(store: ObjectStore): Promise<string | undefined> {
+    const { documents } = await readNewest(store);
+    const { metadata } = this.#host.cluster;
+    const own = await readFollowed({ get: (name) => metadata.getLatest(name) });
+    const backups = `The backups in ${store.location}`;
+    if (hasOtherKeys(documents, own)) return `${backups} have the keys of another cluster`;
+    const scopes = findUndestroyed(documents, own);
+    if (scopes.length === 0) return undefined;
+    const more = scopes.length > 1 ? ` and ${scopes.length - 1} more` : "";
+    return (
+      `${backups} would get back the destroyed key of "${scopes[0]}"${more}. Run ` +
+      `"stet keys destroy ${scopes[0]}" in this cluster first, or set another backup.destination`
+    );
+  }
+
+  #newToken(): string {
+    return Buffer.from(this.#host.random.nextBytes(TOKEN_BYTES)).toString("base64url");
+  }
+}

@@ -1,0 +1,238 @@
+/** What nodes do with their replicas for backups and the archive, when the keeper asks. */
+
+import { pause } from "#async/sleep";
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import { ServerError } from "#core/errors/index";
+import { readLog } from "#runtime/partition/backup/read-log";
+import { notLeader } from "#runtime/partition/inspection/leader-question";
+import type { PartitionProcessor } from "#runtime/partition/processor";
+import type { PartitionImage } from "#runtime/partition-store/index";
+import { CATALOG_KEY, type Part, partsPrefix } from "./backup-format.ts";
+import type { BackupHost } from "./backup-host.ts";
+import { readCatalog } from "./catalog.ts";
+import { continuesFrom } from "./cut-marks.ts";
+import { LeaderCall } from "./leader-call.ts";
+import { partBounds } from "./part-bounds.ts";
+import { PartWriter } from "./parts.ts";
+
+interface Place {
+  readonly index: number;
+  readonly term: number;
+}
+
+export interface RecordsRequest {
+  readonly after: number;
+  /** Number of the cut that lies there, if the records have to continue from one. */
+  readonly cut?: number | undefined;
+  readonly upTo: number;
+  readonly isFollowed: boolean;
+  readonly prefix: string;
+  readonly inlineBytesMax: number;
+}
+
+/** Without parts, the log of that replica does not have the records. */
+export interface RecordsAnswer {
+  readonly term: number;
+  readonly parts?: Part[];
+  /** The log has other records behind that index than those of the cut. */
+  readonly isForeign?: true;
+  /** The replica has not applied all of them. */
+  readonly isBehind?: true;
+}
+
+interface PartitionChoice {
+  readonly partitionId: number;
+}
+
+export interface ImageRequest extends PartitionChoice {
+  readonly id: number;
+  /** That `OPEN` has told. If it was asked twice, the node may have a later image by now. */
+  readonly index: number;
+  readonly known: readonly Part[];
+}
+
+/** Passes a cut, and tells the last one: a higher one if another node has made one meanwhile. */
+export const MARK = new LeaderCall<number, Place & { readonly number: number }>("mark");
+/** Writes records to the store. */
+export const RECORDS = new LeaderCall<RecordsRequest, RecordsAnswer>("records");
+/** The same on any node; it answers null without a replica of the partition. */
+export const RECORDS_SERVICE = "backups.records";
+/** Takes an image for the backup with that id. The node keeps it for `IMAGE_SERVICE`. */
+export const OPEN = new LeaderCall<number, Place & { readonly nodeId: number }>("open");
+export const IMAGE_SERVICE = "backups.image";
+
+const RECORDS_PART_BYTES = 4 * 1024 * 1024;
+const IMAGE_INLINE_BYTES = 1024;
+/** An image that the keeper has not spoken of for so long belongs to a backup that was given up. */
+const IMAGE_LEASE_MS = 60_000;
+/** A node that is busier rests after each block of an image, so that calls come first. */
+const BUSY_SHARE = 0.5;
+const REST_MS = 50;
+
+interface OpenImage {
+  readonly id: number;
+  readonly image: PartitionImage;
+  untilMs: number;
+}
+
+export class PartitionWork {
+  readonly #host: BackupHost;
+  /** By partition. */
+  readonly #images = new Map<number, OpenImage>();
+  readonly #running = new Set<Promise<unknown>>();
+  /** The last backup for which this node has looked whether it has the folder of the keeper. */
+  #sharing: { readonly id: number; readonly checked: Promise<void> } | undefined;
+  /** Sum of the applied indexes of this node. */
+  #applied = 0;
+  #isClosed = false;
+
+  constructor(host: BackupHost) {
+    this.#host = host;
+    MARK.answer(host, async (number, processor) => {
+      return { ...(await processor.markCut(number)), term: processor.log.term };
+    });
+    RECORDS.answer(host, (request, processor) =>
+      this.#track(this.#records(request, processor, () => processor.isLeader)),
+    );
+    host.cluster.calls.register(RECORDS_SERVICE, async (payload) => {
+      const { partitionId, ...request } = decodeJson<RecordsRequest & PartitionChoice>(payload);
+      const processor = host.partitions.processor(partitionId);
+      if (processor === undefined || processor.isQuarantined) return encodeJson(null);
+      const isThere = () => host.partitions.processor(partitionId) === processor;
+      const range = { ...request, isFollowed: false };
+      return encodeJson(await this.#track(this.#records(range, processor, isThere)));
+    });
+    OPEN.answer(host, (id, processor) => this.#track(this.#open(id, processor)));
+    host.cluster.calls.register(IMAGE_SERVICE, async (payload, _node, call) => {
+      const caller = new AbortController();
+      call.onAbandoned(() => caller.abort());
+      return encodeJson(await this.#track(this.#write(decodeJson(payload), caller.signal)));
+    });
+  }
+
+  /** Index of the image of a partition that waits here: the records behind it are needed. */
+  neededIndex(partitionId: number): number | undefined {
+    return this.#images.get(partitionId)?.image.index;
+  }
+
+  /** The keeper says which backup is under way, and up to which id none is any more. */
+  hear(runningId: number | undefined, endedId: number): void {
+    const nowMs = this.#host.clock.monotonicMs();
+    for (const open of this.#images.values()) {
+      if (open.id === runningId) open.untilMs = nowMs + IMAGE_LEASE_MS;
+    }
+    this.#drop(({ id, untilMs }) => id <= endedId || untilMs < nowMs);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#drop(() => true);
+    while (this.#running.size > 0) await Promise.all(this.#running);
+  }
+
+  async #records(
+    request: RecordsRequest,
+    processor: PartitionProcessor,
+    mayGoOn: () => boolean,
+  ): Promise<RecordsAnswer> {
+    const { store, scheduler } = this.#host;
+    const { term } = processor.log;
+    if (request.upTo > processor.log.appliedIndex) return { term, isBehind: true };
+    const writer = new PartWriter({ ...request, store });
+    let mark =
+      request.cut === undefined ? undefined : { number: request.cut, index: request.after };
+    let isFirst = true;
+    for (const block of readLog(processor, request)) {
+      if (block === undefined) return { term };
+      const continues = mark && (await continuesFrom(mark, block));
+      if (continues === false) break;
+      if (continues === true) mark = undefined;
+      if (writer.bytes >= RECORDS_PART_BYTES) await writer.endPart();
+      writer.add(block);
+      if (!isFirst) await pause(scheduler, 0);
+      isFirst = false;
+      if (this.#isClosed || !mayGoOn()) throw notLeader(processor.partitionId);
+    }
+    return mark === undefined ? { term, parts: await writer.finish() } : { term, isForeign: true };
+  }
+
+  async #open(id: number, processor: PartitionProcessor) {
+    const { partitionId, log } = processor;
+    if (this.#sharing?.id !== id) this.#sharing = { id, checked: requireShared(this.#host, id) };
+    await this.#sharing.checked;
+    if (this.#isClosed || !processor.isLeader) throw notLeader(partitionId);
+    const { term } = log;
+    const image = await processor.snapshot();
+    const before = this.#images.get(partitionId);
+    if (this.#isClosed || (before !== undefined && before.id > id)) {
+      await image.close();
+      throw notLeader(partitionId);
+    }
+    this.#drop((open) => open === before);
+    const untilMs = this.#host.clock.monotonicMs() + IMAGE_LEASE_MS;
+    this.#images.set(partitionId, { id, image, untilMs });
+    return { nodeId: this.#host.cluster.membership.self.nodeId, index: image.index, term };
+  }
+
+  async #write(request: ImageRequest, signal: AbortSignal): Promise<Part[]> {
+    const { id, partitionId, index, known } = request;
+    const { store, scheduler, busyShare } = this.#host;
+    const open = this.#images.get(partitionId);
+    if (open?.id !== id || open.image.index !== index) {
+      throw new Error(`The image of partition ${partitionId} is gone`);
+    }
+    this.#images.delete(partitionId);
+    const prefix = partsPrefix(partitionId, id);
+    const writer = new PartWriter({ store, prefix, known, inlineBytesMax: IMAGE_INLINE_BYTES });
+    try {
+      for await (const { bytes, endsPart } of open.image.blocks(partBounds())) {
+        if (signal.aborted || this.#isClosed) throw new Error("A node has stopped");
+        writer.add(bytes);
+        if (endsPart) await writer.endPart();
+        if (this.#hasCalls() && busyShare() > BUSY_SHARE) await pause(scheduler, REST_MS);
+      }
+    } finally {
+      await open.image.close();
+    }
+    return writer.finish();
+  }
+
+  /** Whether records were applied since the last look: else the backup is what keeps it busy. */
+  #hasCalls(): boolean {
+    const { partitions } = this.#host;
+    const before = this.#applied;
+    this.#applied = 0;
+    for (const id of partitions.partitionIds) {
+      this.#applied += partitions.processor(id)?.appliedIndex ?? 0;
+    }
+    return this.#applied !== before;
+  }
+
+  #drop(isUseless: (open: OpenImage) => boolean): void {
+    for (const [partitionId, open] of this.#images) {
+      if (!isUseless(open)) continue;
+      this.#images.delete(partitionId);
+      void this.#track(open.image.close());
+    }
+  }
+
+  /** The engine stays open until it has ended. */
+  #track<T>(work: Promise<T>): Promise<T> {
+    const forget = () => this.#running.delete(ended);
+    const ended: Promise<unknown> = work.then(forget, forget);
+    this.#running.add(ended);
+    return work;
+  }
+}
+
+/** Nothing is written where the keeper, whose catalog names the backup, could not remove it. */
+async function requireShared({ store, cluster }: BackupHost, id: number): Promise<void> {
+  const { catalog } = await readCatalog(store);
+  if (catalog !== undefined && catalog.lastId >= id) return;
+  throw new ServerError(
+    "OBJECT_STORE_REFUSED",
+    `Node ${cluster.membership.self.nodeId} does not find this backup in ${store.location}. All ` +
+      "nodes need the same backup.destination, and a folder has to be shared",
+    { details: { location: store.location, key: CATALOG_KEY } },
+  );
+}

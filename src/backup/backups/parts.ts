@@ -1,0 +1,138 @@
+/** Streams of bytes as parts in the store. */
+import { subtle } from "node:crypto";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import { damaged, getObject, type Part, sha256Of } from "./backup-format.ts";
+
+/** Parts that are on their way to the store, or from it, for one stream. */
+const PARTS_AT_ONCE = 4;
+const POOLED_BYTES_MIN = 128 * 1024;
+
+export interface PartWriterOptions {
+  readonly store: ObjectStore;
+  /** Start of the keys; the checksum follows. */
+  readonly prefix: string;
+  /** Parts up to this size are no objects. */
+  readonly inlineBytesMax: number;
+  /** Objects that are there already, and are named again instead of written. */
+  readonly known?: readonly Part[];
+}
+
+/** Writes one part after the other, while the caller makes the next ones. */
+export class PartWriter {
+  readonly #options: PartWriterOptions;
+  readonly #known = new Map<string, Part>();
+  readonly #parts: Promise<Part>[] = [];
+  #pieces: Uint8Array[] = [];
+  #bytes = 0;
+
+  constructor(options: PartWriterOptions) {
+    this.#options = options;
+    for (const part of options.known ?? []) if ("key" in part) this.#known.set(part.sha256, part);
+  }
+
+  /** Of the part that is being made. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  add(piece: Uint8Array): void {
+    this.#pieces.push(piece);
+    this.#bytes += piece.length;
+  }
+
+  /** Resolves when there is room for another part. */
+  async endPart(): Promise<void> {
+    if (this.#bytes === 0) return;
+    this.#parts.push(started(this.#write(Buffer.concat(this.#pieces))));
+    [this.#pieces, this.#bytes] = [[], 0];
+    await this.#parts.at(-PARTS_AT_ONCE);
+  }
+
+  /** Resolves when all parts are durable. */
+  async finish(): Promise<Part[]> {
+    await this.endPart();
+    return Promise.all(this.#parts);
+  }
+
+  async #write(bytes: Buffer): Promise<Part> {
+    const { store, prefix, inlineBytesMax } = this.#options;
+    if (bytes.length <= inlineBytesMax) return { base64: bytes.toString("base64") };
+    const sha256 = await checksumOf(bytes, store);
+    const known = this.#known.get(sha256);
+    if (known !== undefined) return known;
+    const key = prefix + sha256;
+    await store.put(key, bytes, { sha256 });
+    return { key, bytes: bytes.length, sha256 };
+  }
+}
+
+/** Large parts are hashed in the thread pool, so that a backup or a restore uses several cores. */
+async function checksumOf(bytes: Uint8Array, { isSimulated }: ObjectStore): Promise<string> {
+  if (bytes.length < POOLED_BYTES_MIN || isSimulated) return sha256Of(bytes);
+  const digest = await subtle.digest("SHA-256", bytes as Uint8Array<ArrayBuffer>);
+  return Buffer.from(digest).toString("hex");
+}
+
+/** Writes bytes as one part. */
+export async function writePart(options: PartWriterOptions, bytes: Uint8Array): Promise<Part> {
+  const writer = new PartWriter(options);
+  writer.add(bytes);
+  const [part = { base64: "" }] = await writer.finish();
+  return part;
+}
+
+/** @throws ServerError `BACKUP_DAMAGED`, or the store's error */
+export async function readPart(store: ObjectStore, part: Part): Promise<Uint8Array> {
+  if (!("key" in part)) return Buffer.from(part.base64, "base64");
+  const object = await getObject(store, part.key, part.bytes);
+  if (object === undefined) throw damaged(part.key, "it is missing");
+  const sha256 = await checksumOf(object.bytes, store);
+  if (sha256 !== part.sha256) throw damaged(part.key, "its checksum is wrong");
+  return object.bytes;
+}
+
+export function readParts(
+  store: ObjectStore,
+  parts: Iterable<Part> | AsyncIterable<Part>,
+): AsyncGenerator<Uint8Array> {
+  return inOrder(parts, PARTS_AT_ONCE, (part) => readPart(store, part));
+}
+
+/** The results for all items in their order, while the work for the next ones is under way. */
+export async function* inOrder<Item, Result>(
+  items: Iterable<Item> | AsyncIterable<Item>,
+  atOnce: number,
+  work: (item: Item) => Promise<Result>,
+): AsyncGenerator<Result> {
+  const running: Promise<Result>[] = [];
+  for await (const item of items) {
+    running.push(started(work(item)));
+    if (running.length >= atOnce) yield await (running.shift() as Promise<Result>);
+  }
+  for (const result of running) yield await result;
+}
+
+/** Does the work for all items, some at a time. */
+export async function forAll<Item>(
+  items: Iterable<Item>,
+  atOnce: number,
+  work: (item: Item) => Promise<void>,
+): Promise<void> {
+  for await (const _ of inOrder(items, atOnce, work));
+}
+
+/** Work that is awaited later, unless something else fails first. */
+function started<T>(work: Promise<T>): Promise<T> {
+  work.catch(() => undefined);
+  return work;
+}
+
+export function bytesOf(parts: readonly Part[]): number {
+  const sizeOf = (part: Part) =>
+    "key" in part ? part.bytes : Buffer.byteLength(part.base64, "base64");
+  return parts.reduce((sum, part) => sum + sizeOf(part), 0);
+}
+
+export function keysOf(parts: readonly Part[]): string[] {
+  return parts.flatMap((part) => ("key" in part ? [part.key] : []));
+}

@@ -1,0 +1,113 @@
+/** Reads what a restore point consists of. */
+import { decodeJson } from "#base/json-bytes";
+import type { ClusterSeed } from "#cluster";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import {
+  type Cut,
+  damaged,
+  decodeDocument,
+  documentsSchema,
+  getObject,
+  KEYS_KEY,
+  type Part,
+  readFile,
+  type Segment,
+  segmentKey,
+} from "./backup-format.ts";
+import { type CutMark, continuesFrom } from "./cut-marks.ts";
+import { readableUntil, readSegment } from "./log-chain.ts";
+import { combineDocuments } from "./newest-documents.ts";
+import { inOrder, readPart } from "./parts.ts";
+import type { RestorePoint } from "./restore-point.ts";
+
+const SEGMENTS_AT_ONCE = 16;
+const PARTS_AT_ONCE = 4;
+
+/** Where the records of a segment have to join those before them. */
+interface Joint extends CutMark {
+  readonly key: string;
+  readonly timeMs: number;
+}
+
+/** The first part of a partition in a segment says where it joins. */
+export type ArchivedPart = Part & { readonly joint?: Joint };
+
+/**
+ * Walks the archive from the backup to the wanted cut, and checks that it has no gap.
+ *
+ * @param onRecords gets the next parts of each partition, segment by segment
+ * @returns the documents of the cluster at that cut
+ */
+export async function walkArchive(
+  { store, manifest, target }: RestorePoint,
+  onRecords: (records: readonly (readonly ArchivedPart[])[]) => Promise<void>,
+): Promise<ClusterSeed["documents"]> {
+  let { documents, hasKeys, cut: reached } = manifest;
+  const first = manifest.log?.segment ?? 0;
+  const places = Array.from({ length: target ? target.segment - first + 1 : 0 }, (_, offset) => {
+    return { chain: target?.chain ?? 0, segment: first + offset };
+  });
+  const segments = inOrder(places, SEGMENTS_AT_ONCE, async (place) => {
+    return { place, segment: await readSegment(store, place) };
+  });
+  try {
+    for await (const { place, segment } of segments) {
+      const last = segment.cuts.at(-1) as Cut;
+      if (last.number <= reached.number) continue;
+      if (segment.after.some((after, id) => after > (reached.indexes[id] ?? 0))) {
+        throw damaged(segmentKey(place), "records before it are missing");
+      }
+      for (const cut of segment.cuts) {
+        const counts = cut.number > reached.number && cut.number <= (target?.cut.number ?? 0);
+        if (counts) documents = cut.documents ?? documents;
+      }
+      await onRecords(withJoints(segment, reached, segmentKey(place)));
+      hasKeys ||= segment.hasKeys;
+      reached = last;
+    }
+  } catch (error) {
+    throw readableUntil(error, reached.timeMs);
+  }
+  const listed = documentsSchema.parse(decodeJson(await readPart(store, documents)));
+  // A cluster that was protected later is restored protected.
+  const isProtected = hasKeys || (await getObject(store, KEYS_KEY)) !== undefined;
+  const keys = isProtected ? await readFile(store, KEYS_KEY, documentsSchema) : [];
+  return combineDocuments(listed.map(decodeDocument), keys.map(decodeDocument));
+}
+
+/**
+ * Reads the parts that `walkArchive` has named for a partition, in their order.
+ *
+ * @throws ServerError `BACKUP_DAMAGED` where the records of another history follow
+ */
+export async function* readArchived(
+  store: ObjectStore,
+  parts: Iterable<ArchivedPart> | AsyncIterable<ArchivedPart>,
+): AsyncGenerator<Uint8Array> {
+  const read = async (part: ArchivedPart) => [part.joint, await readPart(store, part)] as const;
+  let open: Joint | undefined;
+  for await (const [joint, bytes] of inOrder(parts, PARTS_AT_ONCE, read)) {
+    if (open !== undefined && joint !== undefined) throw spliced(open);
+    open ??= joint;
+    const continues = open && (await continuesFrom(open, bytes));
+    if (open !== undefined && continues === false) throw spliced(open);
+    if (continues === true) open = undefined;
+    yield bytes;
+  }
+  if (open !== undefined) throw spliced(open);
+}
+
+function withJoints({ records }: Segment, before: Cut, key: string): ArchivedPart[][] {
+  const { number, timeMs, indexes } = before;
+  return records.map(([first = { base64: "" }, ...others], partitionId) => {
+    const joint = { number, index: indexes[partitionId] ?? 0, key, timeMs };
+    return [{ ...first, joint }, ...others];
+  });
+}
+
+function spliced({ key, timeMs }: Joint): unknown {
+  const reason =
+    "its records do not continue those before it. A copy of the cluster, or a node with an older " +
+    "disk, has written to this archive";
+  return readableUntil(damaged(key, reason), timeMs);
+}

@@ -1,0 +1,201 @@
+/** What a place has, and which backup and moment a restore takes from there. It only reads. */
+
+import type { BackupList, RestoreWindow } from "#core/api-types/backups";
+import { ServerError } from "#core/errors/index";
+import { NEWEST_FORMAT } from "#core/records/formats";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import {
+  type Catalog,
+  type CatalogEntry,
+  CLUSTERS_FOLDER,
+  isoTime,
+  type Manifest,
+  manifestKey,
+  manifestSchema,
+  type Origin,
+  readFile,
+  tooNew,
+} from "./backup-format.ts";
+import { readCatalog } from "./catalog.ts";
+import { folderOf, readOwner } from "./folder-book.ts";
+import { type ArchivedCut, findCut, findEnd, readableUntil } from "./log-chain.ts";
+
+/** The folder of one cluster. */
+interface BackupFolder {
+  readonly store: ObjectStore;
+  readonly catalog: Origin & Pick<Catalog, "backups">;
+}
+
+/** With neither, the newest moment. */
+export interface RestoreWish {
+  /** A backup, or `latest`; without a time, the moment of the backup itself. */
+  readonly name?: string | undefined;
+  readonly atMs?: number | undefined;
+  /** Only the backups of the cluster with this fingerprint, and those that it has inherited. */
+  readonly heir?: string | undefined;
+}
+
+export interface RestorePoint {
+  /** The folder of the cluster. */
+  readonly store: ObjectStore;
+  readonly manifest: Manifest;
+  /** The cut that the archived log leads to; undefined for that of the backup. */
+  readonly target: ArchivedCut | undefined;
+  readonly timeMs: number;
+  /** Fingerprint of the cluster that the owner of the folder was restored from. */
+  readonly formerOrigin?: string | undefined;
+}
+
+/** Cuts are about a second apart: a moment so shortly after the last one is that one. */
+const NEAR_MS = 1_000;
+const NAMED_MAX = 5;
+/** Chains of the archive that are searched for a moment. */
+const BASES_MAX = 4;
+
+/** The backups of every cluster at a destination, or of the one whose folder that is. */
+export async function listBackups(root: ObjectStore): Promise<BackupList[]> {
+  return Promise.all((await findFolders(root)).map(describeFolder));
+}
+
+export async function describeFolder({ store, catalog }: BackupFolder): Promise<BackupList> {
+  const windows: RestoreWindow[] = [];
+  for (const [chain, [first]] of Map.groupBy(catalog.backups, ({ log }) => log?.chain)) {
+    const end = chain === undefined ? chain : await findEnd(store, chain);
+    if (first === undefined || end === undefined || end.cut.timeMs <= timeOf(first)) continue;
+    windows.push({ from: first.summary.time, until: isoTime(end.cut.timeMs) });
+  }
+  const { clusterName, clusterFingerprint } = catalog;
+  const backups = catalog.backups.map(({ summary }) => summary);
+  return { location: store.location, clusterName, clusterFingerprint, backups, windows };
+}
+
+/**
+ * @throws ServerError `BACKUP_NOT_FOUND`, `BACKUP_AMBIGUOUS`, `BACKUP_DAMAGED`, `BACKUP_TOO_NEW`,
+ *         or the store's error
+ */
+export async function chooseRestorePoint(
+  root: ObjectStore,
+  wish: RestoreWish,
+): Promise<RestorePoint> {
+  const all = await Promise.all((await findFolders(root)).map(withOwner));
+  const folders = all.filter(({ heir }) => heir === (wish.heir ?? heir));
+  const byHeir = Map.groupBy(folders, ({ heir }) => heir).values();
+  const points = (await Promise.all(byHeir.map((each) => findAmongHeirs(each, wish)))).flat();
+  const [point] = points;
+  if (point === undefined)
+    throw notFound(root, await Promise.all(folders.map(describeFolder)), wish);
+  if (points.length === 1) return point;
+  const choices = points.map(({ store, manifest, timeMs }) => {
+    return `"${store.location}" (cluster "${manifest.clusterName}", as of ${isoTime(timeMs)})`;
+  });
+  throw new ServerError(
+    "BACKUP_AMBIGUOUS",
+    `${points.length} clusters have such a backup in ${root.location}. Restore from one of ` +
+      choices.join(", "),
+  );
+}
+
+async function withOwner(folder: BackupFolder) {
+  const { owner } = await readOwner(folder.store);
+  const heir = owner?.clusterFingerprint ?? folder.catalog.clusterFingerprint;
+  return { ...folder, heir, formerOrigin: owner?.restoredFrom };
+}
+
+/**
+ * Searches the folders of one cluster and of those that it has replaced. The latest of them that
+ * has the moment counts; a name has to be in only one.
+ */
+async function findAmongHeirs(
+  folders: readonly Awaited<ReturnType<typeof withOwner>>[],
+  wish: RestoreWish,
+): Promise<RestorePoint[]> {
+  const ageOf = ({ catalog, heir }: (typeof folders)[number]) =>
+    catalog.clusterFingerprint === heir ? Number.MAX_SAFE_INTEGER : (catalog.backups[0]?.id ?? 0);
+  const points: RestorePoint[] = [];
+  for (const folder of folders.toSorted((left, right) => ageOf(right) - ageOf(left))) {
+    const point = await findPoint(folder, wish);
+    if (point !== undefined) points.push({ ...point, formerOrigin: folder.formerOrigin });
+    if (point !== undefined && (wish.name ?? "latest") === "latest") break;
+  }
+  return points;
+}
+
+async function findFolders(root: ObjectStore): Promise<BackupFolder[]> {
+  const read = async (store: ObjectStore) => {
+    const { catalog } = await readCatalog(store);
+    return catalog === undefined ? [] : [{ store, catalog }];
+  };
+  const own = await read(root);
+  if (own.length > 0) return own;
+  const names = await root.listFolders(CLUSTERS_FOLDER);
+  const stores = names.map((name) => folderOf(root, name));
+  return (await Promise.all(stores.map(read))).flat();
+}
+
+async function findPoint(
+  { store, catalog }: BackupFolder,
+  { name = "latest", atMs }: RestoreWish,
+): Promise<RestorePoint | undefined> {
+  const named = catalog.backups.filter(({ summary }) => name === "latest" || summary.name === name);
+  const isEarlier = (entry: CatalogEntry) => atMs === undefined || timeOf(entry) <= atMs;
+  // People copy times without their milliseconds.
+  const isMeant = (entry: CatalogEntry) => timeOf(entry) - (timeOf(entry) % 1_000) === atMs;
+  // A backup that was made while the archive failed has no place in it; one before it may have.
+  const bases = [...Map.groupBy(named.filter(isEarlier), ({ log }) => log?.chain).values()]
+    .map((entries) => entries.at(-1) as CatalogEntry)
+    .sort((left, right) => right.id - left.id)
+    .slice(0, BASES_MAX);
+  const isFollowed = name === "latest" || atMs !== undefined;
+  let best: RestorePoint | undefined;
+  for (const base of bases) {
+    const point = await pointFrom(store, base, { atMs, isFollowed });
+    if (point !== undefined && point.timeMs > (best?.timeMs ?? 0)) best = point;
+    if (point !== undefined && base.log !== undefined) break;
+  }
+  const meant = named.find(isMeant);
+  return best ?? (meant && (await pointFrom(store, meant, { atMs, isFollowed: false })));
+}
+
+/** @param isFollowed whether the archived log is applied to the backup */
+async function pointFrom(
+  store: ObjectStore,
+  base: CatalogEntry,
+  { atMs, isFollowed }: { readonly atMs: number | undefined; readonly isFollowed: boolean },
+): Promise<RestorePoint | undefined> {
+  const untilMs = atMs ?? Number.POSITIVE_INFINITY;
+  const key = manifestKey(base.id);
+  const manifest = await readFile(store, key, manifestSchema);
+  if (manifest.summary.format > NEWEST_FORMAT) throw tooNew(key);
+  const log = isFollowed ? manifest.log : undefined;
+  const { found, next = "end" } = (log && (await findCut(store, log, untilMs))) ?? {};
+  const target = found !== undefined && found.cut.number > manifest.cut.number ? found : undefined;
+  const timeMs = Math.max(manifest.cut.timeMs, target?.cut.timeMs ?? 0);
+  const point = { store, manifest, target, timeMs };
+  if (next === "later" || untilMs < timeMs + NEAR_MS) return point;
+  if (next !== "end") throw readableUntil(next, timeMs);
+  return atMs === undefined ? point : undefined;
+}
+
+function notFound(root: ObjectStore, lists: readonly BackupList[], wish: RestoreWish): ServerError {
+  const backups = lists.flatMap((list) => list.backups);
+  if (backups.length === 0) {
+    return new ServerError("BACKUP_NOT_FOUND", `There is no backup in ${root.location}`);
+  }
+  const { name = "latest", atMs } = wish;
+  const named = name === "latest" ? "" : ` named "${name}"`;
+  const reaching = atMs === undefined ? "" : ` that reaches ${isoTime(atMs)}`;
+  const distance = (time: string) => Math.abs(Date.parse(time) - (atMs ?? Number.MAX_SAFE_INTEGER));
+  const nearest = backups.toSorted((left, right) => distance(left.time) - distance(right.time));
+  const names = nearest.slice(0, NAMED_MAX).map(({ name, time }) => `"${name}" (${time})`);
+  const windows = lists.flatMap((list) => list.windows).slice(-NAMED_MAX);
+  const periods = windows.map(({ from, until }) => `, or any moment from ${from} to ${until}`);
+  return new ServerError(
+    "BACKUP_NOT_FOUND",
+    `There is no backup${named}${reaching} in ${root.location}. You can restore ` +
+      `${names.join(", ")}${periods.join("")}`,
+  );
+}
+
+function timeOf({ summary }: CatalogEntry): number {
+  return Date.parse(summary.time);
+}

@@ -1,0 +1,108 @@
+/** Which backups go, and removing their objects. */
+import type { ObjectStore } from "#platform/object-store/object-store";
+import {
+  type Catalog,
+  type CatalogEntry,
+  LOG_FOLDER,
+  manifestKey,
+  manifestSchema,
+  PARTS_FOLDER,
+  partsPrefix,
+  readFile,
+  segmentOfKey,
+} from "./backup-format.ts";
+import type { BackupSettings } from "./backup-host.ts";
+import { findManifest } from "./catalog.ts";
+import { listChains } from "./log-chain.ts";
+import { partsOf } from "./make-backup.ts";
+import { forAll, keysOf } from "./parts.ts";
+
+/** A catalog has no more, whatever their age. */
+const BACKUPS_MAX = 10_000;
+const DELETES_AT_ONCE = 8;
+
+/** The backups that need not be kept, of those given from the oldest to the newest. */
+export function findExpired(
+  backups: readonly CatalogEntry[],
+  { keptCount, keptMs, archiveIntervalMs }: BackupSettings,
+  nowMs: number,
+): readonly CatalogEntry[] {
+  const isOld = ({ summary }: CatalogEntry) => Date.parse(summary.time) <= nowMs - (keptMs ?? 0);
+  // The newest old one stays: the period begins with it. If it has no place in the archive, the
+  // moments after it are reached from the last one that has.
+  const isBase = (entry: CatalogEntry) => isOld(entry) && entry.log !== undefined;
+  const begins = archiveIntervalMs !== undefined && backups.some(isBase) ? isBase : isOld;
+  const byAge = keptMs === undefined ? backups.length : backups.findLastIndex(begins);
+  // Repairs of the archive come on top of the backups that the user has asked for.
+  const oldestKept = backups.filter(({ isRepair }) => !isRepair).at(-keptCount);
+  const count = Math.min(oldestKept === undefined ? 0 : backups.indexOf(oldestKept), byAge);
+  return backups.slice(0, Math.max(0, count, backups.length - BACKUPS_MAX));
+}
+
+export function without(catalog: Catalog, gone: readonly CatalogEntry[]): Catalog {
+  const ids = new Set(gone.map(({ id }) => id));
+  return {
+    ...catalog,
+    backups: catalog.backups.filter(({ id }) => !ids.has(id)),
+    removing: [...new Set([...catalog.removing, ...ids])],
+  };
+}
+
+export function withoutRunning({ running, ...catalog }: Catalog): Catalog {
+  return running ? { ...catalog, removing: [...catalog.removing, running.id] } : catalog;
+}
+
+/**
+ * Removes the objects of a backup that the catalog does not have.
+ *
+ * A backup shares parts only with the one before it. So a part that neither of its neighbours has
+ * is in no other backup, and no later one will take it up.
+ */
+export async function removeBackup(
+  store: ObjectStore,
+  { backups }: Catalog,
+  id: number,
+): Promise<void> {
+  const manifest = await findManifest(store, manifestKey(id));
+  const keys = new Set(manifest && keysOf(partsOf(manifest)));
+  // An attempt that has failed has parts, and no manifest.
+  for (const folder of manifest === undefined ? await store.listFolders(PARTS_FOLDER) : []) {
+    for (const { key } of await store.list(partsPrefix(folder, id))) keys.add(key);
+  }
+  const neighbours = [backups.findLast((it) => it.id < id), backups.find((it) => it.id > id)];
+  for (const entry of keys.size === 0 ? [] : neighbours) {
+    const other = entry && (await readFile(store, manifestKey(entry.id), manifestSchema));
+    for (const key of other === undefined ? [] : keysOf(partsOf(other))) keys.delete(key);
+  }
+  await deleteAll(store, keys);
+  await store.delete(manifestKey(id));
+}
+
+/**
+ * Removes the archived log that no backup leads to.
+ *
+ * @param isGrowing the newest chain keeps its end
+ */
+export async function removeLog(
+  store: ObjectStore,
+  { backups }: Catalog,
+  isGrowing: boolean,
+): Promise<void> {
+  const chains = await listChains(store);
+  for (const chain of chains) {
+    const first = backups.find(({ log }) => log?.chain === chain)?.log?.segment;
+    // The backup that it starts from may be under way.
+    if (first === undefined && isGrowing && chain === chains.at(-1)) continue;
+    const keptFrom = first === undefined ? Number.POSITIVE_INFINITY : first - 1;
+    for (const folder of await store.listFolders(`${LOG_FOLDER}/${chain}`)) {
+      if (Number(folder) >= keptFrom) continue;
+      const objects = await store.list(`${LOG_FOLDER}/${chain}/${folder}/`);
+      const keys = objects.map(({ key }) => key).filter((key) => segmentOfKey(key) < keptFrom);
+      await deleteAll(store, keys);
+    }
+  }
+}
+
+export async function deleteAll(store: ObjectStore, keys: Iterable<string>): Promise<void> {
+  await forAll(keys, DELETES_AT_ONCE, (key) => store.delete(key));
+}

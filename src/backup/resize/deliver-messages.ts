@@ -1,0 +1,72 @@
+/**
+ * Empties the outboxes before rows move. A message does not say who sent it, so it has no new
+ * partition; and in any outbox, a later message of its sender could overtake it.
+ */
+
+import { messageBytesOf } from "#core/records/command-kinds";
+import { NEWEST_FORMAT } from "#core/records/formats";
+import { type RecordPosition, receiverOf } from "#core/state-machine/index";
+import { applyRecord } from "#runtime/partition/backup/restore-image";
+import {
+  cacheRooms,
+  PartitionStore,
+  PartitionTables,
+  StoreFlusher,
+} from "#runtime/partition-store/index";
+import { partitionIn, partitionOf, type Side } from "./transfer.ts";
+
+/** Bytes of messages between two writes, and what each counts beside its value. */
+const UNWRITTEN_BYTES_MAX = 8 * 1024 * 1024;
+const MESSAGE_BYTES = 4_096;
+
+export interface Delivery {
+  /** Above all logs. All messages share it, as those of one record do. */
+  readonly position: RecordPosition;
+  readonly timeMs: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+/**
+ * Applies all waiting messages, and those that they cause, as a paused cluster would: receivers
+ * drop what they have applied before. This ends, since no handler runs.
+ */
+export async function deliverMessages(side: Side, delivery: Delivery): Promise<void> {
+  const { engine, partitionCount } = side;
+  const { position, timeMs, signal } = delivery;
+  const shared = { rooms: cacheRooms(), format: () => NEWEST_FORMAT };
+  const flusher = new StoreFlusher(engine);
+  const stores: PartitionStore[] = [];
+  for (let partitionId = 0; partitionId < partitionCount; partitionId++) {
+    const store = await PartitionStore.open({ ...shared, ...partitionIn(side, partitionId) });
+    flusher.add(store);
+    stores.push(store);
+  }
+  const sentUpTo = stores.map(({ outboxNumbers }) => outboxNumbers.outboxTruncatedTo);
+
+  const sendAll = async ({ partitionId: producer, outboxNumbers }: PartitionStore) => {
+    const from = (sentUpTo[producer] as number) + 1;
+    sentUpTo[producer] = outboxNumbers.outboxSequence;
+    await flusher.flush();
+    let bytes = 0;
+    for await (const item of new PartitionTables(engine, producer).outbox(from)) {
+      signal?.throwIfAborted();
+      const receiver = stores[partitionOf(side, receiverOf(item.message))] as PartitionStore;
+      const command = { kind: "deliver", producer, items: [item] } as const;
+      await applyRecord(
+        receiver,
+        { timeMs, command },
+        { position, index: receiver.appliedIndex + 1 },
+      );
+      bytes += MESSAGE_BYTES + messageBytesOf(item.message);
+      if (bytes < UNWRITTEN_BYTES_MAX) continue;
+      await flusher.flush();
+      bytes = 0;
+    }
+  };
+  const hasUnsent = ({ partitionId, outboxNumbers }: PartitionStore) =>
+    outboxNumbers.outboxSequence > (sentUpTo[partitionId] as number);
+  while (stores.some(hasUnsent)) {
+    for (const store of stores.filter(hasUnsent)) await sendAll(store);
+  }
+  await flusher.flush();
+}

@@ -1,0 +1,165 @@
+/**
+ * The change feed. Each change moves with its key, gets a number above all old ones, and keeps its
+ * id. A destination has one position per partition, so the changes are put in this order: first
+ * those that were exported, then the others, each by time. The export then goes on exactly. Kafka
+ * goes on before the first change that it lacks, and may get some again.
+ */
+import type { Logger } from "#base/logger";
+import { decode, encode } from "#base/wire-codec";
+import { ServerError } from "#core/errors/index";
+import { partitionKeyOf } from "#core/model/index";
+import { changeHeadCodec, changeRowCodec } from "#core/records/change-codec";
+import {
+  type Change,
+  type ChangeLogHead,
+  type ChangeLogSettings,
+  type ChangePosition,
+  type ChangeSegment,
+  endOfChanges,
+  nextRow,
+  segmentsWith,
+} from "#core/state-machine/index";
+import {
+  concat,
+  instancePartitionKey,
+  prefixEnd,
+  sequenceKey,
+  TABLES,
+  tablePrefix,
+  uint64Key,
+} from "#runtime/partition-store/keys";
+import { readRows, type Side, type Transfer } from "./transfer.ts";
+
+/** Names of the destinations that the feed has now. Positions of former ones are forgotten. */
+export interface Destinations {
+  readonly kafka: string | undefined;
+  readonly export: string | undefined;
+}
+
+/** The feed of the old partitions. */
+export interface OldFeed {
+  /** The head with the latest settings. */
+  readonly latest: ChangeLogHead;
+  /** By partition. One that had not got this feed yet is left out, as its changes would go. */
+  readonly heads: ReadonlyMap<number, ChangeLogHead>;
+  /** The highest number of any change. */
+  readonly lastNumber: number;
+  readonly destinations: Destinations;
+}
+
+/**
+ * Undefined if the feed has never been on.
+ *
+ * @throws ServerError `INVALID_ARGUMENT` if a destination has lost changes
+ */
+export async function readFeed(
+  { engine, partitionCount }: Side,
+  destinations: Destinations,
+  logger: Logger,
+): Promise<OldFeed | undefined> {
+  const all: [number, ChangeLogHead][] = [];
+  for (let source = 0; source < partitionCount; source++) {
+    const stored = await engine.get(tablePrefix(source, TABLES.changeHead));
+    if (stored !== undefined) all.push([source, decode(changeHeadCodec, stored)]);
+  }
+  const [latest] = all
+    .map(([, head]) => head)
+    .sort((left, right) => right.revision - left.revision);
+  if (latest === undefined) return undefined;
+  const heads = new Map(
+    all.filter(([, head]) => head.settings?.feedId === latest.settings?.feedId),
+  );
+  for (const [source, { sinks, start }] of heads) {
+    for (const { name, position, plannedUpTo } of sinks) {
+      if (name !== destinations.kafka && name !== destinations.export) continue;
+      if (position.number < start.number) throw hasLost(name);
+      if (plannedUpTo === undefined) continue;
+      const file = `${source}-${`${position.number + 1}`.padStart(12, "0")}-*.parquet`;
+      const text = "The change feed exports these changes again: delete this file if it exists";
+      logger.warn(text, { destination: name, file });
+    }
+  }
+  const lastNumber = Math.max(...all.map(([, head]) => endOfChanges(head).number));
+  return { latest, heads, lastNumber, destinations };
+}
+
+/** Positions cannot say that changes are missing in the middle of a partition. */
+function hasLost(destination: string): ServerError {
+  const field = "worker.snapshots.restore-partitions";
+  return new ServerError(
+    "INVALID_ARGUMENT",
+    `In this backup, the change feed has lost changes that ${destination} had not got, so the ` +
+      `number of partitions cannot change. Restore it without ${field}, ` +
+      'run "stet change-feed skip-lost", make a new backup, and restore that one',
+    { details: { field } },
+  );
+}
+
+/** Changes wait here for their numbers, sorted by their keys; no number begins like this. */
+function waitingPrefix(target: number): Uint8Array {
+  return concat(tablePrefix(target, TABLES.change), Uint8Array.of(0xff));
+}
+
+/** Brings the changes of an old partition to their new ones, where they wait. */
+export async function moveChanges(transfer: Transfer, source: number, feed: OldFeed) {
+  const head = feed.heads.get(source);
+  if (head === undefined) return;
+  const upTo = (name: string | undefined) =>
+    head.sinks.find((sink) => sink.name === name)?.position.number ?? 0;
+  const [exported, published] = [upTo(feed.destinations.export), upTo(feed.destinations.kafka)];
+  // A clock that stepped back must not change the order.
+  let latestMs = 0;
+  for await (const { value } of transfer.rows(source, TABLES.change)) {
+    const row = decode(changeRowCodec, value);
+    const { number, mark, origin = { partition: source, number, mark } } = row;
+    latestMs = Math.max(latestMs, Math.floor(row.timeMs));
+    const key = concat(
+      waitingPrefix(transfer.targetOf(keyOf(row.change))),
+      Uint8Array.of(number > exported ? 1 : 0),
+      ...[latestMs, source, number].map(uint64Key),
+      Uint8Array.of(number > published ? 1 : 0),
+    );
+    await transfer.put(key, encode(changeRowCodec, { ...row, origin }));
+  }
+}
+
+function keyOf(change: Change): bigint {
+  if (change.kind === "completed") return partitionKeyOf(change.invocationId);
+  return instancePartitionKey(change.instance);
+}
+
+/** Numbers the changes that wait in a new partition, and writes its head. */
+export async function mergeChanges(transfer: Transfer, target: number, feed: OldFeed) {
+  const { latest, lastNumber, destinations } = feed;
+  const settings = latest.settings && withNewShare(latest.settings, transfer);
+  const start = { number: lastNumber, mark: 0 };
+  const prefix = waitingPrefix(target);
+  const stops: { export?: ChangePosition; kafka?: ChangePosition } = {};
+  let segments: readonly ChangeSegment[] = [];
+  let end: ChangePosition = start;
+  for await (const { key, value } of readRows(transfer.to.engine, prefix)) {
+    if (key[prefix.length] === 1) stops.export ??= end;
+    if (key.at(-1) === 1) stops.kafka ??= end;
+    const { change, timeMs: nowMs, origin } = decode(changeRowCodec, value);
+    const row = { ...nextRow(end, change, { nowMs, logIndex: origin?.mark ?? 0 }), origin };
+    if (settings !== undefined) segments = segmentsWith(segments, row, settings);
+    end = { number: row.number, mark: row.mark };
+    const numbered = sequenceKey(tablePrefix(target, TABLES.change), row.number);
+    await transfer.put(numbered, encode(changeRowCodec, row));
+  }
+  const sinks = (["kafka", "export"] as const).flatMap((kind) => {
+    const name = destinations[kind];
+    return name === undefined ? [] : { name, position: stops[kind] ?? end, plannedUpTo: undefined };
+  });
+  const head = { revision: latest.revision, settings, start, segments, sinks };
+  await transfer.write((batch) => {
+    batch.deleteRange(prefix, prefixEnd(prefix));
+    batch.put(tablePrefix(target, TABLES.changeHead), encode(changeHeadCodec, head));
+  });
+}
+
+/** All partitions together keep as many bytes as before. */
+function withNewShare(settings: ChangeLogSettings, { from, to }: Transfer): ChangeLogSettings {
+  const bytesMax = Math.ceil((settings.bytesMax * from.partitionCount) / to.partitionCount);
+  return { ...settings, bytesMax };
+}

@@ -1,0 +1,48 @@
+/** The numbers and rules with which a new partition starts. */
+
+import { isSameBook } from "#core/records/row-codec";
+import { type PartitionRule, QUEUE_MARK } from "#core/state-machine/index";
+import { type Facts, INITIAL_FACTS } from "#runtime/partition-store/facts";
+
+/** Pauses no queue, and is in no rule book: so the first leader proposes the cluster's book. */
+const OUTDATED: PartitionRule = { kind: "pause", path: QUEUE_MARK };
+
+/** Every field is named here, so that a new one needs a decision. */
+export function mergeFacts(
+  sources: readonly Facts[],
+  { appliedIndex, sequence }: Pick<Facts, "appliedIndex" | "sequence">,
+): Facts & Record<keyof Facts, unknown> {
+  const called = sources.flatMap(({ schedulesCalledUpToMs }) => schedulesCalledUpToMs ?? []);
+  const purged = sources.flatMap(({ purgedUpToMs }) => purgedUpToMs ?? []);
+  return {
+    formatVersion: INITIAL_FACTS.formatVersion,
+    minReaderVersion: INITIAL_FACTS.minReaderVersion,
+    appliedIndex,
+    sequence,
+    outboxSequence: 0,
+    outboxTruncatedTo: 0,
+    // A place in the old log. The new cluster makes its own backups.
+    cut: undefined,
+    rules: mergeRules(sources.map(({ rules }) => rules)),
+    schedulesCalledUpToMs: called.length === 0 ? undefined : Math.max(...called),
+    purgedUpToMs: purged.length === 0 ? undefined : Math.max(...purged),
+  };
+}
+
+/**
+ * The books differ if a change had not reached all partitions at the cut. Then the rules of all of
+ * them apply until the leader proposes the present book, which starts the waiters that it frees.
+ */
+function mergeRules(books: readonly (readonly PartitionRule[])[]): readonly PartitionRule[] {
+  const [first = []] = books;
+  if (books.every((book) => isSameBook(book, first))) return first;
+  const all = new Map([...books.flat(), OUTDATED].map((rule) => [nameOf(rule), rule]));
+  const isLast = ({ kind }: PartitionRule) => Number(kind === "lineage");
+  return [...all.values()].sort((left, right) => isLast(left) - isLast(right));
+}
+
+function nameOf(rule: PartitionRule): string {
+  if (rule.kind === "lineage") return rule.kind;
+  if (rule.kind === "event") return `event ${rule.name}`;
+  return rule.kind === "limit" ? `limit ${rule.pattern}` : `pause ${rule.path}`;
+}

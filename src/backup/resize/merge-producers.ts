@@ -1,0 +1,99 @@
+/**
+ * Offsets of subscriptions. The old partitions of a new one have each reached their own offset of a
+ * stream: the highest would lose records, the lowest repeat some. So the new partition notes which
+ * of its keys are behind.
+ */
+import { decode, encode } from "#base/wire-codec";
+import { producerRowCodec } from "#core/records/producer-codec";
+import {
+  LISTED,
+  type ProducerRow,
+  type RangeBehind,
+  resumeOffsetOf,
+  type StreamMark,
+  type TakenMark,
+} from "#core/state-machine/index";
+import { equalKeyRange, type PartitionKeyRange } from "#partitioning";
+import {
+  concat,
+  readTextKey,
+  TABLE_PREFIX_BYTES,
+  TABLES,
+  tablePrefix,
+  textKey,
+} from "#runtime/partition-store/keys";
+import type { Transfer } from "./transfer.ts";
+
+/** What an old partition brings into a new one. */
+interface Share {
+  readonly keys: PartitionKeyRange;
+  readonly rows: ReadonlyMap<string, ProducerRow>;
+}
+
+export async function mergeProducers(transfer: Transfer, target: number): Promise<void> {
+  const own = equalKeyRange(target, transfer.to.partitionCount);
+  const shares: Share[] = [];
+  for (const source of transfer.sourcesOf(target)) {
+    const rows = new Map<string, ProducerRow>();
+    for await (const { key, value } of transfer.rows(source, TABLES.producer)) {
+      rows.set(readTextKey(key.subarray(TABLE_PREFIX_BYTES)), decode(producerRowCodec, value));
+    }
+    shares.push({ keys: clip(equalKeyRange(source, transfer.from.partitionCount), own), rows });
+  }
+  for (const id of new Set(shares.flatMap(({ rows }) => [...rows.keys()]))) {
+    const row = mergeRows(shares, id);
+    const key = concat(tablePrefix(target, TABLES.producer), textKey(id));
+    if (row !== undefined) await transfer.put(key, encode(producerRowCodec, row));
+  }
+}
+
+/** The latest epoch counts; undefined if a partition knows that the subscription was deleted. */
+function mergeRows(shares: readonly Share[], id: string): ProducerRow | undefined {
+  const epoch = Math.max(...shares.map(({ rows }) => rows.get(id)?.epoch ?? 0));
+  const isDeleted = ({ rows }: Share) => !rows.has(id) && (rows.get(LISTED)?.epoch ?? 0) >= epoch;
+  if (shares.some(isDeleted)) return undefined;
+  const parts = shares.map(({ keys, rows }) => {
+    const row = rows.get(id);
+    return { keys, ...(row?.epoch === epoch ? row : { streams: [], floors: [] }) };
+  });
+  const streams = latestOfEach(parts.flatMap((part) => part.streams)).map((latest) => {
+    const ranges = parts.flatMap((part) => rangesOf(part.keys, findLike(part.streams, latest)));
+    return { ...latest, behind: ranges.filter(({ nextOffset }) => nextOffset <= latest.offset) };
+  });
+  // A restored source reads on from the lowest offset that any partition is complete up to.
+  const floors = latestOfEach(parts.flatMap((part) => part.floors)).flatMap((latest) => {
+    const offsets = parts.flatMap(
+      (part) =>
+        resumeOffsetOf(findLike(part.streams, latest), findLike(part.floors, latest)?.offset) ?? [],
+    );
+    return offsets.length < parts.length ? [] : { ...latest, offset: Math.min(...offsets) };
+  });
+  return { epoch, streams, floors };
+}
+
+/** For each stream, the highest mark of its latest generation. */
+function latestOfEach(marks: readonly StreamMark[]): readonly StreamMark[] {
+  const rising = marks.toSorted(
+    (left, right) => left.generation - right.generation || left.offset - right.offset,
+  );
+  return [...new Map(rising.map((mark) => [mark.stream, mark])).values()];
+}
+
+function findLike<Mark extends StreamMark>(marks: readonly Mark[], other: StreamMark) {
+  return marks.find((mark) => mark.stream === other.stream && mark.generation === other.generation);
+}
+
+/** Where the keys of one old partition go on in a stream. */
+function rangesOf(keys: PartitionKeyRange, mark: TakenMark | undefined): readonly RangeBehind[] {
+  if (mark === undefined) return [{ ...keys, nextOffset: 0 }];
+  const earlier = mark.behind.map((range) => ({ ...range, ...clip(range, keys) }));
+  const rest = { ...keys, nextOffset: mark.offset + 1 };
+  return [...earlier.filter(({ start, end }) => start <= end), rest];
+}
+
+function clip(range: PartitionKeyRange, { start, end }: PartitionKeyRange): PartitionKeyRange {
+  return {
+    start: range.start > start ? range.start : start,
+    end: range.end < end ? range.end : end,
+  };
+}

@@ -1,0 +1,146 @@
+/** What becomes of each table when the number of partitions changes. */
+
+import { assertPresent } from "#base/assert";
+import { decode, encode } from "#base/wire-codec";
+import { partitionKeyOf, type ResponseSink, scopePartitionKey } from "#core/model/index";
+import {
+  limitWaiterCodec,
+  promiseCodec,
+  sinkPageCodec,
+  statusCodec,
+} from "#core/records/row-codec";
+import type { AnyTimer } from "#core/state-machine/index";
+import type { KeyValueRow } from "#engine";
+import { statusIn } from "#runtime/partition-store/ended-rows";
+import {
+  prefixEnd,
+  readTextKey,
+  sequenceKey,
+  TABLE_PREFIX_BYTES,
+  TABLES,
+  tablePrefix,
+} from "#runtime/partition-store/keys";
+import { readTimerKey } from "#runtime/partition-store/timer-keys";
+import type { Transfer } from "./transfer.ts";
+
+/**
+ * A function gives the partition key of a row, which moves as it is. Other files put the `merged`
+ * tables together. `dropped` ones mean nothing to the new cluster.
+ */
+type TableRule = ((row: KeyValueRow) => bigint) | "merged" | "with-owner" | "dropped";
+
+const RULES: Readonly<Record<keyof typeof TABLES, TableRule>> = {
+  invocation: byKey,
+  journal: byKey,
+  event: byKey,
+  invoked: byKey,
+  instance: byKey,
+  // A queue belongs to one partition key, so its numbers are of one old partition.
+  inbox: byKey,
+  limitWaiter: ({ value }) => partitionKeyOf(decode(limitWaiterCodec, value).invocationId),
+  state: byKey,
+  promise: byKey,
+  schedule: byKey,
+  timer: byTimer,
+  expiry: byTimer,
+  slots: ({ key }) => {
+    const [scope = ""] = readTextKey(key.subarray(TABLE_PREFIX_BYTES)).split("/");
+    return scopePartitionKey(scope);
+  },
+  sinkPage: "with-owner",
+  auditEntry: firstKey,
+  auditSegment: firstKey,
+  auditSource: firstKey,
+  facts: "merged",
+  rules: "merged",
+  producer: "merged",
+  change: "merged",
+  changeHead: "merged",
+  // All messages have been delivered.
+  outbox: "dropped",
+  deduplication: "dropped",
+  // They recognise a request that a node of the old cluster repeats, which cannot reach this one.
+  request: "dropped",
+  ends: "dropped",
+};
+
+function byKey({ key }: KeyValueRow): bigint {
+  return new DataView(key.buffer, key.byteOffset).getBigUint64(TABLE_PREFIX_BYTES);
+}
+
+function byTimer({ key }: KeyValueRow): bigint {
+  const timer = readTimerKey<AnyTimer>(key);
+  return partitionKeyOf(timer.kind === "schedule" ? timer.scheduleId : timer.invocationId);
+}
+
+/** The audit log is in the partition of the key 0. */
+function firstKey(): bigint {
+  return 0n;
+}
+
+/** Moves the rows that have a partition key, and gives their pages of sinks new numbers. */
+export class RowMover {
+  /** The highest number that an inbox, a waiter or a page has, in any partition. */
+  sequence: number;
+  readonly #transfer: Transfer;
+
+  constructor(transfer: Transfer, sequence: number) {
+    this.#transfer = transfer;
+    this.sequence = sequence;
+  }
+
+  async moveAll(source: number): Promise<void> {
+    const transfer = this.#transfer;
+    const start = tablePrefix(source, TABLES.sinkPage);
+    const pages = await transfer.from.engine.scan({ start, end: prefixEnd(start) }, { limit: 1 });
+    for (const [name, rule] of Object.entries(RULES)) {
+      if (typeof rule === "string") continue;
+      const table = TABLES[name as keyof typeof TABLES];
+      for await (const row of transfer.rows(source, table)) {
+        const route = { source, target: transfer.targetOf(rule(row)) };
+        const value = pages.length === 0 ? row.value : await this.#withPages(route, table, row);
+        await transfer.move(route.target, { key: row.key, value });
+      }
+    }
+  }
+
+  /** The value of a row, after the pages that it names have moved. */
+  async #withPages(route: Route, table: number, { value }: KeyValueRow): Promise<Uint8Array> {
+    if (table === TABLES.promise) {
+      const promise = decode(promiseCodec, value);
+      if (promise.listenerPage === undefined) return value;
+      const listenerPage = await this.#movePage(route, promise.listenerPage);
+      return encode(promiseCodec, { ...promise, listenerPage });
+    }
+    if (table !== TABLES.invocation) return value;
+    const status = decode(statusCodec, statusIn(value));
+    if (status.kind === "completed") return value;
+    return encode(statusCodec, { ...status, sinks: await this.#moveSinks(route, status.sinks) });
+  }
+
+  async #moveSinks(route: Route, sinks: readonly ResponseSink[]): Promise<ResponseSink[]> {
+    const moved: ResponseSink[] = [];
+    for (const sink of sinks) {
+      if (sink.kind !== "page") moved.push(sink);
+      else moved.push({ kind: "page", page: await this.#movePage(route, sink.page) });
+    }
+    return moved;
+  }
+
+  async #movePage(route: Route, page: number): Promise<number> {
+    const keyOf = (partitionId: number, number: number) =>
+      sequenceKey(tablePrefix(partitionId, TABLES.sinkPage), number);
+    const stored = await this.#transfer.from.engine.get(keyOf(route.source, page));
+    const row = decode(sinkPageCodec, assertPresent(stored, "a page is there until its answer"));
+    const sinks = await this.#moveSinks(route, row.sinks);
+    const number = ++this.sequence;
+    await this.#transfer.put(keyOf(route.target, number), encode(sinkPageCodec, { sinks }));
+    return number;
+  }
+}
+
+/** From an old partition to a new one. */
+interface Route {
+  readonly source: number;
+  readonly target: number;
+}

@@ -1,0 +1,140 @@
+/** Turns the partitions of one consistent cut into another number of partitions. */
+import type { Clock } from "#base/clock";
+import type { Logger } from "#base/logger";
+import type { ClusterSeed } from "#cluster";
+import { SETTINGS_FORMAT, sinkNames } from "#connectors/change-feed/settings";
+import type { RecordPosition } from "#core/state-machine/index";
+import type { KeyValueEngine } from "#engine";
+import { restoreImage } from "#runtime/partition/backup/restore-image";
+import { type Facts, FactsRows } from "#runtime/partition-store/facts";
+import { PartitionImage } from "#runtime/partition-store/index";
+import { tablePrefixes } from "#runtime/partition-store/keys";
+import { deliverMessages } from "./deliver-messages.ts";
+import { type Destinations, mergeChanges, moveChanges, readFeed } from "./merge-changes.ts";
+import { mergeFacts } from "./merge-facts.ts";
+import { mergeProducers } from "./merge-producers.ts";
+import { RowMover } from "./move-rows.ts";
+import { partitionIn, Transfer } from "./transfer.ts";
+
+/** A temporary engine. */
+export interface Scratch {
+  readonly engine: KeyValueEngine;
+  /** Closes it, and removes its files. */
+  discard(): Promise<void>;
+}
+
+export interface ResizeOptions {
+  readonly partitionCount: number;
+  openScratch(name: string): Promise<Scratch>;
+  readonly clock: Pick<Clock, "nowMs">;
+  readonly logger: Logger;
+  readonly signal: AbortSignal | undefined;
+}
+
+/**
+ * Does nothing until the first image is read: a node may find that the cluster exists already.
+ * Read the images one after the other; the last one, or a failure, removes the temporary files.
+ */
+export function resizeSeed(seed: ClusterSeed, options: ResizeOptions): ClusterSeed {
+  const { partitionCount } = options;
+  // Rows name indexes and terms of the old logs, as tokens, runs and waiting requests.
+  const index = seed.partitions.reduce((highest, each) => Math.max(highest, each.index), 0) + 1;
+  const term = seed.partitions.reduce((highest, each) => Math.max(highest, each.term), 1);
+  let resized: Promise<Scratch> | undefined;
+  let unread = partitionCount;
+
+  async function* chunks(partitionId: number): AsyncIterable<Uint8Array> {
+    resized ??= resize(seed, { logIndex: index, epoch: term }, options);
+    const { engine, discard } = await resized;
+    let isLast = true;
+    let image: PartitionImage | undefined;
+    try {
+      image = await PartitionImage.take(engine, partitionId);
+      yield* image.chunks();
+      isLast = --unread === 0;
+      options.logger.info("Wrote a new partition", { partition: partitionId, partitionCount });
+    } finally {
+      await image?.close();
+      if (isLast) await discard();
+    }
+  }
+
+  return {
+    origin: seed.origin,
+    formerOrigin: seed.formerOrigin,
+    partitionCount,
+    get documents() {
+      return seed.documents;
+    },
+    partitions: Array.from({ length: partitionCount }, (_, partitionId) => {
+      return { partitionId, index, term, chunks: () => chunks(partitionId) };
+    }),
+  };
+}
+
+/** Resolves with an engine that has the new partitions. */
+async function resize(
+  seed: ClusterSeed,
+  position: RecordPosition,
+  options: ResizeOptions,
+): Promise<Scratch> {
+  const { openScratch, partitionCount, clock, logger, signal } = options;
+  const old = await openScratch("old");
+  const from = { engine: old.engine, partitionCount: seed.partitionCount };
+  let resized: Scratch | undefined;
+  try {
+    for (const partition of seed.partitions) {
+      signal?.throwIfAborted();
+      const image = { index: partition.index, chunks: partition.chunks() };
+      await restoreImage(partitionIn(from, partition.partitionId), image);
+    }
+    const counts = { from: from.partitionCount, to: partitionCount };
+    logger.info("Changing the number of partitions", counts);
+    await deliverMessages(from, { position, timeMs: clock.nowMs(), signal });
+    resized = await openScratch("new");
+    const transfer = new Transfer(from, { engine: resized.engine, partitionCount }, signal);
+    await transferAll(transfer, position.logIndex, await destinationsOf(seed), logger);
+    return resized;
+  } catch (error) {
+    await resized?.discard();
+    throw error;
+  } finally {
+    await old.discard();
+  }
+}
+
+async function transferAll(
+  transfer: Transfer,
+  appliedIndex: number,
+  destinations: Destinations,
+  logger: Logger,
+): Promise<void> {
+  const { from, to } = transfer;
+  const feed = await readFeed(from, destinations, logger);
+  const facts: Facts[] = [];
+  for (let source = 0; source < from.partitionCount; source++) {
+    facts.push(await new FactsRows(tablePrefixes(source)).read(from.engine, source));
+  }
+  const mover = new RowMover(transfer, Math.max(...facts.map(({ sequence }) => sequence)));
+  for (let source = 0; source < from.partitionCount; source++) {
+    await mover.moveAll(source);
+    if (feed !== undefined) await moveChanges(transfer, source, feed);
+    await transfer.write();
+    logger.info("Moved the rows of a partition", { done: source + 1, of: from.partitionCount });
+  }
+  for (let target = 0; target < to.partitionCount; target++) {
+    await mergeProducers(transfer, target);
+    if (feed !== undefined) await mergeChanges(transfer, target, feed);
+    const sources = transfer.sourcesOf(target).map((source) => facts[source] as Facts);
+    const merged = mergeFacts(sources, { appliedIndex, sequence: mover.sequence });
+    await transfer.write((batch) =>
+      new FactsRows(tablePrefixes(target)).write(batch, merged, true),
+    );
+  }
+}
+
+async function destinationsOf({ documents }: ClusterSeed): Promise<Destinations> {
+  const document = documents.find(({ name }) => name === SETTINGS_FORMAT.name);
+  const settings = document && (await SETTINGS_FORMAT.decode(document.contents))?.settings;
+  return settings === undefined ? { kafka: undefined, export: undefined } : sinkNames(settings);
+}

@@ -1,0 +1,89 @@
+import { type InvocationId, partitionKeyOf } from "#core/model/index";
+import { type KeyValueEngine, type KeyValueRow, WriteBatch } from "#engine";
+import { equalKeyRange, equalPartitionOf } from "#partitioning";
+import { concat, prefixEnd, TABLE_PREFIX_BYTES, tablePrefix } from "#runtime/partition-store/keys";
+
+/** Bytes of rows that are written together. */
+const BATCH_BYTES = 1024 * 1024;
+
+/** An engine with all partitions of a cluster. */
+export interface Side {
+  readonly engine: KeyValueEngine;
+  readonly partitionCount: number;
+}
+
+/** The partition that an invocation belongs to. */
+export function partitionOf({ partitionCount }: Side, id: InvocationId): number {
+  return equalPartitionOf(partitionKeyOf(id), partitionCount);
+}
+
+/** What it takes to apply records to one of the partitions. */
+export function partitionIn(side: Side, partitionId: number) {
+  const isLocal = (id: InvocationId) => partitionOf(side, id) === partitionId;
+  return { engine: side.engine, partitionId, isLocal };
+}
+
+/** Reads the old partitions, and writes the new ones in batches. */
+export class Transfer {
+  readonly from: Side;
+  readonly to: Side;
+  readonly #signal: AbortSignal | undefined;
+  #batch = new WriteBatch();
+
+  constructor(from: Side, to: Side, signal: AbortSignal | undefined) {
+    this.from = from;
+    this.to = to;
+    this.#signal = signal;
+  }
+
+  /** The new partition of a partition key. */
+  targetOf(partitionKey: bigint): number {
+    return equalPartitionOf(partitionKey, this.to.partitionCount);
+  }
+
+  /** The old partitions that have keys of a new one. */
+  sourcesOf(target: number): readonly number[] {
+    const { start, end } = equalKeyRange(target, this.to.partitionCount);
+    const first = equalPartitionOf(start, this.from.partitionCount);
+    const last = equalPartitionOf(end, this.from.partitionCount);
+    return Array.from({ length: last - first + 1 }, (_, i) => first + i);
+  }
+
+  /** One table of an old partition. */
+  rows(source: number, table: number): AsyncIterable<KeyValueRow> {
+    return readRows(this.from.engine, tablePrefix(source, table));
+  }
+
+  /** Writes a row of an old partition to the same table of a new one. */
+  move(target: number, { key, value }: KeyValueRow): Promise<void> {
+    const prefix = tablePrefix(target, key[TABLE_PREFIX_BYTES - 1] as number);
+    return this.put(concat(prefix, key.subarray(TABLE_PREFIX_BYTES)), value);
+  }
+
+  async put(key: Uint8Array, value: Uint8Array): Promise<void> {
+    this.#batch.put(key, value);
+    if (this.#batch.bytes >= BATCH_BYTES) await this.write();
+  }
+
+  /** Writes what waits, and what `add` adds. */
+  async write(add?: (batch: WriteBatch) => void): Promise<void> {
+    this.#signal?.throwIfAborted();
+    const batch = this.#batch;
+    this.#batch = new WriteBatch();
+    add?.(batch);
+    await this.to.engine.write(batch);
+  }
+}
+
+/** All rows with a prefix. From a snapshot, whose walks are bounded in bytes as well as in rows. */
+export async function* readRows(
+  engine: KeyValueEngine,
+  prefix: Uint8Array,
+): AsyncIterable<KeyValueRow> {
+  const snapshot = engine.snapshot();
+  try {
+    yield* snapshot.iterate({ start: prefix, end: prefixEnd(prefix) });
+  } finally {
+    await snapshot.release();
+  }
+}

@@ -1,0 +1,135 @@
+import { formatDuration } from "#base/duration";
+import type { Logger } from "#base/logger";
+import { hasCode, ServerError } from "#core/errors/index";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import { findLatest, listSnapshots, readMetadata } from "./read-snapshots.ts";
+import type { LatestSnapshot, RetainedSnapshot, SnapshotMetadata } from "./snapshot-format.ts";
+import { isNewer, positionOf } from "./snapshot-order.ts";
+
+export interface ChoiceOptions {
+  readonly store: ObjectStore;
+  readonly partitionId: number;
+  /** Where only the snapshots themselves say which ones there are, others are left out. */
+  isWanted(metadata: SnapshotMetadata): boolean;
+  /** @throws ServerError `SNAPSHOT_MISMATCH` for a snapshot that does not fit the others */
+  check(metadata: SnapshotMetadata): void;
+  nowMs(): number;
+  readonly logger: Logger;
+}
+
+/** A snapshot whose metadata is good. */
+export interface ChosenSnapshot {
+  readonly entry: RetainedSnapshot;
+  readonly metadata: SnapshotMetadata;
+  /** Newer ones that cannot be used, and what is wrong with them. */
+  readonly passedOver: readonly string[];
+}
+
+interface RefusedSnapshot {
+  readonly entry: RetainedSnapshot;
+  readonly error: ServerError;
+}
+
+/**
+ * Chooses the snapshot of a partition that a new cluster starts from: the newest one that can be
+ * read.
+ *
+ * A damaged image is noticed only while it is read; its snapshot is then refused, and the next one
+ * asked for.
+ */
+export class SnapshotChoice {
+  readonly #options: ChoiceOptions;
+  readonly #refused = new Map<string, RefusedSnapshot>();
+
+  constructor(options: ChoiceOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Finds the next snapshot to try; `undefined` if the partition has none at all.
+   *
+   * @throws ServerError `SNAPSHOT_DAMAGED` or `SNAPSHOT_MISMATCH` when all are refused, or that of
+   *         the store: one that does not answer says nothing of its snapshots
+   */
+  async next(): Promise<ChosenSnapshot | undefined> {
+    const { store, partitionId, check } = this.#options;
+    for (;;) {
+      // Looked up each time: the cluster that writes here may go on, and replace what it has.
+      const entry = await this.#newestUntried();
+      if (entry === undefined) return this.#giveUp();
+      try {
+        const metadata = await readMetadata(store, { partition_id: partitionId, ...entry });
+        check(metadata);
+        return { entry, metadata, passedOver: this.#tell(entry) };
+      } catch (error) {
+        if (!this.refuse(entry, error)) throw error;
+      }
+    }
+  }
+
+  /** Notes what is wrong with a snapshot; false if the error is not about the snapshot. */
+  refuse(entry: RetainedSnapshot, error: unknown): boolean {
+    if (!hasCode(error, "SNAPSHOT_DAMAGED") && !hasCode(error, "SNAPSHOT_MISMATCH")) return false;
+    this.#refused.set(keyOf(entry), { entry, error });
+    return true;
+  }
+
+  async #newestUntried(): Promise<RetainedSnapshot | undefined> {
+    const { store, partitionId, isWanted, logger } = this.#options;
+    const untriedIn = (latest: LatestSnapshot | undefined) =>
+      latest?.retained_snapshots.find((entry) => !this.#refused.has(keyOf(entry)));
+    const found = await findLatest(store, partitionId, isWanted);
+    if (found?.damage !== undefined && this.#refused.size === 0) {
+      const { damage: reason } = found;
+      logger.warn("The snapshots of a partition are looked for one by one", {
+        partitionId,
+        reason,
+      });
+    }
+    const named = untriedIn(found?.latest);
+    // The list may be what is damaged, and name what there never was.
+    if (named !== undefined || found === undefined || found.damage !== undefined) return named;
+    return untriedIn(await listSnapshots(store, partitionId, isWanted));
+  }
+
+  #tell(entry: RetainedSnapshot): readonly string[] {
+    const { partitionId, nowMs, logger } = this.#options;
+    const refused = [...this.#refused.values()];
+    const passedOver = refused
+      .filter((other) => isNewer(positionOf(other.entry), positionOf(entry)))
+      .map(({ entry: { snapshot_id: id, created_at: createdAt }, error }) => {
+        return `${id} of ${createdAt}: ${error.message}`;
+      });
+    const fields = { partition: partitionId, snapshot: entry.snapshot_id };
+    if (passedOver.length > 0) {
+      logger.warn("An older snapshot is restored, since a newer one cannot be used", {
+        ...fields,
+        createdAt: entry.created_at,
+        age: formatDuration(Math.max(0, nowMs() - Date.parse(entry.created_at))),
+        unusable: passedOver,
+      });
+    } else if (refused.length > 0) {
+      logger.info("Another snapshot has taken the place of one that was to be read", fields);
+    }
+    return passedOver;
+  }
+
+  #giveUp(): undefined {
+    const [first, ...others] = this.#refused.values();
+    if (first === undefined) return undefined;
+    if (others.length === 0) throw first.error;
+    const reasons = others.map(({ error }) => error.message).join("; ");
+    throw new ServerError(
+      first.error.code,
+      `${first.error.message}. Nor can older ones: ${reasons}`,
+      {
+        details: first.error.details,
+        cause: first.error,
+      },
+    );
+  }
+}
+
+function keyOf({ path, snapshot_id: snapshotId }: RetainedSnapshot): string {
+  return `${path}/${snapshotId}`;
+}

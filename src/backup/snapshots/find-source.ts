@@ -1,0 +1,92 @@
+import type { Logger } from "#base/logger";
+import { hasCode, ServerError } from "#core/errors/index";
+import { FolderStore } from "#platform/object-store/folder-store";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import { findLatest } from "./read-snapshots.ts";
+import {
+  CLUSTER_BYTES_MAX,
+  CLUSTER_FOLDERS,
+  CLUSTER_KEY,
+  clusterFolder,
+  decodeClusterDocuments,
+} from "./snapshot-format.ts";
+
+/** A folder that a cluster writes its snapshots to. */
+interface Source {
+  readonly store: ObjectStore;
+  readonly clusterName: string;
+  readonly clusterFingerprint: string;
+  /** When its newest snapshot was taken; empty for none. */
+  readonly newest: string;
+}
+
+/**
+ * Finds the snapshots that a new cluster is to start from.
+ *
+ * Several clusters may keep theirs at one place: the first in the place itself, others below it,
+ * such as one that was restored from there. Which one is meant is clear if only one is there, if
+ * the place was named for this restore, or if the first one has the newest snapshot.
+ *
+ * @param isNamed whether the place was named for this restore, and not as the destination only
+ * @throws ServerError `SNAPSHOT_MISSING`, `SNAPSHOT_MISMATCH` with the choices
+ */
+export async function findSource(
+  root: ObjectStore,
+  { isNamed, logger }: { readonly isNamed: boolean; readonly logger: Logger },
+): Promise<ObjectStore> {
+  const first = await readSource(root);
+  if (first !== undefined && isNamed) return root;
+  const fingerprints = await root.listFolders(CLUSTER_FOLDERS).catch((error: unknown) => {
+    // Reading is enough to restore what is here; who may not list does not see the others.
+    if (first === undefined || !hasCode(error, "OBJECT_STORE_REFUSED")) throw error;
+    logger.warn("Could not look for snapshots of other clusters at the same place", { error });
+    return [];
+  });
+  const below = fingerprints.map((name) => readSource(new FolderStore(root, clusterFolder(name))));
+  const others = (await Promise.all(below)).filter((source) => source !== undefined);
+  const all = first === undefined ? others : [first, ...others];
+  const [only, ...rest] = all;
+  if (only === undefined) {
+    const message = `There is nothing to restore from: no ${CLUSTER_KEY} (${root.location})`;
+    throw new ServerError("SNAPSHOT_MISSING", message, { details: { key: CLUSTER_KEY } });
+  }
+  if (rest.length === 0) return only.store;
+  if (first !== undefined && others.every(({ newest }) => newest < first.newest)) {
+    logger.info("Other clusters have older snapshots below the same place", {
+      location: root.location,
+      others: others.map(({ store }) => store.location),
+    });
+    return root;
+  }
+  throw ambiguous(root, all);
+}
+
+async function readSource(store: ObjectStore): Promise<Source | undefined> {
+  const object = await store.get(CLUSTER_KEY, CLUSTER_BYTES_MAX);
+  if (object === undefined) return undefined;
+  const file = decodeClusterDocuments(object.bytes, CLUSTER_KEY);
+  let newest = "";
+  for (let partitionId = 0; partitionId < file.num_partitions; partitionId++) {
+    const created = (await findLatest(store, partitionId))?.latest.created_at ?? "";
+    if (created > newest) newest = created;
+  }
+  return {
+    store,
+    clusterName: file.cluster_name,
+    clusterFingerprint: file.cluster_fingerprint,
+    newest,
+  };
+}
+
+function ambiguous(root: ObjectStore, sources: readonly Source[]): ServerError {
+  const choices = sources.map(({ store, clusterName, clusterFingerprint, newest }) => {
+    const age = newest === "" ? "without a snapshot" : `newest snapshot of ${newest}`;
+    return `"${store.location}" (cluster "${clusterName}" ${clusterFingerprint}, ${age})`;
+  });
+  return new ServerError(
+    "SNAPSHOT_MISMATCH",
+    `${sources.length} clusters keep snapshots in ${root.location}. Say which one is meant ` +
+      `by worker.snapshots.restore-from = one of ${choices.join(", ")}`,
+    { details: { key: CLUSTER_KEY, clusterName: sources[0]?.clusterName ?? "" } },
+  );
+}

@@ -1,0 +1,136 @@
+import type { ScheduledCall, Scheduler } from "#base/clock";
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import type { NodeCalls } from "#cluster";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import { CLUSTER_BYTES_MAX, CLUSTER_KEY } from "./snapshot-format.ts";
+
+export interface FolderCheckOptions {
+  readonly calls: NodeCalls;
+  readonly scheduler: Scheduler;
+  /** The folder of this cluster as this node sees it. */
+  folder(): Promise<ObjectStore>;
+  /** Other nodes that may lead partitions, and are up. */
+  otherNodes(): readonly number[];
+  /** True on the one node that asks the others. */
+  isAsking(): boolean;
+}
+
+/** A node whose snapshots are not where those of the others are. */
+export interface StrayNode {
+  readonly nodeId: number;
+  /** Where it writes; `undefined` when it exports nothing, for it has no destination. */
+  readonly location: string | undefined;
+}
+
+interface FolderReply {
+  readonly location: string;
+  /** Of `cluster.json`; `null` when there is none. */
+  readonly version: string | null;
+}
+
+const FOLDER_SERVICE = "snapshots.folder";
+/** Answered by builds that do not know the other one. */
+const LIST_SERVICE = "snapshots.list";
+const LOOK_MS = 10_000;
+const CALL_TIMEOUT_MS = 10_000;
+/** Looks in a row that have to find the same: the file may just be changing. */
+const LOOKS_MIN = 2;
+
+/**
+ * Finds nodes that do not write to the same place as the others, so that no node could restore all
+ * partitions: a folder that is not shared, another destination, or none.
+ *
+ * One node asks the others which `cluster.json` they see.
+ */
+export class FolderCheck {
+  readonly #options: FolderCheckOptions;
+  readonly #looks = new Map<number, number>();
+  #strays: readonly StrayNode[] = [];
+  #timer: ScheduledCall | undefined;
+  #isClosed = false;
+
+  constructor(options: FolderCheckOptions) {
+    this.#options = options;
+  }
+
+  /** Nodes that were found to write elsewhere. */
+  get strays(): readonly StrayNode[] {
+    return this.#strays;
+  }
+
+  /** Answers other nodes, and begins to ask them. */
+  start(): void {
+    this.#options.calls.register(FOLDER_SERVICE, async () => encodeJson(await this.#read()));
+    this.#schedule();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
+
+  #schedule(): void {
+    if (this.#isClosed) return;
+    this.#timer = this.#options.scheduler.after(LOOK_MS, () => {
+      // A store that cannot be read is told by the exports.
+      this.#look().then(
+        () => this.#schedule(),
+        () => this.#schedule(),
+      );
+    });
+  }
+
+  async #look(): Promise<void> {
+    const { otherNodes, isAsking } = this.#options;
+    const nodes = isAsking() ? otherNodes() : [];
+    const own = nodes.length === 0 ? undefined : await this.#read();
+    // Before there is a file, it is unknown.
+    const answers = own?.version == null ? [] : await this.#askAll(nodes, own.version);
+    for (const nodeId of this.#looks.keys()) {
+      if (!answers.some((stray) => stray.nodeId === nodeId)) this.#looks.delete(nodeId);
+    }
+    for (const { nodeId } of answers) this.#looks.set(nodeId, (this.#looks.get(nodeId) ?? 0) + 1);
+    this.#strays = answers.filter(({ nodeId }) => (this.#looks.get(nodeId) ?? 0) >= LOOKS_MIN);
+  }
+
+  async #askAll(nodes: readonly number[], version: string): Promise<StrayNode[]> {
+    const strays = await Promise.all(nodes.map((nodeId) => this.#ask(nodeId, version)));
+    return strays.filter((stray) => stray !== undefined);
+  }
+
+  async #ask(nodeId: number, version: string): Promise<StrayNode | undefined> {
+    const { calls } = this.#options;
+    const options = { timeoutMs: CALL_TIMEOUT_MS };
+    try {
+      const payload = await calls.call(
+        { nodeId, service: FOLDER_SERVICE },
+        encodeJson({}),
+        options,
+      );
+      const reply = decodeJson<FolderReply>(payload);
+      return reply.version === version ? undefined : { nodeId, location: reply.location };
+    } catch (error) {
+      if (!isUnknownService(error)) return undefined;
+    }
+    try {
+      await calls.call(
+        { nodeId, service: LIST_SERVICE },
+        encodeJson({ partitionIds: [] }),
+        options,
+      );
+      return undefined;
+    } catch (error) {
+      return isUnknownService(error) ? { nodeId, location: undefined } : undefined;
+    }
+  }
+
+  async #read(): Promise<FolderReply> {
+    const store = await this.#options.folder();
+    const file = await store.get(CLUSTER_KEY, CLUSTER_BYTES_MAX);
+    return { location: store.location, version: file?.version ?? null };
+  }
+}
+
+function isUnknownService(error: unknown): boolean {
+  return (error as { readonly code?: string }).code === "SERVICE_UNKNOWN";
+}

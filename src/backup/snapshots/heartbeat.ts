@@ -1,0 +1,151 @@
+import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
+import { hasCode } from "#core/errors/index";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import { ALIVE_KEY, encodeHeartbeat, JSON_BYTES_MAX, timeOfHeartbeat } from "./snapshot-format.ts";
+
+export interface HeartbeatOptions {
+  readonly clock: Pick<Clock, "nowMs">;
+  readonly scheduler: Scheduler;
+  /** The folder of this cluster; `undefined` before anything was exported. */
+  folder(): Promise<ObjectStore | undefined>;
+  /**
+   * Those of the clusters that this one has replaced: a restore from there has to notice it, too.
+   */
+  inherited?(): readonly ObjectStore[];
+  /** True on the one node that writes. */
+  isWriting(): boolean;
+}
+
+type Watcher = Pick<HeartbeatOptions, "scheduler"> & { readonly clock: Clock };
+
+/** A heartbeat, and when it was read. */
+interface SeenBeat {
+  readonly version: string;
+  readonly seenAtMs: number;
+}
+
+const BEAT_MS = 20_000;
+/** One beat may be late. */
+const WATCH_MS = 1.5 * BEAT_MS;
+const LOOK_MS = 500;
+/** A cluster that was last seen so long ago is not waited for; clocks may differ by less. */
+const SEEN_MS_MAX = 15 * 60_000;
+/** How long a stop may take to say so. */
+const FAREWELL_MS = 2_000;
+
+/**
+ * Notes beside the snapshots that their cluster works, so that a cluster restored from them does
+ * not do the same work at the same time unnoticed.
+ */
+export class Heartbeat {
+  readonly #options: HeartbeatOptions;
+  #timer: ScheduledCall | undefined;
+  #beating: Promise<void> = Promise.resolve();
+  #hasBeaten = false;
+  #isClosed = false;
+
+  constructor(options: HeartbeatOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    this.#schedule(0);
+  }
+
+  /** Says so now, if this node has not yet: there is something to restore from. */
+  async announce(): Promise<void> {
+    if (!this.#hasBeaten) await this.#beat();
+  }
+
+  /** Says so now, also if this node has before: the next beat may be far off. */
+  beatNow(): Promise<void> {
+    const beat = () => (this.#isClosed ? undefined : this.#beat());
+    // Exports tell what is wrong with the store.
+    this.#beating = this.#beating.then(beat).catch(() => undefined);
+    return this.#beating;
+  }
+
+  /** Ends it; where no other node goes on, it says that the cluster has stopped. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    const { scheduler, isWriting } = this.#options;
+    const farewell = this.#beating.then(async () => {
+      for (const store of isWriting() ? await this.#folders() : []) await store.delete(ALIVE_KEY);
+    });
+    const { promise: late, resolve } = Promise.withResolvers<void>();
+    const timer = scheduler.after(FAREWELL_MS, resolve);
+    await Promise.race([farewell.catch(() => undefined), late]);
+    timer.cancel();
+  }
+
+  #schedule(delayMs: number): void {
+    if (this.#isClosed) return;
+    this.#timer = this.#options.scheduler.after(delayMs, () => {
+      const beat = this.#options.isWriting() ? this.beatNow() : Promise.resolve();
+      void beat.then(() => this.#schedule(BEAT_MS));
+    });
+  }
+
+  async #beat(): Promise<void> {
+    for (const store of await this.#folders()) {
+      await store.put(ALIVE_KEY, encodeHeartbeat(this.#options.clock.nowMs()));
+      this.#hasBeaten = true;
+    }
+  }
+
+  async #folders(): Promise<readonly ObjectStore[]> {
+    const own = await this.#options.folder();
+    return own === undefined ? [] : [own, ...(this.#options.inherited?.() ?? [])];
+  }
+}
+
+/**
+ * Whether the cluster works whose snapshots are here: watches for its next heartbeat, if the last
+ * one is not long ago. Clusters of earlier builds have none, and are taken for gone.
+ */
+export async function isStillWorking(
+  store: ObjectStore,
+  { clock, scheduler }: Watcher,
+): Promise<boolean> {
+  const first = await readBeat(store);
+  if (first === undefined) return false;
+  const seenMs = timeOfHeartbeat(first.bytes);
+  if (Math.abs(clock.nowMs() - seenMs) > SEEN_MS_MAX) return false;
+  const endMs = clock.monotonicMs() + WATCH_MS;
+  while (clock.monotonicMs() < endMs) {
+    await new Promise<void>((resolve) => void scheduler.after(LOOK_MS, resolve));
+    const next = await store.get(ALIVE_KEY, JSON_BYTES_MAX);
+    // Gone: the cluster has just stopped.
+    if (next === undefined) return false;
+    if (next.version !== first.version) return true;
+  }
+  return false;
+}
+
+/** The last heartbeat in a folder, for `hasStopped`; undefined if there is none. */
+export async function seeBeat(store: ObjectStore, clock: Clock): Promise<SeenBeat | undefined> {
+  const beat = await readBeat(store);
+  return beat && { version: beat.version, seenAtMs: clock.nowMs() };
+}
+
+/**
+ * The opposite of `isStillWorking`. It need not watch if an earlier look has seen the same beat.
+ */
+export async function hasStopped(
+  store: ObjectStore,
+  before: SeenBeat | undefined,
+  watcher: Watcher,
+): Promise<boolean> {
+  const isLongAgo = before !== undefined && watcher.clock.nowMs() - before.seenAtMs >= WATCH_MS;
+  if (isLongAgo && (await readBeat(store))?.version === before.version) return true;
+  return !(await isStillWorking(store, watcher));
+}
+
+function readBeat(store: ObjectStore) {
+  return store.get(ALIVE_KEY, JSON_BYTES_MAX).catch((error: unknown) => {
+    // Some buckets refuse what is missing, to those who may read and not list.
+    if (hasCode(error, "OBJECT_STORE_REFUSED")) return undefined;
+    throw error;
+  });
+}

@@ -1,0 +1,20 @@
+/**
+ * Snapshots of partitions in an object store: exports them while the cluster runs, and reads them
+ * back for a new cluster.
+ *
+ * It does not know what an image holds; state machines make and read them. The caller opens one
+ * store per node, and closes it before the exporter, so that nothing is waited for in vain.
+ */
+export { ClusterArchive } from "./cluster-archive.ts";
+export { DocumentBackup, readDocuments, versionsOf } from "./document-backup.ts";
+export type { SnapshotMetrics } from "./export-metrics.ts";
+export { FolderCheck } from "./folder-check.ts";
+export { Heartbeat, hasStopped, isStillWorking, seeBeat } from "./heartbeat.ts";
+export { findLatest } from "./read-snapshots.ts";
+export { reportSnapshots } from "./report-snapshots.ts";
+export { readSeed } from "./restore-cluster.ts";
+export { decodeReport, REPORT_DOCUMENT, type RestoreReport } from "./restore-report.ts";
+export { type ArchiveIdentity, ORIGIN_DOCUMENT } from "./snapshot-archive.ts";
+export { type ExportedPartition, SnapshotExporter } from "./snapshot-exporter.ts";
+export { SnapshotHome } from "./snapshot-home.ts";
+export { SnapshotServices } from "./snapshot-services.ts";

@@ -1,0 +1,172 @@
+/**
+ * What is in the store of the snapshots of a partition, also if other clusters have written them.
+ */
+import { hasCode } from "#core/errors/index";
+import { isListingRefused, type ObjectStore } from "#platform/object-store/object-store";
+import { readImageParts } from "./image-parts.ts";
+import {
+  damaged,
+  decodeLatest,
+  decodeMetadata,
+  IMAGE_FORMAT,
+  indexOfFolder,
+  JSON_BYTES_MAX,
+  type LatestSnapshot,
+  latestKey,
+  type RetainedSnapshot,
+  type SnapshotMetadata,
+  tooNew,
+} from "./snapshot-format.ts";
+import { isNewer, positionOf } from "./snapshot-order.ts";
+
+/** `latest.json`, with the version it was read at. */
+export interface StoredLatest<Latest = LatestSnapshot> {
+  readonly latest: Latest;
+  /** `undefined` if there is no such object. */
+  readonly version: string | undefined;
+  /** Set if it is damaged or missing, and `latest` was put together from the snapshots. */
+  readonly damage?: string;
+}
+
+export type SnapshotPlace = Pick<LatestSnapshot, "partition_id" | "snapshot_id" | "path">;
+
+/**
+ * Reads `latest.json` of a partition.
+ *
+ * @throws ServerError `SNAPSHOT_DAMAGED`, `SNAPSHOT_TOO_NEW`
+ */
+export async function readLatest(
+  store: ObjectStore,
+  partitionId: number,
+): Promise<StoredLatest | undefined> {
+  const objectKey = latestKey(partitionId);
+  const object = await store.get(objectKey, JSON_BYTES_MAX);
+  return object && { latest: checkedLatest(object.bytes, partitionId), version: object.version };
+}
+
+/**
+ * As `readLatest`; if that is damaged or missing, the snapshots themselves say what there is.
+ *
+ * @param isWanted leaves out snapshots, such as those of another cluster, where it is put together
+ */
+export async function findLatest(
+  store: ObjectStore,
+  partitionId: number,
+  isWanted: (metadata: SnapshotMetadata) => boolean = () => true,
+): Promise<StoredLatest | undefined> {
+  const object = await store.get(latestKey(partitionId), JSON_BYTES_MAX);
+  let damage = `there is no "${latestKey(partitionId)}"`;
+  if (object !== undefined) {
+    try {
+      return { latest: checkedLatest(object.bytes, partitionId), version: object.version };
+    } catch (error) {
+      if (!hasCode(error, "SNAPSHOT_DAMAGED")) throw error;
+      damage = error.message;
+    }
+  }
+  const latest = await listSnapshots(store, partitionId, isWanted);
+  return latest && { latest, version: object?.version, damage };
+}
+
+/**
+ * As `findLatest`, for nodes that write there. Where nothing may be listed, no `latest.json` means
+ * no snapshot: one that it has lost is not found, and not overwritten either. A restore has to
+ * know.
+ */
+export async function findLatestForExport(
+  store: ObjectStore,
+  partitionId: number,
+  isWanted?: (metadata: SnapshotMetadata) => boolean,
+): Promise<StoredLatest | undefined> {
+  try {
+    return await findLatest(store, partitionId, isWanted);
+  } catch (error) {
+    if (!isListingRefused(error)) throw error;
+    // A damaged one has to be mended, for which the snapshots are looked for.
+    if ((await store.get(latestKey(partitionId), JSON_BYTES_MAX)) !== undefined) throw error;
+    return undefined;
+  }
+}
+
+/**
+ * What `latest.json` would say if it named every complete snapshot: parts are written before their
+ * metadata, and removed after it.
+ */
+export async function listSnapshots(
+  store: ObjectStore,
+  partitionId: number,
+  isWanted: (metadata: SnapshotMetadata) => boolean,
+): Promise<LatestSnapshot | undefined> {
+  const objects = await store.list(`${partitionId}/lsn_`);
+  const found: { readonly metadata: SnapshotMetadata; readonly entry: RetainedSnapshot }[] = [];
+  for (const { key } of objects) {
+    const path = key.split("/")[1] ?? "";
+    if (!key.endsWith("/metadata.json") || indexOfFolder(path) === undefined) continue;
+    const metadata = await readIfWhole(store, key);
+    if (metadata?.partition_id !== partitionId || !isWanted(metadata)) continue;
+    const { snapshot_id, min_applied_lsn, term, created_at, image } = metadata;
+    const entry = { snapshot_id, min_applied_lsn, term, path, created_at, bytes: image.bytes };
+    found.push({ metadata, entry });
+  }
+  found.sort((left, right) => (isNewer(positionOf(left.entry), positionOf(right.entry)) ? -1 : 1));
+  const [newest] = found;
+  if (newest === undefined) return undefined;
+  const { version, cluster_name, cluster_fingerprint, node_name } = newest.metadata;
+  const { bytes: _, ...named } = newest.entry;
+  return {
+    ...{ version, cluster_name, cluster_fingerprint, node_name },
+    partition_id: partitionId,
+    ...named,
+    retained_snapshots: found.map(({ entry }) => entry),
+  };
+}
+
+/**
+ * Reads what is known of a snapshot.
+ *
+ * @throws ServerError `SNAPSHOT_DAMAGED`, `SNAPSHOT_TOO_NEW`
+ */
+export async function readMetadata(
+  store: ObjectStore,
+  { partition_id: partitionId, path, snapshot_id: snapshotId }: SnapshotPlace,
+): Promise<SnapshotMetadata> {
+  const objectKey = `${partitionId}/${path}/metadata.json`;
+  const object = await store.get(objectKey, JSON_BYTES_MAX);
+  if (object === undefined) throw damaged(objectKey, "it is missing");
+  const metadata = decodeMetadata(object.bytes, objectKey);
+  const isSame = metadata.partition_id === partitionId && metadata.snapshot_id === snapshotId;
+  if (!isSame) throw damaged(objectKey, "it is of another snapshot");
+  const { format } = metadata.image;
+  if (format !== IMAGE_FORMAT) throw tooNew(objectKey, `this build reads no "${format}"`);
+  return metadata;
+}
+
+/** Reads the image of a snapshot; see `readImageParts`. */
+export function readSnapshotImage(
+  store: ObjectStore,
+  { partition_id: partitionId, path }: SnapshotPlace,
+  metadata: SnapshotMetadata,
+): AsyncIterable<Uint8Array> {
+  return readImageParts(store, `${partitionId}/${path}`, metadata.image);
+}
+
+/** Reads `metadata.json` of a snapshot; a damaged one is worth as much as none. */
+export async function readIfWhole(
+  store: ObjectStore,
+  objectKey: string,
+): Promise<SnapshotMetadata | undefined> {
+  try {
+    const object = await store.get(objectKey, JSON_BYTES_MAX);
+    return object && decodeMetadata(object.bytes, objectKey);
+  } catch (error) {
+    if (hasCode(error, "SNAPSHOT_DAMAGED")) return undefined;
+    throw error;
+  }
+}
+
+function checkedLatest(bytes: Uint8Array, partitionId: number): LatestSnapshot {
+  const objectKey = latestKey(partitionId);
+  const latest = decodeLatest(bytes, objectKey);
+  if (latest.partition_id !== partitionId) throw damaged(objectKey, "it is of another partition");
+  return latest;
+}

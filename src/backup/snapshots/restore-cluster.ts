@@ -1,0 +1,220 @@
+import { createHash } from "node:crypto";
+import { WireFormatError } from "#base/byte-reader";
+import type { Clock } from "#base/clock";
+import type { Logger } from "#base/logger";
+import type { ClusterSeed, PartitionSeed } from "#cluster";
+import { ServerError } from "#core/errors/index";
+import { equalKeyRange, PARTITION_COUNT_MAX } from "#partitioning";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import { type ChosenSnapshot, SnapshotChoice } from "./choose-snapshot.ts";
+import type { SnapshotMetrics } from "./export-metrics.ts";
+import { findSource } from "./find-source.ts";
+import { readSnapshotImage } from "./read-snapshots.ts";
+import { encodeReport } from "./restore-report.ts";
+import {
+  CLUSTER_BYTES_MAX,
+  CLUSTER_KEY,
+  type ClusterDocumentsFile,
+  damaged,
+  decodeClusterDocuments,
+  type SnapshotMetadata,
+} from "./snapshot-format.ts";
+
+export interface RestoreOptions {
+  /** Only ever read. */
+  readonly store: ObjectStore;
+  /**
+   * Whether the store was named for this restore: whatever the cluster there is called, it is
+   * meant.
+   */
+  readonly isNamed: boolean;
+  readonly clusterName: string;
+  /** What is added to the documents of the cluster whose folder this is. */
+  addedDocuments(source: ObjectStore): Promise<ClusterSeed["documents"]>;
+  /**
+   * Takes snapshots that do not belong together, or to a cluster of this name, and lets partitions
+   * without a snapshot start empty.
+   */
+  readonly isForced: boolean;
+  /** Passes an image on as long as it is whole; throws `WireFormatError` where it is not. */
+  verifyImage(chunks: AsyncIterable<Uint8Array>, index: number): AsyncIterable<Uint8Array>;
+  readonly metrics: SnapshotMetrics;
+  readonly clock: Pick<Clock, "nowMs" | "monotonicMs">;
+  readonly logger: Logger;
+}
+
+export interface RestoredSeed extends ClusterSeed {
+  /** When the newest of the snapshots was taken. */
+  readonly newestMs: number;
+}
+
+interface FoundPartition {
+  readonly partitionId: number;
+  readonly choice: SnapshotChoice;
+  /** Replaced when its image turns out to be damaged. */
+  chosen: ChosenSnapshot;
+}
+
+/**
+ * Looks for the newest snapshots of all partitions of a cluster that can be read, from which a new
+ * one is to start.
+ *
+ * The nodes that read the seed fetch the images. Partitions are of different moments: what one had
+ * sent to another after the other's snapshot is delivered again, and what the other had sent on
+ * before is not undone.
+ *
+ * @throws ServerError `SNAPSHOT_MISSING`, `SNAPSHOT_MISMATCH`, `SNAPSHOT_DAMAGED`
+ */
+export async function readSeed(given: RestoreOptions): Promise<RestoredSeed> {
+  const store = await findSource(given.store, given);
+  const options = { ...given, store };
+  const { logger } = options;
+  const object = await store.get(CLUSTER_KEY, CLUSTER_BYTES_MAX);
+  if (object === undefined) {
+    throw missing(options, CLUSTER_KEY, "There is nothing to restore from: no cluster.json");
+  }
+  const cluster = decodeClusterDocuments(object.bytes, CLUSTER_KEY);
+  checkOrigin(options, CLUSTER_KEY, cluster);
+  const partitionCount = cluster.num_partitions;
+  if (partitionCount < 1 || partitionCount > PARTITION_COUNT_MAX) {
+    throw damaged(CLUSTER_KEY, `a cluster has no ${partitionCount} partitions`);
+  }
+  const documents: ClusterSeed["documents"][number][] = cluster.documents.map(readDocument);
+  const partitions: FoundPartition[] = [];
+  for (let partitionId = 0; partitionId < partitionCount; partitionId++) {
+    const found = await findPartition(options, partitionId, cluster);
+    if (found !== undefined) partitions.push(found);
+  }
+  logger.info("Restoring a cluster from snapshots", {
+    location: store.location,
+    clusterFingerprint: cluster.cluster_fingerprint,
+    partitionCount,
+    snapshotCount: partitions.length,
+    oldest: partitions.map(({ chosen }) => chosen.entry.created_at).sort()[0],
+  });
+  documents.push(...(await options.addedDocuments(options.store)));
+  return {
+    origin: cluster.cluster_fingerprint,
+    partitionCount,
+    // Read last: only then is it certain which snapshots are used.
+    get documents() {
+      const report = encodeReport(store.location, partitions);
+      return report === undefined ? documents : [...documents, report];
+    },
+    partitions: partitions.map((found) => seedOf(found, options)),
+    newestMs: Math.max(...partitions.map(({ chosen }) => Date.parse(chosen.entry.created_at))),
+  };
+}
+
+function seedOf(found: FoundPartition, options: RestoreOptions): PartitionSeed {
+  const { partitionId, choice, chosen } = found;
+  return {
+    partitionId,
+    index: chosen.metadata.min_applied_lsn,
+    term: chosen.metadata.term,
+    chunks: () => readImage(found, options),
+    replacement: async (error) => {
+      if (!choice.refuse(chosen.entry, error)) return undefined;
+      const next = await choice.next();
+      if (next === undefined) return undefined;
+      found.chosen = next;
+      return seedOf(found, options);
+    },
+  };
+}
+
+async function findPartition(
+  options: RestoreOptions,
+  partitionId: number,
+  cluster: ClusterDocumentsFile,
+): Promise<FoundPartition | undefined> {
+  const { store, isForced, logger, clock } = options;
+  const key = `${partitionId}/latest.json`;
+  const isOfCluster = ({ cluster_fingerprint: fingerprint }: SnapshotMetadata) =>
+    fingerprint === cluster.cluster_fingerprint;
+  const choice = new SnapshotChoice({
+    store,
+    partitionId,
+    isWanted: (metadata) => isForced || isOfCluster(metadata),
+    check: (metadata) => {
+      checkOrigin(options, key, metadata);
+      if (!isForced && !isOfCluster(metadata)) {
+        throw mismatch(key, metadata, "the rest is of another cluster");
+      }
+      checkKeys(key, metadata, cluster.num_partitions);
+    },
+    nowMs: () => clock.nowMs(),
+    logger,
+  });
+  const chosen = await choice.next();
+  if (chosen !== undefined) return { partitionId, choice, chosen };
+  if (!isForced) throw missing(options, key, `Partition ${partitionId} has no snapshot`);
+  logger.warn("A partition without a snapshot starts empty", { partition: partitionId });
+  return undefined;
+}
+
+/** Keys are found by the number of partitions: nothing can make up for a difference. */
+function checkKeys(key: string, metadata: SnapshotMetadata, partitionCount: number): void {
+  const { start, end } = equalKeyRange(metadata.partition_id, partitionCount);
+  const { key_range: keys } = metadata;
+  if (BigInt(keys.start) === start && BigInt(keys.end) === end) return;
+  throw mismatch(key, metadata, "its keys are those of another number of partitions");
+}
+
+function checkOrigin(
+  { clusterName, isForced, isNamed }: RestoreOptions,
+  key: string,
+  origin: { readonly cluster_name: string; readonly cluster_fingerprint: string },
+): void {
+  if (isForced || isNamed || origin.cluster_name === clusterName) return;
+  throw mismatch(
+    key,
+    origin,
+    `this node belongs to "${clusterName}"`,
+    "If it is meant, name the place by worker.snapshots.restore-from",
+  );
+}
+
+function readDocument({ name, contents, sha256 }: ClusterDocumentsFile["documents"][number]) {
+  const bytes = Buffer.from(contents, "base64");
+  const found = createHash("sha256").update(bytes).digest("hex");
+  if (found !== sha256) throw damaged(CLUSTER_KEY, `the checksum of "${name}" is wrong`);
+  return { name, contents: new Uint8Array(bytes) };
+}
+
+/** The image of the snapshot that is chosen now, whose rows are right as well. */
+async function* readImage(
+  { partitionId, chosen: { entry, metadata } }: FoundPartition,
+  { store, verifyImage, metrics, clock }: RestoreOptions,
+): AsyncGenerator<Uint8Array> {
+  const startMs = clock.monotonicMs();
+  const chunks = readSnapshotImage(store, { partition_id: partitionId, ...entry }, metadata);
+  try {
+    yield* verifyImage(chunks, metadata.min_applied_lsn);
+    metrics.downloadDuration.observe((clock.monotonicMs() - startMs) / 1_000);
+  } catch (error) {
+    metrics.failedDownloads.add();
+    if (!(error instanceof WireFormatError)) throw error;
+    throw damaged(`${partitionId}/${entry.path}`, error.message, error);
+  }
+}
+
+function missing({ store }: RestoreOptions, key: string, reason: string): ServerError {
+  return new ServerError("SNAPSHOT_MISSING", `${reason} (${store.location})`, {
+    details: { key },
+  });
+}
+
+function mismatch(
+  key: string,
+  origin: { readonly cluster_name: string; readonly cluster_fingerprint: string },
+  reason: string,
+  advice = 'Restoring it all the same takes worker.snapshots.restore = "forced"',
+): ServerError {
+  const { cluster_name: clusterName, cluster_fingerprint: fingerprint } = origin;
+  return new ServerError(
+    "SNAPSHOT_MISMATCH",
+    `"${key}" is of cluster "${clusterName}" (${fingerprint}): ${reason}. ${advice}`,
+    { details: { key, clusterName } },
+  );
+}

@@ -1,0 +1,325 @@
+import type { Clock } from "#base/clock";
+import type { Logger } from "#base/logger";
+import type { Random } from "#base/random";
+import { hasCode, ServerError } from "#core/errors/index";
+import { isListingRefused, type ObjectStore } from "#platform/object-store/object-store";
+import { writeImage } from "./image-parts.ts";
+import { findLatestForExport, readIfWhole, type StoredLatest } from "./read-snapshots.ts";
+import {
+  encodeFile,
+  IMAGE_FORMAT,
+  indexOfFolder,
+  type LatestSnapshot,
+  latestKey,
+  type RetainedSnapshot,
+  type SnapshotMetadata,
+  type SnapshotOrigin,
+  snapshotFolder,
+} from "./snapshot-format.ts";
+import { isNewer, positionOf } from "./snapshot-order.ts";
+
+/** Whose snapshots an archive takes. */
+export interface ArchiveIdentity {
+  readonly clusterName: string;
+  readonly clusterFingerprint: bigint;
+  /** Cluster whose snapshots this one replaces; see `ORIGIN_DOCUMENT`. */
+  readonly restoredFrom: bigint | undefined;
+  readonly nodeName: string;
+}
+
+export interface SnapshotArchiveOptions {
+  readonly store: ObjectStore;
+  readonly identity: ArchiveIdentity;
+  readonly retainedCount: number;
+  /** Whether the store still belongs to this cluster; asked before leftovers are removed. */
+  isStillOwn?(): Promise<boolean>;
+  readonly clock: Pick<Clock, "nowMs">;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export interface ExportedImage {
+  readonly partitionId: number;
+  readonly keys: { readonly start: bigint; readonly end: bigint };
+  readonly index: number;
+  readonly term: number;
+  chunks(): AsyncIterable<Uint8Array>;
+  /** Throws once another replica may lead: what this one has read is not published then. */
+  assertCurrent(): void;
+}
+
+/**
+ * Document of clusters that earlier builds have restored: the fingerprint of the cluster whose
+ * snapshots they have replaced since. Restored clusters of today have a folder of their own, and
+ * none of it.
+ */
+export const ORIGIN_DOCUMENT = "snapshots/restored-from";
+
+const ID_BYTES = 12;
+const DELETIONS_MAX = 8;
+/** Writers that may come first before the publication of a snapshot is given up. */
+const PUBLISH_TRIES = 3;
+
+/**
+ * Snapshots of the partitions of one cluster in an object store.
+ *
+ * A snapshot counts once `latest.json` names it, which is written last, and only if no other
+ * node has written it meanwhile. The next export removes files that it never named, if this cluster
+ * wrote them.
+ */
+export class SnapshotArchive {
+  readonly #options: SnapshotArchiveOptions;
+
+  constructor(options: SnapshotArchiveOptions) {
+    this.#options = options;
+  }
+
+  /** Where the snapshots are, for people. */
+  get location(): string {
+    return this.#options.store.location;
+  }
+
+  /**
+   * What may be restored of a partition.
+   *
+   * @throws ServerError `SNAPSHOT_MISMATCH` when another cluster has written it
+   */
+  async latest(partitionId: number): Promise<StoredLatest | undefined> {
+    const { store } = this.#options;
+    const stored = await findLatestForExport(store, partitionId, (metadata) =>
+      this.#isOwn(metadata),
+    );
+    if (stored === undefined) return undefined;
+    this.#assertOwn(stored.latest, latestKey(partitionId));
+    return { ...stored, latest: await withTerm(store, stored.latest) };
+  }
+
+  /**
+   * Writes a snapshot, makes it the latest and removes those that are not kept any more.
+   *
+   * @returns what is the latest now: another one, if that is as new
+   * @throws ServerError `SNAPSHOT_MISMATCH`, or the error of the image or the store; the latest is
+   *         then what it was, or the new one if only its acknowledgement was lost
+   */
+  async write(image: ExportedImage): Promise<LatestSnapshot> {
+    const { partitionId, index } = image;
+    const before = await this.latest(partitionId);
+    if (before !== undefined && !isNewer(image, positionOf(before.latest))) return before.latest;
+    const snapshotId = `snap_${hexOf(this.#options.random.nextBytes(ID_BYTES))}`;
+    const folder = snapshotFolder(index, snapshotId);
+    try {
+      const snapshot = await this.#writeSnapshot(image, { snapshotId, folder });
+      const latest = await this.#publish(image, snapshot);
+      const isPublished = latest.snapshot_id === snapshotId;
+      if (!isPublished) await this.#removeFolders(partitionId, (other) => other === folder);
+      else await this.#removeOthers(latest, before?.latest);
+      return latest;
+    } catch (error) {
+      await this.#removeUnpublished(partitionId, folder);
+      throw error;
+    }
+  }
+
+  #origin(): SnapshotOrigin {
+    const { identity, clock } = this.#options;
+    return {
+      cluster_name: identity.clusterName,
+      cluster_fingerprint: identity.clusterFingerprint.toString(),
+      node_name: identity.nodeName,
+      created_at: new Date(clock.nowMs()).toISOString(),
+    };
+  }
+
+  async #writeSnapshot(
+    image: ExportedImage,
+    { snapshotId, folder }: { readonly snapshotId: string; readonly folder: string },
+  ): Promise<RetainedSnapshot> {
+    const { store } = this.#options;
+    const { partitionId, index, term, keys } = image;
+    const path = `${partitionId}/${folder}`;
+    const origin = this.#origin();
+    const stored = await writeImage(store, path, image.chunks());
+    const metadata = encodeFile<SnapshotMetadata>({
+      ...origin,
+      partition_id: partitionId,
+      snapshot_id: snapshotId,
+      min_applied_lsn: index,
+      term,
+      key_range: { start: keys.start.toString(), end: keys.end.toString() },
+      image: { format: IMAGE_FORMAT, ...stored },
+    });
+    await store.put(`${path}/metadata.json`, metadata);
+    return {
+      snapshot_id: snapshotId,
+      min_applied_lsn: index,
+      term,
+      path: folder,
+      created_at: origin.created_at,
+      bytes: stored.bytes,
+    };
+  }
+
+  /** Makes a snapshot the latest, unless there is one by now that is as new. */
+  async #publish(image: ExportedImage, snapshot: RetainedSnapshot): Promise<LatestSnapshot> {
+    const { store, retainedCount } = this.#options;
+    const { partitionId } = image;
+    const objectKey = latestKey(partitionId);
+    for (let tries = 1; ; tries++) {
+      const before = await this.latest(partitionId);
+      const named = before?.latest.retained_snapshots ?? [];
+      const others = named.filter(({ path }) => path !== snapshot.path);
+      const isNamed = before?.damage === undefined && others.length < named.length;
+      const isLate = others[0] !== undefined && !isNewer(image, positionOf(others[0]));
+      if (before !== undefined && (isNamed || isLate)) return before.latest;
+      image.assertCurrent();
+      const { bytes: _, ...newest } = snapshot;
+      const contents = {
+        ...this.#origin(),
+        partition_id: partitionId,
+        ...newest,
+        retained_snapshots: [snapshot, ...others].slice(0, retainedCount),
+      };
+      const replaces = { version: before?.version };
+      try {
+        await store.put(objectKey, encodeFile<LatestSnapshot>(contents), { replaces });
+        return { version: 1, ...contents };
+      } catch (error) {
+        // Also after an own write whose acknowledgement was lost: it is then found above.
+        if (!hasCode(error, "OBJECT_CHANGED") || tries >= PUBLISH_TRIES) throw error;
+      }
+    }
+  }
+
+  /**
+   * Removes what is older than the latest and not kept: former snapshots, unfinished exports. What
+   * another cluster has written stays.
+   */
+  async #removeOthers(latest: LatestSnapshot, before: LatestSnapshot | undefined): Promise<void> {
+    const kept = new Set(latest.retained_snapshots.map(({ path }) => path));
+    try {
+      await this.#removeFolders(latest.partition_id, async (folder, keys) => {
+        const index = indexOfFolder(folder);
+        return index !== undefined && !kept.has(folder) && this.#isOutdated(keys, index, latest);
+      }).catch((error: unknown) => {
+        if (!isListingRefused(error)) throw error;
+        return this.#removeNamed(before, kept);
+      });
+    } catch (error) {
+      // They are found again by the next export.
+      this.#options.logger.warn("Could not remove old snapshots", {
+        partition: latest.partition_id,
+        error,
+      });
+    }
+  }
+
+  /** Where nothing may be listed; what interrupted exports have left stays there. */
+  async #removeNamed(before: LatestSnapshot | undefined, kept: ReadonlySet<string>): Promise<void> {
+    const { store, identity } = this.#options;
+    for (const { path } of before?.retained_snapshots ?? []) {
+      const folder = `${before?.partition_id}/${path}`;
+      const metadataKey = `${folder}/metadata.json`;
+      const metadata = kept.has(path) ? undefined : await readIfWhole(store, metadataKey);
+      if (metadata === undefined) continue;
+      if (BigInt(metadata.cluster_fingerprint) !== identity.clusterFingerprint) continue;
+      await this.#remove([
+        metadataKey,
+        ...metadata.image.parts.map(({ name }) => `${folder}/${name}`),
+      ]);
+    }
+  }
+
+  async #removeUnpublished(partitionId: number, folder: string): Promise<void> {
+    try {
+      const stored = await this.latest(partitionId);
+      const isNamed =
+        stored?.damage === undefined &&
+        stored?.latest.retained_snapshots.some(({ path }) => path === folder) === true;
+      if (!isNamed) await this.#removeFolders(partitionId, (other) => other === folder);
+    } catch (error) {
+      this.#options.logger.debug("An unfinished snapshot is left for the next export", {
+        partition: partitionId,
+        folder,
+        error,
+      });
+    }
+  }
+
+  async #removeFolders(
+    partitionId: number,
+    isRemoved: (folder: string, keys: readonly string[]) => boolean | Promise<boolean>,
+  ): Promise<void> {
+    const { store } = this.#options;
+    const objects = await store.list(`${partitionId}/lsn_`);
+    const folders = Map.groupBy(objects, ({ key }) => key.split("/")[1] ?? "");
+    for (const [folder, entries] of folders) {
+      const keys = entries.map(({ key }) => key);
+      if (await isRemoved(folder, keys)) await this.#remove(keys);
+    }
+  }
+
+  async #remove(keys: readonly string[]): Promise<void> {
+    const { store } = this.#options;
+    // What makes a snapshot readable goes first.
+    for (const key of keys.filter(isMetadata)) await store.delete(key);
+    const parts = keys.filter((key) => !isMetadata(key));
+    for (let position = 0; position < parts.length; position += DELETIONS_MAX) {
+      const some = parts.slice(position, position + DELETIONS_MAX);
+      await Promise.all(some.map((key) => store.delete(key)));
+    }
+  }
+
+  /** Whether this very cluster has written a snapshot, or begun to, before the latest one. */
+  async #isOutdated(
+    keys: readonly string[],
+    index: number,
+    latest: LatestSnapshot,
+  ): Promise<boolean> {
+    const { store, identity, isStillOwn } = this.#options;
+    const metadataKey = keys.find(isMetadata);
+    const metadata = metadataKey && (await readIfWhole(store, metadataKey));
+    // Without metadata it is an export that broke off, of the cluster whose folder this is.
+    if (!metadata) return index <= latest.min_applied_lsn && ((await isStillOwn?.()) ?? true);
+    if (isNewer(positionOf(metadata), positionOf(latest))) return false;
+    return BigInt(metadata.cluster_fingerprint) === identity.clusterFingerprint;
+  }
+
+  #isOwn({ cluster_name: clusterName, cluster_fingerprint: fingerprint }: SnapshotOrigin): boolean {
+    const { identity } = this.#options;
+    const fingerprints = [identity.clusterFingerprint, identity.restoredFrom];
+    return clusterName === identity.clusterName && fingerprints.includes(BigInt(fingerprint));
+  }
+
+  #assertOwn(latest: SnapshotOrigin, objectKey: string): void {
+    if (this.#isOwn(latest)) return;
+    const { clusterName, clusterFingerprint } = this.#options.identity;
+    const found = `${latest.cluster_name} (${latest.cluster_fingerprint})`;
+    throw new ServerError(
+      "SNAPSHOT_MISMATCH",
+      `"${objectKey}" in ${this.location} belongs to cluster ${found}, not to ${clusterName} ` +
+        `(${clusterFingerprint}). Choose another destination`,
+      { details: { key: objectKey, clusterName: latest.cluster_name } },
+    );
+  }
+}
+
+/** Earlier builds have left the term to `metadata.json`. */
+async function withTerm(store: ObjectStore, latest: LatestSnapshot): Promise<LatestSnapshot> {
+  if (latest.term !== undefined) return latest;
+  const key = `${latest.partition_id}/${latest.path}/metadata.json`;
+  const term = (await readIfWhole(store, key))?.term;
+  const [newest, ...others] = latest.retained_snapshots;
+  return {
+    ...latest,
+    term,
+    retained_snapshots: [{ ...newest, term } as RetainedSnapshot, ...others],
+  };
+}
+
+function isMetadata(key: string): boolean {
+  return key.endsWith("/metadata.json");
+}
+
+function hexOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString("hex");
+}

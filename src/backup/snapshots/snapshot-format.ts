@@ -1,0 +1,183 @@
+/**
+ * What is written beside the images of partitions, and where. Names of fields and objects are those
+ * of the original where it has them, since scripts of operators read them.
+ *
+ * ```
+ * cluster.json                                      documents of the metadata group
+ * <partition>/latest.json                           what may be restored, newest first
+ * <partition>/lsn_<20 digits>-<id>/metadata.json    one snapshot
+ * <partition>/lsn_<20 digits>-<id>/image-00000.bin  its image, cut into parts
+ * alive.json                                        when the cluster was last seen to work
+ * clusters/<fingerprint>/                           all of that, of another cluster
+ * ```
+ */
+import { z } from "zod";
+import { ServerError } from "#core/errors/index";
+
+/** Version of the JSON below; raised when an older build would misread it. */
+const FORMAT_VERSION = 1;
+/** How the bytes of an image are arranged; see `partition-image.ts`. */
+export const IMAGE_FORMAT = "stet-partition-1";
+
+/** Bytes of a JSON object here, except of `cluster.json`. */
+export const JSON_BYTES_MAX = 16 * 1024 * 1024;
+/** Bytes of `cluster.json`: the registry of services may be large. */
+export const CLUSTER_BYTES_MAX = 256 * 1024 * 1024;
+const INDEX_DIGITS = 20;
+
+const count = z.number().int().nonnegative().max(Number.MAX_SAFE_INTEGER);
+const sha256 = z.string().regex(/^[0-9a-f]{64}$/);
+const key = z.string().regex(/^\d{1,20}$/);
+const name = z.string().regex(/^[\w-][\w.-]*$/);
+
+const origin = {
+  version: z.literal(FORMAT_VERSION),
+  cluster_name: z.string(),
+  /** Random number of the cluster, in decimal digits. */
+  cluster_fingerprint: key,
+  node_name: z.string(),
+  created_at: z.iso.datetime(),
+};
+
+/** Term of the leader that took a snapshot; earlier builds have it in `metadata.json` only. */
+const term = count.optional();
+
+const position = { snapshot_id: name, min_applied_lsn: count, term, path: name };
+
+const retained = z.object({ ...position, created_at: z.iso.datetime(), bytes: count });
+
+const latestSchema = z.object({
+  ...origin,
+  partition_id: count,
+  ...position,
+  /** Newest first, the latest included. */
+  retained_snapshots: z.array(retained).min(1),
+});
+
+const part = z.object({ name, bytes: count, sha256 });
+
+const snapshotSchema = z.object({
+  ...origin,
+  partition_id: count,
+  snapshot_id: name,
+  min_applied_lsn: count,
+  /** Raft term of the leader that took it: that of the record at that index, or a later one. */
+  term: count,
+  key_range: z.object({ start: key, end: key }),
+  image: z.object({ format: z.string(), bytes: count, sha256, parts: z.array(part) }),
+});
+
+const heartbeatSchema = z.object({ version: z.literal(FORMAT_VERSION), seen_at: z.iso.datetime() });
+
+const clusterSchema = z.object({
+  ...origin,
+  num_partitions: count,
+  documents: z.array(z.object({ name: z.string(), version: count, contents: z.base64(), sha256 })),
+});
+
+/** `latest.json` of a partition. */
+export type LatestSnapshot = z.infer<typeof latestSchema>;
+export type RetainedSnapshot = z.infer<typeof retained>;
+/** `metadata.json` of a snapshot. */
+export type SnapshotMetadata = z.infer<typeof snapshotSchema>;
+export type ImagePart = z.infer<typeof part>;
+/** `cluster.json`. */
+export type ClusterDocumentsFile = z.infer<typeof clusterSchema>;
+/** Fields that everything here begins with. */
+export type SnapshotOrigin = Omit<z.infer<z.ZodObject<typeof origin>>, "version">;
+
+export const CLUSTER_KEY = "cluster.json";
+
+export const ALIVE_KEY = "alive.json";
+
+/** Where clusters that were not the first at a destination have their folders. */
+export const CLUSTER_FOLDERS = "clusters";
+
+/** Folder of such a cluster. */
+export function clusterFolder(fingerprint: bigint | string): string {
+  return `${CLUSTER_FOLDERS}/${fingerprint}`;
+}
+
+export function latestKey(partitionId: number): string {
+  return `${partitionId}/latest.json`;
+}
+
+/** Folder of a snapshot, within that of its partition. */
+export function snapshotFolder(index: number, snapshotId: string): string {
+  return `lsn_${`${index}`.padStart(INDEX_DIGITS, "0")}-${snapshotId}`;
+}
+
+/** Index of the snapshot in a folder; `undefined` for other names. */
+export function indexOfFolder(folder: string): number | undefined {
+  const digits = /^lsn_(\d{20})-/.exec(folder)?.[1];
+  return digits === undefined ? undefined : Number(digits);
+}
+
+export function partName(position: number): string {
+  return `image-${`${position}`.padStart(5, "0")}.bin`;
+}
+
+export function encodeFile<T extends object>(contents: Omit<T, "version">): Uint8Array {
+  const text = JSON.stringify({ version: FORMAT_VERSION, ...contents }, undefined, 2);
+  return new TextEncoder().encode(`${text}\n`);
+}
+
+/**
+ * Reads the bytes of an object.
+ *
+ * @throws ServerError `SNAPSHOT_DAMAGED`
+ */
+export function decodeLatest(bytes: Uint8Array, objectKey: string): LatestSnapshot {
+  return decodeFile(latestSchema, bytes, objectKey);
+}
+
+export function decodeMetadata(bytes: Uint8Array, objectKey: string): SnapshotMetadata {
+  return decodeFile(snapshotSchema, bytes, objectKey);
+}
+
+export function decodeClusterDocuments(bytes: Uint8Array, objectKey: string): ClusterDocumentsFile {
+  return decodeFile(clusterSchema, bytes, objectKey);
+}
+
+export function encodeHeartbeat(nowMs: number): Uint8Array {
+  const seenAt = new Date(nowMs).toISOString();
+  return encodeFile<z.infer<typeof heartbeatSchema>>({ seen_at: seenAt });
+}
+
+/** When a sign of life was given, in milliseconds since the epoch. */
+export function timeOfHeartbeat(bytes: Uint8Array): number {
+  return Date.parse(decodeFile(heartbeatSchema, bytes, ALIVE_KEY).seen_at);
+}
+
+function decodeFile<T>(schema: z.ZodType<T>, bytes: Uint8Array, objectKey: string): T {
+  let value: unknown;
+  try {
+    value = JSON.parse(new TextDecoder().decode(bytes));
+  } catch (error) {
+    throw damaged(objectKey, "it is no JSON", error);
+  }
+  const version = (value as { readonly version?: unknown } | null)?.version;
+  if (typeof version === "number" && version > FORMAT_VERSION) {
+    const reason = `its format is ${version}, and this build reads ${FORMAT_VERSION}`;
+    throw tooNew(objectKey, reason);
+  }
+  const parsed = schema.safeParse(value);
+  if (parsed.success) return parsed.data;
+  const [issue] = parsed.error.issues;
+  throw damaged(objectKey, `"${issue?.path.join(".")}": ${issue?.message}`, parsed.error);
+}
+
+/** The error for an object that cannot be what was written. */
+export function damaged(objectKey: string, reason: string, cause?: unknown): ServerError {
+  return new ServerError("SNAPSHOT_DAMAGED", `"${objectKey}" cannot be used: ${reason}`, {
+    details: { key: objectKey },
+    ...(cause === undefined ? {} : { cause }),
+  });
+}
+
+/** The error for an object that a later version has written. */
+export function tooNew(objectKey: string, reason: string): ServerError {
+  return new ServerError("SNAPSHOT_TOO_NEW", `"${objectKey}" cannot be used: ${reason}`, {
+    details: { key: objectKey },
+  });
+}

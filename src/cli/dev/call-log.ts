@@ -1,0 +1,154 @@
+/** Tells people what becomes of calls, one line each. */
+import { formatElapsed } from "#base/elapsed";
+import { adviceForAttempt } from "#core/errors/index";
+import { formatTarget, type InvocationId } from "#core/model/index";
+import {
+  type InvocationChanges,
+  type InvocationProgress,
+  markOf,
+  type PartitionHost,
+} from "#runtime/partition/index";
+
+export interface CallLogOptions {
+  readonly partitions: Pick<PartitionHost, "changes" | "progress">;
+  readonly print: (line: string) => void;
+  readonly nowMs: () => number;
+  /** Whether the service is away only because this command starts it again. */
+  readonly isRestarting: () => boolean;
+}
+
+interface Told {
+  readonly mark: string;
+  readonly failures: number;
+}
+
+/** More lines at once are too many to read; the others are counted. */
+const LINES_MAX = 30;
+/** Calls that are remembered, the latest. */
+const TOLD_MAX = 10_000;
+/** The service cannot be reached. */
+const AWAY = "RT0010";
+/** The handler takes other steps than before. */
+const OTHER_STEPS = "RT0016";
+/** Of a message of a handler. */
+const CHARACTERS_MAX = 400;
+
+/** Reads what changes until it is closed. */
+export class CallLog {
+  readonly #options: CallLogOptions;
+  readonly #told = new Map<InvocationId, Told>();
+  /** Handlers with the codes of their failures: what to do is said once. */
+  readonly #advised = new Set<string>();
+  readonly #reader: ReturnType<InvocationChanges["subscribe"]>;
+
+  constructor(options: CallLogOptions) {
+    this.#options = options;
+    this.#reader = options.partitions.changes.subscribe();
+    void this.#read();
+  }
+
+  close(): void {
+    this.#reader.close();
+  }
+
+  async #read(): Promise<void> {
+    const { partitions, print } = this.#options;
+    for (;;) {
+      const changes = await this.#reader.next();
+      if (changes === undefined) return;
+      const { ids, isPartial } = changes;
+      const looks = ids.slice(0, LINES_MAX).map(async (invocationId) => {
+        const request = { invocationId, known: undefined };
+        const progress = await partitions.progress(request).catch(() => undefined);
+        if (progress !== undefined) this.#tell(invocationId, progress);
+      });
+      await Promise.all(looks);
+      if (isPartial) print("… many calls; the console shows all");
+      else if (ids.length > LINES_MAX) print(`… and ${ids.length - LINES_MAX} more calls`);
+    }
+  }
+
+  #tell(id: InvocationId, progress: InvocationProgress): void {
+    const { state, nextStartAtMs = 0 } = progress;
+    const before = this.#told.get(id);
+    const mark = `${progress.incarnation} ${markOf(progress)}`;
+    if (before?.mark === mark) return;
+    const isFailure = state === "backing-off" && progress.failure !== undefined;
+    if (isFailure && progress.failureCode === AWAY && this.#options.isRestarting()) return;
+    const failures = (before?.failures ?? 0) + (isFailure ? 1 : 0);
+    this.#told.delete(id);
+    this.#told.set(id, { mark, failures });
+    for (const oldest of this.#told.keys()) {
+      if (this.#told.size <= TOLD_MAX) break;
+      this.#told.delete(oldest);
+    }
+    const nowMs = this.#options.nowMs();
+    const inMs = Math.max(0, nextStartAtMs - nowMs);
+    const text = describeProgress(progress, {
+      tookMs: nowMs - progress.createdAtMs,
+      inMs,
+      failures,
+    });
+    if (text === undefined) return;
+    this.#options.print(`${formatTarget(progress.target)}  ${text}`);
+    this.#advise(id, progress);
+  }
+
+  #advise(
+    id: InvocationId,
+    { target: { service, handler }, failureCode }: InvocationProgress,
+  ): void {
+    // A service that is away is told of by itself.
+    const advice = failureCode === AWAY ? undefined : adviceForAttempt(failureCode);
+    const subject = `${service}/${handler} ${failureCode}`;
+    if (advice === undefined || this.#advised.has(subject)) return;
+    this.#advised.add(subject);
+    this.#options.print(`  What to do (${failureCode}): ${advice}`);
+    if (failureCode !== OTHER_STEPS) return;
+    this.#options.print(
+      `  stet invocations kill --yes ${id} && stet invocations restart-as-new --yes ${id}`,
+    );
+  }
+}
+
+interface Times {
+  readonly tookMs: number;
+  readonly inMs: number;
+  readonly failures: number;
+}
+
+/** Undefined if it is nothing to speak of: most calls begin and end at once. */
+export function describeProgress(
+  { state, failure, attemptCount }: InvocationProgress,
+  { tookMs, inMs, failures }: Times,
+): string | undefined {
+  const why = failure === undefined ? "" : `: ${oneLine(failure.message)} [${failure.code}]`;
+  const again = failures === 0 ? "" : `, after ${failures} failed ${plural("attempt", failures)}`;
+  switch (state) {
+    case "completed":
+      return failure === undefined
+        ? `done in ${formatElapsed(tookMs)}${again}`
+        : `FAILED in ${formatElapsed(tookMs)}${again}${why}; not tried again`;
+    case "backing-off":
+      return failure === undefined
+        ? undefined
+        : `attempt ${attemptCount} failed${why}; tried again in ${formatElapsed(inMs)}`;
+    case "paused":
+      return `PAUSED${again}${why}; resume it in the console`;
+    case "scheduled":
+      return `starts in ${formatElapsed(inMs)}`;
+    case "suspended":
+      return "waits";
+    default:
+      return undefined;
+  }
+}
+
+function oneLine(text: string): string {
+  const line = text.slice(0, CHARACTERS_MAX + 1).replaceAll(/\s+/g, " ");
+  return line.length > CHARACTERS_MAX ? `${line.slice(0, CHARACTERS_MAX)}…` : line;
+}
+
+function plural(word: string, count: number): string {
+  return count === 1 ? word : `${word}s`;
+}

@@ -1,0 +1,59 @@
+/** Tells which unfinished calls changed code would break, before they are retried with it. */
+
+import { countedAs, type ReplayProblem, type ReplayReport } from "#core/api-types/replay-check";
+import { findRegistered } from "#libraries/endpoint/registration";
+
+interface Check {
+  /** URL of the admin API. */
+  readonly admin: string;
+  readonly uri: string;
+  readonly usesHttp1: boolean;
+  readonly signal: AbortSignal;
+}
+
+/** Enough to meet each handler's calls, and quick enough for every change. */
+const SAMPLE = 200;
+/** Retries wait for the check. */
+const PATIENCE_MS = 10_000;
+
+/** Lines for people; none if all calls can continue, or if that is not known. */
+export async function checkWaitingCalls(check: Check): Promise<readonly string[]> {
+  const { admin, uri, usesHttp1, signal } = check;
+  try {
+    // A new project has no calls, and should not wait for the SQL engine to load.
+    if ((await findRegistered(check)).length === 0) return [];
+    const response = await fetch(`${admin}/stet/replay`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ uri, use_http_11: usesHttp1, unfinished: true, sample: SAMPLE }),
+      signal: AbortSignal.any([signal, AbortSignal.timeout(PATIENCE_MS)]),
+    });
+    return response.ok ? describe((await response.json()) as ReplayReport) : [];
+  } catch {
+    // The service has gone again, or the node stops. Calls that fail are still shown.
+    return [];
+  }
+}
+
+function describe({ calls, failures, handlers }: ReplayReport): readonly string[] {
+  if (failures === 0) return [];
+  return [
+    `This code would break ${failures} of ${calls} unfinished calls:`,
+    ...handlers.flatMap(({ handler, problems }) =>
+      problems.map((found) => {
+        const { kind, count, example } = found;
+        const which = kind === undefined ? count : countedAs(kind, count);
+        return `  ${handler}, ${which} such as ${example}: ${how(found)}`;
+      }),
+    ),
+    "  They lose nothing: undo the change, or end a call with `stet invocations kill ID`",
+  ];
+}
+
+/** In one line; for a renamed step, the text of the SDK is a paragraph. */
+function how({ step, recorded, attempted, problem }: ReplayProblem): string {
+  const isRenamed =
+    recorded?.kind === "run" && attempted?.kind === "run" && recorded.name !== attempted.name;
+  if (!isRenamed) return problem.replace(/\s+/g, " ");
+  return `step ${step} was run "${recorded.name}", and is now run "${attempted.name}"`;
+}

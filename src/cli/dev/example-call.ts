@@ -1,0 +1,50 @@
+/** A call that people can copy. */
+import type { Service } from "#libraries/endpoint/registration";
+
+/** Objects within objects that are filled in. */
+const DEPTH_MAX = 4;
+
+interface JsonSchema {
+  readonly type?: string | readonly string[];
+  readonly properties?: Readonly<Record<string, JsonSchema>>;
+  readonly enum?: readonly unknown[];
+  readonly examples?: readonly unknown[];
+  readonly default?: unknown;
+}
+
+/** Calls the first handler of a service; undefined if there is none. */
+export function exampleCall(ingress: string, services: readonly Service[]): string | undefined {
+  const service = services.find(({ ty }) => ty === "Service") ?? services[0];
+  const [handler] = service?.handlers ?? [];
+  if (service === undefined || handler === undefined) return undefined;
+  const path = [service.name, ...(service.ty === "Service" ? [] : ["my-key"]), handler.name];
+  const schema = handler.input_json_schema as JsonSchema | undefined;
+  const input = JSON.stringify(schema === undefined ? "Ada" : exampleOf(schema, 0));
+  const body = `-d '${input.replaceAll("'", "’")}'`;
+  // Older versions of curl, as on Ubuntu 22.04, have no --json.
+  return `curl ${ingress}/${path.join("/")} -H 'content-type: application/json' ${body}`;
+}
+
+function exampleOf(schema: JsonSchema, depth: number): unknown {
+  const { type, properties = {}, examples = [], enum: choices = [] } = schema;
+  const known = schema.default ?? examples[0] ?? choices[0];
+  if (known !== undefined) return known;
+  switch (Array.isArray(type) ? type[0] : type) {
+    case "object":
+      if (depth === DEPTH_MAX) return {};
+      return Object.fromEntries(
+        Object.entries(properties).map(([name, each]) => [name, exampleOf(each, depth + 1)]),
+      );
+    case "array":
+      return [];
+    case "number":
+    case "integer":
+      return 1;
+    case "boolean":
+      return true;
+    case "null":
+      return null;
+    default:
+      return "Ada";
+  }
+}

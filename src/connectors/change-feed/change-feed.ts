@@ -1,0 +1,275 @@
+/** The change feed, as the ports of a node use it. */
+import type { Random } from "#base/random";
+import type { ExportedFile, ExportProgress, FeedStatus } from "#core/api-types/change-feed";
+import { ServerError } from "#core/errors/index";
+import { allows } from "#core/records/formats";
+import { type ChangePosition, endOfChanges } from "#core/state-machine/index";
+import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
+import type { ObjectStore } from "#platform/object-store/object-store";
+import { parseCursor, printCursor } from "./cursor.ts";
+import { type ExportTask, exportFile } from "./export-files.ts";
+import { FeedKeeper, type FeedKeeperOptions } from "./feed-keeper.ts";
+import {
+  FeedPartitions,
+  type FeedPartitionsOptions,
+  feedIsOff,
+  otherFeed,
+  sinkAt,
+  sinkOf,
+  WAIT_MS,
+} from "./feed-partitions.ts";
+import { FeedReader, type FollowRequest } from "./feed-reader.ts";
+import { statusOf } from "./feed-status.ts";
+import {
+  DEFAULT_CHOICES,
+  type FeedChoices,
+  type FeedSettings,
+  SETTINGS_FORMAT,
+  type SettingsDocument,
+  sinkNames,
+} from "./settings.ts";
+
+const READERS_MAX = 64;
+/** A request to export answers after the file that takes it past this time. */
+const EXPORT_SLICE_MS = 3_000;
+const FEED_ID_BYTES = 6;
+
+export interface ChangeFeedOptions extends FeedPartitionsOptions, FeedKeeperOptions {
+  readonly documents: DocumentStore;
+  readonly random: Random;
+  format(): number;
+  openStore(destination: string): Promise<ObjectStore>;
+}
+
+export class ChangeFeed {
+  readonly partitions: FeedPartitions;
+  /** As this node knows it. */
+  document: SettingsDocument = SETTINGS_FORMAT.empty;
+  readonly #options: ChangeFeedOptions;
+  readonly #stored: VersionedDocument<SettingsDocument>;
+  readonly #closing = new AbortController();
+  readonly #readers = new Set<AbortController>();
+  /** One file at a time, since each is held in memory. */
+  #exporting: Promise<unknown> = Promise.resolve();
+
+  static async open(options: ChangeFeedOptions): Promise<ChangeFeed> {
+    const feed = new ChangeFeed(options);
+    await feed.#stored.open();
+    void new FeedKeeper(options, feed).run();
+    return feed;
+  }
+
+  private constructor(options: ChangeFeedOptions) {
+    this.#options = options;
+    this.partitions = new FeedPartitions(options, () => this.latest());
+    this.#stored = new VersionedDocument({
+      store: options.documents,
+      logger: options.logger,
+      format: SETTINGS_FORMAT,
+      onChange: (document) => {
+        this.document = document;
+      },
+    });
+  }
+
+  get closing(): AbortSignal {
+    return this.#closing.signal;
+  }
+
+  /** Turns the feed on, or changes it. Resolves when every partition follows the new settings. */
+  async enable(choices: Partial<FeedChoices>): Promise<void> {
+    const { format, random, producer } = this.#options;
+    if (!allows(format(), "change-feed")) {
+      const text = 'The change feed can be turned on after "stet cluster finish-upgrade"';
+      throw new ServerError("UPGRADE_UNFINISHED", text);
+    }
+    if (choices.kafka && !(await producer.knows(choices.kafka.cluster))) {
+      const text = `There is no Kafka cluster "${choices.kafka.cluster}"`;
+      throw new ServerError("KAFKA_CLUSTER_NOT_FOUND", `${text}: see "stet kafka-clusters list"`);
+    }
+    if (choices.export) await this.#tryWriting(choices.export.destination);
+    const feedId = Buffer.from(random.nextBytes(FEED_ID_BYTES)).readUIntBE(0, FEED_ID_BYTES);
+    await this.#change((settings) => ({ ...DEFAULT_CHOICES, feedId, ...settings, ...choices }));
+    await Promise.all(this.partitions.ids.map((id) => this.converge(id)));
+  }
+
+  /** Turns the feed off, and removes its changes. */
+  async disable(): Promise<void> {
+    if ((await this.latest()).revision === 0) return;
+    await this.#change(() => undefined);
+    await Promise.all(this.partitions.ids.map((id) => this.converge(id)));
+  }
+
+  async status(): Promise<FeedStatus> {
+    const { settings } = await this.latest();
+    if (settings === undefined) return { enabled: false };
+    return statusOf(settings, await this.partitions.heads(settings.feedId));
+  }
+
+  /** @throws ServerError if the feed is off, or the cursor cannot be continued without a gap */
+  async follow(request: FollowRequest): Promise<FeedReader> {
+    const { scheduler, metrics } = this.#options;
+    const { feedId } = await this.settings();
+    if (this.#readers.size >= READERS_MAX) {
+      const text = `${READERS_MAX} clients already read the change feed at this node`;
+      throw new ServerError("TOO_MANY_REQUESTS", text);
+    }
+    const reading = new AbortController();
+    const end = (): void => {
+      reading.abort();
+      this.#readers.delete(reading);
+      metrics.readers.set(this.#readers.size);
+    };
+    metrics.readers.set(this.#readers.add(reading).size);
+    if (request.signal.aborted || this.closing.aborted) end();
+    else request.signal.addEventListener("abort", end, { once: true });
+    const delivered = metrics.delivered.with("stream");
+    const parts = { partitions: this.partitions, feedId, scheduler, delivered };
+    return await FeedReader.open(parts, { ...request, signal: reading.signal });
+  }
+
+  /**
+   * The present settings; while the metadata has no leader, those that this node knows.
+   *
+   * @throws ServerError `CHANGE_FEED_OFF`
+   */
+  async settings(): Promise<FeedSettings> {
+    const { settings } = await this.latest().catch((error: unknown) => {
+      if (this.document.settings === undefined) throw error;
+      return this.document;
+    });
+    if (settings === undefined) throw feedIsOff();
+    return settings;
+  }
+
+  /** Exports the changes up to a cursor, or up to now, for a few seconds. */
+  async export(untilCursor: string | undefined): Promise<ExportProgress> {
+    const { clock } = this.#options;
+    const { feedId } = await this.settings();
+    const until =
+      untilCursor === undefined
+        ? { feedId, positions: (await this.partitions.heads(feedId)).map(endOfChanges) }
+        : parseCursor(untilCursor);
+    if (until.feedId !== feedId) throw otherFeed();
+    const endMs = clock.monotonicMs() + EXPORT_SLICE_MS;
+    const files: ExportedFile[] = [];
+    for (const [index, id] of this.partitions.ids.entries()) {
+      const bound = {
+        number: until.positions[index]?.number ?? 0,
+        timeMs: Number.POSITIVE_INFINITY,
+      };
+      while (await this.exportNext(id, bound, files)) {
+        if (clock.monotonicMs() > endMs) return { files, until: printCursor(until) };
+      }
+    }
+    return { files, until: null };
+  }
+
+  /** Writes the next file of a partition, and adds it to `files`; false if nothing is left. */
+  exportNext(id: number, until: ExportTask["until"], files: ExportedFile[] = []): Promise<boolean> {
+    const step = this.#exporting.then(async () => {
+      const { feedId = 0, export: to } = this.document.settings ?? {};
+      if (to === undefined) {
+        const advice = 'Set one with "stet change-feed enable --export-to"';
+        throw new ServerError("CHANGE_FEED_OFF", `The export has no destination. ${advice}`);
+      }
+      if (this.#options.isPaused()) {
+        throw new ServerError("CLUSTER_PAUSED", "A paused cluster exports nothing");
+      }
+      const task = { partitions: this.partitions, feedId, sinkName: to.destination, until };
+      const file = await this.#withStore(to.destination, (store) =>
+        exportFile(id, { ...task, store }),
+      );
+      if (typeof file === "string") return file === "again";
+      this.#options.metrics.delivered.with("export").add(file.changes);
+      files.push(file);
+      return true;
+    });
+    this.#exporting = step.catch(() => undefined);
+    return step;
+  }
+
+  /** Lets destinations that have lost changes go on; returns how many they skip. */
+  async skipLost(): Promise<number> {
+    const settings = await this.settings();
+    const names = Object.values(sinkNames(settings)).filter((name) => name !== undefined);
+    const { partitions } = this;
+    let skipped = 0;
+    for (const id of partitions.ids) {
+      const { head } = await partitions.read(id, { feedId: settings.feedId });
+      for (const sink of names.map((name) => sinkOf(head, name))) {
+        const lost = head.start.number - sink.position.number;
+        if (lost <= 0) continue;
+        // A planned file may exist: none of its changes may go into another one.
+        const to = await this.#positionAfter(id, settings.feedId, head.start, sink.plannedUpTo);
+        if (await partitions.move(id, settings.feedId, sink, sinkAt(sink.name, to))) {
+          skipped += to.number - sink.position.number;
+        }
+      }
+    }
+    return skipped;
+  }
+
+  /** Gives a partition the present settings. */
+  async converge(partitionId: number): Promise<void> {
+    const { revision } = this.document;
+    if (await this.partitions.configure(partitionId, this.document)) return;
+    // A restore can bring back a document that is older than what the partition has.
+    if ((await this.latest()).revision === revision) await this.#change((settings) => settings);
+    await this.partitions.configure(partitionId, this.document);
+  }
+
+  /** With what other nodes have just changed. */
+  async latest(): Promise<SettingsDocument> {
+    await this.#stored.refresh();
+    return this.document;
+  }
+
+  close(): void {
+    this.#closing.abort();
+    for (const reading of this.#readers) reading.abort();
+    this.#stored.close();
+  }
+
+  async #positionAfter(
+    id: number,
+    feedId: number,
+    start: ChangePosition,
+    number = 0,
+  ): Promise<ChangePosition> {
+    let after = start;
+    while (after.number < number) {
+      const { rows } = await this.partitions.read(id, { feedId, after, waitMs: WAIT_MS });
+      const row = rows.findLast((each) => each.number <= number);
+      if (row !== undefined) after = { number: row.number, mark: row.mark };
+    }
+    return after;
+  }
+
+  #change(change: (settings: FeedSettings | undefined) => FeedSettings | undefined): Promise<void> {
+    return this.#stored.change(({ version, revision, settings }) => {
+      const next = Math.max(revision + 1, Math.floor(this.#options.clock.nowMs()));
+      return {
+        content: { version, revision: next, settings: change(settings) },
+        result: undefined,
+      };
+    });
+  }
+
+  /** Finds a wrong destination before the night. Readers of Parquet skip names with `_`. */
+  async #tryWriting(destination: string): Promise<void> {
+    try {
+      await this.#withStore(destination, (store) =>
+        store.put("_stet-change-feed", new Uint8Array()),
+      );
+    } catch (cause) {
+      const text = `The export cannot use this destination. ${(cause as Error).message}`;
+      throw new ServerError("INVALID_ARGUMENT", text, { cause });
+    }
+  }
+
+  async #withStore<T>(destination: string, use: (store: ObjectStore) => Promise<T>): Promise<T> {
+    const store = await this.#options.openStore(destination);
+    return await use(store).finally(() => store.close());
+  }
+}

@@ -1,0 +1,117 @@
+/** A change as readers get it: opened, with its names apart, and as JSON. */
+import { isUtf8 } from "node:buffer";
+import type { Failure } from "#core/model/index";
+import type { Change, ChangeRow } from "#core/state-machine/index";
+import { splitInstance } from "#runtime/partition/index";
+import type { Sealing } from "#security/encryption/index";
+
+export interface FeedEvent {
+  /** Unique, and the same each time this change is delivered. */
+  readonly id: string;
+  readonly partition: number;
+  readonly number: number;
+  readonly timeMs: number;
+  readonly type: Change["kind"];
+  readonly service: string;
+  readonly scope: string | undefined;
+  readonly key: string | undefined;
+  readonly invocationId: string | undefined;
+  readonly cause: string | undefined;
+  /** Of the state entry. */
+  readonly name: string | undefined;
+  readonly handler: string | undefined;
+  readonly createdAtMs: number | undefined;
+  /** The new value of the state entry, or the result of the invocation. */
+  readonly value: Uint8Array | undefined;
+  readonly failure: Failure | undefined;
+  /** Size of a value or failure that was left out. */
+  readonly omittedBytes?: number;
+}
+
+/** Undefined if the key of its scope was destroyed: nothing of such a scope is shown. */
+export function eventOf(
+  partitionId: number,
+  row: ChangeRow,
+  sealing: Sealing | undefined,
+): FeedEvent | undefined {
+  const { timeMs, change, origin } = row;
+  const { number, mark } = origin ?? row;
+  const partition = origin?.partition ?? partitionId;
+  const names = change.kind === "completed" ? change.target : splitInstance(change.instance);
+  const { service, scope, key } = names;
+  if (sealing?.problemOf(scope) !== undefined) return undefined;
+  const ended = change.kind === "completed" ? change : undefined;
+  const result = ended && (sealing?.opener.result(ended.result) ?? ended.result);
+  const set =
+    change.kind === "set" ? (sealing?.opener.value(change.value) ?? change.value) : undefined;
+  // One literal for all types: spreading takes several times as long.
+  return {
+    id: `${partition}-${number}-${mark.toString(16).padStart(8, "0")}`,
+    partition,
+    number,
+    timeMs,
+    type: change.kind,
+    service,
+    scope,
+    key,
+    invocationId: change.invocationId,
+    cause: "cause" in change ? change.cause : undefined,
+    name: "name" in change ? change.name : undefined,
+    handler: ended?.target.handler,
+    createdAtMs: ended?.createdAtMs,
+    value: result?.kind === "success" ? result.value : set,
+    failure: result?.kind === "failure" ? result.failure : undefined,
+  };
+}
+
+/** One line of JSON. A value keeps its own text, so that large numbers keep their digits. */
+export function printEvent(event: FeedEvent): string {
+  const { createdAtMs, failure, value } = event;
+  const text = JSON.stringify({
+    id: event.id,
+    partition: event.partition,
+    number: event.number,
+    time: new Date(event.timeMs).toISOString(),
+    type: event.type,
+    service: event.service,
+    scope: event.scope,
+    key: event.key,
+    name: event.name,
+    cause: event.cause,
+    handler: event.handler,
+    invocation_id: event.invocationId,
+    created_at: createdAtMs === undefined ? undefined : new Date(createdAtMs).toISOString(),
+    failure: failure && {
+      code: failure.code,
+      message: failure.message,
+      metadata: failure.metadata && Object.fromEntries(failure.metadata),
+    },
+    omitted_bytes: event.omittedBytes,
+  });
+  return value === undefined ? text : `${text.slice(0, -1)},${printValue(value)}}`;
+}
+
+function printValue(value: Uint8Array): string {
+  const json = jsonTextOf(value);
+  // Line breaks and spaces at the ends would not survive as part of a line.
+  const line = json?.replace(/[\r\n]/g, " ").trim();
+  if (line !== undefined && line === json) return `"value":${line}`;
+  const exact = `"value_base64":"${asBuffer(value).toString("base64")}"`;
+  return line === undefined ? exact : `"value":${line},${exact}`;
+}
+
+/** The value as text, if it is JSON. */
+export function jsonTextOf(value: Uint8Array): string | undefined {
+  if (value.length === 0 || !isUtf8(value)) return undefined;
+  const text = asBuffer(value).toString();
+  try {
+    JSON.parse(text);
+    return text;
+  } catch {
+    return undefined;
+  }
+}
+
+function asBuffer({ buffer, byteOffset, length }: Uint8Array): Buffer {
+  return Buffer.from(buffer, byteOffset, length);
+}

@@ -1,0 +1,185 @@
+/** The changes of all partitions, wherever they are led. */
+import type { Scheduler } from "#base/clock";
+import { decode, encode } from "#base/wire-codec";
+import { ServerError } from "#core/errors/index";
+import { changeRowCodec } from "#core/records/change-codec";
+import type {
+  ChangeLogHead,
+  ChangeLogRequest,
+  ChangeRow,
+  ChangeSink,
+} from "#core/state-machine/index";
+import type { PartitionHost } from "#runtime/partition/index";
+import type { Sealing } from "#security/encryption/index";
+import { eventOf, type FeedEvent } from "./feed-event.ts";
+import {
+  READ_INSPECTOR,
+  type ReadAnswer,
+  type ReadQuestion,
+  readAnswerCodec,
+  readPartition,
+} from "./read-partition.ts";
+import { type FeedChoices, type SettingsDocument, sinkNames } from "./settings.ts";
+
+/** How long a leader holds a question while there is no change. */
+export const WAIT_MS = 3_000;
+
+export interface FeedPartitionsOptions {
+  readonly host: PartitionHost;
+  /** Any key of each partition, by its id, in the order of the partition table. */
+  readonly partitionKeys: ReadonlyMap<number, bigint>;
+  readonly scheduler: Scheduler;
+  sealing(): Sealing | undefined;
+}
+
+export interface Page {
+  readonly head: ChangeLogHead;
+  readonly readableUpTo: number;
+  readonly rows: readonly ChangeRow[];
+  /** Of the rows as they are stored. */
+  readonly bytes: number;
+}
+
+export class FeedPartitions {
+  readonly ids: readonly number[];
+  readonly #options: FeedPartitionsOptions;
+  readonly #latest: () => Promise<SettingsDocument>;
+
+  /** @param latest reads the settings from the leader of the metadata */
+  constructor(options: FeedPartitionsOptions, latest: () => Promise<SettingsDocument>) {
+    const { host, partitionKeys, scheduler } = options;
+    this.#options = options;
+    this.#latest = latest;
+    this.ids = [...partitionKeys.keys()];
+    host.addInspector(READ_INSPECTOR, async ({ partitionId }, question) => {
+      const table = host.processor(partitionId)?.store.changes;
+      if (table === undefined) throw new ServerError("PARTITION_NOT_LEADER", "The replica is gone");
+      return encode(
+        readAnswerCodec,
+        await readPartition(table, question as ReadQuestion, scheduler),
+      );
+    });
+  }
+
+  /** The partitions that this node leads, with their heads. */
+  led(): readonly (readonly [partitionId: number, head: ChangeLogHead | undefined])[] {
+    return this.ids.flatMap((id) => {
+      const processor = this.#options.host.processor(id);
+      return processor?.isLeader ? [[id, processor.store.changes.head] as const] : [];
+    });
+  }
+
+  leads(partitionId: number): boolean {
+    return this.#options.host.processor(partitionId)?.isLeader === true;
+  }
+
+  /** @throws ServerError `CURSOR_EXPIRED`, `CURSOR_FOREIGN`, `CHANGE_FEED_OFF`, or of routing */
+  async read(partitionId: number, question: ReadQuestion): Promise<Page> {
+    let answer = await this.#ask(partitionId, question);
+    if (answer.problem === "other-feed") {
+      // Either the question or the partition is behind the settings.
+      const document = await this.#latest();
+      if (document.settings === undefined) throw feedIsOff();
+      if (document.settings.feedId !== question.feedId) throw otherFeed();
+      await this.configure(partitionId, document);
+      answer = await this.#ask(partitionId, question);
+    }
+    const { head, problem, readableUpTo, rows } = answer;
+    if (head === undefined || problem !== undefined) throw errorOf(problem, partitionId);
+    const bytes = rows.reduce((sum, row) => sum + row.length, 0);
+    return { head, readableUpTo, bytes, rows: rows.map((row) => decode(changeRowCodec, row)) };
+  }
+
+  async heads(feedId: number): Promise<readonly ChangeLogHead[]> {
+    return await Promise.all(this.ids.map(async (id) => (await this.read(id, { feedId })).head));
+  }
+
+  /** Opens a change; undefined if it may not be shown. */
+  open(partitionId: number, row: ChangeRow): FeedEvent | undefined {
+    return eventOf(partitionId, row, this.#options.sealing());
+  }
+
+  /** Gives a partition the settings, and lets it trim; false if it has later ones. */
+  async configure(partitionId: number, { revision, settings }: SettingsDocument): Promise<boolean> {
+    const isTaken = await this.#request(partitionId, {
+      kind: "configure-changes",
+      revision,
+      settings: settings && {
+        feedId: settings.feedId,
+        only: settings.services && { services: settings.services },
+        retentionMs: settings.retentionMs,
+        bytesMax: Math.ceil(settings.bytesMax / this.ids.length),
+      },
+    });
+    if (!isTaken || settings === undefined) return isTaken;
+    // A new destination gets its position now: otherwise, what it loses would go unnoticed.
+    const { feedId } = settings;
+    const { head } = await this.#ask(partitionId, { feedId });
+    for (const sink of head === undefined ? [] : newSinks(head, settings)) {
+      await this.move(partitionId, feedId, sink, sink);
+    }
+    return true;
+  }
+
+  /** Stores how far a destination is; false if another node has moved it meanwhile. */
+  move(partitionId: number, feedId: number, from: ChangeSink, to: ChangeSink): Promise<boolean> {
+    return this.#request(partitionId, { kind: "move-change-sink", feedId, from, to });
+  }
+
+  async #request(partitionId: number, request: ChangeLogRequest): Promise<boolean> {
+    const { host, partitionKeys } = this.#options;
+    const reply = await host.requestByPartitionKey(partitionKeys.get(partitionId) ?? 0n, request);
+    return reply.kind === "done";
+  }
+
+  async #ask(partitionId: number, request: ReadQuestion): Promise<ReadAnswer> {
+    const answer = await this.#options.host.inspect({ partitionId, name: READ_INSPECTOR, request });
+    return decode(readAnswerCodec, answer ?? new Uint8Array());
+  }
+}
+
+/** Where a destination is; a new one begins with the oldest change. */
+export function sinkOf({ sinks, start }: ChangeLogHead, name: string): ChangeSink {
+  return (
+    sinks.find((sink) => sink.name === name) ?? { name, position: start, plannedUpTo: undefined }
+  );
+}
+
+/** The destinations for which a partition has no position yet. */
+export function newSinks(head: ChangeLogHead, choices: FeedChoices): readonly ChangeSink[] {
+  const names = Object.values(sinkNames(choices)).filter((name) => name !== undefined);
+  return names.map((name) => sinkOf(head, name)).filter((sink) => !head.sinks.includes(sink));
+}
+
+/** A destination that has got everything up to a position. */
+export function sinkAt(name: string, { number, mark }: ChangeSink["position"]): ChangeSink {
+  return { name, position: { number, mark }, plannedUpTo: undefined };
+}
+
+export function feedIsOff(): ServerError {
+  const text = 'The change feed is off. Turn it on with "stet change-feed enable"';
+  return new ServerError("CHANGE_FEED_OFF", text);
+}
+
+export function otherFeed(): ServerError {
+  const text =
+    "The cursor is from another cluster, from before the change feed was turned off, or from " +
+    "before a restore into another number of partitions";
+  return new ServerError("CURSOR_FOREIGN", text);
+}
+
+function errorOf(problem: ReadAnswer["problem"], partitionId: number): ServerError {
+  if (problem === "expired") {
+    const text = `The retention has removed unread changes of partition ${partitionId}`;
+    return new ServerError("CURSOR_EXPIRED", text);
+  }
+  if (problem === "foreign") {
+    const text = `The cursor follows changes that partition ${partitionId} does not have`;
+    return new ServerError(
+      "CURSOR_FOREIGN",
+      `${text}: a restore has undone them, or it is from a copy of this cluster`,
+    );
+  }
+  const text = `Partition ${partitionId} does not have the settings of the change feed yet`;
+  return new ServerError("PARTITION_UNAVAILABLE", text);
+}

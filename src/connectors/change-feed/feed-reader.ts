@@ -1,0 +1,165 @@
+/** One client's stream: the changes of all partitions, from a cursor on. */
+
+import { pause } from "#async/sleep";
+import type { Scheduler } from "#base/clock";
+import type { Counter } from "#base/metric";
+import { findErrorDefinition } from "#core/errors/index";
+import { type ChangePosition, type ChangeRow, endOfChanges } from "#core/state-machine/index";
+import { isWithin, type Limits } from "#security/permissions/limits";
+import { parseCursor, printCursor } from "./cursor.ts";
+import type { FeedEvent } from "./feed-event.ts";
+import { type FeedPartitions, otherFeed, WAIT_MS } from "./feed-partitions.ts";
+
+const RETRY_MS = 500;
+
+export interface FollowRequest {
+  /** A cursor, `oldest` or `now`. */
+  readonly cursor: string;
+  /** Undefined: all that the feed has. */
+  readonly services: readonly string[] | undefined;
+  /** Of the client's token. */
+  readonly limits: Limits | undefined;
+  /** Must abort when the client has left or has its answer. */
+  readonly signal: AbortSignal;
+}
+
+interface ReaderParts {
+  readonly partitions: FeedPartitions;
+  readonly feedId: number;
+  readonly scheduler: Scheduler;
+  readonly delivered: Counter;
+}
+
+/**
+ * Holds one page at a time, and reads the next one only when the client asks for it. Partitions
+ * with changes take turns; the others are watched by a question that their leader holds.
+ */
+export class FeedReader {
+  readonly #parts: ReaderParts;
+  readonly #request: FollowRequest;
+  readonly #positions: ChangePosition[];
+  /** Where the partitions ended when the reader was opened. */
+  readonly #ends: readonly number[];
+  /** Indexes of the partitions that have something to read. */
+  readonly #ready: number[] = [];
+  #wake: AbortController | undefined;
+
+  /** @throws ServerError if the cursor cannot be continued without a gap */
+  static async open(parts: ReaderParts, request: FollowRequest): Promise<FeedReader> {
+    const { partitions, feedId } = parts;
+    const { cursor } = request;
+    const given = cursor === "oldest" || cursor === "now" ? undefined : parseCursor(cursor);
+    if (given && (given.feedId !== feedId || given.positions.length !== partitions.ids.length)) {
+      throw otherFeed();
+    }
+    const places = await Promise.all(
+      partitions.ids.map(async (id, index) => {
+        const after = given?.positions[index];
+        const { head } = await partitions.read(id, {
+          feedId,
+          isPeek: true,
+          ...(after && { after }),
+        });
+        const end = endOfChanges(head);
+        return { position: after ?? (cursor === "now" ? end : head.start), end: end.number };
+      }),
+    );
+    return new FeedReader(parts, request, places);
+  }
+
+  private constructor(
+    parts: ReaderParts,
+    request: FollowRequest,
+    places: readonly { readonly position: ChangePosition; readonly end: number }[],
+  ) {
+    this.#parts = parts;
+    this.#request = request;
+    this.#positions = places.map(({ position }) => position);
+    this.#ends = places.map(({ end }) => end);
+    for (const index of places.keys()) void this.#watch(index);
+    request.signal.addEventListener("abort", () => this.#wake?.abort(), { once: true });
+  }
+
+  /** The place after the change that was taken last. */
+  get cursor(): string {
+    return printCursor({ feedId: this.#parts.feedId, positions: this.#positions });
+  }
+
+  /** Whether it has passed all changes that were there when it was opened. */
+  get isCurrent(): boolean {
+    return this.#positions.every(({ number }, index) => number >= (this.#ends[index] ?? 0));
+  }
+
+  /** True once the client has left, or the node stops. */
+  get isOver(): boolean {
+    return this.#request.signal.aborted;
+  }
+
+  /**
+   * The next changes of one partition; none if nothing happens for `waitMs`, or if the client
+   * sees none of them. The cursor moves as they are taken; take all before you ask again.
+   *
+   * @throws ServerError if the stream cannot continue without a gap
+   */
+  async next(waitMs: number): Promise<Iterable<FeedEvent>> {
+    const { partitions, feedId, scheduler } = this.#parts;
+    if (this.#ready.length === 0 && !this.isOver) {
+      this.#wake = new AbortController();
+      await pause(scheduler, waitMs, this.#wake.signal);
+    }
+    const index = this.#ready.shift();
+    if (index === undefined) return [];
+    const { id, after } = this.#place(index);
+    try {
+      const { rows, readableUpTo } = await partitions.read(id, { feedId, after });
+      return this.#take(index, rows, readableUpTo);
+    } catch (error) {
+      if (!isTemporary(error)) throw error;
+      void this.#watch(index);
+      return [];
+    }
+  }
+
+  *#take(index: number, rows: readonly ChangeRow[], readableUpTo: number): Iterable<FeedEvent> {
+    const { partitions, delivered } = this.#parts;
+    const { services, limits } = this.#request;
+    const { id } = this.#place(index);
+    for (const row of rows) {
+      const event = partitions.open(id, row);
+      this.#positions[index] = { number: row.number, mark: row.mark };
+      if (event === undefined || !isWithin(limits, event)) continue;
+      if (services !== undefined && !services.includes(event.service)) continue;
+      delivered.add();
+      yield event;
+    }
+    if ((rows.at(-1)?.number ?? readableUpTo) < readableUpTo) this.#ready.push(index);
+    else void this.#watch(index);
+  }
+
+  /** Makes a partition ready when it has changes, or an error that the client has to get. */
+  async #watch(index: number): Promise<void> {
+    const { partitions, feedId, scheduler } = this.#parts;
+    const { id, after } = this.#place(index);
+    while (!this.isOver) {
+      try {
+        const page = await partitions.read(id, { feedId, after, waitMs: WAIT_MS, isPeek: true });
+        if (page.readableUpTo > after.number) break;
+      } catch (error) {
+        if (!isTemporary(error)) break;
+        await pause(scheduler, RETRY_MS, this.#request.signal);
+      }
+    }
+    this.#ready.push(index);
+    this.#wake?.abort();
+  }
+
+  #place(index: number): { readonly id: number; readonly after: ChangePosition } {
+    const id = this.#parts.partitions.ids[index] as number;
+    return { id, after: this.#positions[index] as ChangePosition };
+  }
+}
+
+/** No leader, or a node that is gone: the stream waits for the next one. */
+function isTemporary(error: unknown): boolean {
+  return findErrorDefinition(String((error as { code?: unknown }).code))?.retryable === true;
+}

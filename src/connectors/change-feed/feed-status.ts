@@ -1,0 +1,51 @@
+/** What the heads of the partitions say about the feed as a whole. */
+import { formatDuration } from "#base/duration";
+import type { Counter, Gauge } from "#base/metric";
+import type { DestinationStatus, FeedStatus } from "#core/api-types/change-feed";
+import { type ChangeLogHead, endOfChanges } from "#core/state-machine/index";
+import { printCursor } from "./cursor.ts";
+import { sinkOf } from "./feed-partitions.ts";
+import { type FeedSettings, sinkNames } from "./settings.ts";
+
+export interface FeedMetrics {
+  readonly bytes: Gauge;
+  readonly readers: Gauge;
+  readonly delivered: { with(destination: string): Counter };
+  readonly waiting: { with(destination: string): Gauge };
+}
+
+export function statusOf(settings: FeedSettings, heads: readonly ChangeLogHead[]): FeedStatus {
+  const { kafka, export: files, feedId } = settings;
+  const names = sinkNames(settings);
+  const starts = heads.flatMap(({ segments }) => segments[0]?.startMs ?? []);
+  return {
+    enabled: true,
+    services: settings.services ?? null,
+    retention: formatDuration(settings.retentionMs),
+    max_bytes: settings.bytesMax,
+    open_ingress: settings.isIngressOpen,
+    changes: sum(heads, (head) => endOfChanges(head).number - head.start.number),
+    bytes: storedBytes(heads),
+    oldest_time: starts.length === 0 ? null : new Date(Math.min(...starts)).toISOString(),
+    cursor: printCursor({ feedId, positions: heads.map(endOfChanges) }),
+    kafka: kafka ? { ...kafka, ...destinationStatus(heads, names.kafka ?? "") } : null,
+    export: files ? { ...files, ...destinationStatus(heads, files.destination) } : null,
+  };
+}
+
+export function destinationStatus(
+  heads: readonly ChangeLogHead[],
+  name: string,
+): DestinationStatus {
+  const reached = (head: ChangeLogHead): number => sinkOf(head, name).position.number;
+  const lost = sum(heads, (head) => Math.max(0, head.start.number - reached(head)));
+  return { waiting: sum(heads, (head) => endOfChanges(head).number - reached(head)) - lost, lost };
+}
+
+export function storedBytes(heads: readonly ChangeLogHead[]): number {
+  return sum(heads, ({ segments }) => sum(segments, ({ bytes }) => bytes));
+}
+
+function sum<T>(items: readonly T[], numberOf: (item: T) => number): number {
+  return items.reduce((total, item) => total + numberOf(item), 0);
+}

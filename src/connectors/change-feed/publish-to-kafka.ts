@@ -1,0 +1,69 @@
+/** Publishes the changes of one partition to a Kafka topic, at least once. */
+
+import type { KafkaMessage, KafkaSender } from "#connectors/kafka/index";
+import { hasCode } from "#core/errors/index";
+import { type FeedEvent, printEvent } from "./feed-event.ts";
+import { type FeedPartitions, sinkAt, sinkOf, WAIT_MS } from "./feed-partitions.ts";
+import type { KafkaDestination } from "./settings.ts";
+
+export interface Publication {
+  readonly partitions: FeedPartitions;
+  readonly producer: KafkaSender;
+  readonly feedId: number;
+  readonly sinkName: string;
+  readonly to: KafkaDestination;
+}
+
+/** Waits a while for changes, sends one page, and stores the position; returns how many it sent. */
+export async function publishPage(partitionId: number, publication: Publication): Promise<number> {
+  const { partitions, feedId, sinkName } = publication;
+  const sink = sinkOf((await partitions.read(partitionId, { feedId })).head, sinkName);
+  const question = { feedId, after: sink.position, waitMs: WAIT_MS };
+  const { rows } = await partitions.read(partitionId, question);
+  const last = rows.at(-1);
+  if (last === undefined || !partitions.leads(partitionId)) return 0;
+  const events = rows.flatMap((row) => partitions.open(partitionId, row) ?? []);
+  if (events.length > 0) await send(events, publication);
+  await partitions.move(partitionId, feedId, sink, sinkAt(sinkName, last));
+  return events.length;
+}
+
+/** A change that is too large for the topic goes without its contents, and holds up no other. */
+async function send(events: readonly FeedEvent[], publication: Publication): Promise<void> {
+  const { producer, to } = publication;
+  try {
+    await producer.send(to.cluster, to.topic, events.map(messageOf));
+  } catch (error) {
+    const [first] = events;
+    if (first === undefined || !hasCode(error, "KAFKA_MESSAGE_REFUSED")) throw error;
+    if (events.length === 1) {
+      await producer.send(to.cluster, to.topic, [messageOf(withoutContents(first))]);
+      return;
+    }
+    const half = Math.ceil(events.length / 2);
+    await send(events.slice(0, half), publication);
+    await send(events.slice(half), publication);
+  }
+}
+
+function withoutContents(event: FeedEvent): FeedEvent {
+  const { value, failure } = event;
+  return {
+    ...event,
+    value: undefined,
+    failure: failure && {
+      code: failure.code,
+      message: "",
+      metadata: undefined,
+      stacktrace: undefined,
+    },
+    omittedBytes: value?.length ?? Buffer.byteLength(failure?.message ?? ""),
+  };
+}
+
+function messageOf(event: FeedEvent): KafkaMessage {
+  const { id, type, scope, service, key, invocationId } = event;
+  const names = [scope, service, key ?? invocationId].filter((name) => name !== undefined);
+  const headers = { "stet-change-id": id, "stet-change-type": type };
+  return { key: names.join("/"), value: printEvent(event), headers };
+}

@@ -1,0 +1,83 @@
+/** The leader's side of reading: checks a position, waits for changes, and sends a page. */
+import type { Scheduler } from "#base/clock";
+import { bytes, decode, field, message, optional, repeated, uint, word } from "#base/wire-codec";
+import { changeHeadCodec, changeRowCodec } from "#core/records/change-codec";
+import { type ChangeLogHead, type ChangePosition, endOfChanges } from "#core/state-machine/index";
+import type { ChangeRows } from "#runtime/partition-store/index";
+
+export const READ_INSPECTOR = "change-feed.read";
+
+export interface ReadQuestion {
+  readonly feedId: number;
+  /** Left out, the answer has only the head. */
+  readonly after?: ChangePosition;
+  /** How long to wait if no change follows yet. */
+  readonly waitMs?: number;
+  /** Checks the position and waits, but sends no changes. */
+  readonly isPeek?: boolean;
+}
+
+export interface ReadAnswer {
+  readonly head: ChangeLogHead | undefined;
+  readonly problem: "other-feed" | "expired" | "foreign" | undefined;
+  /** Changes up to this number can be read. */
+  readonly readableUpTo: number;
+  /** As stored. */
+  readonly rows: readonly Uint8Array[];
+}
+
+export const readAnswerCodec = message<ReadAnswer>({
+  head: optional(1, changeHeadCodec),
+  problem: optional(2, word("other-feed", "expired", "foreign")),
+  readableUpTo: field(3, uint),
+  rows: repeated(4, bytes),
+});
+
+/** Never forces a write of the store: a change becomes readable with the next regular one. */
+export async function readPartition(
+  table: ChangeRows,
+  question: ReadQuestion,
+  scheduler: Scheduler,
+): Promise<ReadAnswer> {
+  const { after, waitMs = 0, isPeek = false } = question;
+  let rows: readonly Uint8Array[] = [];
+  if (after !== undefined && findProblem(table.head, question) === undefined) {
+    if (waitMs > 0) await whenWritten(table, after.number + 1, { waitMs, scheduler });
+    if (table.writtenUpTo > after.number)
+      rows = await table.page(after.number, isPeek ? 1 : undefined);
+  }
+  // Records may have been applied meanwhile.
+  const { head, writtenUpTo: readableUpTo } = table;
+  const isOtherHistory = rows[0] && decode(changeRowCodec, rows[0]).previousMark !== after?.mark;
+  const problem = findProblem(head, question) ?? (isOtherHistory ? "foreign" : undefined);
+  return { head, problem, readableUpTo, rows: isPeek || problem !== undefined ? [] : rows };
+}
+
+function findProblem(
+  head: ChangeLogHead | undefined,
+  { feedId, after }: ReadQuestion,
+): ReadAnswer["problem"] {
+  if (head?.settings?.feedId !== feedId) return "other-feed";
+  if (after === undefined) return undefined;
+  if (after.number < head.start.number) return "expired";
+  const end = endOfChanges(head);
+  if (after.number < end.number) return undefined;
+  return after.number === end.number && after.mark === end.mark ? undefined : "foreign";
+}
+
+async function whenWritten(
+  table: ChangeRows,
+  number: number,
+  { waitMs, scheduler }: { readonly waitMs: number; readonly scheduler: Scheduler },
+): Promise<void> {
+  if (table.writtenUpTo >= number) return;
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const listener = (): void => {
+    if (table.writtenUpTo >= number) resolve();
+  };
+  const timer = scheduler.after(waitMs, resolve);
+  table.listeners.add(listener);
+  await promise;
+  table.listeners.delete(listener);
+  timer.cancel();
+}

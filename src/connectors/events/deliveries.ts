@@ -1,0 +1,126 @@
+/** Attempts to deliver events: to which receiver, with which secrets, and what follows. */
+
+import type { Clock, Scheduler } from "#base/clock";
+import type { Random } from "#base/random";
+import { revealHeaders, type Secret } from "#base/secret";
+import type { KafkaSender } from "#connectors/kafka/index";
+import { hasCode } from "#core/errors/index";
+import { ANSWER_METADATA, failureOf } from "#core/model/index";
+import type { Transport } from "#runtime/invoker/index";
+import { deliveryTransport, type Outcome } from "./delivery-transport.ts";
+import {
+  type Destination,
+  type EventBook,
+  findDestination,
+  type KafkaTopic,
+  validSecrets,
+  type Webhook,
+} from "./event-book.ts";
+import type { OutgoingEvent, Refusal } from "./outgoing-event.ts";
+import { nextDelayMs, type Progress } from "./retry.ts";
+import { postWebhook } from "./webhook.ts";
+
+/** What became of an attempt, for metrics. */
+export interface AttemptReport {
+  readonly destination: string;
+  readonly outcome: Outcome["kind"];
+  readonly durationMs: number;
+  readonly ageMs: number;
+}
+
+export interface DeliveryOptions {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly random: Random;
+  readonly kafka: KafkaSender;
+  /** Connections that obey the allowed addresses, proxies and trust anchors of the node. */
+  connect(origin: string): Transport;
+  onAttempt(report: AttemptReport): void;
+}
+
+export class Deliveries {
+  readonly #options: DeliveryOptions;
+  readonly #book: () => EventBook;
+  /** By destination, so that one cannot use up the connections of another. */
+  readonly #pools = new Map<string, { readonly url: Secret; readonly transport: Transport }>();
+
+  constructor(options: DeliveryOptions, book: () => EventBook) {
+    this.#options = options;
+    this.#book = book;
+  }
+
+  /** What the invoker runs the events of a destination through. */
+  transportTo(name: string): Transport {
+    return deliveryTransport((event, progress, signal) =>
+      this.#attempt(findDestination(this.#book(), name), event, { progress, signal }),
+    );
+  }
+
+  /** Closes the connections to addresses that are no longer used; their attempts are retried. */
+  async retain(destinations: readonly Destination[]): Promise<void> {
+    const unused = [...this.#pools].filter(([name, { url }]) => {
+      const receiver = destinations.find((each) => each.name === name)?.receiver;
+      return receiver?.type !== "webhook" || receiver.url.reveal() !== url.reveal();
+    });
+    for (const [name] of unused) this.#pools.delete(name);
+    await Promise.all(unused.map(([, { transport }]) => transport.close()));
+  }
+
+  async #attempt(
+    destination: Destination,
+    event: OutgoingEvent,
+    { progress, signal }: { readonly progress: Progress; readonly signal: AbortSignal },
+  ): Promise<Outcome> {
+    const { clock, random, onAttempt } = this.#options;
+    const { name, receiver, timeoutMs } = destination;
+    const startMs = clock.monotonicMs();
+    const refusal = await (receiver.type === "kafka"
+      ? this.#produce(receiver, event)
+      : this.#post({ ...receiver, name, timeoutMs }, event, signal));
+    const durationMs = clock.monotonicMs() - startMs;
+    const ageMs = progress.ageMs + durationMs;
+    let outcome: Outcome = { kind: "delivered" };
+    if (refusal !== undefined) {
+      const failure = failureOf(refusal.code, `Not delivered to '${name}': ${refusal.message}`);
+      const delayMs = nextDelayMs(refusal, { ...progress, ageMs }, destination, random);
+      // The metadata of a failure is in the journal, which needs the right to read payloads.
+      const metadata = refusal.answer ? [[ANSWER_METADATA, refusal.answer] as const] : undefined;
+      outcome =
+        delayMs === undefined
+          ? { kind: "dead_letter", failure: { ...failure, metadata } }
+          : { kind: "retried", failure, delayMs };
+    }
+    if (!signal.aborted) onAttempt({ destination: name, outcome: outcome.kind, durationMs, ageMs });
+    return outcome;
+  }
+
+  #post(
+    webhook: Webhook & Pick<Destination, "name" | "timeoutMs">,
+    event: OutgoingEvent,
+    signal: AbortSignal,
+  ): Promise<Refusal | undefined> {
+    const { clock, connect } = this.#options;
+    const { name, timeoutMs } = webhook;
+    const url = new URL(webhook.url.reveal());
+    const transport = this.#pools.get(name)?.transport ?? connect(url.origin);
+    this.#pools.set(name, { url: webhook.url, transport });
+    const headers = revealHeaders(webhook.headers);
+    const secrets = validSecrets(webhook, clock.nowMs()).map(({ text }) => text.reveal());
+    const attempt = { transport, url, headers, secrets, timeoutMs, signal };
+    return postWebhook(event, attempt, this.#options);
+  }
+
+  async #produce(
+    { cluster, topic }: KafkaTopic,
+    { id, key, headers, body }: OutgoingEvent,
+  ): Promise<Refusal | undefined> {
+    const fields = { ...Object.fromEntries(headers), "stet-event-id": id };
+    try {
+      await this.#options.kafka.send(cluster, topic, [{ key, value: body, headers: fields }]);
+      return undefined;
+    } catch (error) {
+      const isFinal = hasCode(error, "KAFKA_MESSAGE_REFUSED");
+      return { code: isFinal ? 413 : 503, message: (error as Error).message, isFinal };
+    }
+  }
+}

@@ -1,0 +1,176 @@
+/** The document with destinations and rules, and what changes do to it. */
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import type { Secret, SecretHeader } from "#base/secret";
+import { ServerError } from "#core/errors/index";
+import type { EventRule } from "#core/state-machine/index";
+
+const DESTINATIONS_MAX = 256;
+const RULES_MAX = 64;
+/** Each one adds a signature to every request. */
+const OLD_SECRETS_MAX = 4;
+
+export interface SigningSecret {
+  readonly text: Secret;
+  /** Undefined for the current one. */
+  readonly expiresAtMs?: number | undefined;
+}
+
+export interface Webhook {
+  readonly type: "webhook";
+  /** Many contain a token. */
+  readonly url: Secret;
+  readonly headers: readonly SecretHeader[];
+  /** The current one first. */
+  readonly secrets: readonly SigningSecret[];
+}
+
+export interface KafkaTopic {
+  readonly type: "kafka";
+  readonly cluster: string;
+  readonly topic: string;
+}
+
+/** How events are delivered to a destination. */
+export interface DeliverySettings {
+  readonly timeoutMs: number;
+  /** Deliveries that one node runs at a time. */
+  readonly concurrency: number;
+  readonly retryInitialMs: number;
+  readonly retryMaxMs: number;
+  /** Age from which an event that fails becomes a dead letter. */
+  readonly retryForMs: number;
+  /** How long delivered events and dead letters are kept. */
+  readonly retentionMs: number;
+}
+
+export const DEFAULT_SETTINGS: DeliverySettings = {
+  timeoutMs: 15_000,
+  concurrency: 64,
+  retryInitialMs: 1_000,
+  retryMaxMs: 10 * 60_000,
+  retryForMs: 24 * 3_600_000,
+  retentionMs: 7 * 24 * 3_600_000,
+};
+
+export interface Destination extends DeliverySettings {
+  readonly name: string;
+  readonly receiver: Webhook | KafkaTopic;
+}
+
+export type StoredRule = Omit<EventRule, "kind" | "retentionMs">;
+
+/** Never changed in place. */
+export interface EventBook {
+  readonly destinations: readonly Destination[];
+  readonly rules: readonly StoredRule[];
+}
+
+export const EVENT_BOOK_FORMAT = {
+  empty: { destinations: [], rules: [] } as EventBook,
+  bytesMax: 4 * 1024 * 1024,
+};
+
+/** The book with each secret of its webhooks changed. */
+export function changeSecrets(book: EventBook, change: (secret: Secret) => Secret): EventBook {
+  const destinations = book.destinations.map((destination): Destination => {
+    const { receiver } = destination;
+    if (receiver.type !== "webhook") return destination;
+    const url = change(receiver.url);
+    const headers = receiver.headers.map(([name, value]) => [name, change(value)] as const);
+    const secrets = receiver.secrets.map((each) => ({ ...each, text: change(each.text) }));
+    return { ...destination, receiver: { ...receiver, url, headers, secrets } };
+  });
+  return { ...book, destinations };
+}
+
+/** @throws ServerError `DESTINATION_NOT_FOUND` */
+export function findDestination({ destinations }: EventBook, name: string): Destination {
+  const found = destinations.find((each) => each.name === name);
+  if (found !== undefined) return found;
+  throw new ServerError("DESTINATION_NOT_FOUND", `There is no destination '${name}'`);
+}
+
+/** @throws ServerError `EVENT_SETTINGS_FULL` */
+export function withDestination(book: EventBook, destination: Destination): EventBook {
+  const destinations = replace(book.destinations, destination);
+  requireRoom(destinations, DESTINATIONS_MAX, "destinations");
+  return { ...book, destinations };
+}
+
+/** @throws ServerError `DESTINATION_NOT_FOUND`, `DESTINATION_IN_USE` */
+export function withoutDestination(book: EventBook, name: string): EventBook {
+  const found = findDestination(book, name);
+  const users = book.rules.filter((rule) => rule.destination === name).map((rule) => rule.name);
+  if (users.length > 0) {
+    const text = `These rules send to '${name}': ${users.join(", ")}. Delete them first`;
+    throw new ServerError("DESTINATION_IN_USE", text);
+  }
+  return { ...book, destinations: book.destinations.filter((each) => each !== found) };
+}
+
+/** @throws ServerError `DESTINATION_NOT_FOUND`, `EVENT_SETTINGS_FULL` */
+export function withRule(book: EventBook, rule: StoredRule): EventBook {
+  findDestination(book, rule.destination);
+  const rules = replace(book.rules, rule);
+  requireRoom(rules, RULES_MAX, "event rules");
+  return { ...book, rules };
+}
+
+/** @throws ServerError `EVENT_RULE_NOT_FOUND` */
+export function withoutRule(book: EventBook, name: string): EventBook {
+  const rules = book.rules.filter((rule) => rule.name !== name);
+  if (rules.length < book.rules.length) return { ...book, rules };
+  throw new ServerError("EVENT_RULE_NOT_FOUND", `There is no event rule '${name}'`);
+}
+
+/** Puts a new secret first. No earlier one signs for longer than the overlap. */
+export function rotated(
+  secrets: readonly SigningSecret[],
+  text: Secret,
+  { nowMs, overlapMs }: { readonly nowMs: number; readonly overlapMs: number },
+): readonly SigningSecret[] {
+  const endMs = nowMs + overlapMs;
+  const old = secrets
+    .map((secret) => ({ ...secret, expiresAtMs: Math.min(secret.expiresAtMs ?? endMs, endMs) }))
+    .filter(({ expiresAtMs }) => expiresAtMs > nowMs);
+  return [{ text }, ...old.slice(0, OLD_SECRETS_MAX)];
+}
+
+/**
+ * The document of a restored moment, whose webhooks have the address, headers and secrets of the
+ * newest version: the receivers have not gone back with the cluster.
+ */
+export function withNewestWebhooks(restored: Uint8Array, newest: Uint8Array): Uint8Array {
+  // Secrets move as they are stored.
+  const decode = decodeJson<EventBook>;
+  const [book, { destinations: later }] = [decode(restored), decode(newest)];
+  const destinations = book.destinations.map((destination) => {
+    const receiver = later.find(({ name }) => name === destination.name)?.receiver;
+    const isWebhook = destination.receiver.type === "webhook" && receiver?.type === "webhook";
+    return isWebhook ? { ...destination, receiver } : destination;
+  });
+  return encodeJson({ ...book, destinations });
+}
+
+/** The secrets that sign now. */
+export function validSecrets({ secrets }: Webhook, nowMs: number): readonly SigningSecret[] {
+  return secrets.filter(({ expiresAtMs = Number.POSITIVE_INFINITY }) => expiresAtMs > nowMs);
+}
+
+/** The rules as partitions follow them. */
+export function partitionRulesOf(book: EventBook): readonly EventRule[] {
+  return book.rules.map((rule) => {
+    const { retentionMs } = findDestination(book, rule.destination);
+    return { ...rule, kind: "event", retentionMs };
+  });
+}
+
+function replace<T extends { readonly name: string }>(items: readonly T[], item: T): readonly T[] {
+  const others = items.filter(({ name }) => name !== item.name);
+  return [...others, item].sort((left, right) => (left.name < right.name ? -1 : 1));
+}
+
+function requireRoom(items: readonly unknown[], max: number, what: string): void {
+  if (items.length <= max) return;
+  throw new ServerError("EVENT_SETTINGS_FULL", `A cluster can have ${max} ${what}`);
+}

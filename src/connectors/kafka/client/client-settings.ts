@@ -1,0 +1,137 @@
+/** From the properties of a cluster to the settings of its connections. */
+import { lookup } from "node:dns/promises";
+import { readdir, readFile, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { type ConnectionOptions, createSecureContext } from "node:tls";
+import type { SASLOptions } from "@platformatic/kafka";
+import type { AwsHost } from "#platform/aws/index";
+import type { AddressRules, ProxyRules } from "#platform/outbound/index";
+import type { KafkaCluster } from "../cluster-registry.ts";
+import {
+  bootstrapOf,
+  choiceOf,
+  invalidProperty,
+  numberOf,
+  type Properties,
+  textOf,
+} from "../properties.ts";
+import { Brokers } from "./brokers.ts";
+import { tokenSource } from "./oauth-token.ts";
+import type { KafkaWorld } from "./wire.ts";
+
+const CONNECT_TIMEOUT_MS = 10_000;
+const FILE_BYTES_MAX = 4 * 1024 * 1024;
+
+/** What the node allows and trusts. */
+export interface Outbound {
+  readonly addresses: AddressRules;
+  readonly proxies: ProxyRules;
+  readonly trustSystem: () => void;
+  readonly aws: AwsHost;
+  readonly world: KafkaWorld;
+}
+
+/**
+ * Reads the files that the properties name; connects with the first request.
+ *
+ * @throws ServerError `KAFKA_PROPERTIES_INVALID`
+ */
+export async function openBrokers(
+  { properties, isConfigured }: KafkaCluster,
+  outbound: Outbound,
+): Promise<Brokers> {
+  const protocol = choiceOf(properties, "security.protocol");
+  const bootstrap = bootstrapOf(properties);
+  // The operator who writes the rules also writes the configuration.
+  const admit = async (host: string) => {
+    if (!isConfigured && outbound.addresses.areStrict) await requireAllowed(host, outbound);
+  };
+  const hasTls = protocol.endsWith("ssl");
+  if (hasTls) outbound.trustSystem();
+  return new Brokers({
+    clientId: textOf(properties, "client.id") ?? "restate",
+    bootstrap,
+    world: outbound.world,
+    admit,
+    connection: {
+      connectTimeout: CONNECT_TIMEOUT_MS,
+      requestTimeout: numberOf(properties, "socket.timeout.ms"),
+      ...(hasTls && { tls: await tlsOf(properties) }),
+      ...(protocol.startsWith("sasl") && { sasl: saslOf(properties, { ...outbound, admit }) }),
+    },
+  });
+}
+
+async function requireAllowed(host: string, { addresses }: Outbound): Promise<void> {
+  const meant = await lookup(host, { all: true });
+  if (meant.every(({ address }) => addresses.permits(host, address))) return;
+  throw new Error(`This node may not connect to ${host}: see its allowed and forbidden addresses`);
+}
+
+function saslOf(properties: Properties, outbound: Parameters<typeof tokenSource>[1]): SASLOptions {
+  const mechanism = choiceOf(
+    properties,
+    "sasl.mechanism",
+  ).toUpperCase() as SASLOptions["mechanism"];
+  if (mechanism === "OAUTHBEARER") {
+    const pairs = (textOf(properties, "sasl.oauthbearer.extensions") ?? "").matchAll(
+      /([^\s,=]+)=([^,]*)/g,
+    );
+    const oauthBearerExtensions = Object.fromEntries([...pairs].map((pair) => pair.slice(1)));
+    return { mechanism, token: tokenSource(properties, outbound), oauthBearerExtensions };
+  }
+  const credential = (name: "username" | "password"): string => {
+    // Instructions for Java clients have both in one property.
+    const login = textOf(properties, "sasl.jaas.config") ?? "";
+    const quoted = new RegExp(`\\b${name}\\s*=\\s*(["'])((?:\\\\.|.)*?)\\1`).exec(login)?.[2];
+    const value = textOf(properties, `sasl.${name}`) ?? quoted?.replace(/\\(.)/g, "$1");
+    if (value === undefined) throw invalidProperty(`sasl.${name}`, `is needed for ${mechanism}`);
+    return value;
+  };
+  return { mechanism, username: credential("username"), password: credential("password") };
+}
+
+async function tlsOf(properties: Properties): Promise<ConnectionOptions> {
+  const pem = async (what: "ca" | "certificate" | "key") =>
+    // In a variable or on a command line, line breaks are often written as \n.
+    textOf(properties, `ssl.${what}.pem`)?.replaceAll("\\n", "\n") ??
+    (await readNamed(properties, `ssl.${what}.location`));
+  const parts = {
+    ca: await pem("ca"),
+    cert: await pem("certificate"),
+    key: await pem("key"),
+    pfx: await readNamed(properties, "ssl.keystore.location"),
+    passphrase: textOf(properties, "ssl.keystore.password") ?? properties["ssl.key.password"],
+  };
+  const checksName = choiceOf(properties, "ssl.endpoint.identification.algorithm") === "https";
+  try {
+    return {
+      secureContext: createSecureContext(parts),
+      rejectUnauthorized: choiceOf(properties, "enable.ssl.certificate.verification") === "true",
+      ...(!checksName && { checkServerIdentity: () => undefined }),
+    };
+  } catch (error) {
+    const problem = `is not PEM or PKCS #12, or has another password: ${(error as Error).message}`;
+    throw invalidProperty("for the client's certificate or key", problem);
+  }
+}
+
+/** The file that a property names, or all files of a folder. */
+async function readNamed(properties: Properties, name: string): Promise<Buffer | undefined> {
+  const path = properties[name];
+  // librdkafka's word for the certificates of the system.
+  if (path === undefined || path === "probe") return undefined;
+  try {
+    const isFolder = (await stat(path)).isDirectory();
+    const paths = isFolder ? (await readdir(path)).map((file) => join(path, file)) : [path];
+    const contents: Buffer[] = [];
+    for (const each of paths) {
+      const facts = await stat(each);
+      if (facts.isFile() && facts.size <= FILE_BYTES_MAX) contents.push(await readFile(each));
+    }
+    if (contents.length === 0) throw new Error(`no file of at most ${FILE_BYTES_MAX} bytes`);
+    return isFolder ? Buffer.from(contents.join("\n")) : contents[0];
+  } catch (error) {
+    throw invalidProperty(name, `cannot be read on this node: ${(error as Error).message}`);
+  }
+}

@@ -1,0 +1,45 @@
+/** Tokens for Amazon MSK with IAM access control: a signed address, in base64. */
+import {
+  type AwsHost,
+  encodeQuery,
+  findCredentials,
+  findRegion,
+  presignQuery,
+} from "#platform/aws/index";
+import {
+  bootstrapOf,
+  choiceOf,
+  invalidProperty,
+  oauthSettingOf,
+  type Properties,
+} from "../properties.ts";
+
+const LIFETIME_S = 900;
+
+/** Signs with the node's own credentials. @throws ServerError `KAFKA_PROPERTIES_INVALID` */
+export function mskTokenSource(properties: Properties, aws: AwsHost): () => Promise<string> {
+  // Anyone who reads a token can act as this node for a quarter of an hour.
+  if (choiceOf(properties, "security.protocol") !== "sasl_ssl") {
+    throw invalidProperty("security.protocol", "has to be SASL_SSL for provider=msk-iam");
+  }
+  const profile = oauthSettingOf(properties, "profile");
+  const region =
+    oauthSettingOf(properties, "region") ??
+    /\.([a-z\d-]+)\.amazonaws\.com/.exec(bootstrapOf(properties)[0]?.host ?? "")?.[1] ??
+    findRegion(profile, aws) ??
+    "us-east-1";
+  const provider = findCredentials({ profile, region }, aws);
+  const host = `kafka.${region}.amazonaws.com`;
+  const wanted = { host, query: { Action: "kafka-cluster:Connect" }, seconds: LIFETIME_S };
+  return async () => {
+    const credentials = await provider.get();
+    const facts = {
+      credentials,
+      service: "kafka-cluster",
+      region,
+      nowMs: aws.clock.nowMs(),
+    } as const;
+    const query = encodeQuery({ ...presignQuery(wanted, facts), "User-Agent": "stet" });
+    return Buffer.from(`https://${host}/?${query}`).toString("base64url");
+  };
+}

@@ -1,0 +1,113 @@
+/** Tokens for SASL OAUTHBEARER. */
+import { once } from "node:events";
+import { Agent, type IncomingMessage, request as plainRequest } from "node:http";
+import { Agent as SecureAgent, request as secureRequest } from "node:https";
+import type { AwsHost } from "#platform/aws/index";
+import { type ProxyRules, proxyAgentOptions } from "#platform/outbound/index";
+import {
+  choiceOf,
+  invalidProperty,
+  oauthSettingOf,
+  type Properties,
+  textOf,
+} from "../properties.ts";
+import { mskTokenSource } from "./msk-token.ts";
+
+const TIMEOUT_MS = 8_000;
+const ANSWER_LENGTH_MAX = 256 * 1024;
+const UNSIGNED_LIFETIME_S = 3_600;
+
+interface TokenOutbound {
+  readonly proxies: ProxyRules;
+  readonly trustSystem: () => void;
+  readonly aws: AwsHost;
+  readonly admit: (host: string) => Promise<void>;
+}
+
+/**
+ * Gives each new connection a token, the same one for the first half of its lifetime.
+ *
+ * @throws ServerError `KAFKA_PROPERTIES_INVALID`
+ */
+export function tokenSource(
+  properties: Properties,
+  outbound: TokenOutbound,
+): () => Promise<string> {
+  if (oauthSettingOf(properties, "provider") === "msk-iam") {
+    return mskTokenSource(properties, outbound.aws);
+  }
+  if (choiceOf(properties, "enable.sasl.oauthbearer.unsecure.jwt") === "true") {
+    return async () => unsignedToken(properties);
+  }
+  const [address = "", id = "", secret = ""] = (
+    ["token.endpoint.url", "client.id", "client.secret"] as const
+  ).map((part) => {
+    const name = `sasl.oauthbearer.${part}` as const;
+    const value = textOf(properties, name);
+    if (value === undefined) throw invalidProperty(name, "is needed for OAUTHBEARER");
+    return value;
+  });
+  const url = URL.parse(address);
+  if (url === null || !/^https?:$/.test(url.protocol)) {
+    throw invalidProperty("sasl.oauthbearer.token.endpoint.url", "is not an HTTP address");
+  }
+  const scope = textOf(properties, "sasl.oauthbearer.scope");
+  const form = new URLSearchParams({ grant_type: "client_credentials", ...(scope && { scope }) });
+  let kept = { token: "", untilMs: 0 };
+  return async () => {
+    if (performance.now() >= kept.untilMs) {
+      const { token, lifetimeS } = await requestToken(url, `${id}:${secret}`, form, outbound);
+      kept = { token, untilMs: performance.now() + lifetimeS * 500 };
+    }
+    return kept.token;
+  };
+}
+
+async function requestToken(
+  url: URL,
+  auth: string,
+  form: URLSearchParams,
+  outbound: TokenOutbound,
+) {
+  const secure = url.protocol === "https:";
+  const host = url.hostname.replace(/^\[|\]$/g, "");
+  await outbound.admit(host);
+  if (secure) outbound.trustSystem();
+  const proxy = outbound.proxies.proxyFor({ secure, host, port: +url.port || (secure ? 443 : 80) });
+  const send = secure ? secureRequest : plainRequest;
+  const request = send(url, {
+    method: "POST",
+    auth,
+    headers: { "content-type": "application/x-www-form-urlencoded" },
+    agent: new (secure ? SecureAgent : Agent)(proxyAgentOptions(proxy)),
+    signal: AbortSignal.timeout(TIMEOUT_MS),
+  });
+  // Failures during the body show in the response.
+  request.on("error", () => undefined).end(form.toString());
+  const [response] = (await once(request, "response")) as [IncomingMessage];
+  let text = "";
+  for await (const chunk of response) {
+    text += chunk;
+    if (text.length > ANSWER_LENGTH_MAX) break;
+  }
+  const { access_token: token, expires_in: lifetimeS } = parseAnswer(text);
+  if (typeof token === "string") return { token, lifetimeS: Number(lifetimeS) || 0 };
+  throw new Error(`${url.origin} answers with status ${response.statusCode} and no token`);
+}
+
+function parseAnswer(text: string): { access_token?: unknown; expires_in?: unknown } {
+  try {
+    return JSON.parse(text) ?? {};
+  } catch {
+    return {};
+  }
+}
+
+/** For brokers in development, which check no signature. */
+function unsignedToken(properties: Properties): string {
+  const sub = oauthSettingOf(properties, "principal");
+  const iat = Math.floor(Date.now() / 1_000);
+  const parts = [{ alg: "none" }, { sub, iat, exp: iat + UNSIGNED_LIFETIME_S }];
+  const encoded = parts.map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"));
+  return `${encoded.join(".")}.`;
+}

@@ -1,0 +1,82 @@
+import { isDeepStrictEqual } from "node:util";
+import type { ScheduledCall } from "#base/clock";
+import { hasCode } from "#core/errors/index";
+import type { KafkaCluster } from "../cluster-registry.ts";
+import { choiceOf, type Properties } from "../properties.ts";
+import type { KafkaMessage } from "../sender-types.ts";
+import type { Brokers } from "./brokers.ts";
+import { type Outbound, openBrokers } from "./client-settings.ts";
+import { unavailable } from "./failure.ts";
+import { Producer } from "./producer.ts";
+
+const IDLE_MAX_MS = 60_000;
+
+interface Client {
+  readonly properties: Properties;
+  readonly opened: Promise<{ readonly brokers: Brokers; readonly producer: Producer }>;
+  users: number;
+  idleTimer?: ScheduledCall;
+}
+
+/** Keeps a producer for each cluster that is written to, with its present properties. */
+export class Sender {
+  readonly #outbound: Outbound;
+  readonly #current = new Map<string, Client>();
+  /** Also those that were replaced and still send. */
+  readonly #open = new Set<Client>();
+
+  constructor(outbound: Outbound) {
+    this.#outbound = outbound;
+  }
+
+  /** @throws ServerError `KAFKA_UNAVAILABLE`, `KAFKA_MESSAGE_REFUSED` */
+  async send(cluster: KafkaCluster, topic: string, messages: readonly KafkaMessage[]) {
+    const { name } = cluster;
+    const client = this.#clientOf(cluster);
+    client.idleTimer?.cancel();
+    client.users += 1;
+    try {
+      await (await client.opened).producer.send(topic, messages);
+    } catch (error) {
+      if (hasCode(error, "KAFKA_MESSAGE_REFUSED")) throw error;
+      // The next client reads the certificates again, which may have been renewed.
+      if (this.#current.get(name) === client) this.#current.delete(name);
+      throw unavailable(name, error);
+    } finally {
+      client.users -= 1;
+      if (client.users === 0 && this.#open.has(client)) this.#closeLater(name, client);
+    }
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.#open].map((client) => this.#close(client)));
+  }
+
+  #clientOf(cluster: KafkaCluster): Client {
+    const { name, properties } = cluster;
+    const known = this.#current.get(name);
+    if (known !== undefined && isDeepStrictEqual(known.properties, properties)) return known;
+    const opened = openBrokers(cluster, this.#outbound).then((brokers) => {
+      return { brokers, producer: new Producer(brokers, choiceOf(properties, "compression.type")) };
+    });
+    const client = { properties, opened, users: 0 };
+    this.#current.set(name, client);
+    this.#open.add(client);
+    return client;
+  }
+
+  #closeLater(name: string, client: Client): void {
+    const isCurrent = () => this.#current.get(name) === client;
+    const close = () => {
+      if (isCurrent()) this.#current.delete(name);
+      void this.#close(client);
+    };
+    client.idleTimer = this.#outbound.world.scheduler.after(isCurrent() ? IDLE_MAX_MS : 0, close);
+  }
+
+  async #close(client: Client): Promise<void> {
+    client.idleTimer?.cancel();
+    this.#open.delete(client);
+    await client.opened.then(({ brokers }) => brokers.close()).catch(() => undefined);
+  }
+}

@@ -1,0 +1,190 @@
+import type { Clock } from "#base/clock";
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import type { Logger } from "#base/logger";
+import {
+  changeSecrets,
+  type GuardedOptions,
+  guardOptions,
+  revealOptions,
+} from "#base/secret-options";
+import { ServerError } from "#core/errors/index";
+import { SecretKeeper } from "#platform/documents/secret-keeper";
+import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
+import { checkProperties, type Properties, textOf, unmaskSecrets } from "./properties.ts";
+
+const DOCUMENT_NAME = "schema/kafka-clusters";
+const DOCUMENT_BYTES_MAX = 1024 * 1024;
+
+export interface KafkaCluster {
+  readonly name: string;
+  /** With their secrets. */
+  readonly properties: Properties;
+  readonly createdAtMs: number;
+  /** From the configuration of this node, so the API cannot change it. */
+  readonly isConfigured?: true;
+}
+
+/** A cluster as a node keeps and lists it. */
+export interface GuardedCluster extends Omit<KafkaCluster, "properties"> {
+  readonly properties: GuardedOptions;
+}
+
+interface Content {
+  readonly clusters: readonly GuardedCluster[];
+}
+
+export interface KafkaClustersOptions {
+  readonly documents: DocumentStore;
+  readonly configured: readonly Pick<GuardedCluster, "name" | "properties">[];
+  /** Without it, secrets are stored as they are. */
+  readonly secrets?: SecretKeeper;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** The Kafka clusters that have a name: those of the configuration, and those of the API. */
+export class KafkaClusters {
+  readonly #options: KafkaClustersOptions;
+  readonly #configured: readonly GuardedCluster[];
+  readonly #document: VersionedDocument<Content>;
+  #stored: readonly GuardedCluster[] = [];
+
+  private constructor(options: KafkaClustersOptions) {
+    this.#options = options;
+    const createdAtMs = options.clock.nowMs();
+    this.#configured = options.configured.map((each) => {
+      return { ...each, createdAtMs, isConfigured: true };
+    });
+    const { secrets = new SecretKeeper() } = options;
+    const codec = secrets.codecFor<Content>(DOCUMENT_NAME, (content, change) => ({
+      ...content,
+      clusters: content.clusters.map((each) => {
+        return { ...each, properties: changeSecrets(each.properties, change) };
+      }),
+    }));
+    secrets.onRenew(() => this.#document.renew());
+    this.#document = new VersionedDocument<Content>({
+      store: options.documents,
+      logger: options.logger,
+      format: {
+        name: DOCUMENT_NAME,
+        empty: { clusters: [] },
+        bytesMax: DOCUMENT_BYTES_MAX,
+        encode: (content) => encodeJson(codec.write(content)),
+        decode: (contents) => codec.read(decodeJson(contents)),
+        settle: codec.settle,
+      },
+      onChange: ({ clusters }) => {
+        this.#stored = clusters;
+      },
+    });
+  }
+
+  /** Reads the clusters, and follows every change from then on. */
+  static async open(options: KafkaClustersOptions): Promise<KafkaClusters> {
+    const clusters = new KafkaClusters(options);
+    await clusters.#document.open();
+    return clusters;
+  }
+
+  /** Learns of changes made through other nodes, unless the metadata has no leader. */
+  async refresh(): Promise<void> {
+    await this.#document.refresh().catch(() => undefined);
+  }
+
+  list(): readonly GuardedCluster[] {
+    const names = new Set([...this.#configured, ...this.#stored].map(({ name }) => name));
+    return [...names].sort().flatMap((name) => this.#find(name) ?? []);
+  }
+
+  /** For a client, with its secrets revealed. */
+  find(name: string): KafkaCluster | undefined {
+    const found = this.#find(name);
+    return found && { ...found, properties: revealOptions(found.properties) };
+  }
+
+  /** A registered cluster hides a configured one of the same name. */
+  #find(name: string): GuardedCluster | undefined {
+    return [...this.#stored, ...this.#configured].find((each) => each.name === name);
+  }
+
+  /** @throws ServerError `KAFKA_CLUSTER_NOT_FOUND` */
+  require(name: string): KafkaCluster {
+    const cluster = this.find(name);
+    if (cluster !== undefined) return cluster;
+    const text = `The requested Kafka cluster '${name}' does not exist`;
+    throw new ServerError("KAFKA_CLUSTER_NOT_FOUND", text);
+  }
+
+  /** @throws ServerError `KAFKA_CLUSTER_CONFLICT`, `KAFKA_PROPERTIES_INVALID` */
+  create(name: string, properties: Properties): Promise<KafkaCluster> {
+    const createdAtMs = this.#options.clock.nowMs();
+    return this.#change(name, (present) => {
+      if (present === undefined)
+        return { name, createdAtMs, properties: this.#keep(name, properties) };
+      const text = `kafka cluster '${name}' already exists in schema registry`;
+      throw new ServerError("KAFKA_CLUSTER_CONFLICT", text);
+    }).then(() => this.require(name));
+  }
+
+  /**
+   * Replaces all properties; a masked secret keeps its value.
+   *
+   * @throws ServerError `KAFKA_CLUSTER_NOT_FOUND`, and as `create`
+   */
+  update(name: string, properties: Properties): Promise<KafkaCluster> {
+    return this.#change(name, (present) => {
+      if (present === undefined) throw notRegistered(`'${name}'`);
+      return { ...present, properties: this.#keep(name, properties, present.properties) };
+    }).then(() => this.require(name));
+  }
+
+  /** @throws ServerError `KAFKA_CLUSTER_NOT_FOUND`, `KAFKA_CLUSTER_CONFLICT` */
+  remove(name: string): Promise<void> {
+    return this.#change(name, (present) => {
+      if (present === undefined) throw notRegistered(`named '${name}'`);
+      return undefined;
+    });
+  }
+
+  close(): void {
+    this.#document.close();
+  }
+
+  #change(
+    name: string,
+    change: (present: GuardedCluster | undefined) => GuardedCluster | undefined,
+  ): Promise<void> {
+    return this.#document.change((content) => {
+      const present = content.clusters.find((each) => each.name === name);
+      if (present === undefined && this.#configured.some((each) => each.name === name)) {
+        const text =
+          `kafka cluster '${name}' conflicts with static configuration: ` +
+          "change it in the configuration file, or choose another name";
+        throw new ServerError("KAFKA_CLUSTER_CONFLICT", text);
+      }
+      const others = content.clusters.filter((each) => each !== present);
+      const clusters = others.concat(change(present) ?? []);
+      return { content: { ...content, clusters }, result: undefined };
+    });
+  }
+
+  /** The stored form of new properties. */
+  #keep(name: string, given: Properties, stored: GuardedOptions = {}): GuardedOptions {
+    if (textOf(given, "bootstrap.servers") === undefined) {
+      throw new ServerError(
+        "KAFKA_PROPERTIES_INVALID",
+        `kafka cluster '${name}' properties must contain either 'bootstrap.servers' or ` +
+          "'metadata.broker.list'",
+      );
+    }
+    const properties = unmaskSecrets(given, revealOptions(stored));
+    checkProperties(properties);
+    return guardOptions(properties);
+  }
+}
+
+function notRegistered(named: string): ServerError {
+  const text = `not found in the schema registry: kafka cluster ${named}`;
+  return new ServerError("KAFKA_CLUSTER_NOT_FOUND", text);
+}

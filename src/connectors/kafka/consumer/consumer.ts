@@ -1,0 +1,224 @@
+import { isDeepStrictEqual } from "node:util";
+import { pause } from "#async/sleep";
+import type { Intake, RunningSource, StreamStatus } from "#connectors/subscriptions/source";
+import { type Topic, UnknownTopicError } from "../client/brokers.ts";
+import { describeFailure } from "../client/failure.ts";
+import type { KafkaWorld } from "../client/wire.ts";
+import { numberOf, type Properties } from "../properties.ts";
+import { placeBeforeTopic } from "./first-place.ts";
+import { type Membership, needsRejoin } from "./group.ts";
+import { isPlacedIn, markOf, streamOf } from "./identity.ts";
+import type { Link } from "./link.ts";
+import { findHistory, locate } from "./locate.ts";
+import { findPositions, type Position } from "./positions.ts";
+import { UNKNOWN } from "./seek.ts";
+import { TopicReader } from "./topic-reader.ts";
+import { within } from "./within.ts";
+
+const RETRY_DELAY_MS = { first: 200, max: 5_000 };
+/** A coordinator that moves or starts is no trouble yet. */
+const QUIET_FAILURES = 2;
+const TOPIC_AGE_MAX_MS = 5_000;
+/** How long a member waits for its deliveries before it gives up its partitions. */
+const HANDOVER_MS = 2_000;
+/** How long a stopping consumer may take for its last commit and for leaving the group. */
+const GOODBYE_MS = 3_000;
+/** A new place or a pause stops this consumer. If that does not happen, it tries again. */
+const RESTART_WAIT_MS = 5_000;
+/** Longer than a request to a broker that has gone silent takes by default. */
+const OTHERS_WAIT = { totalMs: 45_000, lookMs: 250 };
+/** Partitions that a question names. */
+const NAMED_MAX = 10;
+
+export interface ConsumerOptions {
+  readonly topic: string;
+  readonly intake: Intake;
+  readonly world: KafkaWorld;
+  readonly connect: (member: Membership) => Promise<Link>;
+  /** As they are now; throws if the cluster is gone. */
+  readonly properties: () => Properties;
+}
+
+/** One member of the subscription's consumer group; it keeps trying until it is stopped. */
+export class Consumer implements RunningSource {
+  readonly #options: ConsumerOptions;
+  readonly #member: Membership = { memberId: "" };
+  readonly #deliveries = new Map<number, Promise<void>>();
+  readonly #running: Promise<void>;
+  #link: Link | undefined;
+  #reader: TopicReader | undefined;
+  #failures = 0;
+
+  constructor(options: ConsumerOptions) {
+    this.#options = options;
+    this.#running = this.#run();
+  }
+
+  streams(): readonly StreamStatus[] {
+    return this.#reader?.streams() ?? [];
+  }
+
+  async stop(): Promise<void> {
+    // A member that waits to join has nothing to commit.
+    const goodbye = this.#reader === undefined ? this.#link?.group.leave() : this.#running;
+    await this.#within(GOODBYE_MS, goodbye);
+    await this.#link?.brokers.close();
+    await this.#within(GOODBYE_MS, this.#running);
+  }
+
+  async #run(): Promise<void> {
+    const { intake, connect } = this.#options;
+    while (!intake.signal.aborted) {
+      let delayMs = 0;
+      try {
+        this.#link = await connect(this.#member);
+        await this.#stayInGroup(this.#link);
+      } catch (error) {
+        delayMs = Math.min(RETRY_DELAY_MS.first * 2 ** this.#failures, RETRY_DELAY_MS.max);
+        this.#failures += 1;
+        const isTrouble = this.#failures > QUIET_FAILURES && !intake.signal.aborted;
+        if (isTrouble) intake.trouble("", describeFailure(error));
+      }
+      if (intake.signal.aborted) await this.#link?.group.leave().catch(() => undefined);
+      await this.#link?.brokers.close();
+      await this.#pause(delayMs);
+    }
+  }
+
+  /** Until the subscription stops, or the properties of its cluster change. */
+  async #stayInGroup(link: Link): Promise<void> {
+    while (this.#goesOn(link)) {
+      const topic = await this.#describe(link);
+      if (!isPlacedIn(link.subscription, topic)) {
+        await this.#place(link, topic);
+        await this.#pause(RESTART_WAIT_MS);
+        continue;
+      }
+      try {
+        const own = await link.group.join(topic, numberOf(link.properties, "session.timeout.ms"));
+        // Another member knows of more partitions.
+        if (own.some((partition) => partition >= topic.leaders.length)) await this.#pause(500);
+        else await this.#read(link, topic, await findPositions(link, topic, own));
+      } catch (error) {
+        if (!needsRejoin(error)) throw error;
+      }
+    }
+  }
+
+  async #describe({ brokers, subscription }: Link): Promise<Topic> {
+    const { intake, topic } = this.#options;
+    try {
+      return await brokers.describe(topic);
+    } catch (error) {
+      const isUnplaced =
+        !subscription.identity && Object.keys(subscription.startOffsets).length === 0;
+      if (
+        error instanceof UnknownTopicError &&
+        isUnplaced &&
+        (await intake.streams())?.length === 0
+      ) {
+        await intake.settle(placeBeforeTopic(error));
+      }
+      throw error;
+    }
+  }
+
+  /** Stores the place in a topic that is new to the subscription, or asks an operator for it. */
+  async #place(link: Link, topic: Topic): Promise<void> {
+    const { intake } = this.#options;
+    const history = await findHistory(link, topic);
+    const isAlone = history.former === undefined || (await this.#whenOthersHaveStopped());
+    const { unknown, note, ...placement } = await locate(link, topic, history);
+    if (!this.#goesOn(link)) return;
+    if (!isAlone && placement.earlier === "void") {
+      await intake.pause(
+        `Nodes read the topic '${topic.name}' from different Kafka clusters. Resume the ` +
+          "subscription once all of them connect to the same",
+      );
+    } else if (unknown.length > 0) {
+      const named = [...unknown.slice(0, NAMED_MAX), ...(unknown.length > NAMED_MAX ? ["…"] : [])];
+      const partitions = `partition${unknown.length > 1 ? "s" : ""} ${named.join(", ")}`;
+      await intake.pause(
+        `Stet does not know where to go on in ${partitions}. ` +
+          `${note}. To choose the place, run "stet subscriptions seek ${link.subscription.id} ` +
+          `POSITION --stream ${UNKNOWN}" with group, earliest, latest or a time, then resume`,
+      );
+    } else {
+      await intake.settle(placement);
+      if (note !== undefined) intake.logger.warn(note, { topic: topic.name, id: topic.id });
+    }
+  }
+
+  /** A node that stops reading tells the partitions exactly how far it has come. */
+  async #whenOthersHaveStopped(): Promise<boolean> {
+    const { intake, world } = this.#options;
+    const endMs = world.clock.monotonicMs() + OTHERS_WAIT.totalMs;
+    while (await intake.isBeingRead()) {
+      if (intake.signal.aborted || world.clock.monotonicMs() > endMs) return false;
+      await this.#pause(OTHERS_WAIT.lookMs);
+    }
+    return true;
+  }
+
+  /** Reads one assignment, until the topic changes; rejects when the group does. */
+  async #read(link: Link, topic: Topic, positions: ReadonlyMap<number, Position>): Promise<void> {
+    const { intake, world } = this.#options;
+    const { group, brokers, subscription } = link;
+    const deliveries = this.#deliveries;
+    const reader = new TopicReader({ link, intake, topic, positions, deliveries });
+    const places = () =>
+      [...reader.places()].map(([each, place]) => [streamOf(subscription, each), place] as const);
+    let committed = new Map<number, number>();
+    const commit = async () => {
+      const offsets = reader.offsets();
+      const moved = [...offsets].filter(([partition, at]) => committed.get(partition) !== at);
+      if (moved.length > 0) await group.commit(topic, new Map(moved), markOf(subscription));
+      committed = offsets;
+    };
+    // Whoever reads next must not start behind records that are only partly durable.
+    await commit();
+    for (const [partition, { movedFrom: from, offset: to }] of positions) {
+      if (from === undefined) continue;
+      const fields = { topic: topic.name, partition, from, to };
+      intake.logger.warn("Another program has moved the group's offset ahead", fields);
+    }
+    this.#reader = reader;
+    reader.start();
+    try {
+      for (let describedMs = world.clock.monotonicMs(); this.#goesOn(link); ) {
+        for (const [stream, place] of places()) intake.reached(stream, place);
+        await group.heartbeat();
+        await commit();
+        this.#failures = 0;
+        intake.trouble("", undefined);
+        await this.#pause(numberOf(link.properties, "heartbeat.interval.ms"));
+        if (!reader.isStale && world.clock.monotonicMs() - describedMs < TOPIC_AGE_MAX_MS) continue;
+        const present = await brokers.describe(topic.name);
+        const isSame = present.id === topic.id && isPlacedIn(subscription, present);
+        if (!isSame || present.leaders.length > topic.leaders.length) return;
+        reader.refresh(present);
+        describedMs = world.clock.monotonicMs();
+      }
+    } finally {
+      const stopped = reader.stop();
+      // The next reader may find another topic, in which it needs the exact place.
+      const left = stopped.then(() => Promise.all(places().map((each) => intake.leave(...each))));
+      await this.#within(HANDOVER_MS, stopped);
+      await this.#within(HANDOVER_MS, Promise.allSettled([commit(), left]));
+      this.#reader = undefined;
+    }
+  }
+
+  #goesOn(link: Link): boolean {
+    const { intake, properties } = this.#options;
+    return !intake.signal.aborted && isDeepStrictEqual(properties(), link.properties);
+  }
+
+  #pause(delayMs: number): Promise<void> {
+    return pause(this.#options.world.scheduler, delayMs, this.#options.intake.signal);
+  }
+
+  #within(timeoutMs: number, work: Promise<unknown> | undefined): Promise<unknown> {
+    return within(this.#options.world.scheduler, timeoutMs, work);
+  }
+}

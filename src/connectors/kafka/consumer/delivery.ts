@@ -1,0 +1,105 @@
+/** Hands the records of a partition over, and deals with those that cannot become calls. */
+import type { Intake, Poison } from "#connectors/subscriptions/source";
+import type { KafkaRecord, UnreadableBatchError } from "../client/batch-reader.ts";
+import type { Topic } from "../client/brokers.ts";
+import { describeFailure } from "../client/failure.ts";
+import { Producer } from "../client/producer.ts";
+import { choiceOf, textOf } from "../properties.ts";
+import { streamOf } from "./identity.ts";
+import type { Link } from "./link.ts";
+import { streamRecordOf } from "./stream-record.ts";
+
+/** Records in one call of `deliver`. */
+const RECORDS_MAX = 512;
+const REASON_LENGTH_MAX = 1_000;
+
+/** The record at which a partition has to wait; all before it are durable. */
+export interface Obstacle {
+  readonly offset: number;
+  readonly problem: string;
+}
+
+export class Delivery {
+  readonly #link: Link;
+  readonly #intake: Intake;
+  readonly #producer: Producer;
+
+  constructor(link: Link, intake: Intake) {
+    this.#link = link;
+    this.#intake = intake;
+    this.#producer = new Producer(link.brokers, choiceOf(link.properties, "compression.type"));
+  }
+
+  /** Resolves with why the partition cannot go on. Such a batch cannot become dead letters. */
+  async refuse(partition: number, { message, nextOffset }: UnreadableBatchError): Promise<string> {
+    const { subscription, properties } = this.#link;
+    const skip = `stet subscriptions seek ${subscription.id} ${nextOffset} --stream ${partition}`;
+    const problem = `Partition ${partition} cannot be read: ${message}. "${skip}" skips it`;
+    if (choiceOf(properties, "stet.poison") === "stop") await this.#intake.pause(problem);
+    return problem;
+  }
+
+  /**
+   * Rejects only when the subscription stops.
+   *
+   * @param onProgress hears the record up to which everything is durable
+   */
+  async deliver(
+    { topic, partition }: { readonly topic: Topic; readonly partition: number },
+    records: readonly KafkaRecord[],
+    onProgress: (last: KafkaRecord) => void,
+  ): Promise<Obstacle | undefined> {
+    const origin = { subscriptionId: this.#link.subscription.id, topic: topic.name, partition };
+    for (let index = 0; index < records.length; ) {
+      const part = records.slice(index, index + RECORDS_MAX);
+      const calls = part.map((record) => streamRecordOf(record, origin));
+      const poison = await this.#intake.deliver(
+        streamOf(this.#link.subscription, partition),
+        calls,
+      );
+      const done = part.findLastIndex(({ offset }) => offset <= (poison?.offset ?? offset));
+      const last = part[done] as KafkaRecord;
+      if (poison !== undefined) {
+        const problem = await this.#setAside(last, poison, origin);
+        if (problem !== undefined) {
+          if (done > 0) onProgress(part[done - 1] as KafkaRecord);
+          return { offset: poison.offset, problem };
+        }
+      }
+      onProgress(last);
+      index += done + 1;
+    }
+    return undefined;
+  }
+
+  /** Resolves with why the partition cannot go on, or with undefined. */
+  async #setAside(
+    record: KafkaRecord,
+    { code, message }: Poison,
+    { topic, partition }: { readonly topic: string; readonly partition: number },
+  ): Promise<string | undefined> {
+    const { properties, subscription } = this.#link;
+    const place = `The record at offset ${record.offset} of partition ${partition}`;
+    const problem = `${place} cannot become a call: ${message}`;
+    const policy = choiceOf(properties, "stet.poison");
+    if (policy === "stop") await this.#intake.pause(problem);
+    if (policy !== "dead-letter") return problem;
+    const headers = {
+      ...Object.fromEntries(record.headers.map(([name, value]) => [`${name ?? ""}`, value ?? ""])),
+      "stet.subscription.id": subscription.id,
+      "stet.topic": topic,
+      "stet.partition": String(partition),
+      "stet.offset": String(record.offset),
+      "stet.error.code": code,
+      "stet.error.message": message.slice(0, REASON_LENGTH_MAX),
+    };
+    const letter = { key: record.key ?? undefined, value: record.value, headers };
+    try {
+      await this.#producer.send(textOf(properties, "stet.dead.letter.topic") ?? "", [letter]);
+    } catch (error) {
+      return `${problem}. Its dead letter cannot be written: ${describeFailure(error)}`;
+    }
+    this.#intake.skipped(String(partition));
+    return undefined;
+  }
+}

@@ -1,0 +1,76 @@
+/** Where a subscription starts in partitions that it has never read. */
+
+import { pause } from "#async/sleep";
+import type { Placement } from "#connectors/subscriptions/source";
+import { UnreadableBatchError } from "../client/batch-reader.ts";
+import { type Topic, UnknownTopicError } from "../client/brokers.ts";
+import { LATEST } from "../client/offsets.ts";
+import { choiceOf } from "../properties.ts";
+import { identify, startOffsetsOf } from "./identity.ts";
+import { type Connections, type Link, offsetsAt, scan } from "./link.ts";
+
+/** By how much the clocks of producers may differ from ours. */
+const SKEW_MS = 2_000;
+const CHECKED_RECORDS_MAX = 10_000;
+/** A topic that is new, or a cluster that gets its first group, needs a moment. */
+const RETRY_DELAYS_MS = [100, 200, 400];
+
+export function startsEarliest({ properties }: Pick<Connections, "properties">): boolean {
+  return ["earliest", "smallest", "beginning"].includes(choiceOf(properties, "auto.offset.reset"));
+}
+
+/** The topic does not exist, so all records that it will ever have are new. */
+export function placeBeforeTopic({ clusterId }: UnknownTopicError): Placement {
+  return { identity: { cluster: clusterId, topic: "" }, startOffsets: {}, earlier: "kept" };
+}
+
+/** At the offsets of the group, or else at the present end of each partition. */
+export async function placeAtEnd(link: Connections, name: string): Promise<Placement> {
+  try {
+    const topic = await link.brokers.describe(name);
+    const offsets = await retried(link, async () => {
+      return offsetsAt(link, await link.brokers.describe(name), LATEST);
+    });
+    // Readers ask the group as well, but those of format 4 would prefer the ends.
+    const commits = await retried(link, () => link.group.committed(topic)).catch(() => []);
+    for (const [partition, { offset }] of commits) offsets.set(partition, offset);
+    const identity = identify(topic);
+    const starts = new Map([...offsets].filter(([, offset]) => offset > 0));
+    return { identity, startOffsets: startOffsetsOf({ identity }, starts), earlier: "kept" };
+  } catch (error) {
+    if (error instanceof UnknownTopicError) return placeBeforeTopic(error);
+    throw error;
+  }
+}
+
+async function retried<Result>({ brokers }: Connections, ask: () => Promise<Result>) {
+  for (const delayMs of RETRY_DELAYS_MS) {
+    try {
+      return await ask();
+    } catch {
+      await pause(brokers.world.scheduler, delayMs);
+    }
+  }
+  return ask();
+}
+
+/**
+ * Where a partition ended when the subscription was created, for one whose brokers did not answer
+ * then. Only the times of the records can tell; undefined if they contradict each other.
+ */
+export async function findEndAtCreation(link: Link, topic: Topic, partition: number) {
+  const { createdAtMs } = link.subscription;
+  const offset = (await offsetsAt(link, topic, createdAtMs, [partition])).get(partition) ?? 0;
+  let checked = 0;
+  try {
+    for await (const { timestampMs } of scan(link, topic, { partition, offset })) {
+      const isFuture = timestampMs > link.brokers.world.clock.nowMs() + SKEW_MS;
+      if (isFuture || timestampMs < createdAtMs - SKEW_MS) return undefined;
+      if (++checked === CHECKED_RECORDS_MAX) break;
+    }
+  } catch (error) {
+    // The reader reports it.
+    if (!(error instanceof UnreadableBatchError)) throw error;
+  }
+  return offset;
+}

@@ -1,0 +1,179 @@
+import { maskSecrets, revealOptions } from "#base/secret-options";
+import { invalidSubscription } from "#connectors/subscriptions/sink";
+import type {
+  Intake,
+  NewSubscription,
+  Placement,
+  Progress,
+  RunningSource,
+  SeekTarget,
+  SourceKind,
+  StreamStatus,
+  Subscription,
+} from "#connectors/subscriptions/source";
+import { ServerError } from "#core/errors/index";
+import type { Topic } from "../client/brokers.ts";
+import { type Outbound, openBrokers } from "../client/client-settings.ts";
+import { unavailable } from "../client/failure.ts";
+import type { KafkaCluster, KafkaClusters } from "../cluster-registry.ts";
+import {
+  checkProperties,
+  choiceOf,
+  findIneffective,
+  invalidProperty,
+  overlay,
+  type Properties,
+} from "../properties.ts";
+import { Consumer } from "./consumer.ts";
+import { placeAtEnd, startsEarliest } from "./first-place.ts";
+import { Group, type Membership } from "./group.ts";
+import type { Connections, Link } from "./link.ts";
+import { measure, seek } from "./seek.ts";
+import { within } from "./within.ts";
+
+const SOURCE = /^kafka:\/\/([\w.~-]+)\/([\w.-]{1,249})$/;
+/**
+ * Only admins change clusters. With these, a subscription could send the cluster's secrets
+ * elsewhere, or use the files and AWS profiles of the node.
+ */
+const OF_CLUSTER = /servers$|broker\.list$|\.url$|\.location$|oauthbearer\.config$/;
+/** With these it could have a cluster that uses TLS send its password unprotected. */
+const OF_TLS = /certificate\.verification$|identification\.algorithm$|ca\.pem$/;
+const TOPIC = /^[\w.-]{1,249}$/;
+/** How long the creation of a subscription waits for the brokers. */
+const BEGIN_WAIT_MS = 5_000;
+
+/** Subscriptions to `kafka://cluster/topic`. */
+export class KafkaSource implements SourceKind {
+  readonly runsOn = "every-node";
+  readonly namesTargets = false;
+  readonly #clusters: KafkaClusters;
+  readonly #outbound: Outbound;
+
+  constructor(clusters: KafkaClusters, outbound: Outbound) {
+    this.#clusters = clusters;
+    this.#outbound = outbound;
+  }
+
+  /** Asks no broker: the topic may be created later. */
+  async check(wanted: NewSubscription): Promise<Pick<Subscription, "source" | "options">> {
+    const { id, source } = wanted;
+    await this.#clusters.refresh();
+    const { properties } = this.#clusterOf(wanted);
+    checkProperties(properties);
+    checkPoisonPolicy(properties, partsOf(source).topic);
+    const { "group.id": group = id, "client.id": client } = properties;
+    if (group === "") throw invalidProperty("group.id", "is empty");
+    const filled = { "group.id": group, ...(client === undefined && { "client.id": "restate" }) };
+    return { source, options: { ...wanted.options, ...filled } };
+  }
+
+  start(subscription: Subscription, intake: Intake): RunningSource {
+    // Notes on the protocol are for the cluster, which has it.
+    for (const note of findIneffective({
+      "security.protocol": "sasl_ssl",
+      ...maskSecrets(subscription.options),
+    })) {
+      intake.logger.warn("An option of the subscription has no effect", { note });
+    }
+    return new Consumer({
+      topic: partsOf(subscription.source).topic,
+      intake,
+      world: this.#outbound.world,
+      connect: async (member) => {
+        return { ...(await this.#connect(subscription, member)), subscription, progress: intake };
+      },
+      properties: () => this.#clusterOf(subscription).properties,
+    });
+  }
+
+  /** `latest` is the end of each partition now, whenever a node begins to read. */
+  async begin(subscription: NewSubscription): Promise<Placement | undefined> {
+    if (startsEarliest(this.#clusterOf(subscription))) return undefined;
+    // The readers report what is wrong with the cluster.
+    const connections = await this.#connect(subscription).catch(() => undefined);
+    const placed = connections && placeAtEnd(connections, partsOf(subscription.source).topic);
+    const placement = await within(this.#outbound.world.scheduler, BEGIN_WAIT_MS, placed);
+    await connections?.brokers.close();
+    return placement;
+  }
+
+  seek(subscription: Subscription, target: SeekTarget, progress: Progress): Promise<Placement> {
+    return this.#ask(subscription, progress, (link, topic) => seek(link, topic, target));
+  }
+
+  measure(subscription: Subscription, progress: Progress): Promise<readonly StreamStatus[]> {
+    return this.#ask(subscription, progress, measure);
+  }
+
+  /** With connections of its own, and without joining the group. */
+  async #ask<Result>(
+    subscription: Subscription,
+    progress: Progress,
+    ask: (link: Link, topic: Topic) => Promise<Result>,
+  ): Promise<Result> {
+    const { cluster, topic } = partsOf(subscription.source);
+    const link = { ...(await this.#connect(subscription)), subscription, progress };
+    try {
+      return await ask(link, await link.brokers.describe(topic));
+    } catch (error) {
+      throw error instanceof ServerError ? error : unavailable(cluster, error);
+    } finally {
+      await link.brokers.close();
+    }
+  }
+
+  async #connect(subscription: NewSubscription, member?: Membership): Promise<Connections> {
+    const cluster = this.#clusterOf(subscription);
+    const { properties } = cluster;
+    const brokers = await openBrokers(cluster, this.#outbound);
+    const group = new Group(brokers, properties["group.id"] ?? subscription.id, member);
+    return { properties, brokers, group };
+  }
+
+  /** The cluster, with the options of the subscription over its properties. */
+  #clusterOf({ source, options }: NewSubscription): KafkaCluster {
+    const name = partsOf(source).cluster;
+    const cluster = this.#clusters.find(name);
+    if (cluster === undefined) {
+      const known = this.#clusters.list().map((each) => `"${each.name}"`);
+      const text = `Kafka cluster '${name}' not found. Available clusters: [${known.join(", ")}]`;
+      throw new ServerError("INVALID_ARGUMENT", text);
+    }
+    const properties = overlay(cluster.properties, revealOptions(options));
+    const taken =
+      Object.keys(options).find(
+        (key) => OF_CLUSTER.test(key) || (usesTls(cluster.properties) && OF_TLS.test(key)),
+      ) ?? weakened(cluster.properties, properties);
+    if (taken !== undefined) throw invalidProperty(taken, "belongs to the cluster: set it there");
+    return { ...cluster, properties };
+  }
+}
+
+function usesTls(properties: Properties): boolean {
+  return choiceOf(properties, "security.protocol").endsWith("ssl");
+}
+
+/** The option, if any, by which a subscription would send its cluster's password unprotected. */
+function weakened(cluster: Properties, own: Properties): string | undefined {
+  if (usesTls(own)) return undefined;
+  if (usesTls(cluster)) return "security.protocol";
+  const isPlain = (properties: Properties) => choiceOf(properties, "sasl.mechanism") === "plain";
+  const isShared = own["sasl.password"] === cluster["sasl.password"];
+  return isShared && isPlain(own) && !isPlain(cluster) ? "sasl.mechanism" : undefined;
+}
+
+function partsOf(source: string): { readonly cluster: string; readonly topic: string } {
+  const [, cluster, topic] = SOURCE.exec(source) ?? [];
+  if (cluster !== undefined && topic !== undefined) return { cluster, topic };
+  throw invalidSubscription(
+    "the source must be kafka://CLUSTER/TOPIC, with the name of a Kafka cluster, not its address",
+  );
+}
+
+function checkPoisonPolicy(properties: Properties, topic: string): void {
+  if (choiceOf(properties, "stet.poison") !== "dead-letter") return;
+  const target = properties["stet.dead.letter.topic"] ?? "";
+  if (TOPIC.test(target) && target !== topic) return;
+  throw invalidProperty("stet.dead.letter.topic", "has to name a topic other than the source");
+}

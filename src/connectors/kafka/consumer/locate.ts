@@ -1,0 +1,175 @@
+/** Finds the place of a subscription in a topic that it is not placed in. It never guesses. */
+import { isDeepStrictEqual } from "node:util";
+import type { Placement } from "#connectors/subscriptions/source";
+import { allows } from "#core/records/formats";
+import { NO_ID, type Topic } from "../client/brokers.ts";
+import { EARLIEST, LATEST } from "../client/offsets.ts";
+import { type Compared, describeCompared, findInCopy } from "./find-in-copy.ts";
+import { findEndAtCreation, startsEarliest } from "./first-place.ts";
+import type { Commit } from "./group.ts";
+import {
+  type Identity,
+  identify,
+  identityOf,
+  idOfMark,
+  idOfStream,
+  startOffsetsOf,
+  streamIdOf,
+  streamOf,
+} from "./identity.ts";
+import { type Link, offsetsAt, partitionsOf } from "./link.ts";
+import { findStandings, positionOf } from "./positions.ts";
+
+export interface Finding extends Placement {
+  /** Partitions for which an operator has to choose; `startOffsets` lacks them. */
+  readonly unknown: readonly number[];
+  /** What has happened, or why the place is unknown; undefined if nothing is worth saying. */
+  readonly note: string | undefined;
+}
+
+/** What is known of the past of a subscription. */
+export interface History {
+  readonly commits: ReadonlyMap<number, Commit>;
+  /** All that were read or given a start, in any topic. */
+  readonly streams: readonly string[];
+  /** The topic that was read last, if that was another one. */
+  readonly former: Identity | undefined;
+}
+
+export async function findHistory(link: Link, topic: Topic): Promise<History> {
+  const { subscription, group, progress } = link;
+  const commits = await group.committed(topic);
+  const committed = [...commits].flatMap(([partition, { metadata }]) => {
+    const id = idOfMark(subscription, metadata);
+    return id === undefined ? [] : `${partition}@${id}`;
+  });
+  const read = (await progress.streams()) ?? committed;
+  const streams = [...Object.keys(subscription.startOffsets), ...read];
+  const ids = streams.map(idOfStream);
+  const identity = identityOf(subscription);
+  // Nodes of format 4 read a topic without storing its identity.
+  const isRead = ids.includes(topic.id) && (topic.id !== NO_ID || !identity?.topic);
+  const last = committed.map(idOfStream).find((id) => ids.includes(id)) ?? ids.at(-1);
+  const before = identity?.topic ? identity : last && { cluster: "", topic: last };
+  return { commits, streams, former: isRead || !before ? undefined : before };
+}
+
+export async function locate(link: Link, topic: Topic, history: History): Promise<Finding> {
+  const { former } = history;
+  if (former === undefined) return adopt(link, topic, history);
+  if (!hasGotId(former, topic) || !allows(link.progress.format(), "kept-stream-names")) {
+    return move(link, topic, { ...history, former });
+  }
+  const { startOffsets } = link.subscription;
+  const identity = { ...identify(topic), streams: NO_ID };
+  const note = "The topic has got an id, and is read on at the same offsets";
+  return { identity, startOffsets, earlier: "kept", unknown: [], note };
+}
+
+function hasGotId(former: Identity, { clusterId }: Topic): boolean {
+  return former.topic === NO_ID && former.cluster === clusterId;
+}
+
+/** In the first topic of the subscription, or in one that it has read before. */
+async function adopt(link: Link, topic: Topic, { commits, streams }: History): Promise<Finding> {
+  const identity = identify(topic);
+  const subscription = { ...link.subscription, identity };
+  const before = identityOf(link.subscription);
+  const kept = Object.entries(subscription.startOffsets).filter(
+    ([stream]) => idOfStream(stream) === topic.id,
+  );
+  // All records came after the subscription, or after its last seek.
+  const isAllNew = before?.cluster === topic.clusterId || kept.length > 0;
+  const isFresh = streams.length === 0 && subscription.restoredIn === undefined;
+  const firsts = await offsetsAt(link, topic, EARLIEST);
+  const standings = await findStandings(link.progress, subscription, partitionsOf(topic));
+  const starts = new Map<number, number>();
+  const unknown: number[] = [];
+  let note: string | undefined;
+  for (const [partition, standing] of standings) {
+    if (standing.resumeOffset !== undefined) continue;
+    const commit = commits.get(partition);
+    const known = positionOf(subscription, partition, standing, commit) ?? (isFresh && commit);
+    if (known) starts.set(partition, known.offset);
+    if (known || isAllNew || startsEarliest(link)) continue;
+    note = "The ends of partitions at the creation of the subscription were found by record times";
+    const offset = await findEndAtCreation(link, topic, partition);
+    // Where others were read, this one may have been added since, with records of any time.
+    if (offset === undefined || (streams.length > 0 && offset !== firsts.get(partition))) {
+      unknown.push(partition);
+    } else if (offset > 0) starts.set(partition, offset);
+  }
+  if (unknown.length > 0) {
+    note = "The times of the records do not tell which of them came after the subscription";
+  }
+  const startOffsets = { ...Object.fromEntries(kept), ...startOffsetsOf(subscription, starts) };
+  return { identity, startOffsets, earlier: "kept", unknown, note };
+}
+
+/** In a topic that was created again, or in a copy. */
+async function move(
+  link: Link,
+  topic: Topic,
+  { commits, streams, former }: History & { readonly former: Identity },
+): Promise<Finding> {
+  const identity = identify(topic);
+  const before = { ...link.subscription, identity: former };
+  const isReplaced = former.cluster === topic.clusterId && former.topic !== NO_ID;
+  const ask = () => findStandings(link.progress, before, partitionsOf(topic));
+  const standings = await ask();
+  const [firsts, ends] = [
+    await offsetsAt(link, topic, EARLIEST),
+    await offsetsAt(link, topic, LATEST),
+  ];
+  const all = [...standings].map(([partition, standing]): Compared => {
+    const { highestOffset = -1, resumeOffset } = standing;
+    const start = resumeOffset ?? before.startOffsets[streamOf(before, partition)] ?? 0;
+    const { offset, metadata = "" } = commits.get(partition) ?? {};
+    // Kafka deletes the offsets with a topic, but our last commit may have arrived after that.
+    const isLate = isReplaced && idOfMark(before, metadata) !== undefined;
+    return {
+      ...{ partition, standing, formerOffset: Math.max(start, highestOffset + 1) },
+      ...{ first: firsts.get(partition) ?? 0, end: ends.get(partition) ?? 0 },
+      groupOffset: isLate ? undefined : offset,
+    };
+  });
+  const starts = new Map<number, number>();
+  for (const each of all.filter(({ formerOffset }) => formerOffset > 0)) {
+    const isAtRest = each.formerOffset === each.standing.resumeOffset;
+    const isKnown = isAtRest && hasGotId(former, topic);
+    const offset = isKnown ? each.formerOffset : await findInCopy(link, topic, each);
+    if (offset !== undefined) starts.set(each.partition, offset);
+  }
+  const isCopy = starts.size > 0;
+  if (isReplaced && !isCopy && all.every(({ groupOffset = 0 }) => groupOffset === 0)) {
+    const note = "The topic was created again, and is read from its start";
+    const startOffsets = startOffsetsOf({ identity }, firsts);
+    return { identity, startOffsets, earlier: "superseded", unknown: [], note };
+  }
+  if (!isDeepStrictEqual(await ask(), standings)) throw new Error("The former topic is still read");
+  const read = streams.filter((stream) => idOfStream(stream) === streamIdOf(before));
+  const count = Math.max(0, ...read.map((stream) => Number.parseInt(stream, 10) + 1));
+  for (const { partition, formerOffset, first, end, groupOffset } of all) {
+    // A partition that the former topic lacked may hold records of its other partitions.
+    const isUnread = (isCopy && partition < count) || (count === 0 && startsEarliest(link));
+    if (formerOffset === 0 && (isUnread || first === end || groupOffset === first)) {
+      starts.set(partition, first);
+    }
+  }
+  if (count > all.length) starts.clear();
+  const unknown = all.filter(({ partition }) => !starts.has(partition));
+  return {
+    ...{ identity, startOffsets: startOffsetsOf({ identity }, starts), earlier: "void" },
+    unknown: unknown.map(({ partition }) => partition),
+    note: noteOnMove(topic, unknown[0], count),
+  };
+}
+
+function noteOnMove({ name, leaders }: Topic, unknown: Compared | undefined, count: number) {
+  if (unknown === undefined) return "The topic is a copy, and is read on behind the last call";
+  const detail =
+    count > leaders.length
+      ? `It has ${leaders.length} partitions instead of ${count}`
+      : `${describeCompared(unknown)}. If this is a copy that has yet to catch up, resume later`;
+  return `The topic '${name}' is not the one that was read. ${detail}`;
+}

@@ -1,0 +1,109 @@
+/** Shows and moves the place of a subscription that no node reads. */
+
+import type { Placement, SeekTarget, StreamStatus } from "#connectors/subscriptions/source";
+import { ServerError } from "#core/errors/index";
+import type { Topic } from "../client/brokers.ts";
+import { EARLIEST, LATEST } from "../client/offsets.ts";
+import { identify, isPlacedIn, startOffsetsOf, streamOf } from "./identity.ts";
+import { type Link, offsetsAt, partitionsOf } from "./link.ts";
+import { type Finding, findHistory, locate } from "./locate.ts";
+import { findPositions } from "./positions.ts";
+
+/** In place of a partition: all whose place an operator has to choose. */
+export const UNKNOWN = "unknown";
+
+export async function seek(
+  link: Link,
+  topic: Topic,
+  { to, stream }: SeekTarget,
+): Promise<Placement> {
+  const all = partitionsOf(topic);
+  // This has to work also while the partitions of Stet refuse the subscription.
+  if (stream === undefined) {
+    const identity = identify(topic);
+    const offsets = await resolveTarget(link, topic, to, all);
+    return { identity, startOffsets: startOffsetsOf({ identity }, offsets), earlier: "void" };
+  }
+  const finding = await findPlace(link, topic);
+  const { identity, earlier, unknown } = finding;
+  const moved = stream === UNKNOWN ? unknown : all.filter((each) => stream === `${each}`);
+  if (moved.length === 0) {
+    if (stream === UNKNOWN) throw badSeek("Stet knows its place in every partition");
+    throw badSeek(`The topic '${topic.name}' has the partitions 0 to ${all.length - 1}`);
+  }
+  if (unknown.some((partition) => !moved.includes(partition))) {
+    throw badSeek(`Other partitions have no place either: seek the stream "${UNKNOWN}" first`);
+  }
+  const others = all.filter((partition) => !moved.includes(partition));
+  const offsets = new Map([
+    ...(await offsetsBy(finding, link, topic, others)),
+    ...(await resolveTarget(link, topic, to, moved)),
+  ]);
+  return { identity, startOffsets: startOffsetsOf(finding, offsets), earlier };
+}
+
+export async function measure(link: Link, topic: Topic): Promise<readonly StreamStatus[]> {
+  const all = partitionsOf(topic);
+  // A search in another topic is too much work for a status.
+  const isElsewhere =
+    !isPlacedIn(link.subscription, topic) && (await findHistory(link, topic)).former !== undefined;
+  const finding = isElsewhere ? undefined : await findPlace(link, topic);
+  const known = all.filter((partition) => !finding?.unknown.includes(partition));
+  const offsets = finding && (await offsetsBy(finding, link, topic, known));
+  const ends = await offsetsAt(link, topic, LATEST);
+  return all.map((partition) => {
+    const offset = offsets?.get(partition);
+    const lag = offset === undefined ? undefined : Math.max(0, (ends.get(partition) ?? 0) - offset);
+    return { stream: `${partition}`, offset, lag };
+  });
+}
+
+async function findPlace(link: Link, topic: Topic): Promise<Finding> {
+  const { identity = {}, startOffsets } = link.subscription;
+  if (!isPlacedIn({ identity }, topic)) return locate(link, topic, await findHistory(link, topic));
+  return { identity, startOffsets, earlier: "kept", unknown: [], note: undefined };
+}
+
+/** Where readers would start in some partitions. */
+async function offsetsBy(
+  place: Placement,
+  link: Link,
+  topic: Topic,
+  partitions: readonly number[],
+) {
+  const { identity, startOffsets, earlier } = place;
+  if (earlier !== "kept") {
+    return new Map(partitions.map((each) => [each, startOffsets[streamOf(place, each)] ?? 0]));
+  }
+  const subscription = { ...link.subscription, identity, startOffsets };
+  const positions = await findPositions({ ...link, subscription }, topic, partitions);
+  return new Map([...positions].map(([partition, { offset }]) => [partition, offset]));
+}
+
+async function resolveTarget(
+  link: Link,
+  topic: Topic,
+  to: SeekTarget["to"],
+  partitions: readonly number[],
+): Promise<Map<number, number>> {
+  const at = (time: number) => offsetsAt(link, topic, time, partitions);
+  if (to === "earliest" || to === "latest") return at(to === "earliest" ? EARLIEST : LATEST);
+  if (to !== "group" && "timeMs" in to) return at(Math.max(0, Math.floor(to.timeMs)));
+  const commits = to === "group" ? await link.group.committed(topic) : undefined;
+  const [firsts, ends] = [await at(EARLIEST), await at(LATEST)];
+  const offsets = partitions.map((partition) => {
+    const [first = 0, end = 0] = [firsts.get(partition), ends.get(partition)];
+    const given = to === "group" ? commits?.get(partition)?.offset : to.offset;
+    if (given === undefined && first < end) {
+      throw badSeek(`The group has no offset for partition ${partition}: choose another position`);
+    }
+    const offset = given ?? end;
+    if (offset >= first && offset <= end) return [partition, offset] as const;
+    throw badSeek(`Partition ${partition} takes offsets from ${first} to ${end}, not ${offset}`);
+  });
+  return new Map(offsets);
+}
+
+function badSeek(message: string): ServerError {
+  return new ServerError("INVALID_ARGUMENT", message);
+}

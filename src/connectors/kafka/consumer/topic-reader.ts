@@ -1,0 +1,346 @@
+import type { ScheduledCall } from "#base/clock";
+import type { Intake, Place, StreamStatus } from "#connectors/subscriptions/source";
+import {
+  type BatchReader,
+  type KafkaRecord,
+  UnreadableBatchError,
+} from "../client/batch-reader.ts";
+import type { Topic } from "../client/brokers.ts";
+import { describeFailure } from "../client/failure.ts";
+import type { Fetched } from "../client/fetch-records.ts";
+import { EARLIEST, LATEST } from "../client/offsets.ts";
+import { nameOf } from "../client/wire.ts";
+import { Delivery } from "./delivery.ts";
+import { isRecordOf, type Landmark, landmarkOf, printLandmark } from "./landmark.ts";
+import { fetchAt, type Link, offsetsAt } from "./link.ts";
+import type { Position } from "./positions.ts";
+import { Unpacking } from "./unpacking.ts";
+
+/** No fetch starts while more than this, as it was fetched, waits to become durable. */
+const HELD_BYTES_MAX = 16 * 1024 * 1024;
+const IDLE_WAIT_MS = 500;
+/** While others are handed over: they can only be fetched again when this fetch has ended. */
+const BUSY_WAIT_MS = 20;
+const RETRY_DELAY_MS = { first: 250, max: 10_000 };
+/** A change of leaders is no trouble yet. */
+const QUIET_FAILURES = 3;
+
+interface Cursor {
+  readonly partition: number;
+  /** Everything before it is durable. */
+  offset: number;
+  /** The last record before the offset. */
+  last: Landmark | undefined;
+  /** A record that the partition must still have, if it has any at that offset. */
+  expected: Landmark | undefined;
+  /** Offsets to look at before reading goes on: to check `expected`, and to find `last`. */
+  probes: number[];
+  end: number | undefined;
+  /** It is being fetched or handed over, or waits after a failure. */
+  isTaken: boolean;
+  failures: number;
+  timer?: ScheduledCall;
+}
+
+export interface TopicReaderOptions {
+  readonly link: Link;
+  readonly intake: Intake;
+  readonly topic: Topic;
+  readonly positions: ReadonlyMap<number, Position>;
+  /** The deliveries under way by partition, also those of earlier readers; they never reject. */
+  readonly deliveries: Map<number, Promise<void>>;
+}
+
+/** Reads one assignment: one fetch at a time per broker, and one delivery per partition. */
+export class TopicReader {
+  /** A fetch has failed, so the leaders may be others by now. */
+  isStale = false;
+  readonly #options: TopicReaderOptions;
+  readonly #delivery: Delivery;
+  readonly #unpacking: Unpacking;
+  /** Those that got records last come last, so that all get their turn in a full answer. */
+  readonly #cursors = new Map<number, Cursor>();
+  readonly #fetching = new Set<string>();
+  #topic: Topic;
+  #heldBytes = 0;
+  #isStopped = false;
+
+  constructor(options: TopicReaderOptions) {
+    this.#options = options;
+    this.#topic = options.topic;
+    this.#delivery = new Delivery(options.link, options.intake);
+    this.#unpacking = new Unpacking(options.link.brokers.world.scheduler);
+    for (const [partition, { offset, landmark, isAtLandmark }] of options.positions) {
+      const last = isAtLandmark === true ? landmark : undefined;
+      // The offset before may be that of a transaction's marker.
+      const before = last ? [] : [offset - 1, offset - 2].filter((each) => each >= 0);
+      const probes = [...(landmark ? [landmark.offset] : []), ...before];
+      this.#cursors.set(partition, {
+        ...{ partition, offset, last, expected: landmark, probes },
+        ...{ end: undefined, isTaken: true, failures: 0 },
+      });
+    }
+  }
+
+  start(): void {
+    for (const cursor of this.#cursors.values()) {
+      const earlier = this.#options.deliveries.get(cursor.partition);
+      void Promise.resolve(earlier).then(() => this.#release(cursor));
+    }
+  }
+
+  /** Starts nothing more; resolves when the deliveries under way have ended. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    for (const { partition, timer } of this.#cursors.values()) {
+      timer?.cancel();
+      this.#options.intake.trouble(String(partition), undefined);
+    }
+    await Promise.all(this.#options.deliveries.values());
+  }
+
+  offsets(): Map<number, number> {
+    return new Map([...this.#cursors].map(([partition, { offset }]) => [partition, offset]));
+  }
+
+  /** Without partitions whose landmark is unchecked: a new place would replace it. */
+  places(): Map<number, Place> {
+    const checked = [...this.#cursors.values()].filter(
+      ({ expected, last }) => expected === undefined || expected === last,
+    );
+    return new Map(
+      checked.map(({ partition, offset, last }) => {
+        return [partition, { offset, landmark: last && printLandmark(last) }];
+      }),
+    );
+  }
+
+  streams(): StreamStatus[] {
+    const cursors = [...this.#cursors.values()].sort((a, b) => a.partition - b.partition);
+    return cursors.map(({ partition, offset, end }) => {
+      const lag = end === undefined ? undefined : Math.max(0, end - offset);
+      return { stream: String(partition), offset, lag };
+    });
+  }
+
+  /** Takes the present leaders, and measures the lag of partitions that are not fetched now. */
+  refresh(topic: Topic): void {
+    this.#topic = topic;
+    this.isStale = false;
+    const behind = [...this.#cursors.values()].filter(({ offset, end }) => offset !== end);
+    const partitions = behind.map(({ partition }) => partition);
+    offsetsAt(this.#options.link, topic, LATEST, partitions).then(
+      (ends) => {
+        for (const cursor of behind) cursor.end = ends.get(cursor.partition) ?? cursor.end;
+      },
+      // The next fetch reports what is wrong.
+      () => undefined,
+    );
+  }
+
+  #release(cursor: Cursor): void {
+    cursor.isTaken = false;
+    // Together with others that become free now.
+    queueMicrotask(() => this.#fetchWhatIsFree());
+  }
+
+  #fetchWhatIsFree(): void {
+    if (this.#isStopped || this.#heldBytes > HELD_BYTES_MAX) return;
+    const free = [...this.#cursors.values()].filter(({ isTaken }) => !isTaken);
+    const byLeader = Map.groupBy(free, ({ partition }) => {
+      const leader = this.#topic.leaders[partition];
+      return leader === undefined ? "" : nameOf(leader);
+    });
+    for (const [leader, cursors] of byLeader) {
+      if (!this.#fetching.has(leader)) void this.#fetch(leader, cursors);
+    }
+  }
+
+  async #fetch(leader: string, cursors: readonly Cursor[]): Promise<void> {
+    const { link } = this.#options;
+    this.#fetching.add(leader);
+    for (const cursor of cursors) cursor.isTaken = true;
+    const positions = cursors.map(({ partition, offset, probes }) => {
+      return { partition, offset: probes[0] ?? offset };
+    });
+    const waitMs = this.#heldBytes > 0 ? BUSY_WAIT_MS : IDLE_WAIT_MS;
+    const answer = await fetchAt(link, this.#topic, positions, waitMs).catch(describeFailure);
+    this.#fetching.delete(leader);
+    if (this.#isStopped) return;
+    const parts = new Map(typeof answer === "string" ? [] : answer.map((it) => [it.partition, it]));
+    for (const cursor of cursors) {
+      const fetched = parts.get(cursor.partition);
+      if (typeof answer === "string") this.#fail(cursor, answer);
+      // A broker that throttles us answers for no partition.
+      else if (fetched === undefined) this.#retryLater(cursor, IDLE_WAIT_MS);
+      else if (fetched.error === undefined) this.#take(cursor, fetched);
+      else if (fetched.error !== "OFFSET_OUT_OF_RANGE") {
+        this.#fail(cursor, `The broker answers ${fetched.error}`);
+      } else if (cursor.probes.length > 0) this.#take(cursor, fetched);
+      else void this.#findRange(cursor);
+    }
+    this.#fetchWhatIsFree();
+  }
+
+  #take(cursor: Cursor, { batches, bytes, endOffset, error }: Fetched): void {
+    const { partition, probes } = cursor;
+    if (error === undefined) cursor.end = endOffset;
+    const [probe] = probes;
+    if (batches.isDone) {
+      if (probe === undefined) this.#clearTrouble(cursor);
+      // Otherwise other partitions have filled the answer.
+      else if (error !== undefined || probe >= endOffset) endProbe(cursor, undefined);
+      this.#release(cursor);
+      return;
+    }
+    this.#cursors.delete(partition);
+    this.#cursors.set(partition, cursor);
+    this.#heldBytes += bytes;
+    const work =
+      probe === undefined ? this.#deliver(cursor, batches) : this.#probe(cursor, batches);
+    const ended = work.catch(describeFailure).then((problem) => {
+      this.#heldBytes -= bytes;
+      if (problem === undefined) {
+        return probe === undefined ? this.#succeed(cursor) : this.#release(cursor);
+      }
+      // Its records are fetched again later, and take no memory meanwhile.
+      cursor.failures = Math.max(cursor.failures, QUIET_FAILURES);
+      this.#fail(cursor, problem);
+      return this.#fetchWhatIsFree();
+    });
+    this.#options.deliveries.set(partition, ended);
+  }
+
+  /** Resolves with why the partition cannot go on, or with undefined. */
+  async #deliver(cursor: Cursor, batches: BatchReader): Promise<string | undefined> {
+    const place = { topic: this.#topic, partition: cursor.partition };
+    const onProgress = (last: KafkaRecord) => {
+      cursor.offset = last.offset + 1;
+      cursor.last = landmarkOf(last);
+    };
+    try {
+      for await (const { records, nextOffset } of this.#unpacking.slices(batches)) {
+        if (this.#isStopped) break;
+        const obstacle = await this.#delivery.deliver(place, records, onProgress);
+        cursor.offset = obstacle?.offset ?? nextOffset;
+        if (obstacle !== undefined) return obstacle.problem;
+        // A large batch may take long, and what held up the partition is over.
+        if (records.length > 0) this.#clearTrouble(cursor);
+      }
+    } catch (error) {
+      if (!(error instanceof UnreadableBatchError)) throw error;
+      return this.#delivery.refuse(cursor.partition, error);
+    }
+    return undefined;
+  }
+
+  /** Looks at the record under the first probe; resolves as `#deliver`. */
+  async #probe(cursor: Cursor, batches: BatchReader): Promise<string | undefined> {
+    const {
+      expected,
+      probes: [offset = 0],
+    } = cursor;
+    let record: KafkaRecord | undefined;
+    try {
+      for await (const { records, nextOffset } of this.#unpacking.slices(batches)) {
+        record = records.find((each) => each.offset === offset);
+        if (nextOffset > offset || this.#isStopped) break;
+      }
+    } catch (error) {
+      // A seek has skipped this batch.
+      if (!(error instanceof UnreadableBatchError)) throw error;
+    }
+    if (this.#isStopped) return undefined;
+    if (record !== undefined && expected !== undefined && !isRecordOf(expected, record)) {
+      return this.#halt(
+        cursor,
+        `has another record at offset ${offset} than the one that was read`,
+      );
+    }
+    endProbe(cursor, record);
+    return undefined;
+  }
+
+  /** New records under offsets that were read would be dropped as duplicates. */
+  async #halt({ partition }: Cursor, finding: string): Promise<string> {
+    const { link, intake } = this.#options;
+    const problem =
+      `Partition ${partition} ${finding}: Kafka has lost records, and uses their offsets again. ` +
+      `To choose the place, run "stet subscriptions seek ${link.subscription.id} POSITION ` +
+      `--stream ${partition}" with an offset or a time, then resume`;
+    if ((await this.#isSameTopic()) && !this.#isStopped) await intake.pause(problem);
+    return problem;
+  }
+
+  async #isSameTopic(): Promise<boolean> {
+    const { name, id, clusterId } = this.#topic;
+    const present = await this.#options.link.brokers.describe(name);
+    return present.id === id && present.clusterId === clusterId;
+  }
+
+  #succeed(cursor: Cursor): void {
+    this.#clearTrouble(cursor);
+    this.#release(cursor);
+  }
+
+  #clearTrouble(cursor: Cursor): void {
+    if (cursor.failures > 0) this.#options.intake.trouble(String(cursor.partition), undefined);
+    cursor.failures = 0;
+  }
+
+  #fail(cursor: Cursor, problem: string): void {
+    if (this.#isStopped) return;
+    this.isStale = true;
+    // Another leader may have other records under the offsets that were read.
+    if (cursor.last !== undefined) {
+      cursor.expected = cursor.last;
+      cursor.probes = [cursor.last.offset];
+    }
+    const delayMs = Math.min(RETRY_DELAY_MS.first * 2 ** cursor.failures, RETRY_DELAY_MS.max);
+    cursor.failures += 1;
+    const { intake } = this.#options;
+    if (cursor.failures > QUIET_FAILURES) intake.trouble(String(cursor.partition), problem);
+    this.#retryLater(cursor, delayMs);
+  }
+
+  #retryLater(cursor: Cursor, delayMs: number): void {
+    cursor.timer = this.#options.link.brokers.world.scheduler.after(delayMs, () =>
+      this.#release(cursor),
+    );
+  }
+
+  /** The partition does not have the offset: retention has deleted it, or the log was cut back. */
+  async #findRange(cursor: Cursor): Promise<void> {
+    const { link, intake } = this.#options;
+    const { partition, offset } = cursor;
+    const ask = async (at: number) => {
+      const question = { ...link, properties: { "isolation.level": "read_uncommitted" } };
+      return (await offsetsAt(question, this.#topic, at, [partition])).get(partition) ?? offset;
+    };
+    try {
+      const [first, end] = [await ask(EARLIEST), await ask(LATEST)];
+      if (offset < first && (await this.#isSameTopic())) {
+        const fields = { topic: this.#topic.name, partition, from: offset, to: first };
+        intake.logger.warn("Kafka has deleted records before they were read", fields);
+        cursor.offset = first;
+        cursor.last = undefined;
+        return this.#succeed(cursor);
+      }
+      if (offset <= end) return this.#fail(cursor, "The broker answers OFFSET_OUT_OF_RANGE");
+      const finding = `ends at offset ${end}, but was read up to ${offset}`;
+      this.#fail(cursor, await this.#halt(cursor, finding));
+    } catch (error) {
+      this.#fail(cursor, describeFailure(error));
+    }
+  }
+}
+
+/** @param record the one under the probe, if there is any */
+function endProbe(cursor: Cursor, record: KafkaRecord | undefined): void {
+  cursor.probes.shift();
+  if (cursor.expected !== undefined) cursor.expected = undefined;
+  else if (record !== undefined) {
+    cursor.last = landmarkOf(record);
+    cursor.probes = [];
+  }
+}

@@ -1,0 +1,60 @@
+import { pause } from "#async/sleep";
+import type { Scheduler } from "#base/clock";
+import { type BatchReader, SLICE_BYTES, type Slice } from "../client/batch-reader.ts";
+
+/** No further batch is unpacked while the slices in use take more than this. */
+const USED_BYTES_MAX = 16 * 1024 * 1024;
+
+/** Unpacks the batches of all partitions of a reader in turn, within a bound of memory. */
+export class Unpacking {
+  readonly #scheduler: Scheduler;
+  #usedBytes = 0;
+  /** Read since the event loop last had its turn. */
+  #busyBytes = 0;
+  #lastTurn: Promise<unknown> = Promise.resolve();
+  #onRoom = (): void => undefined;
+
+  constructor(scheduler: Scheduler) {
+    this.#scheduler = scheduler;
+  }
+
+  /** A slice counts as in use until the next one is asked for. @throws UnreadableBatchError */
+  async *slices(batches: BatchReader): AsyncGenerator<Slice> {
+    while (!batches.isDone) {
+      const turn = this.#lastTurn.then(() => this.#open(batches));
+      this.#lastTurn = turn.catch(() => undefined);
+      const first = await turn;
+      try {
+        yield first;
+        // These need no turn: the memory of their batch is taken, and only they can free it.
+        while (batches.isInBatch) yield await this.#read(batches);
+      } finally {
+        this.#usedBytes -= first.bytes;
+        this.#onRoom();
+      }
+    }
+  }
+
+  async #open(batches: BatchReader): Promise<Slice> {
+    while (this.#usedBytes > USED_BYTES_MAX) {
+      await new Promise<void>((resolve) => {
+        this.#onRoom = resolve;
+      });
+    }
+    const slice = await this.#read(batches);
+    this.#usedBytes += slice.bytes;
+    return slice;
+  }
+
+  async #read(batches: BatchReader): Promise<Slice> {
+    if (this.#busyBytes >= SLICE_BYTES) {
+      await pause(this.#scheduler, 0);
+      this.#busyBytes = 0;
+    }
+    // A batch that is refused has taken its time, too.
+    this.#busyBytes += SLICE_BYTES;
+    const slice = await batches.next();
+    this.#busyBytes += slice.bytes - SLICE_BYTES;
+    return slice;
+  }
+}

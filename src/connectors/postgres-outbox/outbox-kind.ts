@@ -1,0 +1,55 @@
+import { invalidSubscription } from "#connectors/subscriptions/sink";
+import type { SourceKind } from "#connectors/subscriptions/source";
+import { ServerError } from "#core/errors/index";
+import { allows } from "#core/records/formats";
+import { reasonOf } from "./database.ts";
+import { type OutboxOptions, OutboxReader, STREAM } from "./outbox-reader.ts";
+import { type OutboxSettings, readSettings } from "./outbox-settings.ts";
+import { OutboxTable } from "./outbox-table.ts";
+import { findPrimary } from "./primary.ts";
+
+/** Tables in PostgreSQL whose rows are calls. */
+export function outboxKind(options: OutboxOptions): SourceKind {
+  const count = async (settings: OutboxSettings) => {
+    const primary = await findPrimary(settings, options.network);
+    try {
+      const table = await OutboxTable.open(primary, settings);
+      const hiding = await table.findHiding(settings);
+      if (hiding !== undefined) throw new Error(hiding);
+      return await table.count();
+    } finally {
+      await primary.database.close();
+    }
+  };
+  return {
+    runsOn: "one-node",
+    namesTargets: true,
+    async check(wanted, format) {
+      const settings = readSettings(wanted);
+      const { servers, sslMode } = settings;
+      if (servers.length > 1 && !allows(format, "outbox-hosts")) throw tooEarly("Several hosts");
+      if ((sslMode === "allow" || sslMode === "prefer") && !allows(format, "outbox-fallbacks")) {
+        throw tooEarly("The modes allow and prefer of sslmode");
+      }
+      if (sslMode === "verify-ca" && settings.options["sslrootcert"] === undefined) {
+        throw invalidSubscription(
+          "sslmode=verify-ca needs sslrootcert, since anyone can get a certificate from a public " +
+            "authority. Give the certificate of your authority, or use verify-full",
+        );
+      }
+      await count(settings).catch((error: unknown) => {
+        throw invalidSubscription(`cannot use ${settings.source}: ${reasonOf(error)}`);
+      });
+      return settings;
+    },
+    start: (subscription, intake) => new OutboxReader(readSettings(subscription), intake, options),
+    async measure(subscription) {
+      return [{ stream: STREAM, offset: undefined, ...(await count(readSettings(subscription))) }];
+    },
+  };
+}
+
+function tooEarly(what: string): ServerError {
+  const text = `${what} need all nodes on this release: run "stet cluster finish-upgrade"`;
+  return new ServerError("UPGRADE_UNFINISHED", text);
+}

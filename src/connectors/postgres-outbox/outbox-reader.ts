@@ -1,0 +1,177 @@
+import { pause } from "#async/sleep";
+import type { Clock, Scheduler } from "#base/clock";
+import type {
+  Intake,
+  Poison,
+  RunningSource,
+  StreamRecord,
+  StreamStatus,
+} from "#connectors/subscriptions/source";
+import { type Network, reasonOf } from "./database.ts";
+import { type OutboxRow, recordOfRow } from "./outbox-row.ts";
+import type { OutboxSettings } from "./outbox-settings.ts";
+import { OutboxTable } from "./outbox-table.ts";
+import { findPrimary, type Primary } from "./primary.ts";
+
+/** The one stream of an outbox. */
+export const STREAM = "outbox";
+const RETRY_MS = 1_000;
+/** Counting takes at most a twentieth of the time, however long the table is. */
+const COUNT_EVERY_MS = 1_000;
+const COUNT_REST_FACTOR = 20;
+/** A former primary may go on taking writes, so that only a new connection shows a switchover. */
+const FIND_PRIMARY_EVERY = { polls: 100, msMax: 10_000 };
+
+export interface OutboxOptions {
+  readonly network: Network;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly rowBytesMax: number;
+}
+
+/** Turns the rows of one table into calls, and deletes them. */
+export class OutboxReader implements RunningSource {
+  readonly #settings: OutboxSettings;
+  readonly #intake: Intake;
+  readonly #options: OutboxOptions;
+  readonly #ended: Promise<unknown>;
+  /** Undefined until the database answers, and after each failure. */
+  #primary: Primary | undefined;
+  #table: OutboxTable | undefined;
+  /** A primary to which new connections no longer lead. */
+  #left: Primary | undefined;
+  /** Why new connections find no primary, while the open one still works. */
+  #doubt: string | undefined;
+  /** Why the table may have rows that cannot be seen. */
+  #hiding: string | undefined;
+  /** The last offset that was deleted. */
+  #removedOffset = 0;
+  #status: StreamStatus = { stream: STREAM, offset: undefined, lag: undefined };
+  /** The highest offset that a partition may know; undefined until they were asked. */
+  #highestOffset: number | undefined;
+
+  constructor(settings: OutboxSettings, intake: Intake, options: OutboxOptions) {
+    this.#settings = settings;
+    this.#intake = intake;
+    this.#options = options;
+    this.#ended = Promise.all([this.#keepReading(), this.#keepCounting(), this.#followPrimary()]);
+  }
+
+  streams(): readonly StreamStatus[] {
+    return [this.#hiding === undefined ? this.#status : { ...this.#status, lag: undefined }];
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#primary?.database.close(), this.#ended]);
+  }
+
+  async #keepReading(): Promise<void> {
+    const intake = this.#intake;
+    while (!intake.signal.aborted) {
+      let restMs = RETRY_MS;
+      try {
+        this.#table ??= await this.#open();
+        restMs = (await this.#handOverNext(this.#table)) ? 0 : this.#settings.pollMs;
+        const problem = this.#hiding ?? this.#doubt;
+        intake.trouble("", problem && `PostgreSQL: ${problem}`);
+      } catch (error) {
+        intake.trouble("", `PostgreSQL: ${reasonOf(error)}`);
+        await this.#disconnect();
+      }
+      if (restMs > 0) await pause(this.#options.scheduler, restMs, intake.signal);
+    }
+    await this.#disconnect();
+  }
+
+  async #open(): Promise<OutboxTable> {
+    const { signal } = this.#intake;
+    this.#primary = await findPrimary(this.#settings, this.#options.network, signal);
+    signal.throwIfAborted();
+    this.#doubt = undefined;
+    return OutboxTable.open(this.#primary, this.#settings);
+  }
+
+  /** An open connection would stay with its server, wherever the name leads by now. */
+  async #disconnect(): Promise<void> {
+    const primary = this.#primary;
+    this.#primary = undefined;
+    this.#table = undefined;
+    this.#status = { ...this.#status, lag: undefined };
+    await primary?.database.close();
+  }
+
+  /** Makes the reader connect again when the hosts have another primary. */
+  async #followPrimary(): Promise<void> {
+    const { scheduler, network } = this.#options;
+    const { signal } = this.#intake;
+    const { polls, msMax } = FIND_PRIMARY_EVERY;
+    while (!signal.aborted) {
+      await pause(scheduler, Math.min(polls * this.#settings.pollMs, msMax), signal);
+      const known = this.#primary;
+      if (known === undefined) continue;
+      const found = await findPrimary(this.#settings, network, signal).catch(reasonOf);
+      this.#doubt = typeof found === "string" ? found : undefined;
+      if (typeof found === "string") continue;
+      await found.database.close();
+      if (found.id !== known.id) this.#left = known;
+    }
+  }
+
+  /** False if no row waits. */
+  async #handOverNext(table: OutboxTable): Promise<boolean> {
+    const { isPrimary, hasRowSecurity, hasRows } = await table.look();
+    if (!isPrimary || this.#left === this.#primary) throw new Error("the primary has changed");
+    this.#hiding = hasRowSecurity ? await table.findHiding(this.#settings) : undefined;
+    if (!hasRows) return false;
+    this.#highestOffset ??= (await this.#intake.standing(STREAM)).highestOffset ?? 0;
+    await table.claim(this.#highestOffset);
+    const rows = await table.read(this.#options.rowBytesMax);
+    const lastOffset = Number(rows.at(-1)?.offset ?? 0);
+    this.#highestOffset = Math.max(this.#highestOffset, lastOffset);
+    await this.#handOver(table, rows);
+    await table.remove(rows.map(({ offset }) => Number(offset)));
+    if (rows.length > 0 && lastOffset === this.#removedOffset) {
+      throw new Error(this.#hiding ?? "rows stay in the table after DELETE. Check its triggers");
+    }
+    this.#removedOffset = lastOffset;
+    return rows.length > 0;
+  }
+
+  async #handOver(table: OutboxTable, rows: readonly OutboxRow[]): Promise<void> {
+    const read = rows.map((row) => recordOfRow(row, this.#options.rowBytesMax));
+    let records = read.filter((each): each is StreamRecord => !("code" in each));
+    const malformed = read.filter((each) => "code" in each);
+    await this.#refuse(table, malformed);
+    while (records.length > 0) {
+      const first = await this.#intake.deliver(STREAM, records);
+      if (first === undefined) return;
+      // A wrong name comes in thousands of rows, and the good ones wait behind them.
+      const later = records.filter(({ offset }) => offset > first.offset);
+      const others = await this.#intake.findPoison(later);
+      await this.#refuse(table, [first, ...others]);
+      const refused = new Set(others.map(({ offset }) => offset));
+      records = later.filter(({ offset }) => !refused.has(offset));
+    }
+  }
+
+  /** Before any later row is handed over, which would make the partitions drop these. */
+  async #refuse(table: OutboxTable, poison: readonly Poison[]): Promise<void> {
+    if (poison.length === 0) return;
+    await table.refuse(poison);
+    for (const _row of poison) this.#intake.skipped(STREAM);
+  }
+
+  /** Goes on while rows wait for the partitions, which is when the lag matters. */
+  async #keepCounting(): Promise<void> {
+    const { clock, scheduler } = this.#options;
+    const { signal } = this.#intake;
+    while (!signal.aborted) {
+      const startMs = clock.monotonicMs();
+      // The reader reports what is wrong with the database.
+      const counts = await this.#table?.count().catch(() => undefined);
+      if (counts !== undefined) this.#status = { ...this.#status, ...counts };
+      const tookMs = counts === undefined ? 0 : clock.monotonicMs() - startMs;
+      await pause(scheduler, Math.max(COUNT_EVERY_MS, COUNT_REST_FACTOR * tookMs), signal);
+    }
+  }
+}

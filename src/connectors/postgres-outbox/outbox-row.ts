@@ -1,0 +1,77 @@
+/** A row of the outbox as a record of its stream. */
+
+import type { Poison, StreamRecord } from "#connectors/subscriptions/source";
+import { shortenText } from "#core/model/index";
+
+/** As the database sends it. */
+export interface OutboxRow {
+  readonly offset: string;
+  readonly call_id: string;
+  /** Of payload and texts together. */
+  readonly bytes: number;
+  readonly created_s: string;
+  readonly delay_s: string | null;
+  readonly payload: Uint8Array | null;
+  readonly target: string | null;
+  readonly key: string | null;
+  /** JSON */
+  readonly headers: string | null;
+  readonly idempotency_key: string | null;
+  readonly scope: string | null;
+  readonly limit_key: string | null;
+}
+
+const TARGET = /^([^/]+)\/([^/]+)$/;
+const SHOWN_LENGTH_MAX = 100;
+/** The last moment of the year 9999. */
+const START_MS_MAX = 253_402_300_799_999;
+const NOTHING = new Uint8Array();
+
+export function recordOfRow(row: OutboxRow, rowBytesMax: number): StreamRecord | Poison {
+  const offset = Number(row.offset);
+  const invalid = (message: string): Poison => ({ offset, code: "INVALID_ARGUMENT", message });
+  if (row.bytes > rowBytesMax) {
+    const message = `the row has ${row.bytes} bytes; the limit is ${rowBytesMax}`;
+    return { offset, code: "PAYLOAD_TOO_LARGE", message };
+  }
+  const [, service, handler] = TARGET.exec(row.target ?? "") ?? [];
+  if (service === undefined || handler === undefined) {
+    const shown = shortenText(row.target ?? "", SHOWN_LENGTH_MAX);
+    return invalid(`the target '${shown}' must have the form Service/handler`);
+  }
+  const headers = headersOf(row.headers);
+  if (headers === undefined)
+    return invalid("headers must be a JSON object whose values are strings");
+  const delayS = Number(row.delay_s);
+  const startMs = delayS > 0 ? Math.ceil((Number(row.created_s) + delayS) * 1_000) : undefined;
+  if (startMs !== undefined && !(startMs >= 0 && startMs <= START_MS_MAX)) {
+    return invalid("created_at and delay must give a time between the years 1970 and 9999");
+  }
+  if (row.idempotency_key === "") return invalid("idempotency_key is empty: use NULL for none");
+  return {
+    offset,
+    target: { service, handler },
+    key: row.key ?? undefined,
+    payload: row.payload ?? NOTHING,
+    headers,
+    startMs,
+    uniqueId: row.call_id,
+    idempotencyKey: row.idempotency_key ?? undefined,
+    scope: row.scope ?? undefined,
+    limitKey: row.limit_key ?? undefined,
+  };
+}
+
+/** Undefined if they are not an object of strings. */
+function headersOf(json: string | null): StreamRecord["headers"] | undefined {
+  let headers: unknown;
+  try {
+    headers = JSON.parse(json ?? "null") ?? {};
+  } catch {
+    return undefined;
+  }
+  if (typeof headers !== "object" || Array.isArray(headers)) return undefined;
+  const entries = Object.entries(headers as object);
+  if (entries.some(([, value]) => typeof value !== "string")) return undefined;
+  return entries.map(([name, value]) => [name.toLowerCase(), value]);
+}

@@ -1,0 +1,63 @@
+/** Subscriptions as the admin API shows them. */
+
+import { maskSecrets } from "#base/secret-options";
+import type {
+  SubscriptionBody,
+  SubscriptionState,
+  SubscriptionStatus,
+} from "#core/api-types/subscriptions";
+import type { ReadingReport } from "./reading.ts";
+import type { StreamStatus, Subscription } from "./source.ts";
+
+export interface NodeReport extends ReadingReport {
+  readonly node: number;
+}
+
+export function subscriptionBody({ id, source, sink, options }: Subscription): SubscriptionBody {
+  return { id, source, sink, options: maskSecrets(options) };
+}
+
+/**
+ * @param reports of the nodes that read this subscription
+ * @param measured its streams as the source tells them, if no node reads them
+ */
+export function statusOf(
+  subscription: Subscription,
+  reports: readonly NodeReport[],
+  measured: readonly StreamStatus[],
+): SubscriptionStatus {
+  // While a stream moves, two nodes may report it.
+  const byName = new Map<string, StreamStatus & { readonly node: number | null }>();
+  for (const { node, streams } of [{ node: null, streams: measured }, ...reports]) {
+    for (const each of streams) byName.set(each.stream, { ...each, node });
+  }
+  const streams = [...byName.values()].sort(
+    (left, right) =>
+      left.stream.length - right.stream.length || (left.stream < right.stream ? -1 : 1),
+  );
+  const lags = streams.flatMap(({ lag }) => lag ?? []);
+  const troubles = reports.flatMap(({ node, troubles: own }) =>
+    own.map(({ sinceMs, ...rest }) => ({ ...rest, node, since: new Date(sinceMs).toISOString() })),
+  );
+  let state: SubscriptionState = streams.length === 0 ? "starting" : "running";
+  if (troubles.length > 0) state = "stuck";
+  return {
+    ...subscriptionBody(subscription),
+    state: subscription.isPaused ? "paused" : state,
+    pause_reason: subscription.pauseReason ?? null,
+    lag: lags.length === 0 ? null : sum(lags),
+    refused: sum(streams.map(({ refused = 0 }) => refused)),
+    streams: streams.map(({ stream, node, offset = null, lag = null }) => ({
+      stream,
+      node,
+      offset,
+      lag,
+    })),
+    troubles,
+    created_at: new Date(subscription.createdAtMs).toISOString(),
+  };
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, each) => total + each, 0);
+}

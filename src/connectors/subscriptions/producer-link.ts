@@ -1,0 +1,76 @@
+import type { InvocationId } from "#core/model/index";
+import { ALL_STREAMS, type IngestBatch } from "#core/state-machine/index";
+import type { PartitionReply, PartitionRequest } from "#runtime/partition/index";
+import { nameOfStream, type Place, type Progress, type Standing } from "./source.ts";
+import type { StoredSubscription } from "./subscription-registry.ts";
+
+/** How subscriptions reach the partitions. */
+export interface Partitions {
+  ids(): readonly number[];
+  /** Those that this node leads. */
+  ledIds(): readonly number[];
+  /** Of the cluster. */
+  format(): number;
+  partitionOf(id: InvocationId): number;
+  request(partitionId: number, request: PartitionRequest): Promise<PartitionReply>;
+}
+
+type Batch = Pick<IngestBatch, "stream" | "calls" | "floor" | "landmark">;
+
+/** Sends the batches of one subscription to partitions, once each; rejects if one is not taken. */
+export class ProducerLink implements Progress {
+  readonly #subscription: StoredSubscription;
+  readonly #partitions: Partitions;
+
+  constructor(subscription: StoredSubscription, partitions: Partitions) {
+    this.#subscription = subscription;
+    this.#partitions = partitions;
+  }
+
+  async send(partitionId: number, batch: Batch) {
+    const { id: subscriptionId, epoch, soughtStreams } = this.#subscription;
+    const generation = soughtStreams[nameOfStream(batch.stream)] ?? 0;
+    const request = { kind: "ingest", subscriptionId, epoch, generation, ...batch } as const;
+    const reply = await this.#partitions.request(partitionId, request);
+    if (reply.kind === "ingested") return reply;
+    throw new Error(
+      `Partition ${partitionId} knows that the subscription was sought or deleted. ` +
+        "If this lasts, as it can after a restore, seek or recreate the subscription",
+    );
+  }
+
+  /**
+   * Each partition knows only how far its own calls are complete, and a restore may have caught one
+   * behind the others: the lowest offset counts.
+   */
+  async standing(stream: string): Promise<Standing> {
+    const replies = await this.#askAll(stream);
+    const resumed = replies.flatMap((reply) => reply.resumeOffset ?? []);
+    const taken = replies.flatMap((reply) => reply.highestOffset ?? []);
+    return {
+      resumeOffset: resumed.length < replies.length ? undefined : Math.min(...resumed),
+      highestOffset: taken.length === 0 ? undefined : Math.max(...taken),
+      landmarks: [...new Set(replies.flatMap((reply) => reply.landmark ?? []))],
+    };
+  }
+
+  async streams(): Promise<readonly string[] | undefined> {
+    const lists = (await this.#askAll(ALL_STREAMS)).map((reply) => reply.streams);
+    if (lists.every((list) => list === undefined)) return undefined;
+    return [...new Set(lists.flatMap((list) => list ?? []))];
+  }
+
+  format(): number {
+    return this.#partitions.format();
+  }
+
+  /** Tells all partitions that every record before an offset is durable. */
+  async setFloor(stream: string, place: Place): Promise<void> {
+    await this.#askAll(stream, place);
+  }
+
+  #askAll(stream: string, place?: Place) {
+    const batch = { stream, calls: [], floor: place?.offset, landmark: place?.landmark };
+    return Promise.all(this.#partitions.ids().map((id) => this.send(id, batch)));
+  }
+}

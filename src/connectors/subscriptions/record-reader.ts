@@ -1,0 +1,80 @@
+import { type InvocationRequest, shortenText } from "#core/model/index";
+import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
+import type { SchemaView } from "#runtime/schema/index";
+import { handlerNotFound, IngressError, serviceNotFound } from "#runtime/submit/ingress-error";
+import { ANY, parseSink, type Sink } from "./sink.ts";
+import type { Poison, StreamRecord, Subscription } from "./source.ts";
+import { requestOfRecord, type SourceEntrance } from "./source-call.ts";
+
+/** A refusal may repeat what the record says. */
+const MESSAGE_LENGTH_MAX = 1_000;
+
+export interface ReaderOptions extends SourceEntrance {
+  schema(): SchemaView;
+}
+
+/** Finds the handler of each record of a subscription, and makes its call. */
+export class RecordReader {
+  readonly #subscription: Subscription;
+  readonly #sink: Sink;
+  readonly #options: ReaderOptions;
+  readonly #handlers: HandlerCache;
+
+  constructor(subscription: Subscription, options: ReaderOptions) {
+    this.#subscription = subscription;
+    this.#sink = parseSink(subscription.sink);
+    this.#options = options;
+    this.#handlers = new HandlerCache(() => options.schema());
+  }
+
+  /** @throws Error while no record can become a call, which is not the fault of this one */
+  read(record: StreamRecord): InvocationRequest | Poison {
+    const { id: subscriptionId, sinkType } = this.#subscription;
+    const sinkEntry = sinkType === undefined ? undefined : this.#sinkEntry();
+    try {
+      const target = this.#targetOf(record);
+      const entry = sinkEntry ?? this.#find(target);
+      const isChosen = this.#sink.service !== ANY;
+      return requestOfRecord({ subscriptionId, entry, record, isChosen }, this.#options);
+    } catch (error) {
+      if (!(error instanceof IngressError)) throw error;
+      const message = shortenText(error.message, MESSAGE_LENGTH_MAX);
+      return { offset: record.offset, code: error.code, message };
+    }
+  }
+
+  #targetOf({ target = this.#sink }: StreamRecord): Sink {
+    const { service, handler } = this.#sink;
+    const fitsService = service === ANY || service === target.service;
+    if (fitsService && (handler === ANY || handler === target.handler)) return target;
+    throw new IngressError(
+      "INVALID_ARGUMENT",
+      `the subscription may only call ${service}/${handler}, ` +
+        `not ${target.service}/${target.handler}`,
+    );
+  }
+
+  #find({ service, handler }: Sink): HandlerEntry {
+    const found = this.#handlers.service(service);
+    if (found === undefined) throw serviceNotFound(service);
+    const entry = this.#handlers.handler(found, handler);
+    if (entry === undefined) throw handlerNotFound(service, handler);
+    return entry;
+  }
+
+  #sinkEntry(): HandlerEntry {
+    const { service, handler } = this.#sink;
+    const found = this.#handlers.service(service);
+    const entry = found && this.#handlers.handler(found, handler);
+    if (entry === undefined || entry.deprecatedDeployment !== undefined) {
+      throw new Error(`The sink ${service}/${handler} has no usable deployment. Register one`);
+    }
+    // With keys, a record goes to another partition than without, where its offset means nothing.
+    const hadKeys = this.#subscription.sinkType !== "service";
+    if (hadKeys === (entry.plainTarget.serviceType !== "service")) return entry;
+    throw new Error(
+      `The type of ${service} has changed to ${entry.plainTarget.serviceType}. ` +
+        "Register it as it was, or seek or recreate the subscription",
+    );
+  }
+}

@@ -1,0 +1,136 @@
+import type { ScheduledCall } from "#base/clock";
+import type { Conditions } from "#base/conditions";
+import { revealedJson } from "#base/secret";
+import { serviceBucketOf } from "#core/model/index";
+import { Reading, type ReadingOptions, type ReadingReport } from "./reading.ts";
+import type { SourceKind } from "./source.ts";
+import type { StoredSubscription, SubscriptionRegistry } from "./subscription-registry.ts";
+
+/** Between two looks at who leads which partition, and at what is stuck. */
+const LOOK_MS = 500;
+/** Trouble that is over sooner, such as a reconnect, is no condition. */
+const STUCK_AFTER_MS = 10_000;
+/** Subscriptions that a condition names. */
+const NAMED_MAX = 3;
+
+export interface RunnerOptions extends ReadingOptions {
+  readonly registry: SubscriptionRegistry;
+  readonly conditions: Conditions;
+  kindOf(source: string): Promise<SourceKind>;
+  /** The same with its secrets readable. */
+  /** Whether a paused cluster holds its sink. */
+  isHeld(subscription: StoredSubscription): boolean;
+}
+
+/** Starts and stops the sources that this node has to read. Does nothing before the first one. */
+export class Runner {
+  readonly #options: RunnerOptions;
+  /** By id, with the stored form that each was started from. */
+  readonly #readings = new Map<string, { readonly reading: Reading; readonly from: string }>();
+  /** Subscriptions that are being started or stopped. */
+  readonly #changing = new Map<string, Promise<void>>();
+  /** The latest epoch that this node has told each partition. */
+  readonly #told = new Map<number, number>();
+  #nextLook: ScheduledCall | undefined;
+  #isClosed = false;
+
+  constructor(options: RunnerOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    this.#options.registry.onChange(() => this.#look());
+    this.#look();
+  }
+
+  /** What this node reads, and what it has yet to stop. */
+  readings(): readonly Reading[] {
+    return [...this.#readings.values()].map(({ reading }) => reading);
+  }
+
+  reports(): readonly ReadingReport[] {
+    return this.readings().map((reading) => reading.report());
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#nextLook?.cancel();
+    await Promise.all(this.#changing.values());
+    await Promise.all(this.readings().map((reading) => reading.stop()));
+    this.#readings.clear();
+  }
+
+  #look(): void {
+    const { registry, scheduler, partitions, logger } = this.#options;
+    const { epoch, subscriptions } = registry.view();
+    if (this.#isClosed || epoch === 0) return;
+    this.#nextLook?.cancel();
+    this.#nextLook = scheduler.after(LOOK_MS, () => this.#look());
+    const led = new Set(partitions.ledIds());
+    for (const id of new Set([...this.#readings.keys(), ...subscriptions.map(({ id }) => id)])) {
+      if (this.#changing.has(id)) continue;
+      const adjusted = this.#adjust(id, led)
+        .catch((error) => logger.error("A subscription cannot start", { subscription: id, error }))
+        .finally(() => this.#changing.delete(id));
+      this.#changing.set(id, adjusted);
+    }
+    this.#tellPartitions(led);
+    this.#reportConditions();
+  }
+
+  async #adjust(id: string, led: ReadonlySet<number>): Promise<void> {
+    const options = this.#options;
+    const stored = options.registry.view().subscriptions.find((each) => each.id === id);
+    const isActive = stored?.isPaused === false && !options.isHeld(stored);
+    const kind = isActive ? await options.kindOf(stored.source) : undefined;
+    const isOurs = kind?.runsOn === "every-node" || (isActive && led.has(this.#homeOf(id)));
+    const from = isOurs ? revealedJson(stored) : undefined;
+    const known = this.#readings.get(id);
+    if (known?.from === from) return;
+    await known?.reading.stop();
+    this.#readings.delete(id);
+    if (!stored || !kind || from === undefined || this.#isClosed) return;
+    this.#readings.set(id, { reading: new Reading(stored, kind, options), from });
+  }
+
+  /** The partition whose leader reads a source that only one node should read. */
+  #homeOf(id: string): number {
+    const ids = this.#options.partitions.ids();
+    return ids[serviceBucketOf(id) % ids.length] as number;
+  }
+
+  /** Lets the partitions that are led here forget what was deleted or sought. */
+  #tellPartitions(led: ReadonlySet<number>): void {
+    const { registry, partitions } = this.#options;
+    const { epoch, subscriptions } = registry.view();
+    for (const partitionId of led) {
+      if (this.#told.get(partitionId) === epoch) continue;
+      this.#told.set(partitionId, epoch);
+      const producers = subscriptions.map(({ id, epoch }) => ({ subscriptionId: id, epoch }));
+      partitions
+        .request(partitionId, { kind: "list-producers", epoch, producers })
+        .catch(() => this.#told.delete(partitionId));
+    }
+  }
+
+  #reportConditions(): void {
+    const { conditions, registry, clock } = this.#options;
+    const reports = this.reports();
+    const stuck = reports.flatMap(({ id, troubles }) => {
+      const lasting = troubles.find(({ sinceMs }) => clock.nowMs() - sinceMs >= STUCK_AFTER_MS);
+      return lasting === undefined ? [] : [`${id}: ${lasting.message}`];
+    });
+    for (const { id, pauseReason } of registry.view().subscriptions) {
+      if (pauseReason !== undefined) stuck.push(`${id} has paused: ${pauseReason}`);
+    }
+    const refusing = reports.filter(({ streams }) =>
+      streams.some(({ refused = 0 }) => refused > 0),
+    );
+    conditions.replace("SUBSCRIPTION_STUCK", findingsOf(stuck));
+    conditions.replace("SUBSCRIPTION_RECORDS_REFUSED", findingsOf(refusing.map(({ id }) => id)));
+  }
+}
+
+function findingsOf(details: readonly string[]) {
+  return details.length === 0 ? [] : [{ detail: details.slice(0, NAMED_MAX).join("; ") }];
+}

@@ -1,0 +1,47 @@
+/** Which handlers a subscription calls. */
+import { ServerError } from "#core/errors/index";
+import type { ServiceType } from "#core/model/index";
+import type { SchemaView } from "#runtime/schema/index";
+
+/** Stands for any name. */
+export const ANY = "*";
+
+export interface Sink {
+  readonly service: string;
+  readonly handler: string;
+}
+
+const SINK = /^service:\/\/([^/?#]+)\/([^/?#]+)$/;
+
+export function invalidSubscription(reason: string): ServerError {
+  return new ServerError("SUBSCRIPTION_INVALID", `invalid subscription: ${reason}`);
+}
+
+/** @throws ServerError `SUBSCRIPTION_INVALID` */
+export function parseSink(uri: string): Sink {
+  const [, service, handler] = SINK.exec(uri) ?? [];
+  if (service === undefined || handler === undefined) {
+    throw invalidSubscription(`the sink '${uri}' must have the form service://<service>/<handler>`);
+  }
+  return { service, handler };
+}
+
+/**
+ * The type of the service that a sink calls; undefined if records name their own handler.
+ *
+ * @throws ServerError `SUBSCRIPTION_INVALID` if it is not registered
+ */
+export function typeOfSink(
+  uri: string,
+  schema: SchemaView,
+  namesTargets: boolean,
+): ServiceType | undefined {
+  const { service, handler } = parseSink(uri);
+  const isOpen = namesTargets && handler === ANY;
+  if (isOpen && (service === ANY || schema.serviceType(service) !== undefined)) return undefined;
+  const found = schema.resolveHandler(service, handler);
+  if (found !== undefined) return found.serviceType;
+  throw invalidSubscription(
+    `cannot find the service and handler of the sink '${uri}'. Register its deployment first`,
+  );
+}

@@ -1,0 +1,98 @@
+/** The call that a record of a subscription stands for, under the rules of all calls. */
+
+import { type InvocationRequest, SERVICE_BUCKET_COUNT } from "#core/model/index";
+import type { HandlerEntry } from "#runtime/calls/handler-cache";
+import { resolveCall } from "#runtime/calls/resolve-call";
+import { admitCall, type Entrance } from "#runtime/submit/enter-call";
+import { accept } from "#runtime/submit/flow-refusal";
+import { findTraceParent } from "#runtime/submit/header-fields";
+import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
+import type { StreamRecord } from "./source.ts";
+
+/** Keys become part of the keys of rows; a request line allows about as much. */
+const KEY_LENGTH_MAX = 16 * 1024;
+const HEADERS_MAX = 10_000;
+const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+export interface SourceEntrance extends Omit<Entrance, "partitions"> {
+  readonly recordBytesMax: number;
+}
+
+export interface SourceCall {
+  readonly subscriptionId: string;
+  readonly entry: HandlerEntry;
+  readonly record: StreamRecord;
+  /** The subscription names the service, so it may be private. */
+  readonly isChosen: boolean;
+}
+
+/** What a record takes in the log, roughly. */
+export function bytesOfRecord({ payload, key, headers }: StreamRecord): number {
+  let bytes = payload.length + (key?.length ?? 0);
+  for (const [name, value] of headers) bytes += name.length + value.length;
+  return bytes;
+}
+
+/**
+ * The same record always goes to the same partition. Input rules do not apply, since records have
+ * no content type.
+ *
+ * @throws IngressError if the record cannot become a call
+ */
+export function requestOfRecord(
+  { subscriptionId, entry, record, isChosen }: SourceCall,
+  entrance: SourceEntrance,
+): InvocationRequest {
+  const { offset, headers, payload, scope } = record;
+  const bytes = bytesOfRecord(record);
+  if (bytes > entrance.recordBytesMax) {
+    const text = `the record has ${bytes} bytes; the limit is ${entrance.recordBytesMax}`;
+    throw new IngressError("PAYLOAD_TOO_LARGE", text);
+  }
+  if (headers.length > HEADERS_MAX) {
+    const text = `the record has ${headers.length} headers; the limit is ${HEADERS_MAX}`;
+    throw new IngressError("HEADERS_TOO_LARGE", text);
+  }
+  const ignoresKey = record.target === undefined && entry.plainTarget.serviceType === "service";
+  const key = ignoresKey ? undefined : textOf(record.key);
+  const givenKey = textOf(record.idempotencyKey);
+  const address = { entry, key, scope, idempotencyKey: givenKey, mayBePrivate: isChosen };
+  const { target } = admitCall(address, entrance);
+  const details = {
+    idempotencyKey: givenKey ?? record.uniqueId,
+    limitKey: record.limitKey,
+    mayMissOutcome: false,
+    bucket: offset % SERVICE_BUCKET_COUNT,
+  };
+  const resolved = accept(resolveCall(entry, { target, details }, entrance));
+  const own = record.traceParent === undefined ? [] : ["traceparent", record.traceParent];
+  const given = findTraceParent([
+    ...own,
+    ...headers.flatMap(([name, value]) => [name.toLowerCase(), value]),
+  ]);
+  const { tracer } = entrance;
+  return {
+    id: resolved.id,
+    target,
+    headers,
+    payload,
+    idempotencyKey: resolved.idempotencyKey,
+    limitKey: resolved.limitKey,
+    executionTimeMs: record.startMs,
+    retention: resolved.retention,
+    invokedBy: { kind: "subscription", subscriptionId },
+    traceParent: tracer ? tracer.enter({ id: resolved.id, target, traceParent: given }) : given,
+  };
+}
+
+function textOf(key: Uint8Array | string | undefined): string | undefined {
+  if (key !== undefined && key.length > KEY_LENGTH_MAX) {
+    throw invalidArgument(`a key of the record is longer than ${KEY_LENGTH_MAX} bytes`);
+  }
+  if (typeof key !== "object") return key;
+  try {
+    return UTF8.decode(key);
+  } catch {
+    throw invalidArgument("the key of the record is not valid UTF-8");
+  }
+}

@@ -1,0 +1,213 @@
+/** The spans that only the invoker knows of: the wait for a slot, the attempt, and its steps. */
+
+import { describeEntry } from "#core/journal/index";
+import {
+  type AttemptEvent,
+  type AttemptFailure,
+  COMMAND_TYPES,
+  commandTypeName,
+  type Failure,
+  formatTraceContext,
+  type JournalEntry,
+  NOTIFICATION_TYPES,
+} from "#core/model/index";
+import type { AttemptResult, AttemptTrace, BegunAttempt } from "#runtime/invoker/index";
+import { deriveSpanId, randomSpanId, randomTraceId } from "./ids.ts";
+import { messageOf, type Recorder } from "./recorder.ts";
+import {
+  type Attributes,
+  clip,
+  type Span,
+  type SpanEvent,
+  spanOf,
+  type TracedInvocation,
+} from "./span.ts";
+
+/** The default of OpenTelemetry's SDKs; the span counts further events. */
+const EVENTS_MAX = 128;
+/** A shorter wait for a slot gets no span. */
+const QUEUED_MS_MIN = 5;
+const LIFECYCLE = "restate.invocation.lifecycle";
+
+type CommandEvent = Extract<AttemptEvent, { readonly kind: "command" }>;
+
+interface OpenStep {
+  readonly name: string;
+  readonly startMs: number;
+}
+
+export function traceAttempt(attempt: BegunAttempt, recorder: Recorder): AttemptTrace {
+  const { invocationId: id, input } = attempt;
+  const traced = recorder.sampler.find(id, input);
+  if (traced !== undefined) return new SampledAttempt(attempt, traced, recorder);
+  if (input.traceParent !== undefined) return new UnsampledAttempt(input.traceParent);
+  // Without a context, a deployment would start a trace of its own for every call.
+  const part = deriveSpanId(id, input.createdAtMs);
+  return new UnsampledAttempt(`00-${part}${part}-${part}-00`);
+}
+
+class UnsampledAttempt implements AttemptTrace {
+  readonly context: string;
+
+  constructor(context: string) {
+    this.context = context;
+  }
+
+  note(): void {}
+
+  end(): void {}
+}
+
+class SampledAttempt implements AttemptTrace {
+  readonly context: string;
+  readonly #invocationId: BegunAttempt["invocationId"];
+  readonly #traced: TracedInvocation;
+  readonly #recorder: Recorder;
+  readonly #spanId: string;
+  readonly #attributes: Attributes;
+  /** Turns the monotonic clock, which has fractions of milliseconds, into the time of day. */
+  readonly #offsetMs: number;
+  readonly #startMs: number;
+  readonly #events: SpanEvent[] = [];
+  #droppedEvents = 0;
+  /** Steps without a result, by completion id. */
+  readonly #steps = new Map<number, OpenStep>();
+
+  constructor(attempt: BegunAttempt, traced: TracedInvocation, recorder: Recorder) {
+    const { clock, random } = recorder;
+    const { traceId, traceState: state } = traced;
+    this.#invocationId = attempt.invocationId;
+    this.#traced = traced;
+    this.#recorder = recorder;
+    this.#spanId = randomSpanId(random);
+    this.#attributes = attemptAttributes(attempt);
+    this.context = formatTraceContext({ traceId, spanId: this.#spanId, isSampled: true, state });
+    this.#offsetMs = clock.nowMs() - clock.monotonicMs();
+    // The time of day is rounded down: the attempt must not seem older than its invocation.
+    this.#startMs = Math.max(attempt.startedAtMs + this.#offsetMs, attempt.input.createdAtMs);
+    for (const entry of attempt.input.entries) this.#replay(entry);
+    this.#recordQueued(attempt.startedAtMs - attempt.readyAtMs);
+  }
+
+  note(events: AttemptEvent[]): void {
+    for (const [index, event] of events.entries()) {
+      if (event.kind === "command") events[index] = this.#noteCommand(event);
+      if (event.kind !== "run-completion") continue;
+      const { completionId, result } = event;
+      this.#addEvent("run_ended", { "restate.journal.notification.id": String(completionId) });
+      this.#endStep(completionId, result.kind === "failure" ? this.#errorOf(result.failure) : "ok");
+    }
+  }
+
+  end(result: AttemptResult | "abandoned", cause?: AttemptFailure): void {
+    if (result === "suspended") this.#addEvent("suspended", {});
+    const error = cause && this.#errorOf(cause.failure);
+    for (const completionId of this.#steps.keys()) this.#endStep(completionId, error);
+    const usual = result === "abandoned" ? undefined : "ok";
+    this.#record({
+      scope: "services",
+      name: `invocation-attempt ${this.#traced.title}`,
+      spanId: this.#spanId,
+      startMs: this.#startMs,
+      endMs: this.#nowMs(),
+      attributes: {
+        ...this.#attributes,
+        "stet.attempt.result": result,
+        ...(error && { "stet.attempt.error": error.error }),
+        ...(cause?.documentedCode && { "stet.attempt.error_code": cause.documentedCode }),
+      },
+      events: this.#events,
+      droppedEvents: this.#droppedEvents,
+      status: result === "failed" ? { error: "transient failure" } : usual,
+    });
+  }
+
+  /** A step that an earlier attempt left without a result runs again. */
+  #replay(entry: JournalEntry): void {
+    if (entry.type !== COMMAND_TYPES.run && entry.type !== NOTIFICATION_TYPES.run) return;
+    const { kind, name, completionIds } = describeEntry(this.#invocationId, entry);
+    const [completionId = 0] = completionIds;
+    if (kind === "run") this.#steps.set(completionId, { name, startMs: this.#startMs });
+    else this.#steps.delete(completionId);
+  }
+
+  #noteCommand(event: CommandEvent): CommandEvent {
+    const { type, command } = event;
+    const { kind, name, completionIds } = describeEntry(this.#invocationId, event);
+    const isNamed = name !== "" && ["run", "sleep", "call", "send"].includes(kind);
+    this.#addEvent("new_command", {
+      "restate.journal.command.type": `Command/${commandTypeName(type)}`,
+      ...(isNamed && { "restate.journal.command.name": clip(name) }),
+    });
+    if (kind === "run") this.#steps.set(completionIds[0] ?? 0, { name, startMs: this.#nowMs() });
+    if (!("call" in command)) return event;
+    const traceParent = command.kind === "call" ? this.context : this.#linkedContext();
+    return { ...event, command: { ...command, call: { ...command.call, traceParent } } };
+  }
+
+  /** A send starts a trace: a handler that keeps sending to itself would never end this one. */
+  #linkedContext(): string {
+    const { traceId, traceState: state } = this.#traced;
+    const link = { traceId, spanId: this.#spanId, isSampled: true };
+    const ownId = randomTraceId(this.#recorder.random);
+    return formatTraceContext({ ...link, traceId: ownId, state, link });
+  }
+
+  #endStep(completionId: number, status: Span["status"]): void {
+    const step = this.#steps.get(completionId);
+    if (step === undefined) return;
+    this.#steps.delete(completionId);
+    const name = clip(step.name);
+    this.#record({
+      scope: "stet",
+      name: name === "" ? "step" : `step ${name}`,
+      spanId: randomSpanId(this.#recorder.random),
+      parentId: this.#spanId,
+      startMs: step.startMs,
+      endMs: this.#nowMs(),
+      attributes: { "restate.run.name": name },
+      status,
+    });
+  }
+
+  #recordQueued(waitedMs: number): void {
+    if (waitedMs < QUEUED_MS_MIN) return;
+    this.#record({
+      scope: "stet",
+      name: `invocation-queued ${this.#traced.title}`,
+      spanId: randomSpanId(this.#recorder.random),
+      startMs: this.#startMs - waitedMs,
+      endMs: this.#startMs,
+      attributes: { "stet.queue": "slot" },
+    });
+  }
+
+  #addEvent(name: string, attributes: Attributes): void {
+    if (this.#events.length >= EVENTS_MAX) this.#droppedEvents++;
+    else this.#events.push({ name: `${LIFECYCLE}.${name}`, timeMs: this.#nowMs(), attributes });
+  }
+
+  #errorOf(failure: Failure): { readonly error: string } {
+    return { error: messageOf(failure, this.#recorder) };
+  }
+
+  #record(own: Parameters<typeof spanOf>[1]): void {
+    this.#recorder.record(spanOf(this.#traced, own));
+  }
+
+  #nowMs(): number {
+    return Math.max(this.#recorder.clock.monotonicMs() + this.#offsetMs, this.#startMs);
+  }
+}
+
+function attemptAttributes({ plan, number }: BegunAttempt): Attributes {
+  return {
+    "rpc.system": "restate",
+    "stet.attempt": number,
+    ...(plan && {
+      "restate.deployment.id": plan.deployment.id,
+      "restate.deployment.address": plan.deployment.uri,
+      "restate.deployment.service_protocol_version": plan.version,
+    }),
+  };
+}

@@ -1,0 +1,39 @@
+import { formatTraceContext, isSampledIn, parseTraceContext } from "#core/model/index";
+import type { EnteringCall } from "#runtime/calls/call-tracer";
+import { randomSpanId, randomTraceId } from "./ids.ts";
+import type { Recorder } from "./recorder.ts";
+import { attributesOf, titleOf } from "./span.ts";
+
+/**
+ * Samples a call and returns the context to store. The span ends at once: a call may wait for days,
+ * and its trace needs a root meanwhile.
+ */
+export function traceEntry(call: EnteringCall, recorder: Recorder): string | undefined {
+  const { id, target, traceParent, clientAddress } = call;
+  const { sampler, random, clock } = recorder;
+  if (!sampler.admits(id, traceParent)) {
+    if (traceParent === undefined || !isSampledIn(traceParent)) return traceParent;
+    return formatTraceContext({ ...parseTraceContext(traceParent), isSampled: false });
+  }
+  const caller = traceParent === undefined ? undefined : parseTraceContext(traceParent);
+  const traceId = caller?.traceId ?? randomTraceId(random);
+  const spanId = randomSpanId(random);
+  const state = caller?.state ?? "";
+  const nowMs = clock.nowMs();
+  recorder.record({
+    scope: "services",
+    name: `ingress ${titleOf(target)}`,
+    kind: "server",
+    traceId,
+    traceState: state,
+    spanId,
+    parentId: caller?.spanId,
+    startMs: nowMs,
+    endMs: nowMs,
+    attributes: {
+      ...attributesOf(id, target),
+      ...(clientAddress !== undefined && { "client.socket.address": clientAddress }),
+    },
+  });
+  return formatTraceContext({ traceId, spanId, isSampled: true, state });
+}

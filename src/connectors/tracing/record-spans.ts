@@ -1,0 +1,189 @@
+/**
+ * The spans that follow from the tables: start and end of an invocation, and its waits. Their ids
+ * and times come from stored rows, so any leader can finish what another one began.
+ */
+import { describeEntry } from "#core/journal/index";
+import {
+  COMMAND_TYPES,
+  formatFailureCode,
+  type InvocationId,
+  type InvocationResult,
+  type InvocationStatus,
+  type JournalEntry,
+  NOTIFICATION_TYPES,
+} from "#core/model/index";
+import type { RecordTrace } from "#runtime/partition/partition-tracer";
+import { deriveSpanId } from "./ids.ts";
+import { messageOf, type Recorder } from "./recorder.ts";
+import { clip, type Span, spanOf, type TracedInvocation } from "./span.ts";
+
+/** By the type of a notification: the command that waits for it, and the name of its span. */
+const WAITS: ReadonlyMap<number, { readonly type: number; readonly name: string }> = new Map([
+  [NOTIFICATION_TYPES.sleep, { type: COMMAND_TYPES.sleep, name: "sleep" }],
+  [NOTIFICATION_TYPES.getPromise, { type: COMMAND_TYPES.getPromise, name: "promise" }],
+  [NOTIFICATION_TYPES.attachInvocation, { type: COMMAND_TYPES.attachInvocation, name: "attach" }],
+]);
+/** Entries that are searched for the command of a notification, backwards. */
+const SEARCHED_ENTRIES_MAX = 1_024;
+
+type Store = Parameters<RecordTrace["commit"]>[0];
+
+interface Change {
+  readonly traced: TracedInvocation;
+  readonly before: InvocationStatus | undefined;
+  readonly result: InvocationResult | undefined;
+}
+
+interface Notified {
+  readonly id: InvocationId;
+  readonly index: number;
+  readonly entry: JournalEntry;
+}
+
+export class RecordSpans implements RecordTrace {
+  readonly #recorder: Recorder;
+  readonly #changes: Change[] = [];
+  readonly #notified: Notified[] = [];
+
+  constructor(recorder: Recorder) {
+    this.#recorder = recorder;
+  }
+
+  onPut(id: InvocationId, before: InvocationStatus | undefined, after: InvocationStatus): void {
+    const isSame = before?.kind === after.kind;
+    if (isSame && (!isWaiting(before) || before.modifiedAtMs === after.modifiedAtMs)) return;
+    const traced = this.#recorder.sampler.find(id, after.metadata);
+    if (traced === undefined) return;
+    const result = after.kind === "completed" ? after.result : undefined;
+    this.#changes.push({ traced, before, result });
+  }
+
+  onDelete(
+    id: InvocationId,
+    before: InvocationStatus | undefined,
+    result?: InvocationResult,
+  ): void {
+    if (before === undefined || result === undefined) return;
+    const traced = this.#recorder.sampler.find(id, before.metadata);
+    if (traced !== undefined) this.#changes.push({ traced, before, result });
+  }
+
+  onEntry(id: InvocationId, index: number, entry: JournalEntry): void {
+    if (WAITS.has(entry.type)) this.#notified.push({ id, index, entry });
+  }
+
+  commit(store: Store, timeMs: number): void {
+    if (this.#changes.length + this.#notified.length === 0) return;
+    const { record } = this.#recorder;
+    for (const { traced, before, result } of this.#changes) {
+      if (before === undefined) record(startSpan(traced, timeMs));
+      else if (isWaiting(before) && before.modifiedAtMs < timeMs) {
+        record(waitSpan(traced, before, timeMs));
+      }
+      if (result !== undefined) record(endSpan(traced, result, timeMs, this.#recorder));
+    }
+    for (const notified of this.#notified) void this.#recordWait(store, notified);
+    this.rollBack();
+  }
+
+  rollBack(): void {
+    this.#changes.length = 0;
+    this.#notified.length = 0;
+  }
+
+  /** The journal of a suspended invocation may have to be read first; no record waits for that. */
+  async #recordWait(store: Store, notified: Notified): Promise<void> {
+    try {
+      const span = await store.readStored((state) => {
+        const { id } = notified;
+        const status = state.invocation(id);
+        const traced = status && this.#recorder.sampler.find(id, status.metadata);
+        return traced && commandSpan(traced, notified, state.journal(id).entries);
+      });
+      if (span !== undefined) this.#recorder.record(span);
+    } catch {
+      // The replica has closed meanwhile. The partition reports faults of its store by itself.
+    }
+  }
+}
+
+function isWaiting({ kind }: InvocationStatus): boolean {
+  return kind !== "invoked" && kind !== "completed";
+}
+
+function startSpan(traced: TracedInvocation, timeMs: number): Span {
+  return spanOf(traced, {
+    scope: "services",
+    name: `invocation-start ${traced.title}`,
+    kind: "consumer",
+    spanId: traced.startId,
+    parentId: traced.callerId,
+    link: traced.link,
+    startMs: timeMs,
+    endMs: timeMs,
+  });
+}
+
+/** The time since the row last changed, in which the invocation did not run. */
+function waitSpan(traced: TracedInvocation, status: InvocationStatus, endMs: number): Span {
+  const queue = status.kind === "inboxed" ? status.queue.kind : undefined;
+  return spanOf(traced, {
+    scope: "stet",
+    name: `invocation-${queue === undefined ? status.kind : "queued"} ${traced.title}`,
+    spanId: deriveSpanId(`${traced.startId} wait`, status.modifiedAtMs),
+    startMs: status.modifiedAtMs,
+    endMs,
+    attributes: queue === undefined ? {} : { "stet.queue": queue === "inbox" ? "key" : "limit" },
+  });
+}
+
+function endSpan(
+  traced: TracedInvocation,
+  result: InvocationResult,
+  timeMs: number,
+  recorder: Recorder,
+): Span {
+  const own = {
+    scope: "services",
+    name: `invocation-end ${traced.title}`,
+    spanId: deriveSpanId(`${traced.startId} end`, 0),
+    startMs: timeMs,
+    endMs: timeMs,
+  } as const;
+  const outcome = { "restate.invocation.result": result.kind };
+  if (result.kind === "success")
+    return spanOf(traced, { ...own, attributes: outcome, status: "ok" });
+  const error = messageOf(result.failure, recorder);
+  const attributes = {
+    ...outcome,
+    "restate.invocation.error.code": formatFailureCode(result.failure.code),
+    "error.message": error,
+  };
+  return spanOf(traced, { ...own, attributes, status: { error } });
+}
+
+/** From a command to its notification, over any number of attempts. */
+function commandSpan(
+  traced: TracedInvocation,
+  { id, index, entry }: Notified,
+  entries: readonly JournalEntry[],
+): Span | undefined {
+  const wait = WAITS.get(entry.type);
+  const [completionId = 0] = describeEntry(id, entry).completionIds;
+  const command = entries
+    .slice(Math.max(0, index - SEARCHED_ENTRIES_MAX), index)
+    .findLast(
+      (each) =>
+        each.type === wait?.type && describeEntry(id, each).completionIds.includes(completionId),
+    );
+  if (wait === undefined || command === undefined) return undefined;
+  const { name } = describeEntry(id, command);
+  return spanOf(traced, {
+    scope: "stet",
+    name: wait.name,
+    spanId: deriveSpanId(`${traced.startId} entry`, index),
+    startMs: command.appendedAtMs,
+    endMs: Math.max(command.appendedAtMs, entry.appendedAtMs),
+    attributes: name === "" ? {} : { "restate.journal.command.name": clip(name) },
+  });
+}

@@ -1,0 +1,84 @@
+/** Spans as this folder makes them, and what all spans of an invocation have in common. */
+import {
+  formatTarget,
+  type InvocationId,
+  type InvocationTarget,
+  type SpanReference,
+  shortenText,
+} from "#core/model/index";
+
+export type Attributes = Readonly<Record<string, string | number | boolean>>;
+
+export interface SpanEvent {
+  readonly name: string;
+  readonly timeMs: number;
+  readonly attributes: Attributes;
+}
+
+/** A span that has ended. Times are milliseconds since the Unix epoch, with fractions. */
+export interface Span {
+  /** `services` has the spans that Restate has as well, `stet` the others. */
+  readonly scope: "services" | "stet";
+  readonly name: string;
+  readonly kind?: "server" | "consumer";
+  readonly traceId: string;
+  readonly traceState: string;
+  readonly spanId: string;
+  readonly parentId: string | undefined;
+  readonly link?: SpanReference | undefined;
+  readonly startMs: number;
+  readonly endMs: number;
+  readonly attributes: Attributes;
+  readonly events?: readonly SpanEvent[];
+  readonly droppedEvents?: number;
+  readonly status?: "ok" | { readonly error: string } | undefined;
+}
+
+/** An invocation that is sampled. */
+export interface TracedInvocation {
+  readonly traceId: string;
+  readonly traceState: string;
+  /** Of the span `invocation-start`, which is the parent of the others. */
+  readonly startId: string;
+  /** The parent of that span. */
+  readonly callerId: string | undefined;
+  readonly link: SpanReference | undefined;
+  /** The target without its key, for names of spans. */
+  readonly title: string;
+  readonly attributes: Attributes;
+}
+
+/** Keys, names and messages of users may have any length. */
+const TEXT_LENGTH_MAX = 1_000;
+
+/** A text of a user, short enough for a span, and valid UTF-8. */
+export function clip(text: string): string {
+  // Copied: a slice would keep the whole of a long text in the queue.
+  return text.length <= TEXT_LENGTH_MAX
+    ? text.toWellFormed()
+    : Buffer.from(shortenText(text, TEXT_LENGTH_MAX)).toString();
+}
+
+export function titleOf(target: InvocationTarget): string {
+  return formatTarget(target.key === undefined ? target : { ...target, key: "{key}" });
+}
+
+export function attributesOf(id: InvocationId, target: InvocationTarget): Attributes {
+  return {
+    "rpc.service": target.service,
+    "rpc.method": target.handler,
+    "restate.invocation.id": id,
+    "restate.invocation.target": clip(formatTarget(target)),
+  };
+}
+
+type OwnFields = Omit<Span, "traceId" | "traceState" | "parentId" | "attributes">;
+
+/** A span of an invocation; below `invocation-start`, unless it names another parent. */
+export function spanOf(
+  { traceId, traceState, startId, attributes }: TracedInvocation,
+  own: OwnFields & Partial<Pick<Span, "parentId" | "attributes">>,
+): Span {
+  const all = own.attributes === undefined ? attributes : { ...attributes, ...own.attributes };
+  return { traceId, traceState, parentId: startId, ...own, attributes: all };
+}

@@ -1,0 +1,78 @@
+/** OpenTelemetry traces of invocations. A node loads this folder only if it has a collector. */
+import type { Clock, Scheduler } from "#base/clock";
+import type { Conditions } from "#base/conditions";
+import type { Logger } from "#base/logger";
+import type { Random } from "#base/random";
+import type { InvocationId, InvocationMetadata } from "#core/model/index";
+import type { CallTracer } from "#runtime/calls/call-tracer";
+import type { AttemptTracer } from "#runtime/invoker/index";
+import type { PartitionTracer } from "#runtime/partition/partition-tracer";
+import { traceAttempt } from "./attempt-spans.ts";
+import { type CollectorRoute, openCollector } from "./collector.ts";
+import { type ExportCounters, ExportQueue } from "./export-queue.ts";
+import { traceEntry } from "./ingress-span.ts";
+import { createCodec } from "./otlp.ts";
+import { RecordSpans } from "./record-spans.ts";
+import type { Recorder } from "./recorder.ts";
+import { Sampler } from "./sampler.ts";
+import { type GivenSettings, readSettings } from "./settings.ts";
+
+export interface Tracer extends CallTracer, AttemptTracer, PartitionTracer {
+  /** The trace of an invocation; undefined if it is not sampled. */
+  traceIdOf(id: InvocationId, metadata: InvocationMetadata): string | undefined;
+  /** Sends the spans that are left. */
+  close(): Promise<void>;
+}
+
+export interface TracerOptions {
+  readonly settings: GivenSettings;
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly route: CollectorRoute;
+  readonly node: { readonly instance: string; readonly version: string };
+  readonly hidesMessages: boolean;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly conditions: Conditions;
+  readonly counters: ExportCounters;
+}
+
+/** @throws Error if a setting cannot be used, or a certificate cannot be read */
+export async function openTracer(options: TracerOptions): Promise<Tracer> {
+  const { node, clock, random, logger, conditions, hidesMessages } = options;
+  const settings = readSettings(options.settings, options.environment);
+  const { protocol, url } = settings.collector;
+  const queue = new ExportQueue({
+    ...settings.queue,
+    collector: await openCollector(settings.collector, options.route),
+    // The names of the original, by which its users' dashboards and searches find these spans.
+    codec: createCodec(protocol === "http/json", {
+      "service.name": "Restate",
+      "service.namespace": "Restate",
+      "service.instance.id": node.instance,
+      "service.version": node.version,
+      ...settings.resource,
+    }),
+    scheduler: options.scheduler,
+    counters: options.counters,
+    onOutcome: (problem) => {
+      const detail = `collector ${url.host} (${protocol}): ${problem}`;
+      conditions.replace("TRACES_NOT_EXPORTED", problem === undefined ? [] : [{ detail }]);
+    },
+  });
+  const sampler = new Sampler(settings.sampling);
+  const record: Recorder["record"] = (span) => queue.add(span);
+  const recorder = { sampler, clock, random, hidesMessages, record };
+  logger.info("Exporting traces", { collector: url.origin, protocol, ...settings.sampling });
+  return {
+    enter: (call) => traceEntry(call, recorder),
+    beginAttempt: (attempt) => traceAttempt(attempt, recorder),
+    tracePartition: () => new RecordSpans(recorder),
+    traceIdOf: (id, metadata) => sampler.find(id, metadata)?.traceId,
+    async close() {
+      const spans = await queue.close();
+      if (spans > 0) logger.warn("The collector has not taken the last spans", { spans });
+    },
+  };
+}

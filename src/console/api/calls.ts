@@ -1,0 +1,54 @@
+/** What changes invocations, or makes new ones. */
+import type {
+  CallBody,
+  Called,
+  CompleteBody,
+  InvocationView,
+  Rerun,
+  RerunBody,
+} from "#core/api-types/views";
+import { request } from "./client.ts";
+
+/** Resolves once the call is durable. */
+export function callHandler(body: CallBody): Promise<Called> {
+  return request(["stet", "invocations"], { method: "POST", json: body });
+}
+
+/** Gives an invocation what it waits for. */
+export function completeWait(id: string, body: CompleteBody): Promise<unknown> {
+  return request(["stet", "invocations", id, "complete"], { method: "POST", json: body });
+}
+
+export type Change = "cancel" | "kill" | "pause" | "resume" | "purge";
+
+export function changeInvocation(id: string, change: Change): Promise<unknown> {
+  return request(["invocations", id, change], { method: "PATCH" });
+}
+
+/**
+ * Lets an unfinished invocation go on with other code.
+ *
+ * @param deployment its id, or `latest`
+ */
+export async function moveTo(deployment: string, { id, state }: InvocationView): Promise<unknown> {
+  const move = () =>
+    request(["invocations", id, "resume"], { method: "PATCH", query: { deployment } });
+  if (state === "paused") return move();
+  await changeInvocation(id, "pause");
+  return move().catch(async (error: unknown) => {
+    // A move that is refused must not leave the run paused.
+    await changeInvocation(id, "resume");
+    throw error;
+  });
+}
+
+/** Resolves with the id of the new invocation. */
+export async function rerunInvocation(id: string, json: RerunBody): Promise<string> {
+  return (await request<Rerun>(["stet", "invocations", id, "rerun"], { method: "POST", json })).id;
+}
+
+/** Address that clients call. */
+export async function getIngress(): Promise<string> {
+  type Answer = { readonly ingress_endpoint: string };
+  return (await request<Answer>(["version"])).ingress_endpoint;
+}

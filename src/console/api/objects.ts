@@ -1,0 +1,98 @@
+/** Objects and workflows: state, lock, promises. */
+import type { ListedObject, ObjectList, ObjectView, StateWritten } from "#core/api-types/views";
+import { request, requestLive } from "./client.ts";
+
+const PREVIEW_BYTES = 4_000;
+/** Enough for values that are to be written back as they are. */
+const WHOLE_BYTES = 1_000_000;
+
+/** The first keys of a service. */
+export interface KeyList {
+  readonly objects: readonly ListedObject[];
+  /** Where the next ones are; null if there are none. */
+  readonly next: string | null;
+  /** What was found so far, to be shown while the search goes on. */
+  readonly isPartial: boolean;
+  readonly first: ObjectList;
+  readonly pageCount: number;
+}
+
+interface KeySearch {
+  readonly prefix: string;
+  readonly wanted: number;
+  /** To go on with it, or to wait for a change. */
+  readonly known: KeyList | undefined;
+  /** The caller has nothing on its screen yet. */
+  readonly takesParts: boolean;
+}
+
+/** A busy node answers short or empty pages, so this reads on until it has enough. */
+export async function readKeys(
+  service: string,
+  { prefix, wanted, known, takesParts }: KeySearch,
+  signal: AbortSignal,
+): Promise<KeyList> {
+  const read = (after?: string, last?: ObjectList) => {
+    const query = { prefix: prefix || undefined, after };
+    return requestLive<ObjectList>(["stet", "objects", service], { query, signal }, last);
+  };
+  const listOf = (page: ObjectList, before?: KeyList): KeyList => {
+    const objects = before === undefined ? page.objects : [...before.objects, ...page.objects];
+    const pageCount = (before?.pageCount ?? 0) + 1;
+    const isPartial = page.next_page !== null && objects.length < wanted && pageCount * 2 < wanted;
+    return { objects, next: page.next_page, isPartial, first: before?.first ?? page, pageCount };
+  };
+  const readOn = async (list: KeyList) => listOf(await read(list.next ?? undefined), list);
+  if (known?.isPartial) return readOn(known);
+  let list = listOf(await read(undefined, known?.pageCount === 1 ? known.first : undefined));
+  while (list.isPartial && !takesParts) list = await readOn(list);
+  return list;
+}
+
+/** The same key is another object in each scope. */
+export type ObjectName = Pick<ObjectView, "service" | "key" | "scope">;
+
+export function getObject(
+  { service, key, scope }: ObjectName,
+  signal?: AbortSignal,
+  preview = PREVIEW_BYTES,
+): Promise<ObjectView> {
+  const query = { preview: String(preview), scope: scope ?? undefined };
+  return request(["stet", "objects", service, key], { query, ...(signal ? { signal } : {}) });
+}
+
+/** With values as long as they may be to be written back. */
+export function getWholeObject(name: ObjectName): Promise<ObjectView> {
+  return getObject(name, undefined, WHOLE_BYTES);
+}
+
+/**
+ * Changes one value of the state; null removes it. Resolves with false if that waits in line for
+ * the key.
+ *
+ * @param version of the state that was read: if it is another one by now, nothing is written
+ * @throws Refusal; Error if the state is too large to be written from here
+ */
+export async function changeState(
+  { service, key, scope, version }: ObjectView,
+  name: string,
+  value: string | null,
+): Promise<boolean> {
+  const whole = await getWholeObject({ service, key, scope });
+  if (whole.has_more_state || whole.state.some(({ is_whole }) => !is_whole)) {
+    throw new Error("This state is too large to change here. Use a handler, or the API.");
+  }
+  const state = new Map<string, string | readonly number[]>(
+    whole.state.map((each) => [each.name, each.is_text ? each.value : bytesOf(each.value)]),
+  );
+  if (value === null) state.delete(name);
+  else state.set(name, value);
+  const json = { object_key: key, scope, version, new_state: Object.fromEntries(state) };
+  const options = { method: "POST", json, query: { wait: "5s" } } as const;
+  const path = ["services", service, "state"];
+  return (await request<StateWritten | undefined>(path, options)) !== undefined;
+}
+
+function bytesOf(hexadecimal: string): readonly number[] {
+  return (hexadecimal.match(/[\da-f]{2}/gi) ?? []).map((byte) => Number.parseInt(byte, 16));
+}

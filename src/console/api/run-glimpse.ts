@@ -1,0 +1,48 @@
+/** As much of a run as fits beside a list. */
+import type { InvocationView, JournalView } from "#core/api-types/views";
+import { readSteps } from "../model/read-steps.ts";
+import type { Payload, Step } from "../model/step.ts";
+import { request } from "./client.ts";
+import { getInvocation } from "./run.ts";
+
+export interface RunGlimpse {
+  readonly run: InvocationView;
+  readonly input: Payload | undefined;
+  readonly result: Payload | undefined;
+  /** The last ones, between input and output. */
+  readonly steps: readonly Step[];
+  readonly hasEarlierSteps: boolean;
+}
+
+const STEPS_MAX = 8;
+/** A step and its result are an entry each. */
+const ENTRIES = 2 * STEPS_MAX + 1;
+const PREVIEW_BYTES = "4096";
+
+/** @param seesPayloads false for roles that may not read journals */
+export async function glimpseRun(
+  id: string,
+  seesPayloads: boolean,
+  signal: AbortSignal,
+): Promise<RunGlimpse> {
+  const read = (from: number, limit: number) => {
+    const query = { from: String(from), limit: String(limit), preview: PREVIEW_BYTES };
+    return request<JournalView>(["stet", "invocations", id, "journal"], { query, signal });
+  };
+  const [run, first] = await Promise.all([
+    getInvocation(id, signal),
+    seesPayloads ? read(0, STEPS_MAX + 2) : undefined,
+  ]);
+  const from = first?.next ? Math.max(1, first.length - ENTRIES) : 0;
+  const all = first === undefined ? [] : readSteps(first.steps);
+  const last = from > 0 ? readSteps((await read(from, ENTRIES)).steps) : all.slice(1);
+  const output = last.find(({ kind }) => kind === "output");
+  const steps = last.filter((step) => step !== output).slice(-STEPS_MAX);
+  return {
+    run,
+    input: all[0]?.result,
+    result: output?.result ?? output?.input,
+    steps,
+    hasEarlierSteps: steps[0]?.index !== all[1]?.index && steps.length > 0,
+  };
+}

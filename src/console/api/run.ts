@@ -1,0 +1,102 @@
+/** One invocation, its journal, and what changes of it. */
+import type {
+  FailedAttempt,
+  InvocationOutcome,
+  InvocationView,
+  JournalView,
+  StateHistory,
+  TimingView,
+} from "#core/api-types/views";
+import { readSteps } from "../model/read-steps.ts";
+import type { Step } from "../model/step.ts";
+import { fetchBytes, request } from "./client.ts";
+import { listInvocations } from "./invocations.ts";
+
+/** A journal, or its beginning. */
+export interface Journal {
+  readonly steps: readonly Step[];
+  /** Entries of the whole journal. */
+  readonly length: number;
+  /** Where the next steps begin; null if these are all. */
+  readonly next: number | null;
+  readonly attempts: readonly FailedAttempt[];
+  /** The role of the person sees no payloads, and so no steps. */
+  readonly isHidden?: true;
+}
+
+const STEPS_MAX = 5_000;
+const LAST_ENTRIES = 20;
+/** Of one run on a page. */
+const ALL_STEPS_MAX = 100_000;
+
+export function getInvocation(id: string, signal?: AbortSignal): Promise<InvocationView> {
+  return request(["stet", "invocations", id], signal ? { signal } : {});
+}
+
+export async function getJournal(id: string, from = 0, signal?: AbortSignal): Promise<Journal> {
+  const path = ["stet", "invocations", id, "journal"];
+  const query = { from: String(from), limit: String(STEPS_MAX) };
+  const options = { query, ...(signal ? { signal } : {}) };
+  const view = await request<JournalView>(path, options);
+  const { length, next, attempts } = view;
+  return { steps: readSteps(view.steps), length, next, attempts };
+}
+
+/** The end of a journal, without reading a long one as a whole. */
+export async function getLastSteps(id: string, signal: AbortSignal): Promise<readonly Step[]> {
+  const read = (from: number) => {
+    const query = { from: String(from), limit: String(LAST_ENTRIES) };
+    return request<JournalView>(["stet", "invocations", id, "journal"], { query, signal });
+  };
+  const first = await read(0);
+  return readSteps((first.next === null ? first : await read(first.length - LAST_ENTRIES)).steps);
+}
+
+/** All steps, up to a number that no page should hold more of. */
+export async function getWholeJournal(id: string, signal: AbortSignal): Promise<Journal> {
+  let journal = await getJournal(id, 0, signal);
+  while (journal.next !== null && journal.steps.length < ALL_STEPS_MAX) {
+    const more = await getJournal(id, journal.next, signal);
+    journal = { ...more, steps: [...journal.steps, ...more.steps] };
+  }
+  return journal;
+}
+
+export function getTiming(id: string, signal: AbortSignal): Promise<TimingView> {
+  return request(["stet", "invocations", id, "timing"], { signal });
+}
+
+export function getStateHistory(id: string, signal: AbortSignal): Promise<StateHistory> {
+  return request(["stet", "invocations", id, "state"], { signal });
+}
+
+/** The value that an invocation has ended with. */
+export async function getOutcome(id: string, signal: AbortSignal): Promise<Uint8Array> {
+  const path = ["stet", "invocations", id, "result"];
+  const { value_base64: encoded = "" } = await request<InvocationOutcome>(path, { signal });
+  return Uint8Array.from(atob(encoded), (character) => character.charCodeAt(0));
+}
+
+/** All of a value, of which a step has the beginning. */
+export function getPayload(
+  id: string,
+  index: number,
+  which: "input" | "result",
+): Promise<Uint8Array> {
+  return fetchBytes(["stet", "invocations", id, "journal", String(index), which]);
+}
+
+/**
+ * The latest invocation of the same handler that has succeeded: what may come next. `later` while
+ * those that have ended are not listed yet.
+ */
+export async function findExample(
+  { id: own, service, handler, usual }: InvocationView,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  if (usual !== undefined) return usual?.latest ?? undefined;
+  const show = `succeeded service:${JSON.stringify(service)} handler:${JSON.stringify(handler)}`;
+  const { invocations, indexing } = await listInvocations({ show, limit: 2 }, signal);
+  const other = invocations.find(({ id }) => id !== own);
+  return other?.id ?? (indexing === null ? undefined : "later");
+}

@@ -1,0 +1,15 @@
+/** Subscriptions, as `/stet/subscriptions` answers them. */
+import type { SubscriptionStatus } from "#core/api-types/subscriptions";
+import { request } from "./client.ts";
+
+const PATH = ["stet", "subscriptions"] as const;
+
+export async function listSubscriptions(
+  signal: AbortSignal,
+): Promise<readonly SubscriptionStatus[]> {
+  return (await request<{ subscriptions: SubscriptionStatus[] }>(PATH, { signal })).subscriptions;
+}
+
+export function switchSubscription(id: string, verb: "pause" | "resume"): Promise<unknown> {
+  return request([...PATH, id, verb], { method: "POST" });
+}

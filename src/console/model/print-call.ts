@@ -1,0 +1,78 @@
+/** A call as others would make it: in a shell, or in a program. */
+
+import { layOutJson, readJsonText } from "#base/json-text";
+import { encodeSegment, isSegment } from "#base/url-path";
+import type { TargetView } from "#core/api-types/views";
+
+export interface Call extends TargetView {
+  /** Address of the ingress. */
+  readonly ingress: string;
+  /** Undefined if it is no text, or too long for a command: then it is read from the file. */
+  readonly input: string | undefined;
+  /** Name that the input has when it is saved from the page. */
+  readonly file: string;
+}
+
+export function printCurl(call: Call): string {
+  const { ingress, service, key, handler, scope, input, file } = call;
+  const prefix = scope === null ? [] : ["restate", "scope", scope, "call"];
+  const path = [...prefix, service, ...(key === null ? [] : [key]), handler];
+  const address = quote(`${ingress.replace(/\/$/, "")}/${path.map(encodeSegment).join("/")}`);
+  // Otherwise curl resolves a key such as "..", and calls something else.
+  const url = path.every(isSegment) ? address : `--path-as-is ${address}`;
+  if (input === "") return `curl -X POST ${url}`;
+  const json = jsonOf(input);
+  const isJson = json !== undefined || file.endsWith(".json");
+  const type = `-H 'content-type: application/${isJson ? "json" : "octet-stream"}'`;
+  const data = json === undefined ? `--data-binary @${file}` : `-d ${quote(json)}`;
+  return `curl ${url} ${type} ${data}`;
+}
+
+export function printTypeScript(call: Call): string {
+  const { ingress, service, key, handler, scope, input, file } = call;
+  const json = input === "" ? "undefined" : jsonOf(input);
+  const isFile = json === undefined;
+  const members = [
+    `service: ${escaped(service)}`,
+    ...(key === null ? [] : [`key: ${escaped(key)}`]),
+    `handler: ${escaped(handler)}`,
+    ...(scope === null ? [] : [`scope: ${escaped(scope)}`]),
+    `parameter: ${isFile ? `await readFile("${file}")` : json}`,
+    `opts: Opts.from({ input: serde.${isFile ? "binary" : "json"}, output: serde.json })`,
+  ];
+  return [
+    ...(isFile ? ['import { readFile } from "node:fs/promises";'] : []),
+    'import { connect, Opts, serde } from "@restatedev/restate-sdk-clients";',
+    "",
+    `const ingress = connect({ url: ${escaped(ingress)} });`,
+    `const result = await ingress.call({\n  ${members.join(",\n  ")},\n});`,
+    "",
+  ].join("\n");
+}
+
+/** On one line, with escapes for all that could not be seen, or would steer a terminal. */
+function jsonOf(input: string | undefined): string | undefined {
+  if (input === undefined) return undefined;
+  try {
+    return printable(layOutJson(readJsonText(input).text));
+  } catch {
+    return undefined;
+  }
+}
+
+function escaped(value: unknown): string {
+  return printable(JSON.stringify(value));
+}
+
+function printable(json: string): string {
+  return json.replaceAll(/[\p{Cc}\p{Cf}\u2028\u2029]/gu, (character) =>
+    // Those outside of the first plane have two units.
+    Array.from({ length: character.length }, (_, at) => {
+      return `\\u${character.charCodeAt(at).toString(16).padStart(4, "0")}`;
+    }).join(""),
+  );
+}
+
+function quote(text: string): string {
+  return `'${text.replaceAll("'", "'\\''")}'`;
+}

@@ -1,0 +1,58 @@
+/** Makes steps of columns, which are how journals travel. */
+import type { StepColumns, TargetView } from "#core/api-types/views";
+import { factsOfKind } from "#core/journal/step-kinds";
+import type { Payload, Step } from "./step.ts";
+
+const encoder = new TextEncoder();
+
+export function readSteps(columns: StepColumns): readonly Step[] {
+  const { index: places, kind: kinds, name: names, start_ms, took_ms } = columns;
+  const epochMs = Date.parse(columns.epoch);
+  const failures = new Map(columns.failures.map((each) => [each.row, each]));
+  const called = new Map(columns.called.map((each) => [each.row, each]));
+  const until = new Map(columns.until.map((each) => [each.row, each.at]));
+  /** A signal was awaited at the latest since the step before it had ended. */
+  const awaitedSince = (row: number): number => {
+    const endedMs = (start_ms[row - 1] ?? Infinity) + (took_ms[row - 1] ?? 0);
+    return Math.min(endedMs, start_ms[row] ?? 0);
+  };
+  return places.map((index, row): Step => {
+    const kind = kinds[row] ?? "other";
+    const { word = kind, waits = false } = factsOfKind(kind);
+    const link = called.get(row);
+    const failure = failures.get(row);
+    const startMs = epochMs + (start_ms[row] ?? 0);
+    const tookMs = took_ms[row];
+    const wakeAt = until.get(row);
+    return {
+      index,
+      kind: word,
+      name: names[row] || printTarget(link?.target ?? null),
+      startMs: kind === "signal" ? epochMs + awaitedSince(row) : startMs,
+      endMs: typeof tookMs === "number" ? startMs + tookMs : undefined,
+      works: !waits,
+      input: payloadOf(columns.input[row], columns.input_bytes[row]),
+      result: payloadOf(columns.result[row], columns.result_bytes[row]),
+      failure: failure && `[${failure.code}] ${failure.message}`,
+      calledId: link?.id ?? undefined,
+      called: link?.target ?? undefined,
+      wakeAtMs: wakeAt === undefined ? undefined : Date.parse(wakeAt),
+    };
+  });
+}
+
+/** `Service / key / handler` */
+export function printTarget(target: Omit<TargetView, "scope"> | null): string {
+  if (target === null) return "";
+  const { service, key, handler } = target;
+  return [service, key, handler].filter((part) => part !== null).join(" / ");
+}
+
+/** @param byteCount negative if the value is no text */
+function payloadOf(text: string | null | undefined, byteCount = 0): Payload | undefined {
+  if (text === null || text === undefined) return undefined;
+  const length = Math.abs(byteCount);
+  const shown = byteCount < 0 ? text.length / 2 : text.length;
+  const isWhole = shown >= length || (byteCount > 0 && encoder.encode(text).length >= length);
+  return { text, byteCount: length, isWhole };
+}

@@ -1,0 +1,69 @@
+/** Where services stand on the map: callers left of those they call. */
+import type { TrafficRoute } from "#core/api-types/overview";
+
+export interface MapNode {
+  /** The name of a service; that of another source begins with a slash, which no service has. */
+  readonly id: string;
+  readonly column: number;
+  /** From 0 at the top to 1. */
+  readonly height: number;
+}
+
+export function sourceOf({ by, from }: Pick<TrafficRoute, "by" | "from">): string {
+  return from ?? `/${by}`;
+}
+
+/** The same routes in any order give the same map, so that it stands still while numbers change. */
+export function layOutMap(
+  routes: readonly Pick<TrafficRoute, "by" | "from" | "to">[],
+): ReadonlyMap<string, MapNode> {
+  const ids = [...new Set(routes.flatMap((route) => [sourceOf(route), route.to]))].sort();
+  const callersOf = (id: string) =>
+    routes.filter(({ from, to }) => to === id && from !== id).map(sourceOf);
+  const columns = new Map<string, number>();
+  const columnOf = (id: string): number => {
+    const known = columns.get(id);
+    if (known !== undefined) return known;
+    // A circle of calls ends where it began.
+    columns.set(id, 0);
+    const callers = callersOf(id).sort().map(columnOf);
+    const column = id.startsWith("/") ? 0 : Math.max(0, ...callers) + 1;
+    columns.set(id, column);
+    return column;
+  };
+  const groups = [...Map.groupBy(ids, columnOf)].sort(([left], [right]) => left - right);
+  const nodes = new Map<string, MapNode>();
+  for (const [column, [, members]] of groups.entries()) {
+    // Near their callers, so that few lines cross.
+    const pullOf = (id: string) => {
+      const heights = callersOf(id).flatMap((caller) => nodes.get(caller)?.height ?? []);
+      return heights.sort().reduce((all, each) => all + each, 0) / Math.max(1, heights.length);
+    };
+    members.sort((left, right) => pullOf(left) - pullOf(right));
+    for (const [row, id] of members.entries()) {
+      nodes.set(id, { id, column, height: (row + 0.5) / members.length });
+    }
+  }
+  return nodes;
+}
+
+export type Spot = Omit<MapNode, "id">;
+
+/** Where a line crosses each column from a caller to a service: beside the boxes, not behind. */
+export function wayBetween(
+  from: Spot,
+  to: Spot,
+  nodes: ReadonlyMap<string, Spot>,
+): readonly Spot[] {
+  const columns = Map.groupBy(nodes.values(), ({ column }) => column);
+  const room = 0.5 / Math.max(3, ...[...columns.values()].map(({ length }) => length));
+  const way = [from];
+  for (let column = from.column + 1; column < to.column; column++) {
+    const { height: last } = way.at(-1) ?? from;
+    const straight = last + (to.height - last) / (to.column - column + 1);
+    const box = columns.get(column)?.find(({ height }) => Math.abs(height - straight) < room);
+    const beside = box && box.height + (straight > box.height ? room : -room);
+    way.push({ column, height: beside ?? straight });
+  }
+  return [...way, to];
+}

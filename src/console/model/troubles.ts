@@ -1,0 +1,160 @@
+/** What the start page says of causes and failing schedules. */
+import type { Cause, Summary } from "#core/api-types/lists";
+import type { Change, FailingSchedule } from "#core/api-types/overview";
+import { counted, formatCount } from "./format.ts";
+
+/** A row of the start page. */
+export type Trouble = Cause | FailingSchedule;
+
+/** Changes that are longer ago than this did not come "just before". */
+const BEFORE_MS = 60 * 60_000;
+/** A queue that is younger belongs to a busy key, not to a blocked one. */
+const QUEUED_MS_MIN = 10_000;
+
+export function isCause(trouble: Trouble): trouble is Cause {
+  return "state" in trouble;
+}
+
+/** Known, or over: it stays in the list, and no longer raises the alarm. */
+export function isQuiet(trouble: Trouble): boolean {
+  return trouble.known !== undefined || (isCause(trouble) && trouble.trend === "over");
+}
+
+/** The most urgent first; schedules come before single failures. */
+export function listTroubles(
+  { causes, as_of }: Pick<Summary, "causes" | "as_of">,
+  schedules: readonly FailingSchedule[],
+): readonly Trouble[] {
+  const lasting = causes.filter(
+    ({ state, since }) =>
+      state !== "queued" || Date.parse(as_of) - Date.parse(since) > QUEUED_MS_MIN,
+  );
+  const rankOf = (each: Trouble) =>
+    isQuiet(each) ? 3 : isCause(each) ? 2 * Number(each.state === "failed") : 1;
+  return [...lasting, ...schedules].sort((left, right) => rankOf(left) - rankOf(right));
+}
+
+/** The first sentence of the console, and the line below it. */
+export interface Headline {
+  readonly strong: string;
+  readonly rest: string;
+  /** Gives `strong` its colour. */
+  readonly state: string;
+  readonly lead: string;
+}
+
+/** @param isRestWell schedules have been read, and the cluster has no problem */
+export function headlineOf(
+  {
+    counts,
+    ended,
+    indexing,
+    sentence,
+  }: Pick<Summary, "counts" | "ended" | "indexing" | "sentence">,
+  troubles: readonly Trouble[],
+  isRestWell = true,
+): Headline {
+  const loud = troubles.filter((each) => !isQuiet(each));
+  const of = (state: string) => loud.filter(isCause).filter((cause) => cause.state === state);
+  const total = (state: string) => sum(of(state).map(({ count }) => count));
+  // Once there is news, the count has to agree with the chart, which has causes that are over too.
+  const unknown = troubles.filter(isCause).filter((each) => each.state === "failed" && !each.known);
+  const failed = of("failed").length === 0 ? 0 : sum(unknown.flatMap(({ history }) => history));
+  const keys = of("queued").length;
+  const reasons = of("failing").length;
+  const clauses = (
+    [
+      ["failing", total("failing"), "run", "keeps failing", "keep failing"],
+      ["paused", total("paused"), "run", "is paused", "are paused"],
+      ["failing", total("waiting"), "run", "has lost its deployment", "have lost their deployment"],
+      [
+        "failed",
+        loud.length - loud.filter(isCause).length,
+        "schedule",
+        "is failing",
+        "are failing",
+      ],
+      ["failed", failed, "run", "failed in the last hour", "failed in the last hour"],
+    ] as const
+  )
+    .filter(([, count]) => count > 0)
+    .map(([state, count, noun, one, many]) => ({
+      state,
+      text: `${counted(count, noun)} ${count === 1 ? one : many}`,
+    }));
+  const { queued = 0, waiting = 0, scheduled = 0, running = 0 } = counts;
+  // Without anything worse, a blocked key is the headline.
+  const isQueueFirst = clauses.length === 0 && keys > 0;
+  const others = [
+    phrase(queued - (isQueueFirst ? total("queued") : 0), "is queued", "are queued") +
+      (keys > 0 && !isQueueFirst && total("queued") === queued
+        ? ` for ${counted(keys, "key")}`
+        : ""),
+    phrase(waiting - total("waiting"), "is waiting", "are waiting"),
+    phrase(running, "is running", "are running"),
+    phrase(scheduled, "starts later", "start later"),
+  ].filter(Boolean);
+  const known = troubles.filter((each) => each.known !== undefined).length;
+  const [first, second, ...more] = clauses;
+  const lead = [
+    ...more.map(({ text }) => `${text}.`),
+    others.length > 0 ? `${others.join(", ")}.` : "",
+    known > 0 ? `${counted(known, "cause is", "causes are")} marked as known.` : "",
+  ]
+    .filter(Boolean)
+    .join(" ");
+  if (first !== undefined) {
+    const why = reasons > 1 ? ` for ${reasons} reasons` : "";
+    const rest = `${why}${second === undefined ? "" : `, and ${second.text}`}.`;
+    return { strong: first.text, rest, state: first.state, lead };
+  }
+  if (indexing !== null) return { strong: "Still counting.", rest: "", state: "", lead: sentence };
+  if (isQueueFirst) {
+    const strong = `${counted(total("queued"), "run is", "runs are")} queued`;
+    return { strong, rest: ` for ${counted(keys, "key")}.`, state: "", lead };
+  }
+  const { counts: all, failed: bad } = ended.last_hour;
+  const good = sum(all) - sum(bad);
+  const well = known > 0 ? "Nothing new is wrong." : "All is well.";
+  return {
+    strong: isRestWell ? well : "No run needs attention.",
+    rest: good > 0 ? ` ${counted(good, "run")} succeeded in the last hour.` : "",
+    state: isRestWell ? "succeeded" : "",
+    lead: lead || "Nothing is in progress.",
+  };
+}
+
+function phrase(count: number, one: string, many: string): string {
+  return count > 0 ? `${formatCount(count)} ${count === 1 ? one : many}` : "";
+}
+
+export function sum(counts: readonly number[]): number {
+  return counts.reduce((all, count) => all + count, 0);
+}
+
+/** The last change before a trouble began; one of its own service goes before others. */
+export function changeBefore(
+  { since, service }: Pick<Trouble, "since" | "service">,
+  changes: readonly Change[],
+): Change | undefined {
+  const before = changes.filter(({ at }) => {
+    const gapMs = Date.parse(since) - Date.parse(at);
+    return gapMs >= 0 && gapMs < BEFORE_MS;
+  });
+  return (
+    before.find(({ services }) => services.includes(service)) ??
+    before.find(({ services }) => services.length === 0)
+  );
+}
+
+/** Such as `growing: 60 more in the last 5 minutes`. */
+export function describeTrend({ state, trend, history, count }: Cause): string {
+  const recent = history.slice(-6);
+  if (trend === "over") return "over: none in the last half hour";
+  const lately = "in the last 5 minutes";
+  if (state === "failed") return `${trend}: ${formatCount(sum(recent.slice(1)))} failed ${lately}`;
+  if (trend === "steady") return trend;
+  if (trend === "growing")
+    return `growing: ${formatCount(count - (recent[0] ?? 0))} more ${lately}`;
+  return `recovering: down from ${formatCount(Math.max(...recent))} ${lately}`;
+}

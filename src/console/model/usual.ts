@@ -1,0 +1,35 @@
+/** Steps beside what is usual for them. */
+import type { HandlerSteps, SpentOn, UsualStep } from "#core/api-types/views";
+import { factsOfKind } from "#core/journal/step-kinds";
+import { groupOf } from "#core/journal/step-times";
+import type { Step } from "./step.ts";
+
+const OUTSIDE: Readonly<Partial<Record<SpentOn, string>>> = {
+  queue: "in the queue",
+  between: "between steps",
+};
+/** Less than this above the usual is noise. */
+const SLOWER_MS_MIN = 50;
+
+/** The kind in a word, and the name. */
+export function wordsOf({ kind, name }: Pick<UsualStep, "kind" | "name">): [string, string] {
+  const outside = OUTSIDE[kind];
+  if (outside !== undefined) return ["", outside];
+  return [factsOfKind(kind).word ?? kind, name || (kind === "signal" ? "awakeable" : "")];
+}
+
+export function findUsual(usual: HandlerSteps | null | undefined, step: Step | undefined) {
+  if (!usual || step === undefined) return undefined;
+  const { kind, called } = step;
+  const isAwakeable = kind === "signal" && step.name.startsWith("sign_");
+  const own = isAwakeable ? "awakeable" : step.name;
+  const group = groupOf({ kind, name: called ? `${called.service} / ${called.handler}` : own });
+  return usual.steps.find((each) => {
+    const [word, name] = wordsOf(each);
+    return word === kind && groupOf({ kind, name }) === group;
+  });
+}
+
+export function isSlow(tookMs: number, usualMs: number | null | undefined): boolean {
+  return typeof usualMs === "number" && tookMs > Math.max(3 * usualMs, usualMs + SLOWER_MS_MIN);
+}

@@ -1,0 +1,43 @@
+import { type AuditRow, originOf, printDetails } from "#core/api-types/audit";
+import { oneLine, shortenIds } from "../../model/format.ts";
+import { Mark } from "../../parts/mark.tsx";
+import { Time } from "../../parts/time.tsx";
+
+/** Results, by the marks of runs. */
+const MARKS: Readonly<Record<AuditRow["result"], string>> = {
+  done: "succeeded",
+  refused: "failed",
+  failed: "failing",
+  unknown: "waiting",
+};
+
+export function AuditLine(row: AuditRow) {
+  const { time, target = "", result, error, count } = row;
+  return (
+    <>
+      <span class="what">
+        <Mark state={MARKS[result]} label={result} /> <b class="users">{oneLine(who(row), 80)}</b>
+      </span>
+      <span class="says users">
+        {nameOf(row)} <span class="soft">{oneLine(shortenIds(target), 120)}</span>
+        {error !== undefined && <span class="tone-failed"> {error}</span>}
+        {count !== undefined && ` ${count} times`}
+        <span class="soft"> {oneLine(shortenIds(printDetails(row)), 160)}</span>
+      </span>
+      <span class="from soft users">{oneLine(originOf(row) ?? "", 60)}</span>
+      <span class="took number">
+        <Time at={time} />
+      </span>
+    </>
+  );
+}
+
+export function who({ identity, proof }: AuditRow): string {
+  if (proof === "open") return "anyone";
+  return identity ?? "a stranger";
+}
+
+/** An operation in words: `cancel invocation`. */
+export function nameOf({ operation, dry_run }: AuditRow): string {
+  return `${operation.replaceAll("_", " ")}${dry_run ? " (dry run)" : ""}`;
+}

@@ -1,0 +1,118 @@
+import { useSignal } from "@preact/signals";
+import { useEffect } from "preact/hooks";
+import type { AuditRow } from "#core/api-types/audit";
+import { listAudit } from "../../api/audit.ts";
+import { place, show } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { oneLine, shortenIds } from "../../model/format.ts";
+import type { Sentence } from "../../model/sentence.ts";
+import { PageHead } from "../../parts/page-head.tsx";
+import { Rows } from "../../parts/rows.tsx";
+import { SaveView } from "../../parts/save-view.tsx";
+import { isNarrow } from "../../parts/screen.ts";
+import { Problem } from "../../parts/sentence.tsx";
+import { AuditFilter } from "./audit-filter.tsx";
+import { AuditLine, nameOf, who } from "./audit-line.tsx";
+import { EntryPanel } from "./entry-panel.tsx";
+
+const EVERY_MS = 5_000;
+
+/** Who has changed what, and what was refused. */
+export function AuditPage() {
+  const { query } = place.value;
+  const [text, result, period, at] = ["text", "result", "since", "at"].map(
+    (name) => query.get(name) ?? "",
+  ) as [string, string, string, string];
+  // Open consoles read payloads all the time, which would push every change off the page.
+  const access = query.get("access") ?? (text === "" && result === "" ? "change" : "all");
+  const wanted = { text, result, access, since: period };
+  const name = JSON.stringify(wanted);
+  const { state } = useResource(
+    name,
+    (signal) => listAudit(wanted, { signal }),
+    () => EVERY_MS,
+  );
+  const older = useSignal<readonly AuditRow[]>([]);
+  const next = useSignal<number | null | undefined>(undefined);
+  useEffect(() => {
+    older.value = [];
+    next.value = undefined;
+  }, [name]);
+  const { value, problem } = state.value;
+  const newest = value?.entries ?? [];
+  const last = newest.at(-1)?.number ?? 0;
+  const rows = [...newest, ...older.value.filter(({ number }) => number < last)];
+  const before = next.value === undefined ? value?.next_before : next.value;
+  const chosen = rows.findIndex(({ number }) => String(number) === at);
+  const isFiltered = text !== "" || result !== "" || period !== "" || access !== "change";
+  return (
+    <>
+      {value === undefined || isFiltered ? (
+        <PageHead strong="Who has changed what" rest="" tone="plain">
+          <SaveView />
+        </PageHead>
+      ) : (
+        <PageHead {...describe(newest, typeof before === "number")} />
+      )}
+      <AuditFilter text={text} result={result} access={access} period={period} />
+      <Problem problem={problem} {...(value === undefined ? { waitsFor: "entries" } : {})} />
+      {value !== undefined && rows.length === 0 && isFiltered && (
+        <p class="sheet empty">
+          {typeof before === "number" ? "None of the latest entries matches." : "No entry matches."}
+        </p>
+      )}
+      {rows.length > 0 && (
+        <div class="split fills">
+          <Rows
+            label="Entries"
+            class="schedules audit"
+            rows={rows}
+            height={isNarrow.value ? 48 : 40}
+            chosen={chosen}
+            choose={({ number }) => show({ at: String(number) })}
+            row={(row) => <AuditLine {...row} />}
+          />
+          {chosen >= 0 && <EntryPanel {...(rows[chosen] as AuditRow)} />}
+        </div>
+      )}
+      {typeof before === "number" && (
+        <p>
+          <button
+            type="button"
+            onClick={async () => {
+              const page = await listAudit(wanted, { before });
+              older.value = [...older.value, ...page.entries];
+              next.value = page.next_before;
+            }}
+          >
+            Older entries
+          </button>
+        </p>
+      )}
+    </>
+  );
+}
+
+function describe(
+  rows: readonly AuditRow[],
+  hasOlder: boolean,
+): Sentence & { readonly lead?: string } {
+  const refused = rows.find(({ result }) => result === "refused");
+  const change = rows.find(
+    ({ access, result, dry_run }) => access === "change" && result === "done" && !dry_run,
+  );
+  const said = change ?? refused;
+  if (said === undefined) {
+    const lead = "Stet records changes when the cluster has tokens, or with audit.enable.";
+    return {
+      strong: `No ${hasOlder ? "recent " : ""}change is on record`,
+      rest: ".",
+      tone: "plain",
+      lead,
+    };
+  }
+  const what = said === refused ? "refusal" : "change";
+  const target = said.target === undefined ? "" : ` ${oneLine(shortenIds(said.target), 80)}`;
+  const strong = `Last ${what}: ${nameOf(said)}`;
+  return { strong, rest: `${target}, by ${oneLine(who(said), 60)}.`, tone: "plain" };
+}

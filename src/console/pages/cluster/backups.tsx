@@ -1,0 +1,76 @@
+import type { ComponentChildren } from "preact";
+import type { ArchiveStatus, BackupFacts, BackupStatus } from "#core/api-types/backups";
+import { counted, formatAge, formatBytes } from "../../model/format.ts";
+import { Ago, Time } from "../../parts/time.tsx";
+
+/** The last backup, the archive of the log, and what the cluster was restored from. */
+export function Backups({ backups, restoredFrom }: BackupFacts) {
+  return (
+    <section class="sheet detail">
+      <h2>Backups</h2>
+      {backups === undefined && (
+        <p class="soft">
+          This node makes none. They need <code>backup.destination</code> on every node.
+        </p>
+      )}
+      <dl class="pairs">
+        {backups !== undefined && <Status {...backups} />}
+        {restoredFrom !== undefined && (
+          <Fact name="Restored from">
+            {restoredFrom.name} at {restoredFrom.location}, as of <Time at={restoredFrom.time} />
+          </Fact>
+        )}
+      </dl>
+    </section>
+  );
+}
+
+function Fact({ name, children }: { readonly name: string; readonly children: ComponentChildren }) {
+  return (
+    <>
+      <dt>{name}</dt>
+      <dd>{children}</dd>
+    </>
+  );
+}
+
+function Status(status: BackupStatus) {
+  const { last, failure, running, archive, count, location, intervalMs, inherited } = status;
+  if (status.isTaken) {
+    return <Fact name="Stopped">another copy of this cluster writes to {location}</Fact>;
+  }
+  return (
+    <>
+      {failure !== undefined && (
+        <Fact name="Failed">
+          <Ago at={failure.time} />: {failure.name}
+        </Fact>
+      )}
+      {running !== undefined && (
+        <Fact name="Running">
+          {running.name}, {running.partitionsDone} of {counted(running.partitionCount, "partition")}
+        </Fact>
+      )}
+      {last !== undefined && (
+        <Fact name="Last backup">
+          <Ago at={last.time} />: {last.name}, {formatBytes(last.bytes)}
+        </Fact>
+      )}
+      <Fact name="Log archive">{archive === undefined ? "off" : <Archive {...archive} />}</Fact>
+      <Fact name="Kept">
+        {counted(count, "backup")} at {location}, made{" "}
+        {intervalMs === undefined ? "on request" : `every ${formatAge(intervalMs)}`}
+        {inherited !== undefined && `, and ${inherited.count} of the cluster before`}
+      </Fact>
+    </>
+  );
+}
+
+function Archive({ until, waitingSince }: ArchiveStatus) {
+  if (waitingSince === undefined) return <>{until ? "up to date" : "nothing written yet"}</>;
+  return (
+    <>
+      lacks the changes since <Time at={waitingSince} />
+    </>
+  );
+}

@@ -1,0 +1,173 @@
+import { groupByMachine, haveNeighbours } from "#core/cluster-status/group-machines";
+import { describePause } from "#core/cluster-status/pause-view";
+import {
+  type ClusterNode,
+  type ClusterView,
+  getCluster,
+  type Partition,
+} from "../../api/cluster.ts";
+import { useResource } from "../../frame/resource.ts";
+import { counted } from "../../model/format.ts";
+import type { Sentence } from "../../model/sentence.ts";
+import { PageHead } from "../../parts/page-head.tsx";
+import { Problem } from "../../parts/sentence.tsx";
+import { Backups } from "./backups.tsx";
+import { HostTable } from "./host-table.tsx";
+
+const EVERY_MS = 2_000;
+
+/** Nodes by partitions, and what would happen without one of them. */
+export function ClusterPage() {
+  const { state } = useResource("cluster", getCluster, () => EVERY_MS);
+  const { value, problem } = state.value;
+  if (value === undefined) return <Problem problem={problem} waitsFor="the cluster" isPage />;
+  const remarks = [...value.problems, ...(value.notices ?? [])];
+  return (
+    <>
+      <PageHead {...describeCluster(value)} />
+      <Problem problem={problem} />
+      <PauseNotice cluster={value} />
+      {remarks.length > 0 && (
+        <ul class="problems">
+          {remarks.map(({ message, action }) => (
+            <li key={message} class="notice">
+              {message}
+              {action !== undefined && <p class="soft">{action}</p>}
+            </li>
+          ))}
+        </ul>
+      )}
+      <Hosts {...value} />
+      <div class="cards below-caption">
+        <Grid {...value} />
+        <Backups {...value} />
+      </div>
+    </>
+  );
+}
+
+/** Which services a restored cluster runs, and which it holds; the start page has it as well. */
+export function PauseNotice({ cluster }: { readonly cluster: ClusterView | undefined }) {
+  if (cluster?.pause === undefined) return null;
+  return (
+    <section class="notice users" aria-label="Paused cluster">
+      <p>
+        <b>This cluster was restored and is paused.</b> Start services with{" "}
+        <code>stet cluster release SERVICE...</code>
+      </p>
+      {describePause(cluster.pause).map((line) => (
+        <p key={line} class="soft">
+          {line}
+        </p>
+      ))}
+    </section>
+  );
+}
+
+/** The state of the cluster in a sentence; the start page has it as well. */
+export function describeCluster({ nodes, outages, weaknesses, pause }: ClusterView): Sentence {
+  const down = nodes.filter(({ isAlive }) => !isAlive).map(({ nodeName }) => nodeName);
+  const lost = `${down.join(", ")} ${down.length === 1 ? "is" : "are"} down`;
+  if (outages.length > 0) {
+    const rest = down.length === 0 ? "." : `: ${lost}.`;
+    return { strong: "Some calls cannot be served", rest, tone: "failed" };
+  }
+  if (pause !== undefined) {
+    const { held, released } = pause;
+    const rest = `: ${counted(held.length, "service")} held, ${released.length} released.`;
+    return { strong: "The cluster is paused", rest, tone: "failing" };
+  }
+  if (down.length > 0) {
+    return { strong: lost, rest: ". Everything is served by the others.", tone: "failing" };
+  }
+  const size = counted(nodes.length, "node");
+  if (weaknesses.length > 0) {
+    const strong = `${counted(weaknesses.length, "thing")} to look at`;
+    return { strong, rest: `; ${size} up, everything is served.`, tone: "failing" };
+  }
+  return { strong: "The cluster is well", rest: `: ${size}, every copy up.`, tone: "plain" };
+}
+
+/** Machines, and their nodes to be opened; nodes alone where each has its own machine. */
+function Hosts({ nodes, partitions, answeredBy }: ClusterView) {
+  const machines = groupByMachine(nodes);
+  const facts = { partitions, answeredBy };
+  if (!haveNeighbours(machines)) return <HostTable kind="node" hosts={machines} {...facts} />;
+  const single = machines.flatMap((machine) =>
+    machine.nodes.map((node) => ({ name: node.nodeName, nodes: [node] })),
+  );
+  return (
+    <>
+      <HostTable kind="machine" hosts={machines} {...facts} />
+      <details>
+        <summary>The {counted(nodes.length, "node")} one by one</summary>
+        <HostTable kind="node" hosts={single} {...facts} />
+      </details>
+    </>
+  );
+}
+
+const REPLICAS = {
+  leader: ["●", "leads"],
+  follower: ["○", "follows"],
+  behind: ["◐", "is behind"],
+  missing: ["×", "is missing"],
+} as const;
+/** Entries that a replica may lack and still count as level. */
+const BEHIND_ENTRIES = 1_000;
+
+function Grid({ nodes, partitions }: ClusterView) {
+  return (
+    <section class="sheet detail">
+      <h2>Copies of the {counted(partitions.length, "partition")}</h2>
+      <p class="soft small">
+        {Object.values(REPLICAS)
+          .map((words) => words.join(" "))
+          .join(" · ")}
+      </p>
+      <div class="wide">
+        <table class="grid">
+          <tbody>
+            {groupByMachine(nodes).map(({ name, nodes: members }) => (
+              <tr key={name}>
+                <th scope="row">{name}</th>
+                {partitions.map((partition) => {
+                  const host = hostOf(members, partition);
+                  const kind = host && replicaOn(host.nodeId, partition);
+                  const [mark, words] = kind === undefined ? ["", "has no copy"] : REPLICAS[kind];
+                  const where = host?.nodeName ?? name;
+                  const title = `Partition ${partition.partitionId}: ${where} ${words}`;
+                  return (
+                    <td key={partition.partitionId} class={kind} title={title}>
+                      {mark}
+                    </td>
+                  );
+                })}
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+    </section>
+  );
+}
+
+/** The node of a machine with a copy; the one that leads if an operator has put several there. */
+function hostOf(
+  nodes: readonly ClusterNode[],
+  { replicas, leaderNode }: Partition,
+): ClusterNode | undefined {
+  const hosts = nodes.filter(({ nodeId }) => replicas.some((each) => each.nodeId === nodeId));
+  return hosts.find(({ nodeId }) => nodeId === leaderNode) ?? hosts[0];
+}
+
+function replicaOn(
+  nodeId: number,
+  { members, replicas, leaderNode, commit = 0 }: Partition,
+): keyof typeof REPLICAS | undefined {
+  if (!replicas.some((replica) => replica.nodeId === nodeId)) return undefined;
+  const member = members.find((each) => each.nodeId === nodeId);
+  if (member?.role === undefined || member.isStopped === true) return "missing";
+  if (leaderNode === nodeId) return "leader";
+  return commit - (member.applied ?? 0) > BEHIND_ENTRIES ? "behind" : "follower";
+}

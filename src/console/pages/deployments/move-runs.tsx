@@ -1,0 +1,57 @@
+import { useSignal } from "@preact/signals";
+import type { ReplayReport } from "#core/api-types/replay-check";
+import { startOperation } from "../../api/operations.ts";
+import { replayCalls } from "../../api/services.ts";
+import { show } from "../../frame/place.ts";
+import { counted } from "../../model/format.ts";
+import { Deed } from "../../parts/deed.tsx";
+import { Report } from "./replay-check.tsx";
+
+interface MoveRunsProps {
+  readonly from: string;
+  readonly count: number;
+  /** The services of the deployment, by the deployment that has their newest code. */
+  readonly successors: ReadonlyMap<string, readonly string[]>;
+}
+
+/** Moves the runs of an old deployment to the newest code, after checking that they would go on. */
+export function MoveRuns({ from, count, successors }: MoveRunsProps) {
+  const reports = useSignal<readonly ReplayReport[]>([]);
+  const check = async (): Promise<void> => {
+    const found: ReplayReport[] = [];
+    // A node makes only two such checks at a time.
+    for (const [deployment, services] of successors) {
+      found.push(await replayCalls({ deployment, services }));
+    }
+    reports.value = found;
+  };
+  const move = async (): Promise<void> => {
+    const words = `unfinished deployment:${from}`;
+    const { id } = await startOperation({ verb: "resume", show: words, deployment: "latest" });
+    reports.value = [];
+    show({ operation: id });
+  };
+  if (reports.value.length === 0) return <Deed name="Move to the newest code…" run={check} />;
+  const isSafe = reports.value.every(({ failures, skipped }) => failures + skipped === 0);
+  return (
+    <div class="notice moving" role="status">
+      {reports.value.map((report, index) => (
+        <Report key={index} report={report} />
+      ))}
+      <p class="soft">
+        Paused runs resume there. Running and failing ones have to be paused first.
+      </p>
+      <span ref={focusButton}>
+        <Deed
+          name={`Move ${counted(count, "run")}${isSafe ? "" : " anyway"}`}
+          isGrave={!isSafe}
+          run={move}
+        />
+      </span>
+    </div>
+  );
+}
+
+function focusButton(span: HTMLElement | null): void {
+  span?.querySelector("button")?.focus();
+}

@@ -1,0 +1,118 @@
+import { useSignal } from "@preact/signals";
+import {
+  countedAs,
+  type ReplayedStep,
+  type ReplayProblem,
+  type ReplayReport,
+} from "#core/api-types/replay-check";
+import { factsOfKind } from "#core/journal/step-kinds";
+import { type ReplayedCode, replayCalls } from "../../api/services.ts";
+import { to } from "../../frame/place.ts";
+import { counted, shortId, visible } from "../../model/format.ts";
+import { Deed } from "../../parts/deed.tsx";
+
+/** Asks which runs would break with some code, and shows at which step. */
+export function ReplayCheck({
+  name,
+  code,
+}: {
+  readonly name: string;
+  readonly code: ReplayedCode;
+}) {
+  const report = useSignal<ReplayReport | undefined>(undefined);
+  const run = async (): Promise<void> => {
+    report.value = undefined;
+    report.value = await replayCalls(code);
+  };
+  return (
+    <div class="replay">
+      <Deed name={name} run={run} />
+      <div role="status">{report.value !== undefined && <Report report={report.value} />}</div>
+    </div>
+  );
+}
+
+export function Report({ report }: { readonly report: ReplayReport }) {
+  const { calls, failures, skipped, handlers, already_failing: old = 0 } = report;
+  return (
+    <>
+      <p>
+        <strong>{verdictOf(report)}</strong>
+        {skipped > 0 && ` ${counted(skipped, "run")} could not be checked: too long, or too many.`}
+        {old > 0 && ` Failing already, and not counted: ${counted(old, "run")}.`}
+        {calls > 0 && failures === 0 && " No step has run for this check."}
+      </p>
+      {handlers.flatMap(({ handler, problems }) =>
+        problems.map((problem) => (
+          <Breakage
+            key={`${handler} ${problem.kind} ${problem.problem}`}
+            handler={handler}
+            found={problem}
+          />
+        )),
+      )}
+    </>
+  );
+}
+
+function verdictOf({
+  calls,
+  failures,
+  unstarted = 0,
+  already_failing: old = 0,
+}: ReplayReport): string {
+  if (calls === old) return `There is no ${old > 0 ? "other" : "unfinished"} run to check.`;
+  const runs = counted(calls - old, unstarted > 0 ? "unfinished or coming run" : "unfinished run");
+  return failures === 0
+    ? `${runs} would continue with this code.`
+    : `${failures} of ${runs} would break with this code.`;
+}
+
+interface BreakageProps {
+  /** Left out on the page of the run itself. */
+  readonly handler?: string;
+  readonly found: ReplayProblem;
+}
+
+export function Breakage({ handler, found }: BreakageProps) {
+  const { count, kind, example, step, recorded, attempted, problem } = found;
+  const sides = recorded && attempted && [wordsOf(recorded), wordsOf(attempted)];
+  // Steps of the same kind and name differ in their values, which only the text has.
+  const differs = sides !== undefined && sides[0] !== sides[1];
+  const isSource = kind === "schedule" || kind === "subscription";
+  return (
+    <div class="notice bad">
+      <p>
+        {handler !== undefined && (
+          <>
+            <span class="users">{visible(handler)}</span>:{" "}
+            {kind === undefined ? counted(count, "run") : countedAs(kind, count)}, such as{" "}
+            <a class="mono" href={to(pathOf(found))}>
+              {isSource ? visible(example) : shortId(example)}
+            </a>
+            .{" "}
+          </>
+        )}
+        {differs && (
+          <>
+            Step {step} was <code class="users">{sides[0]}</code>, and is now{" "}
+            <code class="users">{sides[1]}</code>.
+          </>
+        )}
+      </p>
+      <details open={!differs}>
+        <summary class="soft">Details</summary>
+        <pre class="stack users">{problem.split("\n").map(visible).join("\n")}</pre>
+      </details>
+    </div>
+  );
+}
+
+function pathOf({ kind, example }: ReplayProblem): readonly string[] {
+  if (kind === "subscription") return ["subscriptions"];
+  return [kind === "schedule" ? "schedules" : "invocations", example];
+}
+
+function wordsOf({ kind, name }: ReplayedStep): string {
+  return `${factsOfKind(kind).word ?? kind} ${visible(name)}`.trim();
+}

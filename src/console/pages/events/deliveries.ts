@@ -1,0 +1,65 @@
+import type { Summary } from "#core/api-types/lists";
+import { UNFINISHED } from "#core/filter-words/index";
+import type { Destination } from "../../api/events.ts";
+import { counted } from "../../model/format.ts";
+import type { Sentence } from "../../model/sentence.ts";
+
+/** A destination, and what has become of its events. */
+export interface Deliveries extends Destination {
+  readonly state: "failed" | "failing" | "succeeded";
+  readonly backlog: number;
+  readonly failing: number;
+  readonly dead: number;
+  /** In the last hour. */
+  readonly delivered: number;
+  /** Why attempts fail now. */
+  readonly error: string | undefined;
+}
+
+/** An event is a run of the destination's object, so the counts of runs tell it all. */
+export function deliveriesOf(destination: Destination, summary: Summary): Deliveries {
+  const isOwn = ({ service }: { readonly service: string }) => service === destination.service;
+  const { counts = {}, last_hour: hour } = summary.handlers.find(isOwn) ?? {};
+  const { failing = 0, failed = 0, cancelled = 0, killed = 0 } = counts;
+  const dead = failed + cancelled + killed;
+  const cause = summary.causes.find((each) => isOwn(each) && each.state === "failing");
+  return {
+    ...destination,
+    state: dead > 0 ? "failed" : failing > 0 ? "failing" : "succeeded",
+    backlog: UNFINISHED.reduce((sum, state) => sum + (counts[state] ?? 0), 0),
+    failing,
+    dead,
+    delivered: hour === undefined ? 0 : hour.ended - hour.failed,
+    error: cause?.message ?? undefined,
+  };
+}
+
+export function describeDeliveries(all: readonly Deliveries[]): Sentence {
+  if (all.length === 0)
+    return { strong: "No destination for events yet", rest: ".", tone: "plain" };
+  const sum = (some: readonly Deliveries[], name: "dead" | "backlog") =>
+    some.reduce((total, each) => total + each[name], 0);
+  const names = (some: readonly Deliveries[]) =>
+    some.length === 1 ? some[0]?.name : counted(some.length, "destination");
+  const failing = all.filter((each) => each.failing > 0);
+  const waits = counted(sum(failing, "backlog"), "event waits", "events wait");
+  const dead = all.filter((each) => each.dead > 0);
+  if (dead.length > 0) {
+    const strong = counted(sum(dead, "dead"), "event was", "events were");
+    const more = failing.length === 0 ? "" : `, and ${waits} for ${names(failing)}`;
+    return {
+      strong: `${strong} not delivered`,
+      rest: ` to ${names(dead)}${more}.`,
+      tone: "failed",
+    };
+  }
+  if (failing.length > 0) {
+    return { strong: waits, rest: `: deliveries to ${names(failing)} fail.`, tone: "failing" };
+  }
+  const rest = sum(all, "backlog") === 0 ? "." : `; ${sum(all, "backlog")} are on their way.`;
+  return { strong: "No delivery fails", rest, tone: "plain" };
+}
+
+export function placeOf({ origin, kafka }: Destination): string {
+  return origin ?? `Kafka, ${kafka?.cluster}/${kafka?.topic}`;
+}

@@ -1,0 +1,137 @@
+import type { Signal } from "@preact/signals";
+import { useEffect } from "preact/hooks";
+import type { ListedInvocation } from "#core/api-types/lists";
+import { useKeys } from "../../frame/keys.ts";
+import { go, place, show, to } from "../../frame/place.ts";
+import { formatAge, formatDuration, oneLine, shortenIds } from "../../model/format.ts";
+import { pairsOf } from "../../model/payload-pairs.ts";
+import { Mark } from "../../parts/mark.tsx";
+import { Rows } from "../../parts/rows.tsx";
+import { isNarrow } from "../../parts/screen.ts";
+import { Target } from "../../parts/target.tsx";
+import { formatTime, now } from "../../parts/time.tsx";
+import { About, Marked, Pairs, type Searched } from "./about.tsx";
+
+interface InvocationTableProps extends Searched {
+  readonly rows: readonly ListedInvocation[];
+  readonly hasMore: boolean;
+  readonly readOn: () => Promise<void>;
+  /** Ids that were chosen one by one. */
+  readonly picked?: Signal<ReadonlySet<string>>;
+  /** Told when the list is being read, so that rows stay where they are. */
+  readonly isRead?: Signal<boolean>;
+}
+
+const AHEAD = 50;
+const ROW = 34;
+const ROW_NARROW = 72;
+let isReading = false;
+
+/** A row is one line: whom the run is about, and what is going on. */
+export function InvocationTable(props: InvocationTableProps) {
+  const { rows, hasMore, readOn, picked, isRead, searched } = props;
+  const chosen = rows.findIndex(({ id }) => id === place.value.query.get("at"));
+  const pick = (): void => {
+    const id = rows[chosen]?.id;
+    if (id === undefined || picked === undefined) return;
+    const next = new Set(picked.value);
+    if (!next.delete(id)) next.add(id);
+    picked.value = next;
+  };
+  useKeys(picked === undefined ? [] : [{ key: "x", does: "choose the row, or not", run: pick }]);
+  useEffect(() => {
+    if (isRead !== undefined) isRead.value = chosen > 0;
+  }, [chosen > 0]);
+  const head = (
+    <>
+      <span class="what">Run</span>
+      <span class="about">About</span>
+      <span class="says">What it does, waits for, or gave</span>
+      <span class="when">Started</span>
+      <span class="took">Took</span>
+    </>
+  );
+  return (
+    <Rows
+      label="Runs"
+      class={`runs ${rows.some(({ about }) => about) ? "" : "bare"}`}
+      rows={rows}
+      height={isNarrow.value ? ROW_NARROW : ROW}
+      head={isNarrow.value ? undefined : head}
+      headHeight={ROW}
+      chosen={chosen}
+      choose={({ id }) => show({ at: id })}
+      open={({ id }) => go(to(["invocations", id]))}
+      onShown={(first, end) => {
+        if (isRead !== undefined) isRead.value = first > 0 || chosen > 0;
+        if (!hasMore || isReading || end + AHEAD < rows.length) return;
+        isReading = true;
+        void readOn().finally(() => {
+          isReading = false;
+        });
+      }}
+      row={(row) => (
+        <InvocationRow
+          row={row}
+          searched={searched}
+          isPicked={picked?.value.has(row.id) === true}
+        />
+      )}
+    />
+  );
+}
+
+interface RowProps extends Searched {
+  readonly row: ListedInvocation;
+}
+
+function InvocationRow({ row, searched, isPicked }: RowProps & { readonly isPicked: boolean }) {
+  const { id, state, created_at } = row;
+  return (
+    <>
+      <span class="what">
+        {isPicked ? <b class="picked">✓</b> : <Mark state={state} />}
+        <a href={to(["invocations", id])} tabIndex={-1}>
+          <Target of={row} write={(text) => <Marked text={text} searched={searched} />} />
+        </a>
+      </span>
+      <span class="about users">
+        <About of={row} searched={searched} />
+      </span>
+      <span class="says users" data-state={state}>
+        <Says row={row} searched={searched} />
+      </span>
+      <span class="when" title={created_at}>
+        {formatTime(created_at)}
+      </span>
+      <span class="took">{tookOf(row)}</span>
+    </>
+  );
+}
+
+/** What every run in such a state says. */
+const EXPLANATION = /\.? It goes on when [^.]*\.|\.$/g;
+
+function Says({ row, searched }: RowProps) {
+  const { state, sentence, step, error, result, found } = row;
+  if (state === "succeeded" && result && result !== "null") {
+    return (
+      <Pairs pairs={pairsOf(found?.in === "result" ? found.text : result)} searched={searched} />
+    );
+  }
+  // What else is wrong, such as a removed deployment, comes first in its sentence.
+  const isError = error !== null && /^(?:Try|Fail)/.test(sentence);
+  const text = oneLine(shortenIds(isError ? error : sentence.replace(EXPLANATION, "")));
+  return (
+    <span class={isError || state === "paused" ? "toned" : "soft"}>
+      {isError && step && <b>{oneLine(step)}: </b>}
+      <Marked text={text} searched={searched} />
+    </span>
+  );
+}
+
+function tookOf({ state, tries, took_ms, created_at, ended_at }: ListedInvocation): string {
+  if (state === "failing" && tries) return `try ${tries}`;
+  if (ended_at !== null) return took_ms === null ? "" : formatDuration(took_ms);
+  return state === "scheduled" ? "" : formatAge(Math.max(0, now.value - Date.parse(created_at)));
+}

@@ -1,0 +1,182 @@
+import { useSignal } from "@preact/signals";
+import { useEffect, useLayoutEffect, useMemo } from "preact/hooks";
+import type { InvocationList } from "#core/api-types/lists";
+import { flip } from "../../frame/flip.ts";
+import { useKeys } from "../../frame/keys.ts";
+import { place, show, to } from "../../frame/place.ts";
+import { counted, formatCount } from "../../model/format.ts";
+import {
+  asTyped,
+  type ListWord,
+  searchedIn,
+  settleWords,
+  wordsOf,
+} from "../../model/list-words.ts";
+import { SaveView } from "../../parts/save-view.tsx";
+import { isNarrow } from "../../parts/screen.ts";
+import { Problem } from "../../parts/sentence.tsx";
+import { Sparkline } from "../../parts/sparkline.tsx";
+import { Indexing } from "../now/indexing.tsx";
+import { RunPage } from "../run/run-page.tsx";
+import { ChangeMany } from "./change-many.tsx";
+import { FilterField } from "./filter-field.tsx";
+import { InvocationTable } from "./invocation-table.tsx";
+import { ListTitle, Order, StateBar } from "./list-head.tsx";
+import { OperationLine } from "./operation-line.tsx";
+import { RunPreview } from "./run-preview.tsx";
+import { useList } from "./use-list.ts";
+
+/** Fewer make no line. */
+const BARS_MIN = 12;
+
+/** Runs that match the words in the field, or one of them. */
+export function InvocationsPage() {
+  const [, id] = place.value.path;
+  return id === undefined ? <InvocationListPage /> : <RunPage id={id} />;
+}
+
+/** The filter of the address, which is rewritten so that it means the same tomorrow. */
+function useFilter(): string {
+  const given = place.value.query.get("show") ?? "";
+  const filter = useMemo(() => settleWords(given, Date.now()), [given]);
+  useEffect(() => {
+    if (filter !== given) show({ show: filter });
+  }, [given]);
+  return filter;
+}
+
+function InvocationListPage() {
+  const { query } = place.value;
+  const [filter, sort, at] = [useFilter(), query.get("sort") ?? undefined, query.get("at")];
+  const words = useMemo(() => wordsOf(filter), [filter]);
+  const searched = searchedIn(words);
+  const picked = useSignal<ReadonlySet<string>>(new Set());
+  const isChanging = useSignal(false);
+  const isRead = useSignal(false);
+  const list = useList({ words: filter, sort, isRead });
+  const { answer, rows, waiting, problem } = list;
+  useEffect(() => {
+    picked.value = new Set();
+    isChanging.value = false;
+  }, [filter]);
+  // A search is for one run more often than not. Until all are indexed, the first may be another.
+  const first = answer?.indexing === null ? rows[0] : undefined;
+  useLayoutEffect(() => {
+    if (searched.length > 0 && at === null && !isNarrow.value && first) show({ at: first.id });
+  }, [filter, first === undefined]);
+  const ids = [...picked.value];
+  const leave = (): void => {
+    if (!isChanging.value && ids.length === 0) show({ at: undefined });
+    isChanging.value = false;
+    picked.value = new Set();
+  };
+  useKeys([
+    { key: ".", does: "change these runs", run: () => flip(isChanging) },
+    { key: "Escape", does: "close what is open", run: leave },
+  ]);
+  const operation = query.get("operation");
+  const counts = answer?.over_time?.counts ?? [];
+  return (
+    <>
+      <div class="list-head">
+        <ListTitle words={words} answer={answer} />
+        <span class="buttons list-actions">
+          {waiting > 0 && (
+            <button type="button" class="main" onClick={list.catchUp}>
+              Show {formatCount(waiting)} new
+            </button>
+          )}
+          {rows.length > 0 && (
+            <button
+              type="button"
+              title="Resume, cancel, restart: ."
+              aria-expanded={isChanging.value}
+              onClick={() => flip(isChanging)}
+            >
+              {ids.length > 0
+                ? `Change the ${counted(ids.length, "chosen run")}…`
+                : "Change these…"}
+            </button>
+          )}
+          {filter !== "" && <SaveView changes={{ show: asTyped(filter) }} />}
+        </span>
+      </div>
+      <FilterField words={words}>
+        {counts.length > BARS_MIN && <Sparkline counts={counts} label="When Stet accepted them" />}
+        <Order sort={sort} />
+      </FilterField>
+      {problem === undefined && <StateBar words={words} answer={answer} />}
+      <Indexing indexing={answer?.indexing ?? null} />
+      <Problem problem={problem} {...(answer === undefined ? { waitsFor: "runs" } : {})} />
+      {answer?.search_notice !== undefined &&
+        words.some(({ term }) => term?.field === "contains") && (
+          <p class="notice">{answer.search_notice}</p>
+        )}
+      {operation !== null && <OperationLine key={operation} id={operation} />}
+      {isChanging.value && (
+        <ChangeMany
+          key={`${filter} ${ids.length}`}
+          selection={ids.length > 0 ? { ids } : { show: filter || "unfinished" }}
+          onClose={() => flip(isChanging)}
+        />
+      )}
+      {answer !== undefined && (
+        <div class="split fills">
+          {rows.length > 0 ? (
+            <InvocationTable
+              rows={rows}
+              hasMore={list.hasMore}
+              readOn={list.readOn}
+              picked={picked}
+              isRead={isRead}
+              searched={searched}
+            />
+          ) : (
+            answer.indexing === null && <Nothing words={words} answer={answer} />
+          )}
+          {at !== null && (
+            <RunPreview
+              id={at}
+              row={rows.find(({ id }) => id === at)}
+              searched={searched}
+              seesPayloads={
+                rows.length === 0
+                  ? answer.searches_payloads === true
+                  : rows.some(({ about }) => about)
+              }
+            />
+          )}
+        </div>
+      )}
+    </>
+  );
+}
+
+function Nothing({
+  words,
+  answer,
+}: {
+  readonly words: readonly ListWord[];
+  readonly answer: InvocationList;
+}) {
+  if (answer.total === 0) {
+    return (
+      <p class="sheet empty">
+        Nothing has run here yet. <a href={to([])}>Make a first call</a>
+      </p>
+    );
+  }
+  return (
+    <div class="sheet empty">
+      <p>
+        No run matches. <a href={to(["invocations"])}>Show all</a>
+      </p>
+      {searchedIn(words).length > 0 && (
+        <p class="small">
+          Stet searches the first 4 KiB of each input and result, for as long as their service keeps
+          them.
+        </p>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,111 @@
+import type { InvocationList } from "#core/api-types/lists";
+import { SORTS, type Sort, STATES, type State } from "#core/filter-words/index";
+import { show } from "../../frame/place.ts";
+import { formatCount, oneLine } from "../../model/format.ts";
+import { allowsState, type ListWord, searchedIn, withState } from "../../model/list-words.ts";
+import { showWords } from "./filter-field.tsx";
+
+interface HeadProps {
+  readonly words: readonly ListWord[];
+  readonly answer: InvocationList | undefined;
+}
+
+/** `12 failing runs contain sofa`, and of how many. */
+export function ListTitle({ words, answer }: HeadProps) {
+  if (answer === undefined) return <h1 class="soft">Runs</h1>;
+  const { count, total } = answer;
+  const [state, ...others] = STATES.filter((each) => allowsState(words, each));
+  const [text, ...more] = searchedIn(words);
+  const hasOthers = words.some(({ term }) => term?.field !== "state" || others.length > 0);
+  const verb = text === undefined || more.length > 0 ? hasOthers && "match" : "contain";
+  return (
+    <>
+      <h1>
+        {count === 0 ? "No" : formatCount(count)}{" "}
+        {others.length === 0 && (
+          <span class="toned" data-state={state}>
+            {state}{" "}
+          </span>
+        )}
+        {count === 1 ? "run" : "runs"}{" "}
+        {count === 1 && verb ? (verb === "match" ? "matches" : "contains") : verb}{" "}
+        {verb === "contain" && (
+          <mark class="users">{oneLine(text?.parts.join("*") ?? "", 60)}</mark>
+        )}
+      </h1>
+      <span class="soft" role="status">
+        {count !== total && `of ${formatCount(total)}`}
+      </span>
+    </>
+  );
+}
+
+/** What needs attention comes first. */
+const ORDER: readonly State[] = [
+  "failing",
+  "paused",
+  "failed",
+  "queued",
+  "waiting",
+  "scheduled",
+  "running",
+  "succeeded",
+  "cancelled",
+  "killed",
+];
+
+/** How many are in which state; each part is a filter. */
+export function StateBar({ words, answer }: HeadProps) {
+  const counts = answer?.states ?? {};
+  const states = ORDER.filter((state) => counts[state]);
+  if (answer !== undefined && states.length === 0) return null;
+  const most = Math.max(...Object.values(counts));
+  const isOnly = (state: State) =>
+    ORDER.every((each) => allowsState(words, each) === (each === state));
+  return (
+    <div class="facets" role="group" aria-label="States">
+      {states.map((state) => (
+        <button
+          type="button"
+          key={state}
+          class={allowsState(words, state) ? "tinted" : "off"}
+          data-state={state}
+          aria-pressed={isOnly(state)}
+          // A few failures stay visible beside a million successes.
+          style={{ flexGrow: 10 * Math.sqrt((counts[state] ?? 0) / most) }}
+          onClick={() => showWords(withState(words, isOnly(state) ? undefined : state))}
+        >
+          <b>{formatCount(counts[state] ?? 0)}</b> {state}
+        </button>
+      ))}
+    </div>
+  );
+}
+
+const SORT_NAMES: Readonly<Record<Sort, string>> = {
+  newest: "newest first",
+  oldest: "oldest first",
+  changed: "changed last",
+  longest: "longest first",
+  tries: "most attempts",
+};
+
+export function Order({ sort }: { readonly sort: string | undefined }) {
+  return (
+    <select
+      class="order"
+      aria-label="Order"
+      value={sort ?? SORTS[0]}
+      onChange={(event) => {
+        const { value } = event.currentTarget;
+        show({ sort: value === SORTS[0] ? undefined : value, at: undefined });
+      }}
+    >
+      {SORTS.map((each) => (
+        <option key={each} value={each}>
+          {SORT_NAMES[each]}
+        </option>
+      ))}
+    </select>
+  );
+}

@@ -1,0 +1,65 @@
+import type { Operation } from "#core/api-types/bulk";
+import { getOperation, stopOperation } from "../../api/operations.ts";
+import { show, to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { formatCount } from "../../model/format.ts";
+import { Deed } from "../../parts/deed.tsx";
+import { Problem } from "../../parts/sentence.tsx";
+
+const EVERY_MS = 500;
+const OVER = new Set(["done", "stopped", "failed"]);
+
+/** How far a change of many runs is, and what it was refused. */
+export function OperationLine({ id }: { readonly id: string }) {
+  const { state, refresh } = useResource(
+    id,
+    (signal) => getOperation(id, signal),
+    (operation) => (OVER.has(operation.state) ? undefined : EVERY_MS),
+  );
+  const { value, problem } = state.value;
+  if (value === undefined) return <Problem problem={problem} />;
+  const { tried, matching, changed, refusals, failed_show } = value;
+  const refused = tried - changed;
+  const reasons = refusals.map(({ reason }) => reason).join("; ");
+  return (
+    <section class="notice" role="status">
+      <p class="buttons">
+        <b>{titleOf(value)}</b>
+        <progress max={Math.max(1, matching)} value={tried} />
+        {formatCount(tried)} of {formatCount(matching)}
+        {OVER.has(value.state) ? (
+          <button type="button" class="plain" onClick={() => show({ operation: undefined })}>
+            Close
+          </button>
+        ) : (
+          <Deed name="Stop" run={() => stopOperation(id).then(refresh)} />
+        )}
+      </p>
+      {value.problem !== null && <p class="tone-failed users">{value.problem}</p>}
+      {refused > 0 && (
+        <p>
+          {formatCount(refused)} were refused: {reasons}{" "}
+          {failed_show !== null && (
+            <a href={to(["invocations"], { show: failed_show })}>Show them</a>
+          )}
+        </p>
+      )}
+    </section>
+  );
+}
+
+const VERBS: Readonly<Record<Operation["verb"], string>> = {
+  cancel: "Cancelling",
+  kill: "Killing",
+  pause: "Pausing",
+  resume: "Resuming",
+  "restart-as-new": "Restarting",
+  purge: "Forgetting",
+};
+
+function titleOf({ verb, state }: Operation): string {
+  if (state === "done") return `${VERBS[verb]} is done`;
+  if (state === "stopped") return `${VERBS[verb]} was stopped`;
+  if (state === "failed") return `${VERBS[verb]} could not go on`;
+  return state === "waiting" ? `${VERBS[verb]} waits for another operation` : VERBS[verb];
+}

@@ -1,0 +1,178 @@
+import { useEffect } from "preact/hooks";
+import type { ListedInvocation } from "#core/api-types/lists";
+import type { InvocationView } from "#core/api-types/views";
+import { type Pattern, printWord } from "#core/filter-words/index";
+import { glimpseRun, type RunGlimpse } from "../../api/run-glimpse.ts";
+import { show, to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { formatAge, formatDuration, oneLine, shortId, visible } from "../../model/format.ts";
+import type { Payload } from "../../model/step.ts";
+import { Mark } from "../../parts/mark.tsx";
+import { Problem, SentenceParts } from "../../parts/sentence.tsx";
+import { Target } from "../../parts/target.tsx";
+import { now, Time } from "../../parts/time.tsx";
+import { CompleteWait } from "../run/complete-wait.tsx";
+import { RunActions } from "../run/run-actions.tsx";
+import { Fields, Marked, type Searched } from "./about.tsx";
+
+interface RunPreviewProps {
+  readonly id: string;
+  /** Undefined if the list no longer has it. */
+  readonly row: ListedInvocation | undefined;
+  readonly searched: readonly Pattern[];
+  readonly seesPayloads: boolean;
+}
+
+const RENEW_MS = 2_000;
+const TITLE_ROOM = 60;
+
+/** The selected run, beside the list: enough to decide what to do, and the buttons for it. */
+export function RunPreview({ id, row, searched, seesPayloads }: RunPreviewProps) {
+  const { state, refresh } = useResource(
+    `${id} ${seesPayloads}`,
+    (signal) => glimpseRun(id, seesPayloads, signal),
+    ({ run }) => (run.ended_at === null ? RENEW_MS : undefined),
+  );
+  const { value, problem } = state.value;
+  const glimpse = value?.run.id === id ? value : undefined;
+  const run = glimpse?.run;
+  // The list hears of changes first.
+  useEffect(() => {
+    if (run !== undefined && run.state !== row?.state) refresh();
+  }, [row?.state]);
+  const known = run ?? row;
+  const wait = run?.waiting_for.find(({ kind }) => kind === "awakeable" || kind === "promise");
+  return (
+    <aside class="sheet detail preview" aria-label="Selected run" aria-busy={!glimpse && !problem}>
+      <header>
+        <h2>{known && <Target of={known} room={TITLE_ROOM} />}</h2>
+        <a class="button" href={to(["invocations", id])}>
+          Open <kbd>Enter</kbd>
+        </a>
+        <button
+          type="button"
+          aria-label="Close"
+          title="Esc"
+          onClick={() => show({ at: undefined })}
+        >
+          ×
+        </button>
+      </header>
+      {known && (
+        <p class="small soft">
+          Started <Time at={known.created_at} />
+          {run?.called_by && (
+            <>
+              {" by "}
+              <a href={to(["invocations", run.called_by.id])}>
+                <Target of={run.called_by} />
+              </a>
+            </>
+          )}
+          {" · "}
+          <span class="mono" title={id}>
+            {shortId(id)}
+          </span>
+        </p>
+      )}
+      <Fields about={row?.about} searched={searched} />
+      <Problem problem={problem} {...(run === undefined && { waitsFor: "the run" })} />
+      {glimpse && run && (
+        <div data-state={run.state}>
+          <SentenceParts parts={run.sentence} tone="plain" />
+          <KeyQueue run={run} />
+          <Steps {...glimpse} />
+          {wait && <CompleteWait key={id} id={id} wait={wait} />}
+        </div>
+      )}
+      {glimpse && run && (
+        <>
+          <Excerpt title="Input" payload={glimpse.input} searched={searched} />
+          <Excerpt title="Result" payload={glimpse.result ?? keptResult(row)} searched={searched} />
+          <RunActions key={id} run={run} />
+        </>
+      )}
+    </aside>
+  );
+}
+
+/** A result may be kept for longer than its journal. */
+function keptResult(row: ListedInvocation | undefined): Payload | undefined {
+  return row?.result ? { text: row.result, byteCount: undefined, isWhole: true } : undefined;
+}
+
+/** Leads from a queued run to the holder of its key, and from both to the whole queue. */
+function KeyQueue({ run }: { readonly run: InvocationView }) {
+  const [wait] = run.waiting_for;
+  const holder = wait?.kind === "lock" ? wait.holder : null;
+  if (run.key === null || (holder === null && !("behind" in run && run.behind))) return null;
+  const words = `unfinished ${printWord("service", [run.service])} ${printWord("key", [run.key])}`;
+  const queue = (at: string) => to(["invocations"], { show: words, sort: "oldest", at });
+  return (
+    <p class="buttons small">
+      {holder && <a href={queue(holder.id)}>Show the holder of the key</a>}
+      <a href={queue(run.id)}>Show the whole queue</a>
+    </p>
+  );
+}
+
+/** The last steps, each with its share of their time. */
+function Steps({ run, steps, hasEarlierSteps }: RunGlimpse) {
+  const untilMs = run.ended_at === null ? now.value : Date.parse(run.ended_at);
+  const startMs = steps[0]?.startMs ?? 0;
+  const spanMs = Math.max(1, ...steps.map(({ endMs = untilMs }) => endMs - startMs));
+  const percent = (ms: number) => `${(100 * Math.max(0, ms)) / spanMs}%`;
+  return (
+    <ol class="last-steps">
+      {hasEarlierSteps && <li class="soft small">The last steps:</li>}
+      {steps.map(({ index, kind, name, startMs: fromMs, endMs, failure }) => {
+        const state = endMs === undefined ? run.state : failure ? "failed" : "succeeded";
+        const tookMs = (endMs ?? untilMs) - fromMs;
+        return (
+          <li key={index} data-state={state}>
+            <Mark state={state} />
+            <span class="users">
+              {(kind !== "run" || name === "") && <span class="soft">{kind} </span>}
+              {endMs === undefined ? <b>{oneLine(name)}</b> : oneLine(name)}
+            </span>
+            <span class="lane">
+              <i
+                class="tinted"
+                style={{ left: percent(fromMs - startMs), width: percent(tookMs) }}
+              />
+            </span>
+            <span class="soft small">
+              {endMs === undefined ? formatAge(Math.max(0, tookMs)) : formatDuration(tookMs)}
+            </span>
+          </li>
+        );
+      })}
+    </ol>
+  );
+}
+
+interface ExcerptProps extends Searched {
+  readonly title: string;
+  readonly payload: Payload | undefined;
+}
+
+function Excerpt({ title, payload, searched }: ExcerptProps) {
+  if (!payload?.text) return null;
+  return (
+    <>
+      <h3 class="caption">{title}</h3>
+      <pre
+        class="excerpt users"
+        ref={(box) => {
+          // What was found may be far down.
+          const mark = box?.querySelector("mark");
+          if (box && mark && box.scrollTop === 0)
+            box.scrollTop = mark.offsetTop - box.clientHeight / 2;
+        }}
+      >
+        <Marked text={visible(payload.text)} searched={searched} />
+        {!payload.isWhole && "…"}
+      </pre>
+    </>
+  );
+}

@@ -1,0 +1,120 @@
+import type { TrafficRoute } from "#core/api-types/overview";
+import { to } from "../../frame/place.ts";
+import { formatCount, oneLine } from "../../model/format.ts";
+import {
+  layOutMap,
+  type MapNode,
+  type Spot,
+  sourceOf,
+  wayBetween,
+} from "../../model/service-map.ts";
+import { sum } from "../../model/troubles.ts";
+import { isNarrow } from "../../parts/screen.ts";
+
+interface ServiceMapProps {
+  readonly routes: readonly TrafficRoute[];
+  readonly chosen: string | null;
+}
+
+/** Pixels that a column and a row need at least. */
+const COLUMN = 190;
+const COLUMN_NARROW = 86;
+const ROW = 84;
+/** Part of a column that its boxes take. */
+const BOX = 0.7;
+const SOURCES: Readonly<Record<string, string>> = {
+  "/ingress": "Clients",
+  "/subscription": "Subscriptions",
+};
+
+/** Services as boxes and calls as lines: thick where there are many, red where they are blocked. */
+export function ServiceMap({ routes, chosen }: ServiceMapProps) {
+  const nodes = layOutMap(routes);
+  const columns = Map.groupBy(nodes.values(), ({ column }) => column);
+  const rows = Math.max(...[...columns.values()].map(({ length }) => length));
+  const width = 100 / (columns.size - 1 + BOX);
+  const top = Math.max(10, ...routes.map(({ calls }) => calls));
+  return (
+    <section class="sheet map" aria-label="Map of services">
+      <div
+        style={{
+          minWidth: `${(100 / width) * (isNarrow.value ? COLUMN_NARROW : COLUMN)}px`,
+          minHeight: `${rows * ROW}px`,
+        }}
+      >
+        <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
+          {routes.toSorted(byUrgency).map((route) => {
+            const [from, end] = [nodes.get(sourceOf(route)), nodes.get(route.to)];
+            if (from === undefined || end === undefined || from === end) return null;
+            const d = pathOf(wayBetween(from, end, nodes), width);
+            const way = `${nameOf(from)} → ${nameOf(end)}`;
+            const { calls, blocked } = route;
+            const isAside = chosen !== null && chosen !== from.id && chosen !== end.id;
+            return (
+              <g
+                key={`${from.id} ${end.id}`}
+                data-state={blocked > 0 ? "failed" : calls > 0 ? "running" : ""}
+                opacity={isAside ? 0.2 : 1}
+              >
+                <title>{`${way}: ${calls} a minute, ${blocked} blocked`}</title>
+                <path d={d} stroke-width={2 + 9 * Math.sqrt(calls / top)} />
+                {calls > 0 && <path d={d} class="flow" />}
+              </g>
+            );
+          })}
+        </svg>
+        {[...nodes.values()].map((node) => (
+          <Box key={node.id} node={node} width={width} routes={routes} chosen={chosen} />
+        ))}
+      </div>
+    </section>
+  );
+}
+
+/** What is blocked is drawn last, on top. */
+function byUrgency(left: TrafficRoute, right: TrafficRoute): number {
+  const rankOf = ({ blocked, calls }: TrafficRoute) => (blocked > 0 ? 2 : Math.sign(calls));
+  return rankOf(left) - rankOf(right);
+}
+
+/** Curves between columns, and straight lines across them. */
+function pathOf(way: readonly Spot[], width: number): string {
+  const bend = (width * (1 - BOX)) / 2;
+  const parts = way.map(({ column, height }, index) => {
+    const [left, right, y] = [column * width, (column + BOX) * width, height * 100];
+    const last = way[index - 1];
+    if (last === undefined) return `M${right} ${y}`;
+    const curve = [(last.column + BOX) * width + bend, last.height * 100, left - bend, y, left, y];
+    return `C${curve.join(" ")}${index < way.length - 1 ? `H${right}` : ""}`;
+  });
+  return parts.join("");
+}
+
+function nameOf({ id }: MapNode): string {
+  return SOURCES[id] ?? oneLine(id);
+}
+
+function Box({ node, width, routes, chosen }: ServiceMapProps & { node: MapNode; width: number }) {
+  const { id, column, height } = node;
+  const isSource = id.startsWith("/");
+  const own = routes.filter((route) => (isSource ? sourceOf(route) : route.to) === id);
+  const total = (name: "calls" | "failed" | "blocked") => sum(own.map((route) => route[name]));
+  const [blocked, failed] = isSource ? [0, 0] : [total("blocked"), total("failed")];
+  return (
+    <a
+      class="users"
+      href={to(["live"], { service: isSource || id === chosen ? undefined : id })}
+      title={nameOf(node)}
+      aria-current={id === chosen}
+      data-state={blocked > 0 ? "failed" : ""}
+      style={{ left: `${column * width}%`, top: `${height * 100}%`, width: `${BOX * width}%` }}
+    >
+      <b>{nameOf(node)}</b>
+      <span class="soft">
+        {total("calls") === 0 ? "idle" : `${formatCount(total("calls"))} / min`}
+        {failed > 0 && `, ${formatCount(failed)} failed`}
+      </span>
+      {blocked > 0 && <span class="toned">{formatCount(blocked)} blocked</span>}
+    </a>
+  );
+}

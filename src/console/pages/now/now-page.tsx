@@ -1,0 +1,125 @@
+import { useRef } from "preact/hooks";
+import type { Outlook } from "#core/api-types/overview";
+import { type ClusterView, getCluster } from "../../api/cluster.ts";
+import { getOutlook, getSummary } from "../../api/summary.ts";
+import { livePause } from "../../frame/neighbours.ts";
+import { place, to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { oneLine, shortenIds } from "../../model/format.ts";
+import { headlineOf, listTroubles } from "../../model/troubles.ts";
+import { Problem, Spoken } from "../../parts/sentence.tsx";
+import { formatMinute } from "../../parts/time.tsx";
+import { describeCluster, PauseNotice } from "../cluster/cluster-page.tsx";
+import { OperationLine } from "../invocations/operation-line.tsx";
+import { FirstStart } from "./first-start.tsx";
+import { HandlerPaces } from "./handler-paces.tsx";
+import { Indexing } from "./indexing.tsx";
+import { River } from "./river.tsx";
+import { TroubleList } from "./trouble-list.tsx";
+import { TroublePanel } from "./trouble-panel.tsx";
+
+const EVERY_MS = 5_000;
+const CHANGES_SHOWN = 6;
+
+/** What happened, what is going on, what comes next; and what needs attention. */
+export function NowPage() {
+  const { value, problem } = useResource("summary", getSummary, livePause).state.value;
+  const cluster = useResource("cluster", getCluster, () => EVERY_MS).state.value.value;
+  const { state, refresh } = useResource("outlook", getOutlook, () => EVERY_MS);
+  const outlook = state.value.value;
+  const as_of = useNodeTime([value?.as_of, outlook?.as_of]);
+  if (value === undefined) return <Problem problem={problem} waitsFor="the summary" isPage />;
+  const { handlers, indexing } = value;
+  const { query } = place.value;
+  const operation = query.get("operation");
+  const troubles = listTroubles({ causes: value.causes, as_of }, outlook?.failing_schedules ?? []);
+  const chosen = troubles.find(({ fingerprint }) => fingerprint === query.get("cause"));
+  const shown = chosen ?? troubles[0];
+  const notices = (
+    <>
+      <Problem problem={problem ?? state.value.problem} />
+      <PauseNotice cluster={cluster} />
+      <Indexing indexing={indexing} />
+    </>
+  );
+  if (handlers.length + troubles.length === 0 && indexing === null) {
+    return <FirstStart>{notices}</FirstStart>;
+  }
+  const isRestWell =
+    outlook !== undefined && cluster !== undefined && describeCluster(cluster).tone === "plain";
+  const { strong, rest, state: tone, lead } = headlineOf(value, troubles, isRestWell);
+  return (
+    <div class="now">
+      <header>
+        <h1>
+          <span class={tone && "toned"} data-state={tone}>
+            {strong}
+          </span>
+          {rest}
+        </h1>
+        <Spoken text={strong} />
+        <p class="lead">{lead}</p>
+        {cluster !== undefined && <ClusterLine cluster={cluster} />}
+      </header>
+      {notices}
+      <River summary={value} outlook={outlook} />
+      {operation !== null && <OperationLine key={operation} id={operation} />}
+      {shown !== undefined && (
+        <div class="split">
+          <TroubleList troubles={troubles} chosen={shown} />
+          <TroublePanel
+            key={shown.fingerprint}
+            trouble={shown}
+            changes={outlook?.changes ?? []}
+            onMark={refresh}
+          />
+          <Changes outlook={outlook} />
+        </div>
+      )}
+      {handlers.length > 0 && <HandlerPaces summary={value} />}
+      {shown === undefined && <Changes outlook={outlook} />}
+    </div>
+  );
+}
+
+/**
+ * The time at the node, whatever the clock of the browser says. Answers stay the same while nothing
+ * happens, and queues grow old meanwhile.
+ */
+function useNodeTime(stamps: readonly (string | undefined)[]): string {
+  const aheadMs = useRef(Number.NEGATIVE_INFINITY);
+  const nowMs = Date.now();
+  const seen = stamps.flatMap((stamp) => (stamp === undefined ? [] : Date.parse(stamp) - nowMs));
+  aheadMs.current = Math.max(aheadMs.current, ...seen);
+  return new Date(nowMs + aheadMs.current).toJSON() ?? "";
+}
+
+function ClusterLine({ cluster }: { readonly cluster: ClusterView }) {
+  const { strong, rest, tone } = describeCluster(cluster);
+  return (
+    <a class={`soft small tone-${tone}`} href={to(["cluster"])}>
+      {/cluster/.test(strong) ? strong : `Cluster: ${strong}`}
+      {rest}
+    </a>
+  );
+}
+
+function Changes({ outlook }: { readonly outlook: Outlook | undefined }) {
+  if (outlook === undefined || outlook.changes.length === 0) return null;
+  return (
+    <section>
+      <h2 class="caption">Recent changes</h2>
+      <ol class="sheet changes">
+        {outlook.changes.slice(0, CHANGES_SHOWN).map(({ at, text, by }) => (
+          <li key={at + text}>
+            <time class="soft" title={at}>
+              {formatMinute(at)}
+            </time>
+            <span class="users">{oneLine(shortenIds(text))}</span>
+            <span class="soft users">{oneLine(by ?? "")}</span>
+          </li>
+        ))}
+      </ol>
+    </section>
+  );
+}

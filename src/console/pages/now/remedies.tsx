@@ -1,0 +1,75 @@
+/** What can be done about a cause. */
+
+import type { OperationBody } from "#core/api-types/bulk";
+import type { Cause } from "#core/api-types/lists";
+import { changeInvocation } from "../../api/calls.ts";
+import { startOperation } from "../../api/operations.ts";
+import { show, to } from "../../frame/place.ts";
+import { formatCount } from "../../model/format.ts";
+import { isCause, type Trouble } from "../../model/troubles.ts";
+import { Deed } from "../../parts/deed.tsx";
+
+function onAll(cause: Cause, body: OperationBody): () => Promise<void> {
+  return async () => show({ operation: (await startOperation({ ...body, show: cause.show })).id });
+}
+
+/** The one step that helps most, for a row of the list. */
+export function Remedy({ trouble }: { readonly trouble: Trouble }) {
+  if (!isCause(trouble)) {
+    return (
+      <a class="button" href={to(["schedules", trouble.name])}>
+        Open schedule
+      </a>
+    );
+  }
+  const { state, held_by } = trouble;
+  if (held_by !== null) {
+    return (
+      <a class="button" href={to(["invocations", held_by])}>
+        See holder
+      </a>
+    );
+  }
+  if (state !== "failing" && state !== "paused") return null;
+  const name = state === "paused" ? "Resume" : "Retry now";
+  return <Deed name={name} run={onAll(trouble, { verb: "resume" })} />;
+}
+
+/** All of them, for the panel. */
+export function Remedies({ cause }: { readonly cause: Cause }) {
+  const { state, count, held_by } = cause;
+  const all = count === 1 ? "it" : `all ${formatCount(count)}`;
+  const resume = onAll(cause, { verb: "resume" });
+  return (
+    <>
+      {state === "failing" && (
+        <>
+          <Deed name={`Retry ${all} now`} run={resume} />
+          <Deed name={`Pause ${all}`} run={onAll(cause, { verb: "pause" })} />
+        </>
+      )}
+      {state === "paused" && <Deed name={`Resume ${all}`} run={resume} />}
+      {(state === "paused" || state === "waiting") && (
+        <Deed
+          name="Resume elsewhere"
+          warning="They continue on the latest deployment, which has to take the same steps so far."
+          run={onAll(cause, { verb: "resume", deployment: "latest" })}
+        />
+      )}
+      {state === "failed" && (
+        <Deed
+          name={`Restart ${all}`}
+          warning="Each starts again as a new run, and repeats all of its steps."
+          run={onAll(cause, { verb: "restart-as-new", at_most: count })}
+        />
+      )}
+      {held_by !== null && (
+        <Deed
+          name="Cancel the holder"
+          warning="It ends, and so do the calls it waits for. The queue then moves on."
+          run={() => changeInvocation(held_by, "cancel")}
+        />
+      )}
+    </>
+  );
+}

@@ -1,0 +1,193 @@
+import { useSignal } from "@preact/signals";
+import type { Cause } from "#core/api-types/lists";
+import type { Change } from "#core/api-types/overview";
+import { listInvocations } from "../../api/invocations.ts";
+import { markKnown } from "../../api/summary.ts";
+import { flip } from "../../frame/flip.ts";
+import { takeFocus } from "../../frame/focus.ts";
+import { show, to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { counted, formatAge, formatCount, oneLine, visible } from "../../model/format.ts";
+import { nameOfRun } from "../../model/payload-pairs.ts";
+import { changeBefore, describeTrend, isCause, type Trouble } from "../../model/troubles.ts";
+import { Deed } from "../../parts/deed.tsx";
+import { Refused } from "../../parts/refused.tsx";
+import { Ago, now, Time } from "../../parts/time.tsx";
+import { ExampleRun } from "./example-run.tsx";
+import { Remedies } from "./remedies.tsx";
+import { linkOf, stateOf, Title } from "./trouble-list.tsx";
+
+interface TroublePanelProps {
+  readonly trouble: Trouble;
+  readonly changes: readonly Change[];
+  readonly onMark: () => void;
+}
+
+const AFFECTED_SHOWN = 3;
+const AFFECTED_EVERY_MS = 30_000;
+const NOTE_LENGTH_MAX = 500;
+const DOES = {
+  failing: ["keeps failing", "keep failing"],
+  paused: ["is paused", "are paused"],
+  failed: ["failed in the last 24 hours", "failed in the last 24 hours"],
+  queued: ["is queued for this key", "are queued for this key"],
+  waiting: ["has lost its deployment", "have lost their deployment"],
+};
+
+/** The chosen cause: since when, after which change, who is affected, and what can be done. */
+export function TroublePanel({ trouble, changes, onMark }: TroublePanelProps) {
+  const cause = isCause(trouble) ? trouble : undefined;
+  const [error, next, example] = isCause(trouble)
+    ? [trouble.message, trouble.next_try_at, trouble.held_by ?? trouble.ids[0] ?? null]
+    : [trouble.reason, trouble.next_at, trouble.invocation];
+  const { since, known } = trouble;
+  const change = changeBefore(trouble, changes);
+  return (
+    <aside aria-label="Selected cause" data-state={stateOf(trouble)}>
+      <h2 class="caption">Cause</h2>
+      <div class="sheet detail">
+        <h3 class="title users">
+          <Title of={trouble} />
+        </h3>
+        <p class="soft users">
+          {isCause(trouble)
+            ? `${counted(trouble.count, "run")} ${DOES[trouble.state][Number(trouble.count > 1)]}`
+            : `${counted(trouble.failures_in_row, "call")} failed in a row`}
+          {typeof cause?.step === "string" && (
+            <>
+              {" at step "}
+              <b>{oneLine(cause.step, 60)}</b>
+            </>
+          )}
+          .
+        </p>
+        {error !== null && <p class="excerpt users">{visible(error)}</p>}
+        <dl class="pairs">
+          {known !== undefined && (
+            <>
+              <dt>Known</dt>
+              <dd class="users">
+                {visible(known.note)}{" "}
+                <span class="soft">
+                  {known.by !== null && `${oneLine(known.by)}, `}
+                  <Ago at={known.at} />
+                </span>
+              </dd>
+            </>
+          )}
+          <dt>Since</dt>
+          <dd>
+            <Time at={since} />,{" "}
+            <span class="soft">
+              <Ago at={since} />
+            </span>
+          </dd>
+          <dt>Just before</dt>
+          {change === undefined ? (
+            <dd class="soft">no change on record in the hour before</dd>
+          ) : (
+            <dd class="users">
+              <b>{formatAge(Date.parse(since) - Date.parse(change.at))} earlier:</b>{" "}
+              {oneLine(change.text)}
+            </dd>
+          )}
+          {cause !== undefined && (
+            <>
+              <dt>Affects</dt>
+              <Affected cause={cause} />
+              <dt>Trend</dt>
+              <dd>{describeTrend(cause)}</dd>
+            </>
+          )}
+          {next !== null && (
+            <>
+              <dt>Next try</dt>
+              <dd>{Date.parse(next) > now.value ? <Ago at={next} /> : "now"}</dd>
+            </>
+          )}
+        </dl>
+        {example !== null && (
+          <ExampleRun trouble={trouble} id={example} isHolder={cause?.state === "queued"} />
+        )}
+        <div class="buttons">
+          {cause !== undefined && <Remedies cause={cause} />}
+          <a class="button" href={linkOf(trouble)}>
+            {cause === undefined ? "Open schedule" : "Show the runs"}
+          </a>
+          <Note trouble={trouble} onMark={onMark} />
+        </div>
+      </div>
+    </aside>
+  );
+}
+
+function Affected({ cause: { show: words, count } }: { readonly cause: Cause }) {
+  const load = (signal: AbortSignal) =>
+    listInvocations({ show: words, limit: AFFECTED_SHOWN, about: true }, signal);
+  const list = useResource(words, load, () => AFFECTED_EVERY_MS).state.value.value;
+  const rows = list?.invocations ?? [];
+  return (
+    <dd class="users">
+      {rows.map((row) => (
+        <a key={row.id} class="tag" href={to(["invocations", row.id])}>
+          {oneLine(nameOfRun(row), 32)}
+        </a>
+      ))}
+      {list !== undefined && count > rows.length && (
+        <span class="soft">and&nbsp;{formatCount(count - rows.length)}&nbsp;more</span>
+      )}
+    </dd>
+  );
+}
+
+function Note({ trouble: { fingerprint, known }, onMark }: Omit<TroublePanelProps, "changes">) {
+  const isOpen = useSignal(false);
+  const problem = useSignal<unknown>(undefined);
+  const mark = async (note: string | undefined): Promise<void> => {
+    // It moves in the list, and stays selected.
+    show({ cause: fingerprint });
+    await markKnown(fingerprint, note);
+    isOpen.value = false;
+    onMark();
+  };
+  if (known !== undefined) return <Deed name="Remove the mark" run={() => mark(undefined)} />;
+  if (!isOpen.value) {
+    const open = (): void => {
+      // Another cause may come to the top while the note is written.
+      show({ cause: fingerprint });
+      flip(isOpen);
+    };
+    return (
+      <button type="button" onClick={open}>
+        Mark as known…
+      </button>
+    );
+  }
+  return (
+    <form
+      class="buttons note"
+      onSubmit={(event) => {
+        event.preventDefault();
+        mark(String(new FormData(event.currentTarget).get("note"))).catch((error: unknown) => {
+          problem.value = error;
+        });
+      }}
+    >
+      <input
+        name="note"
+        aria-label="Note"
+        placeholder="A note for everyone, kept for 30 days"
+        required
+        maxLength={NOTE_LENGTH_MAX}
+        ref={takeFocus}
+      />
+      <button type="submit" class="main">
+        Mark as known
+      </button>
+      <button type="button" onClick={() => flip(isOpen)}>
+        Cancel
+      </button>
+      <Refused why={problem.value} />
+    </form>
+  );
+}

@@ -1,0 +1,52 @@
+import type { ObjectView } from "#core/api-types/views";
+import { printWord } from "#core/filter-words/index";
+import type { ObjectName } from "../../api/objects.ts";
+import { to } from "../../frame/place.ts";
+import { formatCount, oneLine } from "../../model/format.ts";
+import { Mark } from "../../parts/mark.tsx";
+
+/** The list of runs has the later ones. */
+const SHOWN = 5;
+
+interface KeyLineProps {
+  readonly object: ObjectView;
+  /** The run whose page it is. */
+  readonly own?: string;
+}
+
+/** Filter words for the runs of an object. */
+export function wordsFor({ service, key, scope }: ObjectName): string {
+  const words = `${printWord("service", [service])} ${printWord("key", [key])}`;
+  return scope === null ? words : `${words} ${printWord("scope", [scope])}`;
+}
+
+/** Who holds a key, and who waits for it. */
+export function KeyLine({ object, own }: KeyLineProps) {
+  const { holder, queue, waiting } = object;
+  const shown = queue.slice(0, SHOWN);
+  const show = `queued ${wordsFor(object)}`;
+  const link = ({ id, handler }: { readonly id: string; readonly handler: string }) =>
+    id === own ? <b>this run</b> : <a href={to(["invocations", id])}>{oneLine(handler, 80)}</a>;
+  return (
+    <ol class="key-line">
+      {holder !== null && (
+        <li>
+          <Mark state={holder.state ?? "running"} /> {link(holder)} holds it
+          {holder.state !== null && <span class="soft">, and is {holder.state}</span>}
+        </li>
+      )}
+      {shown.map((queued, index) => (
+        <li key={queued.kind === "invocation" ? queued.id : index}>
+          <Mark state="queued" />{" "}
+          {queued.kind === "invocation" ? link(queued) : "a change of the state"}
+          <span class="soft"> {index === 0 ? "is next" : `is number ${index + 1}`}</span>
+        </li>
+      ))}
+      {waiting > shown.length && (
+        <li>
+          <a href={to(["invocations"], { show })}>and {formatCount(waiting - shown.length)} more</a>
+        </li>
+      )}
+    </ol>
+  );
+}

@@ -1,0 +1,132 @@
+import { useSignal } from "@preact/signals";
+import { isJson, layOutJson, splitObject } from "#base/json-text";
+import { isSegment } from "#base/url-path";
+import type { ObjectView, StateValue } from "#core/api-types/views";
+import { addressOf } from "../../api/client.ts";
+import { changeState } from "../../api/objects.ts";
+import { flip } from "../../frame/flip.ts";
+import { counted, formatBytes, visible } from "../../model/format.ts";
+import { Deed } from "../../parts/deed.tsx";
+import { JsonEditor } from "../../parts/json-editor.tsx";
+import { PayloadView } from "../../parts/payload.tsx";
+import { ValueEditor } from "./value-editor.tsx";
+
+interface StateTableProps {
+  readonly object: ObjectView;
+  readonly onChange: () => void;
+}
+
+/** The state of an object, value by value; a change never overwrites another one. */
+export function StateTable({ object, onChange }: StateTableProps) {
+  const { state, state_bytes, has_more_state } = object;
+  const adds = useSignal(false);
+  const isInLine = useSignal(false);
+  const hear = (isWritten: boolean): void => {
+    isInLine.value = !isWritten;
+    onChange();
+  };
+  return (
+    <>
+      <p class="heading">
+        <span class="soft">
+          {state.length === 0
+            ? "Nothing is stored under this key."
+            : `${counted(state.length, "value")}, ${formatBytes(state_bytes)}`}
+        </span>
+        <button type="button" onClick={() => flip(adds)}>
+          Add a value
+        </button>
+      </p>
+      {adds.value && (
+        <JsonEditor
+          label="New values"
+          value={{ name: "value" }}
+          action="Add"
+          save={async (value) => {
+            const [first, ...others] = splitObject(value.text);
+            if (first === undefined || others.length > 0) {
+              throw new Error("Add one value at a time");
+            }
+            const [name, added] = first;
+            if (state.some((each) => each.name === name)) {
+              throw new Error(`There is a value called ${name}: change that one`);
+            }
+            const isWritten = await changeState(object, name, layOutJson(added));
+            adds.value = false;
+            hear(isWritten);
+          }}
+        />
+      )}
+      {isInLine.value && (
+        <p role="status">
+          The change waits in line for the key. It is written then, unless the state has changed.
+        </p>
+      )}
+      <dl class="state">
+        {state.map((value) => (
+          <Value key={value.name} value={value} object={object} hear={hear} />
+        ))}
+      </dl>
+      {has_more_state && <p class="soft">There is more; SQL shows all of it.</p>}
+    </>
+  );
+}
+
+interface ValueProps {
+  readonly object: ObjectView;
+  readonly value: StateValue;
+  /** Hears of a change, and whether it is written already. */
+  readonly hear: (isWritten: boolean) => void;
+}
+
+function Value({ value, object, hear }: ValueProps) {
+  const { name, value: text, bytes, is_text, is_whole } = value;
+  /** The object as it was when editing began: its version has to be the same when it is saved. */
+  const edited = useSignal<ObjectView | undefined>(undefined);
+  const path = ["stet", "objects", object.service, object.key, "state", name];
+  const file = path.every(isSegment)
+    ? { href: addressOf(path, { scope: object.scope ?? undefined }), name: "state" }
+    : undefined;
+  const canChange = is_text && is_whole && isJson(text);
+  const seen = edited.value;
+  return (
+    <div>
+      <dt class="users">
+        <b>{visible(name)}</b>
+        <span class="buttons">
+          <button
+            type="button"
+            disabled={!canChange}
+            title={!canChange ? "Only short JSON values can be changed here" : undefined}
+            onClick={() => {
+              edited.value = seen === undefined ? object : undefined;
+            }}
+          >
+            {seen === undefined ? "Change" : "Leave it"}
+          </button>
+          <Deed
+            name="Remove"
+            warning="Handlers will no longer find it."
+            run={async () => {
+              hear(await changeState(object, name, null));
+            }}
+          />
+        </span>
+      </dt>
+      <dd>
+        {seen === undefined ? (
+          <PayloadView payload={{ text, byteCount: bytes, isWhole: is_whole }} file={file} />
+        ) : (
+          <ValueEditor
+            object={seen}
+            name={name}
+            onSaved={(isWritten) => {
+              edited.value = undefined;
+              hear(isWritten);
+            }}
+          />
+        )}
+      </dd>
+    </div>
+  );
+}

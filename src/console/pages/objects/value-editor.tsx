@@ -1,0 +1,90 @@
+import { useSignal } from "@preact/signals";
+import { layOutJson, readJsonText } from "#base/json-text";
+import type { ObjectView } from "#core/api-types/views";
+import { Refusal } from "../../api/client.ts";
+import { changeState, getWholeObject } from "../../api/objects.ts";
+import { flip } from "../../frame/flip.ts";
+import { takeFocus } from "../../frame/focus.ts";
+import { Form } from "../../parts/form.tsx";
+import { SideBySide } from "../../parts/side-by-side.tsx";
+
+interface ValueEditorProps {
+  /** As it was when editing began. */
+  readonly object: ObjectView;
+  readonly name: string;
+  /** @param isWritten false if the change waits in line for the key */
+  readonly onSaved: (isWritten: boolean) => void;
+}
+
+const STATE_CHANGED = 409;
+const ROWS_MAX = 24;
+
+/** Changes a value in two steps: write it, then see it beside the old one and save. */
+export function ValueEditor({ object, name, onSaved }: ValueEditorProps) {
+  const seen = useSignal(object);
+  const text = useSignal(print(object, name));
+  const isReviewed = useSignal(false);
+  const hasChanged = useSignal(false);
+  const old = print(seen.value, name);
+  const save = async (): Promise<void> => {
+    const value = layOutJson(readJsonText(text.value).text);
+    try {
+      onSaved(await changeState(seen.value, name, value));
+    } catch (error) {
+      if (!(error instanceof Refusal) || error.status !== STATE_CHANGED) throw error;
+      seen.value = await getWholeObject(object);
+      hasChanged.value = true;
+    }
+  };
+  const review = (): void => {
+    text.value = layOutJson(readJsonText(text.value).text, 2);
+    isReviewed.value = true;
+  };
+  return (
+    <Form
+      class="editor"
+      action={isReviewed.value ? "Save" : "Compare, then save"}
+      isReady={!isReviewed.value || old !== text.value}
+      send={isReviewed.value ? save : review}
+      others={
+        isReviewed.value && (
+          <button type="button" onClick={() => flip(isReviewed)}>
+            Go on editing
+          </button>
+        )
+      }
+    >
+      {hasChanged.value && (
+        <p class="tone-failing" role="alert">
+          The state has changed meanwhile, and nothing was written. This is how it is now, beside
+          yours.
+        </p>
+      )}
+      {isReviewed.value ? (
+        <SideBySide old={old} next={text.value} titles={["Now", "Yours"]} />
+      ) : (
+        <textarea
+          ref={takeFocus}
+          aria-label={`New value of ${name}`}
+          spellcheck={false}
+          rows={Math.min(ROWS_MAX, text.peek().split("\n").length + 1)}
+          value={text}
+          onInput={(event) => {
+            text.value = event.currentTarget.value;
+          }}
+        />
+      )}
+    </Form>
+  );
+}
+
+/** Empty if there is no such value any more. */
+function print({ state }: ObjectView, name: string): string {
+  const value = state.find((each) => each.name === name)?.value;
+  if (value === undefined) return "";
+  try {
+    return layOutJson(readJsonText(value).text, 2);
+  } catch {
+    return value;
+  }
+}

@@ -1,0 +1,60 @@
+import type { ComponentChildren } from "preact";
+import { readJsonText } from "#base/json-text";
+import type { CompleteBody, WaitingFor } from "#core/api-types/views";
+import { completeWait } from "../../api/calls.ts";
+import { takeFocus } from "../../frame/focus.ts";
+import { Form } from "../../parts/form.tsx";
+
+/** Gives a run what it waits for, or tells it that this will not come. */
+export function CompleteWait({ id, wait }: { readonly id: string; readonly wait: WaitingFor }) {
+  if (wait.kind !== "awakeable" && wait.kind !== "promise") return null;
+  const what =
+    wait.kind === "awakeable" ? { awakeable: wait.awakeable } : { promise: wait.promise };
+  const send: ResultFormProps["send"] = (result) => completeWait(id, { ...what, ...result });
+  return <ResultForm action="Resolve" failing="Reject" send={send} />;
+}
+
+interface ResultFormProps {
+  /** On the buttons that send a value, and a failure. */
+  readonly action: string;
+  readonly failing: string;
+  /** What the field begins with, in a form that was asked for: it takes the focus. */
+  readonly first?: string;
+  readonly send: (result: Pick<CompleteBody, "value" | "failure">) => Promise<unknown>;
+  readonly others?: ComponentChildren;
+  /** What will happen. */
+  readonly children?: ComponentChildren;
+}
+
+/** A value or a failure, entered by hand. */
+export function ResultForm({ action, failing, first, send, others, children }: ResultFormProps) {
+  const read = async (text: (name: string) => string): Promise<void> => {
+    const value = text("value").trim();
+    if (text("ends") === "reject") await send({ failure: value || "rejected by an operator" });
+    else if (value !== "") await send({ value: readJsonText(value) });
+    else throw new Error("Nothing was sent: write the value first, null if there is none.");
+  };
+  const buttons = (
+    <>
+      <button type="submit" class="grave" name="ends" value="reject">
+        {failing}
+      </button>
+      {others}
+    </>
+  );
+  return (
+    <Form class="form" action={action} send={read} others={buttons}>
+      {children !== undefined && <p class="users">{children}</p>}
+      <label>
+        Its value as JSON, or why it is rejected
+        <textarea
+          ref={first === undefined ? null : takeFocus}
+          name="value"
+          rows={Math.min(12, (first ?? "").split("\n").length + 2)}
+          spellcheck={false}
+          defaultValue={first ?? ""}
+        />
+      </label>
+    </Form>
+  );
+}

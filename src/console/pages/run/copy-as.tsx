@@ -1,0 +1,79 @@
+import { useSignal } from "@preact/signals";
+import { useRef } from "preact/hooks";
+import { isJson } from "#base/json-text";
+import type { InvocationView } from "#core/api-types/views";
+import { ENDED } from "#core/filter-words/index";
+import { getIngress } from "../../api/calls.ts";
+import { getPayload } from "../../api/run.ts";
+import { copyText } from "../../frame/copy.ts";
+import { to } from "../../frame/place.ts";
+import { type Call, printCurl, printTypeScript } from "../../model/print-call.ts";
+
+/** Longer ones are no part of a command. */
+const INPUT_BYTES_MAX = 20_000;
+
+/** Takes a run elsewhere: its call for a shell or a program, or all of it as text. */
+export function CopyAs({ run }: { readonly run: InvocationView }) {
+  const menu = useRef<HTMLDetailsElement>(null);
+  const said = useSignal("");
+  const copy = async (name: string, print: () => Promise<string> | string): Promise<void> => {
+    try {
+      await copyText(await print());
+      said.value = `Copied for ${name}`;
+    } catch (error) {
+      said.value = (error as Error).message;
+    }
+    menu.current?.removeAttribute("open");
+  };
+  const ways = [
+    { name: "curl", print: async () => printCurl(await readCall(run)) },
+    { name: "stet", print: () => commandFor(run) },
+    { name: "TypeScript", print: async () => printTypeScript(await readCall(run)) },
+  ];
+  return (
+    <span class="deed">
+      <details
+        class="menu"
+        ref={menu}
+        onKeyDown={(event) => {
+          if (event.key !== "Escape") return;
+          event.stopPropagation();
+          event.currentTarget.removeAttribute("open");
+        }}
+      >
+        <summary>Copy as</summary>
+        <div>
+          {ways.map(({ name, print }) => (
+            <button key={name} type="button" class="plain" onClick={() => void copy(name, print)}>
+              {name}
+            </button>
+          ))}
+          <a href={to(["invocations", run.id], { plain: "yes" })}>text</a>
+        </div>
+      </details>
+      <span class="soft users" role="status">
+        {said.value}
+      </span>
+    </span>
+  );
+}
+
+async function readCall(run: InvocationView): Promise<Call> {
+  const [ingress, bytes] = await Promise.all([getIngress(), getPayload(run.id, 0, "result")]);
+  const text = textOf(bytes);
+  const file = `${run.id}-0-result.${text === undefined ? "bin" : isJson(text) ? "json" : "txt"}`;
+  return { ...run, ingress, file, input: bytes.length > INPUT_BYTES_MAX ? undefined : text };
+}
+
+function textOf(bytes: Uint8Array): string | undefined {
+  try {
+    return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Repeats what has ended; shows what has not. */
+function commandFor({ id, state }: InvocationView): string {
+  return `stet invocations ${ENDED.includes(state) ? "restart-as-new" : "describe"} ${id}`;
+}

@@ -1,0 +1,158 @@
+import { type Signal, useSignal } from "@preact/signals";
+import { useEffect, useMemo, useRef } from "preact/hooks";
+import type { InvocationView } from "#core/api-types/views";
+import { type CalledRuns, readCalledRuns } from "../../api/called-runs.ts";
+import { to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { layOut } from "../../model/axis.ts";
+import { busyTimes, criticalFlames, type Flame, layOutFlames, within } from "../../model/flames.ts";
+import { counted, formatCount, formatDuration, oneLine } from "../../model/format.ts";
+import type { Step } from "../../model/step.ts";
+import { useCanvas } from "../../parts/canvas.ts";
+import { Problem } from "../../parts/sentence.tsx";
+import { drawFlames, ROW_PIXELS } from "./draw-flames.ts";
+import { openRun, useFlameKeys, type Zoom } from "./flame-keys.ts";
+import { TimeMarks } from "./time-marks.tsx";
+
+const EVERY_MS = 3_000;
+/** Called runs that are read at first. */
+const RUNS = 200;
+
+interface FlamesProps {
+  readonly run: InvocationView;
+  readonly steps: readonly Step[];
+}
+
+/** A run with all that it called, over time: each call has its steps below it. */
+export function Flames({ run, steps }: FlamesProps) {
+  const width = useSignal(0);
+  const chosen = useSignal(-1);
+  const zoom = useSignal<Zoom>(undefined);
+  const { state, readOn } = useCalledRuns(run, steps, zoom);
+  const { value, problem } = state.value;
+  const originMs = Date.parse(run.started_at ?? run.created_at);
+  const flames = useMemo(() => {
+    const untilMs = run.ended_at === null ? Date.now() : Date.parse(run.ended_at);
+    return layOutFlames(run.id, steps, value?.called ?? new Map(), untilMs);
+  }, [run, steps, value]);
+  const axis = useMemo(() => {
+    const endMs = flames.reduce((last, flame) => Math.max(last, flame.endMs), originMs + 1);
+    const shown = zoom.value ?? { startMs: originMs, endMs };
+    const busy = busyTimes(flames, shown.startMs, shown.endMs);
+    // Waiting alone is what there is to see, until it is known who worked meanwhile.
+    const folds = busy.some((each) => each.works && each.endMs > each.startMs);
+    return layOut(busy, { width: width.value, originMs, folds });
+  }, [flames, width.value, zoom.value]);
+  const visible = useMemo(() => within(flames, zoom.value), [flames, zoom.value]);
+  const critical = useMemo(() => criticalFlames(flames), [flames]);
+  const one = flames[chosen.value];
+  const draw = (canvas: HTMLCanvasElement): void => {
+    width.value = canvas.clientWidth;
+    drawFlames(canvas, visible, { axis, chosen: one, critical });
+  };
+  const canvas = useCanvas(draw, [visible, axis, one]);
+  const open = (): void => openRun(one);
+  useFlameKeys(flames, chosen, zoom);
+  const pick = (event: MouseEvent): void => {
+    const row = Math.floor(event.offsetY / ROW_PIXELS);
+    const found = visible.findLast((each) => {
+      const left = axis.x(each.startMs);
+      const right = Math.max(left + 4, axis.x(each.endMs));
+      return each.row === row && event.offsetX >= left && event.offsetX <= right;
+    });
+    chosen.value = found === undefined ? -1 : flames.indexOf(found);
+  };
+  const rows = flames.reduce((most, { row }) => Math.max(most, row + 1), 1);
+  return (
+    <section class="sheet detail flames" aria-label="Flames" aria-busy={value === undefined}>
+      <Problem problem={problem} />
+      <p role="status">{one === undefined ? <Help /> : <About flame={one} sinceMs={originMs} />}</p>
+      <div class="times">
+        <TimeMarks axis={axis} />
+      </div>
+      <canvas
+        ref={canvas}
+        aria-hidden="true"
+        style={{ height: `${rows * ROW_PIXELS}px` }}
+        onClick={pick}
+        onDblClick={open}
+      />
+      {value !== undefined && <Rest runs={value} readOn={readOn} />}
+    </section>
+  );
+}
+
+/** Reads what a run has called, and goes on while it runs or more is asked for. */
+function useCalledRuns(run: InvocationView, steps: readonly Step[], zoom: Signal<Zoom>) {
+  const latest = useRef({ run, steps });
+  latest.current = { run, steps };
+  const found = useRef<CalledRuns | undefined>(undefined);
+  const runsMax = useRef(RUNS);
+  const { state, refresh } = useResource(
+    run.id,
+    async (signal) => {
+      const isInView = (call: Step) => within([spanOf(call)], zoom.peek()).length > 0;
+      const options = { known: found.current, runsMax: runsMax.current, isInView, signal };
+      found.current = await readCalledRuns(latest.current.steps, options);
+      return found.current;
+    },
+    () => (latest.current.run.ended_at === null ? EVERY_MS : undefined),
+  );
+  const readOn = (): void => {
+    runsMax.current += RUNS;
+    refresh();
+  };
+  // The view is closer now: what is in it comes first.
+  useEffect(() => {
+    if (zoom.value !== undefined && (found.current?.leftCount ?? 0) > 0) readOn();
+  }, [zoom.value]);
+  return { state, readOn };
+}
+
+interface RestProps {
+  readonly runs: CalledRuns;
+  readonly readOn: () => void;
+}
+
+/** What is not shown, and why. */
+function Rest({ runs: { called, leftCount, lostCount }, readOn }: RestProps) {
+  return (
+    <>
+      {leftCount > 0 && (
+        <p class="buttons">
+          Of the called runs, {formatCount(called.size)} are shown, and {formatCount(leftCount)} or
+          more are not.
+          <button type="button" onClick={readOn}>
+            Show {RUNS} more
+          </button>
+        </p>
+      )}
+      {lostCount > 0 && (
+        <p class="soft">{counted(lostCount, "called run")} cannot be shown: no steps are kept.</p>
+      )}
+    </>
+  );
+}
+
+function spanOf({ startMs, endMs = Number.POSITIVE_INFINITY }: Step) {
+  return { startMs, endMs };
+}
+
+function Help() {
+  return (
+    <span class="soft">
+      Blue is the critical path. Arrows choose a step, Enter opens its run, + and - change the time.
+    </span>
+  );
+}
+
+function About({ flame, sinceMs }: { readonly flame: Flame; readonly sinceMs: number }) {
+  const { step, runId, startMs, endMs } = flame;
+  return (
+    <>
+      <span class="soft">{step.kind}</span> <b class="users">{oneLine(step.name, 100)}</b>{" "}
+      {formatDuration(endMs - startMs)}, after {formatDuration(startMs - sinceMs)}.{" "}
+      <a href={to(["invocations", step.calledId ?? runId])}>Open its run</a>
+    </>
+  );
+}

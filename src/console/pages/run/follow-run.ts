@@ -1,0 +1,170 @@
+import { type Signal, useSignal } from "@preact/signals";
+import { useEffect } from "preact/hooks";
+import type { ChangeEvents, InvocationView } from "#core/api-types/views";
+import { ENDED } from "#core/filter-words/index";
+import { followChanges } from "../../api/changes.ts";
+import { isForbidden, isPointless } from "../../api/client.ts";
+import {
+  findExample,
+  getInvocation,
+  getJournal,
+  getWholeJournal,
+  type Journal,
+} from "../../api/run.ts";
+import { type Heard, useAge } from "../../frame/age.tsx";
+import { isCrowded } from "../../frame/neighbours.ts";
+import { readSteps } from "../../model/read-steps.ts";
+import type { Step } from "../../model/step.ts";
+
+export interface FollowedRun {
+  readonly run: InvocationView | undefined;
+  readonly journal: Journal | undefined;
+  /** What the latest finished run of the handler did after as many steps. */
+  readonly example: { readonly id: string; readonly steps: readonly Step[] } | undefined;
+  readonly problem: string | undefined;
+}
+
+const NOTHING: FollowedRun = {
+  run: undefined,
+  journal: undefined,
+  example: undefined,
+  problem: undefined,
+};
+const RETRY_MS = 2_000;
+const HIDDEN: Journal = { steps: [], length: 0, next: null, attempts: [], isHidden: true };
+
+function hideRefused(error: unknown): Journal {
+  if (isForbidden(error)) return HIDDEN;
+  throw error;
+}
+
+/** Loads a run and goes on with it, step by step, until it has ended. */
+export function useRun(id: string): Signal<FollowedRun> {
+  const state = useSignal<FollowedRun>(NOTHING);
+  const heard = useSignal<Heard | undefined>(undefined);
+  useAge(heard);
+  useEffect(() => {
+    state.value = NOTHING;
+    const follower = new RunFollower(id, (change) => {
+      state.value = { ...state.peek(), ...change };
+      const { run, problem } = state.peek();
+      const is = problem !== undefined ? "stale" : run?.ended_at === null ? "live" : "read";
+      heard.value = run && { atMs: is === "stale" ? Date.parse(run.as_of) : Date.now(), is };
+    });
+    return () => follower.close();
+  }, [id]);
+  return state;
+}
+
+class RunFollower {
+  readonly #id: string;
+  readonly #tell: (change: Partial<FollowedRun>) => void;
+  readonly #closing = new AbortController();
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #exampleTimer: ReturnType<typeof setTimeout> | undefined;
+  #unfollow: (() => void) | undefined;
+  #journal: Journal | undefined;
+  #tries: number | null = null;
+  #usual: Pick<InvocationView, "usual"> = {};
+
+  constructor(id: string, tell: (change: Partial<FollowedRun>) => void) {
+    this.#id = id;
+    this.#tell = (change) => {
+      if (!this.#closing.signal.aborted) tell(change);
+    };
+    void this.#load(true);
+  }
+
+  close(): void {
+    this.#closing.abort();
+    this.#unfollow?.();
+    clearTimeout(this.#timer);
+    clearTimeout(this.#exampleTimer);
+  }
+
+  /** @param follows false if changes cannot be followed: then it is loaded again and again */
+  async #load(follows: boolean): Promise<void> {
+    const { signal } = this.#closing;
+    let isOver = false;
+    try {
+      const [run, journal] = await Promise.all([
+        getInvocation(this.#id, signal),
+        this.#journal === HIDDEN ? HIDDEN : getWholeJournal(this.#id, signal).catch(hideRefused),
+      ]);
+      isOver = ENDED.includes(run.state);
+      this.#journal = journal;
+      this.#tries = run.tries;
+      this.#usual = run.usual === undefined ? {} : { usual: run.usual };
+      this.#tell({ run, journal, problem: undefined });
+      // A page can do without it.
+      if (!isOver && journal !== HIDDEN) void this.#loadExample(run);
+    } catch (error) {
+      this.#tell({ problem: (error as Error).message });
+      if (!isPointless(error)) this.#again(follows);
+      return;
+    }
+    if (isOver || signal.aborted) return;
+    // A stream would keep a connection for itself.
+    if (follows && !isCrowded() && this.#journal !== HIDDEN) this.#follow();
+    else this.#again(follows);
+  }
+
+  #again(follows: boolean): void {
+    if (this.#closing.signal.aborted) return;
+    this.#timer = setTimeout(() => void this.#load(follows), RETRY_MS);
+  }
+
+  async #loadExample(run: InvocationView): Promise<void> {
+    const { signal } = this.#closing;
+    const id = await findExample(run, signal).catch(() => undefined);
+    if (id === undefined || signal.aborted) return;
+    if (id === "later") {
+      clearTimeout(this.#exampleTimer);
+      this.#exampleTimer = setTimeout(() => void this.#loadExample(run), RETRY_MS);
+      return;
+    }
+    const journal = await getJournal(id, 0, signal).catch(() => undefined);
+    if (journal !== undefined) this.#tell({ example: { id, steps: journal.steps } });
+  }
+
+  #follow(): void {
+    this.#unfollow?.();
+    this.#unfollow = followChanges(
+      { invocation: this.#id },
+      {
+        invocation: (run: ChangeEvents["invocation"]) => this.#hearRun(run),
+        steps: ({ length, steps }: ChangeEvents["steps"]) => {
+          this.#merge(length, readSteps(steps));
+        },
+        reload: () => void this.#load(true),
+      },
+      () => this.#again(false),
+    );
+  }
+
+  #hearRun(run: InvocationView): void {
+    this.#tell({ run: { ...run, ...this.#usual }, problem: undefined });
+    if (run.tries === this.#tries && !ENDED.includes(run.state)) return;
+    this.#tries = run.tries;
+    // Attempts that failed are told with the journal; its last part is enough.
+    const from = this.#journal?.length ?? 0;
+    getJournal(this.#id, from, this.#closing.signal).then(
+      ({ attempts }) => {
+        if (this.#journal === undefined) return;
+        this.#journal = { ...this.#journal, attempts };
+        this.#tell({ journal: this.#journal });
+      },
+      () => undefined,
+    );
+  }
+
+  #merge(length: number, changed: readonly Step[]): void {
+    const known = this.#journal;
+    if (known === undefined) return;
+    const byIndex = new Map(known.steps.map((step) => [step.index, step]));
+    for (const step of changed) byIndex.set(step.index, step);
+    const steps = [...byIndex.values()].sort((left, right) => left.index - right.index);
+    this.#journal = { ...known, steps, length };
+    this.#tell({ journal: this.#journal });
+  }
+}

@@ -1,0 +1,43 @@
+import type { InvocationView } from "#core/api-types/views";
+import { getSummary } from "../../api/summary.ts";
+import { to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { oneLine } from "../../model/format.ts";
+import { mostOpen, PaceRow, PaceTable } from "../now/handler-paces.tsx";
+import { showsDay } from "../now/river.tsx";
+
+const EVERY_MS = 15_000;
+const SHOWN = 6;
+
+/** Is it only this run? How its handler does, and the others of its service. */
+export function HandlerContext({ run: { service, handler } }: { readonly run: InvocationView }) {
+  const summary = useResource(
+    "summary",
+    (signal) => getSummary(signal),
+    () => EVERY_MS,
+  ).state.value.value;
+  const all = summary?.handlers.filter((each) => each.service === service) ?? [];
+  if (summary === undefined || all.length === 0) return null;
+  const shown = all
+    .sort((left, right) => Number(right.handler === handler) - Number(left.handler === handler))
+    .slice(0, SHOWN);
+  const scale = { top: mostOpen(shown), isDay: showsDay(summary) };
+  return (
+    <section>
+      <h2 class="caption users">
+        {oneLine(service, 60)}, last {scale.isDay ? "24 hours" : "hour"}
+      </h2>
+      <PaceTable>
+        <tbody>
+          {shown.map((each) => (
+            <PaceRow key={each.handler} of={each} isChosen={each.handler === handler} {...scale}>
+              <a href={to(["services", service], { steps: each.handler })}>
+                {oneLine(each.handler)}
+              </a>
+            </PaceRow>
+          ))}
+        </tbody>
+      </PaceTable>
+    </section>
+  );
+}

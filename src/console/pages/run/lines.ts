@@ -1,0 +1,181 @@
+/** Rows of the table of steps: what happened, what is awaited, and what came next last time. */
+import type { FailedAttempt, WaitingFor } from "#core/api-types/views";
+import { stepAsOf } from "../../model/moments.ts";
+import { printTarget } from "../../model/read-steps.ts";
+import type { Step } from "../../model/step.ts";
+
+export interface Line {
+  /** The run whose journal it is from: calls unfold in place. */
+  readonly runId: string;
+  readonly depth: number;
+  /** In links. */
+  readonly id: string;
+  readonly kind: string;
+  readonly name: string;
+  /** State of the step, as marks have it; undefined for what may come. */
+  readonly state: string | undefined;
+  readonly step: Step | undefined;
+  readonly wait: WaitingFor | undefined;
+  /** Those that failed at this step. */
+  readonly attempts: readonly FailedAttempt[];
+  /** How long it took last time, if it has not begun. */
+  readonly usualMs: number | undefined;
+  /** Of how many steps it tells, if of several. */
+  readonly repeats?: number;
+}
+
+interface Known {
+  readonly runId: string;
+  readonly depth?: number;
+  readonly steps: readonly Step[];
+  readonly waits: readonly WaitingFor[];
+  /** What followed last time. */
+  readonly next: readonly Step[];
+  readonly attempts: readonly FailedAttempt[];
+  /** Kind, name or result has to contain it. */
+  readonly words: string;
+  readonly onlyFailed: boolean;
+}
+
+const RESULT_CHARACTERS = 1_000;
+const AWAKEABLE_END = 4;
+const NONE: readonly FailedAttempt[] = [];
+
+export function linesOf(known: Known): Line[] {
+  const { steps, waits, next, attempts, words, onlyFailed, runId, depth = 0 } = known;
+  const place = { runId, depth };
+  const idOf = (id: string) => (depth === 0 ? id : `${runId}.${id}`);
+  const attemptsAt = Map.groupBy(attempts, ({ step_index }) => step_index);
+  const waitsAt = Map.groupBy(waits, ({ step_index }) => step_index);
+  const places = new Set(waits.length === 0 ? [] : steps.map(({ index }) => index));
+  const happened = steps.map((step): Line => {
+    const failed = attemptsAt.get(step.index) ?? NONE;
+    return {
+      runId,
+      depth,
+      id: idOf(String(step.index)),
+      kind: step.kind,
+      name: step.name,
+      state: stateOf(step, failed.length),
+      step,
+      wait: waitsAt.get(step.index)?.[0],
+      attempts: failed,
+      usualMs: undefined,
+    };
+  });
+  const awaited = waits
+    .filter(({ kind, step_index: index }) => kind !== "retry" && !places.has(index ?? -1))
+    .map((known): Line => {
+      // A journal does not say since when a signal is awaited: at the latest since its last step.
+      const lastMs = steps.at(-1)?.endMs;
+      const wait = {
+        ...known,
+        since: known.since ?? (lastMs ? new Date(lastMs).toISOString() : null),
+      };
+      const name = nameOf(wait);
+      const blank = { ...place, step: undefined, attempts: [], usualMs: undefined };
+      return { id: `awaits ${name}`, kind: "awaits", name, state: "waiting", wait, ...blank };
+    });
+  const expected = next.map(({ index, kind, name, startMs, endMs }): Line => {
+    const usualMs = endMs === undefined ? undefined : endMs - startMs;
+    const blank = { ...place, state: undefined, step: undefined, wait: undefined, attempts: [] };
+    return { id: `next-${index}`, kind, name, usualMs, ...blank };
+  });
+  const all = [...happened, ...awaited, ...expected];
+  return words === "" && !onlyFailed ? all : all.filter((line) => matches(line, words, onlyFailed));
+}
+
+function matches(line: Line, words: string, onlyFailed: boolean): boolean {
+  if (onlyFailed && line.state !== "failed" && line.attempts.length === 0) return false;
+  const result = line.step?.result?.text.slice(0, RESULT_CHARACTERS) ?? "";
+  return `${line.kind} ${line.name} ${result}`.toLowerCase().includes(words.toLowerCase());
+}
+
+function stateOf(step: Step, failures: number): string {
+  if (step.failure !== undefined) return "failed";
+  if (step.endMs !== undefined) return "succeeded";
+  if (failures > 0) return "failing";
+  return step.works ? "running" : "waiting";
+}
+
+/** As it was at a moment, if one is given: what began later has no state. */
+export function lineAsOf(line: Line, atMs: number | undefined): Line {
+  if (atMs === undefined || line.state === undefined) return line;
+  const startMs = line.step?.startMs ?? Date.parse(line.wait?.since ?? "");
+  if (startMs > atMs)
+    return { ...line, state: undefined, step: undefined, wait: undefined, attempts: NONE };
+  if (line.step === undefined) return line;
+  const step = stepAsOf(line.step, atMs);
+  const attempts = line.attempts.filter(({ at }) => Date.parse(at) <= atMs);
+  return { ...line, step, attempts, state: stateOf(step, attempts.length) };
+}
+
+/** Steps of the same kind one after the other, whose names differ in numbers only, as one line. */
+export function foldRepeats(lines: readonly Line[]): readonly Line[] {
+  const folded: Line[] = [];
+  for (const line of lines) {
+    const last = folded.at(-1);
+    const name = line.name.replaceAll(/\d+/g, "…");
+    const isSame =
+      last?.step !== undefined &&
+      line.step !== undefined &&
+      last.kind === line.kind &&
+      last.state === line.state &&
+      last.depth === line.depth &&
+      last.name.replaceAll(/\d+/g, "…") === name;
+    if (!isSame || last.step === undefined || line.step === undefined) {
+      folded.push(line);
+      continue;
+    }
+    const step = { ...last.step, endMs: line.step.endMs };
+    folded[folded.length - 1] = { ...last, name, step, repeats: (last.repeats ?? 1) + 1 };
+  }
+  return folded;
+}
+
+/** Puts the steps of calls that are unfolded below them. */
+export function unfoldCalls(
+  lines: readonly Line[],
+  unfolded: ReadonlyMap<string, readonly Line[]>,
+): readonly Line[] {
+  if (unfolded.size === 0) return lines;
+  // Once for each run: two that wait for each other would have no end.
+  const left = new Map(unfolded);
+  const unfold = (line: Line): readonly Line[] => {
+    const id = line.step?.calledId ?? "";
+    const inner = left.get(id) ?? [];
+    left.delete(id);
+    return [line, ...inner.flatMap(unfold)];
+  };
+  return lines.flatMap(unfold);
+}
+
+/** What is awaited, in a few words. */
+export function nameOf(wait: WaitingFor): string {
+  switch (wait.kind) {
+    case "awakeable":
+      // They have the beginning in common.
+      return `awakeable …${wait.awakeable.slice(-AWAKEABLE_END)}`;
+    case "promise":
+      return `promise ${wait.promise}`;
+    case "signal":
+      return `signal ${wait.signal}`;
+    case "call":
+      return printTarget(wait.called);
+    case "timer":
+    case "run":
+      return wait.name ?? (wait.kind === "run" ? "its own code" : "a timer");
+    case "lock":
+      return wait.holder === null ? "its key" : `its key, held by ${wait.holder.handler}`;
+    case "limit":
+      return `a slot of ${wait.path}`;
+    case "queue":
+      return "its queue, which is paused";
+    case "start":
+      return "its time";
+    case "resume":
+      return "an operator who resumes it";
+    default:
+      return "a place to run";
+  }
+}

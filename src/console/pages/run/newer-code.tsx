@@ -1,0 +1,68 @@
+import { useSignal } from "@preact/signals";
+import type { ReplayReport } from "#core/api-types/replay-check";
+import type { InvocationView } from "#core/api-types/views";
+import { moveTo } from "../../api/calls.ts";
+import { getService, replayCalls } from "../../api/services.ts";
+import { to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { shortId } from "../../model/format.ts";
+import { Deed } from "../../parts/deed.tsx";
+import { Mark } from "../../parts/mark.tsx";
+import { Breakage } from "../deployments/replay-check.tsx";
+
+const EVERY_MS = 15_000;
+
+/** For an unfinished run on an older deployment: would the latest one go on with it? */
+export function NewerCode({ run }: { readonly run: InvocationView }) {
+  const { state } = useResource(
+    run.service,
+    (signal) => getService(run.service, signal),
+    () => EVERY_MS,
+  );
+  const latest = state.value.value?.deployment_id;
+  if (latest === undefined || latest === run.deployment) return null;
+  // A check holds for the steps that it has seen.
+  return <Check key={`${latest} ${run.step_count}`} run={run} deployment={latest} />;
+}
+
+function Check({ run, deployment }: { readonly run: InvocationView; readonly deployment: string }) {
+  const report = useSignal<ReplayReport | undefined>(undefined);
+  const check = async (): Promise<void> => {
+    report.value = await replayCalls({ deployment }, [run.id]);
+  };
+  const [problem] = report.value?.handlers[0]?.problems ?? [];
+  const isFit = report.value?.calls === 1 && !report.value.unstarted && problem === undefined;
+  const link = (
+    <a class="mono" href={to(["deployments", deployment])}>
+      {shortId(deployment)}
+    </a>
+  );
+  return (
+    <section class="sheet newer-code" aria-label="Newer code">
+      <p role="status">
+        {(isFit || problem !== undefined) && <Mark state={isFit ? "succeeded" : "failed"} />}{" "}
+        Deployment {link} {verdictOf(report.value)}{" "}
+        <span class="small soft">A check replays the recorded steps; nothing is called.</span>
+      </p>
+      {isFit ? (
+        <Deed
+          key="move"
+          name="Move it there"
+          warning="It keeps its recorded steps."
+          run={() => moveTo(deployment, run)}
+        />
+      ) : (
+        <Deed name="Check" run={check} />
+      )}
+      {problem !== undefined && <Breakage found={problem} />}
+    </section>
+  );
+}
+
+function verdictOf(report: ReplayReport | undefined): string {
+  if (report === undefined) return "has newer code. Would it go on with this run?";
+  if (report.failures > 0) return "would break this run.";
+  if (report.calls > (report.unstarted ?? 0))
+    return "would go on with this run from where it stands.";
+  return `was not checked: the run ${report.skipped > 0 ? "is too long" : "has no steps yet"}.`;
+}

@@ -1,0 +1,53 @@
+import type { InvocationView } from "#core/api-types/views";
+import { ENDED } from "#core/filter-words/index";
+import { type Change, changeInvocation, moveTo } from "../../api/calls.ts";
+import { go, place, to } from "../../frame/place.ts";
+import { Deed } from "../../parts/deed.tsx";
+import { obstacleOf } from "./step-deeds.tsx";
+
+/** What can be done with a run now. Whatever ends something asks once. */
+export function RunActions({ run }: { readonly run: InvocationView }) {
+  const { id, state } = run;
+  const change = (name: Change) => () => changeInvocation(id, name);
+  if (ENDED.includes(state)) {
+    return (
+      <span class="buttons">
+        <Deed name="Run again…" obstacle={obstacleOf(run)} run={async () => offerRerun(id)} />
+      </span>
+    );
+  }
+  const { missing_code: missing } = run;
+  return (
+    <span class="buttons">
+      {missing?.is_bound === true && missing.elsewhere !== null && (
+        <Deed
+          name="Resume on the latest deployment"
+          warning="Its recorded steps are kept. The code there has to take the same steps so far."
+          run={() => moveTo("latest", run)}
+        />
+      )}
+      {state === "paused" || state === "failing" ? (
+        <Deed name={state === "paused" ? "Resume" : "Try now"} run={change("resume")} />
+      ) : null}
+      {state !== "paused" && state !== "queued" && state !== "scheduled" && (
+        <Deed name="Pause" run={change("pause")} />
+      )}
+      <Deed
+        name="Cancel"
+        warning="Its handler may clean up first. Its calls are cancelled as well."
+        run={change("cancel")}
+      />
+      <Deed
+        name="Kill"
+        isGrave
+        warning="It ends at once, without cleaning up. Its calls are killed as well."
+        run={change("kill")}
+      />
+    </span>
+  );
+}
+
+/** Opens the form beside the steps, also from a list. */
+export function offerRerun(id: string): void {
+  go(to(["invocations", id], { again: "yes" }), { replace: place.peek().path[1] === id });
+}

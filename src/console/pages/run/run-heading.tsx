@@ -1,0 +1,97 @@
+import type { InvocationList } from "#core/api-types/lists";
+import type { InvocationView, SentencePart, TimingView } from "#core/api-types/views";
+import { listInvocations } from "../../api/invocations.ts";
+import { place, to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { bothEnds, formatDuration } from "../../model/format.ts";
+import { printTarget } from "../../model/read-steps.ts";
+import { toneOf } from "../../model/sentence.ts";
+import type { Step } from "../../model/step.ts";
+import { Mark } from "../../parts/mark.tsx";
+import { SentenceParts } from "../../parts/sentence.tsx";
+import { Target } from "../../parts/target.tsx";
+import { Fields } from "../invocations/about.tsx";
+import { CopyAs } from "./copy-as.tsx";
+import { RunActions } from "./run-actions.tsx";
+
+/** Of a key in the title. */
+const KEY_CHARACTERS = 60;
+const NEW_MS = 60_000;
+const AGAIN_MS = 1_000;
+
+interface HeadingProps {
+  readonly run: InvocationView;
+  readonly timing: TimingView | undefined;
+  readonly steps: readonly Step[];
+}
+
+export function RunHeading({ run, timing, steps }: HeadingProps) {
+  const { id, called_by: caller } = run;
+  const isFlames = place.value.query.has("flames");
+  const why = [...describeWait(run, steps.at(-1)), ...(timing?.sentence ?? [])];
+  const list = useResource<InvocationList>(
+    id,
+    (signal) => listInvocations({ show: `id:${id}`, limit: 1, about: true }, signal),
+    ({ invocations, indexing }) => {
+      // A run may be newer than the index.
+      const mayCome = indexing !== null || Date.now() < Date.parse(run.created_at) + NEW_MS;
+      return invocations.length === 0 && mayCome ? AGAIN_MS : undefined;
+    },
+  ).state.value.value;
+  return (
+    <header class="run-head">
+      <p class="small soft">
+        <a href={to(["invocations"])}>Runs</a> ›{" "}
+        {caller !== null && (
+          <>
+            called by{" "}
+            <a class="users" href={to(["invocations", caller.id])}>
+              {printTarget(caller)}
+            </a>{" "}
+            ›{" "}
+          </>
+        )}
+        <span class="mono">{id}</span>
+      </p>
+      <h1>
+        <Mark state={run.state} />{" "}
+        <Target
+          of={{ ...run, key: run.key && bothEnds(run.key, KEY_CHARACTERS) }}
+          room={Infinity}
+        />
+      </h1>
+      <Fields about={list?.invocations[0]?.about} />
+      <SentenceParts
+        parts={why.length === 0 ? run.sentence : [...run.sentence, { text: " " }, ...why]}
+        tone={toneOf(run.state)}
+      />
+      {run.failure?.advice !== undefined && <p>What to do: {run.failure.advice}.</p>}
+      <div class="tools">
+        <RunActions run={run} />
+        {run.step_count > 0 && (
+          <a
+            class="button"
+            href={to(["invocations", id], { flames: isFlames ? undefined : "yes" })}
+            title="v"
+          >
+            {isFlames ? "Steps" : "Flames"}
+          </a>
+        )}
+        <CopyAs run={run} />
+      </div>
+    </header>
+  );
+}
+
+/** A journal does not say since when a signal is awaited: at the latest since its last step. */
+function describeWait(run: InvocationView, last: Step | undefined): readonly SentencePart[] {
+  const [wait] = run.waiting_for;
+  const isSignal = wait?.kind === "awakeable" || wait?.kind === "signal";
+  if (!isSignal || wait.since !== null || last?.endMs === undefined) return [];
+  const ran = formatDuration(last.endMs - Date.parse(run.started_at ?? run.created_at));
+  return [
+    { text: "It has waited " },
+    { text: "", is: "since", at: new Date(last.endMs).toISOString() },
+    { text: `, after it ran for ${ran}. ` },
+  ];
+}

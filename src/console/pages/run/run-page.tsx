@@ -1,0 +1,243 @@
+import { useSignal } from "@preact/signals";
+import { useMemo } from "preact/hooks";
+import type { HandlerSteps, InvocationView } from "#core/api-types/views";
+import { findExample, getTiming, type Journal } from "../../api/run.ts";
+import { copyText } from "../../frame/copy.ts";
+import { flip } from "../../frame/flip.ts";
+import { moveFocus } from "../../frame/focus.ts";
+import { useKeys } from "../../frame/keys.ts";
+import { go, goBack, place, show, to } from "../../frame/place.ts";
+import { formatCount } from "../../model/format.ts";
+import type { Step } from "../../model/step.ts";
+import { findUsual } from "../../model/usual.ts";
+import { Problem } from "../../parts/sentence.tsx";
+import { CompareTable, NO_OTHER } from "./compare-table.tsx";
+import { Flames } from "./flames.tsx";
+import { type FollowedRun, useRun } from "./follow-run.ts";
+import { HandlerContext } from "./handler-context.tsx";
+import { foldRepeats, type Line, lineAsOf, linesOf, unfoldCalls } from "./lines.ts";
+import { NewerCode } from "./newer-code.tsx";
+import { PlainRun } from "./plain-run.tsx";
+import { offerRerun } from "./run-actions.tsx";
+import { RunCards } from "./run-cards.tsx";
+import { RunFacts } from "./run-facts.tsx";
+import { RunHeading } from "./run-heading.tsx";
+import { useOfRun } from "./run-resource.ts";
+import { StepPanel } from "./step-panel.tsx";
+import { StepTable } from "./step-table.tsx";
+import { type Shown, Strip } from "./strip.tsx";
+import { type Travel, useTravel } from "./time-line.tsx";
+import { useUnfoldedCalls } from "./unfolded-calls.ts";
+
+/** With fewer steps, the strip would say what the rows say. */
+const STRIP_STEPS_MIN = 30;
+/** They are lower than the panel beside them. */
+const FEW_LINES_MAX = 7;
+
+/** What a run did, does, and waits for. */
+export function RunPage({ id }: { readonly id: string }) {
+  const { run, journal, example, problem } = useRun(id).value;
+  if (run === undefined || journal === undefined) {
+    return <Problem problem={problem} waitsFor="the run" isPage />;
+  }
+  if (place.value.query.has("plain")) return <PlainRun run={run} journal={journal} />;
+  return (
+    <>
+      <Problem problem={problem} />
+      <Run key={run.id} run={run} journal={journal} example={example} />
+    </>
+  );
+}
+
+function Run({ run, journal, example }: Omit<StepsProps, "usual" | "travel">) {
+  const { value: timing } = useOfRun(run, getTiming);
+  const travel = useTravel(journal);
+  const { query } = place.value;
+  const { steps, next } = journal;
+  const other = query.get("with");
+  useRunKeys(run);
+  const hasNoSteps = run.step_count === 0 || journal.isHidden;
+  const canMove = run.ended_at === null && run.deployment !== null && run.state !== "queued";
+  return (
+    <>
+      <RunHeading run={run} timing={timing} steps={steps} />
+      {canMove && !run.missing_code && <NewerCode run={run} />}
+      {next !== null && (
+        <p class="notice">The first {formatCount(steps.length)} steps are shown.</p>
+      )}
+      {journal.isHidden && (
+        <p class="notice">
+          Your role sees no payloads: steps, input, result and state are left out.
+        </p>
+      )}
+      <div class="run-body">
+        {hasNoSteps ? null : query.has("flames") ? (
+          <Flames run={run} steps={steps} />
+        ) : other !== null ? (
+          <CompareTable run={run} steps={steps} other={other} />
+        ) : (
+          <Steps {...{ run, journal, example, travel }} usual={timing?.usual} />
+        )}
+        <RunCards run={run} journal={journal} timing={timing} atMs={travel.atMs}>
+          {hasNoSteps && <RunFacts run={run} journal={journal} />}
+        </RunCards>
+      </div>
+      {steps.length < STRIP_STEPS_MIN && <HandlerContext run={run} />}
+    </>
+  );
+}
+
+interface StepsProps {
+  readonly run: InvocationView;
+  readonly journal: Journal;
+  readonly example: FollowedRun["example"];
+  readonly usual: HandlerSteps | null | undefined;
+  readonly travel: Travel;
+}
+
+function Steps({ run, journal, example, usual, travel }: StepsProps) {
+  const { steps, attempts } = journal;
+  const shown = useSignal<Shown>({ from: undefined, to: undefined });
+  const unfolds = useSignal(false);
+  const { query } = place.value;
+  const onlyFailed = query.get("failed") !== null;
+  const words = query.get("steps") ?? "";
+  const { waiting_for: waits } = run;
+  const isFolded = query.get("repeats") !== null;
+  const calls = useUnfoldedCalls();
+  const own = useMemo(() => {
+    const next = run.ended_at === null ? followingIn(example, steps.length) : [];
+    return linesOf({ runId: run.id, steps, waits, next, attempts, words, onlyFailed });
+  }, [run, steps, attempts, example, words, onlyFailed]);
+  const lines = useMemo(() => {
+    const all = unfoldCalls(own, calls.unfolded.value);
+    return isFolded ? foldRepeats(all) : all;
+  }, [own, isFolded, calls.unfolded.value]);
+  const named = query.get("step");
+  const chosen = named === null ? -1 : lines.findIndex(({ id }) => id === named);
+  const choose = (index: number): void => show({ step: lines[index]?.id });
+  useKeys([
+    {
+      key: "f",
+      does: "failed steps only, or all",
+      run: () => show({ failed: onlyFailed ? undefined : "only", step: undefined }),
+    },
+    {
+      key: "g",
+      does: "fold steps that repeat",
+      run: () => show({ repeats: isFolded ? undefined : "folded", step: undefined }),
+    },
+    {
+      key: "ArrowRight",
+      does: "unfold the call",
+      run: () => void calls.unfold(lines[chosen]),
+    },
+    { key: "ArrowLeft", does: "fold it", run: () => calls.fold(lines[chosen]) },
+    {
+      key: "t",
+      does: "fold idle time, or show it",
+      run: () => flip(unfolds),
+    },
+  ]);
+  const line = lines[chosen];
+  const areFew = Math.max(steps.length, own.length) <= FEW_LINES_MAX && !onlyFailed && words === "";
+  return (
+    <>
+      {steps.length >= STRIP_STEPS_MIN && (
+        <Strip steps={steps} shown={shown} onPick={(step) => choose(lineOf(lines, step))} />
+      )}
+      {(onlyFailed || words !== "") && (
+        <p class="soft">
+          {lines.length} of {steps.length} steps are shown.{" "}
+          <a href={to(["invocations", run.id])}>Show all</a>
+        </p>
+      )}
+      <div class={`split run-split ${areFew ? "few-steps" : ""}`}>
+        <StepTable
+          run={run}
+          lines={lines}
+          chosen={chosen}
+          choose={choose}
+          unfold={(line) => void (calls.has(line) ? calls.fold(line) : calls.unfold(line))}
+          folds={!unfolds.value}
+          exampleId={example?.id}
+          usual={usual}
+          travel={travel}
+          onShown={(from, end) => {
+            shown.value = { from: lines[from]?.step?.startMs, to: lines[end - 1]?.step?.endMs };
+          }}
+        />
+        {line === undefined ? (
+          <RunFacts run={run} journal={journal} />
+        ) : (
+          <StepPanel
+            run={run}
+            line={lineAsOf(line, travel.atMs)}
+            steps={steps}
+            usual={line.depth === 0 ? findUsual(usual, line.step) : undefined}
+          />
+        )}
+      </div>
+    </>
+  );
+}
+
+/** What can be done with a run, whichever step is chosen. */
+function useRunKeys(run: InvocationView): void {
+  useKeys([
+    { key: "Escape", does: "back", run: leave },
+    ...(run.ended_at === null
+      ? []
+      : [{ key: "r", does: "run it again", run: () => offerRerun(run.id) }]),
+    {
+      key: "c",
+      does: "compare with the last run that succeeded",
+      run: () => void compare(run),
+    },
+    {
+      key: "v",
+      does: "show it with all that it called, as flames",
+      run: () => show({ flames: "yes", step: undefined }),
+    },
+    { key: "y", does: "copy the link", run: () => void copyText(location.href) },
+    {
+      key: ".",
+      does: "what can be done: Tab goes on",
+      run: () => moveFocus(".tools .buttons button"),
+    },
+    ...(run.called_by === null
+      ? []
+      : [{ key: "p", does: "go to the caller", run: () => go(callerOf(run)) }]),
+  ]);
+}
+
+/** Puts the run beside the one that it is a restart of, or the last one that succeeded. */
+async function compare(run: InvocationView): Promise<void> {
+  const found = run.restarted_from ?? (await findExample(run, new AbortController().signal));
+  const other = found === undefined || found === "later" ? NO_OTHER : found;
+  show({ with: other, step: undefined, flames: undefined }, false);
+}
+
+/** What came next last time; signals come from others. */
+function followingIn(example: FollowedRun["example"], count: number): readonly Step[] {
+  return (example?.steps ?? []).slice(count).filter(({ kind }) => kind !== "signal");
+}
+
+/** First from what is chosen on the page, then from the run. */
+function leave(): void {
+  const chosen = ["step", "at", "again", "with", "pair"];
+  if (!chosen.some((name) => place.peek().query.has(name))) goBack(to(["invocations"]));
+  else show(Object.fromEntries(chosen.map((name) => [name, undefined])));
+}
+
+function callerOf(run: InvocationView): string {
+  return to(["invocations", run.called_by?.id ?? ""]);
+}
+
+/** The line of a step, or the next one while that is not shown. */
+function lineOf(lines: readonly Line[], wanted: Step): number {
+  const own = lines.findIndex(({ step }) => step === wanted);
+  if (own >= 0) return own;
+  const after = lines.findIndex(({ step }) => step !== undefined && step.startMs >= wanted.startMs);
+  return after < 0 ? lines.length - 1 : after;
+}

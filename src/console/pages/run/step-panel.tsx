@@ -1,0 +1,104 @@
+import type { InvocationView, UsualStep } from "#core/api-types/views";
+import { show, to } from "../../frame/place.ts";
+import { counted, formatDuration, oneLine, shortenIds, visible } from "../../model/format.ts";
+import type { Step } from "../../model/step.ts";
+import { formatTime } from "../../parts/time.tsx";
+import { Attempts } from "./attempts.tsx";
+import { CompleteWait } from "./complete-wait.tsx";
+import type { Line } from "./lines.ts";
+import { StepDeeds } from "./step-deeds.tsx";
+import { StepPayload } from "./step-payload.tsx";
+
+interface StepPanelProps {
+  readonly run: InvocationView;
+  /** As it was at the moment that is shown. */
+  readonly line: Line;
+  /** The steps of the run, as they are now. */
+  readonly steps: readonly Step[];
+  readonly usual: UsualStep | undefined;
+}
+
+/** All that is known of the chosen step, and what can be done from it. */
+export function StepPanel({ run, line, steps, usual }: StepPanelProps) {
+  const { step, kind, name, attempts, wait } = line;
+  const own = line.depth === 0 ? steps.find(({ index }) => index === step?.index) : undefined;
+  return (
+    <aside class="sheet detail run-panel" aria-label="Chosen step">
+      <p class="small soft">
+        {standingOf(line)}
+        <button type="button" class="plain" title="Esc" onClick={() => show({ step: undefined })}>
+          Close
+        </button>
+      </p>
+      <h2 class="title users">
+        <span class="soft">{kind}</span> {oneLine(shortenIds(name))}
+      </h2>
+      {step !== undefined && <Times step={step} failures={attempts.length} usual={usual} />}
+      {wait?.kind === "awakeable" && <p class="mono users">{visible(wait.awakeable)}</p>}
+      {wait !== undefined && <CompleteWait key={line.id} id={run.id} wait={wait} />}
+      {step?.calledId !== undefined && (
+        <p>
+          <a href={to(["invocations", step.calledId])}>Open the run that it called</a>
+        </p>
+      )}
+      {step?.failure !== undefined && (
+        <section data-state="failed">
+          <h3 class="caption">Failed for good</h3>
+          <p class="excerpt users">{visible(step.failure)}</p>
+        </section>
+      )}
+      {step !== undefined && (
+        <div key={line.id}>
+          <StepPayload id={line.runId} step={step} which="input" />
+          <StepPayload id={line.runId} step={step} which="result" />
+        </div>
+      )}
+      {own !== undefined && <StepDeeds key={own.index} run={run} step={own} steps={steps} />}
+      {attempts.length > 0 && <Attempts attempts={attempts} />}
+    </aside>
+  );
+}
+
+function standingOf({ step, wait, state }: Line): string {
+  if (step === undefined) return wait === undefined ? "Has not begun" : "What it waits for";
+  if (state === undefined || step.endMs === undefined) return `Step ${step.index}, no result yet`;
+  return `Step ${step.index}, recorded${step.kind === "run" ? ": it never runs again" : ""}`;
+}
+
+interface TimesProps extends Pick<StepPanelProps, "usual"> {
+  readonly step: Step;
+  readonly failures: number;
+}
+
+function Times({ step: { startMs, endMs, wakeAtMs }, failures, usual }: TimesProps) {
+  return (
+    <dl class="pairs">
+      <dt>Began</dt>
+      <dd>
+        {formatTime(startMs, true)}
+        {wakeAtMs !== undefined && `, until ${formatTime(wakeAtMs)}`}
+      </dd>
+      {endMs !== undefined && endMs > startMs && (
+        <>
+          <dt>Took</dt>
+          <dd>
+            {formatDuration(endMs - startMs)}
+            {failures > 0 && (
+              <span class="tone-failing">
+                , with {counted(failures, "failed try", "failed tries")}
+              </span>
+            )}
+          </dd>
+        </>
+      )}
+      {usual !== undefined && (
+        <>
+          <dt>Usual</dt>
+          <dd>
+            {formatDuration(usual.median_ms)}; 95 % within {formatDuration(usual.p95_ms)}
+          </dd>
+        </>
+      )}
+    </dl>
+  );
+}

@@ -1,0 +1,161 @@
+import type { HandlerSteps } from "#core/api-types/views";
+import { moveFocus } from "../../frame/focus.ts";
+import { to } from "../../frame/place.ts";
+import type { Axis, Stretch } from "../../model/axis.ts";
+import { fitTarget, formatDuration, oneLine, shortenIds } from "../../model/format.ts";
+import { pairsOf } from "../../model/payload-pairs.ts";
+import { printTarget } from "../../model/read-steps.ts";
+import { findUsual, isSlow } from "../../model/usual.ts";
+import { Mark } from "../../parts/mark.tsx";
+import { Pairs } from "../invocations/about.tsx";
+import { type Line, lineAsOf } from "./lines.ts";
+
+const BAR_PIXELS_MIN = 3;
+const INDENT_PIXELS = 16;
+/** Characters beside the kind of a step. */
+const NAME_ROOM = 28;
+/** Failed tries are marked if they are this far apart. */
+const CROSS_PIXELS = 8;
+const RECORDED = "Its result is recorded: this step will never run again";
+
+interface StepRowProps {
+  readonly line: Line;
+  readonly axis: Axis;
+  readonly unfold: (line: Line) => void;
+  readonly nowMs: number;
+  /** The moment that is shown, and where its line is. */
+  readonly atMs: number | undefined;
+  readonly lineX: number;
+  readonly usual: HandlerSteps | null | undefined;
+  /** The finished run that the first expected step was read from. */
+  readonly lastTime: string | undefined;
+}
+
+export function StepRow(props: StepRowProps) {
+  const { line, axis, unfold, nowMs, atMs, lineX, usual, lastTime } = props;
+  const then = lineAsOf(line, atMs);
+  const { step, kind, name, depth, repeats } = line;
+  const stretch = stretchOf(line, nowMs);
+  const tookMs = stretch === undefined ? 0 : stretch.endMs - stretch.startMs;
+  const isRecorded = then.step?.endMs !== undefined && kind === "run";
+  const isSlower = repeats === undefined && isSlow(tookMs, findUsual(usual, step)?.median_ms);
+  return (
+    <>
+      <span class="number small soft">{step?.index}</span>
+      <span
+        class={`step ${then.state === undefined ? "expected" : ""}`}
+        style={{ paddingLeft: `${depth * INDENT_PIXELS}px` }}
+      >
+        {then.state === undefined ? <i class="mark" /> : <Mark state={then.state} />}
+        <span class="kind soft">{kind}</span>
+        <b class={`users ${isRecorded ? "stands" : ""}`} title={isRecorded ? RECORDED : name}>
+          {step?.called === undefined
+            ? oneLine(shortenIds(name), 120)
+            : printTarget(fitTarget(step.called, NAME_ROOM))}
+        </b>
+        {repeats !== undefined && <span class="soft"> × {repeats}</span>}
+        {step?.calledId !== undefined && (
+          <button type="button" class="plain" tabIndex={-1} title="→" onClick={() => unfold(line)}>
+            steps
+          </button>
+        )}
+      </span>
+      <span class="result users">
+        <Result line={then} lastTime={lastTime} />
+      </span>
+      <span class="lane">
+        {stretch !== undefined && <Bar line={line} stretch={stretch} axis={axis} />}
+        {line.state !== undefined && <i class="then" style={{ left: `${lineX}px` }} />}
+      </span>
+      <span
+        class={`number ${isSlower ? "slow" : "soft"}`}
+        title={isSlower ? "Slower than usual" : ""}
+      >
+        {tookOf(line, stretch)}
+      </span>
+    </>
+  );
+}
+
+/** The time of a step; up to its last failed try in the colour of failing. */
+function Bar({ line, stretch, axis }: Pick<StepRowProps, "line" | "axis"> & { stretch: Stretch }) {
+  const [left, right] = [axis.x(stretch.startMs), axis.x(stretch.endMs)];
+  const failures = line.attempts.map(({ at }) => axis.x(Date.parse(at)));
+  const crosses = failures.filter(
+    (x, index) => (failures[index + 1] ?? Infinity) - x > CROSS_PIXELS,
+  );
+  const upTo = (x: number) => ({
+    left: `${left}px`,
+    width: `${Math.max(BAR_PIXELS_MIN, x - left)}px`,
+  });
+  return (
+    <>
+      <i class={`stretch ${kindOfStretch(line)}`} style={upTo(right)} />
+      {failures.length > 0 && <i class="stretch failing" style={upTo(failures.at(-1) ?? left)} />}
+      {crosses.map((x) => (
+        <i key={x} class="cross" style={{ left: `${x}px` }} />
+      ))}
+      {failures.length > 0 && <i class="hidden">{failures.length} failed attempts</i>}
+    </>
+  );
+}
+
+function Result({ line, lastTime }: Pick<StepRowProps, "line" | "lastTime">) {
+  const { step, attempts, wait } = line;
+  const failures = attempts.length;
+  if (lastTime !== undefined) {
+    return (
+      <span class="soft step-words">
+        comes next, as <a href={to(["invocations", lastTime])}>last time</a>
+      </span>
+    );
+  }
+  if (step?.failure !== undefined) return <span class="tone-failed">{oneLine(step.failure)}</span>;
+  if (failures > 0 && step?.endMs === undefined) {
+    const times = failures === 1 ? "once" : `${failures} times`;
+    return <span class="tone-failing step-words">failed {times}</span>;
+  }
+  if (wait?.kind === "awakeable" || wait?.kind === "promise") {
+    // Choosing the row shows how; what is typed next is the value.
+    return (
+      <button
+        type="button"
+        class="plain step-words"
+        tabIndex={-1}
+        onClick={() => setTimeout(() => moveFocus(".run-panel textarea"))}
+      >
+        Resolve or reject…
+      </button>
+    );
+  }
+  const value = step?.result ?? step?.input;
+  if (value === undefined) return null;
+  if (value.text === "") return value.isWhole ? null : <span class="soft">a long value</span>;
+  if (!value.text.startsWith('{"')) return <span class="mono">{oneLine(value.text)}</span>;
+  return <Pairs pairs={pairsOf(value.text)} />;
+}
+
+function tookOf({ step, usualMs }: Line, stretch: Stretch | undefined): string {
+  if (usualMs !== undefined && usualMs >= 1) return `≈ ${formatDuration(usualMs)}`;
+  if (stretch === undefined) return "";
+  const tookMs = stretch.endMs - stretch.startMs;
+  if (step?.endMs === undefined) return `${formatDuration(tookMs)}…`;
+  return tookMs < 1 ? "" : formatDuration(tookMs);
+}
+
+export function stretchOf({ step, wait, attempts }: Line, nowMs: number): Stretch | undefined {
+  if (step !== undefined) {
+    const { startMs, endMs = Math.max(nowMs, startMs), works } = step;
+    return { startMs, endMs, works: works && (step.endMs !== undefined || attempts.length > 0) };
+  }
+  if (wait === undefined || wait.since === null) return undefined;
+  const startMs = Date.parse(wait.since);
+  return { startMs, endMs: Math.max(nowMs, startMs), works: false };
+}
+
+function kindOfStretch({ state, step }: Line): string {
+  if (state === "failed" || state === "failing") return state;
+  if (step?.kind === "call") return "call";
+  if (step?.kind === "input" || step?.kind === "output") return "edge";
+  return step?.works === true ? "work" : "wait";
+}

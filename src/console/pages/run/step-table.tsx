@@ -1,0 +1,113 @@
+import { useSignal } from "@preact/signals";
+import { useMemo } from "preact/hooks";
+import type { HandlerSteps, InvocationView } from "#core/api-types/views";
+import { moveFocus } from "../../frame/focus.ts";
+import { go, to } from "../../frame/place.ts";
+import { layOut } from "../../model/axis.ts";
+import { Rows } from "../../parts/rows.tsx";
+import { useSize } from "../../parts/size.ts";
+import { formatTime, now } from "../../parts/time.tsx";
+import type { Line } from "./lines.ts";
+import { StepRow, stretchOf } from "./step-row.tsx";
+import { TimeHandle, type Travel } from "./time-line.tsx";
+import { TimeMarks } from "./time-marks.tsx";
+
+/** Rows of long runs are lower. */
+const ROOMY_LINES_MAX = 12;
+const MEASURED_LINES = 100;
+
+interface StepTableProps {
+  readonly run: InvocationView;
+  readonly lines: readonly Line[];
+  readonly chosen: number;
+  readonly choose: (index: number) => void;
+  /** Shows the steps of a call below it, or hides them. */
+  readonly unfold: (line: Line) => void;
+  readonly folds: boolean;
+  readonly exampleId: string | undefined;
+  readonly usual: HandlerSteps | null | undefined;
+  readonly travel: Travel;
+  readonly onShown: (from: number, to: number) => void;
+}
+
+/** Steps with results, and a lane of time for those that can be seen. */
+export function StepTable(props: StepTableProps) {
+  const { run, lines, chosen, choose, unfold, folds, exampleId, usual, travel } = props;
+  const originMs = Date.parse(run.started_at ?? run.created_at);
+  const range = useSignal({ from: 0, to: 40 });
+  const width = useSignal(0);
+  const lane = useSize(({ clientWidth }) => {
+    width.value = clientWidth;
+  });
+  const { from, to: end } = range.value;
+  const nowMs = run.ended_at === null ? now.value : Date.parse(run.ended_at);
+  const axis = useMemo(() => {
+    const stretches = lines.slice(from, end).flatMap((line) => stretchOf(line, nowMs) ?? []);
+    return layOut(stretches, { width: width.value - 8, originMs, folds });
+  }, [lines, from, end, width.value, folds, nowMs]);
+  const { atMs } = travel;
+  const lineX = axis.x(atMs ?? Number.POSITIVE_INFINITY);
+  const head = (
+    <>
+      <span class="number">#</span>
+      <span class="moment">
+        {atMs === undefined ? (
+          "Drag the line back in time"
+        ) : (
+          <>
+            As of <b>{formatTime(atMs, true)}</b>{" "}
+            <button type="button" class="plain" title="Esc" onClick={() => travel.go(undefined)}>
+              Back to now
+            </button>
+          </>
+        )}
+      </span>
+      <span class="result">Result</span>
+      <span class="lane" ref={lane}>
+        <TimeMarks axis={axis} />
+        <TimeHandle travel={travel} axis={axis} x={lineX} />
+      </span>
+      <span class="number">Took</span>
+    </>
+  );
+  const shared = { axis, unfold, nowMs, atMs, lineX };
+  return (
+    <Rows
+      label="Steps"
+      class={`run-steps ${atMs === undefined ? "" : "travels"}`}
+      rows={lines}
+      height={lines.length > ROOMY_LINES_MAX ? 28 : 36}
+      headHeight={34}
+      style={{ "--names": `${namePixels(lines)}px` }}
+      head={head}
+      chosen={chosen}
+      choose={(_, index) => choose(index)}
+      open={openCalled}
+      onShown={(first, last) => {
+        range.value = { from: first, to: last };
+        props.onShown(first, last);
+      }}
+      row={(line, index) => {
+        const isFirstNext = line.state === undefined && lines[index - 1]?.state !== undefined;
+        const lastTime = isFirstNext ? exampleId : undefined;
+        const known = line.depth === 0 ? usual : undefined;
+        return <StepRow {...shared} line={line} usual={known} lastTime={lastTime} />;
+      }}
+    />
+  );
+}
+
+/** About as much as the first names need: results get the rest. */
+function namePixels(lines: readonly Line[]): number {
+  const widths = lines.slice(0, MEASURED_LINES).map(({ name, depth, step }) => {
+    return 7.5 * name.length + 16 * depth + (step?.calledId === undefined ? 0 : 40);
+  });
+  return Math.round(80 + Math.min(280, Math.max(130, ...widths)));
+}
+
+function openCalled({ step }: Line): void {
+  const id = step?.calledId;
+  if (id !== undefined) go(to(["invocations", id]));
+  // Everything else is done beside the steps.
+  else moveFocus(".run-panel textarea, .run-panel .deeds button");
+}

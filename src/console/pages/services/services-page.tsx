@@ -1,0 +1,200 @@
+import { useSignal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
+import type { HandlerSummary, Summary } from "#core/api-types/lists";
+import { listServices, type Service } from "../../api/services.ts";
+import { getSummary } from "../../api/summary.ts";
+import { flip } from "../../frame/flip.ts";
+import { livePause } from "../../frame/neighbours.ts";
+import { place, to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { counted, formatDuration, oneLine, shortId, visible } from "../../model/format.ts";
+import { sum } from "../../model/troubles.ts";
+import { Card } from "../../parts/card.tsx";
+import { PageHead, Teach } from "../../parts/page-head.tsx";
+import { Problem } from "../../parts/sentence.tsx";
+import { mostOpen, PaceRow, PaceTable } from "../now/handler-paces.tsx";
+import { showsDay } from "../now/river.tsx";
+import { CallForm } from "./call-form.tsx";
+import { StepTimes } from "./handler-steps.tsx";
+import { SettingTable } from "./setting-table.tsx";
+
+/** They change with registrations, and may be long. */
+const EVERY_MS = 15_000;
+/** Some services have hundreds of handlers. */
+const SHOWN = 20;
+const KINDS = { Service: "Service", VirtualObject: "Object", Workflow: "Workflow" } as const;
+const NO_PACE = { ended: 0, failed: 0, per_second: 0, median_ms: null, p95_ms: null };
+
+export function ServicesPage() {
+  const { state } = useResource("services", listServices, () => EVERY_MS);
+  const summary = useResource("summary", getSummary, livePause).state.value.value;
+  const { value, problem } = state.value;
+  if (value === undefined) return <Problem problem={problem} waitsFor="services" isPage />;
+  const [, name] = place.value.path;
+  const service = value.find((each) => each.name === name);
+  if (service !== undefined) return <OneService key={name} service={service} summary={summary} />;
+  if (name !== undefined) {
+    return (
+      <p class="sheet empty users">
+        No service is called {visible(name)}. <a href={to(["services"])}>Show all</a>
+      </p>
+    );
+  }
+  return (
+    <>
+      <PageHead {...describe(value, summary)} tone="plain" />
+      <Problem problem={problem} />
+      {value.length === 0 ? (
+        <Teach command="stet deployments register http://localhost:9080">
+          Start your service, then tell Stet its address:
+        </Teach>
+      ) : (
+        <PaceTable>
+          {value.map((each) => (
+            <Handlers key={each.name} service={each} summary={summary}>
+              <tr class="group">
+                <td>
+                  <a class="users" href={to(["services", each.name])}>
+                    <b>{oneLine(each.name)}</b>
+                  </a>
+                  <span class="small soft">
+                    <Origin service={each} />
+                  </span>
+                </td>
+              </tr>
+            </Handlers>
+          ))}
+        </PaceTable>
+      )}
+    </>
+  );
+}
+
+function describe(services: readonly Service[], summary: Summary | undefined) {
+  if (services.length === 0) return { strong: "No service yet", rest: "." };
+  const isDay = summary !== undefined && showsDay(summary);
+  const paceOf = (each: HandlerSummary) => (isDay ? each.last_day : each.last_hour);
+  const usualOf = (each: HandlerSummary) => paceOf(each).median_ms ?? 0;
+  const all = summary?.handlers ?? [];
+  const [slowest] = all.toSorted((left, right) => usualOf(right) - usualOf(left));
+  const ended = counted(sum(all.map((each) => paceOf(each).ended)), "run");
+  const handlers = counted(sum(services.map((each) => each.handlers.length)), "handler");
+  const slow =
+    slowest && usualOf(slowest) > 0 && oneLine(`${slowest.service} / ${slowest.handler}`);
+  return {
+    strong: counted(services.length, "service"),
+    rest: slow
+      ? `. The slowest handler is ${slow}, usually ${formatDuration(usualOf(slowest))}.`
+      : ".",
+    lead:
+      summary?.indexing === null
+        ? `${handlers} completed ${ended} in the last ${isDay ? "24 hours" : "hour"}.`
+        : `${handlers}. Their runs are being counted…`,
+  };
+}
+
+function Origin({ service }: { readonly service: Service }) {
+  const { name, ty, revision, deployment_id } = service;
+  return (
+    <>
+      {KINDS[ty]}, revision {revision}, on{" "}
+      <a class="mono" href={to(["deployments", deployment_id])}>
+        {shortId(deployment_id)}
+      </a>
+      {!service.public && ", not for clients"}
+      {ty !== "Service" && (
+        <>
+          {" · "}
+          <a href={to(["objects", name])}>Keys</a>
+        </>
+      )}
+    </>
+  );
+}
+
+interface ServiceProps {
+  readonly service: Service;
+  readonly summary: Summary | undefined;
+}
+
+/** Those that have done most come first. */
+function handlersOf({ service: { name: service, handlers }, summary }: ServiceProps) {
+  const own = summary?.handlers.filter((each) => each.service === service) ?? [];
+  const pace = { last_5_minutes: NO_PACE, last_hour: NO_PACE, last_day: NO_PACE };
+  const workOf = ({ counts }: HandlerSummary) => sum(Object.values(counts));
+  return handlers
+    .map(({ name: handler }): HandlerSummary => {
+      const known = own.find((each) => each.handler === handler);
+      return known ?? { service, handler, counts: {}, per_minute: [], ...pace };
+    })
+    .sort((left, right) => workOf(right) - workOf(left));
+}
+
+interface HandlersProps extends ServiceProps {
+  readonly chosen?: string | undefined;
+  readonly children?: ComponentChildren;
+}
+
+function Handlers({ service, summary, chosen, children }: HandlersProps) {
+  const all = handlersOf({ service, summary });
+  const isWhole = useSignal(all.length <= SHOWN + 1);
+  // Rows that change places every second cannot be read.
+  const shown = (isWhole.value ? all : all.slice(0, SHOWN)).toSorted((left, right) =>
+    left.handler.localeCompare(right.handler),
+  );
+  const scale = { top: mostOpen(summary?.handlers ?? []), isDay: !!summary && showsDay(summary) };
+  return (
+    <tbody>
+      {children}
+      {shown.map((each) => (
+        <PaceRow key={each.handler} of={each} isChosen={each.handler === chosen} {...scale}>
+          <a
+            href={to(["services", service.name], { steps: each.handler })}
+            title="Its steps, sorted by time"
+          >
+            {oneLine(each.handler)}
+          </a>
+        </PaceRow>
+      ))}
+      {shown.length < all.length && (
+        <tr>
+          <td>
+            <button type="button" class="plain" onClick={() => flip(isWhole)}>
+              {counted(all.length - shown.length, "more handler")}
+            </button>
+          </td>
+        </tr>
+      )}
+    </tbody>
+  );
+}
+
+/** The one that is named, or else the one that has succeeded most often. */
+function timedHandler(props: ServiceProps): string | undefined {
+  const succeeded = ({ counts }: HandlerSummary) => counts.succeeded ?? 0;
+  const [busiest] = handlersOf(props).sort((left, right) => succeeded(right) - succeeded(left));
+  return place.value.query.get("steps") ?? (props.summary && busiest?.handler);
+}
+
+function OneService({ service, summary }: ServiceProps) {
+  const timed = timedHandler({ service, summary });
+  const { name, documentation } = service;
+  return (
+    <>
+      <PageHead strong={oneLine(name)} rest="" tone="plain" lead={<Origin service={service} />} />
+      {typeof documentation === "string" && <p class="lead users">{visible(documentation)}</p>}
+      <PaceTable>
+        <Handlers service={service} summary={summary} chosen={timed} />
+      </PaceTable>
+      {timed !== undefined && <StepTimes service={name} handler={timed} />}
+      <div class="service-forms">
+        <Card title="Call a handler">
+          <CallForm service={service} />
+        </Card>
+        <Card title="Settings">
+          <SettingTable service={name} />
+        </Card>
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,91 @@
+import { useEffect } from "preact/hooks";
+import type { SavedView } from "#core/api-types/saved-views";
+import { deleteView, listViews } from "../../api/views.ts";
+import { go, place, to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { counted, oneLine } from "../../model/format.ts";
+import { Deed } from "../../parts/deed.tsx";
+import { PageHead, Teach } from "../../parts/page-head.tsx";
+import { CopyLink } from "../../parts/save-view.tsx";
+import { Problem } from "../../parts/sentence.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { Ago } from "../../parts/time.tsx";
+
+const EVERY_MS = 5_000;
+
+/** All saved views. With a name in the path, it goes on to that view. */
+export function ViewsPage() {
+  const { state, refresh } = useResource("views", listViews, () => EVERY_MS);
+  const { value: views, problem } = state.value;
+  const [, name] = place.value.path;
+  const link = views?.find((view) => view.name === name)?.link;
+  useEffect(() => {
+    if (link !== undefined) go(to([]) + link, { replace: true });
+  }, [link]);
+  if (views === undefined || link !== undefined) {
+    return <Problem problem={problem} waitsFor="views" isPage />;
+  }
+  const count = views.length === 0 ? "No saved view yet" : counted(views.length, "saved view");
+  return (
+    <>
+      <PageHead
+        strong={name === undefined ? count : `There is no view named “${oneLine(name, 80)}”`}
+        rest="."
+        tone={name === undefined ? "plain" : "failing"}
+        lead="Everyone sees the same views, and finds them by name in the search field."
+      />
+      <Problem problem={problem} />
+      {views.length === 0 ? (
+        <Teach command={'stet views save "failing refunds" failing handler:refund'}>
+          Filter the <a href={to(["invocations"])}>runs</a> or write a{" "}
+          <a href={to(["sql"])}>query</a>, and choose <b>Save this view</b>. Or in a terminal:
+        </Teach>
+      ) : (
+        <Table label="Views" rows={views} keyOf={(view) => view.name} columns={columns(refresh)} />
+      )}
+    </>
+  );
+}
+
+function columns(refresh: () => void): readonly Column<SavedView>[] {
+  return [
+    [
+      "View",
+      ({ name, link, description }) => (
+        <>
+          <a class="users" href={to([]) + link}>
+            <b>{oneLine(name)}</b>
+          </a>{" "}
+          <span class="soft users">{oneLine(description)}</span>
+        </>
+      ),
+      "grows",
+    ],
+    ["Shows", ({ link }) => <code class="users">{oneLine(contentOf(link))}</code>, "grows extra"],
+    [
+      "Saved",
+      ({ at, by }) => (
+        <>
+          <Ago at={at} /> {by !== null && `by ${oneLine(by, 60)}`}
+        </>
+      ),
+      "extra soft",
+    ],
+    [
+      "",
+      ({ name }) => (
+        <span class="buttons">
+          <CopyLink name={name} />
+          <Deed name="Delete" warning="For everyone." run={() => deleteView(name).then(refresh)} />
+        </span>
+      ),
+      "number",
+    ],
+  ];
+}
+
+/** The filter or the query of a link, else the link. */
+function contentOf(link: string): string {
+  const query = new URLSearchParams(link.split("?")[1]);
+  return query.get("show") ?? query.get("q") ?? `/${link}`;
+}

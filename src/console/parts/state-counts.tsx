@@ -1,0 +1,24 @@
+import type { StateCounts } from "#core/api-types/lists";
+import { STATES } from "#core/filter-words/index";
+import { to } from "../frame/place.ts";
+import { formatCount } from "../model/format.ts";
+import { Mark } from "./mark.tsx";
+
+interface StateCountListProps {
+  readonly counts: StateCounts;
+  /** Filter words for those that are counted. */
+  readonly words: string;
+}
+
+/** How many are in which state; each is a link to them. */
+export function StateCountList({ counts, words }: StateCountListProps) {
+  return (
+    <span class="counts">
+      {STATES.filter((state) => (counts[state] ?? 0) > 0).map((state) => (
+        <a key={state} href={to(["invocations"], { show: `${state} ${words}`.trim() })}>
+          <Mark state={state} /> {formatCount(counts[state] ?? 0)} {state}
+        </a>
+      ))}
+    </span>
+  );
+}

@@ -1,0 +1,80 @@
+/** What `GET /stet/outlook` and `GET /stet/traffic` answer. Types only: pages import them. */
+import type { Indexing, KnownNote, OverTime, StateCounts } from "./lists.ts";
+
+/** `GET /stet/outlook`: what the index of invocations does not know. */
+export interface Outlook {
+  readonly as_of: string;
+  /** Sleeps that end in each of the next 30 minutes. */
+  readonly timers: OverTime;
+  /** Calls that schedules make in the same minutes. */
+  readonly scheduled_calls: OverTime;
+  /** False if there are more of either than were counted, or if a partition did not answer. */
+  readonly is_whole: boolean;
+  /** The schedules that are due next, at most 5. */
+  readonly next_schedules: readonly NextSchedule[];
+  /** Schedules whose last call failed, at most 20; those that failed most often first. */
+  readonly failing_schedules: readonly FailingSchedule[];
+  /** Of the last 7 days, the newest first; at most 50. */
+  readonly changes: readonly Change[];
+}
+
+export interface NextSchedule {
+  readonly name: string;
+  readonly at: string;
+}
+
+export interface FailingSchedule {
+  readonly name: string;
+  /** For marking it as known. */
+  readonly fingerprint: string;
+  readonly known?: KnownNote;
+  readonly failures_in_row: number;
+  /** It makes no more calls until it is resumed. */
+  readonly is_stopped: boolean;
+  readonly reason: string | null;
+  /** The oldest failure in this row that the schedule remembers. */
+  readonly since: string;
+  readonly last_at: string;
+  readonly next_at: string | null;
+  /** The call that failed last; null if none could be made. */
+  readonly invocation: string | null;
+  readonly service: string;
+}
+
+/** Something that an operator or a pipeline has done. */
+export interface Change {
+  readonly at: string;
+  readonly kind: "deployment" | "settings" | "rule" | "schedule" | "operation" | "action";
+  /** Such as `Deployment dp_… took over Payments`. */
+  readonly text: string;
+  /** Services that it affects; empty if that is not known. */
+  readonly services: readonly string[];
+  /** Null without an audit log, or for clients that may not read it. */
+  readonly by: string | null;
+}
+
+/** `GET /stet/traffic` */
+export interface Traffic {
+  readonly as_of: string;
+  readonly indexing: Indexing | null;
+  /** Set while the index is behind: later changes may be missing. */
+  readonly behind_since?: string;
+  /** Used in the last day, or by unfinished invocations; the busiest first, at most 300. */
+  readonly routes: readonly TrafficRoute[];
+}
+
+/** Calls from one source to one service. */
+export interface TrafficRoute {
+  readonly by: "ingress" | "service" | "subscription";
+  /** The service that calls; null for other sources. */
+  readonly from: string | null;
+  readonly to: string;
+  /** Accepted in the last minute. */
+  readonly calls: number;
+  /** Of them, those that have failed. */
+  readonly failed: number;
+  /** Unfinished ones, however old. */
+  readonly counts: StateCounts;
+  /** Of them, those that keep failing, are paused, or have been queued for more than 10 s. */
+  readonly blocked: number;
+}

@@ -1,0 +1,12 @@
+import { utf8Length } from "#base/utf8";
+
+const VALUE_BYTES_MAX = 36;
+
+/** What is wrong with a scope, or with one component of a limit key; undefined if all is well. */
+export function findValueProblem(value: string): string | undefined {
+  if (value === "") return "value cannot be empty";
+  const bytes = utf8Length(value);
+  if (bytes > VALUE_BYTES_MAX) return `value too long: ${bytes} bytes (max ${VALUE_BYTES_MAX})`;
+  if (/^[a-zA-Z0-9_.-]+$/.test(value)) return undefined;
+  return "value contains characters outside the allowed set [a-zA-Z0-9_.-]";
+}

@@ -1,0 +1,55 @@
+/** Stored form of the audit log, but for its entries, which are text. Numbers are never reused. */
+import { type Codec, field, message, optional, repeated, string, uint } from "#base/wire-codec";
+import type {
+  AuditBatch,
+  AuditEntry,
+  AuditPosition,
+  AuditSegment,
+  AuditSource,
+  BegunChange,
+  OpenChange,
+} from "#core/state-machine/index";
+
+const position = { nodeId: field(1, uint), run: field(2, string), batch: field(3, uint) };
+
+const begunCodec: Codec<BegunChange> = message<BegunChange>({
+  id: field(1, uint),
+  text: field(2, string),
+});
+
+const entryCodec: Codec<AuditEntry> = message<AuditEntry>({
+  begunId: optional(1, uint),
+  text: field(2, string),
+});
+
+/** In records, and between nodes. */
+export const auditBatchFields = {
+  source: field(1, message<AuditPosition>(position)),
+  begun: repeated(2, begunCodec),
+  entries: repeated(3, entryCodec),
+  keepFromMs: field(4, uint),
+  bytesMax: field(5, uint),
+} satisfies Record<keyof AuditBatch, unknown>;
+
+export const auditSourceCodec: Codec<AuditSource> = message<AuditSource>({
+  ...position,
+  runsBefore: repeated(4, string),
+  begun: repeated(
+    5,
+    message<OpenChange>({
+      id: field(1, uint),
+      text: field(2, string),
+      sinceMs: field(3, uint),
+    }),
+  ),
+});
+
+export const auditSegmentCodec: Codec<AuditSegment> = message<AuditSegment>({
+  first: field(1, uint),
+  previous: field(2, string),
+  last: field(3, uint),
+  hash: field(4, string),
+  bytes: field(5, uint),
+  startMs: field(6, uint),
+  endMs: field(7, uint),
+});

@@ -1,0 +1,280 @@
+/** Stored form of log records. Field and case numbers are never reused; see the README. */
+import { ByteWriter } from "#base/byte-writer";
+import {
+  bool,
+  bytes,
+  type Codec,
+  decode,
+  encodeShared,
+  field,
+  message,
+  optional,
+  repeated,
+  string,
+  uint,
+  union,
+  variant,
+  word,
+} from "#base/wire-codec";
+import type { AttemptEvent } from "#core/model/index";
+import type {
+  Command,
+  CommandOf,
+  DeliveredMessage,
+  Expiry,
+  GivenResult,
+  LogRecord,
+  PinChange,
+  Timer,
+} from "#core/state-machine/index";
+import { auditBatchFields } from "./audit-codec.ts";
+import { configureChangesFields, moveChangeSinkFields } from "./change-codec.ts";
+import { payloadBytesOf } from "./command-kinds.ts";
+import { allows, NEWEST_FORMAT } from "./formats.ts";
+import { journalCommandCodec } from "./journal-command.ts";
+import { LEAN_BYTES_MIN, type LeanEvent, leanCommand, wholeEvent } from "./lean-command.ts";
+import {
+  added,
+  attemptFailureCodec,
+  deploymentIdCodec,
+  failureCodec,
+  futureCodec,
+  invocationIdCodec,
+  invocationRequestCodec,
+  invocationResultCodec,
+  notificationResultCodec,
+  retentionCodec,
+  signalIdCodec,
+} from "./model-codec.ts";
+import { ingestBatchFields, producerListFields } from "./producer-codec.ts";
+import {
+  outboxMessageCodec,
+  requestIdCodec,
+  ruleCodec,
+  stateMutationCodec,
+  workflowInstanceCodec,
+} from "./row-codec.ts";
+import {
+  nextDueCodec,
+  resolvedCodec,
+  scheduleChangeCodec,
+  scheduleDefinitionCodec,
+  scheduleTurnCodec,
+} from "./schedule-codec.ts";
+
+const commandEvent = {
+  type: field(1, uint),
+  body: field(2, bytes),
+  requiresAck: field(3, bool),
+  command: field(4, journalCommandCodec),
+};
+
+const storedEventCodec = union<AttemptEvent | LeanEvent>({
+  pin: variant(1, { deploymentId: field(1, deploymentIdCodec), protocolVersion: field(2, uint) }),
+  command: variant(2, commandEvent),
+  "lean-command": variant(9, {
+    ...commandEvent,
+    valueStart: field(5, uint),
+    valueLength: field(6, uint),
+  }),
+  "run-completion": variant(3, {
+    completionId: field(1, uint),
+    result: field(2, invocationResultCodec),
+    ackOnly: field(3, bool),
+  }),
+  suspend: variant(4, { future: field(1, futureCodec), recordEvent: field(2, bool) }),
+  end: variant(5, { notesCancel: optional(1, bool) }),
+  "fail-attempt": variant(6, {
+    cause: field(1, attemptFailureCodec),
+    isOwnEvent: optional(2, bool),
+  }),
+  pause: variant(7, { cause: optional(1, attemptFailureCodec), isAskedFor: optional(2, bool) }),
+  fail: variant(8, { failure: field(1, failureCodec), notesCancel: optional(2, bool) }),
+});
+
+const attemptEventCodec: Codec<AttemptEvent> = {
+  wireType: 2,
+  write: (writer, event) => storedEventCodec.write(writer, event),
+  read: (reader) => wholeEvent(storedEventCodec.read(reader)),
+};
+
+const timerCodec: Codec<Timer> = union<Timer>({
+  sleep: variant(1, {
+    timeMs: field(1, uint),
+    invocationId: field(2, invocationIdCodec),
+    completionId: field(3, uint),
+    incarnation: added(4, uint, 0),
+  }),
+  start: variant(2, { timeMs: field(1, uint), invocationId: field(2, invocationIdCodec) }),
+  schedule: variant(3, { timeMs: field(1, uint), scheduleId: field(2, invocationIdCodec) }),
+});
+
+const deliveredCodec: Codec<DeliveredMessage> = message<DeliveredMessage>({
+  sequence: field(1, uint),
+  message: field(2, outboxMessageCodec),
+});
+
+const deliver = variant<CommandOf<"deliver">>(4, {
+  producer: field(1, uint),
+  items: repeated(2, deliveredCodec),
+  cut: optional(3, uint),
+});
+
+/** Messages on their way to their receiver, in its log and between nodes. */
+export const deliverCodec: Codec<CommandOf<"deliver">> = deliver.codecOf("deliver");
+
+const expiryCodec: Codec<Expiry> = message<Expiry>({
+  timeMs: field(1, uint),
+  invocationId: field(2, invocationIdCodec),
+  kind: field(3, word("completion", "journal")),
+});
+
+const pinChangeCodec: Codec<PinChange> = union<PinChange>({
+  keep: variant(1, {}),
+  unpin: variant(3, {}),
+  move: variant(2, {
+    deploymentId: field(1, deploymentIdCodec),
+    minProtocolVersion: field(2, uint),
+    maxProtocolVersion: field(3, uint),
+    lenient: field(4, bool),
+  }),
+});
+
+export const givenResultCodec: Codec<GivenResult> = message<GivenResult>({
+  index: field(1, uint),
+  result: field(2, invocationResultCodec),
+});
+
+const operation = {
+  invocationId: field(1, invocationIdCodec),
+  requestId: optional(2, requestIdCodec),
+  deduplicationId: optional(15, string),
+};
+
+const commandCodec: Codec<Command> = union<Command>({
+  invoke: variant(1, {
+    request: field(1, invocationRequestCodec),
+    requestId: optional(2, requestIdCodec),
+    mode: field(3, word("call", "send")),
+    isFresh: optional(4, bool),
+    submission: optional(5, string),
+  }),
+  "attempt-event": variant(2, {
+    invocationId: field(1, invocationIdCodec),
+    token: field(2, uint),
+    events: repeated(3, attemptEventCodec),
+  }),
+  "fire-timers": variant(3, { timers: repeated(1, timerCodec) }),
+  deliver,
+  "truncate-outbox": variant(5, { upTo: field(1, uint), cut: optional(2, uint) }),
+  "mark-cut": variant(26, { cut: field(1, uint) }),
+  "attach-invocation": variant(6, {
+    invocationId: field(1, invocationIdCodec),
+    requestId: field(2, requestIdCodec),
+  }),
+  "append-signal": variant(7, {
+    invocationId: field(1, invocationIdCodec),
+    requestId: optional(2, requestIdCodec),
+    signal: field(3, signalIdCodec),
+    result: field(4, notificationResultCodec),
+    deduplicationId: optional(15, string),
+  }),
+  "cancel-invocation": variant(8, operation),
+  "kill-invocation": variant(9, operation),
+  "pause-invocation": variant(10, { ...operation, afterStep: optional(3, bool) }),
+  "resume-invocation": variant(11, {
+    ...operation,
+    pinChange: field(3, pinChangeCodec),
+    given: optional(4, givenResultCodec),
+  }),
+  "restart-invocation": variant(12, {
+    ...operation,
+    newInvocationId: field(3, invocationIdCodec),
+    from: field(4, uint),
+    pinChange: field(5, pinChangeCodec),
+    retention: field(6, retentionCodec),
+    input: optional(7, bytes),
+    given: optional(8, givenResultCodec),
+    inputType: optional(9, string),
+    checksState: optional(10, bool),
+  }),
+  "purge-invocation": variant(13, operation),
+  "purge-journal": variant(14, operation),
+  "purge-expired": variant(15, { expiries: repeated(1, expiryCodec) }),
+  "patch-state": variant(16, {
+    mutation: field(1, stateMutationCodec),
+    requestId: optional(2, requestIdCodec),
+    deduplicationId: optional(15, string),
+  }),
+  "update-rules": variant(17, { rules: repeated(1, ruleCodec) }),
+  "check-digest": variant(18, {}),
+  "fire-schedules": variant(19, { turns: repeated(1, scheduleTurnCodec) }),
+  "put-schedule": variant(20, {
+    scheduleId: field(1, invocationIdCodec),
+    requestId: optional(2, requestIdCodec),
+    definition: field(3, scheduleDefinitionCodec),
+    next: optional(4, nextDueCodec),
+    expected: optional(5, uint),
+    isStrict: optional(6, bool),
+    callee: optional(7, resolvedCodec),
+    deduplicationId: optional(15, string),
+  }),
+  "change-schedule": variant(21, {
+    scheduleId: field(1, invocationIdCodec),
+    requestId: optional(2, requestIdCodec),
+    change: field(3, scheduleChangeCodec),
+    isStrict: optional(4, bool),
+    deduplicationId: optional(15, string),
+  }),
+  "complete-promise": variant(22, {
+    ...operation,
+    instance: field(3, workflowInstanceCodec),
+    promise: field(4, string),
+    result: field(5, invocationResultCodec),
+  }),
+  "configure-changes": variant(28, {
+    ...configureChangesFields,
+    requestId: optional(15, requestIdCodec),
+  }),
+  "move-change-sink": variant(29, {
+    ...moveChangeSinkFields,
+    requestId: optional(15, requestIdCodec),
+  }),
+  "append-audit": variant(23, { ...auditBatchFields, requestId: optional(15, requestIdCodec) }),
+  ingest: variant(24, { ...ingestBatchFields, requestId: optional(15, requestIdCodec) }),
+  "list-producers": variant(25, { ...producerListFields, requestId: optional(15, requestIdCodec) }),
+});
+
+const recordCodec: Codec<LogRecord> = message<LogRecord>({
+  timeMs: field(1, uint),
+  command: field(2, commandCodec),
+});
+
+/** Payload from which a record gets a buffer of its own size: it would grow, copy by copy. */
+const LARGE_BYTES = 64 * 1024;
+/** What a record has beside its payload, mostly. */
+const SPARE_BYTES = 4 * 1024;
+
+/**
+ * Encodes a record for the log; the caller owns the result.
+ *
+ * @param payloadBytes what the values in it take, roughly
+ * @param format the newest that all nodes read
+ */
+export function encodeRecord(
+  record: LogRecord,
+  payloadBytes = 0,
+  format = NEWEST_FORMAT,
+): Uint8Array {
+  const isLean = allows(format, "values-once") && payloadBytes >= LEAN_BYTES_MIN;
+  const stored = isLean ? { ...record, command: leanCommand(record.command) } : record;
+  if (payloadBytes < LARGE_BYTES) return encodeShared(recordCodec, stored);
+  const writer = new ByteWriter(payloadBytesOf(stored.command) + SPARE_BYTES);
+  recordCodec.write(writer, stored);
+  return writer.detach(0);
+}
+
+/** Decodes a record of the log; byte fields are views of it. Throws `WireFormatError`. */
+export function decodeRecord(data: Uint8Array): LogRecord {
+  return decode(recordCodec, data);
+}

@@ -1,0 +1,125 @@
+/** What every kind of record says of itself. A new kind does not compile without its row. */
+import type {
+  AttemptEvent,
+  IfContents,
+  InvocationId,
+  InvocationResult,
+  NotificationResult,
+} from "#core/model/index";
+import {
+  type Command,
+  type CommandOf,
+  type OutboxMessage,
+  receiverOf,
+} from "#core/state-machine/index";
+import { valueIn } from "./journal-command.ts";
+
+type Visit = (id: InvocationId) => void;
+
+interface CommandKind<Of> {
+  /** Of the values that it carries: what its record takes, but for a few hundred. */
+  readonly bytes: IfContents<Of, (command: Of) => number, ((command: Of) => number) | 0>;
+  /** Names the invocations whose rows it certainly looks at, so that they are loaded together. */
+  readonly rows: ((command: Of, visit: Visit) => void) | "none";
+}
+
+const itsInvocation = (command: { readonly invocationId: InvocationId }, visit: Visit): void =>
+  visit(command.invocationId);
+
+const ABOUT_INVOCATION = { bytes: 0, rows: itsInvocation } as const;
+const ABOUT_PARTITION = { bytes: 0, rows: "none" } as const;
+
+const COMMAND_KINDS: { readonly [Kind in Command["kind"]]: CommandKind<CommandOf<Kind>> } = {
+  invoke: {
+    bytes: ({ request }) => request.payload.length,
+    rows: ({ request }, visit) => visit(request.id),
+  },
+  ingest: {
+    bytes: ({ calls }) => sum(calls, ({ request }) => request.payload.length),
+    rows: ({ calls }, visit) => {
+      for (const { request } of calls) visit(request.id);
+    },
+  },
+  deliver: {
+    bytes: ({ items }) => sum(items, ({ message }) => messageBytesOf(message)),
+    rows: ({ items }, visit) => {
+      for (const { message } of items) visit(receiverOf(message));
+    },
+  },
+  "fire-timers": {
+    bytes: 0,
+    rows: ({ timers }, visit) => {
+      for (const timer of timers) if ("invocationId" in timer) visit(timer.invocationId);
+    },
+  },
+  "purge-expired": {
+    bytes: 0,
+    rows: ({ expiries }, visit) => {
+      for (const { invocationId } of expiries) visit(invocationId);
+    },
+  },
+  "attempt-event": { bytes: ({ events }) => sum(events, eventBytes), rows: itsInvocation },
+  "append-signal": { bytes: ({ result }) => resultBytes(result), rows: itsInvocation },
+  "complete-promise": { bytes: ({ result }) => resultBytes(result), rows: itsInvocation },
+  "resume-invocation": { bytes: ({ given }) => resultBytes(given?.result), rows: itsInvocation },
+  "restart-invocation": {
+    bytes: ({ input, given }) => (input?.length ?? 0) + resultBytes(given?.result),
+    rows: itsInvocation,
+  },
+  "patch-state": {
+    bytes: ({ mutation }) => sum(mutation.state, ([key, value]) => key.length + value.length),
+    rows: "none",
+  },
+  "put-schedule": { bytes: ({ definition }) => definition.call.payload.length, rows: "none" },
+  "attach-invocation": ABOUT_INVOCATION,
+  "cancel-invocation": ABOUT_INVOCATION,
+  "kill-invocation": ABOUT_INVOCATION,
+  "pause-invocation": ABOUT_INVOCATION,
+  "purge-invocation": ABOUT_INVOCATION,
+  "purge-journal": ABOUT_INVOCATION,
+  "list-producers": ABOUT_PARTITION,
+  "truncate-outbox": ABOUT_PARTITION,
+  "append-audit": ABOUT_PARTITION,
+  "update-rules": ABOUT_PARTITION,
+  "fire-schedules": ABOUT_PARTITION,
+  "change-schedule": ABOUT_PARTITION,
+  "configure-changes": ABOUT_PARTITION,
+  "move-change-sink": ABOUT_PARTITION,
+  "mark-cut": ABOUT_PARTITION,
+  "check-digest": ABOUT_PARTITION,
+};
+
+/** Bytes of the values that a command carries. */
+export function payloadBytesOf(command: Command): number {
+  const { bytes } = COMMAND_KINDS[command.kind];
+  return bytes === 0 ? 0 : bytes(command as never);
+}
+
+/** Visits the invocations whose status a command certainly looks at. */
+export function forEachInvocation(command: Command, visit: Visit): void {
+  const { rows } = COMMAND_KINDS[command.kind];
+  if (rows !== "none") rows(command as never, visit);
+}
+
+/** Bytes of the value that a message of an outbox carries. */
+export function messageBytesOf(message: OutboxMessage): number {
+  if (message.kind === "invoke") return message.request.payload.length;
+  return "result" in message ? resultBytes(message.result) : 0;
+}
+
+function eventBytes(event: AttemptEvent): number {
+  // A record may have the value beside the body that it came in.
+  if (event.kind === "command") return event.body.length + (valueIn(event.command)?.length ?? 0);
+  return event.kind === "run-completion" ? resultBytes(event.result) : 0;
+}
+
+function resultBytes(result: InvocationResult | NotificationResult | undefined): number {
+  if (result?.kind === "failure") return result.failure.message.length;
+  return result?.kind === "success" ? result.value.length : 0;
+}
+
+function sum<Item>(items: readonly Item[], bytesOf: (item: Item) => number): number {
+  let bytes = 0;
+  for (const item of items) bytes += bytesOf(item);
+  return bytes;
+}

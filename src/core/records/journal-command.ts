@@ -1,0 +1,87 @@
+/** Stored form of what a journal command asks for. Numbers are never reused. */
+import {
+  bytes,
+  type Codec,
+  field,
+  message,
+  optional,
+  repeated,
+  string,
+  uint,
+  union,
+  variant,
+} from "#base/wire-codec";
+import type { JournalCommand, ResolvedCall } from "#core/model/index";
+import {
+  headerCodec,
+  invocationIdCodec,
+  invocationResultCodec,
+  notificationResultCodec,
+  retentionCodec,
+  signalIdCodec,
+  targetCodec,
+} from "./model-codec.ts";
+
+const resolvedCallCodec: Codec<ResolvedCall> = message<ResolvedCall>({
+  calleeId: field(1, invocationIdCodec),
+  target: field(2, targetCodec),
+  headers: repeated(3, headerCodec),
+  payload: field(4, bytes),
+  idempotencyKey: optional(5, string),
+  limitKey: optional(6, string),
+  retention: field(7, retentionCodec),
+  traceParent: optional(8, string),
+});
+
+const completionId = field(15, uint);
+
+export const journalCommandCodec: Codec<JournalCommand> = union<JournalCommand>({
+  "record-only": variant(1, {}),
+  output: variant(2, { result: field(1, invocationResultCodec) }),
+  "get-lazy-state": variant(3, { key: field(1, string), completionId }),
+  "get-lazy-state-keys": variant(4, { completionId }),
+  "set-state": variant(5, { key: field(1, string), value: field(2, bytes) }),
+  "clear-state": variant(6, { key: field(1, string) }),
+  "clear-all-state": variant(7, {}),
+  "get-promise": variant(8, { key: field(1, string), completionId }),
+  "peek-promise": variant(9, { key: field(1, string), completionId }),
+  "complete-promise": variant(10, {
+    key: field(1, string),
+    result: field(2, invocationResultCodec),
+    completionId,
+  }),
+  sleep: variant(11, { wakeUpTimeMs: field(1, uint), completionId }),
+  call: variant(12, {
+    call: field(1, resolvedCallCodec),
+    invocationIdCompletionId: field(2, uint),
+    completionId,
+  }),
+  "one-way-call": variant(13, {
+    call: field(1, resolvedCallCodec),
+    invocationIdCompletionId: field(2, uint),
+    invokeTimeMs: field(3, uint),
+  }),
+  "send-signal": variant(14, {
+    targetId: field(1, invocationIdCodec),
+    signal: field(2, signalIdCodec),
+    result: field(3, notificationResultCodec),
+  }),
+  "attach-invocation": variant(15, { targetId: field(1, invocationIdCodec), completionId }),
+  "get-invocation-output": variant(16, { targetId: field(1, invocationIdCodec), completionId }),
+});
+
+/** The value that a command carries. */
+export function valueIn(command: JournalCommand): Uint8Array | undefined {
+  if ("call" in command) return command.call.payload;
+  if ("value" in command) return command.value;
+  return "result" in command && command.result.kind === "success"
+    ? command.result.value
+    : undefined;
+}
+
+/** The same command with another value. */
+export function withValue(command: JournalCommand, value: Uint8Array): JournalCommand {
+  if ("call" in command) return { ...command, call: { ...command.call, payload: value } };
+  if ("value" in command) return { ...command, value };
+  return "result" in command ? { ...command, result: { kind: "success", value } } : command;
+}

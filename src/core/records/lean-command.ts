@@ -1,0 +1,59 @@
+import { WireFormatError } from "#base/byte-reader";
+import type { AttemptEvent } from "#core/model/index";
+import type { Command } from "#core/state-machine/index";
+import { valueIn, withValue } from "./journal-command.ts";
+
+/** A shorter value is written as it is. */
+export const LEAN_BYTES_MIN = 1024;
+const NOTHING = new Uint8Array();
+
+type CommandEvent = Extract<AttemptEvent, { readonly kind: "command" }>;
+
+/**
+ * A command of a handler whose value stands in the body that it came in, and nowhere else: where it
+ * starts there, and how long it is.
+ */
+export interface LeanEvent extends Omit<CommandEvent, "kind"> {
+  readonly kind: "lean-command";
+  readonly valueStart: number;
+  readonly valueLength: number;
+}
+
+/** The same command with large values written once; the result is for encoding only. */
+export function leanCommand(command: Command): Command {
+  if (command.kind !== "attempt-event") return command;
+  const events = command.events.map((event) =>
+    event.kind === "command" ? leanEvent(event) : event,
+  );
+  return { ...command, events: events as readonly AttemptEvent[] };
+}
+
+/** What was meant, with the value as a view of the body. */
+export function wholeEvent(event: AttemptEvent | LeanEvent): AttemptEvent {
+  if (event.kind !== "lean-command") return event;
+  const { type, body, requiresAck, valueStart, valueLength } = event;
+  if (valueStart + valueLength > body.length) {
+    throw new WireFormatError("A value ends beyond the body that holds it");
+  }
+  const value = body.subarray(valueStart, valueStart + valueLength);
+  return { kind: "command", type, body, requiresAck, command: withValue(event.command, value) };
+}
+
+function leanEvent(event: CommandEvent): CommandEvent | LeanEvent {
+  const { type, body, requiresAck, command } = event;
+  const value = valueIn(command);
+  if (value === undefined || value.length < LEAN_BYTES_MIN || value.buffer !== body.buffer) {
+    return event;
+  }
+  const valueStart = value.byteOffset - body.byteOffset;
+  if (valueStart < 0 || valueStart + value.length > body.length) return event;
+  return {
+    kind: "lean-command",
+    type,
+    body,
+    requiresAck,
+    command: withValue(command, NOTHING),
+    valueStart,
+    valueLength: value.length,
+  };
+}

@@ -1,0 +1,352 @@
+/** Stored form of table rows. Field and case numbers are never reused; see the README. */
+import {
+  bool,
+  bytes,
+  type Codec,
+  encode,
+  field,
+  message,
+  optional,
+  repeated,
+  string,
+  uint,
+  union,
+  variant,
+  word,
+} from "#base/wire-codec";
+import type {
+  InvocationMetadata,
+  InvocationStatus,
+  JournalEntry,
+  JournalPosition,
+  QueuePosition,
+  ResponseSink,
+  StartedFacts,
+  Uint64Halves,
+} from "#core/model/index";
+import {
+  type EventRule,
+  type InboxItem,
+  type InvocationSink,
+  type JournalEvent,
+  type LimitRule,
+  type LimitWaiter,
+  type OutboxMessage,
+  type PartitionRule,
+  type PromiseListener,
+  type PromiseStatus,
+  QUEUE_MARK,
+  type RequestId,
+  type StateMutation,
+  type StoredEvent,
+  type WorkflowInstance,
+} from "#core/state-machine/index";
+import {
+  added,
+  attemptFailureCodec,
+  futureCodec,
+  invocationIdCodec,
+  invocationRequestCodec,
+  invocationResultCodec,
+  invocationSinkVariant,
+  invokedByCodec,
+  notificationResultCodec,
+  pinCodec,
+  retentionCodec,
+  signalIdCodec,
+  sinkCodec,
+  stateEntryCodec,
+  targetCodec,
+} from "./model-codec.ts";
+
+const randomSeedCodec: Codec<Uint64Halves> = message<Uint64Halves>({
+  high: field(1, uint),
+  low: field(2, uint),
+});
+
+const metadataCodec: Codec<InvocationMetadata> = message<InvocationMetadata>({
+  target: field(1, targetCodec),
+  idempotencyKey: optional(2, string),
+  limitKey: optional(3, string),
+  retention: field(4, retentionCodec),
+  invokedBy: field(5, invokedByCodec),
+  traceParent: optional(6, string),
+  restartedFrom: optional(7, invocationIdCodec),
+  createdAtMs: field(8, uint),
+  incarnation: added(10, uint, 0),
+  randomSeed: optional(11, randomSeedCodec),
+  executionTimeMs: optional(9, uint),
+  submission: optional(12, string),
+  lineage: optional(13, string),
+  senderScope: optional(14, string),
+  checkedCommands: optional(15, uint),
+});
+
+const journalPositionCodec: Codec<JournalPosition> = message<JournalPosition>({
+  length: field(1, uint),
+  commandCount: field(2, uint),
+  outputIndex: optional(3, uint),
+  eventCount: field(4, uint),
+  lastEvent: optional(5, string),
+});
+
+const queueCodec: Codec<QueuePosition> = message<QueuePosition>({
+  kind: field(1, word("inbox", "limit")),
+  sequence: field(2, uint),
+});
+
+const startedCodec: Codec<StartedFacts> = message<StartedFacts>({
+  journal: field(1, journalPositionCodec),
+  pin: optional(2, pinCodec),
+  inboxedAtMs: optional(3, uint),
+  runningAtMs: field(4, uint),
+});
+
+const live = {
+  metadata: field(1, metadataCodec),
+  sinks: repeated(2, sinkCodec),
+  modifiedAtMs: field(3, uint),
+};
+
+const started = {
+  journal: field(4, journalPositionCodec),
+  pin: optional(5, pinCodec),
+  inboxedAtMs: optional(6, uint),
+  runningAtMs: field(7, uint),
+};
+
+/** Field 4 of the union below, with a length. */
+const SUSPENDED_TAG = (4 << 3) | 2;
+
+export const statusCodec: Codec<InvocationStatus> = union<InvocationStatus>({
+  scheduled: variant(1, live),
+  inboxed: variant(2, {
+    ...live,
+    inboxedAtMs: field(4, uint),
+    queue: field(5, queueCodec),
+    resumed: optional(6, startedCodec),
+  }),
+  invoked: variant(3, {
+    ...live,
+    ...started,
+    token: field(8, uint),
+    isPausing: optional(9, bool),
+  }),
+  suspended: variant(4, { ...live, ...started, awaiting: field(8, futureCodec) }),
+  paused: variant(5, { ...live, ...started, hasEnded: optional(8, bool) }),
+  completed: variant(6, {
+    metadata: field(1, metadataCodec),
+    modifiedAtMs: field(2, uint),
+    completedAtMs: field(3, uint),
+    result: field(4, invocationResultCodec),
+    pin: optional(5, pinCodec),
+    journalLength: field(6, uint),
+    commandCount: field(7, uint),
+    eventCount: field(8, uint),
+    inboxedAtMs: optional(9, uint),
+    runningAtMs: field(10, uint),
+    wasCancelled: optional(11, bool),
+  }),
+});
+
+/** Of a stored status, without decoding it. */
+export function isSuspended(status: Uint8Array): boolean {
+  // The length comes first, in as many bytes as have their highest bit set, and one more.
+  const lengthEnd = status.findIndex((byte) => byte < 0x80);
+  return status[lengthEnd + 1] === SUSPENDED_TAG;
+}
+
+export const journalEntryCodec: Codec<JournalEntry> = message<JournalEntry>({
+  type: field(1, uint),
+  body: field(2, bytes),
+  appendedAtMs: field(3, uint),
+});
+
+/** A run of consecutive journal entries, stored under the index of the first. */
+export interface JournalChunk {
+  readonly entries: readonly JournalEntry[];
+}
+
+export const journalChunkCodec: Codec<JournalChunk> = message<JournalChunk>({
+  entries: repeated(1, journalEntryCodec),
+});
+
+const journalEventCodec: Codec<JournalEvent> = union<JournalEvent>({
+  "transient-error": variant(1, { cause: field(1, attemptFailureCodec) }),
+  paused: variant(2, { cause: optional(1, attemptFailureCodec) }),
+  suspended: variant(3, { awaiting: field(1, futureCodec) }),
+});
+
+export const storedEventCodec: Codec<StoredEvent> = message<StoredEvent>({
+  afterJournalEntryIndex: field(1, uint),
+  appendedAtMs: field(2, uint),
+  event: field(3, journalEventCodec),
+});
+
+export const requestIdCodec: Codec<RequestId> = message<RequestId>({
+  epoch: field(1, uint),
+  sequence: field(2, uint),
+});
+
+export const stateMutationCodec: Codec<StateMutation> = message<StateMutation>({
+  serviceType: field(1, word("virtual-object", "workflow")),
+  service: field(2, string),
+  key: field(3, string),
+  scope: optional(4, string),
+  expectedVersion: optional(5, string),
+  state: repeated(6, stateEntryCodec),
+  waiter: optional(7, requestIdCodec),
+});
+
+export const workflowInstanceCodec: Codec<WorkflowInstance> = message<WorkflowInstance>({
+  service: field(1, string),
+  key: field(2, string),
+  scope: optional(3, string),
+});
+
+export const inboxItemCodec: Codec<InboxItem> = union<InboxItem>({
+  invocation: variant(1, { invocationId: field(1, invocationIdCodec) }),
+  mutation: variant(2, { mutation: field(1, stateMutationCodec) }),
+});
+
+export const limitWaiterCodec: Codec<LimitWaiter> = message<LimitWaiter>({
+  sequence: field(1, uint),
+  invocationId: field(2, invocationIdCodec),
+  limitKey: optional(3, string),
+  holdsLock: field(4, bool),
+  readySinceMs: field(5, uint),
+  incarnation: added(6, uint, 0),
+});
+
+const promiseListenerCodec: Codec<PromiseListener> = message<PromiseListener>({
+  invocationId: field(1, invocationIdCodec),
+  completionId: field(2, uint),
+  incarnation: added(3, uint, 0),
+});
+
+export const promiseCodec: Codec<PromiseStatus> = message<PromiseStatus>({
+  result: optional(1, invocationResultCodec),
+  listeners: repeated(2, promiseListenerCodec),
+  listenerPage: optional(3, uint),
+});
+
+/** Sinks that share a row, apart from what they wait for. */
+export interface StoredSinkPage {
+  readonly sinks: readonly ResponseSink[];
+}
+
+export const sinkPageCodec: Codec<StoredSinkPage> = message<StoredSinkPage>({
+  sinks: repeated(1, sinkCodec),
+});
+
+/** The one case of `sinkCodec` that another partition can answer. */
+const invocationSinkCodec: Codec<InvocationSink> = union<InvocationSink>({
+  invocation: invocationSinkVariant,
+});
+
+export const outboxMessageCodec: Codec<OutboxMessage> = union<OutboxMessage>({
+  invoke: variant(1, {
+    request: field(1, invocationRequestCodec),
+    sink: optional(2, invocationSinkCodec),
+  }),
+  complete: variant(2, {
+    targetId: field(1, invocationIdCodec),
+    completionId: field(2, uint),
+    notificationType: field(3, uint),
+    result: field(4, notificationResultCodec),
+    incarnation: added(5, uint, 0),
+  }),
+  signal: variant(3, {
+    targetId: field(1, invocationIdCodec),
+    signal: field(2, signalIdCodec),
+    result: field(3, notificationResultCodec),
+  }),
+  kill: variant(4, { targetId: field(1, invocationIdCodec) }),
+  attach: variant(5, {
+    targetId: field(1, invocationIdCodec),
+    sink: field(2, invocationSinkCodec),
+    blocking: field(3, bool),
+  }),
+  "answer-page": variant(7, {
+    targetId: field(1, invocationIdCodec),
+    page: field(2, uint),
+    target: optional(3, targetCodec),
+    result: optional(4, invocationResultCodec),
+  }),
+  "continue-kill": variant(8, {
+    targetId: field(1, invocationIdCodec),
+    incarnation: field(2, uint),
+    from: field(3, uint),
+    requestId: optional(4, requestIdCodec),
+  }),
+  "release-lock": variant(9, {
+    targetId: field(1, invocationIdCodec),
+    instance: field(2, string),
+  }),
+  "start-waiters": variant(6, { targetId: field(1, invocationIdCodec) }),
+});
+
+type StoredRule = Omit<LimitRule, "kind"> & {
+  readonly event?: Omit<EventRule, "kind"> | undefined;
+  readonly keepsLineages?: boolean | undefined;
+};
+
+const eventRuleCodec = message<Omit<EventRule, "kind">>({
+  name: field(1, string),
+  service: optional(2, string),
+  handler: optional(3, string),
+  onCompleted: field(4, bool),
+  onFailed: field(5, bool),
+  includesResult: field(6, bool),
+  destination: field(7, string),
+  retentionMs: field(8, uint),
+});
+
+const storedRuleCodec = message<StoredRule>({
+  pattern: field(1, string),
+  concurrency: field(2, uint),
+  event: optional(9, eventRuleCodec),
+  keepsLineages: optional(10, bool),
+});
+
+/** Every build reads a limit: a pause is stored as one of zero, for what no scope can be. */
+function storedRule(rule: PartitionRule): StoredRule {
+  switch (rule.kind) {
+    case "limit":
+      return rule;
+    case "pause":
+      return { pattern: rule.path, concurrency: 0 };
+    case "event":
+      return { pattern: "", concurrency: 0, event: rule };
+    case "lineage":
+      return { pattern: "", concurrency: 0, keepsLineages: true };
+  }
+}
+
+export const ruleCodec: Codec<PartitionRule> = {
+  wireType: 2,
+  write: (writer, rule) => storedRuleCodec.write(writer, storedRule(rule)),
+  read: (reader) => {
+    const { event, keepsLineages, ...stored } = storedRuleCodec.read(reader);
+    if (keepsLineages === true) return { kind: "lineage" };
+    if (event !== undefined) return { kind: "event", ...event };
+    const { pattern } = stored;
+    return pattern.startsWith(QUEUE_MARK)
+      ? { kind: "pause", path: pattern }
+      : { kind: "limit", ...stored };
+  },
+};
+
+/** All rules of a partition, as a row. */
+export const rulesCodec = message<{ readonly rules: readonly PartitionRule[] }>({
+  rules: repeated(1, ruleCodec),
+});
+
+/** Whether two partitions would store the same rules. */
+export function isSameBook(
+  left: readonly PartitionRule[],
+  right: readonly PartitionRule[],
+): boolean {
+  const stored = encode(rulesCodec, { rules: left });
+  return Buffer.compare(stored, encode(rulesCodec, { rules: right })) === 0;
+}

@@ -1,0 +1,60 @@
+/** Schedules in words, which pages and commands show as they are. */
+import { formatDuration } from "#base/duration";
+import { formatTime, type ScheduleDefinition, type ScheduleStatus } from "#core/model/index";
+
+/** What it does, in a word. */
+export function stateOf({
+  pause,
+  next,
+  backfill,
+  running,
+}: ScheduleStatus): "active" | "paused" | "stopped" | "finished" {
+  if (pause !== undefined) return pause.reason === "failures" ? "stopped" : "paused";
+  const isOver = next === undefined && backfill === undefined && running.length === 0;
+  return isOver ? "finished" : "active";
+}
+
+/** When it is due. */
+export function describeTiming({ timing }: ScheduleDefinition): string {
+  switch (timing.kind) {
+    case "cron":
+      return `${timing.expression} (${timing.zone})`;
+    case "interval":
+      return `every ${formatDuration(timing.everyMs)}`;
+    case "dates": {
+      const [first, ...others] = timing.timesMs;
+      const more = others.length === 0 ? "" : ` and ${others.length} more`;
+      return `at ${seconds(first ?? 0)}${more}`;
+    }
+  }
+}
+
+/** What it does now, and waits for. */
+export function describeSchedule(status: ScheduleStatus): string {
+  const { pause, next, backfill, running, waiting, failuresInRow, results } = status;
+  const why = results.find(({ outcome }) => outcome === "failed")?.reason ?? "";
+  const failures = `${count(failuresInRow, "failure")} in a row: ${why}`;
+  const open = running.length === 0 ? [] : [`${count(running.length, "call")} under way`];
+  if (pause !== undefined) {
+    const isStopped = pause.reason === "failures";
+    const since = isStopped ? `after ${failures}` : `since ${seconds(pause.atMs)}`;
+    const past = backfill === undefined ? [] : ["calls for the past wait as well"];
+    return [`paused ${since}`, ...open, ...past].join(", ");
+  }
+  const parts = [
+    ...(failuresInRow === 0 ? [] : [failures]),
+    ...open,
+    ...(waiting.length === 0 ? [] : [`${count(waiting.length, "due time")} behind it`]),
+    ...(backfill === undefined ? [] : [`calls for the past, now ${seconds(backfill.dueMs)}`]),
+    ...(next === undefined ? [] : [`next at ${seconds(next.dueMs)}`]),
+  ];
+  return parts.length === 0 ? "over: nothing is due any more" : parts.join(", ");
+}
+
+function count(number: number, what: string): string {
+  return `${number} ${what}${number === 1 ? "" : "s"}`;
+}
+
+function seconds(timeMs: number): string {
+  return formatTime(timeMs).replace(/\.\d+Z$/, "Z");
+}

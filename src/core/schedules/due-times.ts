@@ -1,0 +1,118 @@
+import { Cron } from "croner";
+import type { ScheduleTiming } from "#core/model/index";
+import { meantBy, needsBothDays } from "./cron-expression.ts";
+
+/** Expressions that are kept parsed: one takes 80 KB, and less than 0.1 ms to be parsed again. */
+const PARSED_MAX = 64;
+/** Answers that are kept: many schedules share one, and who stores a schedule asks twice. */
+const ANSWERS_MAX = 16_384;
+/** Cron works in seconds. */
+const SECOND_MS = 1_000;
+
+const parsed = new Map<string, Cron>();
+const answers = new Map<string, Answer>();
+
+/** The first due time after `fromMs`, which is also that after any time before it. */
+interface Answer {
+  readonly fromMs: number;
+  readonly dueMs: number | undefined;
+}
+
+/**
+ * The first due time after another.
+ *
+ * @returns undefined if there is none
+ * @throws an error whose message says what is wrong with a cron expression
+ */
+export function dueAfter(timing: ScheduleTiming, timeMs: number): number | undefined {
+  switch (timing.kind) {
+    case "cron":
+      return cronAfter(timing, timeMs);
+    case "interval": {
+      const { everyMs, offsetMs } = timing;
+      return (Math.floor((timeMs - offsetMs) / everyMs) + 1) * everyMs + offsetMs;
+    }
+    case "dates":
+      return timing.timesMs.find((dueMs) => dueMs > timeMs);
+  }
+}
+
+/** The last due time up to another; undefined if there is none. */
+export function dueUpTo(timing: ScheduleTiming, timeMs: number): number | undefined {
+  switch (timing.kind) {
+    case "cron": {
+      // It looks for what is before a time, in whole seconds.
+      const reference = new Date((Math.floor(timeMs / SECOND_MS) + 1) * SECOND_MS);
+      return cronOf(timing).previousRuns(1, reference)[0]?.getTime();
+    }
+    case "interval": {
+      const { everyMs, offsetMs } = timing;
+      return Math.floor((timeMs - offsetMs) / everyMs) * everyMs + offsetMs;
+    }
+    case "dates":
+      return timing.timesMs.findLast((dueMs) => dueMs <= timeMs);
+  }
+}
+
+function parseCron(expression: string, zone: string): Cron {
+  const meant = meantBy(expression);
+  return new Cron(meant, {
+    timezone: zone,
+    paused: true,
+    domAndDow: needsBothDays(meant),
+    // Lists of hours are made up for after a gap, and not repeated, as single hours are.
+    fixedTimeRule: "no-wildcard",
+  });
+}
+
+function cronAfter(
+  timing: ScheduleTiming & { readonly kind: "cron" },
+  timeMs: number,
+): number | undefined {
+  const key = keyOf(timing);
+  const known = answers.get(key);
+  if (known !== undefined && known.fromMs <= timeMs && timeMs < (known.dueMs ?? Infinity)) {
+    return known.dueMs;
+  }
+  const dueMs = cronOf(timing).nextRun(new Date(timeMs))?.getTime();
+  keep(answers, ANSWERS_MAX, key, { fromMs: timeMs, dueMs });
+  return dueMs;
+}
+
+function keyOf({ expression, zone }: ScheduleTiming & { readonly kind: "cron" }): string {
+  return `${zone} ${expression}`;
+}
+
+function cronOf(timing: ScheduleTiming & { readonly kind: "cron" }): Cron {
+  const key = keyOf(timing);
+  const known = parsed.get(key);
+  if (known !== undefined) return known;
+  const cron = parseCron(timing.expression, timing.zone);
+  keep(parsed, PARSED_MAX, key, cron);
+  return cron;
+}
+
+/** Keeps an entry as the newest, and forgets the oldest when there are too many. */
+function keep<V>(map: Map<string, V>, countMax: number, key: string, value: V): void {
+  map.delete(key);
+  if (map.size >= countMax) map.delete(map.keys().next().value as string);
+  map.set(key, value);
+}
+
+/**
+ * Reads a time as clocks of a zone show it, such as `2027-01-31T09:00`.
+ *
+ * @returns milliseconds since the Unix epoch, or undefined if it is no time
+ */
+export function parseLocalTime(text: string, zone: string): number | undefined {
+  const [, date, time = "00:00", second = ":00", fraction = ""] = LOCAL_TIME.exec(text) ?? [];
+  if (date === undefined) return undefined;
+  try {
+    const wholeMs = parseCron(`${date}T${time}${second}`, zone).nextRun(new Date(0))?.getTime();
+    return wholeMs === undefined ? undefined : wholeMs + Math.floor(Number(`0${fraction}`) * 1_000);
+  } catch {
+    return undefined;
+  }
+}
+
+const LOCAL_TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(?:(:\d\d)(\.\d+)?)?)?$/;

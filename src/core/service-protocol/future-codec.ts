@@ -1,0 +1,105 @@
+import type { ByteReader } from "#base/byte-reader";
+import type { Combinator, Future } from "#core/model/index";
+
+/** A tree that is nested deeper than the limit; it was not read any further. */
+export const TOO_DEEP = "too-deep";
+
+const COMBINATORS: readonly Combinator[] = [
+  "unknown",
+  "first-completed",
+  "all-completed",
+  "first-succeeded-or-all-failed",
+  "all-succeeded-or-first-failed",
+];
+
+/** Most nodes have few lists: one that is empty takes no memory, and is never written to. */
+const NO_NUMBERS: number[] = [];
+const NO_TEXTS: string[] = [];
+const NO_FUTURES: Future[] = [];
+
+interface FutureParts {
+  combinator: Combinator;
+  completions: number[];
+  signals: number[];
+  namedSignals: string[];
+  nested: Future[];
+}
+
+/** A future without anything, to be filled. */
+export function emptyFuture(): FutureParts {
+  return {
+    combinator: "unknown",
+    completions: NO_NUMBERS,
+    signals: NO_NUMBERS,
+    namedSignals: NO_TEXTS,
+    nested: NO_FUTURES,
+  };
+}
+
+/**
+ * Reads a nested Future message.
+ *
+ * @param depthMax levels that may follow, this one included; bounds the recursion
+ * @returns `TOO_DEEP` as soon as the limit is passed
+ */
+export function readFuture(reader: ByteReader, depthMax: number): Future | typeof TOO_DEEP {
+  if (depthMax === 0) return TOO_DEEP;
+  reader.countObject();
+  const outerEnd = reader.enter();
+  const future = emptyFuture();
+  while (reader.hasMore) {
+    const tag = reader.readTag();
+    if (tag === 0x22) {
+      const child = readFuture(reader, depthMax - 1);
+      if (child === TOO_DEEP) return TOO_DEEP;
+      if (future.nested === NO_FUTURES) future.nested = [];
+      future.nested.push(child);
+    } else if (tag === 0x28) {
+      // What a later version adds is treated as the combinator that resumes first.
+      future.combinator = COMBINATORS[reader.readUint32()] ?? "unknown";
+    } else if (!readFutureLeaf(reader, tag, future)) reader.skip(tag);
+  }
+  reader.leave(outerEnd);
+  return future;
+}
+
+/** Reads one of the three lists of leaves; false if the tag is another field. */
+export function readFutureLeaf(reader: ByteReader, tag: number, future: FutureParts): boolean {
+  if (tag === 0x08 || tag === 0x0a) {
+    if (future.completions === NO_NUMBERS) future.completions = [];
+    readNumbers(reader, tag, future.completions);
+  } else if (tag === 0x10 || tag === 0x12) {
+    if (future.signals === NO_NUMBERS) future.signals = [];
+    readNumbers(reader, tag, future.signals);
+  } else if (tag === 0x1a) {
+    if (future.namedSignals === NO_TEXTS) future.namedSignals = [];
+    reader.countItem();
+    future.namedSignals.push(reader.readString());
+  } else return false;
+  return true;
+}
+
+/** Reads one number, or several that are packed into one field. */
+function readNumbers(reader: ByteReader, tag: number, target: number[]): void {
+  if ((tag & 7) === 0) {
+    reader.countItem();
+    target.push(reader.readUint32());
+    return;
+  }
+  const outerEnd = reader.enter();
+  while (reader.hasMore) {
+    reader.countItem();
+    target.push(reader.readUint32());
+  }
+  reader.leave(outerEnd);
+}
+
+/** True if nothing can ever resolve the tree: it has no leaf. */
+export function isEmptyFuture(future: Future): boolean {
+  return (
+    future.completions.length === 0 &&
+    future.signals.length === 0 &&
+    future.namedSignals.length === 0 &&
+    future.nested.every(isEmptyFuture)
+  );
+}

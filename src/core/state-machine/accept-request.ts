@@ -1,0 +1,145 @@
+import {
+  COMMAND_TYPES,
+  encodeInput,
+  failureOf,
+  type InvocationMetadata,
+  type InvocationRequest,
+  type InvocationStatus,
+  isWorkflowRun,
+  resultExpiresAtMs,
+  WORKFLOW_ALREADY_INVOKED,
+} from "#core/model/index";
+import { admit } from "./admission.ts";
+import { senderScopeOf } from "./event-rules.ts";
+import { lineageOfRequest } from "./lineage.ts";
+import { answer, reply } from "./messages.ts";
+import { noteJoin } from "./repeated-request.ts";
+import { addSink, type DirectSink } from "./sinks.ts";
+import type { Turn } from "./turn.ts";
+
+/** Outcome of a request. */
+export interface Acceptance {
+  readonly status: "accepted" | "previously-accepted";
+  readonly executionTimeMs: number | undefined;
+}
+
+/** The caller of an invocation. */
+export interface Requester {
+  /** Where to send the result; undefined if no caller waits. */
+  readonly sink: DirectSink | undefined;
+  /** As in the command; undefined for other invocations and schedules. */
+  readonly submission: string | undefined;
+}
+
+/**
+ * Creates the invocation of a request, or joins the existing one with its id.
+ */
+export function acceptRequest(
+  turn: Turn,
+  request: InvocationRequest,
+  { sink, submission }: Requester,
+): Acceptance {
+  const existing = turn.state.invocation(request.id);
+  if (existing !== undefined) {
+    const isOwn = submission !== undefined && existing.metadata.submission === submission;
+    if (!isOwn) noteJoin(turn, request.id, submission);
+    if (sink !== undefined) joinExisting(turn, { request, existing, sink, isOwn });
+    const { executionTimeMs } = existing.metadata;
+    return { status: isOwn ? "accepted" : "previously-accepted", executionTimeMs };
+  }
+
+  const { id, executionTimeMs } = request;
+  const metadata = metadataOf(turn, request, submission);
+  const sinks = sink === undefined ? [] : [sink];
+  turn.state.createJournal(id);
+  turn.state.appendJournal(id, 0, {
+    type: COMMAND_TYPES.input,
+    body: encodeInput(request.headers, request.payload),
+    appendedAtMs: turn.nowMs,
+  });
+  if (executionTimeMs !== undefined && executionTimeMs > turn.nowMs) {
+    const modifiedAtMs = turn.nowMs;
+    turn.state.putInvocation(id, { kind: "scheduled", metadata, sinks, modifiedAtMs });
+    const timer = { kind: "start", timeMs: executionTimeMs, invocationId: id } as const;
+    turn.state.addTimer(timer);
+    turn.effects.push({ kind: "set-timer", timer });
+  } else {
+    admit(turn, { id, metadata, sinks, resumed: undefined, inboxedAtMs: undefined });
+  }
+  return { status: "accepted", executionTimeMs };
+}
+
+function metadataOf(
+  turn: Turn,
+  request: InvocationRequest,
+  submission: string | undefined,
+): InvocationMetadata {
+  return {
+    target: request.target,
+    idempotencyKey: request.idempotencyKey,
+    limitKey: request.limitKey,
+    retention: request.retention,
+    invokedBy: request.invokedBy,
+    traceParent: request.traceParent,
+    restartedFrom: undefined,
+    createdAtMs: turn.nowMs,
+    incarnation: turn.logIndex,
+    randomSeed: undefined,
+    checkedCommands: undefined,
+    executionTimeMs: request.executionTimeMs,
+    submission,
+    lineage: lineageOfRequest(turn, request),
+    senderScope: senderScopeOf(turn, request),
+  };
+}
+
+function joinExisting(
+  turn: Turn,
+  {
+    request,
+    existing,
+    sink,
+    isOwn,
+  }: {
+    readonly request: InvocationRequest;
+    readonly existing: InvocationStatus;
+    readonly sink: DirectSink;
+    /** A repetition of the request that created the invocation. */
+    readonly isOwn: boolean;
+  },
+): void {
+  if (isWorkflowRun(request.target) && !isOwn) {
+    const { code, message } = WORKFLOW_ALREADY_INVOKED;
+    const result = { kind: "failure", failure: failureOf(code, message) } as const;
+    answer(turn, sink, { invocationId: request.id, target: request.target, result });
+    return;
+  }
+  attach(turn, { id: request.id, status: existing, sink });
+}
+
+/** Answers with the stored result, or adds the caller to those who wait. */
+export function attach(
+  turn: Turn,
+  {
+    id,
+    status,
+    sink,
+  }: {
+    readonly id: InvocationRequest["id"];
+    readonly status: InvocationStatus;
+    readonly sink: DirectSink;
+  },
+): void {
+  if (status.kind !== "completed") {
+    turn.state.putInvocation(id, { ...status, sinks: addSink(turn, status.sinks, sink) });
+    return;
+  }
+  const { result, metadata } = status;
+  if (sink.kind === "invocation") {
+    answer(turn, sink, { invocationId: id, target: metadata.target, result });
+    return;
+  }
+  const expiresAtMs = resultExpiresAtMs(status);
+  const { target } = metadata;
+  reply(turn, sink, { kind: "result", invocationId: id, target, result, expiresAtMs });
+}

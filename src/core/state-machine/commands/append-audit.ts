@@ -1,0 +1,119 @@
+import { utf8Length, writeUtf8 } from "#base/utf8";
+import { sha256 } from "#core/model/index";
+import type {
+  AppendAudit,
+  AuditPosition,
+  AuditSegment,
+  AuditSource,
+  OpenChange,
+} from "../audit.ts";
+import { reply } from "../messages.ts";
+import type { Turn } from "../turn.ts";
+
+/** A segment is removed as a whole, so entries may stay this much longer. */
+const SEGMENT_MS = 24 * 60 * 60_000;
+const SEGMENT_BYTES = 1024 * 1024;
+/** No change takes that long: its node is gone. */
+const OPEN_MS_MAX = 60 * 60_000;
+/** Runs of a node of which something could still come: requests are tried for half a minute. */
+const RUNS_KEPT = 16;
+/** Stands for the hash before the first entry. */
+const NO_HASH = "0".repeat(64);
+
+/** Adds entries to the audit log, each with the hash of the one before, and removes old ones. */
+export function applyAppendAudit(turn: Turn, command: AppendAudit): void {
+  const { source, begun, entries, requestId } = command;
+  const { audit } = turn.state;
+  const known = audit.source(source.nodeId);
+  if (!isRepeated(source, known)) {
+    const isSameRun = source.run === known?.run;
+    const open = new Map(isSameRun ? known.begun.map((change) => [change.id, change]) : []);
+    if (known !== undefined && !isSameRun) {
+      // Their node has ended before it could say how they did.
+      for (const change of known.begun) giveUp(turn, change);
+    }
+    for (const change of begun) open.set(change.id, { ...change, sinceMs: turn.nowMs });
+    for (const { begunId, text } of entries) {
+      append(turn, text);
+      if (begunId !== undefined) open.delete(begunId);
+    }
+    const runsBefore = isSameRun || known === undefined ? known?.runsBefore : runsOf(known);
+    audit.putSource({ ...source, runsBefore: runsBefore ?? [], begun: [...open.values()] });
+    giveUpOld(turn);
+    removeOld(turn, command);
+  }
+  reply(turn, requestId, { kind: "done" });
+}
+
+/** The log says of a change that nobody knows how it ended. */
+function giveUp(turn: Turn, { text }: OpenChange): void {
+  append(turn, `${text},"result":"unknown"`);
+}
+
+function giveUpOld(turn: Turn): void {
+  const isOld = ({ sinceMs }: OpenChange) => turn.nowMs - sinceMs > OPEN_MS_MAX;
+  for (const source of turn.state.audit.sources()) {
+    const old = source.begun.filter(isOld);
+    if (old.length === 0) continue;
+    for (const change of old) giveUp(turn, change);
+    const begun = source.begun.filter((change) => !isOld(change));
+    turn.state.audit.putSource({ ...source, begun });
+  }
+}
+
+function isRepeated({ run, batch }: AuditPosition, known: AuditSource | undefined): boolean {
+  if (known === undefined) return false;
+  return run === known.run ? batch <= known.batch : known.runsBefore.includes(run);
+}
+
+function runsOf({ run, runsBefore }: AuditSource): readonly string[] {
+  return [run, ...runsBefore].slice(0, RUNS_KEPT);
+}
+
+function append(turn: Turn, text: string): void {
+  const { audit } = turn.state;
+  const segment = openSegment(turn);
+  const number = segment.last + 1;
+  const unsigned = `{"number":${number},"previous":"${segment.hash}",${text}`;
+  const hash = hashOf(`${unsigned}}`);
+  const line = `${unsigned},"hash":"${hash}"}`;
+  audit.addEntry(number, line);
+  const bytes = segment.bytes + utf8Length(line);
+  audit.putSegment({ ...segment, last: number, hash, bytes, endMs: turn.nowMs });
+}
+
+/** The segment that takes the next entry. */
+function openSegment(turn: Turn): AuditSegment {
+  const newest = turn.state.audit.newestSegment();
+  if (newest === undefined) return followUp(turn, { last: 0, hash: NO_HASH });
+  const isFull = newest.bytes >= SEGMENT_BYTES || turn.nowMs - newest.startMs >= SEGMENT_MS;
+  return isFull ? followUp(turn, newest) : newest;
+}
+
+function followUp(
+  { nowMs }: Turn,
+  { last, hash }: Pick<AuditSegment, "last" | "hash">,
+): AuditSegment {
+  return { first: last + 1, previous: hash, last, hash, bytes: 0, startMs: nowMs, endMs: nowMs };
+}
+
+function removeOld(turn: Turn, { keepFromMs, bytesMax }: AppendAudit): void {
+  const { audit } = turn.state;
+  const segments = audit.segments();
+  let bytes = segments.reduce((sum, segment) => sum + segment.bytes, 0);
+  for (const segment of segments) {
+    if (segment.endMs >= keepFromMs && bytes <= bytesMax) return;
+    const isNewest = segment === segments.at(-1);
+    if (isNewest && segment.bytes === 0) return;
+    // The log goes on where it was, though nothing is left of it.
+    if (isNewest) audit.putSegment(followUp(turn, segment));
+    audit.dropSegment(segment);
+    bytes -= segment.bytes;
+  }
+}
+
+function hashOf(text: string): string {
+  const bytes = new Uint8Array(utf8Length(text));
+  writeUtf8(text, bytes, 0);
+  return Array.from(sha256(bytes), (byte) => byte.toString(16).padStart(2, "0")).join("");
+}

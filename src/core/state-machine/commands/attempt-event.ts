@@ -1,0 +1,185 @@
+import { assertNever } from "#base/assert";
+import {
+  type AttemptEvent,
+  type AttemptFailure,
+  type InvocationId,
+  type InvokedStatus,
+  NOTIFICATION_TYPES,
+  type Pin,
+} from "#core/model/index";
+import { releaseLimits } from "../admission.ts";
+import type { CommandOf } from "../command.ts";
+import { complete } from "../completion.ts";
+import { applyJournalCommand } from "../entries/journal-command.ts";
+import { JournalDraft } from "../journal-draft.ts";
+import { resume } from "../notifications.ts";
+import { completeWithOutput, endedByCancel } from "../output.ts";
+import { isResolved } from "../resolve-future.ts";
+import type { Turn } from "../turn.ts";
+import { enterPaused } from "./pause-invocation.ts";
+
+/** An invoked invocation while the events of one record are applied to it. */
+interface Progress {
+  readonly id: InvocationId;
+  readonly status: InvokedStatus;
+  readonly draft: JournalDraft;
+  pin: Pin | undefined;
+}
+
+/**
+ * Applies what the invoker reports of an attempt. Events of a superseded attempt are dropped: its
+ * token is not the one under which the invocation was last handed over.
+ */
+export function applyAttemptEvent(turn: Turn, command: CommandOf<"attempt-event">): void {
+  const { invocationId: id, token, events } = command;
+  const status = turn.state.invocation(id);
+  if (status?.kind !== "invoked" || status.token !== token) return;
+
+  const draft = new JournalDraft(turn, { id, token }, status);
+  const progress: Progress = { id, status, draft, pin: status.pin };
+  for (const event of events) {
+    if (applyEvent(turn, progress, event) === "stay-ended") return;
+  }
+  const { metadata, sinks, inboxedAtMs, runningAtMs } = status;
+  turn.state.putInvocation(id, {
+    kind: "invoked",
+    metadata,
+    sinks,
+    modifiedAtMs: turn.nowMs,
+    journal: draft.position(),
+    pin: progress.pin,
+    inboxedAtMs,
+    runningAtMs,
+    token,
+    isPausing: status.isPausing,
+  });
+}
+
+function applyEvent(turn: Turn, progress: Progress, event: AttemptEvent): "goes-on" | "stay-ended" {
+  const { id, draft } = progress;
+  if (progress.status.isPausing === true && endsAttempt(event)) {
+    pauseInstead(turn, progress, event);
+    return "stay-ended";
+  }
+  switch (event.kind) {
+    case "pin":
+      progress.pin ??= {
+        deploymentId: event.deploymentId,
+        protocolVersion: event.protocolVersion,
+      };
+      return "goes-on";
+    case "command": {
+      const commandIndex = draft.appendCommand(event.type, event.body);
+      applyJournalCommand(turn, progress, event.command);
+      if (event.requiresAck) {
+        const { token } = progress.status;
+        turn.effects.push({ kind: "acknowledge-command", invocationId: id, token, commandIndex });
+      }
+      return "goes-on";
+    }
+    case "run-completion": {
+      const { completionId, result, ackOnly } = event;
+      const ack = ackOnly ? "short" : "full";
+      draft.appendCompletion(NOTIFICATION_TYPES.run, completionId, result, ack);
+      return "goes-on";
+    }
+    case "fail-attempt": {
+      draft.appendErrorEvent(event.cause, event.isOwnEvent === true);
+      const { token } = progress.status;
+      turn.effects.push({ kind: "attempt-failure-recorded", invocationId: id, token });
+      return "goes-on";
+    }
+    case "suspend":
+      suspend(turn, progress, event);
+      return "stay-ended";
+    case "pause": {
+      const status = current(progress);
+      if (event.isAskedFor === true) {
+        // It has been resumed or cancelled since.
+        releaseLimits(turn, status.metadata);
+        resume(turn, id, status);
+      } else {
+        enterPaused(turn, { status, draft, cause: event.cause });
+      }
+      return "stay-ended";
+    }
+    case "end":
+      completeWithOutput(turn, { id, status: current(progress) }, event);
+      return "stay-ended";
+    case "fail": {
+      const { status, pin } = progress;
+      const result = { kind: "failure", failure: event.failure } as const;
+      const wasCancelled = endedByCancel(turn, id, { result, ...event });
+      complete(turn, { id, status, journal: draft.position(), pin, result, wasCancelled });
+      return "stay-ended";
+    }
+    default:
+      return assertNever(event);
+  }
+}
+
+type LastEvent = Exclude<AttemptEvent, { readonly kind: "pin" | "command" | "run-completion" }>;
+
+function endsAttempt(event: AttemptEvent): event is LastEvent {
+  return event.kind !== "pin" && event.kind !== "command" && event.kind !== "run-completion";
+}
+
+/**
+ * Pauses as an operator has asked, however the attempt ended. If its handler has finished, others
+ * hear of the result when it is resumed.
+ */
+function pauseInstead(turn: Turn, progress: Progress, event: LastEvent): void {
+  const { id, draft } = progress;
+  if (event.kind === "fail-attempt") draft.appendErrorEvent(event.cause, event.isOwnEvent === true);
+  const status = current(progress);
+  enterPaused(turn, { status, draft, cause: reasonOf(event), hasEnded: event.kind === "end" });
+  // The invoker would try a failed one again.
+  turn.effects.push({ kind: "abort", invocationId: id });
+}
+
+/** What would have stopped it without the operator. */
+function reasonOf(event: LastEvent): AttemptFailure | undefined {
+  if (event.kind === "pause") return event.cause;
+  if (event.kind !== "fail") return undefined;
+  return {
+    failure: event.failure,
+    documentedCode: undefined,
+    relatedCommandIndex: undefined,
+    relatedCommandName: undefined,
+    relatedCommandType: undefined,
+  };
+}
+
+function current({ status, draft, pin }: Progress): InvokedStatus {
+  return { ...status, journal: draft.position(), pin };
+}
+
+function suspend(
+  turn: Turn,
+  progress: Progress,
+  event: AttemptEvent & { readonly kind: "suspend" },
+): void {
+  const { id, draft } = progress;
+  const { future: awaiting, recordEvent } = event;
+  const { metadata, sinks } = progress.status;
+  if (isResolved(awaiting, turn.state.journalIndex(id).notifications)) {
+    // What it waits for is already here: it never was suspended.
+    releaseLimits(turn, metadata);
+    resume(turn, id, current(progress));
+    return;
+  }
+  if (recordEvent) draft.appendEvent({ kind: "suspended", awaiting });
+  const { pin, inboxedAtMs, runningAtMs } = current(progress);
+  turn.state.putInvocation(id, {
+    kind: "suspended",
+    metadata,
+    sinks,
+    modifiedAtMs: turn.nowMs,
+    journal: draft.position(),
+    pin,
+    inboxedAtMs,
+    runningAtMs,
+    awaiting,
+  });
+  releaseLimits(turn, metadata);
+}

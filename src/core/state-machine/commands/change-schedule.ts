@@ -1,0 +1,194 @@
+import { assertNever } from "#base/assert";
+import {
+  type Firing,
+  formatTime,
+  type InvocationId,
+  isSameTiming,
+  LATE_MS_MAX,
+  type ScheduleDefinition,
+  type ScheduleStatus,
+} from "#core/model/index";
+import type { CommandOf, ScheduleChange } from "../command.ts";
+import { reply } from "../messages.ts";
+import type { PartitionReply } from "../partition-reply.ts";
+import { fire, note, putSchedule, startWaiting, withoutCallsBeyond } from "../schedules.ts";
+import type { Turn } from "../turn.ts";
+
+/** Creates or changes a schedule. Runs that have not ended stay with it, and its results. */
+export function applyPutSchedule(turn: Turn, command: CommandOf<"put-schedule">): void {
+  const { scheduleId: id, definition, next, expected, requestId, isStrict, callee } = command;
+  const before = turn.state.schedule(id);
+  const isExpected =
+    expected === undefined ||
+    (expected === 0 ? before === undefined : before?.revision === expected);
+  if (!isExpected) {
+    const reason = before === undefined ? "gone" : "differs";
+    reply(turn, requestId, { kind: "schedule-refused", reason });
+    return;
+  }
+  const after = {
+    ...(before ?? fresh(turn, definition)),
+    definition,
+    next,
+    revision: turn.logIndex,
+  };
+  const strict = () => {
+    const backfill = before && keepPast(before, definition);
+    return withoutCallsBeyond(actOnDue(turn, id, before, { ...after, callee, backfill }));
+  };
+  putSchedule(turn, id, before, isStrict ? strict() : after);
+  reply(turn, requestId, { kind: "done" });
+}
+
+/** Another calendar has other times in the past, of which none was ever due. */
+function keepPast(
+  { backfill, definition: { timing } }: ScheduleStatus,
+  changed: ScheduleDefinition,
+): ScheduleStatus["backfill"] {
+  if (backfill === undefined || isSameTiming(timing, changed.timing)) return backfill;
+  return { ...backfill, timing: backfill.timing ?? timing };
+}
+
+/** A due time that has come is acted on, though a jitter delays it when the schedule changes. */
+function actOnDue(
+  turn: Turn,
+  id: InvocationId,
+  before: ScheduleStatus | undefined,
+  after: ScheduleStatus,
+): ScheduleStatus {
+  if (before === undefined) return after;
+  const { pause, next: due } = before;
+  // What was due before the pause is told as left out when it ends.
+  if (pause !== undefined) return { ...after, next: due };
+  if (due === undefined || due.dueMs > turn.nowMs || due.dueMs === after.next?.dueMs) return after;
+  const firing = { dueMs: due.dueMs, cause: "time" } as const;
+  if (after.pause === undefined) {
+    if (!isSameTiming(before.definition.timing, after.definition.timing)) {
+      return fire(turn, id, after, firing, true);
+    }
+    // Its timer fires at once. Others may have come since, which only the calendar tells.
+    return { ...after, next: { ...due, wakeMs: Math.min(due.wakeMs, turn.nowMs) } };
+  }
+  // After a silence there are more of them, which are told as left out when it is resumed.
+  if (turn.nowMs - due.wakeMs > LATE_MS_MAX) return { ...after, next: due };
+  // Another one may have come since: the end of the pause looks for all that follow this one.
+  const dueMs = due.dueMs + 1;
+  return { ...after, next: { dueMs, wakeMs: dueMs }, waiting: [...after.waiting, firing] };
+}
+
+function fresh(turn: Turn, definition: ScheduleDefinition): ScheduleStatus {
+  return {
+    definition,
+    incarnation: turn.logIndex,
+    revision: turn.logIndex,
+    createdAtMs: turn.nowMs,
+    modifiedAtMs: turn.nowMs,
+    pause: undefined,
+    next: undefined,
+    backfill: undefined,
+    callee: undefined,
+    callCount: 0,
+    dueCallCount: 0,
+    calledUpToMs: turn.state.calledUpToMs(),
+    failuresInRow: 0,
+    running: [],
+    waiting: [],
+    results: [],
+  };
+}
+
+/** Carries out what an operator asks of a schedule. */
+export function applyChangeSchedule(turn: Turn, command: CommandOf<"change-schedule">): void {
+  const { scheduleId: id, requestId } = command;
+  const status = turn.state.schedule(id);
+  reply(
+    turn,
+    requestId,
+    status === undefined ? { kind: "not-found" } : change(turn, command, status),
+  );
+}
+
+function change(
+  turn: Turn,
+  { scheduleId: id, change: asked, isStrict }: CommandOf<"change-schedule">,
+  status: ScheduleStatus,
+): PartitionReply {
+  switch (asked.kind) {
+    case "delete":
+      putSchedule(turn, id, status, undefined);
+      return { kind: "done" };
+    case "pause": {
+      const { isJoint } = asked;
+      // Pausing all schedules together does not change those that were already paused.
+      if (isJoint === true && status.pause !== undefined) return { kind: "done" };
+      const atMs = (isStrict && status.pause?.atMs) || turn.nowMs;
+      const pause = { atMs, reason: "operator", isJoint } as const;
+      const paused = { ...status, pause };
+      const strict = () => actOnDue(turn, id, status, { ...paused, next: undefined });
+      putSchedule(turn, id, status, isStrict ? strict() : paused);
+      return { kind: "done" };
+    }
+    case "resume": {
+      const { next, callee } = asked;
+      const noted = { ...notePause(turn, status, asked), pause: undefined, failuresInRow: 0 };
+      // What is not paused goes on as it is.
+      const kept = status.pause === undefined ? status.next : next;
+      const resumed = isStrict
+        ? withoutCallsBeyond({ ...noted, callee, next: kept })
+        : { ...noted, next };
+      putSchedule(turn, id, status, startWaiting(turn, id, resumed));
+      return { kind: "done" };
+    }
+    case "backfill":
+      putSchedule(turn, id, status, { ...status, backfill: asked.backfill });
+      return { kind: "done" };
+    case "trigger":
+      return trigger(turn, id, { ...status, callee: asked.callee }, isStrict);
+    default:
+      return assertNever(asked);
+  }
+}
+
+/** Operators will ask why nothing was called meanwhile. */
+function notePause(
+  turn: Turn,
+  status: ScheduleStatus,
+  { missed }: ScheduleChange & { readonly kind: "resume" },
+): ScheduleStatus {
+  const { pause } = status;
+  if (pause === undefined || missed === undefined) return status;
+  const { dueMs, untilMs } = missed;
+  const reason = `it was paused since ${formatTime(pause.atMs)}`;
+  return note(turn, status, { dueMs, cause: "time" }, { outcome: "skipped", reason, untilMs });
+}
+
+/** Calls now, if the rule about overlaps allows it. */
+function trigger(
+  turn: Turn,
+  id: InvocationId,
+  status: ScheduleStatus,
+  isStrict: boolean | undefined,
+): PartitionReply {
+  const firing = { dueMs: unusedTime(turn, status), cause: "trigger" } as const;
+  const after = fire(turn, id, status, firing, isStrict);
+  putSchedule(turn, id, status, after);
+  const run = after.running.find((candidate) => isSame(candidate, firing));
+  if (run !== undefined) {
+    const { invocationId } = run;
+    const executionTimeMs = undefined;
+    return { kind: "submitted", invocationId, executionTimeMs, status: "accepted" };
+  }
+  if (after.waiting.some((other) => isSame(other, firing))) return { kind: "accepted" };
+  const isCalled = after.callCount > status.callCount;
+  return { kind: "schedule-refused", reason: isCalled ? "handler-unknown" : "busy" };
+}
+
+/** The id of a call follows from the time, so that each trigger needs one of its own. */
+function unusedTime({ nowMs }: Turn, { running, waiting, results }: ScheduleStatus): number {
+  const used = [...running, ...waiting, ...results].filter(({ cause }) => cause === "trigger");
+  return used.reduce((latest, { dueMs }) => Math.max(latest, dueMs + 1), nowMs);
+}
+
+function isSame(left: Firing, right: Firing): boolean {
+  return left.dueMs === right.dueMs && left.cause === right.cause;
+}

@@ -1,0 +1,91 @@
+import { assertNever } from "#base/assert";
+import type { AttemptFailure, InvocationId, InvokedStatus } from "#core/model/index";
+import { releaseLimits } from "../admission.ts";
+import type { CommandOf } from "../command.ts";
+import type { StartedStatus } from "../completion.ts";
+import { JournalDraft } from "../journal-draft.ts";
+import { reply } from "../messages.ts";
+import type { PartitionReply } from "../partition-reply.ts";
+import type { Turn } from "../turn.ts";
+
+/** Stops an invocation until an operator resumes it. Its lock stays, its slots go. */
+export function applyPauseInvocation(turn: Turn, command: CommandOf<"pause-invocation">): void {
+  reply(turn, command.requestId, pause(turn, command));
+}
+
+/**
+ *   invoked, at a step                     -> (same)  paused when its attempt ends
+ *   invoked, suspended                     -> paused  the live attempt is aborted
+ *   paused                                 -> (same)  already there
+ *   scheduled, inboxed, completed, free    -> (same)  refused
+ */
+function pause(
+  turn: Turn,
+  { invocationId: id, afterStep }: CommandOf<"pause-invocation">,
+): PartitionReply {
+  const status = turn.state.invocation(id);
+  if (status === undefined) return { kind: "not-found" };
+  switch (status.kind) {
+    case "invoked":
+    case "suspended": {
+      if (status.kind === "invoked" && (afterStep === true || status.isPausing === true)) {
+        pauseAfterStep(turn, id, status);
+        return { kind: "accepted" };
+      }
+      const draft = new JournalDraft(turn, { id, token: undefined }, status);
+      enterPaused(turn, { status, draft, cause: undefined });
+      turn.effects.push({ kind: "abort", invocationId: id });
+      return { kind: "accepted" };
+    }
+    case "paused":
+      return { kind: "done" };
+    case "scheduled":
+    case "inboxed":
+    case "completed":
+      return { kind: "refused", reason: { kind: "not-running" } };
+    default:
+      return assertNever(status);
+  }
+}
+
+function pauseAfterStep(turn: Turn, id: InvocationId, status: InvokedStatus): void {
+  if (status.isPausing === true) return;
+  turn.state.putInvocation(id, { ...status, modifiedAtMs: turn.nowMs, isPausing: true });
+  turn.effects.push({ kind: "end-after-step", invocationId: id, token: status.token });
+}
+
+/** Makes a started invocation paused; records why. */
+export function enterPaused(
+  turn: Turn,
+  {
+    status,
+    draft,
+    cause,
+    hasEnded = false,
+  }: {
+    readonly status: StartedStatus;
+    readonly draft: JournalDraft;
+    readonly cause: AttemptFailure | undefined;
+    readonly hasEnded?: boolean;
+  },
+): void {
+  draft.appendEvent({ kind: "paused", cause });
+  halt(turn, draft.id, { ...status, journal: draft.position() }, hasEnded);
+}
+
+/** Makes a started invocation paused, without a word in its journal. */
+export function halt(turn: Turn, id: InvocationId, status: StartedStatus, hasEnded = false): void {
+  const { metadata, sinks, journal, pin, inboxedAtMs, runningAtMs } = status;
+  turn.state.putInvocation(id, {
+    kind: "paused",
+    metadata,
+    sinks,
+    modifiedAtMs: turn.nowMs,
+    journal,
+    pin,
+    inboxedAtMs,
+    runningAtMs,
+    hasEnded: hasEnded || undefined,
+  });
+  if (status.kind === "invoked") releaseLimits(turn, metadata);
+}

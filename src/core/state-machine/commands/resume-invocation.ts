@@ -1,0 +1,119 @@
+import { assertNever } from "#base/assert";
+import {
+  COMMAND_TYPES,
+  type InvocationId,
+  NOTIFICATION_TYPES,
+  type Pin,
+  resultCompletionOf,
+} from "#core/model/index";
+import { releaseLimits } from "../admission.ts";
+import type { CommandOf, GivenResult, PinChange } from "../command.ts";
+import type { StartedStatus } from "../completion.ts";
+import { JournalDraft } from "../journal-draft.ts";
+import { reply } from "../messages.ts";
+import { resume } from "../notifications.ts";
+import type { PartitionReply } from "../partition-reply.ts";
+import type { Turn } from "../turn.ts";
+
+/** Hands a paused or suspended invocation back to the invoker, perhaps on another deployment. */
+export function applyResumeInvocation(turn: Turn, command: CommandOf<"resume-invocation">): void {
+  reply(turn, command.requestId, resumeByOperator(turn, command));
+}
+
+/**
+ *   paused, suspended   -> invoked  with a fresh retry budget
+ *   invoked, pausing    -> (same)   goes on when the step has ended that it pauses after
+ *   invoked             -> (same)   a retry that waits is made at once
+ *   scheduled, inboxed  -> (same)   refused: it has not started
+ *   completed, free     -> (same)   refused
+ */
+function resumeByOperator(turn: Turn, command: CommandOf<"resume-invocation">): PartitionReply {
+  const { invocationId: id, pinChange, given } = command;
+  const status = turn.state.invocation(id);
+  if (status === undefined) return { kind: "not-found" };
+  if (given !== undefined && "journal" in status) {
+    const pin = changedPin(status.pin, pinChange);
+    if ("refusal" in pin) return pin.refusal;
+    return resumeWithResult(turn, id, { ...status, pin: pin.pin }, given);
+  }
+  switch (status.kind) {
+    case "paused":
+    case "suspended": {
+      const pin = changedPin(status.pin, pinChange);
+      if ("refusal" in pin) return pin.refusal;
+      resume(turn, id, { ...status, pin: pin.pin });
+      return { kind: "done" };
+    }
+    case "invoked":
+      if (status.isPausing === true) {
+        const pin = changedPin(status.pin, pinChange);
+        if ("refusal" in pin) return pin.refusal;
+        const { nowMs: modifiedAtMs } = turn;
+        turn.state.putInvocation(id, {
+          ...status,
+          pin: pin.pin,
+          modifiedAtMs,
+          isPausing: undefined,
+        });
+        return { kind: "done" };
+      }
+      if (pinChange.kind === "move") {
+        return { kind: "refused", reason: { kind: "deployment-not-changeable" } };
+      }
+      turn.effects.push({ kind: "retry-now", invocationId: id });
+      return { kind: "done" };
+    case "scheduled":
+    case "inboxed":
+      return { kind: "refused", reason: { kind: "not-started" } };
+    case "completed":
+      return { kind: "already-completed" };
+    default:
+      return assertNever(status);
+  }
+}
+
+/**
+ * Records the result of a `run` step that has none, and goes on with a new attempt. A live attempt
+ * is aborted, since it would not expect the result; so it may move to another deployment, too.
+ */
+function resumeWithResult(
+  turn: Turn,
+  id: InvocationId,
+  status: StartedStatus,
+  { index, result }: GivenResult,
+): PartitionReply {
+  const step = turn.state.journal(id).entries[index];
+  const draft = new JournalDraft(turn, { id, token: undefined }, status);
+  const isRecorded =
+    step?.type === COMMAND_TYPES.run &&
+    draft.appendCompletion(NOTIFICATION_TYPES.run, resultCompletionOf(step.body), result) !==
+      undefined;
+  if (!isRecorded) return { kind: "refused", reason: { kind: "index-out-of-range" } };
+  if (status.kind === "invoked") {
+    turn.effects.push({ kind: "abort", invocationId: id });
+    releaseLimits(turn, status.metadata);
+  }
+  resume(turn, id, { ...status, journal: draft.position() });
+  return { kind: "done" };
+}
+
+/** Pin after the change, or why it is refused. The protocol version never changes. */
+export function changedPin(
+  pin: Pin | undefined,
+  change: PinChange,
+): { readonly pin: Pin | undefined } | { readonly refusal: PartitionReply } {
+  if (change.kind === "keep") return { pin };
+  if (change.kind === "unpin") return { pin: undefined };
+  if (pin === undefined) {
+    if (change.lenient) return { pin };
+    return { refusal: { kind: "refused", reason: { kind: "deployment-not-changeable" } } };
+  }
+  const { protocolVersion: version } = pin;
+  const { minProtocolVersion: min, maxProtocolVersion: max, deploymentId } = change;
+  if (version < min || version > max) {
+    const range = `[${min}, ${max}]`;
+    const kind = "protocol-version-unsupported";
+    return { refusal: { kind: "refused", reason: { kind, version, deploymentId, range } } };
+  }
+  return { pin: { deploymentId, protocolVersion: version } };
+}

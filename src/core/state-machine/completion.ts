@@ -1,0 +1,195 @@
+import { assert } from "#base/assert";
+import {
+  type CompletedStatus,
+  type InboxedStatus,
+  type InvocationId,
+  type InvocationResult,
+  type InvocationTarget,
+  type InvokedStatus,
+  instanceOf,
+  isExclusive,
+  isWorkflowRun,
+  type JournalPosition,
+  type PausedStatus,
+  type Pin,
+  type ScheduledStatus,
+  type SuspendedStatus,
+} from "#core/model/index";
+import { hasRun, leaveLimitQueue, releaseLimits, releaseLock } from "./admission.ts";
+import { compareCodePoints } from "./entries/state.ts";
+import { announceEnd } from "./event-rules.ts";
+import { noteChange, noteCompletion } from "./note-change.ts";
+import { noteEnd, REPEATED_WITHIN_MS } from "./repeated-request.ts";
+import { answerAll, forgetLater } from "./sinks.ts";
+import type { Turn } from "./turn.ts";
+
+/** An invocation that has run and has not ended. */
+export type StartedStatus = InvokedStatus | SuspendedStatus | PausedStatus;
+
+/** How and with what an invocation ends. */
+export interface Ending {
+  readonly id: InvocationId;
+  readonly status: StartedStatus;
+  readonly journal: JournalPosition;
+  readonly pin: Pin | undefined;
+  readonly result: InvocationResult;
+  /** As it is stored. */
+  readonly wasCancelled?: boolean | undefined;
+}
+
+/**
+ * Ends an invocation: answers all waiting callers, keeps its data for the retention, and passes on
+ * its key and its concurrency slots.
+ */
+export function complete(turn: Turn, ending: Ending): void {
+  const { id, status, result } = ending;
+  const { metadata, sinks } = status;
+  noteCompletion(turn, id, metadata, result);
+  announceEnd(turn, ending);
+  answerAll(turn, sinks, { invocationId: id, target: metadata.target, result });
+
+  if (metadata.retention.completionMs > 0) retain(turn, ending);
+  else forget(turn, ending);
+
+  if (status.kind === "invoked") releaseLimits(turn, metadata);
+  if (isExclusive(metadata.target)) releaseLock(turn, instanceOf(metadata.target));
+}
+
+function retain(turn: Turn, ending: Ending): void {
+  const { id, status, journal, pin, result, wasCancelled } = ending;
+  const { metadata } = status;
+  const keepsJournal = metadata.retention.journalMs > 0;
+  if (!keepsJournal) deleteJournal(turn, id, journal);
+  turn.state.putInvocation(id, {
+    kind: "completed",
+    metadata,
+    modifiedAtMs: turn.nowMs,
+    completedAtMs: turn.nowMs,
+    result,
+    pin,
+    journalLength: keepsJournal ? journal.length : 0,
+    commandCount: keepsJournal ? journal.commandCount : 0,
+    eventCount: keepsJournal ? journal.eventCount : 0,
+    inboxedAtMs: status.inboxedAtMs,
+    runningAtMs: status.runningAtMs,
+    wasCancelled,
+  });
+  const { completionMs, journalMs } = metadata.retention;
+  if (keepsJournal && journalMs < completionMs) {
+    const timeMs = turn.nowMs + journalMs;
+    turn.state.addTimer({ kind: "journal", timeMs, invocationId: id });
+  }
+  const timeMs = turn.nowMs + completionMs;
+  turn.state.addTimer({ kind: "completion", timeMs, invocationId: id });
+}
+
+function forget(turn: Turn, { id, status, journal, result }: Ending): void {
+  deleteJournal(turn, id, journal);
+  turn.state.deleteInvocation(id, result);
+  noteEnd(turn, id, { submission: status.metadata.submission, result });
+  if (isWorkflowRun(status.metadata.target)) clearInstance(turn, id, status.metadata.target);
+}
+
+/** Ends an invocation that never ran; nothing of it is kept. */
+export function completeUnstarted(
+  turn: Turn,
+  id: InvocationId,
+  status: ScheduledStatus | InboxedStatus,
+  result: InvocationResult,
+): void {
+  const { metadata, sinks } = status;
+  assert(status.kind === "scheduled" || !hasRun(status), "it never ran");
+  noteCompletion(turn, id, metadata, result);
+  announceEnd(turn, { id, status, result });
+  if (status.kind === "scheduled") {
+    const timeMs = metadata.executionTimeMs as number;
+    turn.state.removeTimer({ kind: "start", timeMs, invocationId: id });
+  } else {
+    leaveQueue(turn, id, status, result);
+  }
+  const resumed = status.kind === "inboxed" ? status.resumed : undefined;
+  turn.state.deleteJournal(id, resumed?.journal.length ?? 1);
+  turn.state.deleteInvocation(id, result);
+  noteEnd(turn, id, { submission: metadata.submission, result });
+  answerAll(turn, sinks, { invocationId: id, target: metadata.target, result });
+}
+
+/** Takes an invocation out of the queue it waits in; a waiter of a limit also holds its lock. */
+function leaveQueue(
+  turn: Turn,
+  id: InvocationId,
+  status: InboxedStatus,
+  result: InvocationResult,
+): void {
+  const { target } = status.metadata;
+  if (status.queue.kind === "inbox") {
+    turn.state.removeInboxItem(instanceOf(target), status.queue.sequence);
+    return;
+  }
+  leaveLimitQueue(turn, id, status);
+  if (isExclusive(target) && turn.state.lock(instanceOf(target)) === id) {
+    turn.state.deleteInvocation(id, result);
+    releaseLock(turn, instanceOf(target));
+  }
+}
+
+/** Removes a completed invocation and everything kept with it. */
+export function purge(turn: Turn, id: InvocationId, status: CompletedStatus): void {
+  const { metadata, completedAtMs, result } = status;
+  if (status.journalLength > 0) deleteStoredJournal(turn, id, status);
+  turn.state.deleteInvocation(id);
+  // Callers that waited for one that ended earlier were answered, or asked again.
+  const mayBeAsked = completedAtMs + REPEATED_WITHIN_MS > turn.nowMs;
+  if (mayBeAsked) noteEnd(turn, id, { submission: metadata.submission, result });
+  const { completionMs, journalMs } = metadata.retention;
+  const completionTimeMs = completedAtMs + completionMs;
+  turn.state.removeTimer({ kind: "completion", timeMs: completionTimeMs, invocationId: id });
+  const journalTimeMs = completedAtMs + journalMs;
+  turn.state.removeTimer({ kind: "journal", timeMs: journalTimeMs, invocationId: id });
+  if (isWorkflowRun(metadata.target)) clearInstance(turn, id, metadata.target);
+}
+
+/** Removes the journal of a completed invocation; its result stays. */
+export function purgeJournal(turn: Turn, id: InvocationId, status: CompletedStatus): void {
+  if (status.journalLength === 0) return;
+  deleteStoredJournal(turn, id, status);
+  const timeMs = status.completedAtMs + status.metadata.retention.journalMs;
+  turn.state.removeTimer({ kind: "journal", timeMs, invocationId: id });
+  turn.state.putInvocation(id, { ...status, journalLength: 0, commandCount: 0, eventCount: 0 });
+}
+
+function deleteStoredJournal(
+  turn: Turn,
+  id: InvocationId,
+  { journalLength: length, eventCount }: CompletedStatus,
+): void {
+  deleteJournal(turn, id, { length, eventCount });
+}
+
+function deleteJournal(
+  turn: Turn,
+  id: InvocationId,
+  { length, eventCount }: Pick<JournalPosition, "length" | "eventCount">,
+): void {
+  turn.state.deleteJournal(id, length);
+  turn.state.deleteEvents(id, eventCount);
+}
+
+/** Clears the data of a workflow. Callers that still wait for its promises get no answer. */
+function clearInstance(turn: Turn, id: InvocationId, target: InvocationTarget): void {
+  const instance = instanceOf(target);
+  turn.state.clearState(instance);
+  noteChange(turn, target.service, {
+    kind: "clear-all",
+    instance,
+    cause: "purge",
+    invocationId: id,
+  });
+  // Tables have no order: messages get the same numbers on each replica only in one of their own.
+  const promises = [...turn.state.promises(instance)];
+  promises.sort(([left], [right]) => compareCodePoints(left, right));
+  for (const [, { listenerPage: page }] of promises) {
+    if (page !== undefined) forgetLater(turn, id, page);
+  }
+  turn.state.clearPromises(instance);
+}

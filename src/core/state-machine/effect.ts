@@ -1,0 +1,78 @@
+import type {
+  AttemptFailure,
+  InvocationId,
+  InvocationTarget,
+  JournalEntry,
+  ScheduleTrouble,
+} from "#core/model/index";
+import type { RequestId, Timer } from "./command.ts";
+import type { OutboxMessage } from "./outbox-message.ts";
+import type { PartitionReply } from "./partition-reply.ts";
+
+/**
+ * Work that the state machine gives to the leader. Effects may be lost or repeated: a new leader
+ * derives them again from the state. Followers drop them.
+ */
+export type Effect =
+  /** Hand an invocation to the invoker. */
+  | {
+      readonly kind: "invoke";
+      readonly invocationId: InvocationId;
+      readonly token: number;
+      readonly target: InvocationTarget;
+    }
+  /** Push a notification on the live attempt. */
+  | {
+      readonly kind: "notify";
+      readonly invocationId: InvocationId;
+      readonly token: number;
+      readonly entryIndex: number;
+      readonly entry: JournalEntry;
+    }
+  | {
+      readonly kind: "acknowledge-command";
+      readonly invocationId: InvocationId;
+      readonly token: number;
+      readonly commandIndex: number;
+    }
+  | {
+      readonly kind: "acknowledge-run";
+      readonly invocationId: InvocationId;
+      readonly token: number;
+      readonly entryIndex: number;
+      readonly completionId: number;
+    }
+  /** The failed attempt is on record: its retry may be scheduled. */
+  | {
+      readonly kind: "attempt-failure-recorded";
+      readonly invocationId: InvocationId;
+      readonly token: number;
+    }
+  /** Stop whatever the invoker does for this invocation. */
+  | { readonly kind: "abort"; readonly invocationId: InvocationId }
+  | { readonly kind: "retry-now"; readonly invocationId: InvocationId }
+  /** Let only the running steps finish; the attempt ends with them. */
+  | {
+      readonly kind: "end-after-step";
+      readonly invocationId: InvocationId;
+      readonly token: number;
+    }
+  | { readonly kind: "reply"; readonly requestId: RequestId; readonly reply: PartitionReply }
+  | { readonly kind: "set-timer"; readonly timer: Timer }
+  /** A schedule has stopped making calls although it should, or has resumed. */
+  | {
+      readonly kind: "schedule-stopped";
+      readonly name: string;
+      readonly trouble: ScheduleTrouble | undefined;
+    }
+  | {
+      readonly kind: "enqueue-outbox";
+      readonly sequence: number;
+      readonly message: OutboxMessage;
+    };
+
+/** Journal events kept beside the journal, never replayed. */
+export type JournalEvent =
+  | { readonly kind: "transient-error"; readonly cause: AttemptFailure }
+  | { readonly kind: "paused"; readonly cause: AttemptFailure | undefined }
+  | { readonly kind: "suspended"; readonly awaiting: import("#core/model/index").Future };

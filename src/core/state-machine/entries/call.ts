@@ -1,0 +1,73 @@
+import type { InvocationId, InvocationRequest, ResolvedCall } from "#core/model/index";
+import { isEventService, NOTIFICATION_TYPES } from "#core/model/index";
+import { eventIdOf } from "../event-rules.ts";
+import { keepsLineages, lineageOf, lineageOfCallee } from "../lineage.ts";
+import { send } from "../messages.ts";
+import type { Turn } from "../turn.ts";
+import type { Issuer, JournalCommandOf } from "./issuer.ts";
+
+/** Calls another handler; its result completes the command later. */
+export function applyCall(
+  turn: Turn,
+  issuer: Issuer,
+  { call, invocationIdCompletionId, completionId }: JournalCommandOf<"call">,
+): void {
+  const request = requestOf(turn, issuer, call, undefined);
+  announceCallee(issuer, request.id, invocationIdCompletionId);
+  send(turn, {
+    kind: "invoke",
+    request,
+    sink: {
+      kind: "invocation",
+      invocationId: issuer.id,
+      completionId,
+      notificationType: NOTIFICATION_TYPES.call,
+      incarnation: issuer.status.metadata.incarnation,
+    },
+  });
+}
+
+/** Sends to another handler, now or later; nothing comes back but the id. */
+export function applyOneWayCall(
+  turn: Turn,
+  issuer: Issuer,
+  { call, invocationIdCompletionId, invokeTimeMs }: JournalCommandOf<"one-way-call">,
+): void {
+  const executionTimeMs = invokeTimeMs > turn.nowMs ? invokeTimeMs : undefined;
+  const request = requestOf(turn, issuer, call, executionTimeMs);
+  announceCallee(issuer, request.id, invocationIdCompletionId);
+  send(turn, { kind: "invoke", request, sink: undefined });
+}
+
+function announceCallee({ draft }: Issuer, calleeId: InvocationId, completionId: number): void {
+  draft.appendCompletion(NOTIFICATION_TYPES.callInvocationId, completionId, {
+    kind: "invocation-id",
+    invocationId: calleeId,
+  });
+}
+
+function requestOf(
+  turn: Turn,
+  { id, status, draft }: Issuer,
+  call: ResolvedCall,
+  executionTimeMs: number | undefined,
+): InvocationRequest {
+  const { target, traceParent } = status.metadata;
+  const place = keepsLineages(turn.state)
+    ? `${lineageOf(id, status.metadata)}/${draft.position().commandCount}`
+    : undefined;
+  const isEvent = place !== undefined && isEventService(call.target.service);
+  return {
+    id: isEvent && call.idempotencyKey === undefined ? eventIdOf(place, call) : call.calleeId,
+    target: call.target,
+    headers: call.headers,
+    payload: call.payload,
+    idempotencyKey: call.idempotencyKey,
+    limitKey: call.limitKey,
+    executionTimeMs,
+    retention: call.retention,
+    invokedBy: { kind: "service", invocationId: id, target },
+    traceParent: call.traceParent ?? traceParent,
+    lineage: place === undefined || isEvent ? undefined : lineageOfCallee(place),
+  };
+}

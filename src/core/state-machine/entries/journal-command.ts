@@ -1,0 +1,47 @@
+import type { JournalCommand } from "#core/model/index";
+import type { Turn } from "../turn.ts";
+import { applyCall, applyOneWayCall } from "./call.ts";
+import type { Issuer, JournalCommandOf } from "./issuer.ts";
+import { applyAttach, applyGetOutput, applySendSignal } from "./other-invocation.ts";
+import { applyCompletePromise, applyGetPromise, applyPeekPromise } from "./promise.ts";
+import { applySleep } from "./sleep.ts";
+import {
+  applyClearAllState,
+  applyClearState,
+  applyGetLazyState,
+  applyGetLazyStateKeys,
+  applySetState,
+} from "./state.ts";
+
+/** What each command does besides being recorded. */
+const APPLIERS: {
+  readonly [Kind in JournalCommand["kind"]]:
+    | ((turn: Turn, issuer: Issuer, command: JournalCommandOf<Kind>) => void)
+    | undefined;
+} = {
+  "record-only": undefined,
+  output: undefined,
+  "get-lazy-state": applyGetLazyState,
+  "get-lazy-state-keys": applyGetLazyStateKeys,
+  "set-state": applySetState,
+  "clear-state": applyClearState,
+  "clear-all-state": applyClearAllState,
+  "get-promise": applyGetPromise,
+  "peek-promise": applyPeekPromise,
+  "complete-promise": applyCompletePromise,
+  sleep: applySleep,
+  call: applyCall,
+  "one-way-call": applyOneWayCall,
+  "send-signal": applySendSignal,
+  "attach-invocation": applyAttach,
+  "get-invocation-output": applyGetOutput,
+};
+
+/** Carries out what a journal command asks for, besides being recorded. */
+export function applyJournalCommand<Kind extends JournalCommand["kind"]>(
+  turn: Turn,
+  issuer: Issuer,
+  command: JournalCommandOf<Kind> & { readonly kind: Kind },
+): void {
+  APPLIERS[command.kind]?.(turn, issuer, command);
+}

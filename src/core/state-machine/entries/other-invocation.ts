@@ -1,0 +1,54 @@
+import type { InvocationId } from "#core/model/index";
+import { NOTIFICATION_TYPES } from "#core/model/index";
+import { send } from "../messages.ts";
+import type { Turn } from "../turn.ts";
+import type { Issuer, JournalCommandOf } from "./issuer.ts";
+
+/** Sends a signal; nothing comes back, and the receiver need not exist. */
+export function applySendSignal(
+  turn: Turn,
+  _issuer: Issuer,
+  { targetId, signal, result }: JournalCommandOf<"send-signal">,
+): void {
+  send(turn, { kind: "signal", targetId, signal, result });
+}
+
+/** Completes with the result of another invocation, when it has one. */
+export function applyAttach(
+  turn: Turn,
+  issuer: Issuer,
+  { targetId, completionId }: JournalCommandOf<"attach-invocation">,
+): void {
+  const notificationType = NOTIFICATION_TYPES.attachInvocation;
+  attachTo(turn, issuer, { targetId, completionId, notificationType });
+}
+
+/** Completes with the result of another invocation, or with void if it has none yet. */
+export function applyGetOutput(
+  turn: Turn,
+  issuer: Issuer,
+  { targetId, completionId }: JournalCommandOf<"get-invocation-output">,
+): void {
+  const notificationType = NOTIFICATION_TYPES.getInvocationOutput;
+  attachTo(turn, issuer, { targetId, completionId, notificationType });
+}
+
+function attachTo(
+  turn: Turn,
+  { id: invocationId, status }: Issuer,
+  {
+    targetId,
+    completionId,
+    notificationType,
+  }: {
+    readonly targetId: InvocationId;
+    readonly completionId: number;
+    readonly notificationType: number;
+  },
+): void {
+  const { incarnation } = status.metadata;
+  const kind = "invocation";
+  const sink = { kind, invocationId, completionId, notificationType, incarnation } as const;
+  const blocking = notificationType === NOTIFICATION_TYPES.attachInvocation;
+  send(turn, { kind: "attach", targetId, sink, blocking });
+}

@@ -1,0 +1,120 @@
+import {
+  type InvocationId,
+  type InvocationResult,
+  instanceOf,
+  NOTIFICATION_TYPES,
+  PROMISE_ALREADY_COMPLETED,
+  type ResponseSink,
+} from "#core/model/index";
+import type { PromiseListener, PromiseStatus } from "../partition-state.ts";
+import { answerAll, SINKS_MAX, storePage } from "../sinks.ts";
+import type { Turn } from "../turn.ts";
+import type { Issuer, JournalCommandOf } from "./issuer.ts";
+
+/** Completes with the promise, now or when it is completed. */
+export function applyGetPromise(
+  turn: Turn,
+  { id, status, draft }: Issuer,
+  { key, completionId }: JournalCommandOf<"get-promise">,
+): void {
+  const instance = instanceOf(status.metadata.target);
+  const promise = turn.state.promise(instance, key);
+  if (promise?.result !== undefined) {
+    draft.appendCompletion(NOTIFICATION_TYPES.getPromise, completionId, promise.result);
+    return;
+  }
+  turn.state.setPromise(instance, key, {
+    result: undefined,
+    ...addListener(turn, promise, {
+      invocationId: id,
+      completionId,
+      incarnation: status.metadata.incarnation,
+    }),
+  });
+}
+
+/** Adds a waiter; a full list of them goes to a page. */
+function addListener(
+  turn: Turn,
+  promise: PromiseStatus | undefined,
+  added: PromiseListener,
+): Pick<PromiseStatus, "listeners" | "listenerPage"> {
+  const { listeners, listenerPage } = promise ?? { listeners: [], listenerPage: undefined };
+  // The page takes a place among the sinks of the next one.
+  const count = listeners.length + (listenerPage === undefined ? 0 : 1);
+  if (count < SINKS_MAX) return { listeners: [...listeners, added], listenerPage };
+  const full = sinksOf({ listeners, listenerPage });
+  return { listeners: [added], listenerPage: storePage(turn, full).page };
+}
+
+function sinksOf({
+  listeners,
+  listenerPage: page,
+}: Pick<PromiseStatus, "listeners" | "listenerPage">): readonly ResponseSink[] {
+  const notificationType = NOTIFICATION_TYPES.getPromise;
+  const sinks: ResponseSink[] = page === undefined ? [] : [{ kind: "page", page }];
+  for (const listener of listeners) {
+    sinks.push({ kind: "invocation", ...listener, notificationType });
+  }
+  return sinks;
+}
+
+/** Completes at once; void if the promise is not completed. */
+export function applyPeekPromise(
+  turn: Turn,
+  { status, draft }: Issuer,
+  { key, completionId }: JournalCommandOf<"peek-promise">,
+): void {
+  const promise = turn.state.promise(instanceOf(status.metadata.target), key);
+  const result = promise?.result ?? ({ kind: "void" } as const);
+  draft.appendCompletion(NOTIFICATION_TYPES.peekPromise, completionId, result);
+}
+
+/** Completes a promise once and answers all waiters; later attempts fail with 409. */
+export function applyCompletePromise(
+  turn: Turn,
+  { id, status, draft }: Issuer,
+  { key, result, completionId }: JournalCommandOf<"complete-promise">,
+): void {
+  const instance = instanceOf(status.metadata.target);
+  const isCompleted = completePromise(turn, { id, instance, key, result }, () =>
+    draft.appendCompletion(NOTIFICATION_TYPES.completePromise, completionId, { kind: "void" }),
+  );
+  if (isCompleted) return;
+  const failure = PROMISE_ALREADY_COMPLETED;
+  draft.appendCompletion(NOTIFICATION_TYPES.completePromise, completionId, {
+    kind: "failure",
+    failure,
+  });
+}
+
+/** How a promise is to end. */
+export interface PromiseEnding {
+  /** An invocation of this partition, on whose behalf it is. */
+  readonly id: InvocationId;
+  readonly instance: string;
+  readonly key: string;
+  readonly result: InvocationResult;
+}
+
+/**
+ * Completes a promise and answers all waiters; false if it was already completed.
+ *
+ * @param onCompleted called before the waiters are answered
+ */
+export function completePromise(
+  turn: Turn,
+  { id, instance, key, result }: PromiseEnding,
+  onCompleted?: () => void,
+): boolean {
+  const promise = turn.state.promise(instance, key);
+  if (promise?.result !== undefined) return false;
+  turn.state.setPromise(instance, key, { result, listeners: [], listenerPage: undefined });
+  onCompleted?.();
+  // Listeners live in this partition: they belong to the same workflow key. They are told after
+  // this command, so that a workflow may complete a promise that it awaits itself.
+  if (promise !== undefined) {
+    answerAll(turn, sinksOf(promise), { invocationId: id, target: undefined, result });
+  }
+  return true;
+}

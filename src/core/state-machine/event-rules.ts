@@ -1,0 +1,180 @@
+/** The ids of events, and rules that send an event in the record that ends an invocation. */
+import { assertPresent } from "#base/assert";
+import {
+  CANCELED,
+  deriveInvocationId,
+  END_ERROR_HEADER,
+  END_NOTICE_HEADER,
+  type EndNotice,
+  eventTargetOf,
+  type Failure,
+  type Header,
+  type InvocationId,
+  type InvocationRequest,
+  type InvocationResult,
+  type InvocationStatus,
+  type InvocationTarget,
+  isEventService,
+  KILLED,
+  xxh3,
+} from "#core/model/index";
+import type { PartitionRule } from "./command.ts";
+import { keepsLineages, lastingNameOf, lineageAtEnd } from "./lineage.ts";
+import { send } from "./messages.ts";
+import type { OutboxMessage } from "./outbox-message.ts";
+import type { Turn } from "./turn.ts";
+
+/** Sends an event when an invocation of a service ends. */
+export interface EventRule {
+  readonly kind: "event";
+  readonly name: string;
+  /** Undefined: every service. */
+  readonly service: string | undefined;
+  /** Undefined: every handler. */
+  readonly handler: string | undefined;
+  readonly onCompleted: boolean;
+  readonly onFailed: boolean;
+  readonly includesResult: boolean;
+  readonly destination: string;
+  /** How long the event is kept after its delivery. */
+  readonly retentionMs: number;
+}
+
+/** An invocation that ends in this record. */
+interface Ended {
+  readonly id: InvocationId;
+  readonly status: Pick<InvocationStatus, "kind" | "metadata">;
+  readonly result: InvocationResult;
+  readonly wasCancelled?: boolean | undefined;
+}
+
+type Contents = Pick<InvocationRequest, "headers" | "payload">;
+
+/** Larger results are left out, since each rule copies them. */
+const RESULT_BYTES_MAX = 512 * 1024;
+const NO_RESULT = new Uint8Array(0);
+
+/** A rule book is read for every end, and changes rarely. */
+const known = new WeakMap<readonly PartitionRule[], readonly EventRule[]>();
+
+/** The event rules among the rules of a partition. */
+export function eventRulesOf(rules: readonly PartitionRule[]): readonly EventRule[] {
+  const found = known.get(rules);
+  if (found !== undefined) return found;
+  const eventRules = rules.filter((rule) => rule.kind === "event");
+  known.set(rules, eventRules);
+  return eventRules;
+}
+
+/** Sends an event for each rule that matches. */
+export function announceEnd(turn: Turn, ended: Ended): void {
+  const rules = turn.state.rules();
+  if (rules.length === 0) return;
+  const hasFailed = ended.result.kind === "failure";
+  for (const rule of eventRulesOf(rules)) {
+    const isMeant = covers(rule, ended.status.metadata.target);
+    if (isMeant && (hasFailed ? rule.onFailed : rule.onCompleted)) sendEvent(turn, rule, ended);
+  }
+}
+
+/** Whether a rule puts the results or errors of a handler into its events. */
+export function sendsResultOf(rules: readonly PartitionRule[], target: InvocationTarget): boolean {
+  return eventRulesOf(rules).some((rule) => rule.includesResult && covers(rule, target));
+}
+
+/** No rule covers a delivery, so rules cannot loop. */
+function covers(rule: EventRule, { service, handler }: InvocationTarget): boolean {
+  const isNamed = (rule.service ?? service) === service && (rule.handler ?? handler) === handler;
+  return isNamed && !isEventService(service);
+}
+
+/**
+ * The id of an event, which its repeat in a restored cluster has too. A handler may decide
+ * otherwise there, so an event with other contents gets another id.
+ *
+ * @param place tells it from all other events of the cluster
+ */
+export function eventIdOf(
+  place: string,
+  { target, headers, payload }: { readonly target: InvocationTarget } & Contents,
+): InvocationId {
+  return idOf(target, JSON.stringify([place, headers, `${xxh3(payload)}`]));
+}
+
+/** The ids of the events among messages: unlike minted ones, they have to be looked up. */
+export function eventIdsIn(messages: readonly OutboxMessage[]): readonly InvocationId[] {
+  return messages.flatMap((each) =>
+    each.kind === "invoke" && isEventService(each.request.target.service) ? each.request.id : [],
+  );
+}
+
+/** What is stored for a new event: the scope of its sender, which a restart does not name. */
+export function senderScopeOf(turn: Turn, request: InvocationRequest): string | undefined {
+  const { target, invokedBy } = request;
+  const isEvent = invokedBy.kind === "service" && isEventService(target.service);
+  return isEvent && keepsLineages(turn.state) ? invokedBy.target.scope : undefined;
+}
+
+function sendEvent(turn: Turn, rule: EventRule, ended: Ended): void {
+  const { id, result } = ended;
+  const { target: source, traceParent } = ended.status.metadata;
+  const hasResult =
+    result.kind === "success" && rule.includesResult && result.value.length <= RESULT_BYTES_MAX;
+  const notice: EndNotice = {
+    rule: rule.name,
+    invocationId: id,
+    service: source.service,
+    handler: source.handler,
+    key: source.key,
+    scope: source.scope,
+    endedAtMs: turn.nowMs,
+    failure:
+      result.kind === "failure"
+        ? { code: result.failure.code, reason: reasonOf(result.failure, ended) }
+        : undefined,
+    omitsResult: result.kind === "success" && !hasResult,
+  };
+  const hasError = result.kind === "failure" && rule.includesResult;
+  const headers: Header[] = hasError ? [[END_ERROR_HEADER, result.failure.message]] : [];
+  const payload = hasResult ? result.value : NO_RESULT;
+  const request = {
+    ...identify(turn, rule, ended, { notice, headers, payload }),
+    headers: [[END_NOTICE_HEADER, JSON.stringify(notice)] as const, ...headers],
+    payload,
+    idempotencyKey: undefined,
+    limitKey: undefined,
+    executionTimeMs: undefined,
+    retention: { completionMs: rule.retentionMs, journalMs: rule.retentionMs },
+    invokedBy: { kind: "service", invocationId: id, target: source } as const,
+    traceParent,
+  };
+  send(turn, { kind: "invoke", request, sink: undefined });
+}
+
+function identify(
+  turn: Turn,
+  { destination }: EventRule,
+  { id, status }: Ended,
+  { notice, ...contents }: { readonly notice: EndNotice } & Contents,
+): Pick<InvocationRequest, "id" | "target"> {
+  const { metadata } = status;
+  if (!keepsLineages(turn.state)) {
+    const target = eventTargetOf(destination, metadata.target.key ?? id);
+    // An id can end more than once, when it is used again after its retention.
+    return { target, id: idOf(target, `${id}/${turn.nowMs}/${turn.state.nextSequence()}`) };
+  }
+  // The key is a part of the id. Receivers get the invocation id in place of a lineage.
+  const target = eventTargetOf(destination, metadata.target.key ?? lastingNameOf(id, metadata));
+  const facts = { ...notice, invocationId: lineageAtEnd(turn, id, status), endedAtMs: undefined };
+  return { target, id: eventIdOf(JSON.stringify(facts), { target, ...contents }) };
+}
+
+function idOf(target: InvocationTarget, idempotencyKey: string): InvocationId {
+  const id = deriveInvocationId({ target, idempotencyKey });
+  return assertPresent(id, "an idempotency key determines the invocation id");
+}
+
+function reasonOf(failure: Failure, { wasCancelled }: Ended): "error" | "cancelled" | "killed" {
+  if (failure === KILLED) return "killed";
+  return failure === CANCELED || wasCancelled === true ? "cancelled" : "error";
+}

@@ -1,0 +1,185 @@
+import { assertNever } from "#base/assert";
+import type { Future } from "#core/model/index";
+import { signalKey } from "./notification-head.ts";
+import type { NotificationKey, NotificationOutcome } from "./partition-state.ts";
+
+type Outcome = "pending" | NotificationOutcome | "either";
+type Counts = Record<Outcome, number>;
+
+interface Node {
+  readonly future: Future;
+  readonly parent: Node | undefined;
+  /** Place among the children of the parent. */
+  readonly place: number;
+  readonly children: Node[];
+  /** Outcomes of what the node itself waits for. */
+  readonly own: Counts;
+  /** Outcomes of its children. */
+  readonly nested: Counts;
+  /** The first of its own that has an outcome, in the order in which the future names them. */
+  firstOwn: { readonly place: number; readonly outcome: Outcome } | undefined;
+  /** Place of the first child that is not pending; the number of children if all are. */
+  firstDone: number;
+  outcome: Outcome;
+}
+
+/** A future with the outcomes that are known: each further one changes only what depends on it. */
+export class FutureTree {
+  readonly #root: Node;
+  /** Nodes below which only the SDK knows how something went. */
+  #stops = 0;
+  #size = 0;
+  /** Which nodes wait for which result; created with the first notification. */
+  #waiting: Map<NotificationKey, { readonly node: Node; readonly place: number }[]> | undefined;
+
+  constructor(future: Future, notifications: ReadonlyMap<NotificationKey, NotificationOutcome>) {
+    this.#root = this.#build(future, notifications, { parent: undefined, place: 0 });
+  }
+
+  /** True if there is something to do: the whole is done, or the SDK has to look at a part. */
+  get isResolved(): boolean {
+    return this.#root.outcome !== "pending" || this.#stops > 0;
+  }
+
+  /** Number of things that are waited for, and of nodes. */
+  get size(): number {
+    return this.#size;
+  }
+
+  /** Takes a notification that is the first of its key. */
+  note(key: NotificationKey, outcome: NotificationOutcome): void {
+    this.#waiting ??= findWaiting(this.#root, new Map());
+    for (const { node, place } of this.#waiting.get(key) ?? []) {
+      node.own.pending--;
+      takeOwn(node, place, outcome);
+      this.#update(node);
+    }
+  }
+
+  #build(
+    future: Future,
+    notifications: ReadonlyMap<NotificationKey, NotificationOutcome>,
+    { parent, place }: Pick<Node, "parent" | "place">,
+  ): Node {
+    const node: Node = {
+      future,
+      parent,
+      place,
+      children: [],
+      own: noOutcomes(),
+      nested: noOutcomes(),
+      firstOwn: undefined,
+      firstDone: 0,
+      outcome: "pending",
+    };
+    for (const [index, child] of future.nested.entries()) {
+      const built = this.#build(child, notifications, { parent: node, place: index });
+      node.children.push(built);
+      node.nested[built.outcome]++;
+    }
+    findFirstDone(node);
+    const keys = keysOf(future);
+    for (const [index, key] of keys.entries()) {
+      takeOwn(node, index, notifications.get(key) ?? "pending");
+    }
+    this.#size += 1 + keys.length;
+    this.#setOutcome(node, judge(node));
+    return node;
+  }
+
+  /** Follows a change as far up as it matters. */
+  #update(changed: Node): void {
+    let node = changed;
+    for (;;) {
+      const { outcome: before, parent } = node;
+      const after = judge(node);
+      if (after === before) return;
+      this.#setOutcome(node, after);
+      if (parent === undefined) return;
+      parent.nested[before]--;
+      parent.nested[after]++;
+      if (after !== "pending") parent.firstDone = Math.min(parent.firstDone, node.place);
+      else if (parent.firstDone === node.place) findFirstDone(parent);
+      node = parent;
+    }
+  }
+
+  #setOutcome(node: Node, outcome: Outcome): void {
+    if (isDecided(node.future)) {
+      if (node.outcome === "either") this.#stops--;
+      if (outcome === "either") this.#stops++;
+    }
+    node.outcome = outcome;
+  }
+}
+
+function noOutcomes(): Counts {
+  return { pending: 0, success: 0, failure: 0, either: 0 };
+}
+
+function keysOf({ completions, signals, namedSignals }: Future): readonly NotificationKey[] {
+  if (signals.length + namedSignals.length === 0) return completions;
+  return [...completions, ...signals.map(signalKey), ...namedSignals];
+}
+
+function findWaiting(
+  node: Node,
+  waiting: Map<NotificationKey, { readonly node: Node; readonly place: number }[]>,
+): typeof waiting {
+  for (const [place, key] of keysOf(node.future).entries()) {
+    const present = waiting.get(key);
+    if (present === undefined) waiting.set(key, [{ node, place }]);
+    else present.push({ node, place });
+  }
+  for (const child of node.children) findWaiting(child, waiting);
+  return waiting;
+}
+
+function takeOwn(node: Node, place: number, outcome: Outcome): void {
+  node.own[outcome]++;
+  if (outcome === "pending" || place > (node.firstOwn?.place ?? place)) return;
+  node.firstOwn = { place, outcome };
+}
+
+/** Those before the present first one are pending. */
+function findFirstDone(node: Node): void {
+  const { children } = node;
+  while (children[node.firstDone]?.outcome === "pending") node.firstDone++;
+}
+
+/** True if one outcome settles the node as soon as one child has it; the other one needs all. */
+function isDecided({ combinator }: Future): boolean {
+  return (
+    combinator === "first-succeeded-or-all-failed" || combinator === "all-succeeded-or-first-failed"
+  );
+}
+
+/** Outcome of a node by those of its parts. */
+function judge(node: Node): Outcome {
+  const { own, nested } = node;
+  const isOneMissing = own.pending + nested.pending > 0;
+  const { combinator } = node.future;
+  switch (combinator) {
+    case "unknown": {
+      const done = own.success + own.failure + nested.success + nested.failure + nested.either;
+      return done > 0 ? "either" : "pending";
+    }
+    case "first-completed":
+      return node.firstOwn?.outcome ?? node.children[node.firstDone]?.outcome ?? "pending";
+    case "all-completed":
+      return isOneMissing ? "pending" : "success";
+    case "first-succeeded-or-all-failed":
+    case "all-succeeded-or-first-failed": {
+      const isRace = combinator === "first-succeeded-or-all-failed";
+      const [deciding, other] = isRace
+        ? (["success", "failure"] as const)
+        : (["failure", "success"] as const);
+      if (own[deciding] + nested[deciding] > 0) return deciding;
+      // The child is done, but only the SDK knows how: let it look.
+      if (nested.either > 0) return "either";
+      return isOneMissing ? "pending" : other;
+    }
+    default:
+      return assertNever(combinator);
+  }
+}

@@ -1,0 +1,66 @@
+/** Inputs and results that an operator has entered, as entries of a journal. */
+import {
+  COMMAND_TYPES,
+  decodeInput,
+  decodeNotification,
+  encodeCompletion,
+  encodeInput,
+  encodeSignal,
+  type Header,
+  isNotificationType,
+  type JournalEntry,
+  NOTIFICATION_TYPES,
+  resultCompletionOf,
+} from "#core/model/index";
+import type { CommandOf, GivenResult } from "./command.ts";
+import { readNotificationHead } from "./notification-head.ts";
+
+/** Commands whose result can be replaced, with the type of its notification. */
+const RESULT_TYPES: ReadonlyMap<number, number> = new Map([
+  [COMMAND_TYPES.run, NOTIFICATION_TYPES.run],
+  [COMMAND_TYPES.call, NOTIFICATION_TYPES.call],
+]);
+
+const PAYLOAD_HEADERS = /^content-(?:type|length|encoding)$/i;
+
+/** The journal with another payload as its input. */
+export function withInput(
+  entries: readonly JournalEntry[],
+  { input, inputType }: Pick<CommandOf<"restart-invocation">, "input" | "inputType">,
+): readonly JournalEntry[] {
+  const [first] = entries;
+  if (input === undefined || first === undefined) return entries;
+  const headers = headersForNewInput(decodeInput(first.body).headers, inputType);
+  return entries.with(0, { ...first, body: encodeInput(headers, input) });
+}
+
+/** The headers of a call, without those that describe its old payload. */
+export function headersForNewInput(
+  headers: readonly Header[],
+  contentType: string | undefined,
+): readonly Header[] {
+  const kept = headers.filter(([name]) => !PAYLOAD_HEADERS.test(name));
+  return contentType === undefined ? kept : [...kept, ["content-type", contentType]];
+}
+
+/** The journal in which a step has this result; undefined if it is no run, call or signal. */
+export function withResult(
+  entries: readonly JournalEntry[],
+  { index, result }: GivenResult,
+): readonly JournalEntry[] | undefined {
+  const step = entries[index];
+  if (step === undefined) return undefined;
+  if (step.type === NOTIFICATION_TYPES.signal) {
+    const { id } = decodeNotification(step.body);
+    if (id.kind !== "signal") return undefined;
+    return entries.with(index, { ...step, body: encodeSignal(id.signal, result) });
+  }
+  const type = RESULT_TYPES.get(step.type);
+  if (type === undefined) return undefined;
+  const completionId = resultCompletionOf(step.body);
+  const entry = { ...step, type, body: encodeCompletion(type, completionId, result) };
+  const place = entries.findIndex(
+    (each) => isNotificationType(each.type) && readNotificationHead(each.body).key === completionId,
+  );
+  return place < 0 ? [...entries, entry] : entries.with(place, entry);
+}

@@ -1,0 +1,95 @@
+/**
+ * The partition state machine: `apply(state, record) -> effects`, pure and synchronous.
+ *
+ * It declares the tables that it needs (`PartitionState`); `src/runtime/partition-store` keeps
+ * them.
+ */
+export type { RecordPosition } from "./apply.ts";
+export { apply } from "./apply.ts";
+export type {
+  AuditBatch,
+  AuditEntry,
+  AuditPosition,
+  AuditSegment,
+  AuditSource,
+  AuditTable,
+  BegunChange,
+  OpenChange,
+} from "./audit.ts";
+export {
+  type Change,
+  type ChangeLogHead,
+  type ChangeLogRequest,
+  type ChangeLogSettings,
+  type ChangeOrigin,
+  type ChangePosition,
+  type ChangeRow,
+  type ChangeSegment,
+  type ChangeSink,
+  type ChangeTable,
+  endOfChanges,
+} from "./change-log.ts";
+export type {
+  AnyTimer,
+  Command,
+  CommandOf,
+  DeliveredMessage,
+  Expiry,
+  GivenResult,
+  LimitRule,
+  LogRecord,
+  PartitionRule,
+  PinChange,
+  RequestId,
+  ScheduleChange,
+  StateMutation,
+  Timer,
+  WorkflowInstance,
+} from "./command.ts";
+export type { Effect, JournalEvent } from "./effect.ts";
+export { compareCodePoints } from "./entries/state.ts";
+export type { EventRule } from "./event-rules.ts";
+export { eventRulesOf, sendsResultOf } from "./event-rules.ts";
+export { headersForNewInput } from "./given-results.ts";
+export { LimitQueue } from "./limit-queue.ts";
+export { limitPaths, matchingRule } from "./limits.ts";
+export { keepsLineages, LINEAGE_RULE, lineageOf } from "./lineage.ts";
+export { nextRow, segmentsWith } from "./note-change.ts";
+export { readNotificationHead, signalKey } from "./notification-head.ts";
+export type { InvocationSink, OutboxMessage } from "./outbox-message.ts";
+export { receiverOf } from "./outbox-message.ts";
+export type { OperationRefusal, PartitionReply, ScheduleRefusal } from "./partition-reply.ts";
+export type {
+  EndedRequest,
+  EndedRequestTable,
+  InboxItem,
+  JournalIndex,
+  JournalView,
+  LimitWaiter,
+  NotificationKey,
+  NotificationOutcome,
+  PartitionState,
+  PromiseListener,
+  PromiseStatus,
+  QueuedItem,
+  RememberedReply,
+  StoredEvent,
+} from "./partition-state.ts";
+export { findPause, pauseOf, QUEUE_MARK } from "./paused-queues.ts";
+export {
+  ALL_STREAMS,
+  type Floor,
+  type IngestBatch,
+  LISTED,
+  type NumberedCall,
+  type Producer,
+  type ProducerList,
+  type ProducerRow,
+  type RangeBehind,
+  resumeOffsetOf,
+  type StreamMark,
+  standingOf,
+  type TakenMark,
+} from "./producers.ts";
+export { REPEATED_WITHIN_MS } from "./repeated-request.ts";
+export type { ScheduleTurn } from "./schedules.ts";

@@ -1,0 +1,116 @@
+/** Appends to the change feed, in the same record as the change itself. */
+import type { InvocationId, InvocationMetadata, InvocationResult } from "#core/model/index";
+import {
+  type Change,
+  type ChangeLogHead,
+  type ChangeLogSettings,
+  type ChangePosition,
+  type ChangeRow,
+  type ChangeSegment,
+  endOfChanges,
+} from "./change-log.ts";
+import type { Turn } from "./turn.ts";
+
+/** A segment takes at most this part of the retention, by time and by bytes. */
+const SEGMENTS = 32;
+/** What a row counts beside its names and contents. */
+const ROW_BYTES = 80;
+
+/** Does nothing unless the feed is on for the service. */
+export function noteChange(turn: Turn, service: string, change: Change): void {
+  const { changes } = turn.state;
+  const { head } = changes;
+  if (head?.settings === undefined) return;
+  const { only } = head.settings;
+  if (only !== undefined && !only.services.includes(service)) return;
+  const row = nextRow(endOfChanges(head), change, turn);
+  changes.add(row);
+  const segments = segmentsWith(head.segments, row, head.settings);
+  const hasNewSegment = segments.length > head.segments.length;
+  changes.putHead(hasNewSegment ? trimChanges(turn, { ...head, segments }) : { ...head, segments });
+}
+
+/** A change as the row that follows a position. */
+export function nextRow(
+  end: ChangePosition,
+  change: Change,
+  { nowMs, logIndex }: Pick<Turn, "nowMs" | "logIndex">,
+): ChangeRow {
+  const mark = mix(mix(end.mark, nowMs), logIndex);
+  return { number: end.number + 1, mark, previousMark: end.mark, timeMs: nowMs, change };
+}
+
+/** Counts a row in the newest segment, or in a new one if that is full. */
+export function segmentsWith(
+  before: readonly ChangeSegment[],
+  { number, mark, timeMs, change }: ChangeRow,
+  { bytesMax, retentionMs }: ChangeLogSettings,
+): readonly ChangeSegment[] {
+  const size = sizeOf(change);
+  const newest = before.at(-1);
+  const hasRoom =
+    newest !== undefined &&
+    newest.bytes < bytesMax / SEGMENTS &&
+    timeMs - newest.startMs < retentionMs / SEGMENTS;
+  const open = hasRoom ? newest : { bytes: 0, largestBytes: 0, startMs: timeMs, endMs: timeMs };
+  const segments = before.slice(0, hasRoom ? -1 : undefined);
+  segments.push({
+    number,
+    mark,
+    bytes: open.bytes + size,
+    largestBytes: Math.max(open.largestBytes, size),
+    startMs: open.startMs,
+    endMs: Math.max(open.endMs, timeMs),
+  });
+  return segments;
+}
+
+export function noteCompletion(
+  turn: Turn,
+  invocationId: InvocationId,
+  { target, createdAtMs }: InvocationMetadata,
+  result: InvocationResult,
+): void {
+  if (turn.state.changes.head === undefined) return;
+  const change = { kind: "completed", invocationId, target, createdAtMs, result } as const;
+  noteChange(turn, target.service, change);
+}
+
+/** Removes the segments that are too old or too many bytes; size never removes the newest one. */
+export function trimChanges(turn: Turn, head: ChangeLogHead): ChangeLogHead {
+  const { settings, segments } = head;
+  if (settings === undefined) return head;
+  let bytes = segments.reduce((sum, segment) => sum + segment.bytes, 0);
+  let count = 0;
+  for (const segment of segments) {
+    const isTooLarge = bytes > settings.bytesMax && count < segments.length - 1;
+    if (!isTooLarge && segment.endMs >= turn.nowMs - settings.retentionMs) break;
+    bytes -= segment.bytes;
+    count++;
+  }
+  const last = segments[count - 1];
+  if (last === undefined) return head;
+  const { number, mark } = last;
+  turn.state.changes.removeUpTo(number);
+  return { ...head, start: { number, mark }, segments: segments.slice(count) };
+}
+
+function sizeOf(change: Change): number {
+  if (change.kind === "completed") {
+    const { target, result } = change;
+    const { service, handler, key = "", scope = "" } = target;
+    const names = ROW_BYTES + service.length + handler.length + key.length + scope.length;
+    if (result.kind === "success") return names + result.value.length;
+    const { message, stacktrace = "", metadata = [] } = result.failure;
+    return [message, stacktrace, ...metadata.flat()].reduce((sum, t) => sum + t.length, names);
+  }
+  const name = change.kind === "clear-all" ? 0 : change.name.length;
+  const value = change.kind === "set" ? change.value.length : 0;
+  return ROW_BYTES + change.instance.length + name + value;
+}
+
+/** Different marks stay different. */
+function mix(mark: number, value: number): number {
+  const mixed = Math.imul(mark ^ value, 0x9e3779b1);
+  return (mixed ^ (mixed >>> 15)) >>> 0;
+}

@@ -1,0 +1,41 @@
+/** How handlers end: by the Output in their journal. */
+import { assert } from "#base/assert";
+import {
+  CANCEL_SIGNAL,
+  CANCELED,
+  COMMAND_TYPES,
+  decodeOutput,
+  type EndNote,
+  type InvocationId,
+  type InvocationResult,
+} from "#core/model/index";
+import { complete, type StartedStatus } from "./completion.ts";
+import { signalKey } from "./notification-head.ts";
+import type { Turn } from "./turn.ts";
+
+/** Ends an invocation whose handler has finished. */
+export function completeWithOutput(
+  turn: Turn,
+  { id, status }: { readonly id: InvocationId; readonly status: StartedStatus },
+  note: EndNote,
+): void {
+  const { journal, pin } = status;
+  const { outputIndex } = journal;
+  assert(outputIndex !== undefined, "the invoker lets no attempt end without an output");
+  const entry = turn.state.journalIndex(id).entry(outputIndex);
+  assert(entry?.type === COMMAND_TYPES.output, "the output index points at an output");
+  const result = decodeOutput(entry.body);
+  const wasCancelled = endedByCancel(turn, id, { result, ...note });
+  complete(turn, { id, status, journal, pin, result, wasCancelled });
+}
+
+/** Handlers use the code of cancelled ones as well, and some fail later for another reason. */
+export function endedByCancel(
+  turn: Turn,
+  id: InvocationId,
+  { result, notesCancel }: EndNote & { readonly result: InvocationResult },
+): boolean | undefined {
+  if (notesCancel !== true || result.kind === "success") return undefined;
+  const { notifications } = turn.state.journalIndex(id);
+  return result.failure.code === CANCELED.code && notifications.has(signalKey(CANCEL_SIGNAL));
+}

@@ -1,0 +1,107 @@
+import {
+  type Failure,
+  type InvocationId,
+  type InvocationResult,
+  RESULT_LOST,
+} from "#core/model/index";
+import type { Command, CommandOf } from "./command.ts";
+import { reply } from "./messages.ts";
+import type { PartitionReply } from "./partition-reply.ts";
+import type { Turn } from "./turn.ts";
+
+/** How long an answer is kept: several times as long as its request is retried. */
+export const REPEATED_WITHIN_MS = 120_000;
+
+/** A command that would take effect twice if it were applied twice. */
+type OnceCommand = Extract<Command, { readonly deduplicationId?: string | undefined }>;
+
+/**
+ * Answers a request that an earlier record has carried out: its sender could not tell whether
+ * a former leader had committed it.
+ */
+export function isAnsweredBefore(turn: Turn, command: Command): boolean {
+  if (!isOnceCommand(command)) return false;
+  const known = turn.state.rememberedReply(command.deduplicationId);
+  if (known === undefined) return false;
+  reply(turn, command.requestId, known);
+  return true;
+}
+
+/**
+ * Keeps the answer to a request.
+ *
+ * @param firstEffect index of the first effect of this record
+ */
+export function rememberAnswer(turn: Turn, command: Command, firstEffect: number): void {
+  if (!isOnceCommand(command)) return;
+  const { deduplicationId, requestId } = command;
+  let answered: PartitionReply = { kind: "accepted" };
+  for (let i = firstEffect; i < turn.effects.length; i++) {
+    const effect = turn.effects[i];
+    if (effect?.kind !== "reply") continue;
+    const { epoch, sequence } = effect.requestId;
+    if (epoch === requestId?.epoch && sequence === requestId.sequence) answered = effect.reply;
+  }
+  const timeMs = turn.nowMs;
+  turn.state.rememberReply(turn.logIndex, { deduplicationId, timeMs, reply: answered });
+}
+
+function isOnceCommand(
+  command: Command,
+): command is OnceCommand & { readonly deduplicationId: string } {
+  return (command as Partial<OnceCommand>).deduplicationId !== undefined;
+}
+
+/** Failures with a longer message are not kept. */
+const FAILURE_LENGTH_MAX = 100;
+
+/** Keeps the request of an invocation that has ended and is removed, in case it comes again. */
+export function noteEnd(
+  turn: Turn,
+  invocationId: InvocationId,
+  {
+    submission,
+    result,
+  }: { readonly submission: string | undefined; readonly result: InvocationResult },
+): void {
+  if (submission === undefined) return;
+  const isKept = result.kind === "failure" && isShort(result.failure);
+  const failure = isKept ? result.failure : undefined;
+  turn.state.endedRequests.add({ invocationId, submission, failure }, turn.nowMs);
+}
+
+/** Keeps a request that joined another one's invocation: it must not start one after the end. */
+export function noteJoin(
+  turn: Turn,
+  invocationId: InvocationId,
+  submission: string | undefined,
+): void {
+  if (submission === undefined) return;
+  if (turn.state.endedRequests.find(invocationId, submission) !== undefined) return;
+  turn.state.endedRequests.add({ invocationId, submission, failure: undefined }, turn.nowMs);
+}
+
+function isShort({ message, metadata, stacktrace }: Failure): boolean {
+  return message.length <= FAILURE_LENGTH_MAX && metadata === undefined && stacktrace === undefined;
+}
+
+/** Answers a request that comes again after its invocation has ended; false for all others. */
+export function isEnded(turn: Turn, command: CommandOf<"invoke">): boolean {
+  const { request, requestId, mode, submission } = command;
+  const { id: invocationId, target, executionTimeMs } = request;
+  if (submission === undefined || turn.state.invocation(invocationId) !== undefined) return false;
+  const ended = turn.state.endedRequests.find(invocationId, submission);
+  if (ended === undefined) return false;
+  if (mode === "send") {
+    reply(turn, requestId, {
+      kind: "submitted",
+      invocationId,
+      executionTimeMs,
+      status: "accepted",
+    });
+    return true;
+  }
+  const result = { kind: "failure", failure: ended.failure ?? RESULT_LOST } as const;
+  reply(turn, requestId, { kind: "result", invocationId, target, result, expiresAtMs: undefined });
+  return true;
+}

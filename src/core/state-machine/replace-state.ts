@@ -1,0 +1,36 @@
+import { instanceOf, stateVersion } from "#core/model/index";
+import type { StateMutation } from "./command.ts";
+import { reply } from "./messages.ts";
+import { noteChange } from "./note-change.ts";
+import type { Turn } from "./turn.ts";
+
+/** Instance that a mutation addresses. */
+export function mutatedInstance(mutation: StateMutation): string {
+  return instanceOf(mutation);
+}
+
+/**
+ * Replaces the whole state of an instance if its present state is the expected one. Answers the
+ * waiting caller.
+ */
+export function replaceState(turn: Turn, mutation: StateMutation): void {
+  const isReplaced = replaceExpected(turn, mutation);
+  reply(turn, mutation.waiter, { kind: isReplaced ? "done" : "state-changed" });
+}
+
+function replaceExpected(turn: Turn, mutation: StateMutation): boolean {
+  const instance = mutatedInstance(mutation);
+  const { expectedVersion } = mutation;
+  if (expectedVersion !== undefined) {
+    // A mismatch is skipped without an error, as the original does.
+    if (stateVersion(turn.state.stateValues(instance)) !== expectedVersion) return false;
+  }
+  turn.state.clearState(instance);
+  const origin = { instance, cause: "operator", invocationId: undefined } as const;
+  noteChange(turn, mutation.service, { kind: "clear-all", ...origin });
+  for (const [name, value] of mutation.state) {
+    turn.state.setStateValue(instance, name, value);
+    noteChange(turn, mutation.service, { kind: "set", ...origin, name, value });
+  }
+  return true;
+}

@@ -1,0 +1,278 @@
+/** What schedules do when a time is due, and when one of their calls ends. */
+import {
+  CANCEL_SIGNAL,
+  callOf,
+  type Firing,
+  type InvocationId,
+  type InvocationResult,
+  isFirstCall,
+  type MissedTimes,
+  type NotificationResult,
+  type ResolvedCallee,
+  SCHEDULE_RESULT,
+  SCHEDULE_RUNS_MAX,
+  type ScheduleResult,
+  type ScheduleRun,
+  type ScheduleStatus,
+  shortenText,
+  troubleOf,
+  wakeTimeOf,
+} from "#core/model/index";
+import { lineageOfFiring } from "./lineage.ts";
+import { send } from "./messages.ts";
+import type { OutboxMessage } from "./outbox-message.ts";
+import type { Turn } from "./turn.ts";
+
+/** Due times of one schedule that wait for the end of a call. */
+const WAITING_MAX = 1_000;
+/** Number of last results to keep, and of earlier ones without success. */
+const RESULTS_MAX = 10;
+const PROBLEMS_MAX = 10;
+const REASON_LENGTH_MAX = 500;
+
+/** Stores a schedule and sets its timer; undefined removes both. */
+export function putSchedule(
+  turn: Turn,
+  id: InvocationId,
+  before: ScheduleStatus | undefined,
+  after: ScheduleStatus | undefined,
+): void {
+  const oldMs = before && wakeTimeOf(before);
+  const newMs = after && wakeTimeOf(after);
+  if (oldMs !== newMs) {
+    if (oldMs !== undefined) turn.state.removeTimer(timerOf(id, oldMs));
+    if (newMs !== undefined) {
+      const timer = timerOf(id, newMs);
+      turn.state.addTimer(timer);
+      turn.effects.push({ kind: "set-timer", timer });
+    }
+  }
+  if (after === undefined) turn.state.deleteSchedule(id);
+  else turn.state.putSchedule(id, { ...after, modifiedAtMs: turn.nowMs });
+  const trouble = after && troubleOf(after);
+  if (trouble === (before && troubleOf(before))) return;
+  const name = (after ?? before)?.definition.name ?? "";
+  turn.effects.push({ kind: "schedule-stopped", name, trouble });
+}
+
+function timerOf(scheduleId: InvocationId, timeMs: number) {
+  return { kind: "schedule", timeMs, scheduleId } as const;
+}
+
+/**
+ * Acts on a due time: calls, waits, or leaves it out, as the schedule says about overlaps.
+ *
+ * @returns the schedule afterwards, which the caller stores
+ */
+export function fire(
+  turn: Turn,
+  id: InvocationId,
+  status: ScheduleStatus,
+  firing: Firing,
+  isStrict?: boolean,
+): ScheduleStatus {
+  const { running, waiting, definition } = status;
+  const { overlap } = definition;
+  if (running.length === 0) return start(turn, id, status, firing);
+  const isBehindPast =
+    firing.cause === "time" && running.every(({ cause }) => cause === "backfill");
+  if (isBehindPast && waiting.length === 0 && overlap !== "allow") {
+    return { ...status, waiting: [firing] };
+  }
+  switch (overlap) {
+    case "allow":
+      if (running.length < SCHEDULE_RUNS_MAX) return start(turn, id, status, firing);
+      return skip(turn, status, firing, `${SCHEDULE_RUNS_MAX} calls have not ended`);
+    case "queue-all":
+      if (waiting.length < WAITING_MAX) return { ...status, waiting: [...waiting, firing] };
+      return skip(turn, status, firing, `${WAITING_MAX} due times wait already`);
+    case "queue-one":
+      if (waiting.length === 0) return { ...status, waiting: [firing] };
+      return skip(turn, status, firing, "another due time waits already");
+    case "cancel": {
+      for (const run of running) cancelRun(turn, run);
+      const replaced = waiting.reduce(
+        (before, other) => skip(turn, before, other, "a later due time took its place"),
+        status,
+      );
+      const cancelled = running.map((run) => ({ ...run, isReplaced: true }));
+      return { ...replaced, running: isStrict ? cancelled : running, waiting: [firing] };
+    }
+    case "skip":
+      return skip(turn, status, firing, `${running[0]?.invocationId} has not ended`);
+  }
+}
+
+function cancelRun(turn: Turn, { invocationId: targetId }: ScheduleRun): void {
+  const result = { kind: "void" } as const;
+  send(turn, { kind: "signal", targetId, signal: CANCEL_SIGNAL, result });
+}
+
+function start(
+  turn: Turn,
+  id: InvocationId,
+  status: ScheduleStatus,
+  firing: Firing,
+): ScheduleStatus {
+  const { callee, definition, incarnation, running } = status;
+  const number = status.callCount + 1;
+  const dueCallCount = status.dueCallCount + (firing.cause === "time" ? 1 : 0);
+  const calledUpToMs = noteDue(turn, status, firing);
+  const counted = { ...status, callCount: number, dueCallCount, calledUpToMs };
+  if (callee === undefined) {
+    const { service, handler } = definition.call;
+    const reason = `there is no handler ${service}/${handler}`;
+    return end(turn, counted, firing, { outcome: "failed", reason });
+  }
+  const call = callOf(definition, callee, firing);
+  if (isFirstCall(status, callee, firing)) turn.state.markFresh(call.id);
+  send(turn, {
+    kind: "invoke",
+    request: {
+      ...call,
+      limitKey: definition.call.limitKey,
+      executionTimeMs: undefined,
+      retention: callee.retention,
+      invokedBy: { kind: "ingress" },
+      traceParent: undefined,
+      lineage: lineageOfFiring(turn, status, firing, { id: call.id, retention: callee.retention }),
+    },
+    sink: {
+      kind: "invocation",
+      invocationId: id,
+      completionId: number,
+      notificationType: SCHEDULE_RESULT,
+      incarnation,
+    },
+  });
+  const run = { ...firing, number, invocationId: call.id, startedAtMs: turn.nowMs };
+  return { ...counted, running: [...running, run] };
+}
+
+/** Remembers that a due time is called for; triggers have ids of their own. */
+function noteDue(
+  turn: Turn,
+  { calledUpToMs }: ScheduleStatus,
+  { dueMs, cause }: Firing,
+): number | undefined {
+  if (cause === "trigger") return calledUpToMs;
+  turn.state.noteDueCall(dueMs);
+  return calledUpToMs === undefined ? undefined : Math.max(calledUpToMs, dueMs);
+}
+
+/** Takes the result of a call. Not for a schedule that was removed or made anew meanwhile. */
+export function finishRun(
+  turn: Turn,
+  message: OutboxMessage & { readonly kind: "complete" },
+): void {
+  const { targetId: id, completionId, incarnation, result } = message;
+  const status = turn.state.schedule(id);
+  if (status?.incarnation !== incarnation) return;
+  const run = status.running.find(({ number }) => number === completionId);
+  if (run === undefined) return;
+  const rest = { ...status, running: status.running.filter((other) => other !== run) };
+  const isReplaced = run.isReplaced === true && result.kind === "failure";
+  const after = isReplaced
+    ? note(turn, rest, run, { outcome: "skipped", reason: "it was cancelled for a later due time" })
+    : end(turn, rest, run, outcomeOf(result));
+  putSchedule(turn, id, status, startWaiting(turn, id, after));
+}
+
+/** Lets due times go on that wait for the end of a run. */
+export function startWaiting(turn: Turn, id: InvocationId, status: ScheduleStatus): ScheduleStatus {
+  let after = status;
+  while (after.pause === undefined && after.running.length === 0) {
+    const [next, ...waiting] = after.waiting;
+    if (next === undefined) break;
+    after = start(turn, id, { ...after, waiting }, next);
+  }
+  return after;
+}
+
+type Outcome = Pick<ScheduleResult, "outcome" | "reason">;
+
+function outcomeOf(result: InvocationResult | NotificationResult): Outcome {
+  if (result.kind !== "failure") return { outcome: "succeeded", reason: undefined };
+  const { code, message } = result.failure;
+  return { outcome: "failed", reason: `[${code}] ${message}` };
+}
+
+function end(
+  turn: Turn,
+  status: ScheduleStatus,
+  firing: Firing & { readonly invocationId?: InvocationId },
+  outcome: Outcome,
+): ScheduleStatus {
+  const failuresInRow = outcome.outcome === "failed" ? status.failuresInRow + 1 : 0;
+  const { failuresMax } = status.definition;
+  const isTooMany = failuresMax > 0 && failuresInRow >= failuresMax;
+  const stopped = { atMs: turn.nowMs, reason: "failures" } as const;
+  const pause = status.pause ?? (isTooMany ? stopped : undefined);
+  return note(turn, { ...status, failuresInRow, pause }, firing, outcome);
+}
+
+function skip(turn: Turn, status: ScheduleStatus, firing: Firing, reason: string): ScheduleStatus {
+  return note(turn, status, firing, { outcome: "skipped", reason });
+}
+
+/** Adds to the results that are kept. */
+export function note(
+  turn: Turn,
+  status: ScheduleStatus,
+  { dueMs, cause, invocationId }: Firing & { readonly invocationId?: InvocationId | undefined },
+  { outcome, reason, untilMs }: Outcome & { readonly untilMs?: number },
+): ScheduleStatus {
+  const result: ScheduleResult = {
+    dueMs,
+    cause,
+    outcome,
+    atMs: turn.nowMs,
+    invocationId,
+    reason: reason && shortenText(reason, REASON_LENGTH_MAX),
+    untilMs,
+  };
+  const [last, ...others] = status.results;
+  if (last !== undefined && isSameSkip(last, result)) {
+    const { dueMs: firstMs } = last;
+    return { ...status, results: [{ ...result, dueMs: firstMs, untilMs: dueMs }, ...others] };
+  }
+  return { ...status, results: withoutOld([result, ...status.results]) };
+}
+
+/** Due times that were left out in a row for one reason are one result. */
+function isSameSkip(last: ScheduleResult, { outcome, reason, cause }: ScheduleResult): boolean {
+  const isSkipped = outcome === "skipped" && last.outcome === "skipped";
+  return isSkipped && last.reason === reason && last.cause === cause;
+}
+
+/** Operators may ask days later why there was no call, after many have succeeded. */
+function withoutOld(results: readonly ScheduleResult[]): readonly ScheduleResult[] {
+  if (results.length <= RESULTS_MAX) return results;
+  const problems = results.slice(RESULTS_MAX).filter(({ outcome }) => outcome !== "succeeded");
+  return [...results.slice(0, RESULTS_MAX), ...problems.slice(0, PROBLEMS_MAX)];
+}
+
+/** Makes sure that a schedule is over once it has made all its calls. */
+export function withoutCallsBeyond(status: ScheduleStatus): ScheduleStatus {
+  const { callsMax } = status.definition;
+  if (callsMax === undefined) return status;
+  const waiting = status.waiting.filter(({ cause }) => cause === "time");
+  const isOver = status.dueCallCount + waiting.length >= callsMax;
+  return isOver ? { ...status, next: undefined } : status;
+}
+
+/** What the leader has found out for a schedule whose time has come. */
+export interface ScheduleTurn {
+  readonly scheduleId: InvocationId;
+  /** Run of the schedule, and the time that its timer had; what was decided for others is void. */
+  readonly incarnation: number;
+  readonly wakeMs: number;
+  readonly callee: ResolvedCallee | undefined;
+  readonly firings: readonly Firing[];
+  /** Due times that are left out since they are too old. */
+  readonly missed: MissedTimes | undefined;
+  readonly next: ScheduleStatus["next"];
+  readonly backfill: ScheduleStatus["backfill"];
+  /** Calls that the schedule cancels itself are no failures; see `ScheduleOperation`. */
+  readonly isStrict?: boolean | undefined;
+}

@@ -1,0 +1,284 @@
+/** Sends many calls in one stream, each with one effect, however often the stream is cut. */
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  Client,
+  type ClientDuplexStream,
+  credentials,
+  Metadata,
+  type ServiceError,
+  status,
+} from "@grpc/grpc-js";
+import { loadMessages } from "#core/messages/message";
+import { encodeRecord, progressMessage, requestMessage } from "./ingest-messages.ts";
+
+/** A one-way call of a handler: the sender gets no result. */
+export interface IngestRecord {
+  /** Rises from record to record, such as the number of a row: with it the call has one effect. */
+  readonly offset: number;
+  readonly service: string;
+  readonly handler: string;
+  /** The instance of an object or workflow. */
+  readonly key?: string | undefined;
+  /** Sent as JSON. */
+  readonly input?: unknown;
+  readonly scope?: string | undefined;
+  readonly limitKey?: string | undefined;
+  /** Instead of one that is made of the producer and the offset. */
+  readonly idempotencyKey?: string | undefined;
+}
+
+/** Why a record has no effect, and never will. */
+export interface Refusal {
+  readonly offset: number;
+  /** As in the list of errors. */
+  readonly code: string;
+  readonly message: string;
+}
+
+/** What to send, and where. */
+export interface IngestOptions {
+  /** Ingress of a node, such as `localhost:8080`; of several, another is taken if one fails. */
+  readonly to: string | readonly string[];
+  /** Names the source of the records: use the same name to send the same records again. */
+  readonly producer: string;
+  /** Of a role that may call handlers, for nodes with `ingress.require-token`. */
+  readonly token?: string | undefined;
+  /** Read no faster than the server takes them. */
+  readonly records: Iterable<IngestRecord> | AsyncIterable<IngestRecord>;
+  /** All records up to this one are durable, or refused: where to go on after a restart. */
+  readonly onCommitted?: (offset: number) => void;
+  /** Without it, the first record that is refused ends it all. */
+  readonly onRefused?: (refusal: Refusal) => void;
+  /** Why a connection has ended, or was not made; the next one follows by itself. */
+  readonly onRetry?: (error: Error) => void;
+  /** Stops it; what was sent may take effect. */
+  readonly signal?: AbortSignal;
+}
+
+const PATH = "/stet.ingress.v1.Ingress/Ingest";
+/** Records that are sent and not confirmed: as many as the server takes at once. */
+const RECORDS_MAX = 1_024;
+const BYTES_MAX = 16 * 1024 * 1024;
+const PAUSE_MS_MIN = 50;
+const PAUSE_MS_MAX = 5_000;
+/** A server that has died without a word is left for another one after both together. */
+const KEEPALIVE = { "grpc.keepalive_time_ms": 20_000, "grpc.keepalive_timeout_ms": 10_000 };
+/** Another try would end the same way. */
+const FINAL: readonly number[] = [
+  status.INVALID_ARGUMENT,
+  status.UNIMPLEMENTED,
+  status.UNAUTHENTICATED,
+  status.PERMISSION_DENIED,
+];
+
+type Stream = ClientDuplexStream<Buffer, Buffer>;
+
+/**
+ * Resolves when all records are durable. Waits for servers that are away, for as long as it takes.
+ *
+ * @throws Error if a record is refused and there is no `onRefused`, or the whole stream is refused
+ */
+export async function ingest(options: IngestOptions): Promise<void> {
+  await loadMessages();
+  const sender = new Sender(options);
+  const onAbort = (): void => sender.fail(options.signal?.reason);
+  options.signal?.addEventListener("abort", onAbort, { once: true });
+  if (options.signal?.aborted === true) onAbort();
+  try {
+    await Promise.all([sender.read(), sender.connect()]);
+  } finally {
+    options.signal?.removeEventListener("abort", onAbort);
+  }
+}
+
+interface Sent {
+  readonly offset: number;
+  /** Undefined once the record is refused, without the server: it waits for those before it. */
+  message: Buffer | undefined;
+}
+
+class Sender {
+  readonly #options: IngestOptions;
+  readonly #failing = new AbortController();
+  /** In order; sent again when a stream is cut. */
+  readonly #unconfirmed: Sent[] = [];
+  #bytes = 0;
+  #lastOffset = -1;
+  #stream: Stream | undefined;
+  #isRead = false;
+  #onConfirmed: (() => void) | undefined;
+
+  constructor(options: IngestOptions) {
+    this.#options = options;
+  }
+
+  fail(reason: unknown): void {
+    this.#failing.abort(reason);
+    this.#stream?.cancel();
+    this.#onConfirmed?.();
+  }
+
+  /** Reads the records, while there is room for them. */
+  async read(): Promise<void> {
+    try {
+      for await (const record of this.#options.records) {
+        await this.#roomFor(record);
+        this.#take(record);
+      }
+      this.#isRead = true;
+      this.#endIfDone();
+    } catch (error) {
+      this.fail(error);
+      throw error;
+    }
+  }
+
+  async #roomFor({ offset }: IngestRecord): Promise<void> {
+    if (!Number.isSafeInteger(offset) || offset < 0) {
+      throw new RangeError(`offset ${offset} is no whole number from 0`);
+    }
+    if (offset <= this.#lastOffset) {
+      throw new RangeError(`offset ${offset} follows ${this.#lastOffset}: offsets have to rise`);
+    }
+    this.#lastOffset = offset;
+    while (this.#unconfirmed.length >= RECORDS_MAX || this.#bytes >= BYTES_MAX) {
+      this.#failing.signal.throwIfAborted();
+      await new Promise<void>((resolve) => {
+        this.#onConfirmed = resolve;
+      });
+    }
+    this.#failing.signal.throwIfAborted();
+  }
+
+  #take(record: IngestRecord): void {
+    const { offset } = record;
+    const sent: Sent = { offset, message: undefined };
+    this.#unconfirmed.push(sent);
+    try {
+      sent.message = encodeRecord(record);
+    } catch (error) {
+      const message = `the record cannot be encoded: ${(error as Error).message}`;
+      this.#refuse({ offset, code: "INVALID_ARGUMENT", message });
+      this.#settle();
+      return;
+    }
+    this.#bytes += sent.message.length;
+    this.#stream?.write(sent.message);
+  }
+
+  /** Keeps a stream open until all is confirmed. */
+  async connect(): Promise<void> {
+    const addresses = [this.#options.to].flat();
+    const { signal } = this.#failing;
+    let pauseMs = PAUSE_MS_MIN;
+    for (let attempt = 0; !this.#isDone(); attempt++) {
+      signal.throwIfAborted();
+      const before = this.#unconfirmed[0]?.offset;
+      const error = await this.#send(addresses[attempt % addresses.length] ?? "");
+      signal.throwIfAborted();
+      if (error !== undefined) this.#judge(error);
+      signal.throwIfAborted();
+      const hasMoved = this.#unconfirmed[0]?.offset !== before;
+      pauseMs = hasMoved ? PAUSE_MS_MIN : Math.min(2 * pauseMs, PAUSE_MS_MAX);
+      if (!this.#isDone()) await sleep(pauseMs, undefined, { signal }).catch(() => {});
+    }
+    signal.throwIfAborted();
+  }
+
+  /** Decides whether another connection can help. */
+  #judge(error: ServiceError): void {
+    try {
+      if (FINAL.includes(error.code)) throw error;
+      if (isTooLarge(error)) this.#refuseLargest();
+      else this.#options.onRetry?.(error);
+    } catch (reason) {
+      this.fail(reason);
+    }
+  }
+
+  /** Servers of 0.1 do not say which record is too large; if one is, then the largest. */
+  #refuseLargest(): void {
+    const sizeOf = (sent: Sent | undefined): number => sent?.message?.length ?? 0;
+    let largest = this.#unconfirmed[0];
+    for (const sent of this.#unconfirmed) if (sizeOf(sent) > sizeOf(largest)) largest = sent;
+    if (largest?.message === undefined) return;
+    const { offset, message } = largest;
+    const text = `the record has ${message.length} bytes, more than the server takes`;
+    this.#bytes -= message.length;
+    largest.message = undefined;
+    this.#refuse({ offset, code: "PAYLOAD_TOO_LARGE", message: text });
+    this.#settle();
+  }
+
+  /** Resolves when the stream has ended, with what has cut it. */
+  async #send(address: string): Promise<ServiceError | undefined> {
+    const client = new Client(address, credentials.createInsecure(), KEEPALIVE);
+    const plain = (message: Buffer): Buffer => message;
+    const metadata = new Metadata();
+    const { token } = this.#options;
+    if (token !== undefined) metadata.set("authorization", `Bearer ${token}`);
+    const stream: Stream = client.makeBidiStreamRequest(PATH, plain, plain, metadata);
+    const ended = new Promise<ServiceError | undefined>((resolve) => {
+      stream.on("data", (message: Buffer) => this.#confirm(message));
+      stream.on("error", resolve);
+      stream.on("end", () => resolve(undefined));
+    });
+    stream.write(requestMessage.encode({ producer: this.#options.producer }));
+    for (const { message } of this.#unconfirmed) {
+      if (message !== undefined) stream.write(message);
+    }
+    this.#stream = stream;
+    this.#endIfDone();
+    const error = await ended;
+    this.#stream = undefined;
+    client.close();
+    return error;
+  }
+
+  #confirm(message: Buffer): void {
+    const { committedOffset, refused = [] } = progressMessage.decode(message);
+    try {
+      for (const refusal of refused) this.#refuse(refusal);
+      this.#settle(committedOffset);
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  #refuse(refusal: Refusal): void {
+    const { onRefused } = this.#options;
+    if (onRefused === undefined) throw refusedError(refusal);
+    onRefused(refusal);
+  }
+
+  /** Forgets the records up to here, and those behind them that are refused. */
+  #settle(committedOffset = -1): void {
+    const isOpen = ({ offset, message }: Sent): boolean =>
+      message !== undefined && offset > committedOffset;
+    const first = this.#unconfirmed.findIndex(isOpen);
+    const settled = this.#unconfirmed.splice(0, first === -1 ? this.#unconfirmed.length : first);
+    for (const { message } of settled) this.#bytes -= message?.length ?? 0;
+    const last = settled.at(-1);
+    if (last !== undefined) this.#options.onCommitted?.(last.offset);
+    this.#onConfirmed?.();
+    this.#endIfDone();
+  }
+
+  #isDone(): boolean {
+    return this.#isRead && this.#unconfirmed.length === 0;
+  }
+
+  #endIfDone(): void {
+    if (this.#isDone()) this.#stream?.end();
+  }
+}
+
+/** The code stands as plain text in the details that every refusal has. */
+function isTooLarge({ metadata }: ServiceError): boolean {
+  const [details = ""] = metadata.get("grpc-status-details-bin");
+  return details.includes("PAYLOAD_TOO_LARGE");
+}
+
+function refusedError({ offset, code, message }: Refusal): Error {
+  return new Error(`The record ${offset} was refused, ${code}: ${message}`);
+}

@@ -1,0 +1,93 @@
+import {
+  deploymentPath,
+  fromHeaders,
+  type Part,
+  type PartHead,
+  type Transport,
+  toHeaders,
+} from "#runtime/invoker/index";
+import type { AnswerSender } from "./answer-sender.ts";
+import type { LinkOptions } from "./link-options.ts";
+import type { LocalHandlers } from "./local-handlers.ts";
+import type { DialInStream } from "./offered-streams.ts";
+
+/** One request of the node, passed on to the handlers. */
+export class LocalRequest {
+  readonly #stream: DialInStream;
+  readonly #answer: AnswerSender;
+  readonly #handlers: LocalHandlers;
+  readonly #endpoint: string;
+  readonly #onChange: LinkOptions["onChange"];
+  #request: ReturnType<Transport["open"]> | undefined;
+
+  constructor(
+    stream: DialInStream,
+    answer: AnswerSender,
+    handlers: LocalHandlers,
+    { endpoint, onChange }: LinkOptions,
+  ) {
+    this.#stream = stream;
+    this.#answer = answer;
+    this.#handlers = handlers;
+    this.#endpoint = endpoint;
+    this.#onChange = onChange;
+  }
+
+  take({ head, data, isEnd }: Part): void {
+    if (head !== undefined && this.#isServed(head.path)) this.#request = this.#start(head);
+    else if (head !== undefined) this.#passOn();
+    if (data !== undefined && this.#request?.write(data) === false) this.#stream.pause();
+    if (isEnd === true) this.#request?.end();
+  }
+
+  /** The node wants nothing more. */
+  end(): void {
+    this.#request?.reset();
+    this.#answer.abort();
+  }
+
+  /** Processes of one name may have different handlers, while one after the other is replaced. */
+  #isServed(path = ""): boolean {
+    const { served } = this.#handlers;
+    const [, service, handler] = /^\/invoke\/([^/]+)\/([^/]+)$/.exec(path) ?? [];
+    return served === undefined || handler === undefined || served.has(`${service}.${handler}`);
+  }
+
+  /** An end without a beginning: the node gives the request to others. */
+  #passOn(): void {
+    this.#answer.end();
+  }
+
+  #start(head: PartHead): ReturnType<Transport["open"]> {
+    const { method, path = "/" } = head;
+    const answer = this.#answer;
+    answer.onDrain = () => this.#request?.resumeReading();
+    return this.#handlers.transport.open(
+      {
+        method: method === "GET" ? "GET" : "POST",
+        path: deploymentPath(this.#endpoint, path),
+        headers: fromHeaders(head),
+      },
+      {
+        onHead: (status, answered) => {
+          this.#onChange(this.#endpoint, undefined);
+          answer.sendHead({ status, headers: toHeaders(answered) });
+        },
+        onData: (chunk) => {
+          if (!answer.send(Buffer.from(chunk))) this.#request?.pauseReading();
+        },
+        onDrain: () => this.#stream.resume(),
+        onEnd: () => answer.end(),
+        onError: ({ message, retrySafe }) => {
+          if (retrySafe) {
+            this.#handlers.noteAway(message);
+            this.#passOn();
+          } else {
+            this.#onChange(this.#endpoint, message);
+            answer.abort();
+          }
+        },
+      },
+    );
+  }
+}

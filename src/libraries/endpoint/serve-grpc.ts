@@ -1,0 +1,139 @@
+/**
+ * Serves an endpoint of the official TypeScript SDK over gRPC, for deployments that are registered
+ * as `grpc://host:port`.
+ */
+import { once } from "node:events";
+import { Readable } from "node:stream";
+import {
+  Metadata,
+  Server,
+  ServerCredentials,
+  type ServerDuplexStream,
+  status,
+} from "@grpc/grpc-js";
+import { loadMessages, messageOf } from "#core/messages/message";
+
+/** What `createEndpointHandler` of `@restatedev/restate-sdk/fetch` returns. */
+export type FetchHandler = (request: Request) => Promise<Response>;
+
+/** Where to serve. */
+export interface ServeOptions {
+  /** 0 picks one. */
+  readonly port: number;
+  /** Address to listen on; all of this machine if left out. */
+  readonly host?: string;
+  /** Speaks TLS with this key and certificate, both in PEM; in the clear without. */
+  readonly tls?: { readonly key: string; readonly certificate: string };
+}
+
+/** An endpoint that is served. */
+export interface ServedEndpoint {
+  readonly port: number;
+  /** Lets what runs end, and takes no more. */
+  close(): Promise<void>;
+}
+
+type Exchange = ServerDuplexStream<Uint8Array, Uint8Array>;
+
+const piece = messageOf<{ data: Uint8Array }>("stet.deployment.v1.Piece");
+const NO_BYTES = new Uint8Array(0);
+const MESSAGE_BYTES_MAX = 128 * 1024 * 1024;
+/** Metadata of gRPC itself. */
+const TRANSPORT_NAME = /^(grpc-.*|content-type|te|stet-method|stet-path)$/;
+const RENAMED = /^stet-(content-type|accept)$/;
+/** A path alone is no URL. */
+const BASE = "http://deployment";
+
+/**
+ * Serves handlers; resolves once it listens.
+ *
+ * @param handler made with `bidirectional: true`, or handlers suspend at each wait
+ */
+export async function serveGrpc(
+  handler: FetchHandler,
+  { port, host = "0.0.0.0", tls }: ServeOptions,
+): Promise<ServedEndpoint> {
+  const server = new Server({
+    "grpc.max_receive_message_length": MESSAGE_BYTES_MAX,
+    "grpc.max_send_message_length": MESSAGE_BYTES_MAX,
+  });
+  await loadMessages();
+  const serialize = (data: Uint8Array): Buffer => piece.encode({ data });
+  const deserialize = (message: Buffer): Uint8Array => piece.decode(message).data ?? NO_BYTES;
+  const method = {
+    path: "/stet.deployment.v1.Deployment/Exchange",
+    requestStream: true,
+    responseStream: true,
+    requestSerialize: serialize,
+    requestDeserialize: deserialize,
+    responseSerialize: serialize,
+    responseDeserialize: deserialize,
+  };
+  server.addService(
+    { Exchange: method },
+    {
+      Exchange: (exchange: Exchange) => {
+        answer(exchange, handler).catch((error: unknown) => {
+          exchange.emit("error", { code: status.UNKNOWN, details: String(error) });
+        });
+      },
+    },
+  );
+  const boundPort = await new Promise<number>((resolve, reject) => {
+    server.bindAsync(`${host}:${port}`, credentialsOf(tls), (error, bound) =>
+      error === null ? resolve(bound) : reject(error),
+    );
+  });
+  return {
+    port: boundPort,
+    close: () => new Promise((resolve) => server.tryShutdown(() => resolve())),
+  };
+}
+
+function credentialsOf(tls: ServeOptions["tls"]): ServerCredentials {
+  if (tls === undefined) return ServerCredentials.createInsecure();
+  const pair = { private_key: Buffer.from(tls.key), cert_chain: Buffer.from(tls.certificate) };
+  return ServerCredentials.createSsl(null, [pair]);
+}
+
+/**
+ * The signal of a request says nothing any more once the request itself is collected as garbage,
+ * which happens to handlers that keep the signal alone.
+ */
+const requests = new WeakMap<Exchange, Request>();
+
+async function answer(exchange: Exchange, handler: FetchHandler): Promise<void> {
+  const left = new AbortController();
+  exchange.on("cancelled", () => left.abort());
+  const request = requestOf(exchange, left.signal);
+  requests.set(exchange, request);
+  const response = await handler(request);
+  const metadata = new Metadata();
+  metadata.set("stet-status", String(response.status));
+  for (const [name, value] of response.headers) {
+    metadata.set(name === "content-type" ? "stet-content-type" : name, value);
+  }
+  exchange.sendMetadata(metadata);
+  for await (const part of response.body ?? []) {
+    if (left.signal.aborted) return;
+    if (!exchange.write(part)) await Promise.race([once(exchange, "drain"), aborted(left.signal)]);
+  }
+  exchange.end();
+}
+
+function aborted(signal: AbortSignal): Promise<unknown> {
+  return signal.aborted ? Promise.resolve() : once(signal, "abort");
+}
+
+function requestOf(exchange: Exchange, signal: AbortSignal): Request {
+  const { metadata } = exchange;
+  const headers = new Headers();
+  for (const [name, value] of Object.entries(metadata.getMap())) {
+    if (!TRANSPORT_NAME.test(name)) headers.set(name.replace(RENAMED, "$1"), String(value));
+  }
+  const method = String(metadata.get("stet-method")[0] ?? "POST");
+  const url = new URL(String(metadata.get("stet-path")[0] ?? "/"), BASE);
+  if (method === "GET") return new Request(url, { method, headers, signal });
+  const body = Readable.toWeb(exchange) as ReadableStream<Uint8Array<ArrayBuffer>>;
+  return new Request(url, { method, headers, signal, body, duplex: "half" });
+}

@@ -1,0 +1,36 @@
+import type { InvocationId } from "#core/model/index";
+import { type AskRows, describeProblem, readJournal, verdictOf } from "#runtime/replay-check/index";
+import type { HandlerMessage } from "./api.ts";
+
+export type Mismatch = NonNullable<HandlerMessage["failure"]>;
+
+/** The call whose attempt was the first to fail for its journal. */
+const FIRST_CALL =
+  "SELECT id FROM (SELECT id, appended_at AS failed_at FROM sys_journal_events WHERE event_json " +
+  "LIKE '%RT0016%' UNION ALL SELECT id, modified_at FROM sys_invocation WHERE completion_failure " +
+  "LIKE '[570]%') AS failures ORDER BY failed_at LIMIT 1";
+
+/**
+ * Names the recorded step that a handler did not repeat. The SDK gives only its number, so this
+ * reads the journal; if that is gone, the SDK's message has to do.
+ */
+export async function describeMismatch(adminUrl: string, mismatch: Mismatch): Promise<string> {
+  const verdict = verdictOf(mismatch);
+  if (verdict.step === undefined) return mismatch.message;
+  const ask: AskRows = async <T>(query: string) => {
+    const response = await fetch(`${adminUrl}/query`, {
+      method: "POST",
+      headers: { "content-type": "application/json", accept: "application/json" },
+      body: JSON.stringify({ query }),
+    });
+    return ((await response.json()) as { readonly rows: readonly T[] }).rows;
+  };
+  try {
+    const [call] = await ask<{ readonly id: InvocationId }>(FIRST_CALL);
+    if (call === undefined) return mismatch.message;
+    const entries = await readJournal(ask, call.id);
+    return describeProblem({ id: call.id, entries }, verdict).details.problem;
+  } catch {
+    return mismatch.message;
+  }
+}

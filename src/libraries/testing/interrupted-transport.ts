@@ -1,0 +1,162 @@
+import {
+  type createTransport,
+  type StreamHandlers,
+  type Transport,
+  TransportError,
+} from "#runtime/invoker/index";
+import type { Fate, Fates } from "./api.ts";
+import { MessageNames } from "./message-names.ts";
+
+/** One message of a handler, with its header. */
+type Frame = Buffer;
+
+/** What stands between handlers and the server. */
+export interface Interference {
+  readonly decide?: Fates | undefined;
+  /** Changes a message. */
+  readonly rewrite?: ((frame: Frame) => Uint8Array) | undefined;
+}
+
+const HEADER_BYTES = 8;
+/** A larger message passes as it comes: the server decides by its header whether to accept it. */
+const READ_BYTES_MAX = 32 * 1024 * 1024;
+const LATE_MS = 20;
+const INVOCATION = /\/invoke\/([^/]+)\/([^/?]+)/;
+
+/**
+ * Connects to deployments as `create` does. When a message is lost, so is its connection: the
+ * attempt fails, as if server or deployment had ended at that moment.
+ */
+export function interfere(
+  create: typeof createTransport,
+  { decide, rewrite = (frame) => frame }: Interference,
+): typeof createTransport {
+  const names = new MessageNames();
+  return (...options) => {
+    const inner = create(...options);
+    return {
+      close: () => inner.close(),
+      stats: () => inner.stats(),
+      open(request, handlers) {
+        const [, service, handler] = INVOCATION.exec(request.path) ?? [];
+        if (service === undefined) return inner.open(request, handlers);
+        const target = `${service}/${handler}`;
+        const response = new InterruptedResponse(handlers, {
+          decide: (frame) => {
+            if (decide === undefined) return "arrives";
+            const message = unlessMalformed(() => names.describe(target, frame));
+            return message === undefined ? "arrives" : decide(message);
+          },
+          rewrite: (frame) => unlessMalformed(() => rewrite(frame)) ?? frame,
+        });
+        const stream = inner.open(request, response);
+        response.onCut = () => stream.reset();
+        return stream;
+      },
+    } satisfies Transport;
+  };
+}
+
+/** A malformed message reaches the server unchanged, which fails the attempt as it always does. */
+function unlessMalformed<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}
+
+interface FrameOptions {
+  readonly decide: (frame: Frame) => Fate;
+  readonly rewrite: (frame: Frame) => Uint8Array;
+}
+
+class InterruptedResponse implements StreamHandlers {
+  readonly #handlers: StreamHandlers;
+  readonly #options: FrameOptions;
+  onCut: () => void = () => undefined;
+  #received = Buffer.alloc(0);
+  /** How many of the next bytes pass without being read. */
+  #unreadBytes = 0;
+  /** What is late holds up what follows. */
+  #late: Promise<void> | undefined;
+  #isOver = false;
+
+  constructor(handlers: StreamHandlers, options: FrameOptions) {
+    this.#handlers = handlers;
+    this.#options = options;
+  }
+
+  onHead(...head: Parameters<StreamHandlers["onHead"]>): void {
+    // The body of a refusal is a text, not messages.
+    if (head[0] !== 200) this.#unreadBytes = Number.POSITIVE_INFINITY;
+    this.#then(() => this.#handlers.onHead(...head));
+  }
+
+  onData(chunk: Uint8Array): void {
+    this.#received = Buffer.concat([this.#received, chunk]);
+    while (this.#received.length > 0 && !this.#isOver) {
+      if (this.#unreadBytes > 0) {
+        this.#unreadBytes -= this.#passUnread(this.#unreadBytes);
+        continue;
+      }
+      if (this.#received.length < HEADER_BYTES) return;
+      const bytes = HEADER_BYTES + this.#received.readUInt32BE(4);
+      if (bytes > READ_BYTES_MAX) this.#unreadBytes = bytes;
+      else if (this.#received.length < bytes) return;
+      else this.#pass(this.#take(bytes));
+    }
+  }
+
+  onEnd(): void {
+    if (this.#received.length > 0) this.#passUnread(this.#received.length);
+    this.#then(() => this.#handlers.onEnd());
+  }
+
+  onError(error: TransportError): void {
+    this.#then(() => this.#handlers.onError(error));
+  }
+
+  onDrain(): void {
+    this.#handlers.onDrain?.();
+  }
+
+  #take(bytesMax: number): Buffer {
+    const taken = this.#received.subarray(0, bytesMax);
+    this.#received = this.#received.subarray(taken.length);
+    return taken;
+  }
+
+  /** @returns how many bytes have passed */
+  #passUnread(bytesMax: number): number {
+    const part = this.#take(bytesMax);
+    this.#then(() => this.#handlers.onData(part));
+    return part.length;
+  }
+
+  #pass(frame: Frame): void {
+    const fate = this.#options.decide(frame);
+    if (fate === "is-late") {
+      const before = this.#late ?? Promise.resolve();
+      this.#late = new Promise((resolve) => {
+        setTimeout(() => void before.then(resolve), LATE_MS);
+      });
+    }
+    if (fate === "is-lost") this.#then(() => this.#cut());
+    else this.#then(() => this.#handlers.onData(this.#options.rewrite(frame)));
+  }
+
+  #cut(): void {
+    this.#isOver = true;
+    this.onCut();
+    this.#handlers.onError(new TransportError("CONNECTION_LOST", "The test cut the connection"));
+  }
+
+  #then(run: () => void): void {
+    const runUnlessOver = (): void => {
+      if (!this.#isOver) run();
+    };
+    if (this.#late === undefined) runUnlessOver();
+    else this.#late = this.#late.then(runUnlessOver);
+  }
+}

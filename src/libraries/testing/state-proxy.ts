@@ -1,0 +1,81 @@
+import { urlPath } from "#base/url-path";
+import { stateVersion } from "#core/model/index";
+import type { PartitionScanner } from "#runtime/partition/index";
+import type { Serde } from "./api.ts";
+
+const JSON_SERDE: Serde<unknown> = {
+  serialize: (value) => new TextEncoder().encode(JSON.stringify(value)),
+  deserialize: (bytes) => JSON.parse(new TextDecoder().decode(bytes)),
+};
+
+/** How often `set` starts again because a handler has changed the state meanwhile. */
+const TRIES_MAX = 20;
+
+/** Whose state it is, and how to reach it. */
+export interface StateOptions {
+  /** That of the node as it runs now. */
+  readonly scanner: () => PartitionScanner;
+  readonly adminUrl: string;
+  readonly service: string;
+  readonly key: string;
+}
+
+/** A `StateProxy`, without the types that only the test knows. */
+export class ServerState {
+  readonly #options: StateOptions;
+
+  constructor(options: StateOptions) {
+    this.#options = options;
+  }
+
+  async get(name: string, serde = JSON_SERDE): Promise<unknown> {
+    const value = (await this.#read()).get(name);
+    return value === undefined ? null : serde.deserialize(value);
+  }
+
+  async getAll(serde = JSON_SERDE): Promise<object> {
+    const state = await this.#read();
+    return Object.fromEntries([...state].map(([name, value]) => [name, serde.deserialize(value)]));
+  }
+
+  async set(name: string, value: unknown, serde = JSON_SERDE): Promise<void> {
+    // Only the whole state can be written, which must not undo what a handler has just done.
+    for (let tries = 0; tries < TRIES_MAX; tries++) {
+      const state = await this.#read();
+      const version = stateVersion(state);
+      if (await this.#write(state.set(name, serde.serialize(value)), version)) return;
+    }
+    throw new Error(`"${name}" cannot be set: handlers keep changing the state`);
+  }
+
+  async setAll(values: object, serde = JSON_SERDE): Promise<void> {
+    const state = Object.entries(values).map(
+      ([name, value]) => [name, serde.serialize(value)] as const,
+    );
+    await this.#write(new Map(state));
+  }
+
+  async #read(): Promise<Map<string, Uint8Array>> {
+    const { scanner, service, key: serviceKey } = this.#options;
+    const state = new Map<string, Uint8Array>();
+    for await (const rows of scanner().state({ service, serviceKey })) {
+      for (const { key, value } of rows) state.set(key, value);
+    }
+    return state;
+  }
+
+  /** @returns false if the state is no longer of that version */
+  async #write(state: ReadonlyMap<string, Uint8Array>, version?: string): Promise<boolean> {
+    const { adminUrl, service, key } = this.#options;
+    const newState = Object.fromEntries([...state].map(([name, value]) => [name, [...value]]));
+    const response = await fetch(new URL(urlPath`services/${service}/state?wait=10s`, adminUrl), {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ object_key: key, new_state: newState, version }),
+    });
+    const text = await response.text();
+    if (response.status === 409 && version !== undefined) return false;
+    if (response.status !== 200) throw new Error(`State cannot be changed: ${text || "it waits"}`);
+    return true;
+  }
+}

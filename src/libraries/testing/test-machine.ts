@@ -1,0 +1,133 @@
+import process from "node:process";
+import { assertPresent } from "#base/assert";
+import { type NodePlatform, systemRandom } from "#cluster";
+import { MemoryEngine, SortedRows } from "#engine";
+import { type RunningNode, startNode } from "#node/node";
+import { loadConfiguration, type StetConfiguration } from "#platform/config/index";
+import { ConditionRegistry, createLogger, createMetrics } from "#platform/telemetry/index";
+import { VERSION } from "#platform/version";
+import type { createTransport } from "#runtime/invoker/index";
+import type { TestPortNumbers, TestSettings } from "./api.ts";
+import { MemoryDisk, memoryFiles } from "./memory-disk.ts";
+import { TestPorts } from "./test-ports.ts";
+import type { TestTime } from "./test-time.ts";
+
+const SETTINGS: TestSettings = {
+  STET_CLUSTER_NAME: "test",
+  STET_NODE_NAME: "test",
+  STET_DEFAULT_NUM_PARTITIONS: "1",
+  STET_AUTO_PROVISION: "true",
+  // Where `TestPorts` listens; the node would otherwise warn of ports that are open to all.
+  STET_BIND_IP: "127.0.0.1",
+  STET_INGRESS__SHUTDOWN_DELAY: "0s",
+  STET_LOG_FILTER: "error",
+};
+
+export interface TestNodeParts {
+  readonly time: TestTime;
+  readonly connect: typeof createTransport;
+  readonly ports?: TestPortNumbers | undefined;
+  /** Takes the log instead of the standard error output. */
+  readonly log?: { write(line: string): unknown } | undefined;
+}
+
+/** A node with disks in memory, which are still there when it starts again. */
+export class TestMachine {
+  readonly #configuration: StetConfiguration;
+  readonly #parts: TestNodeParts;
+  readonly #rows = new SortedRows();
+  readonly #platform: NodePlatform;
+  #node: RunningNode | undefined;
+  #ports: TestPorts | undefined;
+
+  constructor(settings: TestSettings, parts: TestNodeParts) {
+    this.#configuration = configurationOf(settings);
+    this.#parts = parts;
+    this.#platform = {
+      files: memoryFiles(this.#configuration.node.baseFolder),
+      logDisk: new MemoryDisk(),
+      snapshotDisk: new MemoryDisk(),
+      defer: (run) => void setImmediate(run),
+    };
+  }
+
+  get node(): RunningNode {
+    return assertPresent(this.#node, "a test server is started once it is used");
+  }
+
+  async start(ports = this.#parts.ports ?? {}): Promise<void> {
+    const { time, connect, log = process.stderr } = this.#parts;
+    const logger = createLogger({
+      ...this.#configuration.telemetry,
+      isTerminal: false,
+      write: (_, line) => void log.write(line),
+    });
+    const testPorts = new TestPorts(ports);
+    this.#ports = testPorts;
+    this.#node = await startNode({
+      configuration: this.#configuration,
+      logger,
+      metrics: createMetrics({
+        clusterName: "test",
+        nodeName: "test",
+        version: VERSION,
+        watchesProcess: false,
+      }),
+      conditions: new ConditionRegistry({ clock: time, scheduler: time, logger }),
+      version: VERSION,
+      world: {
+        clock: time,
+        scheduler: time,
+        random: systemRandom,
+        cluster: { platform: this.#platform },
+        openEngine: async () => new MemoryEngine(this.#rows),
+        openSuspects: () => undefined,
+        connect,
+        watchProcess: () => async () => IDLE_PROCESS,
+        openPorts: () => testPorts,
+        end: (error) => {
+          throw error;
+        },
+      },
+    });
+  }
+
+  /** Ends the node, and starts it again at the same addresses with what it has stored. */
+  async restart(): Promise<void> {
+    const { ingress, admin } = this.node.addresses;
+    await this.close();
+    await this.start({ ingress: portOf(ingress), admin: portOf(admin) });
+  }
+
+  /** Interrupts handlers at once: a node would wait seconds for them, of a time that may stand. */
+  async close(): Promise<void> {
+    await this.#ports?.dismissCallers();
+    this.#node?.invoker.close();
+    await this.#node?.close();
+  }
+}
+
+function portOf(url: string): number {
+  return Number(new URL(url).port);
+}
+
+/** A test server is not warned of what its machine lacks. */
+const IDLE_PROCESS = { disk: undefined, memory: [], openFiles: undefined, busyShare: 0 };
+
+/** By settings: tests use few different ones, and reading them takes as long as many a test. */
+const configurations = new Map<string, StetConfiguration>();
+const CONFIGURATIONS_MAX = 100;
+
+function configurationOf(settings: TestSettings): StetConfiguration {
+  const key = JSON.stringify(settings);
+  const known = configurations.get(key);
+  if (known !== undefined) return known;
+  if (configurations.size >= CONFIGURATIONS_MAX) configurations.clear();
+  const { configuration } = loadConfiguration({
+    environment: { ...SETTINGS, ...settings },
+    hostName: "test",
+    readFile: () => "",
+  });
+  configurations.set(key, configuration);
+  return configuration;
+}

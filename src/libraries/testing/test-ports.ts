@@ -1,0 +1,59 @@
+import type { Admin } from "#api/admin/index";
+import type { Ingress } from "#api/ingress/index";
+import type { NodePorts } from "#node/world";
+import { HttpServer } from "#platform/listener/http-server";
+import { Listener } from "#platform/listener/listener";
+import { urlOf } from "#platform/listener/port";
+import type { TestPortNumbers } from "./api.ts";
+
+const PLACE = { host: "127.0.0.1", isBackground: true } as const;
+
+/** Free ports of this machine for calls and operators. There are no other nodes. */
+export class TestPorts implements NodePorts {
+  readonly #numbers: TestPortNumbers;
+  #admin: Listener | undefined;
+  #ingress: Ingress | undefined;
+
+  constructor(numbers: TestPortNumbers) {
+    this.#numbers = numbers;
+  }
+
+  async open(): Promise<string> {
+    return urlOf(PLACE.host, 1);
+  }
+
+  use(): void {
+    // No node connects.
+  }
+
+  async serveAdmin(admin: Admin): Promise<string> {
+    this.#admin = new Listener({ port: "admin", servers: new HttpServer(admin.handle) });
+    return urlOfBound(await this.#admin.listen({ ...PLACE, port: this.#numbers.admin ?? 0 }));
+  }
+
+  async closeAdmin(): Promise<void> {
+    await this.#admin?.close();
+  }
+
+  async serveIngress(ingress: Ingress): Promise<string> {
+    this.#ingress = ingress;
+    return urlOfBound(await ingress.listen({ ...PLACE, port: this.#numbers.ingress ?? 0 }));
+  }
+
+  /** Refuses the callers who still wait, without the seconds that a node would give them. */
+  async dismissCallers(): Promise<void> {
+    await this.#ingress?.close(0);
+  }
+
+  async serveNode(): Promise<string> {
+    return urlOf(PLACE.host, 1);
+  }
+
+  async close(): Promise<void> {
+    await this.#admin?.close();
+  }
+}
+
+function urlOfBound(bound: Awaited<ReturnType<Listener["listen"]>>): string {
+  return urlOf(PLACE.host, "port" in bound ? bound.port : 0);
+}

@@ -1,0 +1,39 @@
+import { once } from "node:events";
+import { createServer } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ListenerConfiguration } from "#platform/config/index";
+import { type Listening, Port } from "#platform/listener/port";
+import type { PortName } from "#platform/listener/ports";
+
+/** An earlier process may need a moment to let go of the port. */
+const TRIES_MAX = 10;
+const PAUSE_MS = 100;
+
+/**
+ * Makes sure that no other process has a port, and picks one for 0. Nodes that share a port would
+ * let a second server join them, and silently take half of the connections.
+ */
+export async function findPort(name: PortName, listener: ListenerConfiguration): Promise<number> {
+  let found = listener.port;
+  const probe: Listening = {
+    async listen(address) {
+      const server = createServer().listen(address);
+      await once(server, "listening");
+      const bound = server.address();
+      if (typeof bound === "object" && bound !== null) found = bound.port;
+      server.close();
+      await once(server, "close");
+      return address;
+    },
+  };
+  for (let tries = 1; ; tries++) {
+    try {
+      await new Port(name, listener, probe).openTcp();
+      return found;
+    } catch (error) {
+      const { code } = ((error as Error).cause ?? {}) as NodeJS.ErrnoException;
+      if (code !== "EADDRINUSE" || tries === TRIES_MAX) throw error;
+      await sleep(PAUSE_MS);
+    }
+  }
+}

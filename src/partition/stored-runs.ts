@@ -1,2 +1,0 @@
-/** Decodes what `PartitionScanner.journal` reads; a thread can load this without the processor. */
-export { entriesOfRun, runOf, type StoredRun } from "#partition-store";

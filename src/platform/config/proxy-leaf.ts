@@ -1,0 +1,47 @@
+import { parseHostPattern, parseProxyUrl } from "#platform/outbound/index";
+import type { Setting } from "./layers.ts";
+import { leaf, texts } from "./leaf.ts";
+import { secretAddress } from "./secret-leaf.ts";
+import { ValueError } from "./value-error.ts";
+
+/** The address of an HTTP proxy; empty for none. */
+export function proxyAddress(): ReturnType<typeof secretAddress> {
+  const accepted = "the address of an HTTP proxy, such as http://proxy:3128";
+  const parse = (value: unknown): string => {
+    if (typeof value === "string" && isProxyAddress(value)) return value;
+    throw new ValueError(accepted, value);
+  };
+  return secretAddress(leaf(accepted, parse));
+}
+
+/** Targets that need no proxy: a list, or a text with commas. */
+export function proxyExemptions(): ReturnType<typeof leaf<string>> {
+  const accepted = "names, addresses and networks, such as .internal,10.0.0.0/8";
+  return leaf(accepted, (value) => {
+    const items: readonly unknown[] = Array.isArray(value) ? value : [value];
+    if (items.every((item) => typeof item === "string")) return items.join(",");
+    throw new ValueError(accepted, value);
+  });
+}
+
+/** Where a connection may lead; the words are those of `no-proxy`. */
+export function hostPatterns(): ReturnType<typeof texts> {
+  const accepted = "names, addresses and networks, such as .internal,10.0.0.0/8";
+  const several = texts("names, addresses and networks");
+  return leaf(accepted, (value) => {
+    const patterns = value === "" ? [] : several.parse(value);
+    const wrong = patterns.find((each) => each !== "*" && parseHostPattern(each) === undefined);
+    if (wrong !== undefined) throw new ValueError(accepted, wrong);
+    return patterns;
+  });
+}
+
+/** True for `HTTP_PROXY=socks5://…` and the like, which is meant for other programs. */
+export function isForeignProxy({ key, value, mayBeForeign }: Setting): boolean {
+  const isProxy = key === "worker.invoker.http-proxy" || key === "worker.invoker.https-proxy";
+  return mayBeForeign && isProxy && !(typeof value === "string" && isProxyAddress(value));
+}
+
+function isProxyAddress(text: string): boolean {
+  return text === "" || parseProxyUrl(text) !== undefined;
+}

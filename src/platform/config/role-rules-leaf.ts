@@ -1,0 +1,51 @@
+import {
+  LIMIT_KINDS,
+  type LimitedRule,
+  PLACEHOLDER,
+  ROLE_NAMES,
+  type Role,
+  type RoleRules,
+} from "#core/model/role-names";
+import { choice, type Leaf, leaf } from "./leaf.ts";
+import { ValueError } from "./value-error.ts";
+
+const KINDS: readonly string[] = Object.values(LIMIT_KINDS);
+const PATTERNS_MAX = 100;
+
+/** Roles by name, each with limits or without. */
+export function roleRules(): Leaf<RoleRules> {
+  const accepted = `a table of names and roles (${ROLE_NAMES.join(", ")}), which may have limits`;
+  return leaf(accepted, (value) => {
+    if (!isTable(value)) throw new ValueError(accepted, value);
+    return Object.fromEntries(
+      Object.entries(value).map(([name, rule]) => [name, readRule(name, rule)]),
+    );
+  });
+}
+
+function readRule(name: string, rule: unknown): Role | LimitedRule {
+  const { role: written, ...limits } = isTable(rule) ? rule : { role: rule };
+  const role = choice(ROLE_NAMES).parse(written);
+  const lists = Object.entries(limits).map(([kind, patterns]) => {
+    if (!KINDS.includes(kind)) throw new ValueError(`role, ${KINDS.join(", ")}`, kind);
+    return [kind, readPatterns(name, patterns)] as const;
+  });
+  return lists.length === 0 ? role : { role, ...Object.fromEntries(lists) };
+}
+
+function readPatterns(name: string, patterns: unknown): readonly string[] {
+  const isList = Array.isArray(patterns) && patterns.every((each) => typeof each === "string");
+  if (!isList || patterns.length === 0 || patterns.length > PATTERNS_MAX) {
+    throw new ValueError(`a list of 1 to ${PATTERNS_MAX} patterns, such as ["Shop*"]`, patterns);
+  }
+  const starCount = name.split("*").length - 1;
+  for (const [placeholder, number] of patterns.join(" ").matchAll(PLACEHOLDER)) {
+    if (Number(number) >= 1 && Number(number) <= starCount) continue;
+    throw new ValueError(`the number of a * in "${name}", counted from 1`, placeholder);
+  }
+  return patterns;
+}
+
+function isTable(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}

@@ -1,0 +1,17 @@
+import type { RolesByName } from "#core/model/role-names";
+import { ROLE_NAMES } from "#core/model/role-names";
+import { leaf } from "./leaf.ts";
+import { ValueError } from "./value-error.ts";
+
+/** Roles by name. Unlike names of headers, these differ by their capitals. */
+export function rolesByName(): ReturnType<typeof leaf<RolesByName>> {
+  const accepted = `a table of names and roles (${ROLE_NAMES.join(", ")})`;
+  return leaf(accepted, (value) => {
+    const isTable = typeof value === "object" && value !== null && !Array.isArray(value);
+    const roles = Object.entries(isTable ? value : {});
+    if (isTable && roles.every(([, role]) => ROLE_NAMES.includes(role))) {
+      return Object.fromEntries(roles);
+    }
+    throw new ValueError(accepted, value);
+  });
+}

@@ -1,0 +1,129 @@
+import { rmSync } from "node:fs";
+import { networkInterfaces } from "node:os";
+import { join } from "node:path";
+import type { Logger } from "#base/logger";
+import type { ListenerConfiguration } from "#platform/config/index";
+import type { ListenAddress } from "./listener.ts";
+import { PORTS, type PortName } from "./ports.ts";
+
+/** Longest path that the system takes, without the zero at its end. */
+const PATH_BYTES_MAX = process.platform === "linux" ? 107 : 103;
+
+/** Where sockets are made. */
+export interface SocketFolder {
+  /** The data directory, locked by this process: what is left there belongs to no other. */
+  readonly directory: string;
+  readonly logger: Logger;
+}
+
+type Scheme = "http" | "https";
+
+/** What can listen on an address: a `Listener`, or what has some. */
+export interface Listening {
+  listen(address: ListenAddress): Promise<ListenAddress>;
+}
+
+/** A port as it is configured: on TCP, on a Unix socket in the data directory, or on both. */
+export class Port<Listeners extends Listening> {
+  readonly listener: Listeners;
+  readonly #name: PortName;
+  readonly #configuration: ListenerConfiguration;
+  readonly #scheme: Scheme;
+  #boundPort: number | undefined;
+  #socketUrl: string | undefined;
+
+  /** @param scheme how its URLs begin, unless one is configured */
+  constructor(
+    name: PortName,
+    configuration: ListenerConfiguration,
+    listener: Listeners,
+    scheme: Scheme = "http",
+  ) {
+    this.listener = listener;
+    this.#name = name;
+    this.#configuration = configuration;
+    this.#scheme = scheme;
+  }
+
+  /** URL for clients on this machine: that of TCP, if it is not switched off. */
+  get url(): string {
+    const { listenMode, host, port } = this.#configuration;
+    if (listenMode === "unix" && this.#socketUrl !== undefined) return this.#socketUrl;
+    return urlOf(host, this.#boundPort ?? port, this.#scheme);
+  }
+
+  /**
+   * URL for other machines: what is configured, else the interface that the port is bound to, else
+   * the first address of this machine.
+   */
+  get advertisedUrl(): string {
+    const { advertisedAddress, advertisedHost, host } = this.#configuration;
+    if (advertisedAddress !== undefined) return advertisedAddress;
+    const isAny = host === "::" || host === "0.0.0.0";
+    const name = advertisedHost ?? (isAny ? ownAddress() : host);
+    return urlOf(name, this.#boundPort ?? 0, this.#scheme);
+  }
+
+  /** Opens the TCP port, unless there is to be none; rejects if the address cannot be bound. */
+  async openTcp(): Promise<void> {
+    const { listenMode, host, port } = this.#configuration;
+    if (listenMode === "unix" || listenMode === "none") return;
+    try {
+      await this.#listen(host);
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      const lacksIpv6 = code === "EAFNOSUPPORT" || code === "EADDRNOTAVAIL";
+      if (host === "::" && lacksIpv6) return this.#listen("0.0.0.0");
+      const reason = code === "EADDRINUSE" ? "another process listens there" : String(error);
+      throw new Error(
+        `Cannot listen on ${host}:${port} for the ${this.#name} port: ${reason}. ` +
+          `Stop it, or choose another with "${PORTS[this.#name].setting}"`,
+        { cause: error },
+      );
+    }
+  }
+
+  /**
+   * Opens the Unix socket, unless there is to be none.
+   *
+   * With `listen-mode = "all"` one that cannot be made is a line in the log: TCP is there.
+   */
+  async openSocket({ directory, logger }: SocketFolder): Promise<void> {
+    const { listenMode } = this.#configuration;
+    if (listenMode === "tcp" || listenMode === "none") return;
+    const path = join(directory, PORTS[this.#name].socketName);
+    try {
+      if (Buffer.byteLength(path) > PATH_BYTES_MAX) {
+        throw new Error(`its path is longer than ${PATH_BYTES_MAX} bytes`);
+      }
+      // A process that was killed leaves its sockets behind.
+      rmSync(path, { force: true });
+      await this.listener.listen({ path });
+      this.#socketUrl = `unix:${path}`;
+    } catch (error) {
+      const reason = error instanceof Error ? error.message : String(error);
+      const message = `Cannot listen on the socket ${path}: ${reason}`;
+      if (listenMode === "unix") throw new Error(message, { cause: error });
+      logger.info(message);
+    }
+  }
+
+  async #listen(host: string): Promise<void> {
+    const { port, isShared = false } = this.#configuration;
+    const bound = await this.listener.listen({ host, port, reusePort: isShared });
+    if ("port" in bound) this.#boundPort = bound.port;
+  }
+}
+
+/** URL of a port as a local client reaches it. */
+export function urlOf(host: string, port: number, scheme: Scheme = "http"): string {
+  const isAny = host === "::" || host === "0.0.0.0";
+  const name = isAny ? "127.0.0.1" : host.includes(":") ? `[${host}]` : host;
+  return `${scheme}://${name}:${port}/`;
+}
+
+function ownAddress(): string {
+  const addresses = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
+  const usable = addresses.find(({ internal, family }) => !internal && family === "IPv4");
+  return usable?.address ?? "127.0.0.1";
+}

@@ -1,0 +1,44 @@
+/** Names for an invocation other than its id. */
+import { assertPresent } from "#base/assert";
+import { deriveInvocationId, type InvocationId } from "#core/model/index";
+
+/** The run of a workflow, or the request with an idempotency key; neither need exist. */
+export type CallSubject =
+  | {
+      readonly kind: "workflow";
+      readonly workflow: string;
+      readonly key: string;
+      readonly scope: string | undefined;
+    }
+  | {
+      readonly kind: "idempotent-request";
+      readonly service: string;
+      /** Undefined exactly for plain services. */
+      readonly key: string | undefined;
+      readonly handler: string;
+      readonly idempotencyKey: string;
+      readonly scope: string | undefined;
+    };
+
+/** The id of what is named. */
+export function invocationIdOf(subject: CallSubject): InvocationId {
+  return assertPresent(
+    subject.kind === "workflow" ? runIdOf(subject) : requestIdOf(subject),
+    "a workflow run, and whatever has an idempotency key, has an id",
+  );
+}
+
+function runIdOf({ workflow, key, scope }: CallSubject & { readonly kind: "workflow" }) {
+  const types = { serviceType: "workflow", handlerType: "workflow" } as const;
+  // There is one run for a key, whatever its handler is called.
+  const target = { ...types, service: workflow, handler: "", key, scope };
+  return deriveInvocationId({ target, idempotencyKey: undefined });
+}
+
+function requestIdOf(subject: CallSubject & { readonly kind: "idempotent-request" }) {
+  const { service, handler, key, scope, idempotencyKey } = subject;
+  const serviceType = key === undefined ? "service" : "virtual-object";
+  // The id depends on the types only in so far as this is no workflow run.
+  const target = { serviceType, handlerType: "shared", service, handler, key, scope } as const;
+  return deriveInvocationId({ target, idempotencyKey });
+}

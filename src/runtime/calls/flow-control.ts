@@ -1,0 +1,75 @@
+/** Scopes and limit keys: what of a call decides with whom it shares room. */
+import type { ServiceType } from "#core/model/index";
+import { findValueProblem } from "#core/model/scope-name";
+
+/** What of flow control is switched on. */
+export interface FlowFeatures {
+  /** Scopes and limit keys. */
+  readonly scopes: boolean;
+  /** Scopes on virtual objects. */
+  readonly scopedVirtualObjects: boolean;
+}
+
+export const ALL_FLOW_FEATURES: FlowFeatures = { scopes: true, scopedVirtualObjects: true };
+
+/** Why scope or limit key of a call are refused; each edge has its own words for it. */
+export type FlowProblem =
+  | { readonly kind: "scope-malformed"; readonly reason: string }
+  | { readonly kind: "scopes-off" }
+  | { readonly kind: "scoped-objects-off" }
+  | { readonly kind: "limit-key-malformed"; readonly reason: string }
+  | { readonly kind: "limit-key-without-scope" };
+
+/** A value that passed its checks, or what is wrong with it. */
+export type Checked<T> =
+  | { readonly ok: true; readonly value: T }
+  | { readonly ok: false; readonly problem: FlowProblem };
+
+const LIMIT_KEY_COMPONENTS_MAX = 2;
+const NONE: Checked<undefined> = { ok: true, value: undefined };
+
+/** Checks the scope of a call to a service of some type. */
+export function checkScope(
+  scope: string | undefined,
+  serviceType: ServiceType,
+  features: FlowFeatures,
+): Checked<string | undefined> {
+  if (scope === undefined) return NONE;
+  const reason = findValueProblem(scope);
+  if (reason !== undefined) return refuse({ kind: "scope-malformed", reason });
+  if (!features.scopes) return refuse({ kind: "scopes-off" });
+  if (serviceType === "virtual-object" && !features.scopedVirtualObjects) {
+    return refuse({ kind: "scoped-objects-off" });
+  }
+  return { ok: true, value: scope };
+}
+
+/**
+ * Checks a limit key, `l1` or `l1/l2`, of a call with that scope.
+ *
+ * The empty string is no key, and one trailing slash is dropped.
+ */
+export function checkLimitKey(
+  limitKey: string | undefined,
+  scope: string | undefined,
+): Checked<string | undefined> {
+  if (limitKey === undefined || limitKey === "") return NONE;
+  const components = limitKey.split("/");
+  if (components.length > 1 && components.at(-1) === "") components.pop();
+  for (const component of components.slice(0, LIMIT_KEY_COMPONENTS_MAX)) {
+    const problem = findValueProblem(component);
+    if (problem === undefined) continue;
+    const reason = `invalid limit-key component: ${problem}`;
+    return refuse({ kind: "limit-key-malformed", reason });
+  }
+  if (components.length > LIMIT_KEY_COMPONENTS_MAX) {
+    const reason = "too many path components in the given limit-key (max 2)";
+    return refuse({ kind: "limit-key-malformed", reason });
+  }
+  if (scope === undefined) return refuse({ kind: "limit-key-without-scope" });
+  return { ok: true, value: components.join("/") };
+}
+
+function refuse(problem: FlowProblem): Checked<never> {
+  return { ok: false, problem };
+}

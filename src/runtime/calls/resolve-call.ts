@@ -1,0 +1,147 @@
+/**
+ * Where a call becomes an invocation, whichever way it came in: the target, the id, and how long it
+ * is kept. It has two halves, since an edge refuses a bad target before it reads the body.
+ */
+import { assertPresent } from "#base/assert";
+import type { Clock } from "#base/clock";
+import type { Random } from "#base/random";
+import {
+  deriveInvocationId,
+  formatUlid,
+  type InvocationId,
+  type InvocationTarget,
+  mintInvocationId,
+  type Retention,
+  SERVICE_BUCKET_COUNT,
+  serviceBucketOf,
+  ULID_RANDOM_BYTES,
+  ulidFromParts,
+} from "#core/model/index";
+import { type Checked, checkLimitKey, checkScope, type FlowFeatures } from "./flow-control.ts";
+import type { HandlerEntry } from "./handler-cache.ts";
+
+/** Which instance of a service is called. */
+export interface Instance {
+  /** Undefined exactly for plain services. */
+  readonly key: string | undefined;
+  readonly scope: string | undefined;
+}
+
+/** The target of a call of this handler. */
+export function resolveTarget(
+  { plainTarget }: HandlerEntry,
+  { key, scope }: Instance,
+  features: FlowFeatures,
+): Checked<InvocationTarget> {
+  if (scope === undefined) {
+    return { ok: true, value: key === undefined ? plainTarget : { ...plainTarget, key } };
+  }
+  const checked = checkScope(scope, plainTarget.serviceType, features);
+  return checked.ok ? { ok: true, value: { ...plainTarget, key, scope: checked.value } } : checked;
+}
+
+/** What callers say about a call besides its target. */
+export interface CallDetails {
+  /** Ignored for the run of a workflow, which its key identifies. */
+  readonly idempotencyKey: string | undefined;
+  readonly limitKey: string | undefined;
+  /**
+   * Whether the caller may not hear of the outcome. Its call then gets an idempotency key if it has
+   * none: the outcome is kept, and a retry inside the cluster cannot run it twice.
+   */
+  readonly mayMissOutcome: boolean;
+  /** Chooses the partition where nothing else does, instead of chance. */
+  readonly bucket?: number;
+}
+
+/** What follows for the new invocation. */
+export interface CallResolution {
+  readonly id: InvocationId;
+  /** The id was minted just now: nothing can exist under it. */
+  readonly isFresh: boolean;
+  readonly idempotencyKey: string | undefined;
+  readonly limitKey: string | undefined;
+  readonly retention: Retention;
+}
+
+/** Where fresh ids come from. */
+export interface IdSources {
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Left out where calls may go anywhere. */
+  readonly partitions?: Home;
+}
+
+/** Knows which calls stay with the node that took them. */
+export interface Home {
+  /**
+   * Buckets of a plain service whose partitions are led here, one byte each, which is 1 for them;
+   * undefined if its next call may go anywhere.
+   */
+  homeBuckets(service: string): Uint8Array | undefined;
+}
+
+/** Resolves a call whose target is known. */
+export function resolveCall(
+  entry: HandlerEntry,
+  { target, details }: { readonly target: InvocationTarget; readonly details: CallDetails },
+  sources: IdSources,
+): Checked<CallResolution> {
+  const limitKey = checkLimitKey(details.limitKey, target.scope);
+  if (!limitKey.ok) return limitKey;
+  const identity = identify(target, details, sources);
+  const { retention, retentionWithKey } = entry;
+  const value = {
+    ...identity,
+    limitKey: limitKey.value,
+    retention: identity.idempotencyKey === undefined ? retention : retentionWithKey,
+  };
+  return { ok: true, value };
+}
+
+type Identity = Pick<CallResolution, "id" | "isFresh" | "idempotencyKey">;
+
+function identify(
+  target: InvocationTarget,
+  details: CallDetails,
+  { clock, random, partitions }: IdSources,
+): Identity {
+  const idempotencyKey = target.handlerType === "workflow" ? undefined : details.idempotencyKey;
+  const derived = deriveInvocationId({ target, idempotencyKey });
+  if (derived !== undefined) return { id: derived, idempotencyKey, isFresh: false };
+  const isSpread = target.key === undefined && target.scope === undefined;
+  const home = isSpread ? partitions?.homeBuckets(target.service) : undefined;
+  const ulid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
+  if (!details.mayMissOutcome || target.serviceType === "workflow") {
+    const id = mintInvocationId(target, details.bucket ?? chooseBucket(random, home), ulid);
+    return { id, idempotencyKey: undefined, isFresh: true };
+  }
+  const generatedKey = home === undefined ? formatUlid(ulid) : keyAtHome(formatUlid(ulid), home);
+  const id = assertPresent(
+    deriveInvocationId({ target, idempotencyKey: generatedKey }),
+    "an idempotency key determines the invocation id",
+  );
+  return { id, idempotencyKey: generatedKey, isFresh: true };
+}
+
+/** Tries for an id whose partition is led here; after that the call goes to another node. */
+const HOME_TRIES_MAX = 64;
+
+function chooseBucket(random: Random, home: Uint8Array | undefined): number {
+  let bucket = random.nextBelow(SERVICE_BUCKET_COUNT);
+  for (let tries = 1; home?.[bucket] === 0 && tries < HOME_TRIES_MAX; tries++) {
+    bucket = random.nextBelow(SERVICE_BUCKET_COUNT);
+  }
+  return bucket;
+}
+
+/** The key with other last digits, if that brings its call home. */
+function keyAtHome(key: string, home: Uint8Array): string {
+  if (home[serviceBucketOf(key)] === 1) return key;
+  const start = key.slice(0, -2);
+  for (let tries = 1; tries < HOME_TRIES_MAX; tries++) {
+    const other = start + tries.toString().padStart(2, "0");
+    if (home[serviceBucketOf(other)] === 1) return other;
+  }
+  return key;
+}

@@ -1,0 +1,206 @@
+/** Decides where and how an attempt runs, and builds its replay. */
+import {
+  type AttemptFailure,
+  COMMAND_TYPES,
+  type InvocationId,
+  invocationIdToBytes,
+  isNotificationType,
+  randomSeedOf,
+} from "#core/model/index";
+import {
+  chooseVersion,
+  encodeFrames,
+  encodeStartFrame,
+  isSpokenVersion,
+  type ProtocolVersion,
+} from "#core/service-protocol/index";
+import type {
+  HandlerOptions,
+  ResolvedDeployment,
+  RetryPolicy,
+  SchemaView,
+} from "#runtime/schema/index";
+import type { AttemptFacts, ResolveCommand } from "./attempt/attempt.ts";
+import { causeOf } from "./attempt/failure-cause.ts";
+import type { AttemptInput, EagerState } from "./invoker-contract.ts";
+import type { InvokerLimits } from "./limits.ts";
+
+/** Where an attempt runs. */
+export interface AttemptPlan {
+  readonly deployment: ResolvedDeployment;
+  readonly version: ProtocolVersion;
+  readonly options: HandlerOptions;
+}
+
+/** A plan, or why there is none; the policy says how to go on. */
+export type PlannedAttempt =
+  | { readonly ok: true; readonly plan: AttemptPlan }
+  | {
+      readonly ok: false;
+      readonly cause: AttemptFailure;
+      /** Policy of the handler, if it is known. */
+      readonly retryPolicy: RetryPolicy | undefined;
+    };
+
+/**
+ * Chooses deployment and version: the pinned ones, else the latest deployment of the service. The
+ * call was accepted, so that it may go where new ones do not.
+ *
+ * @param versionMax newest protocol version for invocations that are not pinned
+ */
+export function planAttempt(
+  input: AttemptInput,
+  view: SchemaView,
+  versionMax: number,
+): PlannedAttempt {
+  const schema = view.forAcceptedCalls ?? view;
+  const { pinnedDeploymentId, target } = input;
+  const latest = schema.resolveHandler(target.service, target.handler);
+  const pinned =
+    pinnedDeploymentId === undefined
+      ? undefined
+      : schema.resolvePinnedHandler(pinnedDeploymentId, target.service, target.handler);
+  const handler = pinnedDeploymentId === undefined ? latest : pinned;
+  const id = pinnedDeploymentId ?? latest?.deploymentId;
+  const deployment = id === undefined ? undefined : schema.deployment(id);
+  if (handler === undefined || deployment === undefined) {
+    const cause = causeOf("RT0011", describeMissing(input, schema));
+    return { ok: false, cause, retryPolicy: latest?.options.retryPolicy };
+  }
+  const { options } = handler;
+  const version = versionOf(input.pinnedProtocolVersion, deployment, versionMax);
+  if (typeof version !== "number") {
+    return { ok: false, cause: version, retryPolicy: options.retryPolicy };
+  }
+  return { ok: true, plan: { deployment, version, options } };
+}
+
+/** Says what is missing, and how the call can go on. */
+function describeMissing(
+  { pinnedDeploymentId: id, target }: AttemptInput,
+  schema: SchemaView,
+): string {
+  const name = `${target.service}/${target.handler}`;
+  if (id === undefined) {
+    return `no deployment was found for the handler ${name}; register one that has it`;
+  }
+  const elsewhere = "resume the invocation on another deployment";
+  const deployment = schema.deployment(id);
+  if (deployment === undefined) {
+    return (
+      `the deployment '${id}' was not found in the registry, it might have been removed; ` +
+      elsewhere
+    );
+  }
+  return (
+    `the deployment '${id}' at ${deployment.uri} no longer has the handler ${name}: it was ` +
+    `overwritten by one without it. Register one that has it there, with force, or ${elsewhere}`
+  );
+}
+
+function versionOf(
+  pinned: number | undefined,
+  deployment: ResolvedDeployment,
+  versionMax: number,
+): ProtocolVersion | AttemptFailure {
+  const { id, minProtocolVersion: min, maxProtocolVersion: max } = deployment;
+  if (pinned === undefined) {
+    return (
+      chooseVersion({ min, max }, versionMax) ??
+      causeOf(
+        "RT0013",
+        `the deployment '${id}' supports the service protocol versions [${min}, ${max}], ` +
+          `which do not include a version that this server speaks (up to ${versionMax})`,
+      )
+    );
+  }
+  if (isSpokenVersion(pinned) && pinned >= min && pinned <= max) return pinned;
+  return causeOf(
+    "RT0014",
+    `cannot resume the invocation: it runs on service protocol version ${pinned}, ` +
+      `the deployment '${id}' supports [${min}, ${max}]`,
+  );
+}
+
+/** Journal and state of a call of Lambda: with base64, this is within its 6 MiB. */
+const LAMBDA_EAGER_BYTES_MAX = 4 * 1024 * 1024;
+
+/** How much state goes with Start; 0 for none. The handler reads the rest on demand. */
+export function eagerStateRoom(
+  input: AttemptInput,
+  plan: AttemptPlan,
+  { eagerStateBytesMax }: InvokerLimits,
+): number {
+  const isWanted =
+    input.target.serviceType !== "service" && plan.options.preloadedStateKeys?.length !== 0;
+  if (!isWanted) return 0;
+  if (plan.deployment.lambda === undefined) return eagerStateBytesMax;
+  const room = input.entries.reduce((left, { body }) => left - body.length, LAMBDA_EAGER_BYTES_MAX);
+  return Math.max(0, Math.min(room, eagerStateBytesMax));
+}
+
+/** State of handlers that get none with Start: they must not take it for complete. */
+export const NO_EAGER_STATE: EagerState = { entries: [], partial: true };
+
+/** Facts for the state machine of the attempt. */
+export function factsOf(
+  input: AttemptInput,
+  plan: AttemptPlan,
+  shared: { readonly limits: InvokerLimits; readonly resolveCommand: ResolveCommand },
+): AttemptFacts {
+  let commandCount = 0;
+  let hasOutput = false;
+  for (const { type } of input.entries) {
+    if (!isNotificationType(type)) commandCount++;
+    if (type === COMMAND_TYPES.output) hasOutput = true;
+  }
+  const { deployment, options, version } = plan;
+  return {
+    target: input.target,
+    deploymentId: deployment.id,
+    version,
+    isPinned: input.pinnedDeploymentId !== undefined,
+    knownEntries: input.entries.length,
+    commandCount,
+    hasOutput,
+    isRequestResponse:
+      deployment.protocolMode === "request-response" || options.inactivityTimeoutMs === 0,
+    abortTimeoutMs: options.abortTimeoutMs,
+    bodyBytesMax: shared.limits.messageBytesMax,
+    futureDepthMax: shared.limits.futureDepthMax,
+    resolveCommand: shared.resolveCommand,
+  };
+}
+
+/** Start and the journal, as buffers to send. */
+export function encodeReplay(
+  invocationId: InvocationId,
+  input: AttemptInput,
+  details: {
+    readonly version: ProtocolVersion;
+    readonly state: EagerState;
+    readonly retryCount: number;
+    readonly nowMs: number;
+  },
+): readonly Uint8Array[] {
+  const { entries, target } = input;
+  const { version, state } = details;
+  const isNewest = version >= 7;
+  const lastEntryMs = entries[entries.length - 1]?.appendedAtMs ?? details.nowMs;
+  const id = invocationIdToBytes(invocationId);
+  const start = encodeStartFrame({
+    id,
+    debugId: input.shownId ?? invocationId,
+    knownEntries: entries.length,
+    state: state.entries,
+    partialState: state.partial,
+    key: target.key ?? "",
+    retryCount: details.retryCount,
+    durationSinceLastEntryMs: Math.max(0, details.nowMs - lastEntryMs),
+    randomSeed: input.randomSeed ?? randomSeedOf(id, input.createdAtMs),
+    scope: isNewest ? target.scope : undefined,
+    limitKey: isNewest ? input.limitKey : undefined,
+    idempotencyKey: isNewest ? input.idempotencyKey : undefined,
+  });
+  return [start, ...encodeFrames(entries)];
+}

@@ -1,0 +1,158 @@
+import { PROTOCOL_VERSION_MAX } from "#core/service-protocol/index";
+import { createAttempt, type ResolveCommand } from "./attempt/attempt.ts";
+import { causeOf } from "./attempt/failure-cause.ts";
+import { findUnfinishedSteps } from "./attempt/own-steps.ts";
+import {
+  type AttemptPlan,
+  eagerStateRoom,
+  encodeReplay,
+  factsOf,
+  NO_EAGER_STATE,
+  planAttempt,
+} from "./attempt-plan.ts";
+import { type AttemptOwner, AttemptStream, type StreamEnvironment } from "./attempt-stream.ts";
+import type { DeploymentCalls } from "./deployment-call.ts";
+import type { InvokerOptions } from "./invoker.ts";
+import type { AttemptInput, EagerState } from "./invoker-contract.ts";
+import type { SlotRelief } from "./slot-relief.ts";
+import type { Stay } from "./stay.ts";
+
+export interface StarterParts {
+  readonly options: InvokerOptions;
+  readonly environment: StreamEnvironment;
+  readonly calls: DeploymentCalls;
+  readonly relief: SlotRelief;
+  readonly resolveCommand: ResolveCommand;
+  /** Hears what the stream of a stay reports. */
+  ownerOf(stay: Stay): AttemptOwner;
+  /** There is no stream. Such failures do not count in what the SDK is told about retries. */
+  onFailed(stay: Stay, cause: ReturnType<typeof causeOf>): void;
+}
+
+interface PreparedAttempt {
+  readonly input: AttemptInput;
+  readonly plan: AttemptPlan;
+  readonly state: EagerState;
+}
+
+/** Starts attempts: reads journal and state, chooses the deployment, opens the stream. */
+export class AttemptStarter {
+  readonly #parts: StarterParts;
+  readonly #options: InvokerOptions;
+
+  constructor(parts: StarterParts) {
+    this.#parts = parts;
+    this.#options = parts.options;
+  }
+
+  start(stay: Stay): void {
+    const { clock } = this.#options;
+    stay.phase = "starting";
+    stay.attemptCount++;
+    stay.lastStartAtMs = clock.nowMs();
+    stay.startedAtMs = clock.monotonicMs();
+    try {
+      const input = stay.host.readInput(stay.invocationId);
+      if (!(input instanceof Promise)) this.#continueWithInput(stay, input);
+      else this.#whenRead(stay, input, (value) => this.#continueWithInput(stay, value));
+    } catch (error) {
+      this.#failRead(stay, error);
+    }
+  }
+
+  #continueWithInput(stay: Stay, input: AttemptInput): void {
+    stay.owner = input.owner ?? stay.target;
+    const versionMax = this.#options.protocolVersionMax ?? PROTOCOL_VERSION_MAX;
+    const planned = planAttempt(input, this.#options.schema(), versionMax);
+    stay.trace = this.#options.tracer?.beginAttempt({
+      invocationId: stay.invocationId,
+      input,
+      plan: planned.ok ? planned.plan : undefined,
+      number: stay.attemptCount,
+      readyAtMs: stay.readyAtMs,
+      startedAtMs: stay.startedAtMs,
+    });
+    stay.traceParent = stay.trace?.context ?? input.traceParent;
+    if (!planned.ok) {
+      if (planned.retryPolicy !== undefined) stay.retryPolicy = planned.retryPolicy;
+      this.#parts.onFailed(stay, planned.cause);
+      return;
+    }
+    const { plan } = planned;
+    const { limits } = this.#parts.environment;
+    stay.retryPolicy = plan.options.retryPolicy;
+    stay.lastDeploymentId = plan.deployment.id;
+    const bytesMax = eagerStateRoom(input, plan, limits);
+    if (bytesMax === 0) {
+      this.#openStream(stay, { input, plan, state: NO_EAGER_STATE });
+      return;
+    }
+    const state = stay.host.readState(input.target, {
+      bytesMax,
+      keys: plan.options.preloadedStateKeys,
+    });
+    if (!(state instanceof Promise)) this.#openStream(stay, { input, plan, state });
+    else
+      this.#whenRead(stay, state, (value) => this.#openStream(stay, { input, plan, state: value }));
+  }
+
+  /** Goes on when a read has answered, unless the stay went another way meanwhile. */
+  #whenRead<T>(stay: Stay, read: Promise<T>, proceed: (value: T) => void): void {
+    const { attemptCount } = stay;
+    const isCurrent = () => stay.phase === "starting" && stay.attemptCount === attemptCount;
+    read
+      .then((value) => {
+        if (isCurrent()) proceed(value);
+      })
+      .catch((error: unknown) => {
+        if (isCurrent()) this.#failRead(stay, error);
+      });
+  }
+
+  #openStream(stay: Stay, { input, plan, state }: PreparedAttempt): void {
+    const { environment, calls, relief, resolveCommand } = this.#parts;
+    const { deployment, version, options } = plan;
+    if (state.isCut === true) environment.observer.onEagerStateTruncated?.();
+    const facts = factsOf(input, plan, { limits: environment.limits, resolveCommand });
+    const request = calls.requestOf({
+      deployment,
+      version,
+      invocationId: stay.invocationId,
+      target: input.target,
+      traceParent: stay.traceParent,
+    });
+    const replay = encodeReplay(stay.invocationId, input, {
+      version,
+      state,
+      retryCount: stay.failuresSinceEntry,
+      nowMs: this.#options.clock.nowMs(),
+    });
+    const inactivityTimeoutMs = options.ownInactivityTimeoutMs ?? options.inactivityTimeoutMs;
+    const owner = this.#parts.ownerOf(stay);
+    const attempt = createAttempt(facts, findUnfinishedSteps(input.entries));
+    stay.journalLength = input.entries.length;
+    const mode = deployment.protocolMode;
+    const { invocationId } = stay;
+    const parts = { owner, attempt, invocationId, inactivityTimeoutMs, mode };
+    const stream = new AttemptStream(parts, environment);
+    stay.stream = stream;
+    stay.phase = "running";
+    stay.lastAwaitingOn = undefined;
+    const transport = this.#options.transports(deployment);
+    stream.open(transport, request, replay);
+    relief.onOpened(transport);
+    for (const repeat of stay.pendingCalls.splice(0)) repeat(stream);
+  }
+
+  #failRead(stay: Stay, error: unknown): void {
+    const message = error instanceof Error ? error.message : String(error);
+    // Once, for the stack: what repeats itself is counted as any failure.
+    if (stay.lastFailure === undefined) {
+      const { invocationId } = stay;
+      this.#options.logger.warn("Attempt could not be started", { invocationId, error });
+    }
+    stay.stream?.close();
+    stay.stream = undefined;
+    this.#parts.onFailed(stay, causeOf("RT0006", `error when starting the attempt: ${message}`));
+  }
+}

@@ -1,0 +1,519 @@
+import type { Clock } from "#base/clock";
+import type { AttemptEvent, Future, InvocationId, JournalEntry } from "#core/model/index";
+import { FrameDecoder } from "#core/service-protocol/index";
+import { advance } from "./attempt/advance.ts";
+import type {
+  Attempt,
+  AttemptAction,
+  AttemptInputEvent,
+  AttemptOutcome,
+} from "./attempt/attempt.ts";
+import { isInStep } from "./attempt/attempt.ts";
+import { type Deadline, type Deadlines, NOT_SCHEDULED } from "./deadlines.ts";
+import type { AttemptMode, InvokerObserver } from "./invoker-observer.ts";
+import type { InvokerLimits } from "./limits.ts";
+import type { InLine, Line } from "./line.ts";
+import type { MemoryBudget, MemoryWaiter } from "./memory-budget.ts";
+import { parseRetryAfter } from "./retry-after.ts";
+import { SUSPECT_BYTES_MIN, type Suspects } from "./suspects.ts";
+import type {
+  OpenRequest,
+  RequestStream,
+  ResponseHeaders,
+  StreamHandlers,
+  Transport,
+  TransportError,
+} from "./transport/transport.ts";
+
+/** Messages from here on are read in turns when there are many; smaller ones never wait. */
+const LARGE_BYTES = 1024 * 1024;
+
+/** Hears what a stream reports. Called at most once per received chunk. */
+export interface AttemptOwner {
+  /** Events in stream order; with the outcome, the attempt is over. */
+  onProgress(
+    stream: AttemptStream,
+    events: AttemptEvent[],
+    outcome: AttemptOutcome | undefined,
+  ): void;
+  /** The handler has said that it waits, perhaps for something else than before. */
+  onAwaiting(stream: AttemptStream): void;
+}
+
+/** What all streams of an invoker share. */
+export interface StreamEnvironment {
+  readonly clock: Clock;
+  readonly deadlines: Deadlines;
+  readonly limits: InvokerLimits;
+  readonly memory: MemoryBudget;
+  /** Notes whose large message is being read, in case that it ends the process. */
+  readonly suspects: Suspects | undefined;
+  readonly observer: InvokerObserver;
+  /** Streams whose handlers can be asked to suspend, the one that is silent for longest first. */
+  readonly silent: Line<AttemptStream>;
+  /** The owner calls `onReportApplied` for each report, so that reading can be held back. */
+  readonly countsAppliedReports: boolean;
+}
+
+export interface StreamParts {
+  readonly owner: AttemptOwner;
+  readonly attempt: Attempt;
+  readonly invocationId: InvocationId;
+  readonly inactivityTimeoutMs: number;
+  /** For metrics. */
+  readonly mode: AttemptMode;
+}
+
+/**
+ * Runs one attempt on one stream: feeds its state machine, and carries out what it asks for.
+ *
+ * Has one timer at a time: inactivity while the request is open, then abort, then drain; and
+ * farewell, when the stream is gone but its handler may not be.
+ */
+export class AttemptStream
+  implements StreamHandlers, Deadline, InLine<AttemptStream>, MemoryWaiter
+{
+  readonly #owner: AttemptOwner;
+  readonly #attempt: Attempt;
+  readonly #invocationId: InvocationId;
+  readonly #inactivityTimeoutMs: number;
+  readonly #mode: AttemptMode;
+  readonly #environment: StreamEnvironment;
+  readonly #decoder: FrameDecoder;
+  #request: RequestStream | undefined;
+  #timer: "inactivity" | "abort" | "drain" | "farewell" = "inactivity";
+  /** What is left of the inactivity timeout of a handler that was asked to suspend before it. */
+  #patienceMs = 0;
+  /** The handler has had the time that it gets to come to its end. */
+  #hadGrace = false;
+  #lastActivityMs = 0;
+  #isRequestEnded = false;
+  #isClosed = false;
+  /** Gathers the events of one chunk. */
+  #events: AttemptEvent[] = [];
+  #outcome: AttemptOutcome | undefined;
+  #unappliedBytes = 0;
+  #chunkBytes = 0;
+  readonly #reportBytes: number[] = [];
+  #isPaused = false;
+  /** What this stream holds of the common memory. */
+  #heldBytes = 0;
+  /** What it has taken, or waits for, of the room for large messages. */
+  #largeBytes = 0;
+  #awaitsMemory = false;
+
+  // Fields of `Deadline`, written by `Deadlines`.
+  dueMs = 0;
+  heapIndex = NOT_SCHEDULED;
+
+  // Fields of `InLine`, written by `Line`.
+  line: Line<AttemptStream> | undefined = undefined;
+  before: AttemptStream | undefined = undefined;
+  behind: AttemptStream | undefined = undefined;
+
+  /** Value of `x-restate-server` of the response. */
+  server: string | undefined;
+  /** Where it was opened. */
+  transport: Transport | undefined;
+  /**
+   * True once the attempt is over while its handler may still run, for all that is known here. It
+   * becomes false when the response ends or the handler has had its time; then `onGone` is called.
+   */
+  isDeparting = false;
+  onGone: (() => void) | undefined;
+
+  constructor(parts: StreamParts, environment: StreamEnvironment) {
+    this.#owner = parts.owner;
+    this.#attempt = parts.attempt;
+    this.#invocationId = parts.invocationId;
+    this.#inactivityTimeoutMs = parts.inactivityTimeoutMs;
+    this.#mode = parts.mode;
+    this.#environment = environment;
+    this.#decoder = new FrameDecoder(environment.limits.messageBytesMax);
+  }
+
+  /** True once a command or a proposal was stored. */
+  get hasProgress(): boolean {
+    return this.#attempt.hasProgress;
+  }
+
+  /**
+   * True once the handler has got further than the attempt before it, which failed.
+   *
+   * @param failedCommand place of the command at which it failed, if that is known
+   */
+  isBeyond(failedCommand: number | undefined): boolean {
+    const { unfinishedSteps, hasProgress, isAwaiting } = this.#attempt;
+    for (const { index } of unfinishedSteps?.values() ?? []) {
+      if (index === failedCommand) return false;
+    }
+    return hasProgress || (isAwaiting && !isInStep(this.#attempt));
+  }
+
+  /** What the handler says that it awaits. */
+  get awaitingOn(): Future | undefined {
+    return this.#attempt.awaitingOn;
+  }
+
+  /** The handler has said that it waits, and was sent nothing since. */
+  get isAwaiting(): boolean {
+    return this.#attempt.isAwaiting;
+  }
+
+  /** A step of the handler may be running. */
+  get isInStep(): boolean {
+    return isInStep(this.#attempt) || this.#request?.hidesSteps === true;
+  }
+
+  /** How long nothing was heard or sent. */
+  get silentMs(): number {
+    return this.#environment.clock.monotonicMs() - this.#lastActivityMs;
+  }
+
+  /** Opens the stream and sends the replay. */
+  open(transport: Transport, request: OpenRequest, replay: readonly Uint8Array[]): void {
+    this.transport = transport;
+    this.#request = transport.open(request, this);
+    this.#write(replay);
+    this.#lastActivityMs = this.#environment.clock.monotonicMs();
+    if (this.#attempt.phase === "half-closed") {
+      this.#patienceMs = this.#inactivityTimeoutMs;
+      this.#endRequest();
+    }
+    this.#arm();
+  }
+
+  notify(entryIndex: number, entry: JournalEntry): void {
+    this.#advanceAndSettle({ kind: "notification", entryIndex, entry });
+  }
+
+  /** Answers a command that asked for an acknowledgement. */
+  acknowledgeCommand(commandIndex: number): void {
+    this.#advanceAndSettle({ kind: "command-durable", commandIndex });
+  }
+
+  /** Answers a proposal that asked for the short acknowledgement. */
+  acknowledgeRun(entryIndex: number, completionId: number): void {
+    this.#advanceAndSettle({ kind: "run-durable", entryIndex, completionId });
+  }
+
+  /** The oldest report that was not applied yet is applied. */
+  onReportApplied(): void {
+    this.#unappliedBytes -= this.#reportBytes.shift() ?? 0;
+    if (!this.#isClosed) this.#hold(this.#decoder.bufferedBytes + this.#unappliedBytes);
+    if (!this.#isPaused || this.#unappliedBytes > this.#environment.limits.unappliedBytesMax)
+      return;
+    this.#isPaused = false;
+    this.#readOn();
+  }
+
+  /** Called by `MemoryBudget`: the large message can be read on. */
+  onMemory(): void {
+    this.#awaitsMemory = false;
+    this.#noteActivity();
+    this.#readOn();
+  }
+
+  /** Wants the handler to suspend now. What it has of the inactivity timeout is not lost to it. */
+  askToSuspend(): void {
+    if (this.#attempt.phase !== "live") return;
+    this.#patienceMs = Math.max(0, this.#inactivityTimeoutMs - this.silentMs);
+    this.#advanceAndSettle({ kind: "inactivity-timeout" });
+  }
+
+  /** Leaves the handler to itself: nothing is reported any more, and it gets a moment to end. */
+  abandon(): void {
+    if (this.#isClosed) return;
+    if (!this.#attempt.hasHead && this.#request?.hidesSteps !== true) {
+      // It may not have been sent yet, and never will be.
+      this.close();
+      return;
+    }
+    this.#attempt.phase = "over";
+    this.isDeparting = true;
+    this.#drain();
+  }
+
+  /** Cuts the stream; nothing is reported any more. */
+  close(): void {
+    if (this.#isClosed) return;
+    this.#attempt.phase = "over";
+    this.isDeparting = this.isInStep;
+    this.#request?.reset();
+    this.#finishStream();
+  }
+
+  onHead(status: number, headers: ResponseHeaders): void {
+    const { clock, observer } = this.#environment;
+    observer.onResponseHead?.(status, this.#mode);
+    this.server = headers.get("x-restate-server");
+    this.#advanceAndSettle({
+      kind: "head",
+      status,
+      contentType: headers.get("content-type"),
+      retryAfterMs: parseRetryAfter(headers.get("retry-after"), clock.nowMs()),
+    });
+  }
+
+  onData(chunk: Uint8Array): void {
+    this.#environment.observer.onBytesReceived?.(chunk.length, this.#mode);
+    if (this.#attempt.phase === "over") return;
+    this.#decoder.push(chunk);
+    let isActive = false;
+    let suspects: Suspects | undefined;
+    const { awaitingOn } = this.#attempt;
+    // The outcome ends the loop: what follows a terminal or a failing message is discarded.
+    while (this.#outcome === undefined) {
+      const frame = this.#decoder.next();
+      if (frame === undefined) break;
+      isActive = true;
+      if (frame.kind === "frame") {
+        this.#chunkBytes += frame.body.length;
+        if (frame.body.length >= SUSPECT_BYTES_MIN && suspects === undefined) {
+          suspects = this.#environment.suspects;
+          suspects?.startsReading(this.#invocationId);
+        }
+      }
+      this.#advance({ kind: "message", frame });
+    }
+    if (isActive) this.#noteActivity();
+    this.#hold(this.#decoder.bufferedBytes + this.#unappliedBytes);
+    if (this.#environment.memory.isExceeded && this.#outcome === undefined) {
+      this.#advance({ kind: "out-of-memory" });
+    }
+    this.#settle();
+    if (this.#attempt.awaitingOn !== awaitingOn) this.#owner.onAwaiting(this);
+    suspects?.hasRead(this.#invocationId);
+    this.#makeRoom();
+  }
+
+  onEnd(): void {
+    this.isDeparting = false;
+    this.#advanceAndSettle({ kind: "end-of-stream" });
+    this.#finishStream();
+  }
+
+  onError(error: TransportError): void {
+    this.isDeparting = this.isInStep && mayOutlive(error);
+    this.#advanceAndSettle({ kind: "stream-failed", message: error.message });
+    this.#finishStream();
+  }
+
+  /** Called by `Deadlines`. */
+  fire(): void {
+    if (this.#timer === "farewell") {
+      this.#leaveForGood();
+      return;
+    }
+    if (this.#timer === "drain") {
+      this.#hadGrace = true;
+      this.close();
+      return;
+    }
+    // A stream that is not read cannot show signs of life, and neither can a running function.
+    // Giving that up would not stop it, only lose its result.
+    const isMute = this.#awaitsMemory || this.#request?.hidesSteps === true;
+    const idleMs = isMute ? 0 : this.silentMs;
+    const timeoutMs = this.#timeoutMs();
+    if (idleMs < timeoutMs) {
+      // There was activity since the timer was set; moving it each time would cost more.
+      this.#environment.deadlines.schedule(this, timeoutMs - idleMs);
+      return;
+    }
+    const kind = this.#timer === "inactivity" ? "inactivity-timeout" : "abort-timeout";
+    this.#hadGrace = kind === "abort-timeout";
+    this.#advanceAndSettle({ kind });
+  }
+
+  /**
+   * A handler that is late with its suspension gets a little more time than the abort timeout:
+   * what it finishes then is kept, and its next attempt does not run beside it.
+   */
+  #timeoutMs(): number {
+    if (this.#timer === "inactivity") return this.#inactivityTimeoutMs;
+    const { drainTimeoutMs } = this.#environment.limits;
+    return this.#patienceMs + this.#attempt.facts.abortTimeoutMs + drainTimeoutMs;
+  }
+
+  #arm(): void {
+    if (this.#isClosed || this.#attempt.phase === "over") return;
+    this.#timer = this.#attempt.phase === "live" ? "inactivity" : "abort";
+    this.#environment.deadlines.schedule(this, this.#timeoutMs());
+  }
+
+  #advanceAndSettle(event: AttemptInputEvent): void {
+    if (this.#isClosed || this.#attempt.phase === "over") return;
+    this.#advance(event);
+    if (this.#isActivity(event)) this.#noteActivity();
+    this.#settle();
+  }
+
+  #noteActivity(): void {
+    this.#lastActivityMs = this.#environment.clock.monotonicMs();
+    const { phase, hasHead } = this.#attempt;
+    if (phase === "live" && hasHead && !isInStep(this.#attempt))
+      this.#environment.silent.join(this);
+    else this.line?.remove(this);
+  }
+
+  /** Messages of both sides keep the request open; only the peer's hold off the abort. */
+  #isActivity({ kind }: AttemptInputEvent): boolean {
+    if (kind === "head") return true;
+    const isSent = kind === "notification" || kind === "run-durable" || kind === "command-durable";
+    return isSent && this.#timer === "inactivity";
+  }
+
+  #advance(event: AttemptInputEvent): void {
+    for (const action of advance(this.#attempt, event)) this.#carryOut(action);
+  }
+
+  #carryOut(action: AttemptAction): void {
+    switch (action.kind) {
+      case "report":
+        this.#events.push(action.event);
+        return;
+      case "write":
+        this.#write(action.buffers);
+        return;
+      case "half-close":
+        this.#endRequest();
+        this.#lastActivityMs = this.#environment.clock.monotonicMs();
+        this.#arm();
+        return;
+      case "finish":
+        this.#outcome = action.outcome;
+        return;
+    }
+  }
+
+  /** Reports what one input brought, as one record, and leaves the stream if it is over. */
+  #settle(): void {
+    const outcome = this.#outcome;
+    if (this.#events.length === 0 && outcome === undefined) return;
+    const events = this.#events;
+    this.#events = [];
+    this.#outcome = undefined;
+    this.#countReport();
+    if (outcome !== undefined) this.#leave(outcome);
+    this.#owner.onProgress(this, events, outcome);
+  }
+
+  #countReport(): void {
+    const bytes = this.#chunkBytes;
+    this.#chunkBytes = 0;
+    if (!this.#environment.countsAppliedReports) return;
+    this.#reportBytes.push(bytes);
+    this.#unappliedBytes += bytes;
+    if (this.#isPaused || this.#unappliedBytes <= this.#environment.limits.unappliedBytesMax)
+      return;
+    this.#isPaused = true;
+    this.#request?.pauseReading();
+  }
+
+  #readOn(): void {
+    if (!this.#isPaused && !this.#awaitsMemory) this.#request?.resumeReading();
+  }
+
+  /**
+   * A large message is read on only when there is room for it, which it has until it is handed
+   * over. The deployment waits meanwhile.
+   */
+  #makeRoom(): void {
+    const bytes = this.#decoder.awaitedBytes;
+    if (bytes === 0) this.#giveRoomBack();
+    if (bytes < LARGE_BYTES || this.#largeBytes > 0 || this.#attempt.phase === "over") return;
+    this.#largeBytes = bytes;
+    if (this.#environment.memory.takeLarge(bytes, this)) return;
+    this.#awaitsMemory = true;
+    this.#request?.pauseReading();
+  }
+
+  #giveRoomBack(): void {
+    const bytes = this.#largeBytes;
+    if (bytes === 0) return;
+    const { memory } = this.#environment;
+    this.#largeBytes = 0;
+    this.#awaitsMemory = false;
+    if (!memory.withdraw(this)) memory.releaseLarge(bytes);
+  }
+
+  /** After the outcome: cut the stream, or give the peer a moment to end it. */
+  #leave(outcome: AttemptOutcome): void {
+    if (outcome.kind === "failed" && outcome.isReset) this.close();
+    else this.#drain();
+  }
+
+  #drain(): void {
+    const { deadlines, limits } = this.#environment;
+    this.#hold(0);
+    const wasHeldUp = this.#isPaused || this.#awaitsMemory;
+    this.#giveRoomBack();
+    this.#endRequest();
+    this.line?.remove(this);
+    if (wasHeldUp) this.#request?.resumeReading();
+    this.#timer = "drain";
+    deadlines.schedule(this, limits.drainTimeoutMs);
+  }
+
+  /** Notes how much this stream holds of the common memory. */
+  #hold(bytes: number): void {
+    if (bytes === this.#heldBytes) return;
+    this.#environment.memory.change(bytes - this.#heldBytes);
+    this.#heldBytes = bytes;
+  }
+
+  /** The stream is closed; its handler may still be at a step, which cannot be stopped. */
+  #finishStream(): void {
+    const { deadlines, limits } = this.#environment;
+    this.#isClosed = true;
+    this.#hold(0);
+    this.#giveRoomBack();
+    this.line?.remove(this);
+    if (this.isDeparting && !this.#hadGrace) {
+      this.#timer = "farewell";
+      deadlines.schedule(this, limits.drainTimeoutMs);
+      return;
+    }
+    deadlines.cancel(this);
+    this.#leaveForGood();
+  }
+
+  #leaveForGood(): void {
+    this.isDeparting = false;
+    const { onGone } = this;
+    this.onGone = undefined;
+    onGone?.();
+  }
+
+  #write(buffers: readonly Uint8Array[]): void {
+    const { onBytesSent } = this.#environment.observer;
+    if (onBytesSent !== undefined) {
+      let bytes = 0;
+      for (const buffer of buffers) bytes += buffer.length;
+      this.#environment.observer.onBytesSent?.(bytes, this.#mode);
+    }
+    const [only] = buffers;
+    this.#request?.write(buffers.length === 1 && only !== undefined ? only : buffers);
+  }
+
+  #endRequest(): void {
+    if (this.#isRequestEnded) return;
+    this.#isRequestEnded = true;
+    this.line?.remove(this);
+    this.#request?.end();
+  }
+}
+
+/**
+ * True if the handler may go on after its stream has failed: the connection broke, or we gave up.
+ * A peer that closes its end, or the stream, has ended the handler.
+ */
+function mayOutlive({ code, cause }: TransportError): boolean {
+  if (code === "CONNECTION_LOST") return cause !== undefined;
+  return (
+    code === "KEEP_ALIVE_TIMEOUT" ||
+    code === "PROTOCOL_ERROR" ||
+    code === "SEND_QUEUE_FULL" ||
+    code === "TRANSPORT_CLOSED"
+  );
+}

@@ -1,0 +1,70 @@
+/** Builds what is remembered of a failed attempt. */
+import { WireFormatError } from "#base/byte-reader";
+import {
+  type AttemptFailure,
+  commandTypeName,
+  type Failure,
+  failureOf,
+  nameOfCommand,
+} from "#core/model/index";
+
+/** Code of failures that have no better one. */
+const INTERNAL = 500;
+
+export interface RelatedCommand {
+  readonly index: number;
+  readonly type: number;
+  readonly body: Uint8Array;
+}
+
+/** A failure without a related command. */
+export function causeOf(
+  documentedCode: string | undefined,
+  message: string,
+  code: number = INTERNAL,
+): AttemptFailure {
+  return causeOfFailure(failureOf(code, message), documentedCode);
+}
+
+/** A failure that the deployment described itself. */
+export function causeOfFailure(
+  failure: Failure,
+  documentedCode: string | undefined,
+): AttemptFailure {
+  return {
+    failure,
+    documentedCode,
+    relatedCommandIndex: undefined,
+    relatedCommandName: undefined,
+    relatedCommandType: undefined,
+  };
+}
+
+export function causeOfCommand(
+  documentedCode: string,
+  message: string,
+  command: RelatedCommand,
+): AttemptFailure {
+  return {
+    failure: failureOf(INTERNAL, message),
+    documentedCode,
+    relatedCommandIndex: command.index,
+    relatedCommandName: readName(command.body),
+    relatedCommandType: commandTypeName(command.type),
+  };
+}
+
+/** The name is a courtesy: a body that cannot be read has none. */
+function readName(body: Uint8Array): string | undefined {
+  try {
+    return nameOfCommand(body) || undefined;
+  } catch (error) {
+    if (error instanceof WireFormatError) return undefined;
+    throw error;
+  }
+}
+
+/** The peer broke the protocol. */
+export function violation(message: string): AttemptFailure {
+  return causeOf("RT0012", message);
+}

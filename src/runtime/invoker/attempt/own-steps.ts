@@ -1,0 +1,104 @@
+/**
+ * Steps that a handler has announced and that have no result yet. No other source brings it: the
+ * next attempt has to run them.
+ */
+import {
+  CANCEL_SIGNAL,
+  COMMAND_TYPES,
+  completionIdsOfCommand,
+  decodeNotification,
+  type Future,
+  isNotificationType,
+  type JournalEntry,
+  NOTIFICATION_TYPES,
+} from "#core/model/index";
+import type { RelatedCommand } from "./failure-cause.ts";
+
+/** Commands of unfinished steps by completion id. */
+export type OwnSteps = ReadonlyMap<number, RelatedCommand>;
+
+/** Finds the unfinished steps of a journal; undefined if there are none. */
+export function findUnfinishedSteps(
+  entries: readonly JournalEntry[],
+): Map<number, RelatedCommand> | undefined {
+  let openCount = 0;
+  for (const { type } of entries) {
+    if (type === COMMAND_TYPES.run) openCount++;
+    else if (type === NOTIFICATION_TYPES.run) openCount--;
+  }
+  if (openCount <= 0) return undefined;
+  const steps = new Map<number, RelatedCommand>();
+  let index = 0;
+  for (const { type, body } of entries) {
+    if (type === COMMAND_TYPES.run) noteStep(steps, { index, type, body });
+    if (!isNotificationType(type)) index++;
+    if (type !== NOTIFICATION_TYPES.run) continue;
+    const { id } = decodeNotification(body);
+    if (id.kind === "completion") steps.delete(id.completionId);
+  }
+  return steps;
+}
+
+export function noteStep(steps: Map<number, RelatedCommand>, command: RelatedCommand): void {
+  for (const id of completionIdsOfCommand(command.type, command.body)) steps.set(id, command);
+}
+
+export function findAwaitedStep(future: Future, steps: OwnSteps): RelatedCommand | undefined {
+  const id = future.completions.find((completionId) => steps.has(completionId));
+  if (id !== undefined) return steps.get(id);
+  for (const child of future.nested) {
+    const step = findAwaitedStep(child, steps);
+    if (step !== undefined) return step;
+  }
+  return undefined;
+}
+
+/**
+ * What is left to wait for: the part of a future that others can bring. The handler's own steps are
+ * as good as there, since the next attempt runs them.
+ *
+ * Where they are an alternative to something else, that is waited for: `step or awakeable` becomes
+ * `awakeable`. Where both are needed, the step is run when the other is there.
+ *
+ * @returns undefined if there is nothing but a cancellation
+ */
+export function awaitedOfOthers(future: Future, steps: OwnSteps): Future | undefined {
+  const { rest } = withoutSteps(future, steps);
+  return hasOthers(rest) ? rest : undefined;
+}
+
+/** A future without the steps, and whether they alone resolve it. */
+interface Remainder {
+  readonly rest: Future;
+  readonly isGiven: boolean;
+}
+
+function withoutSteps(future: Future, steps: OwnSteps): Remainder {
+  const { combinator, signals, namedSignals } = future;
+  const needsAll = combinator === "all-completed" || combinator === "all-succeeded-or-first-failed";
+  const children = future.nested.map((child) => withoutSteps(child, steps));
+  const completions = future.completions.filter((id) => !steps.has(id));
+  const givenCount = future.completions.length - completions.length;
+  const isGiven = needsAll
+    ? completions.length + signals.length + namedSignals.length === 0 &&
+      children.every((child) => child.isGiven)
+    : givenCount > 0 || children.some((child) => child.isGiven);
+  const nested = children
+    .filter((child) => !(needsAll && child.isGiven) && !isEmpty(child.rest))
+    .map(({ rest }) => rest);
+  return { rest: { ...future, completions, nested }, isGiven };
+}
+
+function isEmpty({ completions, signals, namedSignals, nested }: Future): boolean {
+  return completions.length + signals.length + namedSignals.length + nested.length === 0;
+}
+
+/** True if something other than the signal of a cancellation is awaited. */
+function hasOthers({ completions, signals, namedSignals, nested }: Future): boolean {
+  return (
+    completions.length > 0 ||
+    namedSignals.length > 0 ||
+    signals.some((index) => index !== CANCEL_SIGNAL) ||
+    nested.some(hasOthers)
+  );
+}

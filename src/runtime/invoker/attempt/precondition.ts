@@ -1,0 +1,20 @@
+import { traitsOf } from "#core/journal/index";
+import { canWriteState, type InvocationTarget } from "#core/model/index";
+
+/** Why a handler of this kind must not send this command; undefined if it may. */
+export function findFailedPrecondition(
+  type: number,
+  { serviceType, handlerType }: InvocationTarget,
+): string | undefined {
+  const needs = traitsOf(type)?.needs;
+  if (needs === undefined) return undefined;
+  if (needs === "promises") {
+    if (serviceType === "workflow") return undefined;
+    return "unsupported entry type, only Workflow services support it";
+  }
+  if (serviceType === "service") {
+    return "unsupported entry type, this service type doesn't have state access";
+  }
+  if (needs === "state" || canWriteState(handlerType)) return undefined;
+  return "unsupported entry type, this handler type cannot write state";
+}

@@ -1,0 +1,100 @@
+/** Messages that end an attempt: Suspension, End, Error. */
+import {
+  type AttemptFailure,
+  commandTypeName,
+  type Failure,
+  type Future,
+  shortenText,
+} from "#core/model/index";
+import {
+  decodeErrorMessage,
+  decodeSuspension,
+  type ErrorMessage,
+} from "#core/service-protocol/index";
+import type { Attempt, AttemptAction } from "./attempt.ts";
+import { causeOf, causeOfCommand, causeOfFailure, violation } from "./failure-cause.ts";
+import { awaitedOfOthers, findAwaitedStep } from "./own-steps.ts";
+import { fail, finish } from "./transitions.ts";
+
+const TREE_VERSION_MIN = 7;
+/** What a failed attempt says is for people to read, and written to the log with every attempt. */
+const TEXT_LENGTH_MAX = 64 * 1024;
+const JOURNAL_MISMATCH = 570;
+const PROTOCOL_VIOLATION = 571;
+
+/** Suspends, or fails if there is nothing to wait for, or pauses if the tree is too deep. */
+export function advanceSuspension(attempt: Attempt, body: Uint8Array): readonly AttemptAction[] {
+  const { version, futureDepthMax } = attempt.facts;
+  const suspension = decodeSuspension(version, body, futureDepthMax);
+  switch (suspension.kind) {
+    case "future":
+      return suspend(attempt, suspension.future);
+    case "empty":
+      return fail(attempt, violation(suspension.reason));
+    case "too-deep": {
+      const message = `maximum awaited future depth limit of ${futureDepthMax} has been reached.`;
+      return finish(attempt, { kind: "paused", cause: causeOf("RT0025", message) });
+    }
+  }
+}
+
+/** What only the handler itself can bring is nothing to wait for. */
+function suspend(attempt: Attempt, awaited: Future): readonly AttemptAction[] {
+  const recordEvent = attempt.facts.version >= TREE_VERSION_MIN;
+  const { unfinishedSteps: steps } = attempt;
+  const step = steps === undefined ? undefined : findAwaitedStep(awaited, steps);
+  if (steps === undefined || step === undefined) {
+    return finish(attempt, { kind: "suspended", future: awaited, recordEvent });
+  }
+  const future = awaitedOfOthers(awaited, steps);
+  if (future !== undefined) return finish(attempt, { kind: "suspended", future, recordEvent });
+  const message =
+    "the handler suspended on the result of a step that it has announced and not finished: " +
+    "only another attempt can bring it";
+  return fail(attempt, causeOfCommand("RT0012", message, step));
+}
+
+/** Ends the invocation; its result is the last Output of the journal. */
+export function advanceEnd(attempt: Attempt): readonly AttemptAction[] {
+  if (!attempt.hasOutput) {
+    return fail(attempt, violation("received End, but the journal holds no Output"));
+  }
+  return finish(attempt, { kind: "ended" });
+}
+
+/** Fails the attempt as the SDK asks for. */
+export function advanceErrorMessage(attempt: Attempt, body: Uint8Array): readonly AttemptAction[] {
+  const error = decodeErrorMessage(body);
+  const cause = causeOfErrorMessage(error);
+  switch (error.behavior) {
+    case "pause":
+      return finish(attempt, { kind: "paused", cause });
+    case "fail":
+      return finish(attempt, { kind: "failed-for-good", failure: cause.failure });
+    case "retry":
+      return fail(attempt, cause, { retryDelayMs: error.nextRetryDelayMs });
+  }
+}
+
+function causeOfErrorMessage(error: ErrorMessage): AttemptFailure {
+  const failure: Failure = {
+    code: error.code === 0 ? 500 : error.code,
+    message: shortenText(error.message, TEXT_LENGTH_MAX),
+    metadata: undefined,
+    stacktrace:
+      error.stacktrace === undefined ? undefined : shortenText(error.stacktrace, TEXT_LENGTH_MAX),
+  };
+  const { relatedCommandIndex, relatedCommandName, relatedCommandType } = error;
+  return {
+    ...causeOfFailure(failure, documentedCodeOf(error.code)),
+    relatedCommandIndex,
+    relatedCommandName,
+    relatedCommandType:
+      relatedCommandType === undefined ? undefined : commandTypeName(relatedCommandType),
+  };
+}
+
+function documentedCodeOf(code: number): string {
+  if (code === JOURNAL_MISMATCH) return "RT0016";
+  return code === PROTOCOL_VIOLATION ? "RT0012" : "RT0007";
+}

@@ -1,0 +1,177 @@
+/** Resolves what commands name against the latest schema. */
+import { assertNever } from "#base/assert";
+import {
+  type JournalCommand,
+  parseAwakeableId,
+  parseInvocationId,
+  type ResolvedCall,
+} from "#core/model/index";
+import type { CallRequest, WireCommand } from "#core/service-protocol/index";
+import { invocationIdOf } from "#runtime/calls/call-subject";
+import type { FlowFeatures, FlowProblem } from "#runtime/calls/flow-control";
+import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
+import { type IdSources, resolveCall, resolveTarget } from "#runtime/calls/resolve-call";
+import type { SchemaView } from "#runtime/schema/index";
+import type { CommandRefusal, ResolvedCommand } from "./attempt/attempt.ts";
+
+export interface CallResolverOptions extends IdSources {
+  readonly schema: () => SchemaView;
+  readonly features: FlowFeatures;
+}
+
+/** Resolves commands of one node; answers at once. */
+export class CallResolver {
+  readonly #options: CallResolverOptions;
+  readonly #handlers: HandlerCache;
+
+  constructor(options: CallResolverOptions) {
+    this.#options = options;
+    this.#handlers = new HandlerCache(options.schema);
+  }
+
+  /** Turns ids and names of a decoded command into what the partition needs. */
+  resolve(command: WireCommand): ResolvedCommand {
+    switch (command.kind) {
+      case "call": {
+        const call = this.#resolveCall(command.request);
+        if ("kind" in call) return refused(call);
+        const { invocationIdCompletionId, completionId } = command;
+        return accepted({ kind: "call", call, invocationIdCompletionId, completionId });
+      }
+      case "one-way-call": {
+        const call = this.#resolveCall(command.request);
+        if ("kind" in call) return refused(call);
+        const { invocationIdCompletionId, invokeTimeMs } = command;
+        return accepted({ kind: "one-way-call", call, invocationIdCompletionId, invokeTimeMs });
+      }
+      case "send-signal":
+        return resolveSignal(command);
+      case "complete-awakeable":
+        return resolveAwakeable(command);
+      case "attach-invocation":
+      case "get-invocation-output":
+        return resolveAttach(command);
+      default:
+        return accepted(command);
+    }
+  }
+
+  #resolveCall(request: CallRequest): ResolvedCall | CommandRefusal {
+    const { service, handler, headers, parameter: payload } = request;
+    const entry = this.#findHandler(service, handler);
+    if (entry === undefined) {
+      return precondition("RT0018", `the service handler ${service}/${handler} was not found`);
+    }
+    const problem = findKeyProblem(request, entry);
+    if (problem !== undefined) return precondition("RT0017", problem);
+    const key = entry.plainTarget.serviceType === "service" ? undefined : request.key;
+    const scope = orNone(request.scope);
+    const target = resolveTarget(entry, { key, scope }, this.#options.features);
+    if (!target.ok) return precondition("RT0024", describe(target.problem, request));
+    const { idempotencyKey, limitKey } = request;
+    const details = { idempotencyKey, limitKey, mayMissOutcome: false };
+    const call = resolveCall(entry, { target: target.value, details }, this.#options);
+    if (!call.ok) return precondition("RT0024", describe(call.problem, request));
+    return {
+      calleeId: call.value.id,
+      target: target.value,
+      headers,
+      payload,
+      idempotencyKey: call.value.idempotencyKey,
+      limitKey: call.value.limitKey,
+      retention: call.value.retention,
+    };
+  }
+
+  #findHandler(service: string, handler: string): HandlerEntry | undefined {
+    const entry = this.#handlers.service(service);
+    return entry === undefined ? undefined : this.#handlers.handler(entry, handler);
+  }
+}
+
+/** On the wire an empty scope is none. */
+function orNone(scope: string | undefined): string | undefined {
+  return scope === "" ? undefined : scope;
+}
+
+function accepted(command: JournalCommand): ResolvedCommand {
+  return { ok: true, command };
+}
+
+function refused(refusal: CommandRefusal): ResolvedCommand {
+  return { ok: false, refusal };
+}
+
+function precondition(documentedCode: string, reason: string): CommandRefusal {
+  return { kind: "precondition", documentedCode, reason };
+}
+
+function findKeyProblem(request: CallRequest, { plainTarget }: HandlerEntry): string | undefined {
+  if (plainTarget.serviceType === "service" && request.key !== "") {
+    return (
+      `a key was provided, but the callee '${request.service}' is a Service. ` +
+      "Only VirtualObjects or Workflows accept a key"
+    );
+  }
+  if (request.idempotencyKey === "") return "the idempotency key provided in the request is empty";
+  return undefined;
+}
+
+function describe(problem: FlowProblem, { scope, limitKey }: CallRequest): string {
+  switch (problem.kind) {
+    case "scope-malformed":
+      return `the provided scope '${scope}' is invalid: ${problem.reason}`;
+    case "scopes-off":
+      return "scoped invocations require flow control experimental feature to be enabled";
+    case "scoped-objects-off":
+      return "scope is not supported for Virtual Object targets";
+    case "limit-key-malformed":
+      return `the provided limit key '${limitKey}' is invalid: ${problem.reason}`;
+    case "limit-key-without-scope":
+      return (
+        "limit key was provided without a scope. " +
+        "Limit keys take effect only when used in combination with scope"
+      );
+    default:
+      return assertNever(problem);
+  }
+}
+
+function resolveSignal(
+  command: Extract<WireCommand, { readonly kind: "send-signal" }>,
+): ResolvedCommand {
+  const target = parseInvocationId(command.targetId);
+  if (!target.ok) return refused(badField("target_invocation_id", target.error));
+  const { signal, result } = command;
+  return accepted({ kind: "send-signal", targetId: target.value, signal, result });
+}
+
+function resolveAwakeable(
+  command: Extract<WireCommand, { readonly kind: "complete-awakeable" }>,
+): ResolvedCommand {
+  const awakeable = parseAwakeableId(command.awakeableId);
+  if (!awakeable.ok) return refused(badField("awakeable_id", awakeable.error));
+  const { kind, invocationId, index } = awakeable.value;
+  // Invocations that could have made such an id are too old to exist here: nothing to complete.
+  if (kind === "legacy") return accepted({ kind: "record-only" });
+  const { result } = command;
+  return accepted({ kind: "send-signal", targetId: invocationId, signal: index, result });
+}
+
+function badField(field: string, reason: string): CommandRefusal {
+  return { kind: "bad-field", reason: `BadFieldError("${field}": ${reason})` };
+}
+
+function resolveAttach(
+  command: Extract<WireCommand, { readonly kind: "attach-invocation" | "get-invocation-output" }>,
+): ResolvedCommand {
+  const { kind, target, completionId } = command;
+  if (target.kind !== "invocation") {
+    const targetId = invocationIdOf({ ...target, scope: orNone(target.scope) });
+    return accepted({ kind, targetId, completionId });
+  }
+  const parsed = parseInvocationId(target.invocationId);
+  if (parsed.ok) return accepted({ kind, targetId: parsed.value, completionId });
+  const reason = `invalid invocation id ${target.invocationId}: ${parsed.error}`;
+  return refused(precondition("RT0017", reason));
+}

@@ -1,0 +1,138 @@
+import type {
+  AttemptEvent,
+  AttemptFailure,
+  ContentOwner,
+  DeploymentId,
+  Future,
+  InvocationId,
+  InvocationTarget,
+  InvokedBy,
+  JournalEntry,
+  Uint64Halves,
+} from "#core/model/index";
+
+/** Names one stay of an invocation with the invoker; a later stay has a larger token. */
+export type AttemptToken = number;
+
+/** An invocation that is handed over, to run until it suspends, ends or pauses. */
+export interface Handover {
+  readonly invocationId: InvocationId;
+  readonly token: AttemptToken;
+  readonly target: InvocationTarget;
+}
+
+/** What an attempt needs from the partition when it starts. */
+export interface AttemptInput {
+  readonly target: InvocationTarget;
+  readonly limitKey: string | undefined;
+  readonly idempotencyKey: string | undefined;
+  readonly pinnedDeploymentId: DeploymentId | undefined;
+  readonly pinnedProtocolVersion: number | undefined;
+  /** The whole journal; entry 0 is Input. */
+  readonly entries: readonly JournalEntry[];
+  readonly traceParent: string | undefined;
+  readonly invokedBy?: InvokedBy;
+  readonly createdAtMs: number;
+  /** Seed of the journal that it goes on with; undefined: its own. */
+  readonly randomSeed?: Uint64Halves | undefined;
+  /** The id that the handler is told, if it is not its own: that of an event that is sent again. */
+  readonly shownId?: InvocationId | undefined;
+  /** Comes back with each report; undefined if the scope of the target says all. */
+  readonly owner?: ContentOwner | undefined;
+}
+
+/** State of a keyed instance, in byte order of the keys, cut at the size limit. */
+export interface EagerState {
+  readonly entries: readonly (readonly [key: string, value: Uint8Array])[];
+  /** True if entries may be missing. */
+  readonly partial: boolean;
+  /** True if the size limit left some out. */
+  readonly isCut?: boolean;
+}
+
+/** What of the state goes with Start. */
+export interface StateSelection {
+  /** Of keys and values together. */
+  readonly bytesMax: number;
+  /** Only these; undefined: all. */
+  readonly keys: readonly string[] | undefined;
+}
+
+/** What the invoker asks of the partition leader. One per partition. */
+export interface InvokerHost {
+  /** For metrics. */
+  readonly partitionId: number;
+  /** Consistent with every notification pushed before; synchronous when in memory. */
+  readInput(invocationId: InvocationId): AttemptInput | Promise<AttemptInput>;
+  readState(target: InvocationTarget, selection: StateSelection): EagerState | Promise<EagerState>;
+  /**
+   * Proposes events of the current attempt, in order, as one record. The host answers later with
+   * `notify`, `acknowledge…`, `attemptFailureRecorded`, or by ending the stay. Never throws.
+   */
+  report(
+    invocationId: InvocationId,
+    token: AttemptToken,
+    events: readonly AttemptEvent[],
+    owner?: ContentOwner,
+  ): void;
+  /** A handler waits: `status` says for what, and no event does. */
+  onAwaiting(invocationId: InvocationId): void;
+}
+
+/**
+ * Runs attempts for all partitions of a node. Calls are synchronous and cheap; everything they
+ * cause is reported through the host.
+ */
+export interface Invoker {
+  /** Starts a stay with a fresh retry budget. A stay of the same id with a lower token ends. */
+  invoke(host: InvokerHost, handover: Handover): void;
+  /** A notification was journaled at `entryIndex`: push it on the live stream, if there is one. */
+  notify(
+    invocationId: InvocationId,
+    token: AttemptToken,
+    entryIndex: number,
+    entry: JournalEntry,
+  ): void;
+  /** A command with the ack flag became durable. */
+  acknowledgeCommand(invocationId: InvocationId, token: AttemptToken, commandIndex: number): void;
+  /** A proposed run completion became durable and asked for the short ack (v7). */
+  acknowledgeRun(
+    invocationId: InvocationId,
+    token: AttemptToken,
+    entryIndex: number,
+    completionId: number,
+  ): void;
+  /** All events up to a `fail-attempt` are applied: the retry may be scheduled. */
+  attemptFailureRecorded(invocationId: InvocationId, token: AttemptToken): void;
+  /** True while a step of the handler may be running. */
+  isInStep(invocationId: InvocationId): boolean;
+  /**
+   * Asks the handler to suspend: the steps that are running may still deliver their results.
+   * Reports a `pause` if no attempt is under way.
+   */
+  endAfterStep(invocationId: InvocationId, token: AttemptToken): void;
+  /** Ends the stay, resetting the stream if one is open. */
+  abort(invocationId: InvocationId): void;
+  /** Ends every stay of a partition that lost leadership. */
+  abortAll(host: InvokerHost): void;
+  /** Retries at once what is backing off; false if it was not. */
+  retryNow(invocationId: InvocationId): boolean;
+  status(invocationId: InvocationId): InvokerStatus | undefined;
+}
+
+/** The invoker's view of a stay; times are milliseconds since the Unix epoch. */
+export interface InvokerStatus {
+  readonly phase: "running" | "backing-off" | "ready";
+  /** Attempts since the invocation was last handed over; 1 during the first. */
+  readonly retryCount: number;
+  readonly lastStartAtMs: number | undefined;
+  readonly nextRetryAtMs: number | undefined;
+  readonly lastAttemptDeploymentId: DeploymentId | undefined;
+  readonly lastAttemptServer: string | undefined;
+  readonly lastFailure: AttemptFailure | undefined;
+  readonly lastAwaitingOn: Future | undefined;
+  /** No attempt has got further since that failure. */
+  readonly isFailing?: boolean | undefined;
+  /** While it is failing: when the first of the attempts that failed in a row began. */
+  readonly failingSinceMs?: number | undefined;
+}

@@ -1,0 +1,571 @@
+import { ChurningMap } from "#base/churning-map";
+import type { Clock, Scheduler } from "#base/clock";
+import type { Logger } from "#base/logger";
+import type { Random } from "#base/random";
+import type {
+  AttemptEvent,
+  AttemptFailure,
+  InvocationId,
+  IsDestroyed,
+  JournalEntry,
+} from "#core/model/index";
+import { ALL_FLOW_FEATURES, type FlowFeatures } from "#runtime/calls/flow-control";
+import type { Home } from "#runtime/calls/resolve-call";
+import type { ResolvedDeployment, RetryPolicy, SchemaView } from "#runtime/schema/index";
+import type { AttemptOutcome } from "./attempt/attempt.ts";
+import { causeOf } from "./attempt/failure-cause.ts";
+import { AttemptStarter } from "./attempt-starter.ts";
+import type { AttemptStream, StreamEnvironment } from "./attempt-stream.ts";
+import type { AttemptTracer } from "./attempt-tracer.ts";
+import { CallResolver } from "./call-resolver.ts";
+import { Deadlines } from "./deadlines.ts";
+import { Departures } from "./departures.ts";
+import { DeploymentCalls } from "./deployment-call.ts";
+import { FailureLog } from "./failure-log.ts";
+import type { AttemptToken, Handover, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
+import type { AttemptResult, InvokerObserver } from "./invoker-observer.ts";
+import { LastReports } from "./last-reports.ts";
+import { INVOKER_LIMITS, type InvokerLimits } from "./limits.ts";
+import { Line } from "./line.ts";
+import { MemoryBudget } from "./memory-budget.ts";
+import type { InvokerStatistics, KnownAttempt, NodeInvoker } from "./node-invoker.ts";
+import { Quota } from "./quota.ts";
+import { RepeatedSuspensions } from "./repeated-suspensions.ts";
+import type { RequestIdentity } from "./request-identity.ts";
+import { decideRetry } from "./retry-policy.ts";
+import { SlotRelief } from "./slot-relief.ts";
+import { Stay, type StayDriver } from "./stay.ts";
+import type { Suspects } from "./suspects.ts";
+import type { Transport } from "./transport/transport.ts";
+
+export interface InvokerOptions {
+  /** The registry as it is now; asked at each attempt and each call of a handler. */
+  readonly schema: () => SchemaView;
+  /** The transport of a deployment; the caller keeps and closes it. */
+  readonly transports: (deployment: ResolvedDeployment) => Transport;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly clusterName: string;
+  /** Signs requests; undefined sends no identity headers. */
+  readonly identity?: RequestIdentity | undefined;
+  readonly limits?: Partial<InvokerLimits>;
+  /** Attempts of a service that may run at a time, if it has a limit of its own. */
+  readonly slotsMaxOf?: (service: string) => number | undefined;
+  /** Newest protocol version for invocations that are not pinned yet. */
+  readonly protocolVersionMax?: number;
+  /** All on unless switched off. */
+  readonly features?: FlowFeatures;
+  /** Where calls of handlers go; anywhere if left out. */
+  readonly partitions?: Home;
+  /** The owner calls `reportApplied` for every report: reading is held back for slow partitions. */
+  readonly countsAppliedReports?: boolean;
+  readonly observer?: InvokerObserver;
+  readonly tracer?: AttemptTracer | undefined;
+  /** Remembers whose message was read when the process ended; nothing does if undefined. */
+  readonly suspects?: Suspects | undefined;
+}
+
+/** What one answer names of the handlers at work; the others are not waited for. */
+const BUSY_HANDLERS_MAX = 10_000;
+
+/** Pause between two looks at whether a suspect can be tried by itself. */
+const SUSPECT_LOOK_MS = 500;
+
+/** Pause between two looks at handlers that were asked to suspend before a stop. */
+const WIND_DOWN_LOOK_MS = 10;
+
+export function createInvoker(options: InvokerOptions): NodeInvoker {
+  return new AttemptRunner(options);
+}
+
+class AttemptRunner implements NodeInvoker, StayDriver {
+  readonly #options: InvokerOptions;
+  readonly #limits: InvokerLimits;
+  readonly #observer: InvokerObserver;
+  readonly #stays = new ChurningMap<InvocationId, Stay>();
+  readonly #lastReports = new LastReports();
+  readonly #quota: Quota;
+  readonly #deadlines: Deadlines;
+  readonly #relief: SlotRelief;
+  readonly #starter: AttemptStarter;
+  readonly #departures = new Departures();
+  readonly #environment: StreamEnvironment;
+  readonly #failures: FailureLog;
+  readonly #repeated = new RepeatedSuspensions();
+
+  constructor(options: InvokerOptions) {
+    this.#options = options;
+    this.#limits = { ...INVOKER_LIMITS, ...options.limits };
+    this.#observer = options.observer ?? {};
+    const slotCount = this.#limits.concurrentAttemptsMax;
+    const quota = new Quota(slotCount, options.slotsMaxOf);
+    const deadlines = new Deadlines(options.clock, options.scheduler);
+    this.#quota = quota;
+    this.#deadlines = deadlines;
+    this.#failures = new FailureLog(options.logger, options.clock, options.scheduler);
+    const { schema, clock, random, features = ALL_FLOW_FEATURES, suspects } = options;
+    const { partitions } = options;
+    const resolver = new CallResolver({
+      schema,
+      clock,
+      random,
+      features,
+      ...(partitions === undefined ? {} : { partitions }),
+    });
+    const silent = new Line<AttemptStream>();
+    this.#environment = {
+      clock,
+      deadlines,
+      limits: this.#limits,
+      memory: new MemoryBudget(this.#limits.memoryBytesMax),
+      suspects,
+      observer: this.#observer,
+      silent,
+      countsAppliedReports: options.countsAppliedReports ?? false,
+    };
+    this.#relief = new SlotRelief({
+      quota,
+      deadlines,
+      silent,
+      slotCount,
+    });
+    this.#starter = new AttemptStarter({
+      options,
+      environment: this.#environment,
+      calls: new DeploymentCalls(options.clusterName, options.identity),
+      relief: this.#relief,
+      resolveCommand: (command) => resolver.resolve(command),
+      ownerOf: (stay) => ({
+        onProgress: (stream, events, outcome) => this.#onProgress(stay, stream, events, outcome),
+        onAwaiting: (stream) => {
+          this.#noteRecovery(stay, stream);
+          stay.host.onAwaiting(stay.invocationId);
+        },
+      }),
+      onFailed: (stay, cause) => this.#fail(stay, [], { cause, retryDelayMs: undefined }),
+    });
+  }
+
+  invoke(host: InvokerHost, handover: Handover): void {
+    const { invocationId, token } = handover;
+    const previous = this.#stays.get(invocationId);
+    if (previous !== undefined) {
+      if (previous.host === host && previous.token >= token) return;
+      this.#endStay(previous);
+    }
+    this.#lastReports.forget(invocationId);
+    const stay = new Stay(this, host, handover);
+    this.#stays.set(invocationId, stay);
+    this.#observer.onEnqueued?.(host.partitionId);
+    const delayMs = this.#repeated.delayMs(invocationId, this.#options.clock.monotonicMs());
+    if (delayMs === 0) this.#makeReady(stay);
+    else this.#holdBack(stay, delayMs);
+  }
+
+  /** Lets a stay have a slot, as soon as nothing is left that it would run beside. */
+  #makeReady(stay: Stay): void {
+    stay.phase = "following";
+    const follow = () => {
+      if (stay.phase === "following") this.#makeReady(stay);
+    };
+    if (this.#departures.awaitFor(stay, follow)) return;
+    const { memory, suspects } = this.#environment;
+    if (suspects?.shouldWait(stay.invocationId, memory.heldBytes) === true) {
+      this.#holdBack(stay, SUSPECT_LOOK_MS);
+      return;
+    }
+    stay.phase = "ready";
+    if (this.#options.tracer !== undefined) stay.readyAtMs = this.#options.clock.monotonicMs();
+    this.#quota.acquire(stay);
+    this.#relief.onAcquired();
+  }
+
+  /** Starts a stay later: its last attempts changed nothing, so that this one would not either. */
+  #holdBack(stay: Stay, delayMs: number): void {
+    stay.phase = "backing-off";
+    stay.isHeldBack = true;
+    stay.nextRetryAtMs = this.#options.clock.nowMs() + delayMs;
+    this.#deadlines.schedule(stay, delayMs);
+  }
+
+  notify(
+    invocationId: InvocationId,
+    token: AttemptToken,
+    entryIndex: number,
+    entry: JournalEntry,
+  ): void {
+    // The journal has changed: what was held back for want of that is read again.
+    if (this.#find(invocationId, token)?.isHeldBack === true) this.retryNow(invocationId);
+    else this.#onStream(invocationId, token, (stream) => stream.notify(entryIndex, entry));
+  }
+
+  acknowledgeCommand(invocationId: InvocationId, token: AttemptToken, commandIndex: number): void {
+    this.#onStream(invocationId, token, (stream) => stream.acknowledgeCommand(commandIndex));
+  }
+
+  acknowledgeRun(
+    invocationId: InvocationId,
+    token: AttemptToken,
+    entryIndex: number,
+    completionId: number,
+  ): void {
+    this.#onStream(invocationId, token, (stream) =>
+      stream.acknowledgeRun(entryIndex, completionId),
+    );
+  }
+
+  reportApplied(invocationId: InvocationId, token: AttemptToken): void {
+    const stay = this.#find(invocationId, token);
+    if (stay === undefined) {
+      this.#lastReports.onApplied(invocationId, token);
+      return;
+    }
+    stay.unappliedReports--;
+    stay.stream?.onReportApplied();
+  }
+
+  holdReports(bytes: number): void {
+    this.#environment.memory.holdLarge(bytes);
+  }
+
+  releaseReports(bytes: number): void {
+    this.#environment.memory.releaseLarge(bytes);
+  }
+
+  attemptFailureRecorded(invocationId: InvocationId, token: AttemptToken): void {
+    const stay = this.#find(invocationId, token);
+    if (stay?.phase !== "recording") return;
+    stay.phase = "backing-off";
+    const dueMs = stay.nextRetryAtMs ?? 0;
+    this.#deadlines.schedule(stay, Math.max(0, dueMs - this.#options.clock.nowMs()));
+  }
+
+  isInStep(invocationId: InvocationId): boolean {
+    return this.#stays.get(invocationId)?.stream?.isInStep === true;
+  }
+
+  endAfterStep(invocationId: InvocationId, token: AttemptToken): void {
+    const stay = this.#find(invocationId, token);
+    // If there is none, its last report is on its way.
+    if (stay === undefined) return;
+    if (stay.stream !== undefined) {
+      stay.stream.askToSuspend();
+      return;
+    }
+    this.#endStay(stay);
+    this.#keepInSight(stay);
+    stay.report([{ kind: "pause", cause: undefined, isAskedFor: true }]);
+  }
+
+  abort(invocationId: InvocationId): void {
+    this.#repeated.forget(invocationId);
+    const stay = this.#stays.get(invocationId);
+    if (stay !== undefined) this.#endStay(stay);
+  }
+
+  abortAll(host: InvokerHost): void {
+    for (const stay of this.#stays.values()) {
+      if (stay.host === host) this.#endStay(stay);
+    }
+    this.#lastReports.forgetAll(host);
+  }
+
+  retryNow(invocationId: InvocationId): boolean {
+    const stay = this.#stays.get(invocationId);
+    if (stay?.phase === "recording") {
+      // The retry still waits until the failure is stored, but no longer.
+      stay.nextRetryAtMs = this.#options.clock.nowMs();
+      return true;
+    }
+    if (stay?.phase !== "backing-off") return false;
+    this.#deadlines.cancel(stay);
+    this.retry(stay);
+    return true;
+  }
+
+  status(invocationId: InvocationId): InvokerStatus | undefined {
+    return (this.#stays.get(invocationId) ?? this.#lastReports.stayOf(invocationId))?.status();
+  }
+
+  attempts(): readonly KnownAttempt[] {
+    return this.#stays.values().concat(this.#lastReports.stays());
+  }
+
+  forgetContents(isDestroyed: IsDestroyed): void {
+    for (const stay of this.#stays.values().concat(this.#lastReports.stays())) {
+      if (!isDestroyed(stay.owner.scope)) continue;
+      stay.forgetContents();
+      this.retryNow(stay.invocationId);
+    }
+  }
+
+  close(): void {
+    for (const stay of this.#stays.values()) {
+      stay.stream?.close();
+      this.#endStay(stay);
+    }
+    this.#deadlines.close();
+    this.#failures.close();
+  }
+
+  busyHandlers(partitionId: number): readonly InvocationId[] {
+    const stays = this.#busyStays().filter((stay) => stay.partitionId === partitionId);
+    const ids = stays.map(({ invocationId }) => invocationId);
+    return [...this.#departures.of(partitionId), ...ids].slice(0, BUSY_HANDLERS_MAX);
+  }
+
+  atWork(asksToSuspend: boolean): readonly KnownAttempt[] {
+    const stays = this.#stays.values().filter(({ phase, stream }) => {
+      return phase !== "backing-off" && stream?.isAwaiting !== true;
+    });
+    if (asksToSuspend) for (const { stream } of stays) stream?.askToSuspend();
+    return stays;
+  }
+
+  async windDown(): Promise<void> {
+    const { clock, scheduler } = this.#options;
+    const giveUpAtMs = clock.monotonicMs() + this.#limits.drainTimeoutMs;
+    let busy = this.#busyStays().map((stay) => ({ stay, stream: stay.stream }));
+    for (const { stream } of busy) stream?.askToSuspend();
+    for (;;) {
+      busy = busy.filter(({ stay, stream }) => stay.stream === stream);
+      if (busy.length === 0 || clock.monotonicMs() >= giveUpAtMs) return;
+      await new Promise<void>((resolve) => scheduler.after(WIND_DOWN_LOOK_MS, resolve));
+    }
+  }
+
+  /** Those whose handlers do something, for all that is known. */
+  #busyStays(): Stay[] {
+    return this.#stays.values().filter(({ stream }) => stream?.isAwaiting === false);
+  }
+
+  statistics(): InvokerStatistics {
+    return {
+      invocations: this.#stays.size,
+      waiting: this.#quota.waitingCount,
+      concurrentAttemptsMax: this.#limits.concurrentAttemptsMax,
+      heldBytes: this.#environment.memory.heldBytes,
+      memoryBytesMax: this.#limits.memoryBytesMax,
+    };
+  }
+
+  /** Called by a stay whose retry is due. */
+  retry(stay: Stay): void {
+    stay.isHeldBack = false;
+    stay.nextRetryAtMs = undefined;
+    this.#makeReady(stay);
+  }
+
+  /** Called by a stay that got its slot. */
+  startAttempt(stay: Stay): void {
+    this.#observer.onSlotAcquired?.();
+    const ends = this.#environment.suspects?.takeGuilty(stay.invocationId);
+    if (ends !== undefined) {
+      this.#report(stay, [{ kind: "pause", cause: causeOf(undefined, guiltOf(ends)) }], "over");
+      return;
+    }
+    this.#observer.onAttemptStarted?.(stay.host.partitionId);
+    this.#starter.start(stay);
+  }
+
+  #onProgress(
+    stay: Stay,
+    stream: AttemptStream,
+    events: AttemptEvent[],
+    outcome: AttemptOutcome | undefined,
+  ): void {
+    if (stay.stream !== stream || stay.phase !== "running") return;
+    stay.trace?.note(events);
+    if (outcome === undefined) {
+      this.#noteRecovery(stay, stream);
+      stay.report(events);
+      return;
+    }
+    stay.lastServer = stream.server;
+    stay.lastAwaitingOn = stream.awaitingOn;
+    stay.stream = undefined;
+    this.#departures.add(stay, stream);
+    this.#noteRepetition(stay, stream, outcome);
+    if (outcome.kind === "failed") {
+      stay.failuresSinceEntry = stream.hasProgress ? 1 : stay.failuresSinceEntry + 1;
+      this.#fail(stay, events, outcome);
+      return;
+    }
+    events.push(eventOf(outcome));
+    this.#observeEnd(stay, resultOf(outcome), false);
+    this.#report(stay, events, "over");
+  }
+
+  /** Its failure is over as soon as an attempt gets further, not only when that has ended. */
+  #noteRecovery(stay: Stay, stream: AttemptStream): void {
+    if (!stay.isFailing || !stream.isBeyond(stay.lastFailure?.relatedCommandIndex)) return;
+    stay.isFailing = false;
+    this.#observer.onRecovered?.(stay.invocationId, stay.lastDeploymentId);
+  }
+
+  #noteRepetition(stay: Stay, stream: AttemptStream, { kind }: AttemptOutcome): void {
+    const { invocationId, journalLength } = stay;
+    if (kind !== "suspended" || stream.hasProgress) this.#repeated.forget(invocationId);
+    else this.#repeated.note(invocationId, journalLength, this.#options.clock.monotonicMs());
+  }
+
+  #fail(
+    stay: Stay,
+    events: AttemptEvent[],
+    failed: { readonly cause: AttemptFailure; readonly retryDelayMs: number | undefined },
+  ): void {
+    const { cause } = failed;
+    const isRepeated = stay.lastFailure?.documentedCode === cause.documentedCode;
+    const wasFailing = stay.lastFailure !== undefined;
+    stay.lastFailure = cause;
+    if (!stay.isFailing) stay.failingSinceMs = stay.lastStartAtMs;
+    stay.isFailing = true;
+    const decision = decideRetry(
+      stay.retryPolicy,
+      {
+        budgetUsed: stay.budgetUsed,
+        requestedDelayMs: failed.retryDelayMs,
+        attemptCount: stay.attemptCount,
+      },
+      this.#options.random,
+    );
+    this.#failures.note({
+      invocationId: stay.invocationId,
+      deploymentId: stay.lastDeploymentId,
+      attempt: stay.attemptCount,
+      traceParent: stay.traceParent,
+      cause,
+      next:
+        decision.kind === "retry"
+          ? { retryInMs: Math.ceil(decision.delayMs) }
+          : decision.onMaxAttempts,
+      isRepeated: wasFailing && isRepeated,
+    });
+    this.#observeEnd(stay, "failed", decision.kind === "retry");
+    if (decision.kind === "exhausted") {
+      events.push(exhaustedEvent(decision.onMaxAttempts, cause));
+      this.#report(stay, events, "over");
+      return;
+    }
+    if (decision.usesBudget) stay.budgetUsed++;
+    stay.nextRetryAtMs = this.#options.clock.nowMs() + Math.ceil(decision.delayMs);
+    events.push({ kind: "fail-attempt", cause });
+    this.#report(stay, events, "recording");
+  }
+
+  /** Reports the end of an attempt. The slot is free before the host may answer. */
+  #report(stay: Stay, events: readonly AttemptEvent[], phase: "recording" | "over"): void {
+    stay.pendingCalls.length = 0;
+    if (phase === "over") {
+      stay.end();
+      this.#forget(stay);
+      this.#keepInSight(stay);
+    } else {
+      stay.phase = phase;
+    }
+    stay.report(events);
+    this.#releaseSlot(stay);
+  }
+
+  #keepInSight(stay: Stay): void {
+    if (this.#environment.countsAppliedReports) this.#lastReports.add(stay);
+  }
+
+  #endStay(stay: Stay): void {
+    const { holdsSlot, phase } = stay;
+    stay.end();
+    stay.endTrace("abandoned");
+    this.#forget(stay);
+    this.#deadlines.cancel(stay);
+    const { stream } = stay;
+    stay.stream = undefined;
+    stream?.abandon();
+    if (stream !== undefined) this.#departures.add(stay, stream);
+    stay.pendingCalls.length = 0;
+    if (phase === "ready") this.#quota.abandon(stay);
+    if (holdsSlot) this.#releaseSlot(stay);
+  }
+
+  #forget(stay: Stay): void {
+    if (this.#stays.get(stay.invocationId) !== stay) return;
+    this.#stays.delete(stay.invocationId);
+    this.#observer.onLeft?.(stay.invocationId);
+  }
+
+  #releaseSlot({ service }: Stay): void {
+    this.#observer.onSlotReleased?.();
+    this.#quota.release(service);
+  }
+
+  #find(invocationId: InvocationId, token: AttemptToken): Stay | undefined {
+    const stay = this.#stays.get(invocationId);
+    return stay?.token === token ? stay : undefined;
+  }
+
+  /** Passes a call on to the stream, or keeps it for the stream that is about to open. */
+  #onStream(
+    invocationId: InvocationId,
+    token: AttemptToken,
+    call: (stream: AttemptStream) => void,
+  ): void {
+    const stay = this.#find(invocationId, token);
+    if (stay?.stream !== undefined) call(stay.stream);
+    else if (stay?.phase === "starting") stay.pendingCalls.push(call);
+  }
+
+  #observeEnd(stay: Stay, result: AttemptResult, isTransient: boolean): void {
+    const cause = result === "failed" ? stay.lastFailure : undefined;
+    stay.endTrace(result, cause);
+    const { onAttemptFinished } = this.#observer;
+    if (onAttemptFinished === undefined) return;
+    const durationMs = this.#options.clock.monotonicMs() - stay.startedAtMs;
+    const { invocationId, lastDeploymentId: deploymentId, attemptCount: attempt } = stay;
+    this.#observer.onAttemptFinished?.(stay.host.partitionId, {
+      result,
+      durationMs,
+      isTransient,
+      invocationId,
+      deploymentId,
+      attempt,
+      cause,
+    });
+  }
+}
+
+function guiltOf(ends: number): string {
+  return (
+    `the server ended ${ends} times while it read a message of this invocation; ` +
+    "resume it once the handler sends less, or the server has more memory"
+  );
+}
+
+function exhaustedEvent(
+  onMaxAttempts: RetryPolicy["onMaxAttempts"],
+  cause: AttemptFailure,
+): AttemptEvent {
+  return onMaxAttempts === "pause"
+    ? { kind: "pause", cause }
+    : { kind: "fail", failure: cause.failure };
+}
+
+type FinalOutcome = Exclude<AttemptOutcome, { readonly kind: "failed" }>;
+
+function eventOf(outcome: FinalOutcome): AttemptEvent {
+  switch (outcome.kind) {
+    case "suspended":
+      return { kind: "suspend", future: outcome.future, recordEvent: outcome.recordEvent };
+    case "ended":
+      return { kind: "end" };
+    case "paused":
+      return { kind: "pause", cause: outcome.cause };
+    case "failed-for-good":
+      return { kind: "fail", failure: outcome.failure };
+  }
+}
+
+function resultOf(outcome: FinalOutcome): AttemptResult {
+  if (outcome.kind === "ended") return "completed";
+  return outcome.kind === "suspended" ? "suspended" : "failed";
+}

@@ -1,0 +1,52 @@
+import type { InvocationId, IsDestroyed } from "#core/model/index";
+import type { AttemptToken, Invoker, InvokerStatus } from "./invoker-contract.ts";
+
+/** An invoker as its owner sees it. */
+export interface NodeInvoker extends Invoker {
+  /** The oldest report of the current attempt that was not applied yet is applied. */
+  reportApplied(invocationId: InvocationId, token: AttemptToken): void;
+  /** Bytes of reports wait for the log: less is read from deployments until `releaseReports`. */
+  holdReports(bytes: number): void;
+  releaseReports(bytes: number): void;
+  /**
+   * Invocations of a partition whose handlers do something here, or may: for the node that leads it
+   * now. At most `BUSY_HANDLERS_MAX`.
+   */
+  busyHandlers(partitionId: number): readonly InvocationId[];
+  /**
+   * Asks the handlers that are at work to suspend, and resolves when they have, or after the time
+   * that a handler gets to end. What they finish is kept, and not done again elsewhere.
+   */
+  windDown(): Promise<void>;
+  /**
+   * Invocations that run or are about to, and neither say that they wait nor wait for a retry.
+   *
+   * @param asksToSuspend asks their handlers to suspend, which they do if all they do is to wait
+   */
+  atWork(asksToSuspend: boolean): readonly KnownAttempt[];
+  /** All stays, and those that are over while their last report is not applied. */
+  attempts(): readonly KnownAttempt[];
+  /** Forgets the failures of destroyed scopes, and has their invocations end without a backoff. */
+  forgetContents(isDestroyed: IsDestroyed): void;
+  /** What runs and what waits, now. */
+  statistics(): InvokerStatistics;
+  /** Ends all stays and timers. */
+  close(): void;
+}
+
+export interface KnownAttempt {
+  readonly invocationId: InvocationId;
+  readonly partitionId: number;
+  status(): InvokerStatus;
+}
+
+export interface InvokerStatistics {
+  /** Invocations that run, wait for a slot, or wait for a retry. */
+  readonly invocations: number;
+  /** Attempts that wait for a slot. */
+  readonly waiting: number;
+  readonly concurrentAttemptsMax: number;
+  /** Bytes of incomplete messages and of reports that are not applied. */
+  readonly heldBytes: number;
+  readonly memoryBytesMax: number;
+}

@@ -1,0 +1,31 @@
+/** What transports need of a deployment's address. */
+
+import { parseDeploymentAddress, type UrlAddress } from "#runtime/schema/index";
+import { TransportError } from "./transport.ts";
+
+/** Where to connect. */
+export type DeploymentTarget = UrlAddress;
+
+/** @throws TransportError INVALID_REQUEST if the address names no host */
+export function targetOf(uri: string): DeploymentTarget {
+  const address = parseDeploymentAddress(uri);
+  if (address === undefined || address.scheme === "lambda") throw unusable(uri);
+  return address;
+}
+
+/**
+ * The request target for `suffix` below a deployment: prefix, suffix, then the query of the URI.
+ *
+ * @param suffix starts with a slash: "/discover", "/invoke/Greeter/greet"
+ * @throws TransportError INVALID_REQUEST if it is no address of a deployment
+ */
+export function deploymentPath(uri: string, suffix: string): string {
+  const address = parseDeploymentAddress(uri);
+  if (address === undefined) throw unusable(uri);
+  return `${address.pathPrefix}${suffix}${address.query}`;
+}
+
+function unusable(uri: string): TransportError {
+  const message = `Deployment URI "${uri}" is not an absolute URI of http, https, grpc or grpcs`;
+  return new TransportError("INVALID_REQUEST", message);
+}

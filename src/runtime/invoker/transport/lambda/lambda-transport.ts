@@ -1,0 +1,168 @@
+/** The transport for AWS Lambda functions: each request is one signed, synchronous call. */
+
+import { hash } from "node:crypto";
+import type { Clock, Scheduler } from "#base/clock";
+import { urlPath } from "#base/url-path";
+import { type CredentialProvider, CredentialsError, signRequest } from "#platform/aws/index";
+import { deploymentPath, targetOf } from "../deployment-target.ts";
+import { type FetchedResponse, fetchOnce } from "../fetch-once.ts";
+import {
+  type OpenRequest,
+  type RequestStream,
+  type StreamHandlers,
+  type Transport,
+  TransportError,
+  type TransportStats,
+} from "../transport.ts";
+import { decodeResult, encodeEvent, LAMBDA_PAYLOAD_BYTES_MAX } from "./lambda-event.ts";
+import { errorNameOf, failureOf } from "./lambda-failure.ts";
+import { Throttle } from "./throttle.ts";
+import { WholeStream } from "./whole-stream.ts";
+
+export interface LambdaTransportOptions {
+  readonly arn: string;
+  readonly region: string;
+  /** Address of the Lambda service. */
+  readonly endpoint: string;
+  /** Makes the connections to it. */
+  connect(endpoint: string): Transport;
+  /** @throws CredentialsError */
+  credentials(): CredentialProvider;
+  /** Size from which requests are compressed; undefined if the function's SDK cannot read that. */
+  readonly compressFromBytes: number | undefined;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  /** Gives numbers from 0 to 1. */
+  readonly jitter: () => number;
+}
+
+/** A throttled call has not run, so it is sent again without a failed attempt, for some 4 s. */
+const SENDS_MAX = 8;
+/** A function runs for 15 minutes at most. */
+const CALL_MS_MAX = 16 * 60_000;
+const THROTTLED = 429;
+/** Failures that callers treat in their own way; their advice for others is about users' hosts. */
+const KEPT_CODES = new Set([
+  "ADDRESS_FORBIDDEN",
+  "BODY_TOO_LARGE",
+  "CONNECTION_LOST",
+  "LAMBDA_REFUSED",
+]);
+
+export class LambdaTransport implements Transport {
+  readonly #options: LambdaTransportOptions;
+  readonly #throttle: Throttle;
+  readonly #streams = new Set<WholeStream>();
+  /** Made with the first call, where a wrong endpoint becomes the error of that call. */
+  #service:
+    | { readonly transport: Transport; readonly host: string; readonly path: string }
+    | undefined;
+  #isClosed = false;
+
+  constructor(options: LambdaTransportOptions) {
+    this.#options = options;
+    this.#throttle = new Throttle(options.scheduler, options.jitter);
+  }
+
+  open(request: OpenRequest, handlers: StreamHandlers): RequestStream {
+    const stream: WholeStream = new WholeStream({
+      handlers,
+      exchange: (body) =>
+        encodeEvent(request, body, this.#options.compressFromBytes)
+          .then((event) => this.#invoke(event, stream))
+          .catch((error: unknown) => Promise.reject(this.#explain(error))),
+      onOver: () => this.#streams.delete(stream),
+    });
+    this.#streams.add(stream);
+    if (this.#isClosed) process.nextTick(() => stream.fail(closed()));
+    return stream;
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const stream of this.#streams) stream.fail(closed());
+    this.#throttle.close();
+    await this.#service?.transport.close();
+  }
+
+  stats(): TransportStats {
+    const none = { connections: 0, connecting: 0, connectionsOpenedTotal: 0, streamsQueued: 0 };
+    const inner = this.#service?.transport.stats() ?? none;
+    const streamsQueued = inner.streamsQueued + this.#throttle.waiting;
+    return { ...inner, streamsQueued, streamsActive: this.#streams.size - streamsQueued };
+  }
+
+  async #invoke(event: Buffer, stream: WholeStream): Promise<FetchedResponse> {
+    for (let sends = 1; ; sends++) {
+      await this.#throttle.enter(stream.signal, sends > 1);
+      let answer: FetchedResponse | undefined;
+      try {
+        answer = await this.#send(event, stream);
+      } finally {
+        this.#throttle.leave(answer?.status === THROTTLED);
+      }
+      const failure = failureOf(answer);
+      if (failure === undefined) return await decodeResult(answer.body);
+      if (answer.status !== THROTTLED) throw failure;
+      if (sends < SENDS_MAX) continue;
+      this.#throttle.giveUp(failure);
+      throw failure;
+    }
+  }
+
+  async #send(body: Buffer, stream: WholeStream): Promise<FetchedResponse> {
+    const { signal } = stream;
+    const { region, clock, scheduler } = this.#options;
+    const provider = this.#options.credentials();
+    const credentials = await provider.get();
+    signal.throwIfAborted();
+    this.#service ??= this.#connect();
+    const { transport, host, path } = this.#service;
+    const headers = {
+      host,
+      "content-type": "application/json",
+      "content-length": `${body.length}`,
+    };
+    const signed = signRequest(
+      { method: "POST", path, query: {}, headers, bodySha256: hash("sha256", body) },
+      { credentials, service: "lambda", region, nowMs: clock.nowMs() },
+    );
+    stream.hidesSteps = true;
+    const answer = await fetchOnce(transport, {
+      ...{ method: "POST", path, headers: Object.entries(signed), body, signal, scheduler },
+      timeoutMs: CALL_MS_MAX,
+      // AWS allows results a few bytes more.
+      bodyBytesMax: LAMBDA_PAYLOAD_BYTES_MAX + 1024,
+    });
+    stream.hidesSteps = answer.status === 200;
+    if (errorNameOf(answer) === "ExpiredTokenException") provider.forget(credentials);
+    return answer;
+  }
+
+  #connect() {
+    const { arn, endpoint } = this.#options;
+    if (!/^https?:\/\//i.test(endpoint)) {
+      const message = "the endpoint of Lambda does not start with http:// or https://";
+      throw new TransportError("LAMBDA_REFUSED", `${message}: check AWS_ENDPOINT_URL`);
+    }
+    const suffix = urlPath`/2015-03-31/functions/${arn}/invocations`;
+    const path = deploymentPath(endpoint, suffix);
+    return { path, host: targetOf(endpoint).authority, transport: this.#options.connect(endpoint) };
+  }
+
+  #explain(error: unknown): TransportError {
+    const reason = error instanceof Error ? error.message : String(error);
+    const message = `error when calling '${this.#options.arn}': ${reason}`;
+    if (error instanceof CredentialsError && !error.isTemporary) {
+      return new TransportError("LAMBDA_REFUSED", message);
+    }
+    if (!(error instanceof TransportError && KEPT_CODES.has(error.code))) {
+      return new TransportError("LAMBDA_FAILED", message);
+    }
+    return new TransportError(error.code, message, { cause: error.cause });
+  }
+}
+
+function closed(): TransportError {
+  return new TransportError("TRANSPORT_CLOSED", "Transport is closed");
+}

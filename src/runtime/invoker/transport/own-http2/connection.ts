@@ -1,0 +1,568 @@
+/**
+ * One HTTP/2 connection to a deployment (RFC 9113): its streams, both connection windows, pings,
+ * and its end.
+ *
+ * | state      | how it gets there                      | new streams |
+ * |------------|----------------------------------------|-------------|
+ * | connecting | created                                | no          |
+ * | ready      | the peer's SETTINGS arrived            | while below the limit |
+ * | draining   | GOAWAY, ENHANCE_YOUR_CALM, identifiers used up | no  |
+ * | closed     | socket closed, fault, timeout, `close` | no          |
+ *
+ * Everything written within one turn of the event loop leaves in one write at its end.
+ */
+
+import { ChurningMap } from "#base/churning-map";
+import type { ScheduledCall } from "#base/clock";
+import { FrameParser } from "#platform/http2/frame-parser";
+import {
+  type FrameEvents,
+  FrameReceiver,
+  type PeerSettings,
+  type ReceivedData,
+} from "#platform/http2/frame-receiver";
+import type { ByteRange } from "#platform/http2/output-buffer";
+import {
+  CONNECTION_PREFACE,
+  ConnectionFault,
+  DEFAULT_WINDOW_BYTES,
+  encodeSettings,
+  FLAG,
+  FRAME,
+  FRAME_PAYLOAD_BYTES_MAX,
+  goawayPayload,
+  HTTP2_ERROR,
+  http2ErrorName,
+  NO_HEADER_TABLE,
+  SETTING,
+  UINT31_MAX,
+} from "#platform/http2/protocol";
+import { ReceiveWindow } from "#platform/http2/receive-window";
+import { type ByteSocket, SocketWriter, type WriterOwner } from "#platform/http2/socket-writer";
+import { WaitingSenders } from "#platform/http2/waiting-senders";
+import { timers } from "../timer.ts";
+import { describeCause, TransportError, type TransportErrorCode } from "../transport.ts";
+import type { TransportOptions } from "../transport-options.ts";
+import { KeepAlive } from "./keep-alive.ts";
+import { type ResponseHead, responseHeadDecoder } from "./response-head.ts";
+import type { Http2Stream } from "./stream.ts";
+
+/** A near peer that returns nothing of its window for so long does not read. */
+const STALLED_MS = 100;
+/** How long a peer that refused a stream is left alone, if there is another connection. */
+const REFUSAL_PAUSE_MS = 100;
+/** Unproductive frames that a peer may send per stream and per DATA frame of ours. */
+const FLOOD_EARNED_PER_STREAM = 16;
+const FLOOD_EARNED_PER_DATA_FRAME = 4;
+const EMPTY = Buffer.alloc(0);
+
+/** What the pool hears; none of it is called from within a call of the pool's. */
+export interface ConnectionOwner {
+  onReady(connection: Http2Connection): void;
+  /** A slot may be free, or the number of slots changed. */
+  onSlotsChanged(connection: Http2Connection): void;
+  /** Takes no more streams. */
+  onDraining(connection: Http2Connection): void;
+  /** Called once; `error` says why if it never became ready. */
+  onClosed(connection: Http2Connection, error: TransportError | undefined): void;
+}
+
+/** Opens the socket; `onRead` is given every chunk, in a buffer that is reused. */
+export type OpenSocket = (hooks: {
+  readonly onRead: (buffer: Buffer, bytes: number) => void;
+  readonly onConnect: (error?: TransportError) => void;
+}) => ByteSocket;
+
+type ConnectionState = "connecting" | "ready" | "draining" | "closed";
+
+export class Http2Connection implements FrameEvents<ResponseHead>, WriterOwner {
+  /** What the peer allows us to send over all streams. */
+  sendWindow = DEFAULT_WINDOW_BYTES;
+
+  readonly #owner: ConnectionOwner;
+  readonly #options: TransportOptions;
+  readonly #nowMs: () => number;
+  readonly #socket: ByteSocket;
+  readonly #receiver: FrameReceiver<ResponseHead>;
+  readonly #parser: FrameParser;
+  readonly #writer: SocketWriter;
+  readonly #streams = new ChurningMap<number, Http2Stream>();
+  readonly #keepAlive: KeepAlive;
+  #state: ConnectionState = "connecting";
+  readonly #connectTimer: ScheduledCall;
+
+  #nextStreamId = 1;
+  #peerStreamsMax = UINT31_MAX;
+  #peerWindowBytes = DEFAULT_WINDOW_BYTES;
+  #goawayLastStreamId = UINT31_MAX;
+  readonly #receiveWindow: ReceiveWindow;
+  readonly #waiting = new WaitingSenders();
+  /** Streams that are receiving something large at the moment. */
+  #bulkCount = 0;
+  /** When the peer's window was used up, for as long as it is. */
+  #blockedAtMs = 0;
+  #refusedAtMs = Number.NEGATIVE_INFINITY;
+  #connectedAtMs = 0;
+  #socketError: Error | undefined;
+
+  /** Something has come from the peer. */
+  #isHeard = false;
+  streamsOpened = 0;
+
+  constructor(options: {
+    readonly owner: ConnectionOwner;
+    readonly transport: TransportOptions;
+    readonly openSocket: OpenSocket;
+    /** Sets connections apart whose keep-alive pings would otherwise coincide. */
+    readonly serial: number;
+    readonly nowMs: () => number;
+  }) {
+    this.#owner = options.owner;
+    this.#options = options.transport;
+    this.#nowMs = options.nowMs;
+    this.#receiveWindow = new ReceiveWindow(
+      options.transport.connectionWindowBytes,
+      options.transport.windowBytesMax,
+    );
+    this.#receiver = new FrameReceiver(this, {
+      role: "client",
+      heads: responseHeadDecoder(options.transport.headerListBytesMax),
+      nowMs: options.nowMs,
+    });
+    this.#parser = new FrameParser(this.#receiver, FRAME_PAYLOAD_BYTES_MAX);
+    this.#keepAlive = new KeepAlive({
+      transport: options.transport,
+      serial: options.serial,
+      nowMs: options.nowMs,
+      sendPing: (payload) => this.#sendControl(FRAME.PING, 0, payload),
+      onIdle: () => this.close(undefined),
+      onTimeout: () => {
+        const message = `Peer did not answer a ping in ${this.#options.keepAliveTimeoutMs} ms`;
+        this.#fail(new TransportError("KEEP_ALIVE_TIMEOUT", message));
+      },
+    });
+    const { connectTimeoutMs } = options.transport;
+    this.#connectTimer = timers.after(connectTimeoutMs, () => {
+      const message = `No HTTP/2 connection to the deployment in ${connectTimeoutMs} ms`;
+      this.#fail(new TransportError("CONNECT_TIMEOUT", message, { retrySafe: true }));
+    });
+    this.#socket = options.openSocket({
+      onRead: (buffer, bytes) => this.#onRead(buffer, bytes),
+      onConnect: (error) => this.#onConnect(error),
+    });
+    this.#writer = new SocketWriter(this.#socket, this);
+    this.#socket.on("error", (error: Error) => {
+      this.#socketError = error;
+    });
+    this.#socket.on("close", () => this.#onSocketClosed());
+  }
+
+  /** Slots for more streams right now. */
+  get freeSlots(): number {
+    return this.#state === "ready" ? this.slots - this.#streams.size : 0;
+  }
+
+  /** Streams this connection may carry at once, as far as is known. */
+  get slots(): number {
+    return Math.min(this.#options.streamsPerConnectionMax, this.#peerStreamsMax);
+  }
+
+  get streamsActive(): number {
+    return this.#streams.size;
+  }
+
+  get isConnecting(): boolean {
+    return this.#state === "connecting";
+  }
+
+  /** Whether the peer is there, and how far away. */
+  get path(): KeepAlive {
+    return this.#keepAlive;
+  }
+
+  /** What the peer lets a new stream send at most before it answers. */
+  get peerWindowBytes(): number {
+    return this.#peerWindowBytes;
+  }
+
+  /**
+   * True if a new stream would wait behind others: a large answer is under way, the peer takes no
+   * more of what is sent, or it has just refused a stream. Another connection serves it better.
+   */
+  isBusy(nowMs: number): boolean {
+    if (this.#bulkCount > 0 || nowMs - this.#refusedAtMs < REFUSAL_PAUSE_MS) return true;
+    if (this.sendWindow > 0) return false;
+    return this.path.isFar || nowMs - this.#blockedAtMs >= STALLED_MS;
+  }
+
+  /** True if this connection will soon take streams that wait now, or say that it does not. */
+  isPromising(nowMs: number): boolean {
+    if (this.#state === "connecting") return true;
+    return this.freeSlots > 0 && this.path.isAsked && !this.path.isOverdue(nowMs);
+  }
+
+  /** Starts a stream; there must be a free slot. `fields` is copied. */
+  openStream(stream: Http2Stream, fields: Buffer): void {
+    const id = this.#nextStreamId;
+    this.#nextStreamId += 2;
+    stream.id = id;
+    stream.sendWindow = this.#peerWindowBytes;
+    this.#measureStart(stream);
+    const block = id === 1 ? Buffer.concat([NO_HEADER_TABLE, fields]) : fields;
+    this.#writer.output.writeHeaders(id, block, stream.lastFrame);
+    this.#streams.set(id, stream);
+    this.streamsOpened += 1;
+    this.#keepAlive.hasStreams = true;
+    this.#receiver.guard.earn(FLOOD_EARNED_PER_STREAM);
+    if (this.#nextStreamId > UINT31_MAX) this.#drain();
+    this.#writer.schedule();
+    stream.attach(this);
+  }
+
+  /**
+   * Ends the connection: streams that are open fail with `error`, and the peer is told.
+   * Without an error the connection must be idle.
+   */
+  close(error: TransportError | undefined): void {
+    if (this.#state === "closed") return;
+    if (this.#state === "connecting") {
+      this.#fail(error ?? new TransportError("TRANSPORT_CLOSED", "Transport is closed"));
+      return;
+    }
+    this.#sendGoaway(HTTP2_ERROR.NO_ERROR);
+    this.#finish(error, true);
+  }
+
+  #measureStart(stream: Http2Stream): void {
+    const { metrics } = this.#options;
+    stream.startedAtMs = this.#nowMs();
+    const { queuedAtMs } = stream;
+    metrics.streamsOpened.add();
+    metrics.acquireDuration.observe(
+      queuedAtMs === undefined ? 0 : (stream.startedAtMs - queuedAtMs) / 1_000,
+    );
+    metrics.utilization.observe((this.#streams.size + 1) / this.slots);
+  }
+
+  // --- for streams ------------------------------------------------------------------------------
+
+  /** Body bytes that may be written now, over all streams. */
+  sendRoomBytes(): number {
+    return Math.min(this.sendWindow, this.#writer.roomBytes);
+  }
+
+  /** Writes one DATA frame; the caller keeps to `sendRoomBytes` and its own window. */
+  sendData(stream: Http2Stream, range: ByteRange): void {
+    const bytes = range.end - range.start;
+    this.sendWindow -= bytes;
+    if (this.sendWindow <= 0) this.#blockedAtMs = this.#nowMs();
+    stream.sendWindow -= bytes;
+    this.#writer.output.writeData(stream.id, range, stream.lastFrame);
+    this.#receiver.guard.earn(FLOOD_EARNED_PER_DATA_FRAME);
+    this.#writer.schedule();
+  }
+
+  /** Half-closes the request. */
+  sendEnd(stream: Http2Stream): void {
+    this.#writer.output.endStream(stream.id, stream.lastFrame);
+    this.#writer.schedule();
+  }
+
+  /** The stream has something to send and waits for the connection's window or output. */
+  park(stream: Http2Stream): void {
+    this.#waiting.add(stream);
+  }
+
+  resetStream(stream: Http2Stream, http2Code: number): void {
+    this.#writer.output.writeNumberFrame(FRAME.RST_STREAM, stream.id, http2Code);
+    this.#writer.schedule();
+  }
+
+  sendWindowUpdate(streamId: number, bytes: number): void {
+    this.#writer.output.writeNumberFrame(FRAME.WINDOW_UPDATE, streamId, bytes);
+    this.#writer.schedule();
+  }
+
+  /** Bytes of a stream that were held have been read, or are dropped. */
+  releaseHeld(bytes: number): void {
+    this.#receiveWindow.hold(-bytes);
+    this.#returnCredit();
+  }
+
+  #returnCredit(): void {
+    if (this.#state === "closed") return;
+    const increment = this.#receiveWindow.takeCredit(this.path);
+    if (increment > 0) this.sendWindowUpdate(0, increment);
+  }
+
+  removeStream(stream: Http2Stream): void {
+    if (!this.#streams.delete(stream.id)) return;
+    this.#noteBulk(stream, false);
+    const { metrics } = this.#options;
+    metrics.streamsClosed.add();
+    metrics.streamDuration.observe((this.#nowMs() - stream.startedAtMs) / 1_000);
+    this.#keepAlive.hasStreams = this.#streams.size > 0;
+    if (this.#state === "draining" && this.#streams.size === 0) {
+      this.#sendGoaway(HTTP2_ERROR.NO_ERROR);
+      this.#finish(undefined, true);
+    } else if (this.#state === "ready") {
+      this.#owner.onSlotsChanged(this);
+    }
+  }
+
+  // --- events of the receiver -------------------------------------------------------------------
+
+  isIdle(streamId: number): boolean {
+    return streamId % 2 === 0 || streamId >= this.#nextStreamId;
+  }
+
+  onSettings(settings: PeerSettings): void {
+    this.#peerStreamsMax = settings.concurrentStreamsMax ?? this.#peerStreamsMax;
+    this.#sendControl(FRAME.SETTINGS, FLAG.ACK, EMPTY);
+    if (settings.initialWindowBytes !== undefined) this.#moveWindows(settings.initialWindowBytes);
+    if (this.#state === "connecting") {
+      this.#state = "ready";
+      this.path.noteAnswer(this.#connectedAtMs);
+      this.#connectTimer.cancel();
+      this.#keepAlive.start();
+      this.#owner.onReady(this);
+    } else if (this.#state === "ready") {
+      this.#owner.onSlotsChanged(this);
+    }
+  }
+
+  onSettingsAck(): void {
+    // Our settings only loosen limits (windows) or ask for less (table, header list): whether the
+    // peer has seen them yet makes no difference to what we accept.
+    this.path.noteAnswer(this.#connectedAtMs);
+  }
+
+  onHead(streamId: number, head: ResponseHead, endStream: boolean): void {
+    const stream = this.#streams.get(streamId);
+    this.path.heardStream();
+    if (stream === undefined || head.status < 200) this.#receiver.guard.spend();
+    if (stream === undefined) return;
+    this.path.noteAnswer(stream.startedAtMs);
+    stream.receiveHead(head, endStream);
+  }
+
+  onData(data: ReceivedData): void {
+    if (!this.#receiveWindow.receive(data.flowBytes)) {
+      const message = "DATA exceeds the connection's window";
+      throw new ConnectionFault(HTTP2_ERROR.FLOW_CONTROL_ERROR, message);
+    }
+    this.path.heardStream();
+    const stream = this.#streams.get(data.streamId);
+    if (stream === undefined) this.#receiver.guard.spend();
+    else {
+      const heldBytes = stream.receiveData(data);
+      if (heldBytes > 0) this.#receiveWindow.hold(heldBytes);
+      this.#noteBulk(stream, stream.isReceivingBulk(data));
+    }
+    this.#returnCredit();
+  }
+
+  #noteBulk(stream: Http2Stream, isBulk: boolean): void {
+    if (stream.isBulk === isBulk) return;
+    stream.isBulk = isBulk;
+    this.#bulkCount += isBulk ? 1 : -1;
+    if (this.#bulkCount === 0 && this.#state === "ready") this.#owner.onSlotsChanged(this);
+  }
+
+  onReset(streamId: number, http2Code: number): void {
+    // Said by a peer whose memory for this connection is used up (Node's does not always get it
+    // back): every later stream would hear the same, so they go to another connection.
+    if (http2Code === HTTP2_ERROR.ENHANCE_YOUR_CALM) this.#drain();
+    if (http2Code === HTTP2_ERROR.REFUSED_STREAM) this.#refusedAtMs = this.path.heardAtMs;
+    this.#streams.get(streamId)?.receiveReset(http2Code);
+  }
+
+  onPing(payload: Buffer): void {
+    this.#sendControl(FRAME.PING, FLAG.ACK, payload);
+  }
+
+  onPingAck(payload: Buffer): void {
+    this.#keepAlive.onPong(payload);
+  }
+
+  onGoaway(lastStreamId: number, http2Code: number, debugText: string): void {
+    if (lastStreamId > this.#goawayLastStreamId) {
+      const message = "Last stream of GOAWAY was raised";
+      throw new ConnectionFault(HTTP2_ERROR.PROTOCOL_ERROR, message);
+    }
+    this.#goawayLastStreamId = lastStreamId;
+    const reason = debugText === "" ? "" : ` (${debugText})`;
+    const message = `Peer went away with ${http2ErrorName(http2Code)}${reason}`;
+    this.#drain();
+    for (const stream of this.#streams.values()) {
+      if (stream.id <= lastStreamId) continue;
+      stream.fail(new TransportError("GOAWAY", message, { retrySafe: true, http2Code }));
+    }
+  }
+
+  onWindowUpdate(streamId: number, increment: number): void {
+    if (streamId === 0) {
+      this.sendWindow += increment;
+      if (this.sendWindow > UINT31_MAX) {
+        const message = "WINDOW_UPDATE raises the connection's window too far";
+        throw new ConnectionFault(HTTP2_ERROR.FLOW_CONTROL_ERROR, message);
+      }
+      this.#sendWaiting();
+      if (this.sendWindow > 0 && this.#state === "ready") this.#owner.onSlotsChanged(this);
+      return;
+    }
+    const stream = this.#streams.get(streamId);
+    if (stream === undefined) return;
+    stream.sendWindow += increment;
+    if (stream.sendWindow <= UINT31_MAX) stream.pump();
+    else stream.violate(HTTP2_ERROR.FLOW_CONTROL_ERROR, "WINDOW_UPDATE raises the window too far");
+  }
+
+  onStreamFault(streamId: number, http2Code: number, message: string): void {
+    this.#streams.get(streamId)?.violate(http2Code, message);
+  }
+
+  /** A new initial window moves the windows of open streams by the difference (6.9.2). */
+  #moveWindows(initialWindowBytes: number): void {
+    const difference = initialWindowBytes - this.#peerWindowBytes;
+    this.#peerWindowBytes = initialWindowBytes;
+    for (const stream of this.#streams.values()) {
+      stream.sendWindow += difference;
+      if (stream.sendWindow > UINT31_MAX) {
+        const message = "Initial window raises a stream's window too far";
+        throw new ConnectionFault(HTTP2_ERROR.FLOW_CONTROL_ERROR, message);
+      }
+      if (difference > 0) stream.pump();
+    }
+  }
+
+  // --- the socket -------------------------------------------------------------------------------
+
+  #onConnect(error: TransportError | undefined): void {
+    if (this.#state !== "connecting") return;
+    if (error !== undefined) {
+      this.#fail(error);
+      return;
+    }
+    this.#writer.output.writeRaw(Buffer.from(CONNECTION_PREFACE, "latin1"));
+    const { streamWindowBytes, headerListBytesMax } = this.#options;
+    this.#connectedAtMs = this.#nowMs();
+    this.#sendControl(
+      FRAME.SETTINGS,
+      0,
+      encodeSettings([
+        [SETTING.HEADER_TABLE_SIZE, 0],
+        [SETTING.ENABLE_PUSH, 0],
+        [SETTING.INITIAL_WINDOW_SIZE, streamWindowBytes],
+        [SETTING.MAX_HEADER_LIST_SIZE, headerListBytesMax],
+      ]),
+    );
+    const increment = this.#receiveWindow.initialIncrement;
+    if (increment > 0) this.sendWindowUpdate(0, increment);
+  }
+
+  #onRead(buffer: Buffer, bytes: number): void {
+    if (this.#state === "closed") return;
+    const isFirst = !this.#isHeard;
+    const wasAsked = this.path.isAsked;
+    this.#isHeard = true;
+    this.path.heard();
+    try {
+      if (isFirst && buffer.toString("latin1", 0, Math.min(bytes, 5)) === "HTTP/") {
+        throw new ConnectionFault(HTTP2_ERROR.PROTOCOL_ERROR, "Peer speaks HTTP/1, not HTTP/2");
+      }
+      this.#parser.push(buffer, bytes);
+      // Streams may be waiting for this sign of life.
+      if (wasAsked && this.freeSlots > 0) this.#owner.onSlotsChanged(this);
+    } catch (error) {
+      if (!(error instanceof ConnectionFault)) {
+        // A defect of ours or of a handler: the connection's state is not known any more.
+        this.#fail(new TransportError("CONNECTION_LOST", "Handler failed", { cause: error }));
+        throw error;
+      }
+      const { http2Code, message } = error;
+      this.#sendGoaway(http2Code);
+      this.#finish(new TransportError("PROTOCOL_ERROR", message, { http2Code }), true);
+    }
+  }
+
+  #onSocketClosed(): void {
+    if (this.#state === "closed") return;
+    const cause = this.#socketError;
+    if (cause instanceof TransportError) {
+      this.#fail(cause);
+      return;
+    }
+    const isConnecting = this.#state === "connecting";
+    const detail = cause === undefined ? "peer closed it" : describeCause(cause);
+    const code: TransportErrorCode = isConnecting ? "CONNECT_FAILED" : "CONNECTION_LOST";
+    const message = isConnecting
+      ? `Connection to the deployment could not be opened: ${detail}`
+      : `Connection to the deployment was lost: ${detail}`;
+    this.#fail(new TransportError(code, message, { retrySafe: isConnecting, cause }));
+  }
+
+  #drain(): void {
+    if (this.#state !== "ready") return;
+    this.#state = "draining";
+    this.#owner.onDraining(this);
+    // With streams open, the last of them ends the connection; without, nothing else would.
+    if (this.#streams.size === 0) this.#finish(undefined, true);
+  }
+
+  #fail(error: TransportError): void {
+    this.#finish(error, false);
+  }
+
+  /** The one way into the closed state. */
+  #finish(error: TransportError | undefined, isFlushed: boolean): void {
+    if (this.#state === "closed") return;
+    const wasConnecting = this.#state === "connecting";
+    this.#state = "closed";
+    this.#connectTimer.cancel();
+    this.#keepAlive.stop();
+    this.#parser.stop();
+    this.#waiting.clear();
+    if (isFlushed) this.#writer.finish();
+    else this.#socket.destroy();
+    const lost = error ?? new TransportError("CONNECTION_LOST", "Connection is closed");
+    for (const stream of this.#streams.values()) stream.fail(lost);
+    this.#streams.clear();
+    this.#owner.onClosed(this, wasConnecting ? lost : undefined);
+  }
+
+  /** Resolves when the socket is closed. */
+  closed(): Promise<void> {
+    if (this.#socket.closed) return Promise.resolve();
+    return new Promise((resolve) => {
+      this.#socket.once("close", () => resolve());
+    });
+  }
+
+  // --- output -----------------------------------------------------------------------------------
+
+  #sendControl(type: number, flags: number, payload: Uint8Array): void {
+    this.#writer.output.writeFrame(type, flags, 0, payload);
+    this.#writer.schedule();
+  }
+
+  #sendGoaway(http2Code: number): void {
+    this.#sendControl(FRAME.GOAWAY, 0, goawayPayload(0, http2Code));
+  }
+
+  #sendWaiting(): void {
+    this.#waiting.release(() => this.sendRoomBytes() > 0);
+  }
+
+  onWritten(): void {
+    this.#sendWaiting();
+  }
+
+  onFinished(): void {
+    this.#socket.destroySoon();
+  }
+
+  onOverflow(): void {
+    this.#fail(new TransportError("CONNECTION_LOST", "Peer does not read what it asks for"));
+  }
+}

@@ -1,0 +1,79 @@
+/**
+ * Encodes request heads: what is the same for all requests of a handler (pseudo header fields and
+ * the static fields) is encoded once and copied afterwards.
+ */
+
+import { FieldWriter, InvalidHeadError } from "#platform/http2/field-writer";
+import type { OpenRequest } from "../transport.ts";
+
+/** Cached heads; when full, the cache starts again empty. */
+const CACHED_HEADS_MAX = 4096;
+/** Places in the static table (RFC 7541, appendix A). */
+const METHOD_GET = 2;
+const METHOD_POST = 3;
+const SCHEME_HTTP = 6;
+const SCHEME_HTTPS = 7;
+const AUTHORITY = 1;
+const PATH = 4;
+
+interface CachedHead {
+  readonly method: string;
+  readonly staticHeaders: OpenRequest["staticHeaders"];
+  readonly bytes: Buffer;
+}
+
+/** One per transport: the cache is keyed by request path. */
+export class HpackEncoder {
+  readonly #scheme: "http" | "https";
+  readonly #authority: string;
+  readonly #heads = new Map<string, CachedHead>();
+  readonly #fields = new FieldWriter();
+
+  constructor(options: { readonly scheme: "http" | "https"; readonly authority: string }) {
+    this.#scheme = options.scheme;
+    this.#authority = options.authority;
+  }
+
+  /**
+   * Encodes the head of a request.
+   *
+   * @returns a view of the encoder's own memory, valid until the next call
+   * @throws InvalidHeadError if a field is not allowed or the block is too large
+   */
+  encode(request: OpenRequest): Buffer {
+    const head = this.#cachedHead(request);
+    this.#fields.start(head);
+    for (const [name, value] of request.headers) this.#fields.writeField(name, value);
+    return this.#fields.bytes;
+  }
+
+  #cachedHead(request: OpenRequest): Buffer {
+    const cached = this.#heads.get(request.path);
+    if (
+      cached !== undefined &&
+      cached.method === request.method &&
+      cached.staticHeaders === request.staticHeaders
+    ) {
+      return cached.bytes;
+    }
+    if (this.#heads.size >= CACHED_HEADS_MAX) this.#heads.clear();
+    const bytes = this.#encodeHead(request);
+    const { method, staticHeaders } = request;
+    this.#heads.set(request.path, { method, staticHeaders, bytes });
+    return bytes;
+  }
+
+  #encodeHead(request: OpenRequest): Buffer {
+    if (!request.path.startsWith("/") || !/^[\x21-\x7e]*$/.test(request.path)) {
+      throw new InvalidHeadError(`Request path "${request.path}" is not a valid path`);
+    }
+    const fields = this.#fields;
+    fields.start();
+    fields.writeIndexed(request.method === "GET" ? METHOD_GET : METHOD_POST);
+    fields.writeIndexed(this.#scheme === "http" ? SCHEME_HTTP : SCHEME_HTTPS);
+    fields.writeValue(AUTHORITY, this.#authority);
+    fields.writeValue(PATH, request.path);
+    for (const [name, value] of request.staticHeaders ?? []) fields.writeField(name, value);
+    return Buffer.from(fields.bytes);
+  }
+}

@@ -1,0 +1,327 @@
+/**
+ * The HTTP/2 transport to one deployment: connections, and the streams that wait for one.
+ *
+ * A stream goes to the first connection with a free slot that is not busy with something large and
+ * has been heard of lately. A quiet one is asked first, and if it does not answer at once, another
+ * connection is opened beside it. While there is none to use, streams wait in order of arrival.
+ */
+
+import type { ScheduledCall } from "#base/clock";
+import { InvalidHeadError } from "#platform/http2/field-writer";
+import type { DeploymentTarget } from "../deployment-target.ts";
+import { timers } from "../timer.ts";
+import {
+  type OpenRequest,
+  type RequestStream,
+  type StreamHandlers,
+  type Transport,
+  TransportError,
+  type TransportStats,
+} from "../transport.ts";
+import type { TransportOptions } from "../transport-options.ts";
+import { type ConnectionOwner, Http2Connection } from "./connection.ts";
+import { HpackEncoder } from "./hpack-encoder.ts";
+import { openSocket } from "./socket.ts";
+import { Http2Stream, type StreamQueue } from "./stream.ts";
+
+/** Connections that are opened to spread the load, and not for want of slots. */
+const SPREAD_CONNECTIONS_MAX = 64;
+/** Requests for which one connection is opened when the peer takes so little at a time. */
+const PEER_WINDOWS_PER_CONNECTION = 2;
+/** After a failed attempt to add a connection, how long the existing ones have to do alone. */
+const RECONNECT_PAUSE_MS = 1000;
+
+/** Our own HTTP/2 client over TCP (prior knowledge) or TLS (ALPN must answer h2). */
+export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueue {
+  readonly #target: DeploymentTarget;
+  readonly #options: TransportOptions;
+  readonly #encoder: HpackEncoder;
+  readonly #nowMs: () => number;
+  /** In order of opening: the first with a slot is used, so that surplus ones become idle. */
+  #connections: Http2Connection[] = [];
+  #closing = new Set<Http2Connection>();
+  #queue: Http2Stream[] = [];
+  #queueHead = 0;
+  #queuedCount = 0;
+  /** What the latest connection turned out to carry; how many more are needed depends on it. */
+  #slotsExpected: number;
+  /** Set while no connection is added, since the latest attempt failed. */
+  #connectPause: ScheduledCall | undefined;
+  /** Set while a quiet connection that was asked has time to answer. */
+  #patience: ScheduledCall | undefined;
+  #serial = 0;
+  #isClosed = false;
+
+  constructor(target: DeploymentTarget, options: TransportOptions) {
+    this.#target = target;
+    this.#options = options;
+    this.#slotsExpected = options.streamsPerConnectionMax;
+    this.#nowMs = () => performance.now();
+    this.#encoder = new HpackEncoder({
+      scheme: target.secure ? "https" : "http",
+      authority: target.authority,
+    });
+  }
+
+  open(request: OpenRequest, handlers: StreamHandlers): RequestStream {
+    const stream = new Http2Stream({
+      request,
+      handlers,
+      queue: this,
+      sendQueueBytesMax: this.#options.sendQueueBytesMax,
+      windowBytes: this.#options.streamWindowBytes,
+      windowBytesMax: this.#options.windowBytesMax,
+    });
+    if (this.#isClosed) {
+      this.#failLater(stream, new TransportError("TRANSPORT_CLOSED", "Transport is closed"));
+      return stream;
+    }
+    const connection = this.#queuedCount === 0 ? this.#connectionWithSlot() : undefined;
+    if (connection !== undefined) this.#start(connection, stream);
+    else this.#enqueue(stream);
+    return stream;
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#endConnectPause();
+    this.#patience?.cancel();
+    const error = new TransportError("TRANSPORT_CLOSED", "Transport is closed");
+    this.#failQueued(error);
+    for (const connection of [...this.#connections, ...this.#closing]) {
+      this.#closing.add(connection);
+      connection.close(error);
+    }
+    await Promise.all([...this.#closing].map((connection) => connection.closed()));
+  }
+
+  stats(): TransportStats {
+    const connections = [...this.#connections, ...this.#closing];
+    const connecting = connections.filter((connection) => connection.isConnecting).length;
+    return {
+      connections: connections.length - connecting,
+      connecting,
+      streamsActive: connections.reduce((sum, { streamsActive }) => sum + streamsActive, 0),
+      streamsQueued: this.#queuedCount,
+      connectionsOpenedTotal: this.#serial,
+    };
+  }
+
+  onQueuedReset(stream: Http2Stream): void {
+    // It stays in the array, finished, and is skipped; the bound counts only live ones.
+    if (stream.queued) this.#queuedCount -= 1;
+    stream.queued = false;
+  }
+
+  onReady(connection: Http2Connection): void {
+    this.#options.metrics.connectionsOpened.add();
+    this.#slotsExpected = connection.slots;
+    this.#endConnectPause();
+    this.#dispatch();
+  }
+
+  onSlotsChanged(): void {
+    if (this.#queuedCount > 0) this.#dispatch();
+  }
+
+  onDraining(connection: Http2Connection): void {
+    this.#connections = this.#connections.filter((each) => each !== connection);
+    this.#closing.add(connection);
+    // One that never took a stream closes at once, which is looked at then.
+    if (this.#queuedCount > 0 && connection.streamsOpened > 0) this.#connectIfNeeded();
+  }
+
+  onClosed(connection: Http2Connection, error: TransportError | undefined): void {
+    this.#connections = this.#connections.filter((each) => each !== connection);
+    this.#closing.delete(connection);
+    const { connectionsClosed, connectionsFailed } = this.#options.metrics;
+    (error === undefined ? connectionsClosed : connectionsFailed).add();
+    if (this.#queuedCount === 0 || this.#isClosed) return;
+    if (error === undefined && connection.streamsOpened === 0) this.#onUseless();
+    else if (error === undefined) this.#connectIfNeeded();
+    else if (this.#hasOthersToTry()) this.#pauseConnecting();
+    else this.#failQueued(error);
+  }
+
+  /** A peer that takes connections and no streams would be connected to without end. */
+  #onUseless(): void {
+    if (this.#hasOthersToTry()) {
+      this.#pauseConnecting();
+      return;
+    }
+    const message = "Deployment closes connections before it takes a request";
+    this.#failQueued(new TransportError("GOAWAY", message, { retrySafe: true }));
+  }
+
+  /** False if all that is left are connections that do not answer. */
+  #hasOthersToTry(): boolean {
+    const nowMs = this.#nowMs();
+    return this.#connections.some(({ path }) => !path.isOverdue(nowMs));
+  }
+
+  /** Streams that wait must not wait for good because one attempt failed. */
+  #pauseConnecting(): void {
+    this.#connectPause ??= timers.after(RECONNECT_PAUSE_MS, () => {
+      this.#connectPause = undefined;
+      if (this.#queuedCount > 0) this.#connectIfNeeded();
+    });
+    // What is busy has to do for now.
+    this.#dispatch();
+  }
+
+  #endConnectPause(): void {
+    this.#connectPause?.cancel();
+    this.#connectPause = undefined;
+  }
+
+  /** The connection for the next stream, unless it is better to wait for one. */
+  #connectionWithSlot(): Http2Connection | undefined {
+    const nowMs = this.#nowMs();
+    let spare: Http2Connection | undefined;
+    let silent: Http2Connection | undefined;
+    for (const connection of this.#connections) {
+      if (connection.freeSlots <= 0) continue;
+      if (!connection.path.isTrusted(nowMs)) {
+        if (!connection.path.isOverdue(nowMs)) {
+          this.#ask(connection);
+          return undefined;
+        }
+        silent ??= connection;
+        continue;
+      }
+      if (!connection.isBusy(nowMs)) return connection;
+      // Its first answer may have been late because the peer was just starting.
+      if (!connection.path.hasAnswered) this.#ask(connection);
+      if (spare === undefined || connection.streamsActive < spare.streamsActive) spare = connection;
+    }
+    if (this.#connections.length >= this.#spreadMax) return spare ?? silent;
+    return this.#connectPause === undefined ? undefined : spare;
+  }
+
+  /** Its answer dispatches the queue; so does the end of our patience. */
+  #ask(connection: Http2Connection): void {
+    connection.path.probe();
+    this.#patience ??= timers.after(Math.ceil(connection.path.patienceMs), () => {
+      this.#patience = undefined;
+      // Timers come before input: the answer may have arrived while this process was busy.
+      setImmediate(() => {
+        if (this.#queuedCount > 0) this.#dispatch();
+      });
+    });
+  }
+
+  get #spreadMax(): number {
+    return Math.min(SPREAD_CONNECTIONS_MAX, this.#options.connectionsMax);
+  }
+
+  #start(connection: Http2Connection, stream: Http2Stream): void {
+    let fields: Buffer;
+    try {
+      fields = this.#encoder.encode(stream.request);
+    } catch (error) {
+      if (!(error instanceof InvalidHeadError)) throw error;
+      this.#failLater(stream, new TransportError("INVALID_REQUEST", error.message));
+      return;
+    }
+    connection.openStream(stream, fields);
+  }
+
+  #enqueue(stream: Http2Stream): void {
+    if (this.#queuedCount >= this.#options.queuedStreamsMax) {
+      const message = `More than ${this.#options.queuedStreamsMax} streams wait for a connection`;
+      this.#failLater(stream, new TransportError("QUEUE_FULL", message, { retrySafe: true }));
+      return;
+    }
+    stream.queued = true;
+    stream.queuedAtMs = this.#nowMs();
+    this.#queue.push(stream);
+    this.#queuedCount += 1;
+    this.#connectIfNeeded();
+  }
+
+  /** Hands waiting streams to free slots. */
+  #dispatch(): void {
+    while (this.#queuedCount > 0) {
+      const connection = this.#connectionWithSlot();
+      if (connection === undefined) break;
+      const stream = this.#nextQueued();
+      if (stream !== undefined) this.#start(connection, stream);
+    }
+    this.#compactQueue();
+    if (this.#queuedCount > 0) this.#connectIfNeeded();
+  }
+
+  #nextQueued(): Http2Stream | undefined {
+    const stream = this.#queue[this.#queueHead];
+    this.#queueHead += 1;
+    if (stream === undefined || !stream.queued) return undefined;
+    stream.queued = false;
+    this.#queuedCount -= 1;
+    return stream;
+  }
+
+  /** Drops what is behind the head, in steps that cost O(1) per stream. */
+  #compactQueue(): void {
+    if (this.#queuedCount === 0) this.#queue = [];
+    else if (this.#queueHead * 2 > this.#queue.length) this.#queue.splice(0, this.#queueHead);
+    else return;
+    this.#queueHead = 0;
+  }
+
+  #failQueued(error: TransportError): void {
+    const queue = this.#queue;
+    this.#queue = [];
+    this.#queueHead = 0;
+    this.#queuedCount = 0;
+    for (const stream of queue) {
+      if (stream.queued) this.#failLater(stream, error);
+      stream.queued = false;
+    }
+  }
+
+  /** Opens as many connections as the queue needs beyond those that will soon be of use. */
+  #connectIfNeeded(): void {
+    const isPaused = this.#connectPause !== undefined && this.#connections.length > 0;
+    if (this.#isClosed || isPaused) return;
+    const nowMs = this.#nowMs();
+    let expected = 0;
+    let hasSlots = false;
+    for (const connection of this.#connections) {
+      if (connection.isPromising(nowMs)) expected += Math.max(this.#slotsExpected, 1);
+      if (connection.freeSlots > 0) hasSlots = true;
+    }
+    const connectionsMax = hasSlots ? this.#spreadMax : this.#options.connectionsMax;
+    while (expected < this.#queuedCount && this.#connections.length < connectionsMax) {
+      this.#connect();
+      expected += this.#streamsPerConnection();
+    }
+  }
+
+  /** How many of the waiting streams one more connection serves. */
+  #streamsPerConnection(): number {
+    const slots = Math.max(this.#slotsExpected, 1);
+    const known = this.#connections.find(({ isConnecting }) => !isConnecting);
+    const bytes = this.#queue[this.#queueHead]?.bufferedBytes ?? 0;
+    if (known === undefined || bytes === 0 || !known.path.isFar) return slots;
+    const fitting = Math.floor((known.peerWindowBytes * PEER_WINDOWS_PER_CONNECTION) / bytes);
+    return Math.min(slots, Math.max(1, fitting));
+  }
+
+  #connect(): void {
+    this.#serial += 1;
+    const connection = new Http2Connection({
+      owner: this,
+      transport: this.#options,
+      openSocket: (hooks) => openSocket(this.#target, this.#options, hooks),
+      serial: this.#serial,
+      nowMs: this.#nowMs,
+    });
+    this.#connections.push(connection);
+  }
+
+  /** Handlers are never called from within a call of the user's. */
+  #failLater(stream: Http2Stream, error: TransportError): void {
+    this.#options.metrics.streamsFailed.add();
+    process.nextTick(() => stream.fail(error));
+  }
+}

@@ -1,0 +1,116 @@
+/** Opens the TCP or TLS socket of an HTTP/2 connection, directly or through a proxy. */
+
+import { connect as connectTcp, isIP, type OnReadOpts } from "node:net";
+import type { Duplex } from "node:stream";
+import {
+  connect as connectTls,
+  createSecureContext,
+  rootCertificates,
+  type SecureContext,
+  type TLSSocket,
+} from "node:tls";
+
+import type { ByteSocket } from "#platform/http2/socket-writer";
+import { guardedLookup } from "../address-guard.ts";
+import type { DeploymentTarget } from "../deployment-target.ts";
+import { connectToProxy, isForwarding, ProxyTunnel } from "../proxy-tunnel.ts";
+import { TransportError } from "../transport.ts";
+import type { TransportOptions } from "../transport-options.ts";
+
+/** One read of the socket; the buffer is reused, so this is memory per connection. */
+const READ_BUFFER_BYTES = 64 * 1024;
+
+/** What the connection wants to hear; "error" and "close" it takes from the socket. */
+export interface SocketHooks {
+  readonly onRead: (buffer: Buffer, bytes: number) => void;
+  /** Connected, with TLS and ALPN settled; or connected and unusable. */
+  readonly onConnect: (error?: TransportError) => void;
+}
+
+/** Starts to connect. Direct reads bypass the stream machinery: one buffer, one callback. */
+export function openSocket(
+  target: DeploymentTarget,
+  options: TransportOptions,
+  hooks: SocketHooks,
+): ByteSocket {
+  const proxy = options.proxies.proxyFor(target);
+  if (target.secure) {
+    const onread = proxy === undefined ? { onread: directReads(hooks) } : {};
+    const socket = openTls(target, options, { ALPNProtocols: ["h2"], ...onread });
+    if (proxy !== undefined) readFrom(socket, hooks);
+    socket.once("secureConnect", () => hooks.onConnect(alpnError(socket)));
+    return socket;
+  }
+  const { host, port } = target;
+  const socket =
+    proxy === undefined
+      ? connectTcp({
+          ...{ host, port, noDelay: true, onread: directReads(hooks) },
+          ...guardedLookup(options.addresses),
+        })
+      : readFrom(openPlain(target, proxy), hooks);
+  socket.once("connect", () => hooks.onConnect());
+  return socket;
+}
+
+/** A connection to an http deployment through a proxy; emits "connect". */
+export function openPlain(target: DeploymentTarget, proxy: URL): ByteSocket {
+  return isForwarding(proxy) ? connectToProxy(proxy) : new ProxyTunnel(target, proxy);
+}
+
+/** Starts a TLS connection to an https deployment, through its proxy if it has one. */
+export function openTls(
+  target: DeploymentTarget,
+  options: TransportOptions,
+  more: { readonly ALPNProtocols: string[]; readonly onread?: OnReadOpts },
+): TLSSocket {
+  const proxy = options.proxies.proxyFor(target);
+  const { host, port } = target;
+  const way =
+    proxy === undefined
+      ? { host, port, noDelay: true, ...guardedLookup(options.addresses) }
+      : { socket: new ProxyTunnel(target, proxy) };
+  return connectTls({ ...tlsOptions(target, options), ...more, ...way });
+}
+
+function directReads(hooks: SocketHooks): OnReadOpts {
+  return {
+    buffer: Buffer.allocUnsafeSlow(READ_BUFFER_BYTES),
+    callback: (bytes, buffer) => {
+      hooks.onRead(buffer as Buffer, bytes);
+      return true;
+    },
+  };
+}
+
+function readFrom<T extends Duplex>(socket: T, hooks: SocketHooks): T {
+  socket.on("data", (chunk: Buffer) => hooks.onRead(chunk, chunk.length));
+  return socket;
+}
+
+/** Reading some hundred certificates takes 30 ms, so it is done once and not per connection. */
+const contexts = new WeakMap<TransportOptions["tls"], SecureContext>();
+
+/** TLS settings that every transport shares. */
+export function tlsOptions(
+  target: DeploymentTarget,
+  { tls }: TransportOptions,
+): { servername?: string; secureContext?: SecureContext; rejectUnauthorized?: boolean } {
+  const { certificateAuthorities, rejectUnauthorized } = tls;
+  let secureContext = contexts.get(tls);
+  if (secureContext === undefined && certificateAuthorities !== undefined) {
+    secureContext = createSecureContext({ ca: [...rootCertificates, ...certificateAuthorities] });
+    contexts.set(tls, secureContext);
+  }
+  return {
+    ...(isIP(target.host) === 0 ? { servername: target.host } : {}),
+    ...(secureContext === undefined ? {} : { secureContext }),
+    ...(rejectUnauthorized === undefined ? {} : { rejectUnauthorized }),
+  };
+}
+
+function alpnError(socket: TLSSocket): TransportError | undefined {
+  if (socket.alpnProtocol === "h2") return undefined;
+  const message = "Deployment does not offer HTTP/2 over TLS; register it with use_http_11";
+  return new TransportError("ALPN_MISMATCH", message, { retrySafe: true });
+}

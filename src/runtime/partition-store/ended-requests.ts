@@ -1,0 +1,126 @@
+import type { InvocationId } from "#core/model/index";
+import type { StoredEnds } from "#core/records/reply-codec";
+import {
+  type EndedRequest,
+  type EndedRequestTable,
+  REPEATED_WITHIN_MS,
+} from "#core/state-machine/index";
+import type { WriteBatch } from "#engine";
+import type { UndoLog } from "./undo-log.ts";
+
+/** Requests that share a row, so that each costs a fraction of one. */
+const ROW_LENGTH = 32;
+/** Rows of one partition; beyond, the oldest go early, and what they name may run twice. */
+const ROWS_MAX = 256;
+/** Rows that a new one may replace: a record does bounded work, and the table shrinks. */
+const FORGOTTEN_PER_ROW_MAX = 2;
+
+/** A row that grows until it is full. */
+interface Row {
+  timeMs: number;
+  readonly requests: EndedRequest[];
+}
+
+/**
+ * Requests whose invocation has ended and left nothing else, in the order of their ends; in memory
+ * whole. Rows are numbered without gaps, and the last one stays, so that all replicas go on with
+ * the same number.
+ */
+export class EndedRequests implements EndedRequestTable {
+  readonly #undo: UndoLog;
+  readonly #rows = new Map<number, Row>();
+  readonly #rowByName = new Map<string, number>();
+  readonly #dirty = new Set<number>();
+  #first = 1;
+  #last = 0;
+
+  constructor(undo: UndoLog) {
+    this.#undo = undo;
+  }
+
+  /** Takes a row read from the engine; in order. */
+  loadRow(number: number, { timeMs, requests }: StoredEnds): void {
+    this.#rows.set(number, { timeMs, requests: [...requests] });
+    if (this.#last === 0) this.#first = number;
+    this.#last = number;
+    for (const request of requests) this.#rowByName.set(nameOf(request), number);
+  }
+
+  find(invocationId: InvocationId, submission: string): EndedRequest | undefined {
+    const number = this.#rowByName.get(nameOf({ invocationId, submission }));
+    if (number === undefined) return undefined;
+    return this.#rows
+      .get(number)
+      ?.requests.findLast(
+        (request) => request.invocationId === invocationId && request.submission === submission,
+      );
+  }
+
+  add(request: EndedRequest, timeMs: number): void {
+    let row = this.#rows.get(this.#last);
+    if (row === undefined || row.requests.length >= ROW_LENGTH) row = this.#startRow(timeMs);
+    const name = nameOf(request);
+    const { timeMs: timeBefore, requests } = row;
+    const numberBefore = this.#rowByName.get(name);
+    row.timeMs = timeMs;
+    requests.push(request);
+    this.#rowByName.set(name, this.#last);
+    this.#dirty.add(this.#last);
+    this.#undo.push(() => {
+      row.timeMs = timeBefore;
+      requests.pop();
+      if (numberBefore === undefined) this.#rowByName.delete(name);
+      else this.#rowByName.set(name, numberBefore);
+    });
+  }
+
+  /** Moves all unwritten changes into the batch. */
+  collect(
+    batch: WriteBatch,
+    format: { key(number: number): Uint8Array; encode(row: StoredEnds): Uint8Array },
+  ): void {
+    for (const number of this.#dirty) {
+      const row = this.#rows.get(number);
+      if (row === undefined) batch.delete(format.key(number));
+      else batch.put(format.key(number), format.encode(row));
+    }
+    this.#dirty.clear();
+  }
+
+  #startRow(timeMs: number): Row {
+    const number = ++this.#last;
+    const row: Row = { timeMs, requests: [] };
+    this.#rows.set(number, row);
+    this.#undo.push(() => {
+      this.#rows.delete(number);
+      this.#last--;
+    });
+    for (let i = 0; i < FORGOTTEN_PER_ROW_MAX; i++) this.#forgetOldest(timeMs);
+    return row;
+  }
+
+  #forgetOldest(nowMs: number): void {
+    const number = this.#first;
+    const oldest = this.#rows.get(number);
+    if (oldest === undefined || number === this.#last) return;
+    const isOld = oldest.timeMs + REPEATED_WITHIN_MS < nowMs;
+    if (!isOld && this.#rows.size <= ROWS_MAX) return;
+    const names = oldest.requests
+      .map(nameOf)
+      .filter((name) => this.#rowByName.get(name) === number);
+    for (const name of names) this.#rowByName.delete(name);
+    this.#rows.delete(number);
+    this.#dirty.add(number);
+    this.#first++;
+    this.#undo.push(() => {
+      this.#first--;
+      this.#rows.set(number, oldest);
+      for (const name of names) this.#rowByName.set(name, number);
+    });
+  }
+}
+
+/** An id of a plain call stands for itself. */
+function nameOf({ invocationId, submission }: Omit<EndedRequest, "failure">): string {
+  return submission === "" ? invocationId : `${invocationId} ${submission}`;
+}

@@ -1,0 +1,184 @@
+/** Formats of the tables that are built on `RowTable`, `GroupTable` and `QueueTable`. */
+import { bool, decode, encodeShared, field, message, optional } from "#base/wire-codec";
+import {
+  type InvocationId,
+  type InvocationStatus,
+  type JournalEntry,
+  type ScheduleStatus,
+  wakeTimeOf,
+} from "#core/model/index";
+import { invocationIdCodec } from "#core/records/model-codec";
+import {
+  inboxItemCodec,
+  promiseCodec,
+  type StoredSinkPage,
+  sinkPageCodec,
+  statusCodec,
+} from "#core/records/row-codec";
+import { scheduleCodec } from "#core/records/schedule-codec";
+import type { InboxItem, PromiseStatus } from "#core/state-machine/index";
+import type { CacheRooms } from "./cache-rooms.ts";
+import { encodeEndedRow } from "./ended-rows.ts";
+import { CacheRoom } from "./generational-cache.ts";
+import type { GroupFormat } from "./group-table.ts";
+import { instancePrefix, invocationKey, sequenceKey, TABLES, tablePrefix } from "./keys.ts";
+import type { QueueFormat } from "./queue-table.ts";
+import { rowAssertion } from "./row-assertion.ts";
+import type { RowFollower, RowFormat } from "./row-table.ts";
+
+/**
+ * What there is of a keyed instance. An instance without this row has no lock, no state and no
+ * promises, so that one read tells a key that was never used.
+ */
+export interface InstanceFacts {
+  /** Invocation that holds the lock. */
+  readonly owner: InvocationId | undefined;
+  /** State or promises may be stored. */
+  readonly hasRows: boolean;
+  /** Whether an invocation may wait; not stored, and undefined if only the engine knows. */
+  readonly hasInbox: boolean | undefined;
+}
+
+type StoredInstance = Omit<InstanceFacts, "hasInbox">;
+
+const storedInstanceCodec = message<StoredInstance>({
+  owner: optional(1, invocationIdCodec),
+  hasRows: field(2, bool),
+});
+
+/** @param takeJournal gives what the row of an ended invocation takes along */
+export function invocationFormat(
+  partitionId: number,
+  { invocations: room }: CacheRooms,
+  {
+    follower,
+    takeJournal,
+  }: {
+    readonly follower: RowFollower<InvocationStatus> | undefined;
+    takeJournal(id: InvocationId): readonly JournalEntry[] | undefined;
+  },
+): RowFormat<InvocationStatus> {
+  const prefix = tablePrefix(partitionId, TABLES.invocation);
+  return {
+    follower,
+    assert: rowAssertion(partitionId, "invocation"),
+    room,
+    key: (name) => invocationKey(prefix, name as InvocationId),
+    encode: (value, name) => {
+      const entries = value.kind === "completed" ? takeJournal(name as InvocationId) : undefined;
+      return entries === undefined
+        ? encodeShared(statusCodec, value)
+        : encodeEndedRow(value, entries);
+    },
+    decode: (bytes) => decode(statusCodec, bytes),
+  };
+}
+
+export function instanceFormat(
+  partitionId: number,
+  { instances: room }: CacheRooms,
+  follower: RowFollower<InstanceFacts>,
+): RowFormat<InstanceFacts> {
+  const prefix = tablePrefix(partitionId, TABLES.instance);
+  return {
+    follower,
+    assert: rowAssertion(partitionId, "instance"),
+    room,
+    key: (name) => instancePrefix(prefix, name),
+    encode: (value) => encodeShared(storedInstanceCodec, value),
+    decode: (bytes) => ({ ...decodeInstance(bytes), hasInbox: undefined }),
+    // A lock that was taken and given back between two flushes leaves the row as it was.
+    isEqual: (left, right) => left.owner === right.owner && left.hasRows === right.hasRows,
+  };
+}
+
+export function decodeInstance(bytes: Uint8Array): StoredInstance {
+  return decode(storedInstanceCodec, bytes);
+}
+
+/** Schedules in memory, at most; each is looked at when it is due. */
+const SCHEDULES_MAX = 1_024;
+/** One that is due later is read again then. */
+const RESTING_MS = 60_000;
+
+/** Whether a schedule is not looked at for a while. */
+export function isResting(status: ScheduleStatus): boolean {
+  const restMs = (wakeTimeOf(status) ?? Infinity) - status.modifiedAtMs;
+  return restMs > RESTING_MS && status.running.length === 0;
+}
+
+export function scheduleFormat(
+  partitionId: number,
+  follower: RowFollower<ScheduleStatus>,
+): RowFormat<ScheduleStatus> {
+  const prefix = tablePrefix(partitionId, TABLES.schedule);
+  return {
+    follower,
+    assert: rowAssertion(partitionId, "schedule"),
+    room: new CacheRoom(SCHEDULES_MAX),
+    key: (name) => invocationKey(prefix, name as InvocationId),
+    encode: (value) => encodeShared(scheduleCodec, value),
+    decode: (bytes) => decode(scheduleCodec, bytes),
+  };
+}
+
+/** Pages of sinks in memory; each is read once. */
+const SINK_PAGES_MAX = 1_024;
+
+export function sinkPageFormat(partitionId: number): RowFormat<StoredSinkPage> {
+  const prefix = tablePrefix(partitionId, TABLES.sinkPage);
+  return {
+    assert: rowAssertion(partitionId, "sinkPage"),
+    room: new CacheRoom(SINK_PAGES_MAX),
+    key: (name) => sequenceKey(prefix, Number(name)),
+    encode: (value) => encodeShared(sinkPageCodec, value),
+    decode: (bytes) => decode(sinkPageCodec, bytes),
+  };
+}
+
+export function inboxFormat(
+  partitionId: number,
+  { groups: room }: CacheRooms,
+): QueueFormat<InboxItem> {
+  const table = tablePrefix(partitionId, TABLES.inbox);
+  return {
+    assert: rowAssertion(partitionId, "inbox"),
+    room,
+    prefix: (instance) => instancePrefix(table, instance),
+    encode: (value) => encodeShared(inboxItemCodec, value),
+    decode: (bytes) => decode(inboxItemCodec, bytes),
+  };
+}
+
+export function stateFormat(
+  partitionId: number,
+  { groups: room }: CacheRooms,
+): GroupFormat<Uint8Array> {
+  const table = tablePrefix(partitionId, TABLES.state);
+  return {
+    assert: rowAssertion(partitionId, "state"),
+    room,
+    weigh: (value) => value.length,
+    prefix: (instance) => instancePrefix(table, instance),
+    encode: (value) => value,
+    decode: (bytes) => bytes,
+  };
+}
+
+const LISTENER_WEIGHT = 100;
+
+export function promiseFormat(
+  partitionId: number,
+  { groups: room }: CacheRooms,
+): GroupFormat<PromiseStatus> {
+  const table = tablePrefix(partitionId, TABLES.promise);
+  return {
+    assert: rowAssertion(partitionId, "promise"),
+    room,
+    weigh: ({ result, listeners }) =>
+      listeners.length * LISTENER_WEIGHT + (result?.kind === "success" ? result.value.length : 0),
+    prefix: (instance) => instancePrefix(table, instance),
+    encode: (value) => encodeShared(promiseCodec, value),
+    decode: (bytes) => decode(promiseCodec, bytes),
+  };
+}

@@ -1,0 +1,412 @@
+import { decode, encodeShared } from "#base/wire-codec";
+import { type InvocationId, isNotificationType, type JournalEntry } from "#core/model/index";
+import { journalChunkCodec } from "#core/records/row-codec";
+import {
+  type JournalIndex,
+  type JournalView,
+  type NotificationKey,
+  type NotificationOutcome,
+  readNotificationHead,
+} from "#core/state-machine/index";
+import type { KeyValueReader, WriteBatch } from "#engine";
+import { entriesIn } from "./ended-rows.ts";
+import { type CacheRoom, GenerationalCache } from "./generational-cache.ts";
+import { invocationKey, keyAfter, numberedKey, numberOfKey, prefixEnd } from "./keys.ts";
+import { MissSignal } from "./miss.ts";
+import type { RowAssertion } from "./row-assertion.ts";
+import { type Load, SharedLoads } from "./shared-loads.ts";
+import type { UndoLog } from "./undo-log.ts";
+import { type Held, NEWLY_HELD, WriteBehindCache } from "./write-behind-cache.ts";
+
+const JOURNAL_WEIGHT = 400;
+const NOTIFICATION_WEIGHT = 100;
+const ENTRY_WEIGHT = 160;
+const PAGE_ROWS = 256;
+/** Entries of one stored row: bounds its size for small entries. */
+const CHUNK_ENTRIES_MAX = 256;
+/** Body bytes of one stored row after which another begins. */
+const CHUNK_BYTES_MAX = 64 * 1024;
+/** Body bytes of a journal that the row of its ended invocation takes along. */
+const SHORT_BYTES_MAX = 2 * 1024;
+/** Rows that are removed one by one; a range costs every reader something until it is compacted. */
+const REMOVED_ONE_BY_ONE_MAX = 16;
+/** As above, for a journal of which only the length is known: most of its rows are not there. */
+const POSSIBLE_ROWS_MAX = 8;
+
+/** Shared by journals without notifications, which are most; never changed. */
+const NO_NOTIFICATIONS = new Map<NotificationKey, NotificationOutcome>();
+
+/** What it takes to append to a journal. */
+interface Journal extends Held {
+  readonly name: InvocationId;
+  notifications: Map<NotificationKey, NotificationOutcome>;
+  /** Index of the first entry of each row that the engine holds, or that is being written. */
+  readonly rows: number[];
+  /** The last entries: those that are not written, and perhaps others. */
+  recent: JournalEntry[];
+  /** Index of the first of them. */
+  recentFrom: number;
+  /** Entries below are in the engine, or in the batch that is being written. */
+  writtenLength: number;
+  /** It is in the row of its invocation, and has none of its own. */
+  isInside: boolean;
+  /** The journal may leave memory as soon as it is written. */
+  isReleased: boolean;
+}
+
+interface EarlierEntries {
+  readonly journal: Journal;
+  readonly entries: JournalEntry[];
+  weight: number;
+}
+
+/**
+ * Journals. Those that grow are in memory without the entries that are written: an attempt reads
+ * them once, when it starts. Entries that were appended since the last flush are written together,
+ * as one row per run: a short journal costs one row.
+ */
+export class JournalTable {
+  readonly #prefix: Uint8Array;
+  readonly #invocationPrefix: Uint8Array;
+  readonly #reader: KeyValueReader;
+  readonly #undo: UndoLog;
+  readonly #assert: RowAssertion;
+  readonly #cache: WriteBehindCache<Journal>;
+  readonly #earlier: GenerationalCache<EarlierEntries>;
+  /**
+   * Removed since the last flush, though the engine may hold rows of them, which are named by the
+   * index of their first entry.
+   */
+  #deleted = new Map<InvocationId, readonly number[]>();
+  /** Removed by the write under way. */
+  #deleting: ReadonlyMap<InvocationId, unknown> = new Map();
+  /** Journals that are being read. */
+  readonly #loads = new SharedLoads();
+
+  constructor(
+    prefixes: Readonly<Record<"journal" | "invocation", Uint8Array>>,
+    options: JournalTableOptions,
+  ) {
+    const { reader, undo, assert, room, entriesRoom } = options;
+    this.#prefix = prefixes.journal;
+    this.#invocationPrefix = prefixes.invocation;
+    this.#reader = reader;
+    this.#undo = undo;
+    this.#assert = assert;
+    this.#cache = new WriteBehindCache(room, assert);
+    this.#earlier = new GenerationalCache(entriesRoom, ({ weight }) => weight);
+  }
+
+  trim(): void {
+    this.#cache.trim();
+    this.#earlier.trim();
+  }
+
+  get dirtyCount(): number {
+    return this.#cache.dirtyCount + this.#deleted.size;
+  }
+
+  // Asking for what is not in memory throws a `MissSignal`.
+
+  index(id: InvocationId): JournalIndex {
+    const journal = this.#loaded(id);
+    const { notifications } = journal;
+    return { notifications, entry: (index) => this.#entry(journal, index) };
+  }
+
+  view(id: InvocationId): JournalView {
+    const journal = this.#loaded(id);
+    const { notifications, recent, recentFrom } = journal;
+    if (recentFrom === 0) return { entries: recent, notifications };
+    return { entries: [...this.#entriesBefore(journal), ...recent], notifications };
+  }
+
+  #entry(journal: Journal, index: number): JournalEntry | undefined {
+    const { recent, recentFrom } = journal;
+    return index < recentFrom ? this.#entriesBefore(journal)[index] : recent[index - recentFrom];
+  }
+
+  /** True if all entries are in memory. */
+  isLoaded(id: InvocationId): boolean {
+    const journal = this.#cache.get(id);
+    if (journal === undefined) return false;
+    return journal.recentFrom === 0 || this.#earlierOf(journal) !== undefined;
+  }
+
+  create(id: InvocationId): void {
+    const present = this.#cache.get(id);
+    const isNew = present === undefined || lengthOf(present) === 0;
+    this.#assert(isNew, "a journal is created where there is none", id);
+    this.#loads.overtake(id);
+    if (present !== undefined) present.isRemoved = true;
+    const journal = this.#cache.add(emptyJournal(id));
+    this.#undo.push(() => {
+      journal.isRemoved = true;
+      this.#cache.delete(id);
+    });
+  }
+
+  append(id: InvocationId, index: number, entry: JournalEntry): void {
+    const journal = this.#loaded(id);
+    this.#assert(lengthOf(journal) === index, "a journal grows at its end", id);
+    const { recent } = journal;
+    recent.push(entry);
+    const key = indexEntry(journal, entry);
+    if (key !== undefined) this.#cache.grow(journal, NOTIFICATION_WEIGHT);
+    this.#cache.markDirty(journal);
+    journal.isReleased = false;
+    this.#undo.push(() => {
+      recent.pop();
+      if (key === undefined) return;
+      journal.notifications.delete(key);
+      this.#cache.grow(journal, -NOTIFICATION_WEIGHT);
+    });
+  }
+
+  /**
+   * Removes a journal; rows that are not loaded are removed without being read.
+   *
+   * @param length entries that it has
+   */
+  delete(id: InvocationId, length: number): void {
+    const journal = this.#cache.get(id);
+    this.#loads.overtake(id);
+    this.#cache.delete(id);
+    if (journal !== undefined) journal.isRemoved = true;
+    const rows = journal?.rows ?? possibleRows(length);
+    const mayBeStored = rows.length > 0 || journal?.isInside === true;
+    const isNoted = mayBeStored && !this.#deleted.has(id);
+    if (isNoted) this.#deleted.set(id, rows);
+    this.#undo.push(() => {
+      if (journal !== undefined) {
+        journal.isRemoved = false;
+        this.#cache.add(journal);
+      }
+      if (isNoted) this.#deleted.delete(id);
+    });
+  }
+
+  /** Lets a journal leave memory as soon as it is written: its invocation has ended. */
+  release(id: InvocationId): void {
+    const journal = this.#cache.get(id);
+    if (journal !== undefined) journal.isReleased = true;
+  }
+
+  // --- reading --------------------------------------------------------------------------------
+
+  #loaded(id: InvocationId): Journal {
+    return this.#cache.get(id) ?? this.#miss(id);
+  }
+
+  #earlierOf(journal: Journal): EarlierEntries | undefined {
+    const earlier = this.#earlier.get(journal.name);
+    return earlier?.journal === journal ? earlier : undefined;
+  }
+
+  #entriesBefore(journal: Journal): readonly JournalEntry[] {
+    return this.#earlierOf(journal)?.entries ?? this.#miss(journal.name);
+  }
+
+  #miss(id: InvocationId): never {
+    throw new MissSignal({ load: () => this.#loads.share(id, (load) => this.#load(id, load)) });
+  }
+
+  /** A journal that is not in memory can be removed and made anew, and nothing else. */
+  async #load(id: InvocationId, load: Load): Promise<void> {
+    if (this.isLoaded(id)) return;
+    const present = this.#cache.get(id);
+    if (present === undefined && (this.#deleted.has(id) || this.#deleting.has(id))) {
+      this.#cache.add(emptyJournal(id));
+      return;
+    }
+    const read = () => this.#loadStored(id, { load, present });
+    await (present === undefined ? read() : this.#cache.read(present, read));
+  }
+
+  async #loadStored(
+    id: InvocationId,
+    { load, present }: { readonly load: Load; readonly present: Journal | undefined },
+  ): Promise<void> {
+    const stored = await this.#readStored(id);
+    if (load.isOvertaken) return;
+    this.#assert(stored.isWhole, "a journal is stored without gaps", id);
+    const journal = present ?? this.#cache.add(storedJournal(id, stored));
+    // Those that were written meanwhile are among the recent ones as well.
+    this.#keepEarlier(this.#startEarlier(journal), stored.entries.slice(0, journal.recentFrom));
+  }
+
+  async #readStored(id: InvocationId): Promise<StoredJournal> {
+    const start = invocationKey(this.#prefix, id);
+    const end = prefixEnd(start);
+    const entries: JournalEntry[] = [];
+    const rows: number[] = [];
+    let isWhole = true;
+    for (let from = start; ; ) {
+      const page = await this.#reader.scan({ start: from, end }, { limit: PAGE_ROWS });
+      for (const { key, value } of page) {
+        const first = numberOfKey(key);
+        isWhole &&= first === entries.length;
+        noteRow(rows, first);
+        for (const entry of decode(journalChunkCodec, value).entries) entries.push(entry);
+      }
+      const last = page.at(-1);
+      if (last === undefined || page.length < PAGE_ROWS) break;
+      from = keyAfter(last.key);
+    }
+    if (entries.length > 0) return { entries, rows, isWhole };
+    const row = await this.#reader.get(invocationKey(this.#invocationPrefix, id));
+    return { entries: row === undefined ? [] : entriesIn(row), rows, isWhole };
+  }
+
+  #startEarlier(journal: Journal): EarlierEntries {
+    const earlier = { journal, entries: [], weight: ENTRY_WEIGHT };
+    this.#earlier.set(journal.name, earlier);
+    return earlier;
+  }
+
+  #keepEarlier(earlier: EarlierEntries, entries: readonly JournalEntry[]): void {
+    let weight = 0;
+    for (const entry of entries) {
+      earlier.entries.push(entry);
+      weight += ENTRY_WEIGHT + entry.body.length;
+    }
+    earlier.weight += weight;
+    this.#earlier.grow(weight);
+  }
+
+  // --- writing --------------------------------------------------------------------------------
+
+  /** A short journal that the next write has to contain as a whole: the caller writes it. */
+  takeShort(id: InvocationId): readonly JournalEntry[] | undefined {
+    const journal = this.#cache.get(id);
+    if (journal === undefined || !journal.isDirty || journal.writtenLength > 0) return undefined;
+    const { recent } = journal;
+    let bytes = 0;
+    for (const { body } of recent) bytes += body.length;
+    if (bytes > SHORT_BYTES_MAX || recent.length > CHUNK_ENTRIES_MAX) return undefined;
+    journal.writtenLength = recent.length;
+    journal.isInside = true;
+    return recent;
+  }
+
+  collect(batch: WriteBatch): void {
+    for (const [id, rows] of this.#deleted) {
+      const start = invocationKey(this.#prefix, id);
+      if (rows.length > REMOVED_ONE_BY_ONE_MAX) batch.deleteRange(start, prefixEnd(start));
+      else for (const first of rows) batch.delete(numberedKey(this.#prefix, id, first));
+    }
+    this.#deleting = this.#deleted;
+    this.#deleted = new Map();
+    for (const journal of this.#cache.collect()) this.#collectJournal(batch, journal);
+  }
+
+  #collectJournal(batch: WriteBatch, journal: Journal): void {
+    const { recent, recentFrom } = journal;
+    while (journal.writtenLength < lengthOf(journal)) {
+      const first = journal.writtenLength - recentFrom;
+      let end = first;
+      let bytes = 0;
+      while (end < recent.length && end - first < CHUNK_ENTRIES_MAX && bytes < CHUNK_BYTES_MAX) {
+        bytes += (recent[end] as JournalEntry).body.length;
+        end++;
+      }
+      const chunk = { entries: recent.slice(first, end) };
+      const key = numberedKey(this.#prefix, journal.name, journal.writtenLength);
+      batch.put(key, encodeShared(journalChunkCodec, chunk));
+      noteRow(journal.rows, journal.writtenLength);
+      journal.writtenLength = end + recentFrom;
+    }
+  }
+
+  flushed(): void {
+    this.#deleting = new Map();
+    for (const journal of this.#cache.flushed()) {
+      if (journal.isRemoved || journal.readCount > 0) continue;
+      if (journal.isReleased && !journal.isDirty) {
+        this.#cache.delete(journal.name);
+        this.#earlier.delete(journal.name);
+      } else this.#moveWritten(journal);
+    }
+  }
+
+  /** Written entries may leave memory before their journal does. */
+  #moveWritten(journal: Journal): void {
+    const { recent, recentFrom, writtenLength } = journal;
+    const written = recent.slice(0, writtenLength - recentFrom);
+    const earlier = recentFrom === 0 ? this.#startEarlier(journal) : this.#earlierOf(journal);
+    if (earlier !== undefined) this.#keepEarlier(earlier, written);
+    journal.recent = recent.slice(written.length);
+    journal.recentFrom = writtenLength;
+  }
+}
+
+interface StoredJournal {
+  readonly entries: readonly JournalEntry[];
+  readonly rows: readonly number[];
+  /** No row is missing between others. */
+  readonly isWhole: boolean;
+}
+
+function emptyJournal(id: InvocationId): Journal {
+  return {
+    ...NEWLY_HELD,
+    name: id,
+    weight: JOURNAL_WEIGHT,
+    notifications: NO_NOTIFICATIONS,
+    rows: [],
+    recent: [],
+    recentFrom: 0,
+    writtenLength: 0,
+    isInside: false,
+    isReleased: false,
+  };
+}
+
+function storedJournal(id: InvocationId, { entries, rows }: StoredJournal): Journal {
+  const { length } = entries;
+  const journal = {
+    ...emptyJournal(id),
+    rows: [...rows],
+    recentFrom: length,
+    writtenLength: length,
+    isInside: length > 0 && rows.length === 0,
+  };
+  for (const entry of entries) indexEntry(journal, entry);
+  journal.weight += journal.notifications.size * NOTIFICATION_WEIGHT;
+  return journal;
+}
+
+function lengthOf({ recent, recentFrom }: Journal): number {
+  return recentFrom + recent.length;
+}
+
+/** Indexes a notification; returns its key if it is the first of its id. */
+function indexEntry(journal: Journal, { type, body }: JournalEntry): NotificationKey | undefined {
+  if (!isNotificationType(type)) return undefined;
+  const { key, outcome } = readNotificationHead(body);
+  if (journal.notifications.has(key)) return undefined;
+  if (journal.notifications === NO_NOTIFICATIONS) journal.notifications = new Map();
+  journal.notifications.set(key, outcome);
+  return key;
+}
+
+/** Notes a row, unless there are so many that they are removed together. */
+function noteRow(rows: number[], first: number): void {
+  if (rows.length <= REMOVED_ONE_BY_ONE_MAX) rows.push(first);
+}
+
+/** Rows of a journal that is not in memory: any entry may be the first of one. */
+function possibleRows(length: number): readonly number[] {
+  const count = length <= POSSIBLE_ROWS_MAX ? length : REMOVED_ONE_BY_ONE_MAX + 1;
+  return Array.from({ length: count }, (_, index) => index);
+}
+
+export interface JournalTableOptions {
+  readonly reader: KeyValueReader;
+  readonly undo: UndoLog;
+  readonly assert: RowAssertion;
+  /** For what it takes to append to journals. */
+  readonly room: CacheRoom;
+  /** For entries that are written. */
+  readonly entriesRoom: CacheRoom;
+}

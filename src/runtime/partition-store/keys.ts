@@ -1,0 +1,280 @@
+/**
+ * Keys of all tables.
+ *
+ * Every key starts with the partition (2 bytes) and the table (1 byte). Rows of invocations and of
+ * keyed instances go on with the 8-byte partition key, so that a key range of a partition is a
+ * range of rows in each table.
+ */
+
+import { allocateShared } from "#base/shared-bytes";
+import { utf8Length, writeUtf8 } from "#base/utf8";
+import {
+  type InvocationId,
+  invocationIdFromBytes,
+  invocationIdToBytes,
+  keyedPartitionKey,
+  scopePartitionKey,
+} from "#core/model/index";
+
+/** Tables by number; numbers are never reused. */
+export const TABLES = {
+  facts: 1,
+  invocation: 2,
+  journal: 3,
+  event: 4,
+  invoked: 5,
+  instance: 6,
+  inbox: 7,
+  state: 8,
+  promise: 9,
+  timer: 10,
+  expiry: 11,
+  outbox: 12,
+  deduplication: 13,
+  slots: 14,
+  limitWaiter: 15,
+  request: 16,
+  sinkPage: 17,
+  schedule: 18,
+  rules: 19,
+  ends: 20,
+  auditEntry: 21,
+  auditSegment: 22,
+  auditSource: 23,
+  producer: 24,
+  change: 26,
+  changeHead: 27,
+} as const;
+
+/**
+ * Table of the one row that says whether the others can be used; below all others, and no part of
+ * the state.
+ */
+const MARKER_TABLE = 0;
+
+/** Bytes before the part of a key that names its row. */
+export const TABLE_PREFIX_BYTES = 3;
+const ID_BYTES = 24;
+
+/** Start of all keys of one table. */
+export function tablePrefix(partitionId: number, table: number): Uint8Array {
+  return Uint8Array.of(partitionId >>> 8, partitionId & 0xff, table);
+}
+
+/** Starts of the keys of all tables of a partition. */
+export function tablePrefixes(
+  partitionId: number,
+): Readonly<Record<keyof typeof TABLES, Uint8Array>> {
+  const tables = Object.entries(TABLES);
+  const prefixes = tables.map(([name, table]) => [name, tablePrefix(partitionId, table)]);
+  return Object.fromEntries(prefixes) as Record<keyof typeof TABLES, Uint8Array>;
+}
+
+/** Partition in any key. */
+export function partitionOfKey(key: Uint8Array): number {
+  return (key[0] as number) * 256 + (key[1] as number);
+}
+
+export function markerKey(partitionId: number): Uint8Array {
+  return tablePrefix(partitionId, MARKER_TABLE);
+}
+
+/** Key of the note of a write, behind the marker of the partition: by its place in the log. */
+export function noteKey(partitionId: number, index: number): Uint8Array {
+  return sequenceKey(markerKey(partitionId), index);
+}
+
+/** Place in the log in a key made by `noteKey`. */
+export const sequenceOfNote = timeOfKey;
+
+/** Keys of all notes of a partition, without its marker. */
+export function noteRange(partitionId: number): {
+  readonly start: Uint8Array;
+  readonly end: Uint8Array;
+} {
+  return { start: noteKey(partitionId, 0), end: scopesKey(partitionId) };
+}
+
+/** Key of the row with all scopes of a partition; places in a log never begin like this. */
+export function scopesKey(partitionId: number): Uint8Array {
+  return concat(markerKey(partitionId), Uint8Array.of(1));
+}
+
+/** Keys of all rows of a partition, without its marker. */
+export function partitionRange(partitionId: number): {
+  readonly start: Uint8Array;
+  readonly end: Uint8Array;
+} {
+  const start = tablePrefix(partitionId, MARKER_TABLE + 1);
+  return { start, end: prefixEnd(start.subarray(0, 2)) };
+}
+
+/** First key after all keys that start with the prefix. */
+export function prefixEnd(prefix: Uint8Array): Uint8Array {
+  const end = prefix.slice();
+  for (let i = end.length - 1; i >= 0; i--) {
+    if ((end[i] as number) < 0xff) {
+      end[i] = (end[i] as number) + 1;
+      return end.subarray(0, i + 1);
+    }
+  }
+  return new Uint8Array(0);
+}
+
+/** The key that follows a key directly. */
+export function keyAfter(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
+}
+
+/** Concatenates; the result is fresh. */
+export function concat(...parts: readonly Uint8Array[]): Uint8Array {
+  let length = 0;
+  for (const part of parts) length += part.length;
+  const result = allocateShared(length);
+  let at = 0;
+  for (const part of parts) {
+    result.set(part, at);
+    at += part.length;
+  }
+  return result;
+}
+
+export function invocationKey(prefix: Uint8Array, id: InvocationId): Uint8Array {
+  const key = allocateShared(TABLE_PREFIX_BYTES + ID_BYTES);
+  key.set(prefix);
+  key.set(invocationIdToBytes(id), TABLE_PREFIX_BYTES);
+  return key;
+}
+
+/** Invocation id in a key made by `invocationKey` or `numberedKey`. */
+export function invocationIdOfKey(key: Uint8Array, offset = TABLE_PREFIX_BYTES): InvocationId {
+  return invocationIdFromBytes(key.subarray(offset, offset + ID_BYTES));
+}
+
+/** Key of the n-th row under an invocation: journal chunks and events. */
+export function numberedKey(prefix: Uint8Array, id: InvocationId, number: number): Uint8Array {
+  const key = allocateShared(TABLE_PREFIX_BYTES + ID_BYTES + 4);
+  key.set(prefix);
+  key.set(invocationIdToBytes(id), TABLE_PREFIX_BYTES);
+  writeUint32(key, TABLE_PREFIX_BYTES + ID_BYTES, number);
+  return key;
+}
+
+/** Number in a key made by `numberedKey`. */
+export function numberOfKey(key: Uint8Array): number {
+  return readUint32(key, TABLE_PREFIX_BYTES + ID_BYTES);
+}
+
+/** Key of a row that sorts by time (8 bytes) and is named by the rest. */
+function timedKey(prefix: Uint8Array, timeMs: number, rest: Uint8Array): Uint8Array {
+  const key = allocateShared(TABLE_PREFIX_BYTES + 8 + rest.length);
+  key.set(prefix);
+  writeUint64(key, TABLE_PREFIX_BYTES, timeMs);
+  key.set(rest, TABLE_PREFIX_BYTES + 8);
+  return key;
+}
+
+/** Time in a key made by `timedKey`, or number in one made by `sequenceKey`. */
+export function timeOfKey(key: Uint8Array): number {
+  return readUint64(key, TABLE_PREFIX_BYTES);
+}
+
+export function sequenceKey(prefix: Uint8Array, sequence: number): Uint8Array {
+  return timedKey(prefix, sequence, allocateShared(0));
+}
+
+/** Scope, service and key of an instance, as `instanceOf` of the model joined them. */
+export function splitInstance(instance: string): {
+  readonly scope: string | undefined;
+  readonly service: string;
+  readonly key: string;
+} {
+  const first = instance.indexOf("/");
+  const second = instance.indexOf("/", first + 1);
+  const scope = instance.slice(0, first);
+  return {
+    scope: scope === "" ? undefined : scope,
+    service: instance.slice(first + 1, second),
+    key: instance.slice(second + 1),
+  };
+}
+
+export function instancePartitionKey(instance: string): bigint {
+  const { scope, key } = splitInstance(instance);
+  return scope === undefined ? keyedPartitionKey(key) : scopePartitionKey(scope);
+}
+
+/** Start of all keys of one instance in a table: partition key, length, name. */
+export function instancePrefix(prefix: Uint8Array, instance: string): Uint8Array {
+  const length = utf8Length(instance);
+  const key = allocateShared(TABLE_PREFIX_BYTES + 8 + 4 + length);
+  key.set(prefix);
+  const partitionKey = instancePartitionKey(instance);
+  writeUint32(key, TABLE_PREFIX_BYTES, Number(partitionKey >> 32n));
+  writeUint32(key, TABLE_PREFIX_BYTES + 4, Number(partitionKey & 0xffff_ffffn));
+  writeUint32(key, TABLE_PREFIX_BYTES + 8, length);
+  writeUtf8(instance, key, TABLE_PREFIX_BYTES + 12);
+  return key;
+}
+
+/** A mark of the byte order at the start of a name belongs to the name. */
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+
+/** Instance in a key that starts with `instancePrefix`, and what follows it. */
+export function readInstanceKey(key: Uint8Array): {
+  readonly instance: string;
+  readonly rest: Uint8Array;
+} {
+  const start = TABLE_PREFIX_BYTES + 12;
+  const end = start + readUint32(key, TABLE_PREFIX_BYTES + 8);
+  return { instance: decoder.decode(key.subarray(start, end)), rest: key.subarray(end) };
+}
+
+/** UTF-8 form of a text, for the end of a key. */
+export function textKey(text: string): Uint8Array {
+  const bytes = allocateShared(utf8Length(text));
+  writeUtf8(text, bytes, 0);
+  return bytes;
+}
+
+export function readTextKey(bytes: Uint8Array): string {
+  return decoder.decode(bytes);
+}
+
+/** Big-endian form of a safe integer. */
+export function uint64Key(value: number): Uint8Array {
+  const bytes = allocateShared(8);
+  writeUint64(bytes, 0, value);
+  return bytes;
+}
+
+/** Reads a big-endian safe integer. */
+export function readUint64(bytes: Uint8Array, at: number): number {
+  return readUint32(bytes, at) * 2 ** 32 + readUint32(bytes, at + 4);
+}
+
+/** Writes a big-endian safe integer. */
+export function writeUint64(bytes: Uint8Array, at: number, value: number): void {
+  writeUint32(bytes, at, Math.floor(value / 2 ** 32));
+  writeUint32(bytes, at + 4, value >>> 0);
+}
+
+/** Writes a big-endian number below 2^32. */
+export function writeUint32(bytes: Uint8Array, at: number, value: number): void {
+  bytes[at] = value >>> 24;
+  bytes[at + 1] = (value >>> 16) & 0xff;
+  bytes[at + 2] = (value >>> 8) & 0xff;
+  bytes[at + 3] = value & 0xff;
+}
+
+/** Reads a big-endian number below 2^32. */
+export function readUint32(bytes: Uint8Array, at: number): number {
+  return (
+    (bytes[at] as number) * 2 ** 24 +
+    (((bytes[at + 1] as number) << 16) |
+      ((bytes[at + 2] as number) << 8) |
+      (bytes[at + 3] as number))
+  );
+}

@@ -1,0 +1,388 @@
+/** Reads of whole tables, for leaders that take over and for introspection. Flush first. */
+import { decode } from "#base/wire-codec";
+import {
+  type InvocationId,
+  type InvocationStatus,
+  invocationIdFromBytes,
+  invocationIdToBytes,
+  type JournalEntry,
+  type ResponseSink,
+  type ScheduleStatus,
+  sealedKindOf,
+} from "#core/model/index";
+import { auditSegmentCodec } from "#core/records/audit-codec";
+import {
+  inboxItemCodec,
+  journalChunkCodec,
+  outboxMessageCodec,
+  promiseCodec,
+  sinkPageCodec,
+  statusCodec,
+  storedEventCodec,
+} from "#core/records/row-codec";
+import { scheduleCodec } from "#core/records/schedule-codec";
+import type {
+  AuditSegment,
+  DeliveredMessage,
+  Expiry,
+  InboxItem,
+  PromiseStatus,
+  StoredEvent,
+  Timer,
+} from "#core/state-machine/index";
+import { type KeyValueReader, type KeyValueRow, SCAN_LIMIT_MAX, type ScanOptions } from "#engine";
+import { type NotedState, readChangedIds, readNotedState } from "./change-notes.ts";
+import { readJournals, statusIn } from "./ended-rows.ts";
+import { readFacts } from "./facts.ts";
+import { decodeInstance } from "./formats.ts";
+import { entriesOfRun, readStoredRuns, runOf, type StoredRun } from "./journal-runs.ts";
+import {
+  concat,
+  instancePrefix,
+  invocationIdOfKey,
+  invocationKey,
+  keyAfter,
+  prefixEnd,
+  readInstanceKey,
+  readTextKey,
+  readUint64,
+  sequenceKey,
+  TABLE_PREFIX_BYTES,
+  TABLES,
+  tablePrefix,
+  timeOfKey,
+} from "./keys.ts";
+import { readRange } from "./large-rows.ts";
+import { readFirstEntries, readPayloads, type StoredPayloads } from "./payload-rows.ts";
+import { readTimerKey, timerKey } from "./timer-keys.ts";
+
+/** The status of an invocation as bytes. */
+export interface StoredInvocation {
+  readonly id: Uint8Array;
+  readonly status: Uint8Array;
+  /** The status, and behind it the journal of a short invocation that has ended. */
+  readonly row: Uint8Array;
+}
+
+/** Large messages may follow many small ones. */
+const OUTBOX_ROWS_MAX = 64;
+/** Entries that are decrypted at a time. */
+const OPENED_ENTRIES = 2_000;
+/** Rows of a journal that are read at a time from its end. */
+const LATEST_CHUNKS = 4;
+/** For tables with contents of users, whose rows may have megabytes. */
+const UNEVEN = { bytesMax: 4 * 1024 * 1024 };
+
+/** A row of a table that is named by a keyed instance. */
+export interface InstanceRow<V> {
+  readonly instance: string;
+  readonly value: V;
+}
+
+/** Turns stored contents of users into those that can be read. */
+export interface ContentReader {
+  /** Without a successful result, which no list shows. */
+  listed(status: InvocationStatus): InvocationStatus;
+  status(status: InvocationStatus): InvocationStatus;
+  entry(entry: JournalEntry): JournalEntry;
+  event(event: StoredEvent): StoredEvent;
+  promise(promise: PromiseStatus): PromiseStatus;
+  schedule(status: ScheduleStatus): ScheduleStatus;
+  value(value: Uint8Array): Uint8Array;
+}
+
+/** Tables of one partition, read from the engine or a snapshot of it. */
+export class PartitionTables {
+  readonly #reader: KeyValueReader;
+  readonly #partitionId: number;
+  readonly #contents: ContentReader | undefined;
+
+  /** @param contents opens them, if they are sealed; messages of the outbox stay as they are */
+  constructor(reader: KeyValueReader, partitionId: number, contents?: ContentReader) {
+    this.#reader = reader;
+    this.#partitionId = partitionId;
+    this.#contents = contents;
+  }
+
+  /** Invocations that were in the hands of the invoker. */
+  async *invoked(): AsyncIterable<InvocationId> {
+    for await (const row of this.#rows(TABLES.invoked)) yield invocationIdOfKey(row.key);
+  }
+
+  async invocation(id: InvocationId): Promise<InvocationStatus | undefined> {
+    const prefix = tablePrefix(this.#partitionId, TABLES.invocation);
+    const row = await this.#reader.get(invocationKey(prefix, id));
+    return row === undefined ? undefined : this.#status(decode(statusCodec, row));
+  }
+
+  #status(status: InvocationStatus): InvocationStatus {
+    return this.#contents?.listed(status) ?? status;
+  }
+
+  async *invocations(): AsyncIterable<readonly [InvocationId, InvocationStatus]> {
+    for await (const row of this.#rows(TABLES.invocation)) {
+      yield [invocationIdOfKey(row.key), this.#status(decode(statusCodec, row.value))];
+    }
+  }
+
+  /** Place in the log of what is read. */
+  async appliedIndex(): Promise<number> {
+    const facts = await this.#reader.get(tablePrefix(this.#partitionId, TABLES.facts));
+    return facts === undefined ? 0 : readFacts(facts, this.#partitionId).appliedIndex;
+  }
+
+  /** The state that a copy has which has everything; undefined if no notes are taken. */
+  async notedState(): Promise<NotedState | undefined> {
+    return readNotedState(this.#reader, this.#partitionId, await this.appliedIndex());
+  }
+
+  /** Ids of the invocations that were written since; undefined if not all of them were noted. */
+  async changedSince(since: NotedState): Promise<readonly Uint8Array[] | undefined> {
+    const appliedIndex = await this.appliedIndex();
+    return readChangedIds(this.#reader, this.#partitionId, { since, appliedIndex });
+  }
+
+  /** As `storedInvocations`, of some; without those that there are not. */
+  async someInvocations(ids: readonly Uint8Array[]): Promise<readonly StoredInvocation[]> {
+    const prefix = tablePrefix(this.#partitionId, TABLES.invocation);
+    const rows = await this.#reader.getMany(ids.map((id) => concat(prefix, id)));
+    return ids.flatMap((id, i) => {
+      const row = rows[i];
+      return row === undefined ? [] : [{ id, status: statusIn(row), row }];
+    });
+  }
+
+  /** The first entries, as they are stored, of journals that have rows of their own. */
+  firstEntries(ids: readonly Uint8Array[]): ReturnType<typeof readFirstEntries> {
+    return readFirstEntries(this.#reader, this.#partitionId, ids);
+  }
+
+  /** Some invocations with their inputs and results, which can be read. */
+  async *payloads(ids: readonly Uint8Array[]): AsyncIterable<StoredPayloads> {
+    const contents = this.#contents;
+    for await (const row of readPayloads(this.#reader, this.#partitionId, ids)) {
+      const { id, status, input } = row;
+      yield contents === undefined
+        ? row
+        : { id, status: contents.status(status), input: input && contents.entry(input) };
+    }
+  }
+
+  /**
+   * Statuses of all invocations, or those behind another, as they are stored, with the 24 bytes of
+   * their ids.
+   */
+  async *storedInvocations(after?: Uint8Array): AsyncIterable<StoredInvocation> {
+    const prefix = tablePrefix(this.#partitionId, TABLES.invocation);
+    const start = after === undefined ? prefix : keyAfter(concat(prefix, after));
+    for await (const { key, value } of this.#largeRows(start, prefixEnd(prefix))) {
+      yield { id: key.subarray(TABLE_PREFIX_BYTES), status: statusIn(value), row: value };
+    }
+  }
+
+  async *#largeRows(
+    start: Uint8Array,
+    end: Uint8Array,
+    rowsMax = SCAN_LIMIT_MAX,
+  ): AsyncIterable<KeyValueRow> {
+    for await (const rows of readRange(this.#reader, { start, end }, { rowsMax })) yield* rows;
+  }
+
+  /** As `journal`, for those who read much: pages of encoded entries. Journals are in no order. */
+  async *journalRuns(id?: InvocationId): AsyncIterable<readonly StoredRun[]> {
+    const contents = this.#contents;
+    for await (const runs of readStoredRuns(this.#reader, this.#partitionId, id)) {
+      if (contents === undefined) yield runs;
+      else yield* openedRuns(runs, contents);
+    }
+  }
+
+  /** Entries with their index, of one invocation or of all. */
+  async *journal(id?: InvocationId): AsyncIterable<readonly [InvocationId, number, JournalEntry]> {
+    const only = id === undefined ? undefined : invocationIdToBytes(id);
+    for await (const run of readJournals(this.#reader, this.#partitionId, only)) {
+      const rowId = invocationIdFromBytes(run.id);
+      for (const [offset, entry] of run.entries.entries()) {
+        yield [rowId, run.first + offset, this.#contents?.entry(entry) ?? entry];
+      }
+    }
+  }
+
+  /**
+   * Journal of an invocation that has not ended, with these 24 bytes as its id; the newest entry
+   * first.
+   */
+  async *latestEntries(id: Uint8Array): AsyncIterable<JournalEntry> {
+    const start = concat(tablePrefix(this.#partitionId, TABLES.journal), id);
+    for (let end = prefixEnd(start); ; ) {
+      const options = { reverse: true, limit: LATEST_CHUNKS };
+      const rows = await this.#reader.scan({ start, end }, options);
+      for (const { value } of rows) yield* decode(journalChunkCodec, value).entries.toReversed();
+      const last = rows.at(-1);
+      if (last === undefined || rows.length < LATEST_CHUNKS) return;
+      end = last.key;
+    }
+  }
+
+  async *events(id?: InvocationId): AsyncIterable<readonly [InvocationId, StoredEvent]> {
+    for await (const row of this.#rows(TABLES.event, id)) {
+      const event = decode(storedEventCodec, row.value);
+      yield [invocationIdOfKey(row.key), this.#contents?.event(event) ?? event];
+    }
+  }
+
+  /** Names of keyed instances that have rows, or a holder: all of them, or those behind another. */
+  async *instances(after?: string): AsyncIterable<string> {
+    const prefix = tablePrefix(this.#partitionId, TABLES.instance);
+    const start = after === undefined ? prefix : keyAfter(instancePrefix(prefix, after));
+    const rows = this.#reader.iterate({ start, end: prefixEnd(prefix) });
+    for await (const row of rows) yield readInstanceKey(row.key).instance;
+  }
+
+  /** Of one instance or of all, as the tables below. */
+  async *locks(only?: string): AsyncIterable<InstanceRow<InvocationId>> {
+    for await (const row of this.#instanceRows(TABLES.instance, only)) {
+      const { owner } = decodeInstance(row.value);
+      if (owner !== undefined) yield { instance: readInstanceKey(row.key).instance, value: owner };
+    }
+  }
+
+  async *inbox(
+    only?: string,
+  ): AsyncIterable<InstanceRow<InboxItem> & { readonly sequence: number }> {
+    for await (const row of this.#instanceRows(TABLES.inbox, only)) {
+      const { instance, rest } = readInstanceKey(row.key);
+      yield { instance, sequence: readUint64(rest, 0), value: decode(inboxItemCodec, row.value) };
+    }
+  }
+
+  async *state(only?: string): AsyncIterable<InstanceRow<Uint8Array> & { readonly key: string }> {
+    for await (const row of this.#instanceRows(TABLES.state, only, UNEVEN)) {
+      const { instance, rest } = readInstanceKey(row.key);
+      const value = this.#contents?.value(row.value) ?? row.value;
+      yield { instance, key: readTextKey(rest), value };
+    }
+  }
+
+  /** Keyed instances with state that is not sealed: all of them, or those behind another. */
+  async *plainInstances(after?: string): AsyncIterable<string> {
+    const prefix = tablePrefix(this.#partitionId, TABLES.state);
+    const end = prefixEnd(prefix);
+    const start = after === undefined ? prefix : prefixEnd(instancePrefix(prefix, after));
+    let last: string | undefined;
+    for await (const { key, value } of this.#largeRows(start, end)) {
+      // A value from before the keys may have the mark, too; the reader returns it as it is.
+      const isSealed = sealedKindOf(value) !== undefined && this.#contents?.value(value) !== value;
+      if (value.length === 0 || isSealed) continue;
+      const { instance } = readInstanceKey(key);
+      if (instance !== last) yield instance;
+      last = instance;
+    }
+  }
+
+  async *promises(
+    only?: string,
+  ): AsyncIterable<InstanceRow<PromiseStatus> & { readonly key: string }> {
+    for await (const row of this.#instanceRows(TABLES.promise, only, UNEVEN)) {
+      const { instance, rest } = readInstanceKey(row.key);
+      const promise = decode(promiseCodec, row.value);
+      const value = this.#contents?.promise(promise) ?? promise;
+      yield { instance, key: readTextKey(rest), value };
+    }
+  }
+
+  /** Messages to other partitions, from a number on. */
+  async *outbox(from = 0): AsyncIterable<DeliveredMessage> {
+    const prefix = tablePrefix(this.#partitionId, TABLES.outbox);
+    const start = sequenceKey(prefix, from);
+    for await (const row of this.#largeRows(start, prefixEnd(prefix), OUTBOX_ROWS_MAX)) {
+      yield { sequence: timeOfKey(row.key), message: decode(outboxMessageCodec, row.value) };
+    }
+  }
+
+  /** Those who wait for results, as far as they do not fit into the row of an invocation. */
+  async *sinkPages(): AsyncIterable<readonly ResponseSink[]> {
+    for await (const row of this.#rows(TABLES.sinkPage))
+      yield decode(sinkPageCodec, row.value).sinks;
+  }
+
+  async schedule(id: InvocationId): Promise<ScheduleStatus | undefined> {
+    const prefix = tablePrefix(this.#partitionId, TABLES.schedule);
+    const row = await this.#reader.get(invocationKey(prefix, id));
+    return row === undefined ? undefined : this.#schedule(decode(scheduleCodec, row));
+  }
+
+  #schedule(status: ScheduleStatus): ScheduleStatus {
+    return this.#contents?.schedule(status) ?? status;
+  }
+
+  /** All of them, or those behind another. */
+  async *schedules(after?: InvocationId): AsyncIterable<ScheduleStatus> {
+    const prefix = tablePrefix(this.#partitionId, TABLES.schedule);
+    const start = after === undefined ? prefix : keyAfter(invocationKey(prefix, after));
+    const rows = this.#reader.iterate({ start, end: prefixEnd(prefix) }, UNEVEN);
+    for await (const row of rows) yield this.#schedule(decode(scheduleCodec, row.value));
+  }
+
+  /** Lines of the audit log behind an entry. */
+  async *audit(after = 0): AsyncIterable<string> {
+    const prefix = tablePrefix(this.#partitionId, TABLES.auditEntry);
+    const range = { start: sequenceKey(prefix, after + 1), end: prefixEnd(prefix) };
+    for await (const { value } of this.#reader.iterate(range)) yield readTextKey(value);
+  }
+
+  /** In order; see `AuditSegment`. */
+  async auditSegments(): Promise<readonly AuditSegment[]> {
+    const segments: AuditSegment[] = [];
+    for await (const { value } of this.#rows(TABLES.auditSegment)) {
+      segments.push(decode(auditSegmentCodec, value));
+    }
+    return segments;
+  }
+
+  /** The first timers after another, at most `limit`, in order of time. */
+  async timers(after: Timer | undefined, limit: number): Promise<readonly Timer[]> {
+    const prefix = tablePrefix(this.#partitionId, TABLES.timer);
+    const start = after === undefined ? prefix : keyAfter(timerKey(prefix, after));
+    const rows = await this.#reader.scan({ start, end: prefixEnd(prefix) }, { limit });
+    return rows.map(({ key }) => readTimerKey(key));
+  }
+
+  /** Expiries up to a time and behind another one, at most `limit`, in order of time. */
+  async expiries(
+    { after, upToMs }: { readonly after?: Expiry | undefined; readonly upToMs: number },
+    limit: number,
+  ): Promise<readonly Expiry[]> {
+    const prefix = tablePrefix(this.#partitionId, TABLES.expiry);
+    const start = after === undefined ? prefix : keyAfter(timerKey(prefix, after));
+    const range = { start, end: sequenceKey(prefix, upToMs + 1) };
+    const rows = await this.#reader.scan(range, { limit });
+    return rows.map(({ key }) => readTimerKey(key));
+  }
+
+  #instanceRows(table: number, instance: string | undefined, options?: ScanOptions) {
+    const prefix = tablePrefix(this.#partitionId, table);
+    const start = instance === undefined ? prefix : instancePrefix(prefix, instance);
+    return this.#reader.iterate({ start, end: prefixEnd(start) }, options);
+  }
+
+  #rows(table: number, id?: InvocationId) {
+    const prefix = tablePrefix(this.#partitionId, table);
+    const start = id === undefined ? prefix : invocationKey(prefix, id);
+    return this.#reader.iterate({ start, end: prefixEnd(start) });
+  }
+}
+
+function* openedRuns(runs: readonly StoredRun[], contents: ContentReader): Iterable<StoredRun[]> {
+  let page: StoredRun[] = [];
+  let count = 0;
+  for (const run of runs) {
+    const entries = entriesOfRun(run).map((entry) => contents.entry(entry));
+    page.push(runOf(run.id, run.first, entries));
+    count += run.count;
+    if (count < OPENED_ENTRIES) continue;
+    yield page;
+    [page, count] = [[], 0];
+  }
+  yield page;
+}

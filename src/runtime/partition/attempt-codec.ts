@@ -1,0 +1,17 @@
+import { bool, type Codec, field, message, optional, string, uint, word } from "#base/wire-codec";
+import { attemptFailureCodec, deploymentIdCodec, futureCodec } from "#core/records/model-codec";
+import type { InvokerStatus } from "#runtime/invoker/index";
+
+/** What an invoker knows, on its way to another node or thread. */
+export const attemptStatusCodec: Codec<InvokerStatus> = message<InvokerStatus>({
+  phase: field(1, word("running", "backing-off", "ready")),
+  retryCount: field(2, uint),
+  lastStartAtMs: optional(3, uint),
+  nextRetryAtMs: optional(4, uint),
+  lastAttemptDeploymentId: optional(5, deploymentIdCodec),
+  lastAttemptServer: optional(6, string),
+  lastFailure: optional(7, attemptFailureCodec),
+  lastAwaitingOn: optional(8, futureCodec),
+  isFailing: optional(9, bool),
+  failingSinceMs: optional(10, uint),
+});

@@ -1,0 +1,25 @@
+/** Records of a log as blocks: index, term, length and bytes of one after the other. */
+import { ByteReader, WireFormatError } from "#base/byte-reader";
+import type { ByteWriter } from "#base/byte-writer";
+import type { CommittedEntry } from "#cluster";
+import { BLOCKS, type Block } from "#runtime/partition-store/index";
+
+export function writeEntries(writer: ByteWriter, entries: readonly CommittedEntry[]): void {
+  for (const { index, term, data } of entries) {
+    writer.writeVarint(index);
+    writer.writeVarint(term);
+    writer.writeBytes(data);
+  }
+}
+
+/** @throws WireFormatError */
+export function readEntries({ kind, body }: Block): CommittedEntry[] {
+  if (kind !== BLOCKS.records) throw new WireFormatError("A block of records is of another kind");
+  const reader = new ByteReader(body);
+  const entries: CommittedEntry[] = [];
+  while (reader.position < body.length) {
+    const [index, term] = [reader.readVarint(), reader.readVarint()];
+    entries.push({ index, term, data: reader.readBytes() });
+  }
+  return entries;
+}

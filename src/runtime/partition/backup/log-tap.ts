@@ -1,0 +1,50 @@
+import { ByteWriter } from "#base/byte-writer";
+import type { CommittedEntry } from "#cluster";
+import { BLOCKS, blockOf } from "#runtime/partition-store/index";
+import { writeEntries } from "./log-blocks.ts";
+
+/** Bytes that wait for the archive; beyond them, it reads the log. */
+const BYTES_MAX = 4 * 1024 * 1024;
+
+/**
+ * Keeps the newest records of a leader for the archive. Copying them on their way costs far less
+ * than reading them back from the log, where the records of all partitions lie between each other.
+ */
+export class LogTap {
+  readonly #writer = new ByteWriter();
+  /** Index of each record, and where it ends. */
+  #indexes: number[] = [];
+  #ends: number[] = [];
+  /** It has all records behind this index. */
+  #after: number | undefined;
+
+  get after(): number | undefined {
+    return this.#after;
+  }
+
+  push(entries: readonly CommittedEntry[]): void {
+    for (const entry of entries) {
+      this.#after ??= entry.index - 1;
+      if (this.#writer.length + entry.data.length > BYTES_MAX) {
+        this.#writer.cutTo(0);
+        [this.#indexes, this.#ends, this.#after] = [[], [], entry.index];
+        continue;
+      }
+      writeEntries(this.#writer, [entry]);
+      this.#indexes.push(entry.index);
+      this.#ends.push(this.#writer.length);
+    }
+  }
+
+  /** Removes the records up to an index, and returns them as a block. */
+  take(upTo: number): Uint8Array {
+    const count = this.#indexes.findLastIndex((index) => index <= upTo) + 1;
+    const end = this.#ends[count - 1] ?? 0;
+    const all = this.#writer.finish();
+    this.#writer.writeRaw(all.subarray(end));
+    this.#indexes = this.#indexes.slice(count);
+    this.#ends = this.#ends.slice(count).map((each) => each - end);
+    this.#after = upTo;
+    return blockOf(BLOCKS.records, all.subarray(0, end));
+  }
+}

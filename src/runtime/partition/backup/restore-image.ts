@@ -1,0 +1,124 @@
+/** Images that are brought forward by records: what a partition is restored from in a backup. */
+import { ByteReader } from "#base/byte-reader";
+import { ByteWriter } from "#base/byte-writer";
+import type { CommittedEntry } from "#cluster";
+import { decodeRecord } from "#core/records/command-codec";
+import { NEWEST_FORMAT } from "#core/records/formats";
+import { apply, type LogRecord, type RecordPosition } from "#core/state-machine/index";
+import {
+  BLOCKS,
+  type Block,
+  blockOf,
+  cacheRooms,
+  PartitionStore,
+  type PartitionStoreOptions,
+  readBlocks,
+  restorePartition,
+  StoreFlusher,
+} from "#runtime/partition-store/index";
+import { loadNamedRows } from "../named-rows.ts";
+import { readAhead } from "../read-ahead.ts";
+import { readEntries } from "./log-blocks.ts";
+
+type Target = Pick<PartitionStoreOptions, "engine" | "partitionId" | "isLocal">;
+
+/** Records whose rows are loaded together. */
+const BATCH_RECORDS = 256;
+/** Bytes of records after which the tables are written. */
+const FLUSH_BYTES = 2 * 1024 * 1024;
+
+/** What comes before the image of an index, if blocks of records follow that image. */
+export function baseBlock(index: number): Uint8Array {
+  const writer = new ByteWriter();
+  writer.writeVarint(index);
+  return blockOf(BLOCKS.base, writer.finish());
+}
+
+/**
+ * Replaces the tables of a partition by the state at an index, durably. The chunks are an image of
+ * that index, or `baseBlock`, an earlier image and records. Those may overlap, and go on further.
+ *
+ * @throws WireFormatError when they are damaged
+ */
+export async function restoreImage(
+  target: Target,
+  { chunks, index }: { readonly chunks: AsyncIterable<Uint8Array>; readonly index: number },
+): Promise<void> {
+  const { engine, partitionId } = target;
+  const blocks = readBlocks(chunks);
+  try {
+    const first: Block | undefined = (await blocks.next()).value;
+    const hasRecords = first?.kind === BLOCKS.base;
+    const image = async function* () {
+      if (first !== undefined && !hasRecords) yield first;
+      for (let next = await blocks.next(); !next.done; next = await blocks.next()) {
+        yield next.value;
+        if (hasRecords && next.value.kind === BLOCKS.end) return;
+      }
+    };
+    const imageIndex = hasRecords ? new ByteReader(first.body).readVarint() : index;
+    await restorePartition(engine, partitionId, { blocks: image(), index: imageIndex });
+    if (hasRecords) await replay(target, blocks, index);
+  } finally {
+    await blocks.return(undefined);
+  }
+}
+
+async function replay(target: Target, blocks: AsyncIterable<Block>, upTo: number): Promise<void> {
+  const options = { ...target, rooms: cacheRooms(), format: () => NEWEST_FORMAT };
+  const store = await PartitionStore.open(options);
+  const flusher = new StoreFlusher(target.engine);
+  flusher.add(store);
+  let bytes = 0;
+  for await (const block of blocks) {
+    const isNext = ({ index }: CommittedEntry) => index > store.appliedIndex && index <= upTo;
+    const entries = readEntries(block).filter(isNext);
+    for (let from = 0; from < entries.length; from += BATCH_RECORDS) {
+      await applyAll(store, entries.slice(from, from + BATCH_RECORDS));
+    }
+    bytes += block.body.length;
+    if (bytes < FLUSH_BYTES) continue;
+    await flusher.flush();
+    bytes = 0;
+  }
+  store.advance(upTo);
+  await flusher.flush();
+  await target.engine.flush();
+}
+
+/** Effects are dropped: the first leader derives them from the tables. */
+async function applyAll(store: PartitionStore, entries: readonly CommittedEntry[]): Promise<void> {
+  const records = entries.map((entry) => ({ ...entry, record: decodeRecord(entry.data) }));
+  await loadNamedRows(records, store);
+  const commands = records.map(({ record }) => record.command);
+  await readAhead(commands, store);
+  for (const { index, term, record } of records) {
+    store.begin(index);
+    await applyRecord(store, record, { position: { logIndex: index, epoch: term }, index });
+  }
+}
+
+/**
+ * Applies a record outside of a replica, and loads the rows that it needs.
+ *
+ * @param index what the store has applied afterwards
+ */
+export async function applyRecord(
+  store: PartitionStore,
+  record: LogRecord,
+  { position, index }: { readonly position: RecordPosition; readonly index: number },
+): Promise<void> {
+  for (;;) {
+    try {
+      apply(store, record, { position, effects: [] });
+      break;
+    } catch (error) {
+      store.rollBackRecord();
+      const missing = store.missingOf(error);
+      if (missing === undefined) throw error;
+      await missing.load();
+    }
+  }
+  store.commitRecord(index);
+  store.appendedTypes.length = 0;
+}

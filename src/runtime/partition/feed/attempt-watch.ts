@@ -1,0 +1,80 @@
+import type { InvocationId } from "#core/model/index";
+import type { InvokerStatus, KnownAttempt } from "#runtime/invoker/index";
+
+/** What the invoker knows of an invocation; no status if it has let go of it. */
+export interface AttemptChange {
+  readonly invocationId: InvocationId;
+  readonly partitionId: number;
+  readonly status: InvokerStatus | undefined;
+}
+
+/** A source of known attempts. */
+export interface AttemptSource {
+  attempts(): readonly KnownAttempt[];
+}
+
+/** Attempts that are looked at before the event loop serves others. */
+const ATTEMPTS_AT_ONCE = 500;
+
+/** Finds the attempts that have changed since it looked last. */
+export class AttemptWatch {
+  readonly #source: AttemptSource;
+  #known = new Map<InvocationId, AttemptChange>();
+  #forgotten = new Set<InvocationId>();
+
+  constructor(source: AttemptSource) {
+    this.#source = source;
+  }
+
+  /** The next look finds this attempt, if there is one, whether it has changed or not. */
+  forget(id: InvocationId): void {
+    this.#forgotten.add(id);
+  }
+
+  /** As `forget`, for all attempts of a partition. */
+  forgetAll(partitionId: number): void {
+    for (const [id, attempt] of this.#known) {
+      if (attempt.partitionId === partitionId) this.#forgotten.add(id);
+    }
+  }
+
+  /** In pages, between which the event loop does other work. */
+  async *changes(): AsyncGenerator<readonly AttemptChange[]> {
+    const known = this.#known;
+    const forgotten = this.#forgotten;
+    this.#known = new Map();
+    this.#forgotten = new Set();
+    const attempts = this.#source.attempts();
+    for (let start = 0; start < attempts.length; start += ATTEMPTS_AT_ONCE) {
+      const page = attempts.slice(start, start + ATTEMPTS_AT_ONCE).map(withStatus);
+      for (const attempt of page) this.#known.set(attempt.invocationId, attempt);
+      yield page.filter(({ invocationId: id, status }) => {
+        const before = known.get(id);
+        known.delete(id);
+        return before === undefined || forgotten.has(id) || !isSame(before.status, status);
+      });
+      await new Promise<void>((resolve) => setImmediate(resolve));
+    }
+    // If one still counts as invoked, no node runs it any more.
+    yield [...known.values()].map((attempt) => ({ ...attempt, status: undefined }));
+  }
+}
+
+function withStatus(attempt: KnownAttempt): AttemptChange {
+  const { invocationId, partitionId } = attempt;
+  return { invocationId, partitionId, status: attempt.status() };
+}
+
+function isSame(left: InvokerStatus | undefined, right: InvokerStatus | undefined): boolean {
+  return (
+    left?.phase === right?.phase &&
+    left?.retryCount === right?.retryCount &&
+    left?.lastStartAtMs === right?.lastStartAtMs &&
+    left?.nextRetryAtMs === right?.nextRetryAtMs &&
+    left?.lastAttemptDeploymentId === right?.lastAttemptDeploymentId &&
+    left?.lastAttemptServer === right?.lastAttemptServer &&
+    left?.lastFailure === right?.lastFailure &&
+    left?.lastAwaitingOn === right?.lastAwaitingOn &&
+    left?.isFailing === right?.isFailing
+  );
+}

@@ -1,0 +1,92 @@
+/** What invocations wait for, as bits in a copy of their rows: lists tell timers from calls. */
+import { traitsOf } from "#core/journal/index";
+import {
+  CANCEL_SIGNAL,
+  completionIdsOfCommand,
+  decodeNotification,
+  type Future,
+  isNotificationType,
+  type JournalEntry,
+} from "#core/model/index";
+
+/** A step is a timer, a call, a promise, or something else that is over soon. */
+export const AWAITED = {
+  step: 1,
+  timer: 2,
+  call: 4,
+  promise: 8,
+  awakeable: 16,
+  namedSignal: 32,
+} as const;
+
+/** Entries that are looked at; a step that lies further back counts as a step alone. */
+const ENTRIES_MAX = 2_000;
+/** Looking at more for each result that comes would be felt. */
+const ENTRIES_NEAR = 100;
+
+/** Looks for the steps of a future, from the end of the journal. */
+export class AwaitedSearch {
+  readonly #completions = new Set<number>();
+  readonly #signals = new Set<number | string>();
+  #bits = 0;
+  #entryCount = 0;
+
+  constructor(future: Future) {
+    this.#collect(future);
+    this.#signals.delete(CANCEL_SIGNAL);
+  }
+
+  get isOver(): boolean {
+    return this.#completions.size === 0 || this.#entryCount >= ENTRIES_MAX;
+  }
+
+  get isFar(): boolean {
+    return this.#entryCount > ENTRIES_NEAR;
+  }
+
+  get bits(): number {
+    let bits = this.#bits | (this.#completions.size > 0 ? AWAITED.step : 0);
+    for (const signal of this.#signals) {
+      bits |= typeof signal === "string" ? AWAITED.namedSignal : AWAITED.awakeable;
+    }
+    return bits;
+  }
+
+  /** Takes the entry before the last one that it took. */
+  add({ type, body }: JournalEntry): void {
+    this.#entryCount++;
+    if (isNotificationType(type)) {
+      const { id } = decodeNotification(body);
+      if (id.kind === "completion") this.#completions.delete(id.completionId);
+      else this.#signals.delete(id.signal);
+      return;
+    }
+    for (const id of completionIdsOfCommand(type, body)) {
+      if (this.#completions.delete(id)) {
+        this.#bits |= AWAITED.step | AWAITED[traitsOf(type)?.awaits ?? "step"];
+      }
+    }
+  }
+
+  #collect({ completions, signals, namedSignals, nested }: Future): void {
+    for (const completion of completions) this.#completions.add(completion);
+    for (const signal of signals) this.#signals.add(signal);
+    for (const signal of namedSignals) this.#signals.add(signal);
+    for (const future of nested) this.#collect(future);
+  }
+}
+
+/** What was found far back; a future stays the same while its results come. */
+const found = new WeakMap<Future, number>();
+
+/** @param entries of the whole journal, or none if it is not in memory */
+export function findAwaited(future: Future, entries: readonly JournalEntry[]): number {
+  const known = found.get(future);
+  if (known !== undefined) return known;
+  const search = new AwaitedSearch(future);
+  for (let index = entries.length - 1; index >= 0 && !search.isOver; index--) {
+    search.add(entries[index] as JournalEntry);
+  }
+  if (search.isFar) found.set(future, search.bits);
+  return search.bits;
+}

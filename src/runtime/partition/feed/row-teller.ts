@@ -1,0 +1,162 @@
+import { encode } from "#base/wire-codec";
+import {
+  type Future,
+  type InvocationId,
+  type InvocationStatus,
+  invocationIdToBytes,
+  type JournalEntry,
+} from "#core/model/index";
+import { statusCodec } from "#core/records/row-codec";
+import type { InvokerStatus } from "#runtime/invoker/index";
+import {
+  entriesIn,
+  hasEntries,
+  keepsJournal,
+  type NotedState,
+  type PartitionTables,
+  type WrittenRow,
+} from "#runtime/partition-store/index";
+import { attemptStatusCodec } from "../attempt-codec.ts";
+import type { PartitionProcessor } from "../processor.ts";
+import { type AttemptChange, type AttemptSource, AttemptWatch } from "./attempt-watch.ts";
+import { findAwaited } from "./awaited.ts";
+import { ChangeWriter } from "./change-buffer.ts";
+import { readAwaited } from "./stored-rows.ts";
+import { encodeToldRow, WHOLE_ROW_BYTES_MAX } from "./told-rows.ts";
+
+export interface RowTellerOptions {
+  /** Attempts that are told with the rows of their invocations. */
+  readonly attempts: AttemptSource;
+  processor(partitionId: number): Pick<PartitionProcessor, "store"> | undefined;
+  /** What the store of this node holds of a partition. */
+  tables(partitionId: number): PartitionTables;
+  /** Called after each row of an attempt. */
+  onAdded(): void;
+}
+
+const TABLE_PREFIX_BYTES = 3;
+const EMPTY = new Uint8Array(0);
+
+/** Puts the rows that stores write, and what invokers know, into words for a copy of them. */
+export class RowTeller {
+  readonly #options: RowTellerOptions;
+  readonly #watch: AttemptWatch;
+  readonly writer = new ChangeWriter();
+
+  constructor(options: RowTellerOptions) {
+    this.#options = options;
+    this.#watch = new AttemptWatch(options.attempts);
+  }
+
+  onWritten(row: WrittenRow<InvocationStatus>): void {
+    const { name, key, value, before, isNew } = row;
+    // The row that is told here replaces what was told of the attempt.
+    if (value?.kind === "invoked") this.#watch.forget(name as InvocationId);
+    const partitionId = (key[0] as number) * 256 + (key[1] as number);
+    const future = value?.kind === "suspended" ? value.awaiting : undefined;
+    this.writer.add({
+      kind: value === undefined ? "removed" : isNew ? "new" : "written",
+      partitionId,
+      awaits: this.#awaitedBy(name as InvocationId, partitionId, future),
+      id: key.subarray(TABLE_PREFIX_BYTES),
+      beforeMs: before?.metadata.createdAtMs ?? 0,
+      status: this.#told(row, partitionId),
+      attempt: EMPTY,
+    });
+  }
+
+  /** The input comes once, with the first row of an invocation: its journal is in memory then. */
+  #told({ name, value, bytes, before }: WrittenRow<InvocationStatus>, partitionId: number) {
+    if (value === undefined) return bytes;
+    const isShort = bytes.length <= WHOLE_ROW_BYTES_MAX;
+    if (hasEntries(bytes)) return isShort ? bytes : encodeToldRow(value, entriesIn(bytes)[0]);
+    const isFirst = before?.metadata.createdAtMs !== value.metadata.createdAtMs;
+    const hasInput = isFirst && keepsJournal(value);
+    const input = hasInput ? this.#journalOf(name as InvocationId, partitionId)?.[0] : undefined;
+    return isShort && input === undefined ? bytes : encodeToldRow(value, input);
+  }
+
+  /** Everything that was stored up to this state was told. */
+  reach(partitionId: number, { index, session }: NotedState): void {
+    const status = Buffer.from(session);
+    const nothing = { id: EMPTY, awaits: 0, attempt: EMPTY };
+    this.writer.add({ kind: "reached", partitionId, beforeMs: index, status, ...nothing });
+  }
+
+  /** No row of the partition that was told before counts. */
+  reset(partitionId: number): void {
+    this.#watch.forgetAll(partitionId);
+    const nothing = { id: EMPTY, beforeMs: 0, awaits: 0, status: EMPTY, attempt: EMPTY };
+    this.writer.add({ kind: "reset", partitionId, ...nothing });
+  }
+
+  /** Adds the rows of all attempts that have changed since the last call. */
+  async addChangedAttempts(): Promise<void> {
+    for await (const page of this.#watch.changes()) await this.addAttempts(page);
+  }
+
+  async addAttempts(changes: readonly AttemptChange[]): Promise<void> {
+    for (const [partitionId, members] of Map.groupBy(changes, (each) => each.partitionId)) {
+      const store = this.#options.processor(partitionId)?.store;
+      if (store === undefined) continue;
+      const awaits = await this.#readAwaited(members);
+      await store.loadInvocations(members.map(({ invocationId }) => invocationId));
+      for (const { invocationId, status } of members) {
+        // One that the store does not have yet comes with the next look.
+        const row = store.storedInvocation(invocationId);
+        if (row?.kind !== "invoked") continue;
+        this.writer.add({
+          kind: "written",
+          partitionId,
+          id: invocationIdToBytes(invocationId),
+          beforeMs: row.metadata.createdAtMs,
+          awaits: awaits.get(invocationId) ?? 0,
+          status: encode(statusCodec, row),
+          attempt: status === undefined ? EMPTY : encode(attemptStatusCodec, inWholeMs(status)),
+        });
+        this.#options.onAdded();
+      }
+    }
+  }
+
+  /** What those that run wait for, without an end of their attempts. */
+  async #readAwaited(
+    changes: readonly AttemptChange[],
+  ): Promise<ReadonlyMap<InvocationId, number>> {
+    const awaits = new Map<InvocationId, number>();
+    for (const { invocationId: id, partitionId, status } of changes) {
+      const future = status?.phase === "running" ? status.lastAwaitingOn : undefined;
+      if (future === undefined) continue;
+      // They may have waited for long: a journal that is not used leaves memory.
+      const isLoaded = this.#journalOf(id, partitionId) !== undefined;
+      const bits = isLoaded
+        ? this.#awaitedBy(id, partitionId, future)
+        : await readAwaited(this.#options.tables(partitionId), invocationIdToBytes(id), future);
+      awaits.set(id, bits);
+    }
+    return awaits;
+  }
+
+  /** One who has just been suspended has its journal in memory. */
+  #awaitedBy(id: InvocationId, partitionId: number, future: Future | undefined): number {
+    if (future === undefined) return 0;
+    return findAwaited(future, this.#journalOf(id, partitionId) ?? []);
+  }
+
+  /** The entries of a journal, if they are in memory. */
+  #journalOf(id: InvocationId, partitionId: number): readonly JournalEntry[] | undefined {
+    const store = this.#options.processor(partitionId)?.store;
+    return store?.isJournalLoaded(id) === true ? store.journal(id).entries : undefined;
+  }
+}
+
+/** As times are sent. */
+export function inWholeMs(status: InvokerStatus): InvokerStatus {
+  const { lastStartAtMs, nextRetryAtMs, failingSinceMs } = status;
+  return {
+    ...status,
+    lastStartAtMs: lastStartAtMs && Math.floor(lastStartAtMs),
+    nextRetryAtMs: nextRetryAtMs && Math.floor(nextRetryAtMs),
+    failingSinceMs: failingSinceMs && Math.floor(failingSinceMs),
+  };
+}

@@ -1,0 +1,114 @@
+import { decode } from "#base/wire-codec";
+import type { Future } from "#core/model/index";
+import { isSuspended, statusCodec } from "#core/records/row-codec";
+import {
+  entriesIn,
+  hasEntries,
+  type PartitionTables,
+  type StoredInvocation,
+} from "#runtime/partition-store/index";
+import { AwaitedSearch } from "./awaited.ts";
+import { encodeToldRow, WHOLE_ROW_BYTES_MAX, withInput } from "./told-rows.ts";
+
+/** An invocation as a copy gets it, with its input and what it waits for. */
+export interface StoredRow extends Omit<StoredInvocation, "row"> {
+  /** Bits of `AWAITED`. */
+  readonly awaits: number;
+}
+
+/** What a copy needs besides statuses. */
+export interface Wanted {
+  readonly withInputs: boolean;
+}
+
+type Page = readonly StoredRow[];
+
+/** Rows whose journals are read at a time, unless they have these bytes before. */
+const PAGE_ROWS = 1_000;
+const PAGE_BYTES = 1024 * 1024;
+const JOURNALS_AT_ONCE = 64;
+/** Rows that are read at a time by their ids. */
+const SOME_ROWS = 256;
+
+/** All invocations of a partition, with what they wait for; reads a page ahead of its caller. */
+export async function* readStoredRows(
+  tables: PartitionTables,
+  wanted: Wanted,
+): AsyncIterable<Page> {
+  let [page, bytes]: [StoredInvocation[], number] = [[], 0];
+  let ahead: Promise<Page> = Promise.resolve([]);
+  try {
+    for await (const stored of tables.storedInvocations()) {
+      bytes += stored.row.length;
+      if (page.push(stored) < PAGE_ROWS && bytes < PAGE_BYTES) continue;
+      const before = await ahead;
+      ahead = complete(tables, page, wanted);
+      // It is awaited in its turn, and may fail before.
+      ahead.catch(() => undefined);
+      [page, bytes] = [[], 0];
+      yield before;
+    }
+    yield await ahead;
+    yield await complete(tables, page, wanted);
+  } finally {
+    // A caller that stops early closes the store.
+    await ahead.catch(() => undefined);
+  }
+}
+
+/** As `readStoredRows`, those of some ids that there are. */
+export async function* readSomeRows(
+  tables: PartitionTables,
+  ids: readonly Uint8Array[],
+  wanted: Wanted,
+): AsyncIterable<Page> {
+  for (let start = 0; start < ids.length; start += SOME_ROWS) {
+    const rows = await tables.someInvocations(ids.slice(start, start + SOME_ROWS));
+    yield await complete(tables, rows, wanted);
+  }
+}
+
+async function complete(
+  tables: PartitionTables,
+  rows: readonly StoredInvocation[],
+  { withInputs }: Wanted,
+): Promise<Page> {
+  const lacking = withInputs ? rows.filter(({ row }) => !hasEntries(row)) : [];
+  const apart = new Map(lacking.map(({ id, row }) => [id, row]));
+  for await (const [id, input] of tables.firstEntries([...apart.keys()])) {
+    apart.set(id, withInput(apart.get(id) as Uint8Array, input));
+  }
+  const awaits = new Map<Uint8Array, number>();
+  const suspended = rows.filter(({ status }) => isSuspended(status));
+  for (let start = 0; start < suspended.length; start += JOURNALS_AT_ONCE) {
+    const reads = suspended.slice(start, start + JOURNALS_AT_ONCE).map(async (row) => {
+      const status = decode(statusCodec, row.status);
+      if (status.kind !== "suspended") return;
+      awaits.set(row.id, await readAwaited(tables, row.id, status.awaiting));
+    });
+    await Promise.all(reads);
+  }
+  return rows.map(({ id, row }) => {
+    return { id, status: shortened(apart.get(id) ?? row), awaits: awaits.get(id) ?? 0 };
+  });
+}
+
+function shortened(row: Uint8Array): Uint8Array {
+  if (row.length <= WHOLE_ROW_BYTES_MAX) return row;
+  return encodeToldRow(decode(statusCodec, row), entriesIn(row)[0]);
+}
+
+/** Bits of what the invocation with these 24 bytes as its id waits for, by its stored journal. */
+export async function readAwaited(
+  tables: PartitionTables,
+  id: Uint8Array,
+  future: Future,
+): Promise<number> {
+  const search = new AwaitedSearch(future);
+  if (search.isOver) return search.bits;
+  for await (const entry of tables.latestEntries(id)) {
+    search.add(entry);
+    if (search.isOver) break;
+  }
+  return search.bits;
+}

@@ -1,0 +1,60 @@
+/**
+ * The partition processor: applies committed commands, and does what only a leader does.
+ *
+ * It does not speak HTTP, and it does not know how a deployment is reached; it is given an invoker.
+ */
+
+export { findPause, type PartitionState } from "#core/state-machine/index";
+export { splitInstance } from "#runtime/partition-store/index";
+export { type AuditStore, openAuditStore } from "./audit-store.ts";
+export { type Caller, callerOf } from "./caller.ts";
+export type { ChangeReader, Changes, InvocationChanges } from "./changes/change-feed.ts";
+export type { ClusterChanges } from "./changes/cluster-changes.ts";
+export type {
+  DeploymentChoice,
+  InboxRow,
+  InvocationRow,
+  JournalEventRow,
+  LockRow,
+  OperationRefusal,
+  PartitionClient,
+  PartitionReply,
+  PartitionRequest,
+  PartitionScanner,
+  PromiseRequest,
+  PromiseRow,
+  ScanFilter,
+  ScheduleFilter,
+  ScheduleRefusal,
+  ScheduleRequest,
+  StateRow,
+} from "./client.ts";
+export type { DigestVerdict } from "./digest/compare-digests.ts";
+export type { InvocationFeed } from "./feed/invocation-feed.ts";
+export { type FollowedNews, InvocationFollower } from "./following/invocation-follower.ts";
+export type {
+  InvocationProgress,
+  KnownProgress,
+  ProgressRequest,
+  ProgressState,
+} from "./following/progress.ts";
+export { markOf } from "./following/progress.ts";
+export { findFullLimit } from "./inspection/full-limit.ts";
+export type {
+  InspectedPartition,
+  InspectionRequest,
+  Inspector,
+  PartitionInspection,
+} from "./inspection/inspectors.ts";
+export { limitClient, outsideLimits } from "./limited-client.ts";
+export type {
+  DigestReport,
+  PartitionHostOptions,
+  PartitionView,
+  ReplicaFacts,
+} from "./partition-host.ts";
+export { PartitionHost } from "./partition-host.ts";
+export type { PartitionMetrics, RequestStatus } from "./partition-metrics.ts";
+export type { PartitionPeers } from "./routing/partition-router.ts";
+export type { ForwardOutcome, RoutingObserver } from "./routing/routing-observer.ts";
+export { createScanner } from "./scanner.ts";

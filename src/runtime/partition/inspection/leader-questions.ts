@@ -1,0 +1,85 @@
+/** All questions to leaders; a new one is a row here, and `PartitionRouter.ask` puts it. */
+import { bool, bytes, field, message, optional, repeated, string, uint } from "#base/wire-codec";
+import type { InvocationId } from "#core/model/index";
+import { invocationIdCodec } from "#core/records/model-codec";
+import type { InvokerStatus } from "#runtime/invoker/index";
+import { attemptStatusCodec } from "../attempt-codec.ts";
+import {
+  type WatchReply,
+  type WatchRequest,
+  watchReplyCodec,
+  watchRequestCodec,
+} from "../feed/watch-codec.ts";
+import { PROGRESS } from "../following/progress-question.ts";
+import { findInspected, type InspectionRequest } from "./inspectors.ts";
+import type { Asked, LeaderQuestion } from "./leader-question.ts";
+import { ROWS } from "./rows-question.ts";
+
+/** What the invoker of the leader's node knows of attempts, in the order of their ids. */
+export const ATTEMPTS: LeaderQuestion<
+  Asked & { readonly invocationIds: readonly InvocationId[] },
+  { readonly attempts: readonly { readonly attempt: InvokerStatus | undefined }[] }
+> = {
+  service: "partition.attempts",
+  request: message({ partitionId: field(1, uint), invocationIds: repeated(2, invocationIdCodec) }),
+  answer: message({
+    attempts: repeated(1, message({ attempt: optional(1, attemptStatusCodec) })),
+  }),
+  find: async ({ invocationIds }, { node }) => ({
+    attempts: invocationIds.map((id) => ({ attempt: node.attemptOf(id) })),
+  }),
+};
+
+/** Scopes of the keyed instances of a partition; not known if there are too many to name. */
+export const SCOPES: LeaderQuestion<
+  Asked,
+  { readonly isKnown: boolean; readonly scopes: readonly string[] }
+> = {
+  service: "partition.scopes",
+  request: message({ partitionId: field(1, uint) }),
+  answer: message({ isKnown: field(1, bool), scopes: repeated(2, string) }),
+  async find(_request, { processor, node }) {
+    const scopes = await processor.store.scopes(() => node.flush());
+    return { isKnown: scopes !== undefined, scopes: [...(scopes ?? [])] };
+  },
+};
+
+/** What has changed since a node asked last; undefined if that is the leader's own. */
+export const WATCH: LeaderQuestion<WatchRequest, WatchReply | undefined> = {
+  service: "partition.watch",
+  request: watchRequestCodec,
+  // Other nodes always get one.
+  answer: watchReplyCodec as LeaderQuestion<WatchRequest, WatchReply | undefined>["answer"],
+  find: async (request, { node, askedBy }) =>
+    askedBy === node.nodeId ? undefined : node.desk.answer(askedBy, request),
+};
+
+/** What one of the inspectors is asked. */
+export const INSPECTION: LeaderQuestion<
+  InspectionRequest,
+  { readonly answer: Uint8Array | undefined }
+> = {
+  service: "partition.inspection",
+  request: message({
+    partitionId: field(1, uint),
+    name: field(2, string),
+    request: field(3, {
+      wireType: 2,
+      write: (writer, value: unknown) => writer.writeString(JSON.stringify(value)),
+      read: (reader): unknown => JSON.parse(reader.readString()),
+    }),
+  }),
+  answer: message({ answer: optional(1, bytes) }),
+  find: findInspected,
+};
+
+export const LEADER_QUESTIONS: readonly LeaderQuestion<Asked, unknown>[] = [
+  ATTEMPTS,
+  INSPECTION,
+  PROGRESS,
+  ROWS,
+  SCOPES,
+  WATCH,
+];
+
+export { PROGRESS };

@@ -1,0 +1,122 @@
+import { originalStatusOf, stateOf } from "#core/journal/index";
+import type {
+  Failure,
+  InvocationId,
+  InvocationMetadata,
+  InvocationStatus,
+} from "#core/model/index";
+import type { InvokerStatus } from "#runtime/invoker/index";
+import type { InvocationRow } from "./client.ts";
+
+/** What is known of an invocation, from its stored row and from the invoker of the leader. */
+export function invocationRow(
+  id: InvocationId,
+  status: InvocationStatus,
+  {
+    partitionId,
+    attempt,
+    isIdle = false,
+  }: {
+    readonly partitionId: number;
+    readonly attempt: InvokerStatus | undefined;
+    /** The attempt has nothing to do before something comes from outside. */
+    readonly isIdle?: boolean;
+  },
+): InvocationRow {
+  const { metadata } = status;
+  const visible = originalStatusOf(status, attempt);
+  const facts = visible === "pending" ? pendingFacts(status) : startedFacts(status);
+  const isScheduledStart = metadata.executionTimeMs !== undefined;
+  return {
+    id,
+    partitionId,
+    incarnation: metadata.incarnation,
+    status: visible,
+    state: stateOf(status, attempt, { isIdle }),
+    target: metadata.target,
+    limitKey: metadata.limitKey,
+    idempotencyKey: metadata.idempotencyKey,
+    invokedBy: metadata.invokedBy,
+    restartedFrom: metadata.restartedFrom,
+    traceParent: metadata.traceParent,
+    ...completionFacts(status),
+    wasCancelled: status.kind === "completed" ? status.wasCancelled : undefined,
+    createdAtMs: metadata.createdAtMs,
+    modifiedAtMs: status.modifiedAtMs,
+    scheduledAtMs: isScheduledStart ? metadata.createdAtMs : undefined,
+    scheduledStartAtMs: metadata.executionTimeMs,
+    inboxedAtMs: visible === "scheduled" ? undefined : inboxedAtMs(metadata, facts.inboxedAtMs),
+    runningAtMs: facts.runningAtMs || undefined,
+    completionRetentionMs: metadata.retention.completionMs,
+    journalRetentionMs: metadata.retention.journalMs,
+    pinnedDeploymentId: facts.pin?.deploymentId,
+    pinnedProtocolVersion: facts.pin?.protocolVersion,
+    journalSize: facts.journalSize,
+    journalCommandsSize: facts.commandCount,
+    awaiting: status.kind === "suspended" ? status.awaiting : undefined,
+    waitsFor: visible === "pending" ? causeOf(status) : undefined,
+    attempt: visible === "pending" ? undefined : attempt,
+  };
+}
+
+function causeOf(status: InvocationStatus): InvocationRow["waitsFor"] {
+  if (status.kind !== "inboxed") return "slot";
+  return status.queue.kind === "inbox" ? "lock" : "limit";
+}
+
+function completionFacts(status: InvocationStatus): {
+  readonly completionResult: "success" | "failure" | undefined;
+  readonly completionFailure: Failure | undefined;
+  readonly completedAtMs: number | undefined;
+} {
+  if (status.kind !== "completed") {
+    return { completionResult: undefined, completionFailure: undefined, completedAtMs: undefined };
+  }
+  const { result, completedAtMs } = status;
+  const completionFailure = result.kind === "failure" ? result.failure : undefined;
+  return { completionResult: result.kind, completionFailure, completedAtMs };
+}
+
+function startedFacts(status: InvocationStatus) {
+  switch (status.kind) {
+    case "scheduled":
+      return { ...NOT_STARTED, inboxedAtMs: undefined };
+    case "inboxed": {
+      const { resumed, inboxedAtMs } = status;
+      if (resumed === undefined) return { ...NOT_STARTED, inboxedAtMs };
+      const { journal, pin, runningAtMs } = resumed;
+      const { length: journalSize, commandCount } = journal;
+      return { inboxedAtMs, runningAtMs, pin, journalSize, commandCount };
+    }
+    case "completed": {
+      const { inboxedAtMs, runningAtMs, pin, journalLength: journalSize, commandCount } = status;
+      return { inboxedAtMs, runningAtMs, pin, journalSize, commandCount };
+    }
+    default: {
+      const { inboxedAtMs, runningAtMs, pin, journal } = status;
+      const { length: journalSize, commandCount } = journal;
+      return { inboxedAtMs, runningAtMs, pin, journalSize, commandCount };
+    }
+  }
+}
+
+/** What waits for a free slot before its first attempt is in the hands of the invoker already. */
+function pendingFacts(status: InvocationStatus) {
+  const facts = startedFacts(status);
+  return status.kind === "invoked" ? { ...facts, ...NOT_STARTED } : facts;
+}
+
+/** Every invocation joins a queue, if only for a moment: at once, or at its start time. */
+function inboxedAtMs(
+  { createdAtMs, executionTimeMs = createdAtMs }: InvocationMetadata,
+  waitedSinceMs: number | undefined,
+): number {
+  return waitedSinceMs ?? Math.max(createdAtMs, executionTimeMs);
+}
+
+const NOT_STARTED = {
+  runningAtMs: undefined,
+  pin: undefined,
+  journalSize: 0,
+  commandCount: 0,
+} as const;

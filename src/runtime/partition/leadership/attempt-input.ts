@@ -1,0 +1,111 @@
+import { hasCode, ServerError } from "#core/errors/index";
+import { findStaleState } from "#core/journal/index";
+import {
+  type ContentOwner,
+  contentScopeOf,
+  type InvocationId,
+  type InvocationTarget,
+  instanceOf,
+  isEventService,
+  shortenText,
+} from "#core/model/index";
+import {
+  keepsLineages,
+  lineageOf,
+  type PartitionState,
+  sendsResultOf,
+} from "#core/state-machine/index";
+import type { AttemptInput } from "#runtime/invoker/index";
+import type { Sealing } from "#security/encryption/index";
+
+export const NO_SCOPE: ContentOwner = { scope: undefined };
+
+const MESSAGE_LENGTH_MAX = 1_000;
+
+/** What an attempt begins with: target, pin and journal; or why the invocation must not run. */
+export function attemptInput(state: PartitionState, id: InvocationId): AttemptInput | ServerError {
+  const status = state.invocation(id);
+  if (status?.kind !== "invoked") {
+    // Ended between the effect and now; the abort that ends this stay is on its way.
+    throw new ServerError("INVOCATION_NOT_FOUND", `Invocation "${id}" no longer runs`, {
+      details: { invocationId: id },
+    });
+  }
+  const { metadata, pin, journal } = status;
+  if (metadata.checkedCommands === journal.commandCount) {
+    const problem = findRerunProblem(state, id, metadata.target);
+    if (problem !== undefined) return problem;
+  }
+  return {
+    target: metadata.target,
+    limitKey: metadata.limitKey,
+    idempotencyKey: metadata.idempotencyKey,
+    pinnedDeploymentId: pin?.deploymentId,
+    pinnedProtocolVersion: pin?.protocolVersion,
+    entries: state.journal(id).entries.slice(),
+    traceParent: metadata.traceParent,
+    invokedBy: metadata.invokedBy,
+    createdAtMs: metadata.createdAtMs,
+    randomSeed: metadata.randomSeed,
+    shownId:
+      metadata.restartedFrom && isEventService(metadata.target.service)
+        ? metadata.restartedFrom
+        : undefined,
+  };
+}
+
+/** The same where contents are encrypted; the error if their key was destroyed. */
+export function openedInput(
+  stored: PartitionState,
+  id: InvocationId,
+  sealing: Sealing,
+): AttemptInput | ServerError {
+  const input = attemptInput(sealing.open(stored), id);
+  if (input instanceof Error) return input;
+  const problem = sealing.problemOf(input.target.scope) ?? problemOfEvent(stored, id, sealing);
+  const metadata = stored.invocation(id)?.metadata;
+  if (problem !== undefined || metadata === undefined) return problem ?? input;
+  const scope = contentScopeOf(metadata);
+  if (!keepsLineages(stored))
+    return scope === input.target.scope ? input : { ...input, owner: { scope } };
+  const sendsResult = sendsResultOf(stored.rules(), input.target);
+  return { ...input, owner: { scope, lineage: lineageOf(id, metadata), sendsResult } };
+}
+
+/** Why an event cannot be delivered any more; undefined if it can, or if it is no event. */
+export function problemOfEvent(
+  stored: PartitionState,
+  id: InvocationId,
+  { opener }: Sealing,
+): ServerError | undefined {
+  const status = stored.invocation(id);
+  if (status === undefined || !isEventService(status.metadata.target.service)) return undefined;
+  if (status.kind === "completed" && status.journalLength === 0) return undefined;
+  const [input] = stored.journal(id).entries;
+  try {
+    if (input !== undefined) opener.requireInput(input);
+    return undefined;
+  } catch (error) {
+    if (hasCode(error, "KEY_DESTROYED")) return error;
+    throw error;
+  }
+}
+
+/**
+ * Why a rerun must not start: calls that were queued before it, or an operator, have changed the
+ * state that its kept steps have seen. It holds the key by now, so the answer stays true.
+ */
+function findRerunProblem(
+  state: PartitionState,
+  id: InvocationId,
+  target: InvocationTarget,
+): ServerError | undefined {
+  const { entries } = state.journal(id);
+  const readState = () => state.stateValues(instanceOf(target));
+  const stale = findStaleState({ id, entries }, entries.length, readState);
+  if (stale.length === 0) return undefined;
+  // Only names: this text is stored without encryption.
+  const names = stale.map(({ name }) => JSON.stringify(name)).join(", ");
+  const message = `The rerun has not run, since the state changed while it waited: ${names}`;
+  return new ServerError("RERUN_STATE_CHANGED", shortenText(message, MESSAGE_LENGTH_MAX));
+}

@@ -1,0 +1,40 @@
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import type { NodeCalls } from "#cluster";
+import type { InvocationId } from "#core/model/index";
+import type { NodeInvoker } from "#runtime/invoker/index";
+
+const BUSY_SERVICE = "partition.busy-handlers";
+/** A node that does not answer is cut off or gone; who waits for it waits in vain. */
+const ANSWER_MS_MAX = 200;
+
+/**
+ * Registers `partition.busy-handlers`: the invocations of a partition whose handlers are at work
+ * for this node. JSON in both directions.
+ */
+export function registerBusyHandlers(calls: NodeCalls, invoker: NodeInvoker): void {
+  calls.register(BUSY_SERVICE, async (payload) => {
+    const { partitionId } = decodeJson(payload) as {
+      readonly partitionId: number;
+    };
+    const ids = invoker.busyHandlers(partitionId);
+    return encodeJson({ ids });
+  });
+}
+
+/** Asks other nodes for the handlers of a partition that are at work for them. */
+export async function askBusyHandlers(
+  calls: NodeCalls,
+  { nodes, partitionId }: { readonly nodes: readonly number[]; readonly partitionId: number },
+): Promise<ReadonlySet<InvocationId>> {
+  const question = encodeJson({ partitionId });
+  const answers = nodes.map(async (nodeId): Promise<readonly InvocationId[]> => {
+    const target = { nodeId, service: BUSY_SERVICE };
+    try {
+      const answer = await calls.call(target, question, { timeoutMs: ANSWER_MS_MAX });
+      return (decodeJson(answer) as { ids: InvocationId[] }).ids;
+    } catch {
+      return [];
+    }
+  });
+  return new Set((await Promise.all(answers)).flat());
+}

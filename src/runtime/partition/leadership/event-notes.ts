@@ -1,0 +1,21 @@
+import type { AttemptEvent } from "#core/model/index";
+import { allows } from "#core/records/formats";
+
+/** Reported events as they may be recorded: earlier builds store less of them. */
+export function withNotes(
+  reported: readonly AttemptEvent[],
+  format: number,
+): readonly AttemptEvent[] {
+  const events = allows(format, "trace-contexts") ? reported : reported.map(withoutTrace);
+  const last = events.at(-1);
+  if (last === undefined || !allows(format, "event-notes")) return events;
+  if (last.kind === "fail-attempt") return events.with(-1, { ...last, isOwnEvent: true });
+  const isEnd = last.kind === "end" || last.kind === "fail";
+  return isEnd ? events.with(-1, { ...last, notesCancel: true }) : events;
+}
+
+function withoutTrace(event: AttemptEvent): AttemptEvent {
+  if (event.kind !== "command" || !("call" in event.command)) return event;
+  const { traceParent, ...call } = event.command.call;
+  return traceParent === undefined ? event : { ...event, command: { ...event.command, call } };
+}

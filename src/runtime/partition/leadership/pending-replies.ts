@@ -1,0 +1,68 @@
+import { ChurningMap } from "#base/churning-map";
+import { ServerError } from "#core/errors/index";
+import type { RequestId } from "#core/state-machine/index";
+import type { PartitionReply } from "../client.ts";
+
+interface Waiter {
+  readonly resolve: (reply: PartitionReply) => void;
+  readonly reject: (error: Error) => void;
+}
+
+/** Requests of one leadership that wait for their reply effect. */
+export class PendingReplies {
+  readonly #partitionId: number;
+  readonly #epoch: number;
+  readonly #waiters = new ChurningMap<number, Waiter>();
+  #nextSequence = 1;
+
+  constructor(partitionId: number, epoch: number) {
+    this.#partitionId = partitionId;
+    this.#epoch = epoch;
+  }
+
+  get count(): number {
+    return this.#waiters.size;
+  }
+
+  /** Registers a request; the promise rejects with `PARTITION_NOT_LEADER` if leadership ends. */
+  register(): { readonly requestId: RequestId; readonly reply: Promise<PartitionReply> } {
+    const requestId = { epoch: this.#epoch, sequence: this.#nextSequence++ };
+    const reply = new Promise<PartitionReply>((resolve, reject) => {
+      this.#waiters.set(requestId.sequence, { resolve, reject });
+    });
+    return { requestId, reply };
+  }
+
+  /** Forgets a request that was not proposed. */
+  withdraw(requestId: RequestId): void {
+    this.#waiters.delete(requestId.sequence);
+  }
+
+  /** Refuses a request that waited and cannot be proposed. */
+  refuse(requestId: RequestId, error: Error): void {
+    this.#waiters.get(requestId.sequence)?.reject(error);
+    this.#waiters.delete(requestId.sequence);
+  }
+
+  /** Answers a request; no caller waits for those of earlier epochs. */
+  answer(requestId: RequestId, reply: PartitionReply): void {
+    if (requestId.epoch !== this.#epoch) return;
+    const waiter = this.#waiters.get(requestId.sequence);
+    if (waiter === undefined) return;
+    this.#waiters.delete(requestId.sequence);
+    waiter.resolve(reply);
+  }
+
+  /** Leadership is over: callers that wait have to ask the next leader. */
+  rejectAll(): void {
+    const partitionId = this.#partitionId;
+    for (const { reject } of this.#waiters.values()) {
+      reject(
+        new ServerError("PARTITION_NOT_LEADER", `Partition ${partitionId} lost its leader`, {
+          details: { partitionId, leaderHint: undefined },
+        }),
+      );
+    }
+    this.#waiters.clear();
+  }
+}

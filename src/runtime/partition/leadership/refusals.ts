@@ -1,0 +1,49 @@
+/** Why the leader of a partition does not take a request. */
+import type { ProposeResult } from "#cluster";
+import { ServerError } from "#core/errors/index";
+
+/** What a request is told that the log does not take; `isAlone`: there is no other copy. */
+export function refusalOf(
+  result: Exclude<ProposeResult, "accepted">,
+  { partitionId, isAlone }: { readonly partitionId: number; readonly isAlone: boolean },
+): ServerError {
+  if (result === "storage-full" && isAlone) return storageFull(partitionId);
+  // A leader without space is about to hand over to another replica.
+  if (result === "not-leader" || result === "storage-full") {
+    return new ServerError("PARTITION_NOT_LEADER", `Partition ${partitionId} is led elsewhere`, {
+      details: { partitionId, leaderHint: undefined },
+    });
+  }
+  return new ServerError(
+    "PARTITION_OVERLOADED",
+    `Partition ${partitionId} takes no more work now`,
+    { details: { partitionId } },
+  );
+}
+
+/** What a request for a held service is told; `service` is undefined if it is not known. */
+export function pausedRefusal(partitionId: number, service: string | undefined): ServerError {
+  const advice =
+    service === undefined
+      ? 'and takes no calls. Release it with "stet cluster release"'
+      : `and holds the service ${service}. Release it with "stet cluster release ${service}", ` +
+        'or the whole cluster with "stet cluster release"';
+  return new ServerError(
+    "CLUSTER_PAUSED",
+    `[CLUSTER_PAUSED] The cluster is paused since it was restored, ${advice}`,
+    { details: { partitionId } },
+  );
+}
+
+/** The caller does not wait for the answer any more. */
+export function aborted(): ServerError {
+  return new ServerError("REQUEST_ABORTED", "The caller does not wait for the answer any more");
+}
+
+function storageFull(partitionId: number): ServerError {
+  return new ServerError(
+    "STORAGE_FULL",
+    "The disk below the log is full: nothing is accepted until there is space",
+    { details: { partitionId } },
+  );
+}

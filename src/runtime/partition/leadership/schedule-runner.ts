@@ -1,0 +1,150 @@
+import type { Clock, Scheduler } from "#base/clock";
+import type { InvocationId, ResolvedCallee, ScheduledCallee } from "#core/model/index";
+import { wakeTimeOf } from "#core/model/index";
+import { allows } from "#core/records/formats";
+import { planWake } from "#core/schedules/index";
+import type { CommandOf, ScheduleTurn, Timer } from "#core/state-machine/index";
+import { retentionOf } from "#runtime/calls/retention";
+import type { PartitionStore } from "#runtime/partition-store/index";
+import type { SchemaView } from "#runtime/schema/index";
+
+/** What a runner of schedules works with. */
+export interface ScheduleRunnerOptions {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly store: PartitionStore;
+  schema(): SchemaView;
+  /** Stored format in which records may be written. */
+  format(): number;
+  /** Resolves when it is applied; false asks to try again a little later. */
+  propose(command: CommandOf<"fire-schedules">): Promise<boolean>;
+  onError(error: unknown): void;
+}
+
+/** Schedules of one record, and bytes that it makes them hand on. Calls of others come between. */
+const TURNS_MAX = 16;
+/** Records under way: while one becomes durable, the next one is made out. */
+const LANES_MAX = 2;
+const PAYLOAD_BYTES_MAX = 1024 * 1024;
+const RETRY_DELAY_MS = 20;
+
+/**
+ * Finds out what schedules have to do whose time has come, and proposes it: calendars and the
+ * registry are looked at once, by the leader, and not by every replica for itself.
+ */
+export class ScheduleRunner {
+  readonly #options: ScheduleRunnerOptions;
+  /** Whose time has come and who is in no record yet, with that time, in that order. */
+  readonly #due = new Map<InvocationId, number>();
+  #laneCount = 0;
+  #isClosed = false;
+
+  constructor(options: ScheduleRunnerOptions) {
+    this.#options = options;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  /** Takes timers of schedules that have fired. */
+  run(timers: readonly (Timer & { readonly kind: "schedule" })[]): void {
+    for (const { scheduleId, timeMs } of timers) this.#due.set(scheduleId, timeMs);
+    const lanes = Math.min(LANES_MAX, Math.ceil(this.#due.size / TURNS_MAX));
+    while (this.#laneCount < lanes) {
+      this.#laneCount++;
+      this.#runLane().catch((error: unknown) => this.#options.onError(error));
+    }
+  }
+
+  async #runLane(): Promise<void> {
+    try {
+      await this.#runAll();
+    } finally {
+      this.#laneCount--;
+    }
+  }
+
+  async #runAll(): Promise<void> {
+    while (this.#due.size > 0 && !this.#isClosed) {
+      const due = this.#takeDue();
+      await this.#options.store.loadSchedules(due.map(([id]) => id));
+      const turns = this.#turnsOf(due);
+      if (turns.length === 0 || this.#isClosed) continue;
+      if (await this.#options.propose({ kind: "fire-schedules", turns })) continue;
+      for (const { scheduleId, wakeMs } of turns) this.#due.set(scheduleId, wakeMs);
+      await new Promise<void>((resolve) => {
+        this.#options.scheduler.after(RETRY_DELAY_MS, resolve);
+      });
+    }
+  }
+
+  #takeDue(): readonly DueSchedule[] {
+    const taken: DueSchedule[] = [];
+    for (const due of this.#due) {
+      if (taken.length === TURNS_MAX) break;
+      taken.push(due);
+      this.#due.delete(due[0]);
+    }
+    return taken;
+  }
+
+  /** What is to be proposed next; what is too much for one record goes back to the queue. */
+  #turnsOf(due: readonly DueSchedule[]): readonly ScheduleTurn[] {
+    const { store, clock } = this.#options;
+    const turns: ScheduleTurn[] = [];
+    const isStrict = allows(this.#options.format(), "strict-schedules") ? true : undefined;
+    let recent: ResolvedCall | undefined;
+    let bytes = 0;
+    for (const [id, timeMs] of due) {
+      if (bytes > PAYLOAD_BYTES_MAX) {
+        this.#due.set(id, timeMs);
+        continue;
+      }
+      // The clock may have been set back since: its timer has fired, and will not again.
+      const nowMs = Math.max(clock.nowMs(), timeMs);
+      const status = store.schedule(id);
+      const wakeMs = status && wakeTimeOf(status);
+      // One that was changed has set another timer.
+      if (status === undefined || wakeMs === undefined || wakeMs > nowMs) continue;
+      const { call } = status.definition;
+      // Many schedules call the same handler.
+      if (recent === undefined || !isSameCallee(recent.call, call)) {
+        recent = { call, callee: resolveCallee(this.#options.schema(), call) };
+      }
+      const { incarnation } = status;
+      const plan = planWake(status, nowMs, isStrict);
+      turns.push({ scheduleId: id, incarnation, wakeMs, callee: recent.callee, ...plan, isStrict });
+      bytes += call.payload.length;
+    }
+    return turns;
+  }
+}
+
+/** A schedule and the time that its timer had. */
+type DueSchedule = readonly [id: InvocationId, timeMs: number];
+
+/** What a schedule calls, with what the registry says of it. */
+interface ResolvedCall {
+  readonly call: ScheduledCallee;
+  readonly callee: ResolvedCallee | undefined;
+}
+
+function isSameCallee(left: ScheduledCallee, right: ScheduledCallee): boolean {
+  const { service, handler, key, scope } = left;
+  const isSameHandler = service === right.service && handler === right.handler;
+  return isSameHandler && key === right.key && scope === right.scope;
+}
+
+/** The handler as it is registered; undefined if there is none that can be called like this. */
+export function resolveCallee(
+  schema: SchemaView,
+  { service, handler, key, scope }: ScheduledCallee,
+): ResolvedCallee | undefined {
+  const resolved = schema.resolveHandler(service, handler);
+  if (resolved === undefined) return undefined;
+  const { serviceType, handlerType, options } = resolved;
+  if ((serviceType === "service") !== (key === undefined)) return undefined;
+  const target = { serviceType, handlerType, service, handler, key, scope };
+  return { target, retention: retentionOf({ handlerType, options, hasIdempotencyKey: true }) };
+}

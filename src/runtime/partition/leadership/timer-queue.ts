@@ -1,0 +1,171 @@
+import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
+import { Heap } from "#base/heap";
+import type { Summary } from "#base/metric";
+import type { Timer } from "#core/state-machine/index";
+import { compareTimers, timerName } from "#runtime/partition-store/index";
+
+/** Reads the stored timers after another, in order; flushes what is not stored yet. */
+export type TimerPages = (after: Timer | undefined, limit: number) => Promise<readonly Timer[]>;
+
+/** What a timer queue works with. */
+export interface TimerQueueOptions {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly pages: TimerPages;
+  /** Those of a page that may fire, if not all may. */
+  readonly select?: ((page: readonly Timer[]) => Promise<readonly Timer[]>) | undefined;
+  /** Proposes due timers; false asks to try again a little later. */
+  fire(timers: readonly Timer[]): boolean;
+  onError(error: unknown): void;
+  /** Seconds by which timers are late. */
+  readonly fireDelay: Summary;
+}
+
+/** Timers in memory; later ones stay in the store until the earlier ones have fired. */
+const WINDOW = 4_096;
+/** Timers of one record. */
+const FIRE_MAX = 256;
+const RETRY_DELAY_MS = 20;
+/** Longest delay that one system timer is given; later times are armed again. */
+const DELAY_MAX_MS = 60_000;
+
+class TimerHeap extends Heap<Timer> {
+  protected override isBefore(left: Timer, right: Timer): boolean {
+    return left.timeMs < right.timeMs;
+  }
+}
+
+/**
+ * Due times of a partition's timers: a window of the earliest in memory, the rest in the store.
+ * One system timer waits for the first.
+ */
+export class TimerQueue {
+  readonly #options: TimerQueueOptions;
+  readonly #heap = new TimerHeap();
+  /** Last timer of the window; undefined while it is empty, or when it is everything. */
+  #horizon: Timer | undefined;
+  /** The window holds all timers there are. */
+  #isComplete = false;
+  /** Timers set while a page is read, which the page may not show. */
+  #arrivals: Timer[] | undefined;
+  #armed: ScheduledCall | undefined;
+  #armedForMs = Number.POSITIVE_INFINITY;
+  #isClosed = false;
+
+  constructor(options: TimerQueueOptions) {
+    this.#options = options;
+  }
+
+  /** Loads the first page. */
+  start(): void {
+    this.#loadPage();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#armed?.cancel();
+  }
+
+  /** Timers in memory. */
+  get loadedCount(): number {
+    return this.#heap.size;
+  }
+
+  /** When the next one is due. */
+  get nextMs(): number | undefined {
+    return this.#heap.first?.timeMs;
+  }
+
+  /** Takes a timer that was just stored. */
+  set(timer: Timer): void {
+    if (this.#arrivals !== undefined) {
+      this.#arrivals.push(timer);
+      return;
+    }
+    if (!this.#isInWindow(timer)) return;
+    this.#heap.add(timer);
+    if (this.#heap.size > 2 * WINDOW) this.#shrink();
+    this.#arm();
+  }
+
+  #loadPage(): void {
+    if (this.#arrivals !== undefined || this.#isClosed) return;
+    this.#arrivals = [];
+    const { pages, select, onError } = this.#options;
+    pages(this.#horizon, WINDOW)
+      .then(async (page) => this.#takePage(page, select ? await select(page) : page))
+      .catch(onError);
+  }
+
+  #takePage(page: readonly Timer[], selected: readonly Timer[]): void {
+    if (this.#isClosed) return;
+    const arrivals = this.#arrivals ?? [];
+    this.#arrivals = undefined;
+    this.#isComplete = page.length < WINDOW;
+    this.#horizon = page.at(-1) ?? this.#horizon;
+    const seen = new Set<string>();
+    for (const timer of selected) {
+      seen.add(timerName(timer));
+      this.#heap.add(timer);
+    }
+    for (const timer of arrivals) {
+      if (this.#isInWindow(timer) && !seen.has(timerName(timer))) this.#heap.add(timer);
+    }
+    if (this.#heap.size > 2 * WINDOW) this.#shrink();
+    this.#arm();
+  }
+
+  #isInWindow(timer: Timer): boolean {
+    if (this.#isComplete) return true;
+    return this.#horizon !== undefined && compareTimers(timer, this.#horizon) <= 0;
+  }
+
+  #arm(): void {
+    if (this.#isClosed) return;
+    const first = this.#heap.first;
+    if (first === undefined) {
+      if (!this.#isComplete) this.#loadPage();
+      return;
+    }
+    if (first.timeMs >= this.#armedForMs) return;
+    this.#armed?.cancel();
+    this.#armedForMs = first.timeMs;
+    const delayMs = Math.max(0, first.timeMs - this.#options.clock.nowMs());
+    this.#armed = this.#options.scheduler.after(Math.min(delayMs, DELAY_MAX_MS), () => {
+      this.#armedForMs = Number.POSITIVE_INFINITY;
+      this.#fireDue();
+    });
+  }
+
+  #fireDue(): void {
+    if (this.#isClosed) return;
+    const nowMs = this.#options.clock.nowMs();
+    const due: Timer[] = [];
+    for (;;) {
+      const first = this.#heap.first;
+      if (first === undefined || first.timeMs > nowMs || due.length === FIRE_MAX) break;
+      due.push(first);
+      this.#heap.removeAt(0);
+    }
+    if (due.length > 0 && !this.#options.fire(due)) {
+      for (const timer of due) this.#heap.add(timer);
+      this.#armedForMs = 0;
+      this.#armed = this.#options.scheduler.after(RETRY_DELAY_MS, () => {
+        this.#armedForMs = Number.POSITIVE_INFINITY;
+        this.#fireDue();
+      });
+      return;
+    }
+    for (const timer of due) this.#options.fireDelay.observe((nowMs - timer.timeMs) / 1_000);
+    this.#arm();
+  }
+
+  /** Forgets the later half; it is read again when its time comes nearer. */
+  #shrink(): void {
+    const earliest = this.#heap.items.toSorted(compareTimers).slice(0, WINDOW);
+    this.#heap.clear();
+    for (const timer of earliest) this.#heap.add(timer);
+    this.#horizon = earliest.at(-1);
+    this.#isComplete = false;
+  }
+}

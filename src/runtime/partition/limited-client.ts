@@ -1,0 +1,63 @@
+import { ServerError } from "#core/errors/index";
+import {
+  type Belongings,
+  describeRefusal,
+  isWithin,
+  type Limits,
+} from "#security/permissions/limits";
+import type { PartitionClient, PartitionReply, PartitionRequest } from "./client.ts";
+import { kindOf } from "./rpc/request-kinds.ts";
+
+/**
+ * Reaches only what is within the limits of a token. Other requests reject with `ServerError` code
+ * `ROLE_INSUFFICIENT`, before anything is done or shown.
+ *
+ * @param onOutside is told of these
+ */
+export function limitClient(
+  client: PartitionClient,
+  limits: Limits,
+  onOutside: () => void = () => undefined,
+): PartitionClient {
+  const check = (belongings: Belongings): void => {
+    if (isWithin(limits, belongings)) return;
+    onOutside();
+    throw outsideLimits(limits);
+  };
+  const progress: PartitionClient["progress"] = async (...question) => {
+    const found = await client.progress(...question);
+    if (found !== undefined) check(found.target);
+    return found;
+  };
+  return {
+    progress,
+    homeBuckets: (service) => client.homeBuckets(service),
+    async request(id, request, caller): Promise<PartitionReply> {
+      const named = belongingsOf(request, limits);
+      if (named !== undefined) check(named);
+      // Asking all the same could reach one that begins at this moment.
+      else if ((await progress({ invocationId: id, known: undefined })) === undefined) return GONE;
+      return client.request(id, request, caller);
+    },
+    async requestByPartitionKey(partitionKey, request, caller): Promise<PartitionReply> {
+      const named = belongingsOf(request, limits);
+      if (named === undefined) throw new Error(`${request.kind} is about an invocation`);
+      check(named);
+      return client.requestByPartitionKey(partitionKey, request, caller);
+    },
+  };
+}
+
+const GONE: PartitionReply = { kind: "not-found" };
+
+/** Refuses what a token with limits may not reach. */
+export function outsideLimits(limits: Limits): ServerError {
+  return new ServerError("ROLE_INSUFFICIENT", describeRefusal(limits));
+}
+
+/** What a request says itself that it is about; undefined if it names only an invocation. */
+function belongingsOf(request: PartitionRequest, limits: Limits): Belongings | undefined {
+  const owner = kindOf(request).owner(request);
+  if (owner === "cluster") throw outsideLimits(limits);
+  return "service" in owner ? owner : undefined;
+}

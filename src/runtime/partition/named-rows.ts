@@ -1,0 +1,96 @@
+import {
+  type InvocationId,
+  type InvocationTarget,
+  instanceOf,
+  isEventService,
+  isExclusive,
+  isWorkflowRun,
+} from "#core/model/index";
+import { forEachInvocation } from "#core/records/command-kinds";
+import { type Command, type LogRecord, standingOf } from "#core/state-machine/index";
+import type { PartitionStore } from "#runtime/partition-store/index";
+import { loadScheduled, namesSchedules } from "./scheduled-rows.ts";
+
+type Records = readonly { readonly record: LogRecord }[];
+
+/** Loads the rows that the next records name, all at once; undefined if they are in memory. */
+export function loadNamedRows(
+  records: Records,
+  store: PartitionStore,
+): Promise<unknown> | undefined {
+  const missing = missingInvocations(records, store);
+  const instances = missingInstances(records, store);
+  const hasSchedules = records.some(({ record }) => namesSchedules(record.command));
+  if (missing.length + instances.length === 0 && !hasSchedules) return undefined;
+  const commands = hasSchedules ? records.map(({ record }) => record.command) : [];
+  return Promise.all([
+    store.loadInvocations(missing),
+    store.loadInstances(instances),
+    hasSchedules ? loadScheduled(commands, store) : undefined,
+  ]);
+}
+
+function missingInvocations(records: Records, store: PartitionStore): InvocationId[] {
+  const missing: InvocationId[] = [];
+  for (const { record } of records) {
+    markMinted(record.command, store);
+    forEachInvocation(record.command, (id) => {
+      if (!store.isInvocationLoaded(id)) missing.push(id);
+    });
+  }
+  return missing;
+}
+
+/** Keyed instances whose lock a request certainly looks at. */
+function missingInstances(records: Records, store: PartitionStore): string[] {
+  const missing: string[] = [];
+  const visit = (target: InvocationTarget): void => {
+    if (!isExclusive(target)) return;
+    const instance = instanceOf(target);
+    if (!store.isInstanceLoaded(instance)) missing.push(instance);
+  };
+  for (const { record } of records) {
+    const { command } = record;
+    if (command.kind === "invoke") visit(command.request.target);
+    if (command.kind === "ingest") for (const { request } of command.calls) visit(request.target);
+  }
+  return missing;
+}
+
+/**
+ * Spares reading what cannot exist: a callee whose id was drawn at random is made by exactly one
+ * record, this one; a message that was applied before is told by its sequence.
+ */
+function markMinted(command: Command, store: PartitionStore): void {
+  if (command.kind === "invoke") {
+    if (command.isFresh) store.markFresh(command.request.id);
+  } else if (command.kind === "attempt-event") {
+    for (const event of command.events) {
+      if (event.kind !== "command") continue;
+      const { command: entry } = event;
+      if ("call" in entry && isMinted(entry.call)) store.markFresh(entry.call.calleeId);
+    }
+  } else if (command.kind === "ingest") {
+    for (const { request } of standingOf(store.producers, command)?.unseen ?? []) {
+      if (isMinted(request)) store.markFresh(request.id);
+    }
+  } else if (command.kind === "deliver") {
+    const seen = store.deduplicationSequence(command.producer);
+    for (const { sequence, message } of command.items) {
+      if (message.kind !== "invoke" || sequence <= seen) continue;
+      if (isMinted(message.request)) store.markFresh(message.request.id);
+    }
+  }
+}
+
+/**
+ * True if the id of such a request is random: nothing about the request determines it. An event
+ * comes twice under one id if its sender's partition has been set back, and its own has not.
+ */
+function isMinted(request: {
+  readonly target: InvocationTarget;
+  readonly idempotencyKey: string | undefined;
+}): boolean {
+  const { target, idempotencyKey } = request;
+  return idempotencyKey === undefined && !isWorkflowRun(target) && !isEventService(target.service);
+}

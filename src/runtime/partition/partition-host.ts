@@ -1,0 +1,583 @@
+import { assert } from "#base/assert";
+import type { Clock, Scheduler } from "#base/clock";
+import type { Logger } from "#base/logger";
+import type { Random } from "#base/random";
+import type { PartitionLog, PartitionTable, StateMachine } from "#cluster";
+import { hasCode } from "#core/errors/index";
+import {
+  type InvocationId,
+  partitionKeyHigh32,
+  partitionKeyLow32,
+  type ScheduleTrouble,
+} from "#core/model/index";
+import { allows, NEWEST_FORMAT } from "#core/records/formats";
+import type { PartitionRule } from "#core/state-machine/index";
+import type { KeyValueEngine } from "#engine";
+import type { InvokerStatus, NodeInvoker } from "#runtime/invoker/index";
+import {
+  ChangeNotes,
+  cacheRooms,
+  PartitionImage,
+  PartitionStore,
+  PartitionTables,
+  preparePartition,
+  StoreFlusher,
+  wipePartition,
+} from "#runtime/partition-store/index";
+import type { SchemaView } from "#runtime/schema/index";
+import type { Sealing } from "#security/encryption/index";
+import { restoreImage } from "./backup/restore-image.ts";
+import { acceptedFirst, type Caller } from "./caller.ts";
+import { ChangeDesk } from "./changes/change-desk.ts";
+import { ChangeFeed, type InvocationChanges } from "./changes/change-feed.ts";
+import { ClusterChanges } from "./changes/cluster-changes.ts";
+import type { PartitionClient, PartitionReply, PartitionRequest } from "./client.ts";
+import type { DigestVerdict } from "./digest/compare-digests.ts";
+import { Digester } from "./digest/digester.ts";
+import { registerVerify } from "./digest/verify-service.ts";
+import { InvocationFeed } from "./feed/invocation-feed.ts";
+import { WatchDesk } from "./feed/watch-desk.ts";
+import { FlushSchedule } from "./flush-schedule.ts";
+import type { InvocationProgress, ProgressRequest } from "./following/progress.ts";
+import type {
+  InspectionRequest,
+  Inspector,
+  PartitionInspection,
+  Patience,
+} from "./inspection/inspectors.ts";
+import { ATTEMPTS, INSPECTION, PROGRESS, SCOPES, WATCH } from "./inspection/leader-questions.ts";
+import { askBusyHandlers, registerBusyHandlers } from "./leadership/busy-handlers.ts";
+import { KnownRules } from "./leadership/known-rules.ts";
+import type { LeaderServices } from "./leadership/leader-services.ts";
+import type { LeaderStatistics } from "./leadership/leader-statistics.ts";
+import { leaderBudgets } from "./leadership/waiting-budget.ts";
+import { LogCompaction } from "./log-compaction.ts";
+import { type PartitionMetrics, requestStatusOf } from "./partition-metrics.ts";
+import { type PartitionImages, PartitionProcessor } from "./processor.ts";
+import { RetainedCounter } from "./retained-counter.ts";
+import { type PartitionPeers, PartitionRouter } from "./routing/partition-router.ts";
+import { kindOf, requireFormat } from "./rpc/request-kinds.ts";
+
+export interface PartitionHostOptions extends Pick<LeaderServices, "tracer"> {
+  readonly engine: KeyValueEngine;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly invoker: NodeInvoker;
+  readonly cleanupIntervalMs: number;
+  schema(): SchemaView;
+  /** Key ranges of partitions, which never change. */
+  readonly table: PartitionTable;
+  readonly peers: PartitionPeers;
+  readonly metrics: PartitionMetrics;
+  /** How long a leader may still take to accept a request after its caller has left. */
+  readonly acceptMs?: number;
+  /** How often leaders compare replicas; 0 does it on request only. Default ten minutes. */
+  readonly digestIntervalMs?: number;
+  /** Log payload, over all partitions, after which logs are cut; default 256 MiB. */
+  readonly compactionBytes?: number;
+  /**
+   * Replaces the replica of this node, which differs from the others, by a new one.
+   * Called again after a rejection.
+   */
+  rebuildReplica?(partitionId: number): Promise<void>;
+  /** Index up to which an object store covers the log of a partition, if logs wait for that. */
+  archivedIndex?(partitionId: number): number | undefined;
+  /** Stored format in which records may be written; the newest one if missing. */
+  format?(): number;
+  /** How contents of users are sealed and opened; undefined if they are stored as they are. */
+  sealing?(): Sealing | undefined;
+  /** While the cluster is paused, the only services that run; `release` follows each change. */
+  released?(): ReadonlySet<string> | undefined;
+  /** Replicas of a partition that this node leads were compared. */
+  onDigestReport?(report: DigestReport): void;
+  /** The node cannot continue: stop the process. */
+  onFatal(error: Error): void;
+}
+
+const ACCEPT_MS = 2_000;
+const DIGEST_INTERVAL_MS = 10 * 60_000;
+/** Time between two tries to have a replica replaced. */
+const REBUILD_RETRY_MS = 5_000;
+/** Random bytes that tell one request from all others. */
+const DEDUPLICATION_ID_BYTES = 12;
+/** A replica to create or remove. */
+export interface ReplicaFacts {
+  /** Id that the replica has in its group; tables of an earlier one are removed. */
+  readonly replicaId: number;
+}
+
+/** Result of a comparison of the replicas of a partition. */
+export interface DigestReport {
+  readonly partitionId: number;
+  /** Log index of the state that was compared. */
+  readonly index: number;
+  readonly verdict: DigestVerdict;
+}
+
+/** Tables of a partition and the state of its attempts, wherever its leader is. */
+export interface PartitionView {
+  readonly tables: PartitionTables;
+  /** Undefined for a partition that is led elsewhere. */
+  readonly store: PartitionStore | undefined;
+  attempts(ids: readonly InvocationId[]): Promise<readonly (InvokerStatus | undefined)[]>;
+}
+
+/** The replicas of this node: creates them, sends requests to leaders, writes the stores. */
+export class PartitionHost implements PartitionClient, PartitionInspection {
+  readonly #options: PartitionHostOptions;
+  readonly #processors = new Map<number, PartitionProcessor>();
+  readonly #flusher: StoreFlusher;
+  readonly #flushes: FlushSchedule;
+  /** Shared by all replicas: a busy one can use the memory that others do not need. */
+  readonly #rooms = cacheRooms();
+  readonly #services: LeaderServices;
+  readonly #metrics: PartitionMetrics;
+  readonly #router: PartitionRouter;
+  readonly #digester: Digester;
+  readonly #retained: RetainedCounter;
+  readonly #compaction: LogCompaction;
+  /** Changed invocations of this node, for the SQL index. */
+  readonly feed: InvocationFeed;
+  readonly #changes = new ChangeFeed();
+  /** Reports changed invocations of the whole cluster. */
+  readonly clusterChanges: ClusterChanges;
+  readonly #inspectors = new Map<string, Inspector>();
+  readonly rules = new KnownRules();
+  #isClosed = false;
+
+  constructor(options: PartitionHostOptions) {
+    this.#options = options;
+    const { metrics } = options;
+    this.#metrics = metrics;
+    const { engine, scheduler, clock, invoker, onFatal } = options;
+    const processor = (partitionId: number) => this.#processors.get(partitionId);
+    this.#flusher = new StoreFlusher(engine);
+    this.#flushes = new FlushSchedule({
+      flusher: this.#flusher,
+      scheduler,
+      clock,
+      writeDuration: metrics.storeWriteDuration,
+      onFatal,
+    });
+    this.#digester = new Digester(options);
+    this.#retained = new RetainedCounter(options);
+    this.#compaction = new LogCompaction({
+      ...options,
+      flushes: this.#flushes,
+      replicas: () => this.#processors.values(),
+    });
+    const flush = () => this.#flushes.flush();
+    const tables = (partitionId: number) => this.tables(partitionId);
+    const { nodeId, calls } = options.peers;
+    new ChangeDesk(this.#changes, clock.nowMs()).register(calls);
+    this.clusterChanges = new ClusterChanges({
+      nodeId,
+      calls,
+      feed: this.#changes,
+      nodeIds: () => [...new Set(this.allPartitionIds.flatMap((id) => options.peers.nodesOf(id)))],
+    });
+    const desk = new WatchDesk({ nodeId, clock, invoker, processor, tables, flush });
+    this.#router = new PartitionRouter({
+      ...options,
+      metrics,
+      processor,
+      node: {
+        nodeId,
+        engine,
+        changes: this.#changes,
+        inspectors: this.#inspectors,
+        desk,
+        attemptOf: (id) => invoker.status(id),
+        tables,
+        flush,
+      },
+      // Less is read from deployments meanwhile.
+      holdAnswer: (bytes) => {
+        invoker.holdReports(bytes);
+        return () => invoker.releaseReports(bytes);
+      },
+    });
+    this.feed = new InvocationFeed({
+      engine,
+      invoker,
+      partitionIds: this.allPartitionIds,
+      processor,
+      tables: (partitionId) =>
+        processor(partitionId) ? tables(partitionId) : this.#router.remoteTables(partitionId),
+      askLeader: (request) => this.#router.ask(WATCH, request),
+      desk,
+      notes: new ChangeNotes({
+        engine,
+        // Simulated nodes have no copy that could outlive them.
+        session: engine.directory === undefined ? "" : this.#mintId(),
+        isAllowed: () => allows(this.#format(), "side-notes"),
+      }),
+      flush,
+    });
+    this.#services = this.#leaderServices();
+    registerBusyHandlers(options.peers.calls, invoker);
+    registerVerify({
+      calls: options.peers.calls,
+      ledPartitions: () =>
+        [...this.#processors].filter(([, each]) => each.isLeader).map(([id]) => id),
+      check: (partitionId) => this.checkDigest(partitionId),
+    });
+  }
+
+  /**
+   * Creates the state machine of a replica; the cluster may call this at any time. If it has
+   * stopped the replica before, the state machine continues from the existing tables.
+   */
+  async createStateMachine(
+    partitionId: number,
+    log: PartitionLog,
+    facts?: ReplicaFacts,
+  ): Promise<StateMachine> {
+    const { engine, logger } = this.#options;
+    await this.#letGo(partitionId);
+    assert(!this.#processors.has(partitionId), "a node holds one replica of a partition");
+    const isEmptied = await preparePartition(engine, partitionId, facts?.replicaId);
+    if (isEmptied) logger.info("Removed useless tables", { partition: partitionId });
+    const store = await this.#openStore(partitionId);
+    const processor = new PartitionProcessor({
+      log,
+      store,
+      images: this.#imagesOf(partitionId),
+      digester: this.#digester,
+      flushes: this.#flushes,
+      services: this.#services,
+      logger: logger.child({ partition: partitionId }),
+    });
+    this.#processors.set(partitionId, processor);
+    this.feed.opened(partitionId);
+    this.#metrics.onReplicaStarted(partitionId);
+    return processor;
+  }
+
+  /**
+   * Removes a replica with its tables, durably. The cluster has stopped it, and forgets its log
+   * afterwards; the partition may then be created again, as another replica.
+   */
+  async removeStateMachine(partitionId: number): Promise<void> {
+    await this.#letGo(partitionId);
+    await wipePartition(this.#options.engine, partitionId);
+  }
+
+  /** Ends the work of a stopped replica. Its tables stay, and its log has the rest. */
+  async #letGo(partitionId: number): Promise<void> {
+    const processor = this.#processors.get(partitionId);
+    if (processor === undefined) return;
+    processor.close();
+    this.#processors.delete(partitionId);
+    this.#router.wake(partitionId);
+    this.#metrics.onReplicaStopped(partitionId, "normal");
+    await this.#flusher.remove(processor.store);
+    this.feed.reset(partitionId);
+  }
+
+  /** Starts the background work for all partitions. */
+  start(): void {
+    this.#compaction.start();
+  }
+
+  /** Ids of the partitions that have a replica here. */
+  get partitionIds(): readonly number[] {
+    return [...this.#processors.keys()];
+  }
+
+  /** Ids of all partitions of the cluster. */
+  get allPartitionIds(): readonly number[] {
+    return this.#options.table.partitions.map(({ partitionId }) => partitionId);
+  }
+
+  get leaderCount(): number {
+    let count = 0;
+    for (const processor of this.#processors.values()) if (processor.isLeader) count++;
+    return count;
+  }
+
+  /** Requests that wait at the leaders of this node, by partition. */
+  leaderStatistics(): ReadonlyMap<number, LeaderStatistics> {
+    const statistics = new Map<number, LeaderStatistics>();
+    for (const [partitionId, { leader }] of this.#processors) {
+      if (leader !== undefined) statistics.set(partitionId, leader.statistics());
+    }
+    return statistics;
+  }
+
+  /** Schedules that should make calls and do not, in the partitions that this node leads. */
+  scheduleTroubles(): readonly (readonly [name: string, trouble: ScheduleTrouble])[] {
+    const processors = [...this.#processors.values()];
+    return processors.flatMap(({ leader }) => [...(leader?.scheduleTroubles ?? [])]);
+  }
+
+  /** Rows that wait to be written. */
+  get unwrittenCount(): number {
+    return this.#flusher.dirtyCount;
+  }
+
+  partitionOf(id: InvocationId): number {
+    return this.#options.table.partitionIdOfHalves(partitionKeyHigh32(id), partitionKeyLow32(id));
+  }
+
+  partitionOfKey(partitionKey: bigint): number {
+    return this.#options.table.partitionIdOf(partitionKey);
+  }
+
+  homeBuckets(service: string): Uint8Array | undefined {
+    return this.#router.home.next(service);
+  }
+
+  request(
+    invocationId: InvocationId,
+    request: PartitionRequest,
+    caller?: Caller,
+  ): Promise<PartitionReply> {
+    return this.#submit(this.partitionOf(invocationId), request, caller);
+  }
+
+  requestByPartitionKey(
+    partitionKey: bigint,
+    request: PartitionRequest,
+    caller?: Caller,
+  ): Promise<PartitionReply> {
+    return this.#submit(this.#options.table.partitionIdOf(partitionKey), request, caller);
+  }
+
+  async progress(
+    request: ProgressRequest,
+    signal?: AbortSignal,
+  ): Promise<InvocationProgress | undefined> {
+    const partitionId = this.partitionOf(request.invocationId);
+    const { progress } = await this.#router.ask(PROGRESS, { partitionId, ...request }, signal);
+    return progress;
+  }
+
+  /** Answers a kind of question about partitions that this node leads. */
+  addInspector(name: string, inspector: Inspector): void {
+    this.#inspectors.set(name, inspector);
+  }
+
+  async inspect(request: InspectionRequest & Patience): Promise<Uint8Array | undefined> {
+    const { answer } = await this.#router.ask(INSPECTION, request);
+    return answer;
+  }
+
+  /** Reports changed invocations of the partitions that have a replica here. */
+  get changes(): InvocationChanges {
+    return this.#changes;
+  }
+
+  /** Resolves when each partition with a replica here is led, by this node or by another. */
+  async whenReady(): Promise<void> {
+    for (const partitionId of this.partitionIds) await this.#router.whenLed(partitionId);
+  }
+
+  /** Takes a new rule book: proposes it to every partition that this node leads, now or later. */
+  updateRules(rules: readonly PartitionRule[]): void {
+    this.rules.set(rules, this.#processors.values());
+  }
+
+  /** The partitions that this node leads start the work of the services that were released. */
+  release(): void {
+    for (const processor of this.#processors.values()) processor.leader?.release();
+  }
+
+  /** Writes the stores; what is applied so far can then be read from the engine. */
+  flush(): Promise<void> {
+    return this.#flushes.flush();
+  }
+
+  /** Tables of a partition in the engine of this node. Flush first. */
+  tables(partitionId: number): PartitionTables {
+    return new PartitionTables(
+      this.#options.engine,
+      partitionId,
+      this.#options.sealing?.()?.opener,
+    );
+  }
+
+  /** Tables of a partition as its leader has them; flush first. */
+  view(partitionId: number): PartitionView {
+    const { invoker } = this.#options;
+    const processor = this.#processors.get(partitionId);
+    if (processor?.isLeader) {
+      const attempts = async (ids: readonly InvocationId[]) => ids.map((id) => invoker.status(id));
+      return { tables: this.tables(partitionId), store: processor.store, attempts };
+    }
+    return {
+      tables: this.#router.remoteTables(partitionId, this.#options.sealing?.()?.opener),
+      store: undefined,
+      attempts: async (invocationIds) => {
+        const { attempts } = await this.#router.ask(ATTEMPTS, { partitionId, invocationIds });
+        return attempts.map(({ attempt }) => attempt);
+      },
+    };
+  }
+
+  /** Scopes of the keyed instances of a partition; undefined if no node can name them all. */
+  async scopes(partitionId: number): Promise<readonly string[] | undefined> {
+    const { isKnown, scopes } = await this.#router.ask(SCOPES, { partitionId });
+    return isKnown ? scopes : undefined;
+  }
+
+  processor(partitionId: number): PartitionProcessor | undefined {
+    return this.#processors.get(partitionId);
+  }
+
+  /** Cuts the log of a partition up to an index, as far as its tables are durable here. */
+  cutLog(partitionId: number, index: number): Promise<void> {
+    return this.#compaction.cut(partitionId, index);
+  }
+
+  /** Compares the replicas of a partition that this node leads; undefined if it cannot. */
+  async checkDigest(partitionId: number): Promise<DigestVerdict | undefined> {
+    return this.#processors.get(partitionId)?.leader?.checkDigest();
+  }
+
+  /** Stops leading and writes what is applied; call before the cluster closes. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.clusterChanges.close();
+    this.#router.close();
+    for (const processor of this.#processors.values()) processor.close();
+    await this.#compaction.close();
+    await this.#digester.close();
+    await this.#retained.close();
+    await this.#flushes.close();
+  }
+
+  async #submit(
+    partitionId: number,
+    request: PartitionRequest,
+    leaving: Caller | undefined,
+  ): Promise<PartitionReply> {
+    requireFormat(request, this.#format());
+    const deduplicationId = kindOf(request).isRepeatable(request) ? undefined : this.#mintId();
+    const processor = this.#processors.get(partitionId);
+    const { scheduler, acceptMs = ACCEPT_MS } = this.#options;
+    const caller = leaving && acceptedFirst(leaving, scheduler, acceptMs);
+    let isRepeated = false;
+    if (processor?.isLeader) {
+      try {
+        const reply = await processor.submit(request, deduplicationId, caller);
+        this.#metrics.onRequest(partitionId, "completed");
+        return reply;
+      } catch (error) {
+        this.#metrics.onRequest(partitionId, requestStatusOf(error));
+        if (!hasCode(error, "PARTITION_NOT_LEADER")) throw error;
+        isRepeated = true;
+      }
+    }
+    return this.#router.submit(partitionId, request, { deduplicationId, isRepeated, caller });
+  }
+
+  #format(): number {
+    return this.#options.format?.() ?? NEWEST_FORMAT;
+  }
+
+  #mintId(): string {
+    const bytes = this.#options.random.nextBytes(DEDUPLICATION_ID_BYTES);
+    return Buffer.from(bytes).toString("base64url");
+  }
+
+  async #openStore(partitionId: number): Promise<PartitionStore> {
+    const { sealing } = this.#options;
+    const store = await PartitionStore.open({
+      engine: this.#options.engine,
+      partitionId,
+      isLocal: (id) => this.partitionOf(id) === partitionId,
+      rooms: this.#rooms,
+      follower: this.feed,
+      format: () => this.#format(),
+      readable: sealing && ((state) => sealing()?.open(state) ?? state),
+    });
+    this.#retained.count(store);
+    // Its tables may have been replaced by an image.
+    await this.feed.open(partitionId);
+    this.#flusher.add(store);
+    return store;
+  }
+
+  #imagesOf(partitionId: number): PartitionImages {
+    const { engine } = this.#options;
+    return {
+      take: async () => {
+        await this.#flushes.flush();
+        return PartitionImage.take(engine, partitionId);
+      },
+      restore: async (store, chunks, index) => {
+        await this.#flusher.remove(store);
+        const isLocal = (id: InvocationId) => this.partitionOf(id) === partitionId;
+        await restoreImage({ engine, partitionId, isLocal }, { chunks, index });
+        return this.#openStore(partitionId);
+      },
+    };
+  }
+
+  #leaderServices(): LeaderServices {
+    const { logger, peers } = this.#options;
+    return {
+      ...this.#options,
+      nodeId: peers.nodeId,
+      digestIntervalMs: this.#options.digestIntervalMs ?? DIGEST_INTERVAL_MS,
+      metrics: this.#metrics,
+      changes: this.#changes,
+      ...leaderBudgets(),
+      schema: () => this.#options.schema(),
+      format: () => this.#format(),
+      released: () => this.#options.released?.(),
+      rules: this.rules,
+      partitionOf: (id) => this.partitionOf(id),
+      replicaNodes: (partitionId) => peers.nodesOf(partitionId),
+      deliver: (partitionId, command, outcome) =>
+        this.#router.deliver(partitionId, command, outcome),
+      busyElsewhere: async (partitionId) => {
+        const nodes = peers.nodesOf(partitionId).filter((node) => node !== peers.nodeId);
+        return await askBusyHandlers(peers.calls, { nodes, partitionId });
+      },
+      digestOf: (node, state) => this.#router.digestOf(node, state),
+      flush: () => this.#flushes.flush(),
+      tables: (partitionId) => new PartitionTables(this.#options.engine, partitionId),
+      onLeadership: (partitionId) => this.#noteLeadership(partitionId),
+      onQuarantined: (partitionId) => this.#rebuild(partitionId),
+      onDigestVerdict: (partitionId, verdict, index) =>
+        this.#takeVerdict({ partitionId, index, verdict }),
+      onLeaderFailed: (partitionId, error) => {
+        logger.error("Leader of a partition cannot go on", { partition: partitionId, error });
+        this.#options.onFatal(error instanceof Error ? error : new Error(String(error)));
+      },
+    };
+  }
+
+  #noteLeadership(partitionId: number): void {
+    this.#router.wake(partitionId);
+    for (const { leader } of this.#processors.values()) leader?.retryOutbox(partitionId);
+  }
+
+  /** Requests a replacement for a replica that is out of use. */
+  #rebuild(partitionId: number): void {
+    const { scheduler, logger } = this.#options;
+    const processor = this.#processors.get(partitionId);
+    if (this.#isClosed || processor?.isQuarantined !== true) return;
+    this.#options.rebuildReplica?.(partitionId).catch((error: unknown) => {
+      logger.warn("A replica cannot be replaced now", { partition: partitionId, error });
+      scheduler.after(REBUILD_RETRY_MS, () => this.#rebuild(partitionId));
+    });
+  }
+
+  #takeVerdict(report: DigestReport): void {
+    const { partitionId, index, verdict } = report;
+    if (verdict.kind !== "equal") {
+      const { kind, nodes } = verdict;
+      const facts = { partition: partitionId, index, verdict: kind, nodes };
+      this.#options.logger.error("Replicas of a partition differ", facts);
+    }
+    if (verdict.kind === "diverged") {
+      for (const node of verdict.nodes) void this.#router.quarantine(node, { partitionId, index });
+    }
+    this.#options.onDigestReport?.(report);
+  }
+}

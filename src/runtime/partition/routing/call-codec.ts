@@ -1,0 +1,260 @@
+/** What nodes say to each other about partitions. Numbers are never reused; see the README. */
+import { ByteReader } from "#base/byte-reader";
+import {
+  bool,
+  bytes,
+  type Codec,
+  encodeTagged,
+  field,
+  message,
+  optional,
+  pair,
+  repeated,
+  string,
+  uint,
+  union,
+  variant,
+  word,
+} from "#base/wire-codec";
+import { hasCode, ServerError } from "#core/errors/index";
+import { auditBatchFields } from "#core/records/audit-codec";
+import { configureChangesFields, moveChangeSinkFields } from "#core/records/change-codec";
+import { deliverCodec, givenResultCodec } from "#core/records/command-codec";
+import {
+  deploymentIdCodec,
+  invocationIdCodec,
+  invocationRequestCodec,
+  invocationResultCodec,
+  notificationResultCodec,
+  signalIdCodec,
+} from "#core/records/model-codec";
+import { ingestBatchFields, producerListFields } from "#core/records/producer-codec";
+import { workflowInstanceCodec } from "#core/records/row-codec";
+import { scheduleDefinitionCodec } from "#core/records/schedule-codec";
+import type { CommandOf } from "#core/state-machine/index";
+import type { DeploymentChoice, PartitionRequest, ScheduleRequest } from "../client.ts";
+
+/** Services of every node that holds partitions, besides those of `LEADER_QUESTIONS`. */
+export const SERVICES = {
+  request: "partition.request",
+  deliver: "partition.deliver",
+  digest: "partition.digest",
+  quarantine: "partition.quarantine",
+} as const;
+
+/** A request on its way to the leader of a partition. */
+export interface ForwardedRequest {
+  readonly partitionId: number;
+  readonly deduplicationId: string | undefined;
+  readonly request: PartitionRequest;
+}
+
+/** Messages of another partition's outbox. */
+export interface Delivery {
+  readonly partitionId: number;
+  readonly command: CommandOf<"deliver">;
+}
+
+/** False: it is unknown whether they are applied. */
+export interface DeliveryAnswer {
+  readonly isApplied: boolean;
+  /** Last cut of the receiver. */
+  readonly cut?: number | undefined;
+}
+
+/** Names one state of a partition. */
+export interface DigestRequest {
+  readonly partitionId: number;
+  readonly index: number;
+}
+
+/** Digest of that state; undefined if this replica has passed it without computing one. */
+export interface DigestReply {
+  readonly digest: string | undefined;
+  /** Version of the replica's build: rows that another one has written may differ, and be right. */
+  readonly build: string | undefined;
+}
+
+const deploymentChoiceCodec: Codec<DeploymentChoice> = union<DeploymentChoice>({
+  keep: variant(1, {}),
+  latest: variant(2, {}),
+  id: variant(3, { id: field(1, deploymentIdCodec) }),
+});
+
+const target = { invocationId: field(1, invocationIdCodec) };
+
+const scheduleRequestCodec: Codec<ScheduleRequest> = union<ScheduleRequest>({
+  delete: variant(1, {}),
+  pause: variant(2, { isJoint: optional(1, bool) }),
+  resume: variant(3, {}),
+  trigger: variant(4, {}),
+  backfill: variant(5, {
+    startMs: field(1, uint),
+    endMs: field(2, uint),
+    everyMs: field(3, uint),
+  }),
+});
+
+const promiseRequest = {
+  ...target,
+  instance: field(2, workflowInstanceCodec),
+  promise: field(3, string),
+};
+
+const requestCodec: Codec<PartitionRequest> = union<PartitionRequest>({
+  "append-invocation": variant(1, {
+    request: field(1, invocationRequestCodec),
+    mode: field(2, word("call", "send")),
+    fresh: field(3, bool),
+  }),
+  "attach-invocation": variant(2, target),
+  "get-invocation-output": variant(3, target),
+  "append-signal": variant(4, {
+    ...target,
+    signal: field(2, signalIdCodec),
+    result: field(3, notificationResultCodec),
+  }),
+  "cancel-invocation": variant(5, target),
+  "kill-invocation": variant(6, target),
+  "pause-invocation": variant(7, target),
+  "resume-invocation": variant(8, {
+    ...target,
+    deployment: field(2, deploymentChoiceCodec),
+    given: optional(3, givenResultCodec),
+  }),
+  "restart-invocation": variant(9, {
+    ...target,
+    from: field(2, uint),
+    deployment: field(3, deploymentChoiceCodec),
+    input: optional(4, bytes),
+    given: optional(5, givenResultCodec),
+    inputType: optional(6, string),
+    checksState: optional(7, bool),
+  }),
+  "purge-invocation": variant(10, target),
+  "purge-journal": variant(11, target),
+  "patch-state": variant(12, {
+    service: field(1, string),
+    key: field(2, string),
+    scope: optional(3, string),
+    expectedVersion: optional(4, string),
+    state: repeated(5, pair(string, bytes)),
+    awaitsOutcome: optional(6, bool),
+    waitMs: optional(7, uint),
+  }),
+  "put-schedule": variant(13, {
+    definition: field(1, scheduleDefinitionCodec),
+    expected: optional(2, uint),
+  }),
+  "change-schedule": variant(14, {
+    scheduleId: field(1, invocationIdCodec),
+    change: field(2, scheduleRequestCodec),
+  }),
+  "peek-promise": variant(15, promiseRequest),
+  "complete-promise": variant(16, { ...promiseRequest, result: field(4, invocationResultCodec) }),
+  "configure-changes": variant(28, configureChangesFields),
+  "move-change-sink": variant(29, moveChangeSinkFields),
+  "append-audit": variant(17, auditBatchFields),
+  ingest: variant(24, ingestBatchFields),
+  "list-producers": variant(25, producerListFields),
+});
+
+export const forwardedRequestCodec: Codec<ForwardedRequest> = message<ForwardedRequest>({
+  partitionId: field(1, uint),
+  deduplicationId: optional(2, string),
+  request: field(3, requestCodec),
+});
+
+export const deliveryCodec: Codec<Delivery> = message<Delivery>({
+  partitionId: field(1, uint),
+  command: field(2, deliverCodec),
+});
+
+export const deliveryAnswerCodec: Codec<DeliveryAnswer> = message<DeliveryAnswer>({
+  isApplied: field(1, bool),
+  cut: optional(2, uint),
+});
+
+export const digestRequestCodec: Codec<DigestRequest> = message<DigestRequest>({
+  partitionId: field(1, uint),
+  index: field(2, uint),
+});
+
+export const digestReplyCodec: Codec<DigestReply> = message<DigestReply>({
+  digest: optional(1, string),
+  build: optional(2, string),
+});
+
+// --- answers of leaders -------------------------------------------------------------------------
+
+const ANSWERED = 0;
+const NOT_LEADER = 1;
+const REFUSED = 2;
+
+/** Says that a node does not lead the partition, and who may. */
+export interface NotLeader {
+  readonly leaderNode: number | undefined;
+  /** It led when the request came, and may have carried it out; earlier builds leave it out. */
+  readonly wasTaken?: boolean | undefined;
+}
+
+interface Refusal {
+  readonly code: string;
+  readonly message: string;
+}
+
+const notLeaderCodec = message<NotLeader>({
+  leaderNode: optional(1, uint),
+  wasTaken: optional(2, bool),
+});
+const refusalCodec = message<Refusal>({ code: field(1, string), message: field(2, string) });
+
+export function encodeAnswer<T>(codec: Codec<T>, value: T): Uint8Array {
+  return encodeTagged(ANSWERED, codec, value);
+}
+
+export function encodeNotLeader(notLeader: NotLeader): Uint8Array {
+  return encodeTagged(NOT_LEADER, notLeaderCodec, notLeader);
+}
+
+/** Encodes an error of the leader that the caller has to see. */
+export function encodeRefusal(error: ServerError): Uint8Array {
+  return encodeTagged(REFUSED, refusalCodec, { code: error.code, message: error.message });
+}
+
+/**
+ * Decodes an answer.
+ *
+ * @throws ServerError what the leader refused the request with
+ */
+export function decodeAnswer<T>(
+  codec: Codec<T>,
+  answer: Uint8Array,
+  partitionId: number,
+): { readonly value: T } | { readonly notLeader: NotLeader } {
+  const reader = new ByteReader(answer);
+  const tag = reader.readVarint();
+  if (tag === ANSWERED) return { value: codec.read(reader) };
+  if (tag === NOT_LEADER) return { notLeader: notLeaderCodec.read(reader) };
+  throw serverErrorOf(refusalCodec.read(reader), partitionId);
+}
+
+/** True for errors that are passed on as data. */
+export function isRefusal(error: unknown): error is ServerError {
+  return error instanceof ServerError && !hasCode(error, "PARTITION_NOT_LEADER");
+}
+
+function serverErrorOf({ code, message: text }: Refusal, partitionId: number): ServerError {
+  if (
+    code === "PARTITION_OVERLOADED" ||
+    code === "PARTITION_UNAVAILABLE" ||
+    code === "CLUSTER_PAUSED" ||
+    code === "KEY_DESTROYED" ||
+    code === "KEYS_UNKNOWN" ||
+    code === "SEALED_DATA_DAMAGED" ||
+    code === "STORAGE_FULL"
+  ) {
+    return new ServerError(code, text, { details: { partitionId } });
+  }
+  return new ServerError("INTERNAL", text, { details: { reason: code } });
+}

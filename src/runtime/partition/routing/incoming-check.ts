@@ -1,0 +1,45 @@
+/**
+ * Looks at what another node wants written to the log, before it is: all replicas apply a record in
+ * the same way, so that one which cannot be applied stops the partition on all of them.
+ */
+import { WireFormatError } from "#base/byte-reader";
+import { type InvocationId, NOTIFICATION_TYPES, type ResponseSink } from "#core/model/index";
+import { type CommandOf, type OutboxMessage, receiverOf } from "#core/state-machine/index";
+import type { PartitionRequest } from "../client.ts";
+import { kindOf } from "../rpc/request-kinds.ts";
+
+const INVOCATION_ID = /^inv_1[0-9A-Za-z]{33}$/;
+/** Notifications have higher types. */
+const COMMAND_TYPE_MAX = 0x8000;
+
+/** Checks messages of another partition; throws `WireFormatError`. */
+export function checkDelivery({ items }: CommandOf<"deliver">): void {
+  for (const { message } of items) checkMessage(message);
+}
+
+/** Checks a request that another node has taken; throws `WireFormatError`. */
+export function checkRequest(request: PartitionRequest): void {
+  for (const id of kindOf(request).ids(request)) checkId(id);
+}
+
+function checkMessage(message: OutboxMessage): void {
+  checkId(receiverOf(message));
+  if (message.kind === "complete") checkCompletionType(message.notificationType);
+  else if (message.kind === "invoke" || message.kind === "attach") checkSink(message.sink);
+}
+
+function checkSink(sink: ResponseSink | undefined): void {
+  if (sink?.kind !== "invocation") return;
+  checkId(sink.invocationId);
+  checkCompletionType(sink.notificationType);
+}
+
+/** Checks the id of an invocation; throws `WireFormatError`. */
+export function checkId(id: InvocationId): void {
+  if (!INVOCATION_ID.test(id)) throw new WireFormatError("An invocation id is malformed");
+}
+
+function checkCompletionType(type: number): void {
+  if (type > COMMAND_TYPE_MAX && type < NOTIFICATION_TYPES.signal) return;
+  throw new WireFormatError(`Type ${type} is no completion`);
+}

@@ -1,0 +1,221 @@
+import type { Clock } from "#base/clock";
+import type { Codec } from "#base/wire-codec";
+import { ClusterError, type NodeCalls } from "#cluster";
+import { hasCode, ServerError } from "#core/errors/index";
+import type { Caller } from "../caller.ts";
+import { aborted } from "../leadership/refusals.ts";
+import type { PartitionProcessor } from "../processor.ts";
+import { decodeAnswer } from "./call-codec.ts";
+import type { LeaderDirectory } from "./leader-directory.ts";
+import type { RoutingObserver } from "./routing-observer.ts";
+
+/** Something that only the leader of a partition can do. */
+export interface LeaderTask<T> {
+  readonly partitionId: number;
+  /** Service that does it on another node. */
+  readonly service: string;
+  readonly codec: Codec<T>;
+  /** Does it here, by a replica that led a moment ago; may reject with `PARTITION_NOT_LEADER`. */
+  runHere(processor: PartitionProcessor): Promise<T>;
+  /** Payload for another node; called for each try. */
+  payload(): Uint8Array;
+  /** Called when a try has failed that may have taken effect. */
+  onRepeated(): void;
+  /** A leader may have taken it before. */
+  readonly isRepeated?: boolean;
+  /** How long it is tried while no node takes it; with 0, each node is asked once. */
+  readonly patienceMs?: number | undefined;
+  /** Gives it up: `run` then rejects with `REQUEST_ABORTED`. */
+  readonly signal?: AbortSignal | undefined;
+  /** The same, once a leader has taken it. */
+  readonly caller?: Caller | undefined;
+}
+
+export interface LeaderRouteOptions {
+  readonly nodeId: number;
+  readonly clock: Clock;
+  readonly calls: NodeCalls;
+  readonly directory: LeaderDirectory;
+  readonly observer: RoutingObserver;
+  processor(partitionId: number): PartitionProcessor | undefined;
+  /** True when the node stops: nothing is tried again. */
+  isClosed(): boolean;
+}
+
+/** How long a task is tried while no node takes it. */
+const LEADER_WAIT_MS = 30_000;
+const RETRY_DELAY_MS = 50;
+/** Where a replica is, it says when to look again; elsewhere the nodes are asked, more often. */
+const RETRY_DELAY_MAX_MS = 1_000;
+const POLL_DELAY_MAX_MS = 250;
+/** A try that lasted that long was taken by a leader, which has gone since. */
+const TAKEN_MS = 2_000;
+
+/** Did not reach a leader. */
+const UNANSWERED = Symbol("unanswered");
+/** May have reached a leader, which may have carried it out. */
+const LOST = Symbol("lost");
+type Missed = typeof UNANSWERED | typeof LOST;
+/** Refusals that say that nothing has happened. */
+const NOT_ACCEPTED = ["PARTITION_OVERLOADED", "STORAGE_FULL", "CLUSTER_PAUSED"] as const;
+const NO_OPTIONS = {};
+
+/**
+ * Finds the leader of a partition and has a task done there, again while leaders come and go.
+ *
+ * There is no deadline for the answer: a call may wait for days, and ends with the connection.
+ */
+export class LeaderRoute {
+  readonly #options: LeaderRouteOptions;
+
+  constructor(options: LeaderRouteOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * @throws ServerError `PARTITION_UNAVAILABLE` when no leader could be reached in time, or what
+   *         the leader refused the task with
+   */
+  async run<T>(task: LeaderTask<T>): Promise<T> {
+    const { clock, directory, observer } = this.#options;
+    const { partitionId, patienceMs = LEADER_WAIT_MS } = task;
+    let lostAtMs: number | undefined;
+    const tried = new Set<number>();
+    let giveUpAtMs = clock.monotonicMs() + patienceMs;
+    let delayMs = RETRY_DELAY_MS;
+    let isDoubtful = task.isRepeated === true;
+    for (;;) {
+      if (task.signal?.aborted === true) throw aborted();
+      const node = directory.candidate(partitionId, tried);
+      if (node === undefined) {
+        if (this.#options.isClosed() || clock.monotonicMs() >= giveUpAtMs) {
+          throw unavailable(task);
+        }
+        observer.onRerouted("no_leader");
+        lostAtMs ??= clock.monotonicMs();
+        await directory.wait(partitionId, delayMs);
+        const hearsNews = directory.hasReplica(partitionId);
+        delayMs = Math.min(2 * delayMs, hearsNews ? RETRY_DELAY_MAX_MS : POLL_DELAY_MAX_MS);
+        tried.clear();
+        continue;
+      }
+      tried.add(node);
+      const startedAtMs = clock.monotonicMs();
+      let answer: T | Missed;
+      try {
+        answer = await this.#tryNode(task, node);
+      } catch (error) {
+        // It says nothing of the try before: only an answer does.
+        if (!isDoubtful || !NOT_ACCEPTED.some((code) => hasCode(error, code))) throw error;
+        if (this.#options.isClosed() || clock.monotonicMs() > giveUpAtMs) {
+          throw doubtful(partitionId, error as ServerError);
+        }
+        await directory.wait(partitionId, delayMs);
+        delayMs = Math.min(2 * delayMs, RETRY_DELAY_MAX_MS);
+        tried.clear();
+        continue;
+      }
+      if (answer !== UNANSWERED && answer !== LOST) {
+        if (lostAtMs !== undefined) observer.onLeaderFound(startedAtMs - lostAtMs);
+        return answer;
+      }
+      isDoubtful ||= answer === LOST;
+      task.onRepeated();
+      observer.onRerouted("not_leader");
+      lostAtMs ??= clock.monotonicMs();
+      if (clock.monotonicMs() - startedAtMs < TAKEN_MS) continue;
+      giveUpAtMs = clock.monotonicMs() + patienceMs;
+      delayMs = RETRY_DELAY_MS;
+      tried.clear();
+    }
+  }
+
+  #tryNode<T>(task: LeaderTask<T>, node: number): Promise<T | Missed> {
+    return node === this.#options.nodeId ? this.#runHere(task) : this.#forward(task, node);
+  }
+
+  async #runHere<T>(task: LeaderTask<T>): Promise<T | Missed> {
+    const processor = this.#options.processor(task.partitionId);
+    if (processor === undefined) return UNANSWERED;
+    try {
+      return await task.runHere(processor);
+    } catch (error) {
+      if (hasCode(error, "PARTITION_NOT_LEADER")) return LOST;
+      throw error;
+    }
+  }
+
+  async #forward<T>(task: LeaderTask<T>, node: number): Promise<T | Missed> {
+    const { calls, clock, directory, observer } = this.#options;
+    const { partitionId, service, codec } = task;
+    const startedAtMs = clock.monotonicMs();
+    observer.onForwarded();
+    const finish = (outcome: Parameters<RoutingObserver["onForwardFinished"]>[0]) =>
+      observer.onForwardFinished(outcome, clock.monotonicMs() - startedAtMs);
+    try {
+      const bytes = await calls.call({ nodeId: node, service }, task.payload(), optionsOf(task));
+      const answer = decodeAnswer(codec, bytes, partitionId);
+      if ("value" in answer) {
+        directory.learn(partitionId, node);
+        finish("answered");
+        return answer.value;
+      }
+      const { leaderNode, wasTaken } = answer.notLeader;
+      directory.forget(partitionId, node);
+      if (leaderNode !== undefined && leaderNode !== node) directory.learn(partitionId, leaderNode);
+      finish("not-leader");
+      return wasTaken ? LOST : UNANSWERED;
+    } catch (error) {
+      if (error instanceof ClusterError && error.code === "CALL_ABANDONED") {
+        finish("abandoned");
+        throw aborted();
+      }
+      const isUnanswered = error instanceof ClusterError && error.code !== "OVERLOADED";
+      finish(isUnanswered ? "unreachable" : "refused");
+      if (!isUnanswered) throw refusalOf(error, partitionId);
+      directory.forget(partitionId, node);
+      return error.code === "SERVICE_UNKNOWN" ? UNANSWERED : LOST;
+    }
+  }
+}
+
+function optionsOf({ signal, caller }: Pick<LeaderTask<unknown>, "signal" | "caller">): {
+  readonly signal?: AbortSignal;
+} {
+  if (signal !== undefined) return { signal };
+  if (caller === undefined) return NO_OPTIONS;
+  const left = new AbortController();
+  caller.onAbandoned(() => left.abort());
+  return { signal: left.signal };
+}
+
+function refusalOf(error: unknown, partitionId: number): ServerError {
+  if (error instanceof ServerError) return error;
+  if (error instanceof ClusterError) {
+    return new ServerError("PARTITION_OVERLOADED", error.message, {
+      details: { partitionId },
+      cause: error,
+    });
+  }
+  const reason = error instanceof Error ? error.message : String(error);
+  return new ServerError("INTERNAL", `The leader of partition ${partitionId} failed`, {
+    details: { reason },
+    cause: error,
+  });
+}
+
+/** A leader may have carried the task out before it was lost, and those after it refuse it. */
+function doubtful(partitionId: number, refusal: ServerError): ServerError {
+  const text =
+    `Partition ${partitionId} lost its leader, which may have taken the request, and the next ` +
+    `one does not take it: ${refusal.message}`;
+  return new ServerError("PARTITION_UNAVAILABLE", text, { details: { partitionId } });
+}
+
+function unavailable({ partitionId, patienceMs }: Omit<LeaderTask<unknown>, "codec">): ServerError {
+  // A leader that does not know a question says that it does not lead.
+  const other =
+    patienceMs === undefined ? "" : ", or one of an earlier release that cannot answer this";
+  const text = `Partition ${partitionId} has no leader${other}`;
+  return new ServerError("PARTITION_UNAVAILABLE", text, { details: { partitionId } });
+}

@@ -1,0 +1,183 @@
+import type { Clock, Scheduler } from "#base/clock";
+import { type Codec, decode, encode } from "#base/wire-codec";
+import type { NodeCalls } from "#cluster";
+import { ServerError } from "#core/errors/index";
+import { type ContentCaches, deriveInvocationId } from "#core/model/index";
+import { partitionReplyCodec } from "#core/records/reply-codec";
+import type { Caller } from "../caller.ts";
+import type { PartitionRequest } from "../client.ts";
+import type { AskedNode } from "../inspection/leader-question.ts";
+import { LEADER_QUESTIONS } from "../inspection/leader-questions.ts";
+import { type PartitionMetrics, requestStatusOf } from "../partition-metrics.ts";
+import type { PartitionProcessor } from "../processor.ts";
+import {
+  type DeliveryAnswer,
+  deliveryAnswerCodec,
+  deliveryCodec,
+  digestReplyCodec,
+  digestRequestCodec,
+  encodeAnswer,
+  encodeNotLeader,
+  encodeRefusal,
+  forwardedRequestCodec,
+  isRefusal,
+  SERVICES,
+} from "./call-codec.ts";
+import { checkDelivery, checkRequest } from "./incoming-check.ts";
+import type { LeaderDirectory } from "./leader-directory.ts";
+import { LostAnswers } from "./lost-answers.ts";
+import type { RoutingObserver } from "./routing-observer.ts";
+
+/** What answering other nodes takes. */
+export interface PartitionServiceOptions {
+  readonly nodeId: number;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  build(): string | undefined;
+  readonly directory: LeaderDirectory;
+  readonly observer: RoutingObserver;
+  readonly metrics: PartitionMetrics;
+  readonly node: AskedNode;
+  readonly caches?: ContentCaches | undefined;
+  processor(partitionId: number): PartitionProcessor | undefined;
+  /** An answer waits for room on its way to another node, until the returned function is called. */
+  holdAnswer(bytes: number): () => void;
+}
+
+/** How long a request waits here for a leader that is about to take over. */
+const TAKEOVER_WAIT_MS = 1_000;
+
+/** Answers what other nodes ask of the partitions that this node leads. */
+export class PartitionService {
+  readonly #options: PartitionServiceOptions;
+  readonly #answers: LostAnswers;
+
+  constructor(options: PartitionServiceOptions) {
+    this.#options = options;
+    this.#answers = new LostAnswers(options);
+    options.caches?.onDrop((isDestroyed) => this.#answers.forgetDestroyed(isDestroyed));
+  }
+
+  /** Registers the services; once per node. */
+  register(calls: NodeCalls): void {
+    calls.register(SERVICES.request, (payload, _node, call) => {
+      call.whileWaiting?.((bytes) => this.#options.holdAnswer(bytes));
+      return this.#request(payload, call);
+    });
+    calls.register(SERVICES.deliver, (payload) => this.#deliver(payload));
+    for (const question of LEADER_QUESTIONS) {
+      calls.register(question.service, (payload, askedBy, call) => {
+        const caller = new AbortController();
+        call.onAbandoned(() => caller.abort());
+        const request = decode(question.request, payload);
+        const place = { node: this.#options.node, askedBy, signal: caller.signal };
+        return this.#asLeader(request.partitionId, question.answer, (processor) =>
+          question.find(request, { ...place, processor }),
+        );
+      });
+    }
+    calls.register(SERVICES.digest, (payload) => this.#digest(payload));
+    calls.register(SERVICES.quarantine, (payload) => this.#quarantine(payload));
+  }
+
+  #request(payload: Uint8Array, caller: Caller): Promise<Uint8Array> {
+    const forwarded = decode(forwardedRequestCodec, payload);
+    const { partitionId, request: asked } = forwarded;
+    checkRequest(asked);
+    // The id of a plain call tells it, and may come again.
+    const plain = asked.kind === "append-invocation" ? "" : undefined;
+    const { deduplicationId = plain } = forwarded;
+    this.#options.observer.onServed();
+    // One that has to wait for the leadership may have been repeated, and taken, meanwhile.
+    const isOnTime = this.#options.processor(partitionId)?.isLeader === true;
+    const request = isOnTime ? asked : notFresh(asked);
+    const name = this.#answers.nameOf(request, deduplicationId);
+    const known = name === undefined ? undefined : this.#answers.find(name);
+    if (known !== undefined) return Promise.resolve(known);
+    const waiting = name === undefined ? caller : this.#answers.outwait(caller);
+    const isKept = name !== undefined && (deduplicationId !== "" || isOneCall(asked));
+    return this.#asLeader(partitionId, partitionReplyCodec, async (processor) => {
+      const { metrics } = this.#options;
+      try {
+        const reply = await processor.submit(request, deduplicationId, waiting);
+        if (isKept) this.#answers.keep(name, reply);
+        metrics.onRequest(partitionId, "completed");
+        return reply;
+      } catch (error) {
+        metrics.onRequest(partitionId, requestStatusOf(error));
+        throw error;
+      }
+    });
+  }
+
+  #deliver(payload: Uint8Array): Promise<Uint8Array> {
+    const { partitionId, command } = decode(deliveryCodec, payload);
+    checkDelivery(command);
+    return this.#asLeader(partitionId, deliveryAnswerCodec, (processor) => {
+      const { promise, resolve } = Promise.withResolvers<DeliveryAnswer>();
+      const isTaken = processor.deliver(command, {
+        onApplied: (cut) => resolve({ isApplied: true, cut }),
+        onLost: () => resolve({ isApplied: false }),
+      });
+      if (!isTaken) resolve({ isApplied: false });
+      return promise;
+    });
+  }
+
+  async #digest(payload: Uint8Array): Promise<Uint8Array> {
+    const { partitionId, index } = decode(digestRequestCodec, payload);
+    const digest = await this.#options.processor(partitionId)?.digests.find(index);
+    return encode(digestReplyCodec, { digest, build: this.#options.build() });
+  }
+
+  async #quarantine(payload: Uint8Array): Promise<Uint8Array> {
+    const { partitionId } = decode(digestRequestCodec, payload);
+    this.#options.processor(partitionId)?.quarantine();
+    return new Uint8Array(0);
+  }
+
+  async #asLeader<T>(
+    partitionId: number,
+    codec: Codec<T>,
+    run: (processor: PartitionProcessor) => Promise<T>,
+  ): Promise<Uint8Array> {
+    const processor = this.#options.processor(partitionId);
+    if (processor !== undefined && !processor.isLeader && this.#isTakingOver(processor)) {
+      await this.#options.directory.wait(partitionId, TAKEOVER_WAIT_MS);
+    }
+    if (processor?.isLeader !== true) return this.#notLeader(processor);
+    try {
+      return encodeAnswer(codec, await run(processor));
+    } catch (error) {
+      if (isRefusal(error)) return encodeRefusal(error);
+      if (error instanceof ServerError) return this.#notLeader(processor, true);
+      throw error;
+    }
+  }
+
+  /** True between the election and the moment when all earlier records are applied. */
+  #isTakingOver({ log }: PartitionProcessor): boolean {
+    return log.leaderNode === this.#options.nodeId;
+  }
+
+  #notLeader(processor: PartitionProcessor | undefined, wasTaken?: true): Uint8Array {
+    const known = processor?.log.leaderNode;
+    const leaderNode = known === this.#options.nodeId ? undefined : known;
+    return encodeNotLeader({ leaderNode, wasTaken });
+  }
+}
+
+/**
+ * True if no other call has the same id. Nodes of earlier builds do not tell a call that comes
+ * again from another one with the same key.
+ */
+function isOneCall(asked: PartitionRequest): boolean {
+  if (asked.kind !== "append-invocation") return false;
+  return asked.fresh || deriveInvocationId(asked.request) === undefined;
+}
+
+/** What a former leader took of an invocation is found under its id, if the leader looks. */
+export function notFresh(request: PartitionRequest): PartitionRequest {
+  const isFresh = request.kind === "append-invocation" && request.fresh;
+  return isFresh ? { ...request, fresh: false } : request;
+}

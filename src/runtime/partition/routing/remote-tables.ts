@@ -1,0 +1,94 @@
+import { assert } from "#base/assert";
+import { invocationIdFromBytes, type JournalEntry } from "#core/model/index";
+import type { KeyRange, KeyValueReader, KeyValueRow, ScanOptions } from "#engine";
+import { PartitionTables } from "#runtime/partition-store/index";
+import type { RowsPage, RowsRequest } from "../inspection/rows-question.ts";
+
+/** Rows of one page; the answering node bounds its bytes. */
+const PAGE_ROWS = 256;
+/** No node has this id. */
+const NOT_FLUSHED = 0;
+/** The end of a journal that is held while it is read. */
+const LATEST_ENTRIES_MAX = 2_048;
+const LATEST_BYTES_MAX = 4 * 1024 * 1024;
+
+/** The tables of a partition over `RemoteTables`, which cannot be read backwards. */
+export class ForwardTables extends PartitionTables {
+  /** Reads the whole journal, and returns only its end. */
+  override async *latestEntries(id: Uint8Array): AsyncIterable<JournalEntry> {
+    const latest: JournalEntry[] = [];
+    let bytes = 0;
+    for await (const [, , entry] of this.journal(invocationIdFromBytes(id))) {
+      latest.push(entry);
+      bytes += entry.body.length;
+      while (latest.length > (bytes > LATEST_BYTES_MAX ? 1 : LATEST_ENTRIES_MAX)) {
+        bytes -= latest.shift()?.body.length ?? 0;
+      }
+    }
+    yield* latest.reverse();
+  }
+}
+
+/**
+ * Reads the engine of the node that leads a partition, page by page. Pages are of different
+ * moments, and may come from different leaders: a scan sees each row as it was lately.
+ */
+export class RemoteTables implements KeyValueReader {
+  readonly #partitionId: number;
+  readonly #read: (request: RowsRequest) => Promise<RowsPage>;
+
+  /** @param read asks the leader for a page */
+  constructor(partitionId: number, read: (request: RowsRequest) => Promise<RowsPage>) {
+    this.#partitionId = partitionId;
+    this.#read = read;
+  }
+
+  async get(key: Uint8Array): Promise<Uint8Array | undefined> {
+    const { rows } = await this.#page({ start: key, end: successor(key) }, 1, NOT_FLUSHED);
+    return rows[0]?.value;
+  }
+
+  getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
+    return Promise.all(keys.map((key) => this.get(key)));
+  }
+
+  async scan(range: KeyRange, options: ScanOptions = {}): Promise<KeyValueRow[]> {
+    const rows: KeyValueRow[] = [];
+    let room = options.bytesMax ?? Number.POSITIVE_INFINITY;
+    for await (const row of this.iterate(range, options)) {
+      rows.push(row);
+      room -= row.value.length;
+      if (room <= 0) break;
+    }
+    return rows;
+  }
+
+  /** Forwards only; values are always read. */
+  async *iterate(range: KeyRange, options: ScanOptions = {}): AsyncGenerator<KeyValueRow> {
+    assert(options.reverse !== true, "rows of another node are read forwards");
+    let remaining = options.limit ?? Number.POSITIVE_INFINITY;
+    let { start } = range;
+    let flushedNode = NOT_FLUSHED;
+    while (remaining > 0) {
+      const rowsMax = Math.min(remaining, PAGE_ROWS);
+      const page = await this.#page({ start, end: range.end }, rowsMax, flushedNode);
+      const { rows } = page;
+      yield* rows;
+      const last = rows.at(-1);
+      if (page.isLast || last === undefined) return;
+      flushedNode = page.node;
+      remaining -= rows.length;
+      start = successor(last.key);
+    }
+  }
+
+  #page(range: KeyRange, rowsMax: number, flushedNode: number): Promise<RowsPage> {
+    return this.#read({ ...range, partitionId: this.#partitionId, rowsMax, flushedNode });
+  }
+}
+
+function successor(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
+}

@@ -1,0 +1,230 @@
+import { assertNever } from "#base/assert";
+import type { Clock } from "#base/clock";
+import type { Random } from "#base/random";
+import {
+  type InvocationId,
+  type InvocationMetadata,
+  type InvocationRequest,
+  type InvocationStatus,
+  type Retention,
+  type ScheduleStatus,
+  traceParentIn,
+  ULID_RANDOM_BYTES,
+  ulidFromParts,
+  withUuid,
+} from "#core/model/index";
+import { allows } from "#core/records/formats";
+import type { Command, PartitionState, PinChange, RequestId } from "#core/state-machine/index";
+import type { SchemaView } from "#runtime/schema/index";
+import type { DeploymentChoice, PartitionReply, PartitionRequest } from "../client.ts";
+import { buildChange, buildPutSchedule } from "./build-schedule-command.ts";
+import type { ReadRequest } from "./find-answer.ts";
+
+/** What the leader looks up while it builds a command; nothing is looked up when it is applied. */
+export interface BuildContext {
+  read<T>(question: (state: PartitionState) => T): T | Promise<T>;
+  readonly schema: SchemaView;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Stored format in which records may be written. */
+  readonly format: number;
+  /** Whether another node may lead next. */
+  isReplicated(): boolean;
+  /** Whether a step of an invocation is running, or its result is on its way to the log. */
+  isInStep(id: InvocationId): boolean;
+}
+
+export interface CommandOrigin {
+  /** The caller that waits for the answer. */
+  readonly requestId: RequestId;
+  /** What tells a repeated request; undefined where the id of the invocation does. */
+  readonly deduplicationId: string | undefined;
+}
+
+/** A command that lacks only its origin, or the answer when no command is needed. */
+export type BuiltCommand =
+  | ((origin: CommandOrigin) => Command)
+  | { readonly reply: PartitionReply };
+
+/** A request that needs a record. */
+export type LoggedRequest = Exclude<PartitionRequest, ReadRequest>;
+
+/** Turns a request into a command, with all that it depends on resolved. */
+export function buildCommand(
+  request: LoggedRequest,
+  context: BuildContext,
+): BuiltCommand | Promise<BuiltCommand> {
+  switch (request.kind) {
+    case "append-invocation": {
+      const { mode } = request;
+      const content = withKnownTrace(request.request, context.format);
+      const isFresh = request.fresh ? true : undefined;
+      // A node that is alone asks itself, and no answer can get lost.
+      const plain = context.isReplicated() ? "" : undefined;
+      const isNoted = allows(context.format, "submissions");
+      return ({ requestId, deduplicationId = plain }) => {
+        const submission = isNoted ? deduplicationId : undefined;
+        return { kind: "invoke", request: content, requestId, mode, isFresh, submission };
+      };
+    }
+    case "attach-invocation": {
+      const { kind, invocationId } = request;
+      return ({ requestId }) => ({ kind, invocationId, requestId });
+    }
+    case "cancel-invocation":
+    case "kill-invocation":
+    case "purge-invocation":
+    case "purge-journal": {
+      const { kind, invocationId } = request;
+      return (origin) => ({ kind, invocationId, ...origin });
+    }
+    case "pause-invocation": {
+      const { kind, invocationId } = request;
+      const knowsSteps = allows(context.format, "pauses-after-steps");
+      const afterStep = knowsSteps && context.isInStep(invocationId) ? true : undefined;
+      return (origin) => ({ kind, invocationId, afterStep, ...origin });
+    }
+    case "ingest":
+    case "list-producers":
+    case "configure-changes":
+    case "move-change-sink":
+    case "append-audit":
+      return ({ requestId }) => ({ ...request, requestId });
+    case "append-signal": {
+      const { kind, invocationId, signal, result } = request;
+      return (origin) => ({ kind, invocationId, signal, result, ...origin });
+    }
+    case "complete-promise":
+      return (origin) => ({ ...request, ...origin });
+    case "resume-invocation":
+      return withStatus(context, request.invocationId, (status) =>
+        buildResume(request, context, status),
+      );
+    case "restart-invocation":
+      return withStatus(context, request.invocationId, (status) =>
+        buildRestart(request, context, status),
+      );
+    case "patch-state":
+      return buildPatchState(request, context);
+    case "put-schedule":
+      return buildPutSchedule(request, context);
+    case "change-schedule": {
+      const status = context.read((state) => state.schedule(request.scheduleId));
+      const build = (found: ScheduleStatus | undefined) => buildChange(request, context, found);
+      return status instanceof Promise ? status.then(build) : build(status);
+    }
+    default:
+      return assertNever(request);
+  }
+}
+
+function withStatus(
+  context: BuildContext,
+  id: InvocationId,
+  build: (status: InvocationStatus) => BuiltCommand,
+): BuiltCommand | Promise<BuiltCommand> {
+  const status = context.read((state) => state.invocation(id));
+  const buildIfFound = (found: InvocationStatus | undefined): BuiltCommand =>
+    found === undefined ? { reply: { kind: "not-found" } } : build(found);
+  return status instanceof Promise ? status.then(buildIfFound) : buildIfFound(status);
+}
+
+function buildResume(
+  { invocationId, deployment, given }: LoggedRequest & { readonly kind: "resume-invocation" },
+  context: BuildContext,
+  status: InvocationStatus,
+): BuiltCommand {
+  const pinChange = resolvePinChange(deployment, context.schema, status.metadata);
+  if (pinChange === undefined) return DEPLOYMENT_NOT_FOUND;
+  return (origin) => ({ kind: "resume-invocation", invocationId, pinChange, given, ...origin });
+}
+
+function buildRestart(
+  request: LoggedRequest & { readonly kind: "restart-invocation" },
+  context: BuildContext,
+  status: InvocationStatus,
+): BuiltCommand {
+  const { invocationId, from, deployment, input, inputType, given, checksState } = request;
+  const { schema, clock, random } = context;
+  const pinChange: PinChange | undefined =
+    from === 0 && deployment.kind === "latest"
+      ? { kind: "unpin" }
+      : resolvePinChange(deployment, schema, status.metadata);
+  if (pinChange === undefined) return DEPLOYMENT_NOT_FOUND;
+  const uuid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
+  const newInvocationId = withUuid(invocationId, uuid);
+  const retention = restartRetention(schema, status.metadata);
+  return (origin) => ({
+    kind: "restart-invocation",
+    invocationId,
+    newInvocationId,
+    from,
+    pinChange,
+    retention,
+    input,
+    inputType,
+    given,
+    checksState,
+    ...origin,
+  });
+}
+
+const DEPLOYMENT_NOT_FOUND: BuiltCommand = {
+  reply: { kind: "refused", reason: { kind: "deployment-not-found" } },
+};
+
+function resolvePinChange(
+  choice: DeploymentChoice,
+  schema: SchemaView,
+  { target }: InvocationMetadata,
+): PinChange | undefined {
+  if (choice.kind === "keep") return { kind: "keep" };
+  const id =
+    choice.kind === "id"
+      ? choice.id
+      : schema.resolveHandler(target.service, target.handler)?.deploymentId;
+  const deployment = id === undefined ? undefined : schema.deployment(id);
+  if (deployment === undefined) return undefined;
+  const { minProtocolVersion, maxProtocolVersion } = deployment;
+  return {
+    kind: "move",
+    deploymentId: deployment.id,
+    minProtocolVersion,
+    maxProtocolVersion,
+    lenient: choice.kind === "latest",
+  };
+}
+
+/** Retention of a restarted invocation, which has no idempotency key, from the latest schema. */
+function restartRetention(
+  schema: SchemaView,
+  { target, retention }: InvocationMetadata,
+): Retention {
+  const options = schema.resolveHandler(target.service, target.handler)?.options;
+  if (options === undefined) return retention;
+  return { completionMs: options.journalRetentionMs, journalMs: options.journalRetentionMs };
+}
+
+function buildPatchState(
+  request: LoggedRequest & { readonly kind: "patch-state" },
+  { schema, format }: BuildContext,
+): BuiltCommand {
+  const { service, key, scope, expectedVersion, state } = request;
+  const waits = request.waitMs !== undefined || request.awaitsOutcome === true;
+  const isAwaited = waits && allows(format, "awaited-patches");
+  const isWorkflow = schema.serviceType(service) === "workflow";
+  const serviceType = isWorkflow ? ("workflow" as const) : ("virtual-object" as const);
+  const mutation = { serviceType, service, key, scope, expectedVersion, state };
+  return (origin) => ({
+    kind: "patch-state",
+    mutation: { ...mutation, waiter: isAwaited ? origin.requestId : undefined },
+    ...origin,
+  });
+}
+
+/** Earlier builds pass a trace context on only if it is a `traceparent` alone. */
+function withKnownTrace(request: InvocationRequest, format: number): InvocationRequest {
+  const { traceParent } = request;
+  if (traceParent === undefined || allows(format, "trace-contexts")) return request;
+  return { ...request, traceParent: traceParentIn(traceParent) };
+}

@@ -1,0 +1,65 @@
+import type { ScheduleStatus } from "#core/model/index";
+import { scheduleIdOf } from "#core/model/index";
+import { allows } from "#core/records/formats";
+import { dueBetween, nextDueOf, planBackfill } from "#core/schedules/index";
+import type { ScheduleChange, ScheduleRefusal } from "#core/state-machine/index";
+import type { PartitionRequest } from "../client.ts";
+import { resolveCallee } from "../leadership/schedule-runner.ts";
+import type { BuildContext, BuiltCommand } from "./build-command.ts";
+
+type RequestOf<Kind> = Extract<PartitionRequest, { readonly kind: Kind }>;
+
+/** Creates or replaces a schedule, which begins with the first due time from now on. */
+export function buildPutSchedule(
+  { definition, expected }: RequestOf<"put-schedule">,
+  { clock, format, schema }: BuildContext,
+): BuiltCommand {
+  // Nodes of the build before an upgrade could not read it.
+  if (!allows(format, "schedules")) return refuse("upgrade-unfinished");
+  const scheduleId = scheduleIdOf(definition.name);
+  const next = nextDueOf(definition, clock.nowMs());
+  const put = { kind: "put-schedule", scheduleId, definition, next, expected } as const;
+  if (!allows(format, "strict-schedules")) return (origin) => ({ ...put, ...origin });
+  const callee = resolveCallee(schema, definition.call);
+  return (origin) => ({ ...put, isStrict: true, callee, ...origin });
+}
+
+/** Resolves what an operator asks of a schedule against registry and calendar. */
+export function buildChange(
+  { kind, scheduleId, change }: RequestOf<"change-schedule">,
+  { clock, schema, format }: BuildContext,
+  status: ScheduleStatus | undefined,
+): BuiltCommand {
+  if (status === undefined) return { reply: { kind: "not-found" } };
+  const { definition } = status;
+  const isStrict = allows(format, "strict-schedules") ? true : undefined;
+  const built = (resolved: ScheduleChange): BuiltCommand => {
+    return (origin) => ({ kind, scheduleId, change: resolved, isStrict, ...origin });
+  };
+  switch (change.kind) {
+    case "resume":
+      return built({
+        ...planResume(status, clock.nowMs()),
+        callee: isStrict && resolveCallee(schema, definition.call),
+      });
+    case "trigger":
+      return built({ kind: "trigger", callee: resolveCallee(schema, definition.call) });
+    case "backfill": {
+      const backfill = planBackfill(status, change, clock.nowMs(), isStrict);
+      return backfill === undefined ? refuse("nothing-due") : built({ kind: "backfill", backfill });
+    }
+    default:
+      return built(change);
+  }
+}
+
+function planResume({ definition, pause, next: left }: ScheduleStatus, nowMs: number) {
+  // Failures may have paused it while a jitter delayed a due time.
+  const fromMs = Math.min(pause?.atMs ?? nowMs, (left?.dueMs ?? nowMs) - 1);
+  const missed = pause && dueBetween(definition, fromMs, nowMs);
+  return { kind: "resume", next: nextDueOf(definition, nowMs), missed } as const;
+}
+
+function refuse(reason: ScheduleRefusal): BuiltCommand {
+  return { reply: { kind: "schedule-refused", reason } };
+}

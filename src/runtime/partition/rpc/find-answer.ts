@@ -1,0 +1,32 @@
+import { instanceOf, resultExpiresAtMs } from "#core/model/index";
+import type { PartitionState } from "#core/state-machine/index";
+import type { PartitionReply, PartitionRequest } from "../client.ts";
+
+/** A request that the tables answer, without a record. */
+export type ReadRequest = Extract<
+  PartitionRequest,
+  { readonly kind: "get-invocation-output" | "peek-promise" }
+>;
+
+export function findAnswer(state: PartitionState, request: ReadRequest): PartitionReply {
+  return request.kind === "peek-promise" ? peek(state, request) : readOutput(state, request);
+}
+
+function readOutput(state: PartitionState, { invocationId }: ReadRequest): PartitionReply {
+  const status = state.invocation(invocationId);
+  if (status === undefined) return { kind: "not-found" };
+  if (status.kind !== "completed") return { kind: "not-completed" };
+  const { result, metadata } = status;
+  const expiresAtMs = resultExpiresAtMs(status);
+  const { target } = metadata;
+  return { kind: "result", invocationId, target, result, expiresAtMs };
+}
+
+function peek(
+  state: PartitionState,
+  { invocationId, instance, promise }: ReadRequest & { readonly kind: "peek-promise" },
+): PartitionReply {
+  const result = state.promise(instanceOf(instance), promise)?.result;
+  if (result === undefined) return { kind: "not-completed" };
+  return { kind: "result", invocationId, target: undefined, result, expiresAtMs: undefined };
+}

@@ -1,0 +1,172 @@
+/** What every kind of request says of itself. A new kind does not compile without its row. */
+
+import { ServerError } from "#core/errors/index";
+import type { IfContents, InvocationId } from "#core/model/index";
+import { allows, type Feature } from "#core/records/formats";
+import type { PartitionStore } from "#runtime/partition-store/index";
+import type { Sealing } from "#security/encryption/index";
+import type { Belongings } from "#security/permissions/limits";
+import type { PartitionRequest } from "../client.ts";
+import type { LoggedRequest } from "./build-command.ts";
+import {
+  sealCall,
+  sealGiven,
+  sealPatch,
+  sealPromise,
+  sealSchedule,
+  sealSignal,
+} from "./seal-request.ts";
+
+type Seal<Of> = (
+  request: Of,
+  sealing: Sealing,
+  store: Pick<PartitionStore, "readStored">,
+) => LoggedRequest | Promise<LoggedRequest>;
+
+/** A feature of the stored format, and what the refusal calls it. */
+type Need = readonly [feature: Feature, what: string];
+
+/** What a token with limits is checked against: a target, the invocation, or nothing it may use. */
+export type Owner = Belongings | { readonly invocationId: InvocationId } | "cluster";
+
+interface RequestKind<Of> {
+  /** Encrypts what users have said. */
+  readonly contents: IfContents<Of, Seal<Of>, "none">;
+  /**
+   * What nodes of earlier releases would not understand, or only in part. `first`: all do.
+   * `leader`: the leader refuses it with a reply of its own, when it builds the command.
+   */
+  readonly format: ((request: Of) => Need | undefined) | "first" | "leader";
+  /** The ids to check before a request of another node goes into the log. */
+  ids(request: Of): readonly InvocationId[];
+  owner(request: Of): Owner;
+  /** It calls, signals or waits for its owner, so a paused cluster refuses it. */
+  readonly isHeld: boolean;
+  /** It can be repeated without an id of its own; others could take effect twice. */
+  isRepeatable(request: Of): boolean;
+}
+
+type Named = { readonly invocationId: InvocationId };
+
+const [yes, no] = [() => true, () => false];
+const needs = (feature: Feature, what: string) => (): Need => [feature, what];
+
+const OF_INVOCATION = {
+  ids: ({ invocationId }: Named) => [invocationId],
+  owner: ({ invocationId }: Named) => ({ invocationId }),
+};
+const OF_CLUSTER = { ids: () => [], owner: () => "cluster" as const, isHeld: false };
+const CHANGE = { ...OF_INVOCATION, isHeld: false, isRepeatable: no };
+const PLAIN_CHANGE = { ...CHANGE, contents: "none", format: "first" } as const;
+
+const PROMISES = needs("outside-promises", "Promises can be used from outside");
+const SUBSCRIPTIONS = needs("subscriptions", "Subscriptions can be used");
+const CHANGE_FEED = needs("change-feed", "The change feed can be used");
+const BY_HAND: Need = ["given-results", "Inputs and results can be entered by hand"];
+const CHECKED_RERUN: Need = ["checked-reruns", "A rerun can check the state at its start"];
+
+type RequestOf<Kind> = Extract<PartitionRequest, { readonly kind: Kind }>;
+
+const REQUEST_KINDS: { readonly [Kind in PartitionRequest["kind"]]: RequestKind<RequestOf<Kind>> } =
+  {
+    "append-invocation": {
+      contents: sealCall,
+      format: "first",
+      ids: ({ request }) => [request.id],
+      owner: ({ request }) => request.target,
+      isHeld: true,
+      isRepeatable: ({ fresh }) => fresh,
+    },
+    ingest: {
+      ...OF_CLUSTER,
+      contents: (request, sealing) => {
+        return { ...request, calls: request.calls.map((call) => sealCall(call, sealing)) };
+      },
+      format: SUBSCRIPTIONS,
+      ids: ({ calls }) => calls.map(({ request }) => request.id),
+      isRepeatable: no,
+    },
+    "list-producers": { ...OF_CLUSTER, contents: "none", format: SUBSCRIPTIONS, isRepeatable: no },
+    "attach-invocation": { ...PLAIN_CHANGE, isHeld: true, isRepeatable: yes },
+    "get-invocation-output": { ...PLAIN_CHANGE, isRepeatable: yes },
+    "append-signal": { ...CHANGE, contents: sealSignal, format: "first", isHeld: true },
+    "cancel-invocation": PLAIN_CHANGE,
+    "kill-invocation": PLAIN_CHANGE,
+    "pause-invocation": PLAIN_CHANGE,
+    "purge-invocation": PLAIN_CHANGE,
+    "purge-journal": PLAIN_CHANGE,
+    "resume-invocation": {
+      ...CHANGE,
+      contents: sealGiven,
+      format: ({ given }) => given && BY_HAND,
+    },
+    "restart-invocation": {
+      ...CHANGE,
+      contents: sealGiven,
+      format: ({ checksState, given, input }) =>
+        checksState === true ? CHECKED_RERUN : (given ?? input) && BY_HAND,
+    },
+    "peek-promise": {
+      ...PLAIN_CHANGE,
+      format: PROMISES,
+      owner: ({ instance }) => instance,
+      isRepeatable: yes,
+    },
+    "complete-promise": {
+      ...CHANGE,
+      contents: sealPromise,
+      format: PROMISES,
+      owner: ({ instance }) => instance,
+      isHeld: true,
+    },
+    "patch-state": {
+      ...CHANGE,
+      contents: sealPatch,
+      format: "first",
+      ids: () => [],
+      owner: (request) => request,
+    },
+    // Their names say nothing of what they call.
+    "put-schedule": { ...OF_CLUSTER, contents: sealSchedule, format: "leader", isRepeatable: no },
+    "change-schedule": {
+      ...OF_CLUSTER,
+      contents: "none",
+      format: "leader",
+      ids: ({ scheduleId }) => [scheduleId],
+      isRepeatable: no,
+    },
+    "configure-changes": { ...OF_CLUSTER, contents: "none", format: CHANGE_FEED, isRepeatable: no },
+    "move-change-sink": { ...OF_CLUSTER, contents: "none", format: CHANGE_FEED, isRepeatable: no },
+    "append-audit": {
+      ...OF_CLUSTER,
+      contents: "none",
+      format: needs("audit-log", "The audit log begins"),
+      isRepeatable: yes,
+    },
+  };
+
+interface AnyKind extends Omit<RequestKind<PartitionRequest>, "contents"> {
+  readonly contents: Seal<PartitionRequest> | "none";
+}
+
+export function kindOf({ kind }: PartitionRequest): AnyKind {
+  return REQUEST_KINDS[kind] as AnyKind;
+}
+
+/**
+ * The same request with its contents encrypted.
+ *
+ * @throws ServerError `KEY_DESTROYED`
+ */
+export const sealRequest: Seal<LoggedRequest> = (request, sealing, store) => {
+  const { contents } = kindOf(request);
+  return contents === "none" ? request : contents(request, sealing, store);
+};
+
+/** @throws ServerError `UPGRADE_UNFINISHED` */
+export function requireFormat(request: PartitionRequest, released: number): void {
+  const { format } = kindOf(request);
+  const need = typeof format === "string" ? undefined : format(request);
+  if (need === undefined || allows(released, need[0])) return;
+  throw new ServerError("UPGRADE_UNFINISHED", `${need[1]} after "stet cluster finish-upgrade"`);
+}

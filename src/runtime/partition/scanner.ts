@@ -1,0 +1,302 @@
+import type { InvocationId, InvocationStatus, ScheduleStatus } from "#core/model/index";
+import { errorFingerprint, scheduleIdOf } from "#core/model/index";
+import type { JournalEvent } from "#core/state-machine/index";
+import {
+  instancePartitionKey,
+  type PartitionTables,
+  type StoredRun,
+  splitInstance,
+} from "#runtime/partition-store/index";
+import { openAuditStore } from "./audit-store.ts";
+import type {
+  InboxRow,
+  InvocationRow,
+  JournalEventRow,
+  LockRow,
+  PartitionScanner,
+  PromiseRow,
+  ScanFilter,
+  ScheduleFilter,
+  StateRow,
+} from "./client.ts";
+import { eventJson } from "./event-json.ts";
+import { invocationRow } from "./invocation-row.ts";
+import type { PartitionHost, PartitionView } from "./partition-host.ts";
+
+const PAGE_ROWS = 500;
+/** A page ends with the row that makes its contents this large. */
+const PAGE_BYTES = 1024 * 1024;
+
+/**
+ * Reads the tables of all partitions for introspection, each from its leader. Every scan first
+ * writes what is applied there, so a row is at most as old as the call.
+ */
+export function createScanner(host: PartitionHost): PartitionScanner {
+  return {
+    invocations: (filter) => invocationRows(host, filter),
+    journal: (filter) => journalPages(host, filter),
+    journalEvents: (filter) => pages(eventRows(host, filter), (row) => row.eventJson?.length ?? 0),
+    state: (filter) => pages(stateRows(host, filter), (row) => row.value.length),
+    promises: (filter) => pages(promiseRows(host, filter), (row) => bytesOf(row.result)),
+    inbox: (filter) => pages(inboxRows(host, filter)),
+    locks: (filter) => pages(lockRows(host, filter)),
+    schedules: (filter) =>
+      pages(scheduleRows(host, filter), (row) => row.definition.call.payload.length),
+    audit: () => pages(openAuditStore(host).lines(0)),
+  };
+}
+
+/**
+ * A page may be empty, so that its reader can stop a scan that finds nothing.
+ *
+ * @param rows undefined stands for a row that was read and is not wanted
+ */
+async function* pages<T>(
+  rows: AsyncIterable<T | undefined>,
+  sizeOf: (row: T) => number = () => 0,
+): AsyncIterable<readonly T[]> {
+  let page: T[] = [];
+  let [count, bytes] = [0, 0];
+  for await (const row of rows) {
+    if (row !== undefined) {
+      page.push(row);
+      bytes += sizeOf(row);
+    }
+    if (++count < PAGE_ROWS && bytes < PAGE_BYTES) continue;
+    yield page;
+    [page, count, bytes] = [[], 0, 0];
+  }
+  if (page.length > 0) yield page;
+}
+
+function bytesOf(result: PromiseRow["result"]): number {
+  if (result === undefined) return 0;
+  return result.kind === "success" ? result.value.length : result.failure.message.length;
+}
+
+/** Partitions that can hold what the filter asks for. */
+function partitionsOf(host: PartitionHost, filter: ScanFilter): readonly number[] {
+  if (filter.invocationId !== undefined) return [host.partitionOf(filter.invocationId)];
+  return host.allPartitionIds;
+}
+
+async function* invocationRows(
+  host: PartitionHost,
+  filter: ScanFilter,
+): AsyncIterable<readonly InvocationRow[]> {
+  const { invocationId } = filter;
+  if (invocationId !== undefined) {
+    const partitionId = host.partitionOf(invocationId);
+    const { store, tables, attempts } = host.view(partitionId);
+    const status = await (store === undefined
+      ? tables.invocation(invocationId)
+      : store.read((state) => state.invocation(invocationId)));
+    if (status === undefined || !matches(status, filter)) return;
+    yield await withAttempts([[invocationId, status]], { partitionId, attempts });
+    return;
+  }
+  await host.flush();
+  for (const partitionId of host.allPartitionIds) {
+    const { tables, attempts } = host.view(partitionId);
+    for await (const page of pages(tables.invocations(), failureBytesOf)) {
+      const found = page.filter(([, status]) => matches(status, filter));
+      yield await withAttempts(found, { partitionId, attempts });
+    }
+  }
+}
+
+/** Rows of a page, with what the invoker knows of those that run. */
+async function withAttempts(
+  page: readonly StatusRow[],
+  { partitionId, attempts }: Pick<PartitionView, "attempts"> & { readonly partitionId: number },
+): Promise<readonly InvocationRow[]> {
+  const running = page.filter(([, { kind }]) => kind === "invoked").map(([id]) => id);
+  const known = running.length === 0 ? [] : await attempts(running);
+  const attemptById = new Map(running.map((id, i) => [id, known[i]]));
+  return page.map(([id, status]) =>
+    invocationRow(id, status, { partitionId, attempt: attemptById.get(id) }),
+  );
+}
+
+type StatusRow = readonly [InvocationId, InvocationStatus];
+
+function failureBytesOf([, status]: StatusRow): number {
+  return status.kind === "completed" && status.result.kind === "failure"
+    ? bytesOf(status.result)
+    : 0;
+}
+
+function matches({ metadata }: InvocationStatus, { service, serviceKey }: ScanFilter): boolean {
+  const { target } = metadata;
+  if (service !== undefined && target.service !== service) return false;
+  return serviceKey === undefined || target.key === serviceKey;
+}
+
+function tablesFor(host: PartitionHost, partitionId: number, { isLocal }: ScanFilter) {
+  const hasReplica = isLocal === true && host.processor(partitionId) !== undefined;
+  return hasReplica ? host.tables(partitionId) : host.view(partitionId).tables;
+}
+
+async function* journalPages(
+  host: PartitionHost,
+  filter: ScanFilter,
+): AsyncIterable<readonly StoredRun[]> {
+  await host.flush();
+  for (const partitionId of partitionsOf(host, filter)) {
+    yield* tablesFor(host, partitionId, filter).journalRuns(filter.invocationId);
+  }
+}
+
+async function* eventRows(host: PartitionHost, filter: ScanFilter): AsyncIterable<JournalEventRow> {
+  await host.flush();
+  let lastError = "";
+  for (const partitionId of partitionsOf(host, filter)) {
+    const tables = tablesFor(host, partitionId, filter);
+    for await (const [id, stored] of tables.events(filter.invocationId)) {
+      const { afterJournalEntryIndex, appendedAtMs, event } = stored;
+      const isFailure = event.kind === "transient-error";
+      if (isFailure && filter.withRepeats !== true) {
+        // The original has one event for attempts in a row that fail in the same way.
+        const error = `${id}/${afterJournalEntryIndex}/${errorFingerprint(event.cause)}`;
+        if (error === lastError) continue;
+        lastError = error;
+      }
+      yield {
+        invocationId: id,
+        afterJournalEntryIndex,
+        appendedAtMs,
+        eventType: EVENT_TYPES[event.kind],
+        eventJson: eventJson(event),
+        failedCommand: isFailure ? event.cause.relatedCommandIndex : undefined,
+      };
+    }
+  }
+}
+
+const EVENT_TYPES: Readonly<Record<JournalEvent["kind"], JournalEventRow["eventType"]>> = {
+  "transient-error": "TransientError",
+  paused: "Paused",
+  suspended: "Suspended",
+};
+
+async function* scheduleRows(
+  host: PartitionHost,
+  { name, set, after }: ScheduleFilter,
+): AsyncIterable<ScheduleStatus> {
+  if (name !== undefined) {
+    const status = await readSchedule(host, scheduleIdOf(name));
+    if (status !== undefined) yield status;
+    return;
+  }
+  await host.flush();
+  const first = after === undefined ? 0 : host.partitionOf(after);
+  for (const partitionId of host.allPartitionIds) {
+    if (partitionId < first) continue;
+    const from = partitionId === first ? after : undefined;
+    const { store, tables } = host.view(partitionId);
+    if (set !== undefined && store !== undefined) {
+      const ids = await store.scheduleSets.read(set, () => tables.schedules());
+      for (const id of ids) {
+        const status = await readSchedule(host, id);
+        if (status?.definition.set === set) yield status;
+      }
+      continue;
+    }
+    for await (const status of tables.schedules(from)) {
+      if (set === undefined || status.definition.set === set) yield status;
+    }
+  }
+}
+
+async function readSchedule(
+  host: PartitionHost,
+  id: InvocationId,
+): Promise<ScheduleStatus | undefined> {
+  const { store, tables } = host.view(host.partitionOf(id));
+  return await (store?.read((state) => state.schedule(id)) ?? tables.schedule(id));
+}
+
+function namesOf(instance: string) {
+  const { scope, service, key } = splitInstance(instance);
+  return { partitionKey: instancePartitionKey(instance), scope, service, serviceKey: key };
+}
+
+function isWanted(
+  names: { readonly service: string; readonly serviceKey: string },
+  { service, serviceKey }: ScanFilter,
+): boolean {
+  if (service !== undefined && names.service !== service) return false;
+  return serviceKey === undefined || names.serviceKey === serviceKey;
+}
+
+/** Tables that can hold what the filter asks for, and the instance if it names one. */
+async function* tablesOf(
+  host: PartitionHost,
+  { service, serviceKey }: ScanFilter,
+): AsyncIterable<{ readonly tables: PartitionTables; readonly instance: string | undefined }> {
+  await host.flush();
+  const isNamed = service !== undefined && serviceKey !== undefined;
+  // Neither scopes nor services have a separator in them.
+  if (isNamed && service.includes("/")) return;
+  const all = host.allPartitionIds.map(async (partitionId) => {
+    const scopes = isNamed ? await host.scopes(partitionId) : undefined;
+    const { tables } = host.view(partitionId);
+    if (scopes === undefined) return [{ tables, instance: undefined }];
+    return ["", ...scopes]
+      .map((scope) => `${scope}/${service}/${serviceKey}`)
+      .filter((instance) => host.partitionOfKey(instancePartitionKey(instance)) === partitionId)
+      .map((instance) => ({ tables, instance }));
+  });
+  for (const places of await Promise.all(all)) yield* places;
+}
+
+async function* stateRows(
+  host: PartitionHost,
+  filter: ScanFilter,
+): AsyncIterable<StateRow | undefined> {
+  for await (const { tables, instance: only } of tablesOf(host, filter)) {
+    for await (const { instance, key, value } of tables.state(only)) {
+      const names = namesOf(instance);
+      yield isWanted(names, filter) ? { ...names, key, value } : undefined;
+    }
+  }
+}
+
+async function* promiseRows(
+  host: PartitionHost,
+  filter: ScanFilter,
+): AsyncIterable<PromiseRow | undefined> {
+  for await (const { tables, instance: only } of tablesOf(host, filter)) {
+    for await (const { instance, key, value } of tables.promises(only)) {
+      const names = namesOf(instance);
+      yield isWanted(names, filter) ? { ...names, key, result: value.result } : undefined;
+    }
+  }
+}
+
+async function* inboxRows(
+  host: PartitionHost,
+  filter: ScanFilter,
+): AsyncIterable<InboxRow | undefined> {
+  for await (const { tables, instance: only } of tablesOf(host, filter)) {
+    for await (const { instance, sequence, value } of tables.inbox(only)) {
+      const { partitionKey, service, serviceKey } = namesOf(instance);
+      yield value.kind === "invocation" && isWanted({ service, serviceKey }, filter)
+        ? { partitionKey, service, serviceKey, invocationId: value.invocationId, sequence }
+        : undefined;
+    }
+  }
+}
+
+async function* lockRows(
+  host: PartitionHost,
+  filter: ScanFilter,
+): AsyncIterable<LockRow | undefined> {
+  for await (const { tables, instance: only } of tablesOf(host, filter)) {
+    for await (const { instance, value: invocationId } of tables.locks(only)) {
+      const { partitionKey, service, serviceKey } = namesOf(instance);
+      const row = { partitionKey, service, serviceKey, invocationId };
+      yield isWanted(row, filter) ? row : undefined;
+    }
+  }
+}

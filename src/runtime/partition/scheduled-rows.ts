@@ -1,0 +1,65 @@
+/** Rows that commands of schedules look at: read at once, not one by one while they are applied. */
+import {
+  callOf,
+  type InvocationId,
+  instanceOf,
+  isExclusive,
+  isFirstCall,
+  SCHEDULE_RESULT,
+} from "#core/model/index";
+import { type Command, type OutboxMessage, receiverOf } from "#core/state-machine/index";
+import type { PartitionStore } from "#runtime/partition-store/index";
+
+/** Whether a command looks at schedules; most do not. */
+export function namesSchedules(command: Command): boolean {
+  const { kind } = command;
+  if (kind === "fire-schedules" || kind === "put-schedule" || kind === "change-schedule")
+    return true;
+  return kind === "deliver" && command.items.some(({ message }) => isResult(message));
+}
+
+function isResult(message: OutboxMessage): boolean {
+  return message.kind === "complete" && message.notificationType === SCHEDULE_RESULT;
+}
+
+function schedulesOf(commands: readonly Command[]): readonly InvocationId[] {
+  return commands.flatMap((command) => {
+    switch (command.kind) {
+      case "fire-schedules":
+        return command.turns.map((turn) => turn.scheduleId);
+      case "put-schedule":
+      case "change-schedule":
+        return [command.scheduleId];
+      case "deliver":
+        return command.items.flatMap(({ message }) =>
+          isResult(message) ? receiverOf(message) : [],
+        );
+      default:
+        return [];
+    }
+  });
+}
+
+/** Loads the schedules that commands look at, and what the calls need that they make here. */
+export async function loadScheduled(
+  commands: readonly Command[],
+  store: PartitionStore,
+): Promise<void> {
+  await store.loadSchedules(schedulesOf(commands));
+  const turns = commands.flatMap((command) =>
+    command.kind === "fire-schedules" ? command.turns : [],
+  );
+  const calls = turns.flatMap(({ scheduleId, callee, firings }) => {
+    const status = store.schedule(scheduleId);
+    if (status === undefined || callee === undefined) return [];
+    return firings.flatMap((firing) => {
+      return isFirstCall(status, callee, firing) ? [] : callOf(status.definition, callee, firing);
+    });
+  });
+  const local = calls.filter(({ id }) => store.isLocal(id));
+  const instances = local.flatMap(({ target }) => (isExclusive(target) ? instanceOf(target) : []));
+  await Promise.all([
+    store.loadInvocations(local.map(({ id }) => id)),
+    store.loadInstances(instances),
+  ]);
+}

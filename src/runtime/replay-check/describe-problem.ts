@@ -1,0 +1,56 @@
+/** Puts into words where new code leaves the steps of a call. */
+
+import type { ReplayedStep, ReplayProblem } from "#core/api-types/replay-check";
+import { describeEntry, traitsOf } from "#core/journal/index";
+import type { InvocationId, JournalEntry } from "#core/model/index";
+import { type RecordedCall, stepsOf } from "./recorded-call.ts";
+import type { Difference } from "./verdict.ts";
+
+/** What is wrong with one call. */
+export interface Finding {
+  /** The same for calls that have the same problem, although their values and ids differ. */
+  readonly sort: string;
+  readonly details: Omit<ReplayProblem, "example" | "count">;
+}
+
+export function describeProblem(
+  { id, entries }: Pick<RecordedCall, "id" | "entries">,
+  { step, message, attempted: taken, hasThrown }: Difference,
+): Finding {
+  // Step 0, the input, stands for the call as a whole.
+  const entry = step === undefined || step === 0 ? undefined : stepsOf(entries)[step];
+  if (entry === undefined) {
+    const problem = `${step === undefined ? "after the last step: " : ""}${message.trim()}`;
+    return { sort: problem, details: { problem, step } };
+  }
+  const recorded = stepOf(id, entry);
+  const attempted = taken && { kind: traitsOf(taken.type)?.kind ?? "other", name: taken.name };
+  // For steps of different kinds, the message of the SDKs has the two sides the wrong way round.
+  const isOtherKind = attempted !== undefined && attempted.kind !== recorded.kind && !hasThrown;
+  const reason = isOtherKind ? insteadOf(attempted) : message.trim();
+  return {
+    sort: `${step} ${recorded.kind} ${attempted?.kind} ${hasThrown ? reason : ""}`,
+    details: {
+      problem: `step ${step} (${inWords(recorded)}): ${reason}`,
+      step,
+      recorded,
+      attempted,
+    },
+  };
+}
+
+function stepOf(id: InvocationId, entry: JournalEntry): ReplayedStep {
+  const { kind, name, target } = describeEntry(id, entry);
+  const called = target === undefined ? "" : `${target.service}/${target.handler ?? "run"}`;
+  return { kind: kind === "completion" ? "other" : kind, name: name || called };
+}
+
+function insteadOf(attempted: ReplayedStep): string {
+  return attempted.kind === "output"
+    ? "The handler now returns, or throws a terminal error, before this step"
+    : `The handler now takes another step here: ${inWords(attempted)}`;
+}
+
+function inWords({ kind, name }: ReplayedStep): string {
+  return `${kind.replaceAll("-", " ")}${name === "" ? "" : ` "${name}"`}`;
+}

@@ -1,0 +1,242 @@
+import {
+  COMMAND_TYPES,
+  entryTypeName,
+  invocationIdToBytes,
+  type JournalEntry,
+  NOTIFICATION_TYPES,
+  parseInvocationId,
+  randomSeedOf,
+  type ServiceType,
+  type SignalId,
+  type Uint64Halves,
+} from "#core/model/index";
+import type { Awaiting, RecordedCall } from "./recorded-call.ts";
+
+/** Rows of a SQL query to a cluster; rejects if it withholds `payload`, as its `…_length` shows. */
+export type AskRows = <T>(query: string, payload?: string) => Promise<readonly T[]>;
+
+/** What to replay. */
+export interface CallChoice {
+  readonly services: readonly string[];
+  readonly count: number;
+  /** Also those of other services that run there, or ran there. */
+  readonly alsoDeployment?: string | undefined;
+  /** None of those that run there, or ran there. */
+  readonly exceptDeployment?: string | undefined;
+  /** Only those that run there, or ran there. */
+  readonly onlyDeployment?: string | undefined;
+  /** Only those with these ids. */
+  readonly ids?: readonly string[] | undefined;
+  /** None that has completed. */
+  readonly isUnfinished?: boolean;
+}
+
+interface OriginRow {
+  readonly id: string;
+  readonly created_at: string;
+  readonly restarted_from?: string;
+}
+
+interface CallRow extends OriginRow {
+  readonly target_service_name: string;
+  readonly target_handler_name: string;
+  readonly target_service_key?: string;
+  readonly target_service_ty: string;
+  readonly pinned_service_protocol_version?: number;
+  readonly scope?: string;
+  readonly idempotency_key?: string;
+  readonly limit_key?: string;
+  readonly has_ended: boolean;
+  readonly status: string;
+  readonly journal_size: number;
+  readonly pinned_deployment_id?: string;
+  readonly suspended_waiting_future_json?: string;
+  readonly last_awaiting_on_future_json?: string;
+}
+
+interface EntryRow {
+  readonly entry_type: string;
+  readonly raw?: string;
+}
+
+interface SizeRow {
+  readonly id: string;
+  /** Of the whole journal. */
+  readonly bytes: number;
+}
+
+const TYPES: ReadonlyMap<string, number> = new Map(
+  [...Object.values(COMMAND_TYPES), ...Object.values(NOTIFICATION_TYPES)].map((type) => [
+    entryTypeName(type),
+    type,
+  ]),
+);
+const SERVICE_TYPES: Readonly<Record<string, ServiceType>> = {
+  virtual_object: "virtual-object",
+  workflow: "workflow",
+};
+const STOPPED = ["backing-off", "paused", "completed"];
+/** How far a restart of a restart is followed. */
+const RESTARTS_MAX = 16;
+const JOURNAL_BYTES_MAX = 64 * 1024 * 1024;
+/** Longer journals are read one by one. */
+const SHORT_JOURNAL_BYTES_MAX = 64 * 1024;
+
+/** Names the calls to replay: those that are under way first, and of each handler the latest. */
+export async function findCalls(
+  ask: AskRows,
+  choice: CallChoice,
+): Promise<readonly Omit<RecordedCall, "entries">[]> {
+  const { services, count, ids, alsoDeployment, exceptDeployment, onlyDeployment } = choice;
+  const also = alsoDeployment && `OR pinned_deployment_id = ${listOf([alsoDeployment])}`;
+  const chosen = `(target_service_name IN (${listOf(services)}) ${also ?? ""})`;
+  const pinned = (relation: string, id: string | undefined): string =>
+    id === undefined ? "" : `AND pinned_deployment_id ${relation} ${listOf([id])}`;
+  const places = `${pinned("IS DISTINCT FROM", exceptDeployment)} ${pinned("=", onlyDeployment)}`;
+  const unfinished = choice.isUnfinished === true ? "AND status <> 'completed'" : "";
+  const named = ids === undefined ? "" : `AND id IN (${listOf(ids)})`;
+  const columns =
+    "id, target_service_name, target_handler_name, target_service_key, target_service_ty, " +
+    "pinned_service_protocol_version, created_at, scope, idempotency_key, limit_key, " +
+    "restarted_from, status, journal_size, pinned_deployment_id, suspended_waiting_future_json, " +
+    "last_awaiting_on_future_json";
+  const rows = await ask<CallRow>(
+    `SELECT ${columns}, has_ended FROM (SELECT ${columns}, row_number() OVER (PARTITION BY ` +
+      "target_service_name, target_handler_name, status = 'completed' ORDER BY created_at DESC) " +
+      "AS place, status = 'completed' AS has_ended FROM sys_invocation " +
+      `WHERE journal_size > 1 AND ${chosen} ${places} ${unfinished} ` +
+      `${named}) ORDER BY has_ended, place LIMIT ${count}`,
+  );
+  const origins = await findOrigins(ask, rows);
+  return rows.flatMap((row) => {
+    const id = parseInvocationId(row.id);
+    if (!id.ok) return [];
+    const serviceType = SERVICE_TYPES[row.target_service_ty] ?? "service";
+    const target = {
+      serviceType,
+      // Makes no difference to the handler.
+      handlerType: "shared" as const,
+      service: row.target_service_name,
+      handler: row.target_handler_name,
+      key: row.target_service_key,
+      scope: row.scope,
+    };
+    return {
+      id: id.value,
+      target,
+      createdAtMs: Date.parse(row.created_at),
+      protocolVersion: row.pinned_service_protocol_version,
+      hasEnded: row.has_ended,
+      isStopped: STOPPED.includes(row.status),
+      awaiting: awaitingOf(row),
+      deployment: row.pinned_deployment_id,
+      idempotencyKey: row.idempotency_key,
+      limitKey: row.limit_key,
+      earlierSeeds: earlierSeedsOf(row, origins),
+    };
+  });
+}
+
+function awaitingOf(row: CallRow): Awaiting | undefined {
+  const { status, journal_size: journalLength } = row;
+  const said = status === "running" ? row.last_awaiting_on_future_json : undefined;
+  const json = row.suspended_waiting_future_json ?? said;
+  if (json === undefined) return undefined;
+  const signals: SignalId[] = [];
+  const completions: number[] = [];
+  JSON.parse(json, (name, value) => {
+    if (name === "CompletionId") completions.push(value);
+    if (name === "SignalIndex" || name === "SignalName") signals.push(value);
+    return value;
+  });
+  return { signals, completions, isSuspended: status === "suspended", journalLength };
+}
+
+/** The calls that these are restarts of, by id, as far as the cluster still has them. */
+async function findOrigins(
+  ask: AskRows,
+  calls: readonly OriginRow[],
+): Promise<ReadonlyMap<string, OriginRow>> {
+  const origins = new Map<string, OriginRow>();
+  let rows = calls;
+  for (let depth = 0; depth < RESTARTS_MAX; depth++) {
+    const ids = rows.flatMap((row) => row.restarted_from ?? []).filter((id) => !origins.has(id));
+    if (ids.length === 0) break;
+    rows = await ask<OriginRow>(
+      `SELECT id, created_at, restarted_from FROM sys_invocation WHERE id IN (${listOf(ids)})`,
+    );
+    for (const row of rows) origins.set(row.id, row);
+  }
+  return origins;
+}
+
+function earlierSeedsOf(call: OriginRow, origins: ReadonlyMap<string, OriginRow>): Uint64Halves[] {
+  const seeds: Uint64Halves[] = [];
+  let row = origins.get(call.restarted_from ?? "");
+  while (row !== undefined && seeds.length < RESTARTS_MAX) {
+    const id = parseInvocationId(row.id);
+    if (!id.ok) break;
+    seeds.push(randomSeedOf(invocationIdToBytes(id.value), Date.parse(row.created_at)));
+    row = origins.get(row.restarted_from ?? "");
+  }
+  return seeds;
+}
+
+/** Texts as literals of SQL. */
+export function listOf(texts: readonly string[]): string {
+  return texts.map((text) => `'${text.replaceAll("'", "''")}'`).join(", ");
+}
+
+/** A journal has more bytes than a replay reads. */
+export class JournalTooLong extends Error {}
+
+/**
+ * Reads the journal of a call; empty if it is gone by now.
+ *
+ * @throws JournalTooLong
+ */
+export async function readJournal(
+  ask: AskRows,
+  id: string,
+  bytesMax = JOURNAL_BYTES_MAX,
+): Promise<RecordedCall["entries"]> {
+  // Of a journal that is too long, only the first row comes.
+  const rows = await ask<EntryRow & Pick<SizeRow, "bytes">>(
+    'SELECT entry_type, raw, raw_length, bytes FROM (SELECT "index", entry_type, raw, ' +
+      "raw_length, sum(raw_length) OVER () AS bytes FROM sys_journal " +
+      `WHERE id = '${id}') AS entries WHERE bytes <= ${bytesMax} OR "index" = 0 ORDER BY "index"`,
+    "raw",
+  );
+  if (Number(rows[0]?.bytes) > bytesMax) {
+    throw new JournalTooLong(`The journal of ${id} has more than ${bytesMax} bytes`);
+  }
+  return rows.map(entryOf);
+}
+
+/** Reads the short journals among those of some calls at once: a query costs more than a replay. */
+export async function readShortJournals(
+  ask: AskRows,
+  ids: readonly string[],
+  bytesMax = JOURNAL_BYTES_MAX,
+): Promise<ReadonlyMap<string, RecordedCall["entries"]>> {
+  const sizes = await ask<SizeRow>(
+    `SELECT id, sum(raw_length) AS bytes FROM sys_journal WHERE id IN (${listOf(ids)}) GROUP BY id`,
+  );
+  const short = sizes
+    .filter(({ bytes }) => Number(bytes) <= Math.min(bytesMax, SHORT_JOURNAL_BYTES_MAX))
+    .map(({ id }) => id);
+  if (short.length === 0) return new Map();
+  const rows = await ask<EntryRow & Pick<SizeRow, "id">>(
+    "SELECT id, entry_type, raw, raw_length FROM sys_journal " +
+      `WHERE id IN (${listOf(short)}) ORDER BY "index"`,
+    "raw",
+  );
+  const journals = [...Map.groupBy(rows, ({ id }) => id)];
+  return new Map(journals.map(([id, entries]) => [id, entries.map(entryOf)]));
+}
+
+function entryOf({ entry_type: name, raw = "" }: EntryRow): JournalEntry {
+  const type = TYPES.get(name);
+  if (type === undefined) throw new Error(`Its journal has an entry of an unknown kind: ${name}`);
+  return { type, body: Buffer.from(raw, "hex"), appendedAtMs: 0 };
+}

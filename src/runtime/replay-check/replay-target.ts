@@ -1,0 +1,168 @@
+import { urlPath } from "#base/url-path";
+import type { Manifest, ServiceType, Uint64Halves } from "#core/model/index";
+import {
+  CONTROL_TYPES,
+  chooseVersion,
+  DISCOVERY_ACCEPT,
+  DISCOVERY_PATH,
+  decodeErrorMessage,
+  FrameDecoder,
+  invocationContentType,
+  PROTOCOL_VERSION_MAX,
+  type ProtocolVersion,
+  parseManifest,
+} from "#core/service-protocol/index";
+import type { Transport } from "#runtime/invoker/index";
+import { createTransport, deploymentPath, encodeReplay, fetchOnce } from "#runtime/invoker/index";
+import { guarded, type RecordedCall, stateOf } from "./recorded-call.ts";
+import { judge, type Stop, type Verdict } from "./verdict.ts";
+
+/** Sends a POST request to a deployment; every status is an answer. */
+export type Exchange = (request: {
+  readonly path: string;
+  readonly headers: readonly (readonly [name: string, value: string])[];
+  readonly body: Uint8Array;
+}) => Promise<{ readonly status: number; readonly body: Uint8Array }>;
+
+interface Callee {
+  readonly service: string;
+  readonly handler: string;
+  /** Null if it is not known. */
+  readonly serviceType: ServiceType | null;
+}
+
+interface Run {
+  readonly count: number;
+  readonly version: ProtocolVersion;
+  /** The call's own if undefined. */
+  readonly randomSeed: Uint64Halves | undefined;
+}
+
+const DISCOVERY_MS_MAX = 30_000;
+const REPLAY_MS_MAX = 30_000;
+const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
+
+/** A deployment that recorded calls are replayed against; it need not be registered. */
+export class ReplayTarget {
+  readonly #exchange: Exchange;
+  readonly manifest: Pick<Manifest, "services" | "minProtocolVersion" | "maxProtocolVersion">;
+  readonly close: () => Promise<void>;
+
+  /** Of a deployment that has said already what it serves. */
+  constructor(manifest: ReplayTarget["manifest"], exchange: Exchange, close = async () => {}) {
+    this.#exchange = exchange;
+    this.manifest = manifest;
+    this.close = close;
+  }
+
+  /** @throws Error if it does not say what it serves */
+  static async open(uri: string, usesHttp1: boolean): Promise<ReplayTarget> {
+    const transport = createTransport({ uri, protocol: usesHttp1 ? "http1" : "h2" });
+    const { status, headers, body } = await fetchOnce(transport, {
+      method: "GET",
+      path: deploymentPath(uri, DISCOVERY_PATH),
+      headers: [["accept", DISCOVERY_ACCEPT]],
+      timeoutMs: DISCOVERY_MS_MAX,
+      bodyBytesMax: ANSWER_BYTES_MAX,
+    });
+    const parsed = parseManifest(headers.get("content-type"), body);
+    if (status === 200 && parsed.ok) {
+      const exchange = exchangeOver(transport, uri);
+      return new ReplayTarget(parsed.manifest, exchange, () => transport.close());
+    }
+    await transport.close();
+    throw new Error(parsed.ok ? `It answers with status ${status}` : parsed.message);
+  }
+
+  /** Why the code cannot take any call of a handler; undefined if it can. */
+  findMissing({ service, handler, serviceType }: Callee): string | undefined {
+    const described = this.manifest.services.find(({ name }) => name === service);
+    if (!described?.handlers.some(({ name }) => name === handler)) {
+      return `There is no handler ${service}/${handler}`;
+    }
+    if (serviceType === null || described.type === serviceType) return undefined;
+    const [before, now] = [serviceType, described.type].map((type) => type.replace("-", " "));
+    return `${service} was a ${before}, and is a ${now} now`;
+  }
+
+  /** Repeats a call up to the end of its journal. No function of the handler's steps runs. */
+  async replay(call: RecordedCall): Promise<Verdict> {
+    const refuse = (message: string): Verdict => ({ kind: "differs", step: 0, message });
+    const missing = this.findMissing(call.target);
+    if (missing !== undefined) return refuse(missing);
+    const { minProtocolVersion: min, maxProtocolVersion: max } = this.manifest;
+    const { protocolVersion: pinned } = call;
+    if (pinned !== undefined && call.hasEnded !== true && (pinned < min || pinned > max)) {
+      return refuse(`The call uses protocol version ${pinned}; the new SDK has ${min} to ${max}`);
+    }
+    const version =
+      chooseVersion({ min, max }, pinned ?? PROTOCOL_VERSION_MAX - 1) ??
+      chooseVersion({ min, max }, max);
+    if (version === undefined) throw new Error(`It speaks only versions ${min} to ${max}`);
+    const withSeed = (randomSeed?: Uint64Halves): Promise<Verdict> =>
+      judge(call, (count, entries = call.entries) =>
+        this.#run({ ...call, entries }, { count, version, randomSeed }),
+      );
+    // SQL does not tell whose seed a restart has. The right one gets furthest.
+    let verdict = await withSeed();
+    for (const seed of call.earlierSeeds ?? []) {
+      if (verdict.kind === "same") break;
+      const other = await withSeed(seed);
+      if (other.kind === "same" || (other.step ?? Infinity) > (verdict.step ?? Infinity)) {
+        verdict = other;
+      }
+    }
+    return verdict;
+  }
+
+  /** Gives the handler the first `count` steps of a call. */
+  async #run(call: RecordedCall, { count, version, randomSeed }: Run): Promise<Stop> {
+    const { id, target, createdAtMs, idempotencyKey, limitKey } = call;
+    const entries = guarded(call.entries, count);
+    const input = {
+      ...{ target, entries, createdAtMs, randomSeed, limitKey, idempotencyKey },
+      ...{
+        traceParent: undefined,
+        pinnedDeploymentId: undefined,
+        pinnedProtocolVersion: undefined,
+      },
+    };
+    const nowMs = Date.now();
+    const state = stateOf(entries);
+    const body = Buffer.concat(encodeReplay(id, input, { version, state, retryCount: 0, nowMs }));
+    const contentType = invocationContentType(version);
+    const answer = await this.#exchange({
+      path: urlPath`/invoke/${target.service}/${target.handler}`,
+      headers: [
+        ["content-type", contentType],
+        ["accept", contentType],
+        ["x-restate-invocation-id", id],
+      ],
+      body,
+    });
+    if (answer.status !== 200) throw new Error(`It answers with status ${answer.status}`);
+    return stopOf(answer.body);
+  }
+}
+
+/** @throws Error if the answer is none that an SDK gives to a guarded journal */
+function stopOf(answer: Uint8Array): Stop {
+  const decoder = new FrameDecoder(ANSWER_BYTES_MAX);
+  decoder.push(answer);
+  for (let frame = decoder.next(); frame?.kind === "frame"; frame = decoder.next()) {
+    if (frame.type === CONTROL_TYPES.error) return decodeErrorMessage(frame.body);
+    if (frame.type === CONTROL_TYPES.suspension) return { suspension: Buffer.from(frame.body) };
+  }
+  throw new Error("Its answer is cut off, or does not come from an SDK");
+}
+
+function exchangeOver(transport: Transport, uri: string): Exchange {
+  return ({ path, ...request }) =>
+    fetchOnce(transport, {
+      ...request,
+      method: "POST",
+      path: deploymentPath(uri, path),
+      timeoutMs: REPLAY_MS_MAX,
+      bodyBytesMax: ANSWER_BYTES_MAX,
+    });
+}

@@ -1,0 +1,61 @@
+import type { HandlerReport, ReplayProblem, ReplayReport } from "#core/api-types/replay-check";
+import type { Finding } from "./describe-problem.ts";
+
+/** What became of calls that are alike. */
+interface Outcome extends Pick<ReplayProblem, "example" | "count"> {
+  /** Undefined if they go on. */
+  readonly finding?: Finding | undefined;
+  /** They fail without the new code, too. */
+  readonly isOld?: boolean;
+}
+
+interface Collected {
+  calls: number;
+  /** By their sort. */
+  readonly problems: Map<string, ReplayProblem>;
+  readonly old: Map<string, ReplayProblem>;
+}
+
+/** Gathers a report, with each problem of a handler once. */
+export class ReportDraft {
+  skipped = 0;
+  unstarted = 0;
+  readonly #handlers = new Map<string, Collected>();
+
+  note(
+    { service, handler }: { readonly service: string; readonly handler: string },
+    { example, count, finding, isOld }: Outcome,
+  ): void {
+    const name = `${service}/${handler}`;
+    const collected = this.#handlers.get(name) ?? { calls: 0, problems: new Map(), old: new Map() };
+    this.#handlers.set(name, collected);
+    collected.calls += count;
+    if (finding === undefined) return;
+    const problems: Collected["problems"] = isOld ? collected.old : collected.problems;
+    const known = problems.get(finding.sort) ?? { ...finding.details, example, count: 0 };
+    problems.set(finding.sort, { ...known, count: known.count + count });
+  }
+
+  finish(): ReplayReport {
+    const handlers = [...this.#handlers].map(
+      ([handler, { calls, problems, old }]): HandlerReport => ({
+        handler,
+        calls,
+        problems: [...problems.values()],
+        already_failing: [...old.values()],
+      }),
+    );
+    return {
+      calls: handlers.reduce((sum, { calls }) => sum + calls, 0),
+      failures: countOf(handlers.flatMap(({ problems }) => problems)),
+      skipped: this.skipped,
+      unstarted: this.unstarted,
+      already_failing: countOf(handlers.flatMap(({ already_failing: old = [] }) => old)),
+      handlers,
+    };
+  }
+}
+
+function countOf(problems: readonly ReplayProblem[]): number {
+  return problems.reduce((sum, { count }) => sum + count, 0);
+}

@@ -1,0 +1,287 @@
+import { ServerError } from "#core/errors/index";
+import type { DeploymentId, Manifest } from "#core/model/index";
+import { matcherOf } from "./deployment-address.ts";
+import { guardUri, revealUri } from "./deployment-secrets.ts";
+import { checkServices } from "./manifest-check.ts";
+import type {
+  RemovedDeployment,
+  SchemaDocument,
+  StoredDeployment,
+  StoredService,
+} from "./schema-document.ts";
+
+/** What discovery learnt about a deployment, already parsed and negotiated. */
+export interface DiscoveredDeployment extends Omit<Manifest, "lambdaCompression"> {
+  readonly lambdaCompression?: Manifest["lambdaCompression"];
+  /** Value of `x-restate-server`, such as `restate-sdk-typescript/1.17.2`. */
+  readonly sdkVersion: string | undefined;
+}
+
+/** How a deployment is reached and announced. */
+export type DeploymentConnection = Pick<
+  StoredDeployment,
+  "uri" | "secretUri" | "httpVersion" | "additionalHeaders" | "lambda"
+>;
+
+export interface DeploymentRegistration extends DeploymentConnection {
+  readonly metadata: Readonly<Record<string, string>>;
+  readonly discovered: DiscoveredDeployment;
+  /** Replace a known deployment; implies `isBreakingAllowed`. */
+  readonly isForced: boolean;
+  /** Services may change their type. */
+  readonly isBreakingAllowed: boolean;
+}
+
+/** What a registration gets from outside. */
+export interface RegistrationFacts {
+  /** Id for a deployment that is not known yet. */
+  readonly freshId: DeploymentId;
+  readonly nowMs: number;
+  /** Headers, in lower case, that make two deployments at one address distinct. */
+  readonly routingHeaders: readonly string[];
+}
+
+export interface ChangedSchema {
+  readonly document: SchemaDocument;
+  readonly deployment: StoredDeployment;
+  /** `unchanged`: known, and kept as it was. */
+  readonly outcome: "created" | "overwritten" | "unchanged";
+}
+
+/** An update of the address or the content of a known deployment. */
+export interface DeploymentUpdate extends DeploymentConnection {
+  readonly id: DeploymentId;
+  readonly discovered: DiscoveredDeployment;
+  /** Replace the services too, keeping revision numbers. */
+  readonly isOverwriting: boolean;
+}
+
+/** The deployment at an address, the newest if there are several. */
+export function findDeployment(
+  document: SchemaDocument,
+  connection: Pick<DeploymentConnection, "uri" | "additionalHeaders">,
+  routingHeaders: readonly string[],
+): StoredDeployment | undefined {
+  return findDeployments(document, connection, routingHeaders)[0];
+}
+
+function findDeployments(
+  document: SchemaDocument,
+  connection: Pick<DeploymentConnection, "uri" | "additionalHeaders">,
+  routingHeaders: readonly string[],
+): readonly StoredDeployment[] {
+  const wanted = new Map(connection.additionalHeaders);
+  const isSameAddress = matcherOf(connection.uri);
+  return document.deployments
+    .filter((deployment) => {
+      if (!isSameAddress(deployment.uri)) return false;
+      const present = new Map(deployment.additionalHeaders);
+      return routingHeaders.every(
+        (name) => present.get(name)?.reveal() === wanted.get(name)?.reveal(),
+      );
+    })
+    .toSorted((left, right) => right.createdAtMs - left.createdAtMs);
+}
+
+/**
+ * Adds or replaces a deployment.
+ *
+ * @throws ServerError `SERVICE_TYPE_CHANGED`, `DEPLOYMENT_ADDRESS_AMBIGUOUS`, or about the manifest
+ */
+export function registerDeployment(
+  document: SchemaDocument,
+  registration: DeploymentRegistration,
+  facts: RegistrationFacts,
+): ChangedSchema {
+  const known = findDeployments(document, registration, facts.routingHeaders);
+  const present = known[0];
+  if (present !== undefined && !registration.isForced) {
+    return { document, deployment: present, outcome: "unchanged" };
+  }
+  if (known.length > 1) {
+    const ids = known.map((deployment) => deployment.id).join(", ");
+    throw new ServerError(
+      "DEPLOYMENT_ADDRESS_AMBIGUOUS",
+      `several deployments are registered at '${registration.uri}': ${ids}. ` +
+        "Delete all but one of them, then try again",
+    );
+  }
+  const names = new Set(registration.discovered.services.map(({ name }) => name));
+  const revisions = latestServices(document, names);
+  const services = checkServices(
+    registration.discovered.services,
+    (service) => (revisions.get(service)?.revision ?? 0) + 1,
+  );
+  if (!registration.isForced && !registration.isBreakingAllowed) {
+    for (const service of services) assertSameType(service, revisions.get(service.name));
+  }
+  const deployment: StoredDeployment = {
+    ...present,
+    ...storedConnection(registration, registration.discovered),
+    id: present?.id ?? facts.freshId,
+    metadata: registration.metadata,
+    createdAtMs: facts.nowMs,
+    services,
+  };
+  return {
+    document: withDeployment(document, deployment),
+    deployment,
+    outcome: present === undefined ? "created" : "overwritten",
+  };
+}
+
+/**
+ * Changes address, headers and, if asked, the services of a known deployment.
+ *
+ * @throws ServerError `DEPLOYMENT_NOT_FOUND`, `DEPLOYMENT_UPDATE_INCOMPATIBLE`, or about the
+ *         manifest
+ */
+export function updateDeployment(
+  document: SchemaDocument,
+  update: DeploymentUpdate,
+): Omit<ChangedSchema, "outcome"> {
+  const present = requireDeployment(document, update.id);
+  const { discovered } = update;
+  if (
+    discovered.minProtocolVersion !== present.minProtocolVersion ||
+    discovered.maxProtocolVersion !== present.maxProtocolVersion
+  ) {
+    throw new ServerError(
+      "DEPLOYMENT_UPDATE_INCOMPATIBLE",
+      "the existing deployment supports the protocol versions " +
+        `[${present.minProtocolVersion}, ${present.maxProtocolVersion}], while the updated one ` +
+        `supports [${discovered.minProtocolVersion}, ${discovered.maxProtocolVersion}]. ` +
+        "Updating a deployment requires that they are the same",
+    );
+  }
+  const revisions = new Map(present.services.map(({ name, revision }) => [name, revision]));
+  const services = update.isOverwriting
+    ? checkServices(discovered.services, (service) => revisions.get(service) ?? 1)
+    : present.services;
+  const deployment: StoredDeployment = {
+    ...present,
+    ...storedConnection(update, discovered),
+    services,
+  };
+  return { document: withDeployment(document, deployment), deployment };
+}
+
+/**
+ * Removes a deployment; the next lower revisions of its services become the latest. Calls that were
+ * accepted before may still go there, until `forgetRemoved`.
+ *
+ * @throws ServerError `DEPLOYMENT_NOT_FOUND`
+ */
+export function deleteDeployment(
+  document: SchemaDocument,
+  id: DeploymentId,
+  nowMs: number,
+): SchemaDocument {
+  const deployment = requireDeployment(document, id);
+  const removed: RemovedDeployment = {
+    ...deployment,
+    metadata: {},
+    services: deployment.services.map(withoutDescription),
+    removedAtMs: nowMs,
+  };
+  return {
+    ...document,
+    deployments: document.deployments.filter((other) => other !== deployment),
+    removed: [...document.removed, removed],
+  };
+}
+
+function withoutDescription(service: StoredService): StoredService {
+  const { documentation, metadata, operatorOptions, ...rest } = service;
+  return {
+    ...rest,
+    handlers: service.handlers.map((handler) => {
+      const { documentation, metadata, input, output, ...rest } = handler;
+      return rest;
+    }),
+  };
+}
+
+/** Drops removed deployments that no call needs any more. */
+export function forgetRemoved(
+  document: SchemaDocument,
+  ids: ReadonlySet<DeploymentId>,
+): SchemaDocument {
+  const removed = document.removed.filter(({ id }) => !ids.has(id));
+  return removed.length === document.removed.length ? document : { ...document, removed };
+}
+
+/** Replaces a deployment in its place, or adds it at the end. */
+export function withDeployment(
+  document: SchemaDocument,
+  deployment: StoredDeployment,
+): SchemaDocument {
+  const isKnown = document.deployments.some(({ id }) => id === deployment.id);
+  return {
+    ...document,
+    deployments: isKnown
+      ? document.deployments.map((other) => (other.id === deployment.id ? deployment : other))
+      : [...document.deployments, deployment],
+  };
+}
+
+function requireDeployment(document: SchemaDocument, id: DeploymentId): StoredDeployment {
+  const deployment = document.deployments.find((candidate) => candidate.id === id);
+  if (deployment === undefined) {
+    throw new ServerError(
+      "DEPLOYMENT_NOT_FOUND",
+      `not found in the schema registry: deployment with id '${id}'`,
+    );
+  }
+  return deployment;
+}
+
+function latestServices(
+  document: SchemaDocument,
+  names: ReadonlySet<string>,
+): ReadonlyMap<string, StoredService> {
+  const latest = new Map<string, StoredService>();
+  for (const { services } of document.deployments) {
+    for (const service of services) {
+      if (!names.has(service.name)) continue;
+      const other = latest.get(service.name);
+      if (other === undefined || other.revision <= service.revision) {
+        latest.set(service.name, service);
+      }
+    }
+  }
+  return latest;
+}
+
+function assertSameType(service: StoredService, previous: StoredService | undefined): void {
+  if (previous === undefined || previous.type === service.type) return;
+  throw new ServerError(
+    "SERVICE_TYPE_CHANGED",
+    `detected a new service revision for '${service.name}' changing the service type from ` +
+      "previous revision. Service type cannot be changed across revisions.",
+  );
+}
+
+/** How a function is called once it is discovered; undefined for other deployments. */
+export function lambdaSettingsOf(
+  { lambda }: Pick<DeploymentConnection, "lambda">,
+  { lambdaCompression }: DiscoveredDeployment,
+): DeploymentConnection["lambda"] {
+  return lambda && { ...lambda, compression: lambdaCompression };
+}
+
+function storedConnection(
+  connection: DeploymentConnection,
+  discovered: DiscoveredDeployment,
+): Omit<StoredDeployment, "id" | "metadata" | "createdAtMs" | "services"> {
+  return {
+    ...guardUri(revealUri(connection)),
+    lambda: lambdaSettingsOf(connection, discovered),
+    httpVersion: connection.httpVersion,
+    additionalHeaders: connection.additionalHeaders,
+    protocolMode: discovered.protocolMode,
+    minProtocolVersion: discovered.minProtocolVersion,
+    maxProtocolVersion: discovered.maxProtocolVersion,
+    sdkVersion: discovered.sdkVersion,
+  };
+}

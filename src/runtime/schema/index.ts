@@ -1,0 +1,37 @@
+/**
+ * The registry of deployments, services and handlers, and the rule book.
+ *
+ * Keeps both as versioned documents of the metadata store, resolves options once per change, and
+ * answers lookups from memory. It does not contact deployments: discovery happens in admin.
+ */
+
+export { readDeploymentAddress, readFunctionArn } from "./address-problem.ts";
+export type { SchemaDefaults, SchemaMaxima } from "./defaults.ts";
+export { limited } from "./defaults.ts";
+export type { LambdaAddress, UrlAddress } from "./deployment-address.ts";
+export { parseDeploymentAddress } from "./deployment-address.ts";
+export type {
+  DeploymentConnection,
+  DeploymentRegistration,
+  DiscoveredDeployment,
+} from "./deployment-changes.ts";
+export { findDeployment, lambdaSettingsOf } from "./deployment-changes.ts";
+export { guardUri, revealUri } from "./deployment-secrets.ts";
+export { limitSnapshot } from "./limit-snapshot.ts";
+export { resolveServiceOptions, statePreloadOf } from "./resolve.ts";
+export type { Rule, RuleBook, RulePrecondition, RuleWrite } from "./rule-book.ts";
+export { findPatternProblem } from "./rule-book.ts";
+export { RuleRegistry } from "./rule-registry.ts";
+export type { StoredDeployment, StoredHandler } from "./schema-document.ts";
+export { SchemaRegistry } from "./schema-registry.ts";
+export type { ServiceRevision } from "./schema-snapshot.ts";
+export { SchemaSnapshot } from "./schema-snapshot.ts";
+export type {
+  HandlerOptions,
+  InputRule,
+  LambdaSettings,
+  ResolvedDeployment,
+  ResolvedHandler,
+  RetryPolicy,
+  SchemaView,
+} from "./types.ts";

@@ -1,0 +1,149 @@
+import {
+  type ManifestInput,
+  type ManifestOptions,
+  type ManifestOutput,
+  mapSettings,
+  type ServiceOptions,
+  type SetOptions,
+} from "#core/model/index";
+import { limited, type SchemaDefaults } from "./defaults.ts";
+import type { StoredDeployment, StoredHandler, StoredService } from "./schema-document.ts";
+import type {
+  HandlerOptions,
+  InputRule,
+  OutputRule,
+  ResolvedHandler,
+  RetryPolicy,
+} from "./types.ts";
+
+export interface HandlerPlace {
+  readonly deployment: StoredDeployment;
+  readonly service: StoredService;
+  readonly handler: StoredHandler;
+}
+
+/** Applies the options of the service and the defaults of the server to a handler. */
+export function resolveHandler(place: HandlerPlace, defaults: SchemaDefaults): ResolvedHandler {
+  const { deployment, service, handler } = place;
+  return {
+    service: service.name,
+    serviceType: service.type,
+    handler: handler.name,
+    handlerType: handler.type,
+    deploymentId: deployment.id,
+    revision: service.revision,
+    options: resolveOptions(place, defaults),
+    inputRules: inputRulesOf(handler.input),
+    output: outputRuleOf(handler.output),
+  };
+}
+
+/** Applies the defaults of the server to the options of a service, for display. */
+export function resolveServiceOptions(
+  deployment: StoredDeployment,
+  service: StoredService,
+  defaults: SchemaDefaults,
+): HandlerOptions {
+  const run = service.handlers.findLast(
+    (handler) => handler.options.workflowCompletionRetentionMs !== undefined,
+  );
+  const workflowCompletionRetentionMs =
+    run?.options.workflowCompletionRetentionMs ?? service.options.workflowCompletionRetentionMs;
+  return merge([{ ...service.options, workflowCompletionRetentionMs }], {
+    defaults,
+    isRequestResponse: deployment.protocolMode === "request-response",
+  });
+}
+
+function resolveOptions(place: HandlerPlace, defaults: SchemaDefaults): HandlerOptions {
+  return merge([place.handler.options, place.service.options], {
+    defaults,
+    isRequestResponse: place.deployment.protocolMode === "request-response",
+  });
+}
+
+interface MergeOptions {
+  readonly defaults: SchemaDefaults;
+  readonly isRequestResponse: boolean;
+}
+
+/** Merges layers of options, the most specific first. */
+function merge(layers: readonly ManifestOptions[], options: MergeOptions): HandlerOptions {
+  const { defaults, isRequestResponse } = options;
+  const fallbacks: SetOptions = defaults;
+  function first<K extends keyof ManifestOptions>(name: K): ManifestOptions[K] {
+    return layers.find((layer) => layer[name] !== undefined)?.[name];
+  }
+  return {
+    ...(mapSettings(({ key }) => {
+      return limited(first(key) ?? fallbacks[key], key, defaults.maxima);
+    }) as ServiceOptions),
+    // A private service hides all its handlers; a public one may hide some.
+    public: layers.every((layer) => layer.public !== false),
+    preloadedStateKeys: preloadedKeysOf(layers),
+    // Over such a transport an attempt never waits on an open stream.
+    ...(isRequestResponse
+      ? { inactivityTimeoutMs: 0, ownInactivityTimeoutMs: first("inactivityTimeoutMs") }
+      : {}),
+    retryPolicy: mergeRetryPolicy(layers, defaults),
+  };
+}
+
+function preloadedKeysOf(layers: readonly ManifestOptions[]): readonly string[] | undefined {
+  const preload = layers.map(statePreloadOf).find((own) => own !== undefined);
+  return preload === "all" ? undefined : preload;
+}
+
+/** What of the state a service or a handler wants with Start; undefined: it does not say. */
+export function statePreloadOf({
+  lazyState,
+  preloadedStateKeys = [],
+}: ManifestOptions): "all" | readonly string[] | undefined {
+  if (lazyState === false) return "all";
+  return lazyState === true || preloadedStateKeys.length > 0 ? preloadedStateKeys : undefined;
+}
+
+function mergeRetryPolicy(
+  layers: readonly ManifestOptions[],
+  defaults: SchemaDefaults,
+): RetryPolicy {
+  const policy = { ...defaults.retryPolicy };
+  for (const layer of layers.toReversed()) {
+    const own = layer.retryPolicy;
+    if (own === undefined) continue;
+    policy.initialIntervalMs = own.initialIntervalMs ?? policy.initialIntervalMs;
+    policy.factor = own.factor ?? policy.factor;
+    policy.maxIntervalMs = own.maxIntervalMs ?? policy.maxIntervalMs;
+    policy.maxAttempts = own.maxAttempts ?? policy.maxAttempts;
+    policy.onMaxAttempts = own.onMaxAttempts ?? policy.onMaxAttempts;
+  }
+  const max = defaults.maxima.retryMaxAttempts;
+  if (max !== undefined) policy.maxAttempts = Math.min(policy.maxAttempts ?? max, max);
+  return policy;
+}
+
+/** What a handler without a declared input takes: nothing at all, or anything with a type. */
+const ANYTHING: readonly InputRule[] = [
+  { kind: "nothing" },
+  { kind: "content-type", contentType: "*/*", bodyRequired: false },
+];
+
+/** Rules by which the ingress accepts a request; an empty list accepts nothing. */
+export function inputRulesOf(input: ManifestInput | undefined): readonly InputRule[] {
+  if (input === undefined) return ANYTHING;
+  const rules: InputRule[] = input.required === true ? [] : [{ kind: "nothing" }];
+  if (input.contentType !== undefined) {
+    const bodyRequired = input.jsonSchema !== undefined;
+    rules.push({ kind: "content-type", contentType: input.contentType, bodyRequired });
+  }
+  return rules;
+}
+
+export function outputRuleOf(output: ManifestOutput | undefined): OutputRule {
+  if (output === undefined)
+    return { contentType: "application/json", setContentTypeIfEmpty: false };
+  return {
+    contentType: output.contentType,
+    setContentTypeIfEmpty: output.setContentTypeIfEmpty ?? false,
+  };
+}

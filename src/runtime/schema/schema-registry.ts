@@ -1,0 +1,238 @@
+import type { Clock } from "#base/clock";
+import type { Logger } from "#base/logger";
+import type { Random } from "#base/random";
+import { ServerError } from "#core/errors/index";
+import {
+  type DeploymentId,
+  deploymentIdFromUlid,
+  ULID_RANDOM_BYTES,
+  ulidFromParts,
+} from "#core/model/index";
+import { allows } from "#core/records/formats";
+import type { SecretKeeper } from "#platform/documents/secret-keeper";
+import { VersionedDocument } from "#platform/documents/versioned-document";
+import type { SchemaDefaults } from "./defaults.ts";
+import {
+  type ChangedSchema,
+  type DeploymentConnection,
+  type DeploymentRegistration,
+  type DeploymentUpdate,
+  deleteDeployment,
+  forgetRemoved,
+  registerDeployment,
+  updateDeployment,
+} from "./deployment-changes.ts";
+import { type PartStore, RegistryFormat } from "./registry-format.ts";
+import {
+  EMPTY_SCHEMA_DOCUMENT,
+  type SchemaDocument,
+  type StoredDeployment,
+} from "./schema-document.ts";
+import { SchemaSnapshot } from "./schema-snapshot.ts";
+import { modifyService, type ServiceModification } from "./service-changes.ts";
+
+export interface SchemaRegistryOptions {
+  /** `Metadata` of `#cluster`. */
+  readonly documents: PartStore;
+  /** Format that the cluster has released; the newest if nothing is said. */
+  readonly format?: () => number;
+  /** Without it, secrets are stored as they are. */
+  readonly secrets?: SecretKeeper;
+  readonly defaults: SchemaDefaults;
+  /** Headers that make two deployments at one address distinct (`deployment-routing-headers`). */
+  readonly routingHeaders: readonly string[];
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export interface RegistrationOutcome {
+  readonly outcome: ChangedSchema["outcome"];
+  readonly deployment: StoredDeployment;
+  /** The registry with the change; of a dry run, as it would have been. */
+  readonly snapshot: SchemaSnapshot;
+}
+
+/** Deployments, their services and handlers: one document, changed by compare-and-set. */
+export class SchemaRegistry {
+  readonly #options: SchemaRegistryOptions;
+  readonly #document: VersionedDocument<SchemaDocument>;
+  readonly #format: RegistryFormat;
+  /** Documents that deployments have left behind; undefined until this node has looked. */
+  #exposed: readonly string[] | undefined;
+  readonly #listeners = new Set<(snapshot: SchemaSnapshot) => void>();
+  #snapshot: SchemaSnapshot;
+  #builtIn: readonly StoredDeployment[] = [];
+
+  private constructor(options: SchemaRegistryOptions) {
+    this.#options = options;
+    this.#snapshot = new SchemaSnapshot(EMPTY_SCHEMA_DOCUMENT, 0, options.defaults);
+    this.#format = new RegistryFormat(options);
+    this.#document = new VersionedDocument({
+      store: options.documents,
+      logger: options.logger,
+      format: this.#format,
+      onChange: (document, version) => this.#install(document, version),
+    });
+  }
+
+  /** Reads what is registered, and follows every change from then on. */
+  static async open(options: SchemaRegistryOptions): Promise<SchemaRegistry> {
+    const registry = new SchemaRegistry(options);
+    await registry.#document.open();
+    options.secrets?.onRenew(() => registry.#renew());
+    return registry;
+  }
+
+  /**
+   * Encrypts earlier secrets, and removes leftover documents that have some: backups copy those.
+   */
+  async #renew(): Promise<void> {
+    await this.#document.renew();
+    if (this.#exposed?.length === 0) return;
+    this.#exposed = await this.#format.findExposed();
+    if (this.#exposed.length === 0) return;
+    // After a write, no registration that has begun before can still name one of them.
+    await this.#document.change((document) => ({ content: { ...document }, result: undefined }));
+    await this.#format.removeUnnamed(this.#exposed);
+  }
+
+  /** The registry as this node knows it: immutable, replaced with every change. */
+  view(): SchemaSnapshot {
+    return this.#snapshot;
+  }
+
+  /** Replaces the deployments that this node serves itself. */
+  setBuiltIn(deployments: readonly StoredDeployment[]): void {
+    this.#builtIn = deployments;
+    this.#install(this.#snapshot.document, this.#snapshot.version);
+  }
+
+  /** Calls back after every change, until the returned function is called. */
+  onChange(listener: (snapshot: SchemaSnapshot) => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Headers that make two deployments at one address distinct. */
+  get routingHeaders(): readonly string[] {
+    return this.#options.routingHeaders;
+  }
+
+  /** As `view`, with what other nodes have just registered, unless the metadata has no leader. */
+  async latest(): Promise<SchemaSnapshot> {
+    await this.#document.refresh().catch(() => undefined);
+    return this.view();
+  }
+
+  close(): void {
+    this.#document.close();
+    this.#listeners.clear();
+  }
+
+  /**
+   * Registers a deployment, or replaces a known one when forced.
+   *
+   * @throws ServerError when the manifest is invalid or changes a service's type
+   */
+  async registerDeployment(
+    registration: DeploymentRegistration,
+    isDryRun: boolean,
+  ): Promise<RegistrationOutcome> {
+    this.#assertReadable(registration);
+    const { clock, random, routingHeaders } = this.#options;
+    const nowMs = clock.nowMs();
+    const ulid = ulidFromParts(nowMs, random.nextBytes(ULID_RANDOM_BYTES));
+    const facts = { freshId: deploymentIdFromUlid(ulid), nowMs, routingHeaders };
+    const { snapshot, ...outcome } = await this.#document.change((document, version) => {
+      const { outcome, deployment, ...changed } = registerDeployment(document, registration, facts);
+      const snapshot = () => this.#snapshotOf(changed.document, version);
+      const content = isDryRun ? document : changed.document;
+      return { content, result: { outcome, deployment, snapshot } };
+    });
+    const { deployment } = outcome;
+    const isThere = this.#snapshot.storedDeployment(deployment.id) === deployment;
+    return { ...outcome, snapshot: isThere ? this.#snapshot : snapshot() };
+  }
+
+  /**
+   * Changes address, headers and, if asked, the services of a known deployment.
+   *
+   * @throws ServerError `DEPLOYMENT_NOT_FOUND`, `DEPLOYMENT_UPDATE_INCOMPATIBLE`, or about the
+   *         manifest
+   */
+  updateDeployment(
+    update: DeploymentUpdate,
+    isDryRun: boolean,
+  ): Promise<Omit<RegistrationOutcome, "outcome">> {
+    return this.#document.change((document, version) => {
+      this.#assertReadable(update);
+      const changed = updateDeployment(document, update);
+      const snapshot = this.#snapshotOf(changed.document, version);
+      const content = isDryRun ? document : changed.document;
+      return { content, result: { deployment: changed.deployment, snapshot } };
+    });
+  }
+
+  /**
+   * Removes a deployment: no new call goes there, and those accepted before still find it.
+   *
+   * @throws ServerError `DEPLOYMENT_NOT_FOUND`
+   */
+  deleteDeployment(id: DeploymentId): Promise<void> {
+    const nowMs = this.#options.clock.nowMs();
+    return this.#document.change((document) => ({
+      content: deleteDeployment(document, id, nowMs),
+      result: undefined,
+    }));
+  }
+
+  /** Removes several deployments with one write; tells which of them were there. */
+  deleteDeployments(ids: readonly DeploymentId[]): Promise<ReadonlySet<DeploymentId>> {
+    const nowMs = this.#options.clock.nowMs();
+    return this.#document.change((document) => {
+      const known = new Set(document.deployments.map(({ id }) => id));
+      const present = ids.filter((id) => known.has(id));
+      const content = present.reduce((rest, id) => deleteDeployment(rest, id, nowMs), document);
+      return { content, result: new Set(present) };
+    });
+  }
+
+  /** Drops removed deployments that no call needs any more. */
+  forgetRemoved(ids: ReadonlySet<DeploymentId>): Promise<void> {
+    return this.#document.change((document) => ({
+      content: forgetRemoved(document, ids),
+      result: undefined,
+    }));
+  }
+
+  /**
+   * Sets options of the latest revision of a service, until the next revision.
+   *
+   * @throws ServerError `SERVICE_NOT_FOUND`, `INVALID_ARGUMENT`
+   */
+  modifyService(service: string, modification: ServiceModification): Promise<void> {
+    return this.#document.change((document) => ({
+      content: modifyService(document, service, modification),
+      result: undefined,
+    }));
+  }
+
+  /** Nodes of the release before would take the ARN of a function for a URI. */
+  #assertReadable({ lambda }: DeploymentConnection): void {
+    const { format } = this.#options;
+    if (lambda === undefined || format === undefined) return;
+    if (allows(format(), "lambda-deployments")) return;
+    const text = 'Lambda functions can be registered after "stet cluster finish-upgrade"';
+    throw new ServerError("UPGRADE_UNFINISHED", text);
+  }
+
+  #snapshotOf(document: SchemaDocument, version: number): SchemaSnapshot {
+    return new SchemaSnapshot(document, version, this.#options.defaults, this.#builtIn);
+  }
+
+  #install(document: SchemaDocument, version: number): void {
+    this.#snapshot = this.#snapshotOf(document, version);
+    for (const listener of this.#listeners) listener(this.#snapshot);
+  }
+}

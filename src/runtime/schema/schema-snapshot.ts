@@ -1,0 +1,161 @@
+import type { DeploymentId } from "#core/model/index";
+import { AcceptedCalls } from "./accepted-calls.ts";
+import type { SchemaDefaults } from "./defaults.ts";
+import { resolveHandler } from "./resolve.ts";
+import type { SchemaDocument, StoredDeployment, StoredService } from "./schema-document.ts";
+import type { ResolvedDeployment, ResolvedHandler, SchemaView } from "./types.ts";
+
+/** A service revision beside the deployment that serves it. */
+export interface ServiceRevision {
+  readonly deployment: StoredDeployment;
+  readonly service: StoredService;
+}
+
+/** A service revision whose handlers are resolved when the first of them is asked for. */
+class ResolvedService implements ServiceRevision {
+  readonly deployment: StoredDeployment;
+  readonly service: StoredService;
+  readonly #defaults: SchemaDefaults;
+  #handlers: ReadonlyMap<string, ResolvedHandler> | undefined;
+
+  constructor(deployment: StoredDeployment, service: StoredService, defaults: SchemaDefaults) {
+    this.deployment = deployment;
+    this.service = service;
+    this.#defaults = defaults;
+  }
+
+  handler(name: string): ResolvedHandler | undefined {
+    this.#handlers ??= this.#resolve();
+    return this.#handlers.get(name);
+  }
+
+  #resolve(): ReadonlyMap<string, ResolvedHandler> {
+    const { deployment, service } = this;
+    const places = service.handlers.map((handler) => ({ deployment, service, handler }));
+    return new Map(
+      places.map((place) => [place.handler.name, resolveHandler(place, this.#defaults)]),
+    );
+  }
+}
+
+/** A deployment with what is made of it, which outlives the changes of others. */
+interface DeploymentEntry {
+  readonly stored: StoredDeployment;
+  readonly services: readonly ResolvedService[];
+}
+
+const entries = new WeakMap<SchemaDefaults, WeakMap<StoredDeployment, DeploymentEntry>>();
+
+function entryOf(stored: StoredDeployment, defaults: SchemaDefaults): DeploymentEntry {
+  const known = entries.get(defaults) ?? new WeakMap<StoredDeployment, DeploymentEntry>();
+  entries.set(defaults, known);
+  const entry = known.get(stored) ?? {
+    stored,
+    services: stored.services.map((service) => new ResolvedService(stored, service, defaults)),
+  };
+  known.set(stored, entry);
+  return entry;
+}
+
+/** The registry at one version: everything is resolved once, and never changes. */
+export class SchemaSnapshot implements SchemaView {
+  readonly version: number;
+  readonly document: SchemaDocument;
+  readonly defaults: SchemaDefaults;
+  readonly #deployments = new Map<string, DeploymentEntry>();
+  readonly #latest = new Map<string, ResolvedService>();
+  /** The latest revisions, and what is built in. */
+  readonly #callable = new Map<string, ResolvedService>();
+  readonly #builtIn: readonly StoredDeployment[];
+  readonly #serviceNames: readonly string[];
+  #forAcceptedCalls: SchemaView | undefined;
+
+  /** @param builtIn what the node serves itself: handlers can call it, and no list shows it */
+  constructor(
+    document: SchemaDocument,
+    version: number,
+    defaults: SchemaDefaults,
+    builtIn: readonly StoredDeployment[] = [],
+  ) {
+    this.version = version;
+    this.document = document;
+    this.defaults = defaults;
+    for (const deployment of document.deployments) this.#addDeployment(deployment);
+    this.#serviceNames = [...this.#latest.keys()];
+    this.#builtIn = builtIn;
+    for (const deployment of builtIn) {
+      const entry = entryOf(deployment, defaults);
+      this.#deployments.set(deployment.id, entry);
+      for (const each of entry.services) this.#callable.set(each.service.name, each);
+    }
+  }
+
+  #addDeployment(deployment: StoredDeployment): void {
+    const entry = entryOf(deployment, this.defaults);
+    this.#deployments.set(deployment.id, entry);
+    for (const resolved of entry.services) {
+      const { name, revision } = resolved.service;
+      const latest = this.#latest.get(name);
+      if (latest === undefined || latest.service.revision <= revision) {
+        this.#latest.set(name, resolved);
+        this.#callable.set(name, resolved);
+      }
+    }
+  }
+
+  resolveHandler(service: string, handler: string): ResolvedHandler | undefined {
+    return this.#callable.get(service)?.handler(handler);
+  }
+
+  resolvePinnedHandler(
+    deploymentId: DeploymentId,
+    service: string,
+    handler: string,
+  ): ResolvedHandler | undefined {
+    const services = this.#deployments.get(deploymentId)?.services;
+    return services?.findLast((each) => each.service.name === service)?.handler(handler);
+  }
+
+  serviceType(service: string): "service" | "virtual-object" | "workflow" | undefined {
+    return this.#callable.get(service)?.service.type;
+  }
+
+  serviceNames(): readonly string[] {
+    return this.#serviceNames;
+  }
+
+  handlerNames(service: string): readonly string[] {
+    return this.#callable.get(service)?.service.handlers.map(({ name }) => name) ?? [];
+  }
+
+  deployment(id: DeploymentId): ResolvedDeployment | undefined {
+    return this.#deployments.get(id)?.stored;
+  }
+
+  /** Made when the first attempt after a change asks for it. */
+  get forAcceptedCalls(): SchemaView {
+    this.#forAcceptedCalls ??= new AcceptedCalls(this, this.#withRemoved());
+    return this.#forAcceptedCalls;
+  }
+
+  #withRemoved(): SchemaSnapshot {
+    const { deployments, removed } = this.document;
+    if (removed.length === 0) return this;
+    const all = { deployments: [...removed, ...deployments], removed: [] };
+    return new SchemaSnapshot(all, this.version, this.defaults, this.#builtIn);
+  }
+
+  /** The deployment with everything that was registered. */
+  storedDeployment(id: string): StoredDeployment | undefined {
+    const stored = this.#deployments.get(id)?.stored;
+    return stored?.isBuiltIn === true ? undefined : stored;
+  }
+
+  latestRevision(service: string): ServiceRevision | undefined {
+    return this.#latest.get(service);
+  }
+
+  latestRevisions(): readonly ServiceRevision[] {
+    return [...this.#latest.values()];
+  }
+}

@@ -1,0 +1,53 @@
+import { ServerError } from "#core/errors/index";
+import type { SetOptions } from "#core/model/index";
+import { withDeployment } from "./deployment-changes.ts";
+import type { SchemaDocument, StoredService } from "./schema-document.ts";
+
+/** Options of a service that an operator may set. Undefined: leave as it is. */
+export type ServiceModification = SetOptions;
+
+/**
+ * Sets options of the latest revision of a service; the revision number stays.
+ *
+ * @throws ServerError `SERVICE_NOT_FOUND`, `INVALID_ARGUMENT`
+ */
+export function modifyService(
+  document: SchemaDocument,
+  name: string,
+  modification: ServiceModification,
+): SchemaDocument {
+  let latest: { deploymentIndex: number; service: StoredService } | undefined;
+  document.deployments.forEach((deployment, deploymentIndex) => {
+    const service = deployment.services.find((candidate) => candidate.name === name);
+    if (service === undefined) return;
+    if (latest === undefined || latest.service.revision <= service.revision) {
+      latest = { deploymentIndex, service };
+    }
+  });
+  const deployment = document.deployments[latest?.deploymentIndex ?? -1];
+  if (latest === undefined || deployment === undefined) {
+    throw new ServerError(
+      "SERVICE_NOT_FOUND",
+      `not found in the schema registry: service with name '${name}'`,
+    );
+  }
+  const { service } = latest;
+  if (modification.workflowCompletionRetentionMs !== undefined && service.type !== "workflow") {
+    const printed = service.type === "service" ? "Service" : "VirtualObject";
+    throw new ServerError(
+      "INVALID_ARGUMENT",
+      `modifying retention time for service type ${printed} is unsupported`,
+    );
+  }
+  const changes = Object.entries(modification).filter(([, value]) => value !== undefined);
+  const names = new Set([...(service.operatorOptions ?? []), ...changes.map(([option]) => option)]);
+  const modified: StoredService = {
+    ...service,
+    options: { ...service.options, ...Object.fromEntries(changes) },
+    operatorOptions: [...names],
+  };
+  return withDeployment(document, {
+    ...deployment,
+    services: deployment.services.map((other) => (other === service ? modified : other)),
+  });
+}

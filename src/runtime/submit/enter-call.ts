@@ -1,0 +1,192 @@
+/** The one way in for a call: from both ports, from streams of records, and from the admin API. */
+
+import type { Clock } from "#base/clock";
+import type { Random } from "#base/random";
+import type { ServerError } from "#core/errors/index";
+import type { Header, InvocationTarget } from "#core/model/index";
+import type { CallTracer } from "#runtime/calls/call-tracer";
+import type { FlowFeatures } from "#runtime/calls/flow-control";
+import type { HandlerEntry } from "#runtime/calls/handler-cache";
+import { resolveCall, resolveTarget } from "#runtime/calls/resolve-call";
+import type { Caller, PartitionClient, PartitionReply } from "#runtime/partition/index";
+import { describeRefusal, isWithin, type Limits } from "#security/permissions/limits";
+import { accept } from "./flow-refusal.ts";
+import { IngressError, invalidArgument } from "./ingress-error.ts";
+import { validateInput } from "./input-rules.ts";
+import { refuseRoutingFailure } from "./routing-failure.ts";
+
+export interface Entrance {
+  readonly partitions: PartitionClient;
+  readonly random: Random;
+  readonly clock: Clock;
+  readonly features: FlowFeatures;
+  /** Of the token that calls; undefined if everything may be called. */
+  readonly limits?: Limits | undefined;
+  /** Told of calls outside of these limits. */
+  readonly onOutside?: (() => void) | undefined;
+  /** Undefined unless the node exports traces. */
+  readonly tracer?: CallTracer | undefined;
+  /** Why a scope takes no calls any more; undefined if it does. */
+  readonly problemOfScope?: ((scope: string | undefined) => ServerError | undefined) | undefined;
+}
+
+export interface CallAddress {
+  readonly entry: HandlerEntry;
+  readonly key: string | undefined;
+  readonly scope: string | undefined;
+  readonly idempotencyKey: string | undefined;
+  /** An operator has chosen the service, as the sink of a subscription. */
+  readonly mayBePrivate?: boolean;
+}
+
+/** A call that this caller may make, as far as its address tells. */
+export interface AdmittedCall extends CallAddress {
+  readonly target: InvocationTarget;
+}
+
+/** What the call says besides its address. */
+export interface CallContent {
+  readonly mode: "call" | "send";
+  readonly limitKey: string | undefined;
+  readonly payload: Uint8Array;
+  /** That of the payload; undefined if the caller names none. */
+  readonly contentType: string | undefined;
+  /** What the handler gets to see; throws IngressError if it cannot. */
+  headers(): readonly Header[];
+  /** When the handler is to run; undefined: at once. Throws IngressError if that is unclear. */
+  startMs(): number | undefined;
+  readonly traceParent: string | undefined;
+  /** IP address of the client, for traces. */
+  readonly clientAddress?: string | undefined;
+  /** Waits for the result, and may leave before. */
+  readonly caller: Caller | undefined;
+}
+
+/** What the partition answers to a call or send. */
+export type CallReply = Extract<PartitionReply, { readonly kind: "result" | "submitted" }>;
+
+/**
+ * Checks the address of a call, before anything else of it is read.
+ *
+ * @param keyPlace where the caller names a key, for people
+ * @throws IngressError if the call is refused
+ */
+export function admitCall(
+  address: CallAddress,
+  {
+    features,
+    limits,
+    onOutside,
+    problemOfScope,
+  }: Pick<Entrance, "features" | "limits" | "onOutside" | "problemOfScope">,
+  keyPlace = "",
+): AdmittedCall {
+  const { entry, key, scope, idempotencyKey } = address;
+  requireCallable(entry, address.mayBePrivate);
+  requireFittingKey(entry, key, keyPlace);
+  if (idempotencyKey !== undefined && entry.plainTarget.handlerType === "workflow") {
+    throw invalidArgument(
+      "cannot use the idempotency key with workflow handlers. " +
+        "The handler invocation will already be idempotent by the workflow key itself.",
+    );
+  }
+  const target = accept(resolveTarget(entry, { key, scope }, features));
+  if (limits !== undefined && !isWithin(limits, target)) {
+    onOutside?.();
+    throw new IngressError("ROLE_INSUFFICIENT", describeRefusal(limits));
+  }
+  // Its partition would refuse it, too, but only after records behind it were handed over.
+  const problem = problemOfScope?.(scope);
+  if (problem !== undefined) throw new IngressError(problem.code, problem.message);
+  return { entry, key, scope, idempotencyKey, target };
+}
+
+/**
+ * Checks the rest of a call. What is returned submits it, and resolves with the result, or for a
+ * send when it is accepted; it rejects with `IngressError`.
+ *
+ * @throws IngressError if the call is refused
+ */
+export function prepareCall(
+  { entry, target, idempotencyKey: givenKey }: AdmittedCall,
+  content: CallContent,
+  entrance: Entrance,
+): () => Promise<CallReply> {
+  const { mode, payload, contentType, clientAddress, caller } = content;
+  // Clients read the first complaint, and the original has this order.
+  validateInput(entry.resolved.inputRules, { contentType, bodyIsEmpty: payload.length === 0 });
+  const startMs = content.startMs();
+  const details = {
+    idempotencyKey: givenKey,
+    limitKey: content.limitKey,
+    mayMissOutcome: true,
+  };
+  const resolution = accept(resolveCall(entry, { target, details }, entrance));
+  const { id, isFresh, idempotencyKey, limitKey, retention } = resolution;
+  const headers = content.headers();
+  if (startMs !== undefined && mode === "call") throw delayOnCall();
+  const given = content.traceParent;
+  const { tracer } = entrance;
+  const traceParent = tracer
+    ? tracer.enter({ id, target, traceParent: given, clientAddress })
+    : given;
+  const request = {
+    id,
+    target,
+    headers,
+    payload,
+    idempotencyKey,
+    limitKey,
+    executionTimeMs: startMs,
+    retention,
+    invokedBy: { kind: "ingress" },
+    traceParent,
+  } as const;
+  const command = { kind: "append-invocation", request, mode, fresh: isFresh } as const;
+  return () => entrance.partitions.request(id, command, caller).then(expectReply, refuse);
+}
+
+function delayOnCall(): IngressError {
+  return invalidArgument(
+    "cannot use the delay query parameter with calls. The delay is supported only with sends",
+  );
+}
+
+function expectReply(reply: PartitionReply): CallReply {
+  if (reply.kind === "result" || reply.kind === "submitted") return reply;
+  throw new Error(`Unexpected reply to an invocation: ${reply.kind}`);
+}
+
+function refuse(error: unknown): never {
+  return refuseRoutingFailure(error, "invoke");
+}
+
+function requireCallable(
+  { resolved, deprecatedDeployment }: HandlerEntry,
+  mayBePrivate = false,
+): void {
+  if (!resolved.options.public && !mayBePrivate) {
+    throw new IngressError("SERVICE_NOT_PUBLIC", "the invoked service is not public");
+  }
+  if (deprecatedDeployment === undefined) return;
+  const { service } = resolved;
+  throw new IngressError(
+    "DEPLOYMENT_OUTDATED",
+    `the service ${service} is exposed by the deprecated deployment ${deprecatedDeployment}. ` +
+      `Upgrade the SDK used by ${service}.`,
+  );
+}
+
+/** Objects and workflows have one instance per key; services have none. */
+function requireFittingKey(
+  { plainTarget: { service, serviceType } }: HandlerEntry,
+  key: string | undefined,
+  keyPlace: string,
+): void {
+  if ((key === undefined) === (serviceType === "service")) return;
+  const text =
+    key === undefined
+      ? `'${service}' has one instance per key: name it${keyPlace === "" ? "" : `, as ${keyPlace}`}`
+      : `'${service}' is a service without keys: leave out the key '${key}'`;
+  throw invalidArgument(text);
+}

@@ -1,0 +1,88 @@
+import { type Header, traceContextOf } from "#core/model/index";
+import { type KnownCredentials, withoutCredentials } from "#security/auth/without-credentials";
+import { badHeader } from "./ingress-error.ts";
+
+const NOT_VISIBLE_ASCII = /[^\t\x20-\x7e]/;
+
+/** First value of a header in a flat list of names and values; `name` in lower case. */
+export function findHeader(headers: readonly string[], name: string): string | undefined {
+  for (let i = 0; i < headers.length; i += 2) {
+    if (headers[i] === name) return headers[i + 1];
+  }
+  return undefined;
+}
+
+/**
+ * First value of a header, which must be visible ASCII.
+ *
+ * @throws IngressError naming the header
+ */
+export function findAsciiHeader(headers: readonly string[], name: string): string | undefined {
+  const value = findHeader(headers, name);
+  if (value !== undefined && NOT_VISIBLE_ASCII.test(value)) throw badHeader(name);
+  return value;
+}
+
+/** What handlers trust to come from the server, which a caller could claim to be. */
+const RESERVED_PREFIX = "x-restate-";
+
+/** Headers with one value, which the server itself reads: handlers see the same as it does. */
+const SINGLE = new Set(["content-length", "content-type", "traceparent"]);
+
+/**
+ * The headers a handler gets to see: a synthetic first entry with path and query, then the request
+ * headers in order, but for those of the server and its credentials. Lines of the same name become
+ * one, as a proxy that adds its own line behind the client's relies on (RFC 9110, section 5.2).
+ *
+ * @throws IngressError naming the first header outside visible ASCII
+ */
+export function recordHeaders(
+  sent: readonly string[],
+  ingressPath: string,
+  credentials: KnownCredentials,
+): Header[] {
+  const headers = withoutCredentials(sent, credentials);
+  const recorded: Header[] = [["x-restate-ingress-path", ingressPath]];
+  for (let i = 0; i + 1 < headers.length; i += 2) {
+    const name = headers[i] as string;
+    const value = headers[i + 1] as string;
+    switch (name) {
+      case "connection":
+      case "host":
+      case "idempotency-key":
+      case "idempotency-expires":
+      // Set for calls of schedules.
+      case "stet-schedule":
+      case "stet-due":
+        continue;
+    }
+    if (name.startsWith(RESERVED_PREFIX)) continue;
+    if (NOT_VISIBLE_ASCII.test(value)) throw badHeader(name);
+    const index = indexOf(recorded, name);
+    if (index < 0) recorded.push([name, value]);
+    else if (!SINGLE.has(name)) recorded[index] = [name, join(recorded[index] as Header, value)];
+  }
+  return recorded;
+}
+
+// Requests carry some ten headers; a scan of so few beats building a map. The transports bound the
+// number of headers, so the square stays small.
+function indexOf(recorded: readonly Header[], name: string): number {
+  for (let i = 0; i < recorded.length; i++) {
+    if ((recorded[i] as Header)[0] === name) return i;
+  }
+  return -1;
+}
+
+/** Cookies have a separator of their own (RFC 9113, section 8.2.3). */
+function join([name, first]: Header, next: string): string {
+  return `${first}${name === "cookie" ? "; " : ", "}${next}`;
+}
+
+/** The W3C trace context of a request; undefined if its `traceparent` is absent or malformed. */
+export function findTraceParent(headers: readonly string[]): string | undefined {
+  const parent = findHeader(headers, "traceparent");
+  if (parent === undefined) return undefined;
+  const states = headers.filter((_, i) => i % 2 === 1 && headers[i - 1] === "tracestate");
+  return traceContextOf(parent, states.join(","));
+}

@@ -1,0 +1,122 @@
+import type { Clock, Scheduler } from "#base/clock";
+import type { Conditions } from "#base/conditions";
+import type { Logger } from "#base/logger";
+import type { AuditBatch, AuditEntry, BegunChange } from "#core/state-machine/index";
+
+export interface AuditQueueOptions {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly logger: Logger;
+  readonly conditions: Conditions;
+  readonly nodeId: number;
+  /** Random name of this run of the node. */
+  readonly run: string;
+  readonly retentionMs: number;
+  readonly bytesMax: number;
+  /** Resolves when the batch is in the log of its partition; rejects if that takes too long. */
+  submit(batch: AuditBatch): Promise<void>;
+}
+
+type Item = { readonly begun: BegunChange } | { readonly entry: AuditEntry };
+
+interface Queued {
+  readonly item: Item;
+  readonly settle: () => void;
+}
+
+const BATCH_ITEMS_MAX = 100;
+/** Longest wait of an answer: operators have to be able to repair a cluster. */
+const PATIENCE_MS = 2_000;
+const RETRY_MS = 1_000;
+/** Entries that wait for their partition; further ones are only in the node's own log. */
+const QUEUED_MAX = 10_000;
+
+/** Brings entries into the replicated log, in order: batch by batch. */
+export class AuditQueue {
+  readonly #options: AuditQueueOptions;
+  #queue: Queued[] = [];
+  #batch = 0;
+  #sending: Promise<void> | undefined;
+  /** The partition takes nothing now, so requests do not wait for it. */
+  #isBehind = false;
+  #isClosed = false;
+
+  constructor(options: AuditQueueOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Resolves when the item is in the replicated log. If that takes too long, the node writes it to
+   * its own log, and to the replicated one later.
+   */
+  async add(item: Item): Promise<void> {
+    if (this.#queue.length >= QUEUED_MAX || this.#isClosed) {
+      this.#tell("An entry is missing in the audit log", item);
+      return;
+    }
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#queue.push({ item, settle: resolve });
+    this.#sending ??= this.#send();
+    if (!this.#isBehind && (await this.#isSoon(promise))) return;
+    this.#isBehind = true;
+    this.#options.conditions.report("AUDIT_LATE");
+    this.#tell("An entry comes late into the audit log", item);
+  }
+
+  /** Lets the partition do what it does with each batch, though there is nothing to add. */
+  sendEmpty(): void {
+    this.#sending ??= this.#send({ isEmpty: true });
+  }
+
+  /** Sends what waits, if that is possible in time; the node's own log has the rest. */
+  async close(): Promise<void> {
+    if (this.#sending !== undefined) await this.#isSoon(this.#sending);
+    this.#isClosed = true;
+    for (const { item } of this.#queue) this.#tell("An entry may miss in the audit log", item);
+  }
+
+  async #send({ isEmpty = false } = {}): Promise<void> {
+    if (isEmpty) await this.#sendBatch([]);
+    while (this.#queue.length > 0 && !this.#isClosed) {
+      const taken = this.#queue.slice(0, BATCH_ITEMS_MAX);
+      await this.#sendBatch(taken.map(({ item }) => item));
+      if (this.#isClosed) return;
+      this.#queue = this.#queue.slice(taken.length);
+      for (const { settle } of taken) settle();
+    }
+    this.#sending = undefined;
+    if (this.#isBehind) this.#options.conditions.clear("AUDIT_LATE");
+    this.#isBehind = false;
+  }
+
+  /** Tries until the batch is in: its number tells the partition if it has it already. */
+  async #sendBatch(items: readonly Item[]): Promise<void> {
+    const { submit, scheduler, clock, nodeId, run, retentionMs, bytesMax } = this.#options;
+    const source = { nodeId, run, batch: ++this.#batch };
+    const begun = items.flatMap((item) => ("begun" in item ? item.begun : []));
+    const entries = items.flatMap((item) => ("entry" in item ? item.entry : []));
+    while (!this.#isClosed) {
+      const keepFromMs = Math.max(0, clock.nowMs() - retentionMs);
+      try {
+        await submit({ source, begun, entries, keepFromMs, bytesMax });
+        return;
+      } catch (error) {
+        this.#options.logger.debug("The audit log takes nothing now", { error });
+        await new Promise<void>((resolve) => scheduler.after(RETRY_MS, resolve));
+      }
+    }
+  }
+
+  async #isSoon(event: Promise<void>): Promise<boolean> {
+    const { promise: isLate, resolve } = Promise.withResolvers<false>();
+    const timer = this.#options.scheduler.after(PATIENCE_MS, () => resolve(false));
+    const isSoon = await Promise.race([event.then(() => true), isLate]);
+    timer.cancel();
+    return isSoon;
+  }
+
+  #tell(message: string, item: Item): void {
+    const { text } = "begun" in item ? item.begun : item.entry;
+    this.#options.logger.warn(message, { entry: `{${text}}` });
+  }
+}

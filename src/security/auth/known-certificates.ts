@@ -1,0 +1,14 @@
+import type { RolesByName } from "#core/model/role-names";
+import { matchRoles } from "#security/permissions/match-roles";
+import type { Authenticator } from "./identity.ts";
+
+/** Knows people and programs by the names in the certificates that they show. */
+export function knownCertificates(rolesByName: RolesByName): Authenticator {
+  return {
+    identify({ connection: { certificateNames: names } }) {
+      if (names === undefined) return undefined;
+      const roles = matchRoles(rolesByName, names);
+      return roles.length === 0 ? undefined : { name: names[0] ?? "", proof: "certificate", roles };
+    },
+  };
+}

@@ -1,0 +1,121 @@
+import { createHash, randomBytes } from "node:crypto";
+import { z } from "zod";
+import { ServerError } from "#core/errors/index";
+import { ROLE_NAMES, type Role } from "#core/model/role-names";
+import type { Limits } from "#security/permissions/limits";
+import type { Rate } from "#security/permissions/rate";
+
+/** A token as the cluster keeps it: without its secret. */
+export interface StoredToken {
+  /** Names its owner in the log. */
+  readonly name: string;
+  readonly roles: readonly Role[];
+  readonly limits?: Limits | undefined;
+  readonly rate?: Rate | undefined;
+  /** SHA-256 of the secret, in hexadecimal. */
+  readonly hash: string;
+  readonly createdAtMs: number;
+  /** Left out for one that stays valid. */
+  readonly expiresAtMs?: number | undefined;
+}
+
+/** All tokens; the admin API is open as long as there are none. */
+export type TokenBook = readonly StoredToken[];
+
+const TOKENS_MAX = 1_000;
+const SECRET_BYTES = 32;
+/** Lets people and scanners of secrets tell what it is. */
+export const PREFIX = "stet_";
+/** Finds the secret of a sign-in, wherever it stands in a header. */
+export const SESSION_SECRET = /\bstet_session_[\w-]+/;
+
+const role = z.enum(ROLE_NAMES);
+const patterns = z.array(z.string()).optional();
+const tokenSchema = z.looseObject({
+  name: z.string(),
+  roles: z.array(role),
+  limits: z.object({ services: patterns, scopes: patterns, keys: patterns }).optional(),
+  rate: z.object({ count: z.number(), periodMs: z.number() }).optional(),
+  hash: z.string(),
+  createdAtMs: z.number(),
+  expiresAtMs: z.number().optional(),
+});
+/** Tokens had one role at first. */
+const firstTokenSchema = tokenSchema
+  .omit({ roles: true })
+  .extend({ role })
+  .transform(({ role, ...token }) => ({ ...token, roles: [role] }));
+const documentSchema = z.object({
+  version: z.literal(1),
+  tokens: z.array(z.union([tokenSchema, firstTokenSchema])),
+});
+
+/** How the metadata store keeps the tokens. */
+export const TOKEN_FORMAT = {
+  name: "access/tokens" as const,
+  empty: [] as TokenBook,
+  bytesMax: 1024 * 1024,
+  encode: (tokens: TokenBook): Uint8Array => Buffer.from(JSON.stringify({ version: 1, tokens })),
+  decode: (contents: Uint8Array): TokenBook =>
+    documentSchema.parse(JSON.parse(Buffer.from(contents).toString())).tokens,
+};
+
+/**
+ * Makes a secret that cannot be guessed.
+ *
+ * @param kind stands at its start
+ */
+export function createSecret(kind = ""): string {
+  return PREFIX + kind + randomBytes(SECRET_BYTES).toString("base64url");
+}
+
+export function hashOf(secret: string): string {
+  return createHash("sha256").update(secret).digest("hex");
+}
+
+/**
+ * Adds a token; the first one has to be that of an admin, who adds the others.
+ *
+ * @throws ServerError `TOKEN_EXISTS`, `TOKEN_NEEDED`, `TOKENS_FULL`
+ */
+export function addToken(book: TokenBook, token: StoredToken): TokenBook {
+  if (book.some(({ name }) => name === token.name)) {
+    throw new ServerError("TOKEN_EXISTS", `There is a token called "${token.name}" already`);
+  }
+  if (!hasAdmin([...book, token])) {
+    const text =
+      "The first token needs the role admin, no limits and no end: it creates the others";
+    throw new ServerError("TOKEN_NEEDED", text);
+  }
+  if (book.length >= TOKENS_MAX) {
+    throw new ServerError("TOKENS_FULL", `There are ${TOKENS_MAX} tokens already`);
+  }
+  return [...book, token];
+}
+
+/**
+ * Revokes a token.
+ *
+ * @param opens the last token of an admin may go, with all others: the admin API is open again
+ * @throws ServerError `NOT_FOUND`, `TOKEN_NEEDED`
+ */
+export function removeToken(book: TokenBook, name: string, opens: boolean): TokenBook {
+  const rest = book.filter((token) => token.name !== name);
+  if (rest.length === book.length) {
+    throw new ServerError("NOT_FOUND", `There is no token called "${name}"`);
+  }
+  if (hasAdmin(rest)) return rest;
+  if (opens) return [];
+  const text =
+    `"${name}" is the last token with the role admin, without limits and an end. To remove all ` +
+    'tokens, and open the admin API to everyone again, use "--open"';
+  throw new ServerError("TOKEN_NEEDED", text);
+}
+
+/** One with an end could leave the cluster without any, and one with limits creates none. */
+function hasAdmin(tokens: TokenBook): boolean {
+  return tokens.some(
+    ({ roles, limits, expiresAtMs }) =>
+      roles.includes("admin") && limits === undefined && expiresAtMs === undefined,
+  );
+}

@@ -1,0 +1,97 @@
+import type { Clock } from "#base/clock";
+import type { Logger } from "#base/logger";
+import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
+import {
+  addToken,
+  hashOf,
+  PREFIX,
+  removeToken,
+  type StoredToken,
+  TOKEN_FORMAT,
+  type TokenBook,
+} from "./token-book.ts";
+
+/** What keeping the tokens of a cluster takes. */
+export interface TokenRegistryOptions {
+  /** `Metadata` of `#cluster`. */
+  readonly documents: DocumentStore;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Told whether there are tokens, at first and after each change. */
+  readonly onChange?: (isProtected: boolean) => void;
+}
+
+/** The tokens of the cluster, as this node knows them. */
+export class TokenRegistry {
+  readonly #clock: Clock;
+  readonly #document: VersionedDocument<TokenBook>;
+  #byHash: ReadonlyMap<string, StoredToken> = new Map();
+  /** Those that were shown since the last change: hashing takes longer than a small call may. */
+  #bySecret = new Map<string, StoredToken>();
+
+  private constructor({ documents: store, clock, logger, onChange }: TokenRegistryOptions) {
+    this.#clock = clock;
+    this.#document = new VersionedDocument({
+      store,
+      logger,
+      format: TOKEN_FORMAT,
+      onChange: (book) => {
+        this.#byHash = new Map(book.map((token) => [token.hash, token]));
+        this.#bySecret = new Map();
+        onChange?.(this.isProtected);
+      },
+    });
+  }
+
+  /** Reads the tokens, and follows every change from then on. */
+  static async open(options: TokenRegistryOptions): Promise<TokenRegistry> {
+    const registry = new TokenRegistry(options);
+    await registry.#document.open();
+    return registry;
+  }
+
+  /** False as long as there are no tokens: everyone may do everything. */
+  get isProtected(): boolean {
+    return this.#byHash.size > 0;
+  }
+
+  list(): TokenBook {
+    return [...this.#byHash.values()];
+  }
+
+  /** The token with this secret, unless it has expired. */
+  find(secret: string): StoredToken | undefined {
+    const token = this.#bySecret.get(secret) ?? this.#findByHash(secret);
+    const { expiresAtMs } = token ?? {};
+    return expiresAtMs === undefined || this.#clock.nowMs() < expiresAtMs ? token : undefined;
+  }
+
+  #findByHash(secret: string): StoredToken | undefined {
+    // Those of identity providers come with every request, too.
+    if (!secret.startsWith(PREFIX)) return undefined;
+    const token = this.#byHash.get(hashOf(secret));
+    if (token !== undefined) this.#bySecret.set(secret, token);
+    return token;
+  }
+
+  /** @throws ServerError as `addToken` */
+  async add(token: Omit<StoredToken, "createdAtMs">): Promise<void> {
+    const created = { ...token, createdAtMs: this.#clock.nowMs() };
+    await this.#document.change((book) => ({
+      content: addToken(book, created),
+      result: undefined,
+    }));
+  }
+
+  /** @throws ServerError as `removeToken` */
+  async remove(name: string, opens: boolean): Promise<void> {
+    await this.#document.change((book) => ({
+      content: removeToken(book, name, opens),
+      result: undefined,
+    }));
+  }
+
+  close(): void {
+    this.#document.close();
+  }
+}

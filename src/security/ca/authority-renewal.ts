@@ -1,0 +1,200 @@
+import type { X509Certificate } from "node:crypto";
+import { resolve } from "node:path";
+import type { Clock } from "#base/clock";
+import { ServerError } from "#core/errors/index";
+import type { AccessFolder } from "./access-folder.ts";
+import {
+  type Announcement,
+  type Authorities,
+  announce,
+  findKey,
+  generationOf,
+  readAuthorities,
+} from "./authorities.ts";
+import {
+  describeRenewal,
+  listPending,
+  type NodeAnswer,
+  type RenewalStatus,
+} from "./renewal-status.ts";
+
+export interface AuthorityRenewalOptions {
+  readonly folder: AccessFolder;
+  readonly clock: Clock;
+  /** False while nodes of the release before may run, which would not follow. */
+  isAllowed(): boolean;
+  /** Asks all nodes, this one included, what they trust. They follow an announcement first. */
+  askNodes(announcement: Announcement | undefined): Promise<readonly NodeAnswer[]>;
+}
+
+/** The authorities of a node that has the key of the one that issues. */
+interface Held extends Authorities {
+  readonly key: string;
+}
+
+/**
+ * Replaces the authority of a running cluster in three steps: `begin`, `switch` and `retire`. Each
+ * can be repeated, and is refused until all nodes have taken the one before.
+ */
+export class AuthorityRenewal {
+  readonly #options: AuthorityRenewalOptions;
+  #last: Promise<unknown> = Promise.resolve();
+  /** The authorities that all nodes have followed. */
+  #followed = "";
+
+  constructor(options: AuthorityRenewalOptions) {
+    this.#options = options;
+  }
+
+  /** Works on every node, and changes nothing. @throws ServerError */
+  async status(): Promise<RenewalStatus> {
+    return this.#describe(this.#read(), await this.#options.askNodes(undefined));
+  }
+
+  /** Creates the next authority, which nodes trust beside the present one. @throws ServerError */
+  begin(): Promise<RenewalStatus> {
+    return this.#inTurn(async (held) => {
+      if (this.#keyOf(held.newest) === undefined) await this.#requireKeyLost(held);
+      else if (held.step !== "none") return;
+      const { createAuthority } = await import("./authority.ts");
+      const generation = (generationOf(held.newest) ?? 1) + 1;
+      const next = await createAuthority(generation, this.#options.clock);
+      // First: a key without its certificate counts for nothing, and the next attempt replaces it.
+      this.#options.folder.write("authorityKey", held.key + next.key);
+      this.#write(held, [held.issuer, next.cert]);
+    });
+  }
+
+  /** Lets the new authority issue; the nodes get its certificates. @throws ServerError */
+  switch(): Promise<RenewalStatus> {
+    return this.#inTurn(async (held) => {
+      if (held.step === "switching") return;
+      if (held.step === "none") throw outOfOrder("No renewal is under way", "renew");
+      if (this.#keyOf(held.newest) === undefined) {
+        const text = "This node lacks the key of the new authority. Ask the node that has it";
+        throw new ServerError("AUTHORITY_MISSING", `${text}, or begin the renewal again here`);
+      }
+      requireFollowed(await this.#spread(held), "Not all nodes trust the new authority");
+      this.#write(held, [held.newest, held.oldest]);
+    });
+  }
+
+  /**
+   * Ends the trust in the old authority, and deletes its key on this node.
+   *
+   * @param isForced also if tools still use its certificates
+   * @throws ServerError
+   */
+  retire(isForced: boolean): Promise<RenewalStatus> {
+    return this.#inTurn(async (held) => {
+      if (isFirstAlone(held)) throw outOfOrder("No renewal is under way", "renew");
+      if (held.step === "trusting") throw outOfOrder("The old authority still issues", "switch");
+      if (held.step === "switching") {
+        const status = await this.#spread(held);
+        requireFollowed(status, "Not all nodes have a certificate of the new authority");
+        if (!isForced) requireReplaced(status);
+        this.#write(held, [held.issuer]);
+      }
+      this.#options.folder.write("authorityKey", held.key);
+    });
+  }
+
+  /** Tells the nodes that have missed a step, if this one has the key. Costs nothing otherwise. */
+  async catchUp(): Promise<void> {
+    const present = readAuthorities(this.#options.folder.read("authority"));
+    if (present === undefined || isFirstAlone(present) || !this.#options.isAllowed()) return;
+    const key = present.all.join("") === this.#followed ? undefined : this.#keyOf(present.issuer);
+    if (key !== undefined) await this.#spread({ ...present, key });
+  }
+
+  /** Takes one step at a time, and tells the nodes. */
+  #inTurn(step: (held: Held) => Promise<void>): Promise<RenewalStatus> {
+    const taken = this.#last.then(async () => {
+      await step(this.#hold());
+      return await this.#spread(this.#hold());
+    });
+    this.#last = taken.catch(() => undefined);
+    return taken;
+  }
+
+  async #spread(held: Held): Promise<RenewalStatus> {
+    const announcement = announce(held, held.key);
+    const status = this.#describe(held, await this.#options.askNodes(announcement));
+    this.#followed = listPending(status) === "" ? announcement.authorities : "";
+    return status;
+  }
+
+  /** A renewal whose new key is lost may begin again, as long as no node depends on that key. */
+  async #requireKeyLost(held: Held): Promise<void> {
+    const answers = await this.#options.askNodes(announce(held, held.key));
+    const findNode = (fact: "hasKey" | "isIssuer") =>
+      answers.find(
+        ({ trust }) =>
+          typeof trust !== "string" &&
+          trust.trusted.some((it) => it[fact] && it.fingerprint === held.newest.fingerprint256),
+      );
+    const holder = findNode("hasKey");
+    if (holder !== undefined) {
+      const text = `The renewal is under way on the node "${holder.name}", which has the new key`;
+      throw new ServerError("AUTHORITY_MISSING", text);
+    }
+    const reason = "This node lacks the key of the new authority";
+    const switched = findNode("isIssuer");
+    if (switched !== undefined) {
+      const text = `${reason}, and the node "${switched.name}" has a certificate of it already`;
+      throw new ServerError("AUTHORITY_MISSING", text);
+    }
+    requireFollowed(this.#describe(held, answers), reason);
+  }
+
+  #hold(): Held {
+    const present = this.#read();
+    if (!this.#options.isAllowed()) {
+      const text = 'The authority can be renewed after "stet cluster finish-upgrade"';
+      throw new ServerError("UPGRADE_UNFINISHED", text);
+    }
+    const key = this.#keyOf(present.issuer);
+    if (key !== undefined) return { ...present, key };
+    throw new ServerError("AUTHORITY_MISSING", "The key of the authority is not on this node");
+  }
+
+  #read(): Authorities {
+    const present = readAuthorities(this.#options.folder.read("authority"));
+    if (present !== undefined) return present;
+    throw new ServerError("AUTHORITY_MISSING", 'This node has no certificate of "stet access"');
+  }
+
+  #keyOf(authority: X509Certificate): string | undefined {
+    return findKey(authority, this.#options.folder.read("authorityKey"));
+  }
+
+  #write({ others }: Authorities, own: readonly (X509Certificate | string)[]): void {
+    this.#options.folder.write("authority", [...own, ...others].join(""));
+  }
+
+  #describe(authorities: Authorities, answers: readonly NodeAnswer[]): RenewalStatus {
+    const ca = resolve(this.#options.folder.pathOf("authority"));
+    return { ...describeRenewal(authorities, answers), ca };
+  }
+}
+
+/** The cluster has never begun a renewal. */
+function isFirstAlone({ newest }: Authorities): boolean {
+  return (generationOf(newest) ?? 1) === 1;
+}
+
+function outOfOrder(reason: string, command: string): ServerError {
+  const text = `${reason}: run "stet access authority ${command}" first`;
+  return new ServerError("RENEWAL_OUT_OF_ORDER", text);
+}
+
+function requireFollowed(status: RenewalStatus, reason: string): void {
+  const pending = listPending(status);
+  if (pending !== "") throw new ServerError("RENEWAL_PENDING", `${reason}: ${pending}`);
+}
+
+function requireReplaced({ tools_to_replace: tools }: RenewalStatus): void {
+  if (tools.length === 0) return;
+  const text = `Tools have used only certificates of the old authority: ${tools.join(", ")}`;
+  throw new ServerError("TOOLS_NOT_RENEWED", text);
+}

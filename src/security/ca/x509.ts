@@ -1,0 +1,176 @@
+/** The one file that knows the library for X.509: makes certificates, and requests for them. */
+import "reflect-metadata";
+import {
+  createPrivateKey,
+  createPublicKey,
+  generateKeyPairSync,
+  randomBytes,
+  type webcrypto,
+} from "node:crypto";
+import { isIP } from "node:net";
+import {
+  AuthorityKeyIdentifierExtension,
+  BasicConstraintsExtension,
+  ExtendedKeyUsage,
+  ExtendedKeyUsageExtension,
+  KeyUsageFlags,
+  KeyUsagesExtension,
+  Pkcs10CertificateRequest,
+  Pkcs10CertificateRequestGenerator,
+  SubjectAlternativeNameExtension,
+  SubjectKeyIdentifierExtension,
+  X509Certificate,
+  type X509CertificateCreateWithKeyParams,
+  X509CertificateGenerator,
+} from "@peculiar/x509";
+import type { Role } from "#core/model/role-names";
+import { unitOf } from "#security/permissions/certificate-roles";
+
+/** A certificate with its private key, as PEM. */
+export interface KeyedCertificate {
+  readonly cert: string;
+  readonly key: string;
+}
+
+/** Between these moments a certificate is valid. */
+export interface Validity {
+  readonly fromMs: number;
+  readonly untilMs: number;
+}
+
+/** Whose certificate it is to be. */
+export interface Subject {
+  readonly name: string;
+  /** Nodes are servers and clients, tools are clients only. */
+  readonly kind: "node" | "tool";
+  /** Host names and IP addresses under which clients reach it. */
+  readonly hosts: readonly string[];
+  /** Of a tool. */
+  readonly roles?: readonly Role[];
+}
+
+/** A request that proves that its sender has the private key. */
+export type CertificateRequest = Pick<Pkcs10CertificateRequest, "publicKey">;
+
+const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
+const SERIAL_BYTES = 16;
+
+/** Makes a private key. */
+export function createKey(): string {
+  const { privateKey } = generateKeyPairSync("ec", { namedCurve: ALGORITHM.namedCurve });
+  return privateKey.export({ type: "pkcs8", format: "pem" }) as string;
+}
+
+/** Makes the certificate of an authority, which signs itself. */
+export async function createRoot(
+  name: string,
+  { fromMs, untilMs }: Validity,
+): Promise<KeyedCertificate> {
+  const key = createKey();
+  const keys = await keyPairOf(key);
+  const certificate = await X509CertificateGenerator.createSelfSigned({
+    notBefore: new Date(fromMs),
+    notAfter: new Date(untilMs),
+    serialNumber: newSerial(),
+    name: [{ CN: [name] }],
+    signingAlgorithm: ALGORITHM,
+    keys,
+    extensions: [
+      // It signs certificates of nodes and tools, and no further authority.
+      new BasicConstraintsExtension(true, 0, true),
+      new KeyUsagesExtension(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign, true),
+      await SubjectKeyIdentifierExtension.create(keys.publicKey),
+    ],
+  });
+  return { cert: `${certificate.toString("pem")}\n`, key };
+}
+
+/** Asks for a certificate, and proves that the sender has the private key. */
+export async function createRequest(key: string, name: string): Promise<string> {
+  const request = await Pkcs10CertificateRequestGenerator.create({
+    name: [{ CN: [name] }],
+    signingAlgorithm: ALGORITHM,
+    keys: await keyPairOf(key),
+  });
+  return `${request.toString("pem")}\n`;
+}
+
+/** Reads a request; undefined if it is none, or does not prove that its sender has the key. */
+export async function readRequest(pem: string): Promise<CertificateRequest | undefined> {
+  try {
+    const request = new Pkcs10CertificateRequest(pem);
+    return (await request.verify()) ? request : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Signs a certificate for whoever has the private key of the request. */
+export async function issue(
+  root: KeyedCertificate,
+  request: CertificateRequest,
+  { name, kind, hosts, roles = [] }: Subject,
+  validity: Validity,
+): Promise<string> {
+  const names = hosts.map((host) => ({
+    type: isIP(host) === 0 ? ("dns" as const) : ("ip" as const),
+    value: host,
+  }));
+  const { clientAuth, serverAuth } = ExtendedKeyUsage;
+  return await sign(root, validity, {
+    subject: [...roles.map((role) => ({ OU: [unitOf(role)] })), { CN: [name] }],
+    publicKey: request.publicKey,
+    extensions: [
+      new BasicConstraintsExtension(false, undefined, true),
+      new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
+      new ExtendedKeyUsageExtension(kind === "node" ? [serverAuth, clientAuth] : [clientAuth]),
+      ...(names.length === 0 ? [] : [new SubjectAlternativeNameExtension(names)]),
+      await AuthorityKeyIdentifierExtension.create(new X509Certificate(root.cert).publicKey),
+      await SubjectKeyIdentifierExtension.create(request.publicKey),
+    ],
+  });
+}
+
+/** Signs a certificate again: the same key and names, with other dates and maybe another issuer. */
+export async function renew(
+  root: KeyedCertificate,
+  pem: string,
+  validity: Validity,
+): Promise<string> {
+  const { subjectName, publicKey, extensions: before } = new X509Certificate(pem);
+  const issuer = await AuthorityKeyIdentifierExtension.create(
+    new X509Certificate(root.cert).publicKey,
+  );
+  const extensions = before.map((each) => (each.type === issuer.type ? issuer : each));
+  return await sign(root, validity, { subject: subjectName, publicKey, extensions });
+}
+
+async function sign(
+  root: KeyedCertificate,
+  { fromMs, untilMs }: Validity,
+  content: Pick<X509CertificateCreateWithKeyParams, "subject" | "publicKey" | "extensions">,
+): Promise<string> {
+  const certificate = await X509CertificateGenerator.create({
+    ...content,
+    notBefore: new Date(fromMs),
+    notAfter: new Date(untilMs),
+    serialNumber: newSerial(),
+    issuer: new X509Certificate(root.cert).subjectName,
+    signingAlgorithm: ALGORITHM,
+    signingKey: (await keyPairOf(root.key)).privateKey,
+  });
+  return `${certificate.toString("pem")}\n`;
+}
+
+/** Positive, and different for each certificate. */
+function newSerial(): string {
+  return `01${randomBytes(SERIAL_BYTES).toString("hex")}`;
+}
+
+async function keyPairOf(pem: string): Promise<webcrypto.CryptoKeyPair> {
+  const key = createPrivateKey(pem);
+  return {
+    privateKey: key.toCryptoKey(ALGORITHM, true, ["sign"]),
+    publicKey: createPublicKey(key).toCryptoKey(ALGORITHM, true, ["verify"]),
+  };
+}

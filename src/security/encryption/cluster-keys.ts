@@ -1,0 +1,427 @@
+import { assertPresent } from "#base/assert";
+import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
+import type { Conditions } from "#base/conditions";
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import type { Logger } from "#base/logger";
+import type { Membership, NodeCalls } from "#cluster";
+import { ServerError } from "#core/errors/index";
+import { findValueProblem } from "#core/model/scope-name";
+import { allows } from "#core/records/formats";
+import { type DocumentCopies, requireFollowed } from "#platform/documents/document-copies";
+import { SCHEMA_DOCUMENT_NAME } from "#platform/documents/document-table";
+import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
+import {
+  activateKeys,
+  completeReceipt,
+  createKeyBook,
+  type Destruction,
+  decodeKeyBook,
+  destroyKey,
+  encodeKeyBook,
+  findDestruction,
+  KEY_BOOK_BYTES_MAX,
+  KEY_DOCUMENT_NAME,
+  type KeyBook,
+  ringOf,
+  rotateKey,
+} from "./key-book.ts";
+import type { KeySecrets } from "./key-ring.ts";
+import type { MasterKey } from "./master-key.ts";
+import { unknownKeys } from "./problems.ts";
+import { Sealing } from "./sealing.ts";
+
+export interface ClusterKeysOptions {
+  readonly documents: DocumentStore;
+  /** At least one; the first protects the keys as soon as all nodes have it. */
+  readonly masters: readonly MasterKey[];
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly logger: Logger;
+  readonly conditions: Conditions;
+  format(): number;
+  /** The keys cannot be read any more: the node would show and write the wrong things. */
+  onFatal(error: Error): void;
+}
+
+/** What a node says of its keys. */
+interface KeyState {
+  readonly masters: readonly string[];
+  /** Of the document of keys. */
+  readonly version: number;
+}
+
+/** What `stet keys` shows. */
+export interface KeyReport {
+  readonly state: "off" | "waiting" | "active";
+  readonly sinceMs?: number;
+  /** The one that the nodes and the backups need; a new one shows when all of them have it. */
+  readonly masterKey?: string;
+  readonly rotations?: Readonly<Record<string, number>>;
+  readonly destroyed?: readonly Destruction[];
+  /** Scopes whose key is destroyed on the nodes, and that have no receipt yet. */
+  readonly destroying?: readonly string[];
+  readonly publicKey?: string;
+  /** What it waits for. */
+  readonly reason?: string | undefined;
+}
+
+/** The receipt, and the nodes that may still have the key in memory. */
+export interface DestructionReport extends Destruction {
+  readonly publicKey: string;
+  readonly pendingNodes: readonly number[];
+}
+
+/** There is none before the cluster encrypts. */
+type Stored = { readonly book: KeyBook | undefined };
+type Peers = { readonly calls: NodeCalls; readonly membership: Membership };
+
+const STATE_SERVICE = "encryption.state";
+const UNCERTAIN = "for a leader of the metadata, which says whether contents are encrypted";
+const ASK_MS = 2_000;
+const SETTLE_MS = 2_000;
+/** How long a destruction waits for other nodes to follow. */
+const FOLLOW_MS_MAX = 4_000;
+const FOLLOW_MS = 250;
+
+/**
+ * The keys of the cluster, as this node knows them.
+ *
+ * They are made when all nodes have the master key, and used when all nodes have read them: a node
+ * never meets contents that it cannot open.
+ */
+export class ClusterKeys {
+  readonly #options: ClusterKeysOptions;
+  readonly #document: VersionedDocument<Stored>;
+  readonly #listeners = new Set<() => void>();
+  #book: KeyBook | undefined;
+  #version = 0;
+  /** Without keys nothing is sealed. Nobody gets it before this node is certain of that. */
+  #sealing = new Sealing(undefined, false);
+  #peers: Peers | undefined;
+  #copies: DocumentCopies | undefined;
+  #reason: string | undefined;
+  #timer: ScheduledCall | undefined;
+  #isClosed = false;
+  /** What this node knows was the latest version after its start. */
+  #isCertain = false;
+
+  private constructor(options: ClusterKeysOptions) {
+    this.#options = options;
+    const { documents: store, logger, masters } = options;
+    let isOpen = false;
+    this.#document = new VersionedDocument<Stored>({
+      store,
+      logger,
+      format: {
+        name: KEY_DOCUMENT_NAME,
+        empty: { book: undefined },
+        bytesMax: KEY_BOOK_BYTES_MAX,
+        encode: ({ book }) => encodeKeyBook(required(book), masters),
+        decode: async (contents) => {
+          try {
+            return { book: await decodeKeyBook(contents, masters) };
+          } catch (error) {
+            if (isOpen) options.onFatal(error as Error);
+            throw error;
+          }
+        },
+      },
+      onChange: ({ book }, version) => this.#install(book, version),
+    });
+    this.#opening = this.#document.open().then((isLatest) => {
+      isOpen = true;
+      this.#isCertain = isLatest;
+    });
+  }
+
+  readonly #opening: Promise<void>;
+
+  /**
+   * Reads the keys, and follows every change from then on. Wait for `whenCertain` before anything
+   * of users is written.
+   *
+   * @throws Error if there are some, and this node has not their master key
+   */
+  static async open(options: ClusterKeysOptions): Promise<ClusterKeys> {
+    const keys = new ClusterKeys(options);
+    await keys.#opening;
+    return keys;
+  }
+
+  /**
+   * Resolves when this node knows whether contents are encrypted. Without a leader of the metadata
+   * it has only what it remembers, which may be older than the keys; once in use, they stay in use.
+   *
+   * @throws ServerError `KEYS_UNKNOWN` if the node stops before
+   */
+  async whenCertain(): Promise<void> {
+    const { conditions, scheduler, logger } = this.#options;
+    if (this.#knowsKeys) return;
+    conditions.report("START_WAITS", { detail: UNCERTAIN });
+    while (!this.#knowsKeys) {
+      await new Promise<void>((resolve) => scheduler.after(SETTLE_MS, resolve));
+      if (this.#isClosed) throw unknownKeys();
+      try {
+        await this.#document.refresh();
+        this.#isCertain = true;
+      } catch (error) {
+        logger.warn(`Still waiting ${UNCERTAIN}`, { error });
+      }
+    }
+    conditions.clear("START_WAITS");
+  }
+
+  get #knowsKeys(): boolean {
+    return this.#isCertain || this.#sealing.isActive;
+  }
+
+  /** @throws ServerError `KEYS_UNKNOWN` before `whenCertain`: contents might stay plain text */
+  get sealing(): Sealing {
+    if (!this.#knowsKeys) throw unknownKeys();
+    return this.#sealing;
+  }
+
+  /** What all keys follow from, for a thread that opens contents; undefined without keys. */
+  get secrets(): KeySecrets | undefined {
+    return this.#book?.secrets;
+  }
+
+  /** In the order of their destruction, with or without a receipt. */
+  get destroyedScopes(): readonly string[] {
+    return this.#book?.destroyed.map(({ scope }) => scope) ?? [];
+  }
+
+  /** Calls back when there are keys, and when that of a scope was destroyed. */
+  onChange(listener: () => void): void {
+    this.#listeners.add(listener);
+  }
+
+  #install(book: KeyBook | undefined, version: number): void {
+    const before = this.#book;
+    this.#book = book;
+    this.#version = version;
+    // A new one has no key in memory that was destroyed, nor what it has sealed.
+    this.#sealing = new Sealing(book && ringOf(book), book?.isActive === true);
+    const hasChanged = book?.destroyed.length !== before?.destroyed.length;
+    if (hasChanged) for (const listener of this.#listeners) listener();
+  }
+
+  /** Makes and uses keys as soon as all nodes can; resolves when it is done, or has to wait. */
+  async join(peers: Peers, copies: DocumentCopies): Promise<void> {
+    this.#peers = peers;
+    this.#copies = copies;
+    peers.calls.register(STATE_SERVICE, async () => encodeJson(this.#state()));
+    await this.#settle();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    this.#document.close();
+  }
+
+  report(): KeyReport {
+    const book = this.#book;
+    if (book === undefined) return { state: "waiting", reason: this.#reason };
+    const { secrets: _, isActive, formerMasterKey, ...facts } = book;
+    const destroying = book.destroyed.filter(({ isDraft }) => isDraft).map(({ scope }) => scope);
+    return {
+      ...facts,
+      masterKey: formerMasterKey ?? book.masterKey,
+      destroyed: book.destroyed.filter(({ isDraft }) => !isDraft),
+      ...(destroying.length > 0 && { destroying }),
+      state: isActive ? "active" : "waiting",
+      reason: this.#reason ?? (formerMasterKey && "the backups lack it"),
+    };
+  }
+
+  /** @throws ServerError `KEYS_NOT_CHANGED` */
+  requireActive(): void {
+    active({ book: this.#book });
+  }
+
+  /** @throws ServerError `KEY_DESTROYED`, `KEYS_NOT_CHANGED`, `INVALID_ARGUMENT` */
+  async rotate(scope: string | undefined): Promise<{ readonly rotations: number }> {
+    const name = scope === undefined ? "" : checked(scope);
+    return this.#document.change((stored) => {
+      const book = rotateKey(active(stored), name);
+      return { content: { book }, result: { rotations: book.rotations[name] ?? 0 } };
+    });
+  }
+
+  /**
+   * Destroys the keys of a scope, and signs the receipt when the backups have followed. Done again,
+   * it gives the same receipt.
+   *
+   * @param dropCaches gets the nodes that may still have the key, and adds those with old caches
+   * @throws ServerError `KEYS_NOT_CHANGED`, `INVALID_ARGUMENT`, `BACKUP_PENDING`
+   */
+  async destroy(
+    scope: string,
+    dropCaches = async (behind: readonly number[]) => behind,
+  ): Promise<DestructionReport> {
+    const name = checked(scope);
+    const { membership } = this.#peers as Peers;
+    const nowMs = this.#options.clock.nowMs();
+    const { isDraft } = await this.#changeReceipt(name, (book) =>
+      destroyKey(book, name, membership, nowMs),
+    );
+    const [pendingNodes, copies] = await Promise.all([
+      this.#nodesBehind().then(dropCaches),
+      isDraft ? this.#follow() : { pending: [], notReached: [] },
+    ]);
+    requireFollowed(copies, `The key of "${name}" is destroyed`);
+    const nodes = pendingNodes.map((nodeId) => `node ${nodeId}, which has not confirmed it`);
+    const notReached = [...copies.notReached, ...nodes];
+    const signed = await this.#changeReceipt(name, (book) =>
+      completeReceipt(book, name, notReached),
+    );
+    return { ...signed, pendingNodes };
+  }
+
+  #changeReceipt(scope: string, change: (book: KeyBook) => KeyBook) {
+    return this.#document.change((stored) => {
+      const book = change(active(stored));
+      const found = findDestruction(book, scope) as Destruction;
+      const result = { ...found, publicKey: book.publicKey };
+      return { content: book === stored.book ? stored : { book }, result };
+    });
+  }
+
+  /** Waits a moment for the other nodes to read the keys that this one has. */
+  async #nodesBehind(): Promise<readonly number[]> {
+    const { clock, scheduler } = this.#options;
+    const [version, untilMs] = [this.#version, clock.monotonicMs() + FOLLOW_MS_MAX];
+    for (let waitedMs = 0; ; waitedMs += FOLLOW_MS) {
+      const nodes = await this.#nodesUnlike((state) => state.version >= version);
+      const isLate = waitedMs >= FOLLOW_MS_MAX || clock.monotonicMs() >= untilMs;
+      if (nodes.length === 0 || isLate) return nodes;
+      await new Promise<void>((resolve) => scheduler.after(FOLLOW_MS, resolve));
+    }
+  }
+
+  #follow({ looksOnce = false } = {}) {
+    return (this.#copies as DocumentCopies).follow(KEY_DOCUMENT_NAME, looksOnce);
+  }
+
+  #state(): KeyState {
+    return { masters: this.#options.masters.map(({ id }) => id), version: this.#version };
+  }
+
+  /** Goes as far as the other nodes allow, and looks again later if that is not the end. */
+  async #settle(): Promise<void> {
+    const { conditions, scheduler, logger } = this.#options;
+    try {
+      for (;;) {
+        const next = await this.#nextStep();
+        if (next === "done") {
+          this.#reason = undefined;
+          conditions.clear("ENCRYPTION_WAITS");
+          return;
+        }
+        if (next === "changed") continue;
+        this.#reason = next.waitsFor;
+        conditions.report("ENCRYPTION_WAITS", { detail: next.waitsFor });
+        break;
+      }
+    } catch (error) {
+      logger.warn("The keys for encryption cannot be changed now", { error });
+    }
+    if (this.#isClosed) return;
+    this.#timer = scheduler.after(SETTLE_MS, () => void this.#settle());
+  }
+
+  async #nextStep(): Promise<"done" | "changed" | { readonly waitsFor: string }> {
+    const { masters, clock, format, documents } = this.#options;
+    const { id } = masters[0] as MasterKey;
+    const book = this.#book;
+    if (book?.isActive && book.masterKey === id) {
+      return book.formerMasterKey === undefined ? "done" : this.#finishMasterKey(id);
+    }
+    if (!allows(format(), "sealed-contents")) {
+      return { waitsFor: 'all nodes have this version; then run "stet cluster finish-upgrade"' };
+    }
+    const version = this.#version;
+    const isReading = book !== undefined && !book.isActive;
+    const others = await this.#nodesUnlike((state) =>
+      isReading ? state.version >= version : state.masters.includes(id),
+    );
+    if (others.length > 0) {
+      const lack = isReading ? "have not read the keys" : "do not answer, or lack the master key";
+      return { waitsFor: `these nodes ${lack}: ${others.join(", ")}` };
+    }
+    const isFromStart = (await documents.getLatest(SCHEMA_DOCUMENT_NAME)) === undefined;
+    await this.#document.change((stored) => {
+      const next = nextBook(stored.book, { before: book, id, isFromStart, nowMs: clock.nowMs() });
+      return { content: next === stored.book ? stored : { book: next }, result: undefined };
+    });
+    return "changed";
+  }
+
+  /** The former master key may go when the backups open with the new one. */
+  async #finishMasterKey(id: string): Promise<"changed" | { readonly waitsFor: string }> {
+    const { pending } = await this.#follow({ looksOnce: true });
+    if (pending.length > 0) return { waitsFor: `these backups lack it: ${pending.join(", ")}` };
+    await this.#document.change((stored) => {
+      const book = active(stored);
+      const isWaiting = book.masterKey === id && book.formerMasterKey !== undefined;
+      const content = isWaiting ? { book: { ...book, formerMasterKey: undefined } } : stored;
+      return { content, result: undefined };
+    });
+    return "changed";
+  }
+
+  /** Nodes whose state is another one, or is not known. */
+  async #nodesUnlike(isLike: (state: KeyState) => boolean): Promise<readonly number[]> {
+    const { calls, membership } = this.#peers as Peers;
+    const nodes = membership.nodes().map(({ nodeId }) => nodeId);
+    const answers = nodes.map(async (nodeId) => {
+      if (nodeId === membership.self.nodeId) return isLike(this.#state());
+      const target = { nodeId, service: STATE_SERVICE };
+      const answer = await calls.call(target, new Uint8Array(), { timeoutMs: ASK_MS });
+      return isLike(decodeJson<KeyState>(answer));
+    });
+    const settled = await Promise.all(answers.map((answer) => answer.catch(() => false)));
+    return nodes.filter((_, i) => settled[i] !== true);
+  }
+}
+
+/** The step that all nodes are ready for, unless another node has done it. */
+function nextBook(
+  present: KeyBook | undefined,
+  {
+    before,
+    id,
+    isFromStart,
+    nowMs,
+  }: {
+    readonly before: KeyBook | undefined;
+    readonly id: string;
+    readonly isFromStart: boolean;
+    readonly nowMs: number;
+  },
+): KeyBook | undefined {
+  if (present === undefined) return createKeyBook(id, nowMs);
+  if (before === undefined) return present;
+  if (!before.isActive) return present.isActive ? present : activateKeys(present, isFromStart);
+  if (present.masterKey === id) return present;
+  const formerMasterKey = present.formerMasterKey ?? present.masterKey;
+  return { ...present, masterKey: id, formerMasterKey };
+}
+
+function required(book: KeyBook | undefined): KeyBook {
+  return assertPresent(book, "keys are never removed as a whole");
+}
+
+/** @throws ServerError `KEYS_NOT_CHANGED` */
+function active({ book }: Stored): KeyBook {
+  if (book?.isActive) return book;
+  const text = "Nothing is encrypted yet: stet keys list shows what is missing";
+  throw new ServerError("KEYS_NOT_CHANGED", text);
+}
+
+function checked(scope: string): string {
+  const problem = findValueProblem(scope);
+  if (problem === undefined) return scope;
+  throw new ServerError("INVALID_ARGUMENT", `"${scope}" is no scope: ${problem}`);
+}

@@ -1,0 +1,228 @@
+import { createHash, createPrivateKey, generateKeyPairSync, randomBytes, sign } from "node:crypto";
+import { z } from "zod";
+import { ServerError } from "#core/errors/index";
+import type { KeySecrets } from "./key-ring.ts";
+import { KeyRing } from "./key-ring.ts";
+import { KeyTree } from "./key-tree.ts";
+import { decrypt, encrypt, type MasterKey } from "./master-key.ts";
+
+/** That a key was destroyed, for those who have to prove it. */
+export interface Destruction {
+  readonly scope: string;
+  /** JSON with scope, time and cluster; its bytes are signed. */
+  readonly receipt: string;
+  /** Ed25519, in base64. */
+  readonly signature: string;
+  /**
+   * The backups may still have the key, so the receipt is not handed out. It is signed all the
+   * same: nodes of earlier releases know no drafts, and hand out what is stored.
+   */
+  readonly isDraft?: true | undefined;
+}
+
+/** The keys of a cluster. */
+export interface KeyBook {
+  readonly sinceMs: number;
+  /** Contents are sealed from now on: all nodes have the keys. */
+  readonly isActive: boolean;
+  /** Id of the master key that protects the others. */
+  readonly masterKey: string;
+  /** Id of the master key before it, as long as backups still need that. */
+  readonly formerMasterKey?: string | undefined;
+  /** How often the keys of scopes were rotated; `""` stands for calls without a scope. */
+  readonly rotations: Readonly<Record<string, number>>;
+  readonly destroyed: readonly Destruction[];
+  /** For receipts, as PEM. */
+  readonly publicKey: string;
+  readonly secrets: KeySecrets;
+}
+
+/** Name of the document; those with this beginning go into the backup of the cluster. */
+export const KEY_DOCUMENT_NAME = "schema/keys";
+export const KEY_BOOK_BYTES_MAX = 8 * 1024 * 1024;
+/** Each takes some 7 KB in the document. */
+const DESTROYED_MAX = 1_000;
+const ROTATIONS_MAX = 65_535;
+const ROTATED_SCOPES_MAX = 10_000;
+
+/** What the key of a scope has never encrypted. */
+const NOT_COVERED = [
+  "names of services, handlers and steps, keys of objects and state, and idempotency keys",
+  "data that was stored before the cluster encrypted",
+  "events that handlers sent before the upgrade to format 5, until their retention is over",
+  "payloads that handlers passed to other scopes, or to calls without a scope",
+  "what operators have typed into notes, filters and saved views",
+  "whatever has left the cluster: deliveries, exports, traces and the logs of nodes",
+];
+
+const documentSchema = z.object({
+  version: z.literal(1),
+  sinceMs: z.number(),
+  isActive: z.boolean(),
+  masterKey: z.string(),
+  formerMasterKey: z.string().optional(),
+  rotations: z.record(z.string(), z.number()),
+  destroyed: z.array(
+    z.object({
+      scope: z.string(),
+      receipt: z.string(),
+      signature: z.string(),
+      isDraft: z.literal(true).optional(),
+    }),
+  ),
+  publicKey: z.string(),
+  /** Key of the secrets, which the master key has wrapped. */
+  wrappedKey: z.string(),
+  secrets: z.string(),
+});
+
+/** Makes the keys of a cluster that had none. */
+export function createKeyBook(masterKey: string, nowMs: number): KeyBook {
+  const { publicKey, privateKey } = generateKeyPairSync("ed25519");
+  return {
+    sinceMs: nowMs,
+    isActive: false,
+    masterKey,
+    rotations: {},
+    destroyed: [],
+    publicKey: publicKey.export({ type: "spki", format: "pem" }).toString(),
+    secrets: {
+      tree: KeyTree.plant(randomBytes(32)).store(),
+      naming: randomBytes(32).toString("base64"),
+      signing: privateKey.export({ type: "pkcs8", format: "der" }).toString("base64"),
+    },
+  };
+}
+
+/** The same keys, in use. @param isFromStart as in `KeySecrets` */
+export function activateKeys(book: KeyBook, isFromStart: boolean): KeyBook {
+  return { ...book, isActive: true, secrets: { ...book.secrets, isFromStart } };
+}
+
+/** @param masters must have the one that the book names */
+export async function encodeKeyBook(
+  { secrets, ...facts }: KeyBook,
+  masters: readonly MasterKey[],
+): Promise<Uint8Array> {
+  const key = randomBytes(32);
+  const wrappedKey = await masterOf(masters, facts.masterKey).wrap(key);
+  const locked = encrypt(key, Buffer.from(JSON.stringify(secrets))).toString("base64");
+  return Buffer.from(JSON.stringify({ version: 1, ...facts, wrappedKey, secrets: locked }));
+}
+
+/** Rejects if this node has another master key. */
+export async function decodeKeyBook(
+  contents: Uint8Array,
+  masters: readonly MasterKey[],
+): Promise<KeyBook> {
+  const text = Buffer.from(contents).toString();
+  const { version, wrappedKey, secrets, ...facts } = documentSchema.parse(JSON.parse(text));
+  const key = await masterOf(masters, facts.masterKey).unwrap(wrappedKey);
+  const opened = decrypt(key, Buffer.from(secrets, "base64"));
+  return { ...facts, secrets: JSON.parse(opened.toString()) as KeySecrets };
+}
+
+function masterOf(masters: readonly MasterKey[], id: string): MasterKey {
+  const found = masters.find((master) => master.id === id);
+  if (found !== undefined) return found;
+  const own = masters.map((master) => master.id).join(", ") || "none";
+  throw new Error(
+    `The data of this cluster is encrypted with the master key ${id}; this node has ${own}. ` +
+      "Set encryption.master-key-file to a copy of the key of the other nodes",
+  );
+}
+
+export function ringOf({ secrets, rotations }: KeyBook): KeyRing {
+  return new KeyRing(secrets, new Map(Object.entries(rotations)));
+}
+
+/**
+ * New contents of a scope get a new key; those before keep theirs.
+ *
+ * @throws ServerError `KEY_DESTROYED`, `KEYS_NOT_CHANGED`
+ */
+export function rotateKey(book: KeyBook, scope: string): KeyBook {
+  if (findDestruction(book, scope) !== undefined) {
+    throw new ServerError("KEY_DESTROYED", `The key of scope "${scope}" was destroyed`);
+  }
+  const before = book.rotations[scope];
+  const isFull = before === undefined && Object.keys(book.rotations).length >= ROTATED_SCOPES_MAX;
+  if (isFull || before === ROTATIONS_MAX) {
+    const limit = isFull ? `${ROTATED_SCOPES_MAX} scopes have` : `This scope has ${ROTATIONS_MAX}`;
+    throw new ServerError("KEYS_NOT_CHANGED", `${limit} rotated keys, and there can be no more`);
+  }
+  return { ...book, rotations: { ...book.rotations, [scope]: (before ?? 0) + 1 } };
+}
+
+/** The cluster whose keys these are, as receipts name it. */
+export interface KeyOwner {
+  readonly clusterName: string;
+  readonly clusterFingerprint: bigint;
+}
+
+/**
+ * Forgets all keys of a scope. The receipt is a draft.
+ *
+ * @throws ServerError `KEYS_NOT_CHANGED`
+ */
+export function destroyKey(
+  book: KeyBook,
+  scope: string,
+  { clusterName, clusterFingerprint }: KeyOwner,
+  nowMs: number,
+): KeyBook {
+  if (findDestruction(book, scope) !== undefined) return book;
+  if (book.destroyed.length >= DESTROYED_MAX) {
+    const text = `The keys of ${DESTROYED_MAX} scopes were destroyed, and there can be no more`;
+    throw new ServerError("KEYS_NOT_CHANGED", text);
+  }
+  const leaf = ringOf(book).leafOf(scope);
+  const receipt = JSON.stringify({
+    statement: "The key of this scope was destroyed. Data encrypted with it cannot be read.",
+    scope,
+    key_sha256: createHash("sha256").update(leaf).digest("hex"),
+    destroyed_at: new Date(nowMs).toISOString(),
+    cluster: clusterName,
+    cluster_fingerprint: clusterFingerprint.toString(),
+    master_key: book.masterKey,
+  });
+  const { [scope]: _, ...rotations } = book.rotations;
+  const tree = KeyTree.load(book.secrets.tree).without(leaf).store();
+  return {
+    ...book,
+    rotations,
+    destroyed: [...book.destroyed, { ...signed(book, scope, receipt), isDraft: true }],
+    secrets: { ...book.secrets, tree },
+  };
+}
+
+/**
+ * Completes the receipt of a destruction, unless it is complete already.
+ *
+ * @param notReached places that may still have the key
+ */
+export function completeReceipt(
+  book: KeyBook,
+  scope: string,
+  notReached: readonly string[],
+): KeyBook {
+  const found = findDestruction(book, scope);
+  if (found?.isDraft !== true) return book;
+  const facts = { ...JSON.parse(found.receipt), not_reached: notReached, not_covered: NOT_COVERED };
+  const complete = signed(book, scope, JSON.stringify(facts));
+  return { ...book, destroyed: book.destroyed.map((each) => (each === found ? complete : each)) };
+}
+
+function signed({ secrets }: KeyBook, scope: string, receipt: string): Destruction {
+  const key = Buffer.from(secrets.signing, "base64");
+  const signingKey = createPrivateKey({ key, type: "pkcs8", format: "der" });
+  return {
+    scope,
+    receipt,
+    signature: sign(null, Buffer.from(receipt), signingKey).toString("base64"),
+  };
+}
+
+export function findDestruction({ destroyed }: KeyBook, scope: string): Destruction | undefined {
+  return destroyed.find((each) => each.scope === scope);
+}

@@ -1,0 +1,221 @@
+/** Opens what is sealed, where it leaves for handlers, clients, queries and pages. */
+import { hasCode, type ServerError } from "#core/errors/index";
+import {
+  type AttemptFailure,
+  COMMAND_TYPES,
+  DUE_HEADER,
+  decodeInput,
+  decodeNotification,
+  encodeCompletion,
+  encodeInput,
+  encodeSignal,
+  type Failure,
+  failureOf,
+  type Header,
+  type InvocationResult,
+  type InvocationStatus,
+  isNotificationType,
+  isSealedText,
+  type JournalEntry,
+  type NotificationResult,
+  type ScheduleStatus,
+  SEALED_KINDS,
+  SEALED_TEXT,
+  sealedKindOf,
+} from "#core/model/index";
+import type { PartitionReply, PromiseStatus, StoredEvent } from "#core/state-machine/index";
+import { type ContentChange, changeContents } from "./message-contents.ts";
+import type { Sealer } from "./sealer.ts";
+
+/** What is shown in place of what nobody can read any more. */
+const LOST = "(encrypted, and its key was destroyed)";
+const DAMAGED = "(encrypted, and damaged)";
+const CUT = "(encrypted, and too long)";
+/** How a schedule notes a failed call: its code, the start of its message, and what it has cut. */
+const FAILED_CALL = new RegExp(
+  `^(\\[\\d+\\] )(${SEALED_TEXT}[\\w-]+)(… \\(\\d+ more characters\\))?$`,
+);
+const LOST_VALUE = new TextEncoder().encode(JSON.stringify(LOST));
+const LOST_INPUT = encodeInput([], LOST_VALUE);
+
+/** Opens contents. Those whose key was destroyed are replaced by a note. */
+export class ContentOpener {
+  readonly #sealer: Sealer;
+  /** The state machine keeps the entries that it was given. */
+  readonly #entries = new WeakMap<JournalEntry, JournalEntry>();
+
+  constructor(sealer: Sealer) {
+    this.#sealer = sealer;
+  }
+
+  value(content: Uint8Array): Uint8Array {
+    return this.#orLost(() => this.#sealer.open(content), LOST_VALUE);
+  }
+
+  text(text: string): string {
+    try {
+      return this.#sealer.openText(text);
+    } catch (error) {
+      if (hasCode(error, "SEALED_DATA_DAMAGED")) return DAMAGED;
+      if (hasCode(error, "KEY_DESTROYED")) return LOST;
+      throw error;
+    }
+  }
+
+  header([name, text]: Header): Header {
+    return [name, this.text(text)];
+  }
+
+  failure({ code, message, metadata, stacktrace }: Failure): Failure {
+    return {
+      code,
+      message: this.text(message),
+      metadata: metadata?.map(([name, text]) => [name, this.text(text)]),
+      stacktrace: stacktrace && this.text(stacktrace),
+    };
+  }
+
+  cause(cause: AttemptFailure): AttemptFailure {
+    return { ...cause, failure: this.failure(cause.failure) };
+  }
+
+  /** A result that nobody can read any more is a failure. */
+  result<Result extends NotificationResult>(result: Result): Result | InvocationResult {
+    if (result.kind === "failure") return { ...result, failure: this.failure(result.failure) };
+    if (result.kind !== "success") return result;
+    try {
+      return { ...result, value: this.#sealer.open(result.value) };
+    } catch (error) {
+      if (!hasCode(error, "KEY_DESTROYED")) throw error;
+      return failedWith(error);
+    }
+  }
+
+  entry(entry: JournalEntry): JournalEntry {
+    const known = this.#entries.get(entry);
+    if (known !== undefined) return known;
+    const body = this.#body(entry);
+    const opened = body === entry.body ? entry : { ...entry, body };
+    this.#entries.set(entry, opened);
+    return opened;
+  }
+
+  /** @throws ServerError `KEY_DESTROYED` if a part of the input, as it is stored, is lost */
+  requireInput({ body }: JournalEntry): void {
+    const { headers, payload } = decodeInput(body);
+    this.#sealer.open(payload, kindOfInput(payload));
+    const name = scheduleNameIn(headers);
+    for (const [, text] of headers) if (text !== name) this.#sealer.openText(text);
+  }
+
+  reply(reply: PartitionReply): PartitionReply {
+    return reply.kind === "result" ? { ...reply, result: this.result(reply.result) } : reply;
+  }
+
+  status(status: InvocationStatus): InvocationStatus {
+    if (status.kind !== "completed") return status;
+    return { ...status, result: this.result(status.result) };
+  }
+
+  /** As lists show it: a successful result stays sealed. */
+  listed(status: InvocationStatus): InvocationStatus {
+    const hasFailed = status.kind === "completed" && status.result.kind === "failure";
+    return hasFailed ? this.status(status) : status;
+  }
+
+  promise(promise: PromiseStatus): PromiseStatus {
+    return { ...promise, result: promise.result && this.result(promise.result) };
+  }
+
+  schedule(status: ScheduleStatus): ScheduleStatus {
+    const { definition, results } = status;
+    const { call } = definition;
+    const headers = call.headers.map((header) => this.header(header));
+    const opened = { ...call, headers, payload: this.value(call.payload) };
+    return {
+      ...status,
+      definition: { ...definition, call: opened },
+      results: results.map((each) => ({ ...each, reason: this.#reason(each.reason) })),
+    };
+  }
+
+  event(stored: StoredEvent): StoredEvent {
+    const { event } = stored;
+    if (event.kind === "suspended" || event.cause === undefined) return stored;
+    return { ...stored, event: { ...event, cause: this.cause(event.cause) } };
+  }
+
+  /** All other reasons are the words of the state machine, with names that users have chosen. */
+  #reason(reason: string | undefined): string | undefined {
+    const [, code, message = "", cut] = FAILED_CALL.exec(reason ?? "") ?? [];
+    if (code === undefined) return reason;
+    return cut === undefined ? code + this.text(message) : CUT;
+  }
+
+  #body({ type, body }: JournalEntry): Uint8Array {
+    if (isNotificationType(type)) return this.#notification(type, body);
+    return type === COMMAND_TYPES.input ? this.#input(body) : changeContents(type, body, this).body;
+  }
+
+  #input(body: Uint8Array): Uint8Array {
+    const { headers, payload } = decodeInput(body);
+    if (kindOfInput(payload) === SEALED_KINDS.input) {
+      const whole = this.#orLost(() => this.#sealer.open(payload, SEALED_KINDS.input), LOST_INPUT);
+      if (whole !== payload) return whole;
+    }
+    const name = scheduleNameIn(headers);
+    const change: ContentChange = {
+      value: (content) => this.value(content),
+      failure: (failure) => failure,
+      header: (header) => (header[1] === name ? header : this.header(header)),
+    };
+    return changeContents(COMMAND_TYPES.input, body, change).body;
+  }
+
+  /** A handler that waits for what nobody can read any more is told so. */
+  #notification(type: number, body: Uint8Array): Uint8Array {
+    const strict = {
+      value: (content: Uint8Array) => this.#sealer.open(content),
+      failure: (failure: Failure) => this.failure(failure),
+      header: (header: Header) => header,
+    };
+    try {
+      return changeContents(type, body, strict).body;
+    } catch (error) {
+      if (!hasCode(error, "KEY_DESTROYED")) throw error;
+      const { id } = decodeNotification(body);
+      const result = failedWith(error);
+      return id.kind === "signal"
+        ? encodeSignal(id.signal, result)
+        : encodeCompletion(type, id.completionId, result);
+    }
+  }
+
+  #orLost<T>(open: () => T, lost: T): T {
+    try {
+      return open();
+    } catch (error) {
+      if (hasCode(error, "KEY_DESTROYED")) return lost;
+      throw error;
+    }
+  }
+}
+
+/** A call from outside has its headers in the payload. */
+function kindOfInput(payload: Uint8Array): number {
+  return sealedKindOf(payload) === SEALED_KINDS.input ? SEALED_KINDS.input : SEALED_KINDS.value;
+}
+
+/**
+ * The name of the schedule that has made a call. The state machine adds it and the due time as the
+ * last headers, and seals neither. If a handler passes them on, both are sealed.
+ */
+function scheduleNameIn(headers: readonly Header[]): string | undefined {
+  const [name, due = ""] = headers.at(-1) ?? [];
+  const isScheduled = name === DUE_HEADER && due !== "" && !isSealedText(due);
+  return isScheduled ? headers.at(-2)?.[1] : undefined;
+}
+
+function failedWith({ status, message }: ServerError): InvocationResult {
+  return { kind: "failure", failure: failureOf(status, message) };
+}

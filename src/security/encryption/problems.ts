@@ -1,0 +1,16 @@
+import { ServerError } from "#core/errors/index";
+
+export function lostKey(scope?: string): ServerError {
+  const whose = scope === undefined ? "The key of this data" : `The key of scope "${scope}"`;
+  return new ServerError("KEY_DESTROYED", `${whose} was destroyed: nobody can read its data`);
+}
+
+/** The keys come with the metadata, which may have no leader for a moment. */
+export function unknownKeys(): ServerError {
+  return new ServerError("KEYS_UNKNOWN", "This node has not read the keys of the cluster yet");
+}
+
+export function unreadable(): ServerError {
+  const text = "Encrypted data is damaged, and cannot be read";
+  return new ServerError("SEALED_DATA_DAMAGED", text);
+}

@@ -1,0 +1,135 @@
+/** Seals what users have said, before it goes into a record. */
+import {
+  type AttemptEvent,
+  type AttemptFailure,
+  type ContentOwner,
+  encodeInput,
+  type Failure,
+  type Header,
+  type InvocationRequest,
+  isEventService,
+  type JournalCommand,
+  type NotificationResult,
+  type ScheduleDefinition,
+  SEALED_KINDS,
+} from "#core/model/index";
+import { withValue } from "#core/records/journal-command";
+import { changeContents } from "./message-contents.ts";
+import type { Sealer } from "./sealer.ts";
+
+/** Seals with the key of one scope. */
+export class ContentSealer {
+  readonly #sealer: Sealer;
+  readonly #scope: string | undefined;
+  readonly #series: string | undefined;
+
+  /** @param series equal values and texts become equal bytes within it */
+  constructor(sealer: Sealer, scope: string | undefined, series?: string) {
+    this.#sealer = sealer;
+    this.#scope = scope;
+    this.#series = series;
+  }
+
+  value(content: Uint8Array): Uint8Array {
+    return this.#sealer.seal(this.#scope, content, SEALED_KINDS.value, this.#series);
+  }
+
+  text(text: string): string {
+    return this.#sealer.sealText(this.#scope, text, this.#series);
+  }
+
+  header([name, text]: Header): Header {
+    return [name, this.text(text)];
+  }
+
+  failure({ code, message, metadata, stacktrace }: Failure): Failure {
+    return {
+      code,
+      message: this.text(message),
+      metadata: metadata?.map(([name, text]) => [name, this.text(text)]),
+      stacktrace: stacktrace && this.text(stacktrace),
+    };
+  }
+
+  result<Result extends NotificationResult>(result: Result): Result {
+    if (result.kind === "success") return { ...result, value: this.value(result.value) };
+    return result.kind === "failure"
+      ? { ...result, failure: this.failure(result.failure) }
+      : result;
+  }
+
+  /** A call from outside, with its headers in the payload: one sealed value costs less than two. */
+  request(request: InvocationRequest): InvocationRequest {
+    return { ...request, headers: [], payload: this.input(request.headers, request.payload) };
+  }
+
+  /** Headers and payload of a call, as one payload. */
+  input(headers: readonly Header[], payload: Uint8Array): Uint8Array {
+    return this.#sealer.seal(this.#scope, encodeInput(headers, payload), SEALED_KINDS.input);
+  }
+
+  schedule(definition: ScheduleDefinition): ScheduleDefinition {
+    const { call } = definition;
+    const headers = call.headers.map((header) => this.header(header));
+    return { ...definition, call: { ...call, headers, payload: this.value(call.payload) } };
+  }
+
+  /** What a handler of this scope reports. */
+  event(event: AttemptEvent, owner: ContentOwner): AttemptEvent {
+    if (owner.lineage === undefined || !goesIntoEvent(event, owner)) return this.#event(event);
+    return new ContentSealer(this.#sealer, this.#scope, owner.lineage).#event(event);
+  }
+
+  #event(event: AttemptEvent): AttemptEvent {
+    switch (event.kind) {
+      case "command":
+        return this.#command(event);
+      case "run-completion":
+        return { ...event, result: this.result(event.result) };
+      case "fail-attempt":
+        return { ...event, cause: this.#cause(event.cause) };
+      case "pause":
+        return { ...event, cause: event.cause && this.#cause(event.cause) };
+      case "fail":
+        return { ...event, failure: this.failure(event.failure) };
+      default:
+        return event;
+    }
+  }
+
+  /** Attempts that fail alike are one event, which the state machine tells by the message. */
+  #cause(cause: AttemptFailure): AttemptFailure {
+    const { message: text } = cause.failure;
+    const message = this.#sealer.sealText(this.#scope, text, "");
+    return { ...cause, failure: { ...this.failure({ ...cause.failure, message: "" }), message } };
+  }
+
+  #command(event: AttemptEvent & { readonly kind: "command" }): AttemptEvent {
+    const { type, command: asked } = event;
+    const { body, value, failure } = changeContents(type, event.body, this);
+    let command = asked;
+    if (value !== undefined) command = withValue(command, value);
+    else if (failure !== undefined && "result" in command) {
+      command = { ...command, result: { kind: "failure", failure } } as JournalCommand;
+    }
+    if ("call" in command && "call" in asked) {
+      const { call } = asked;
+      // An event without a scope is lost with the key of its sender.
+      const { scope = isEventService(call.target.service) ? this.#scope : undefined } = call.target;
+      const callee =
+        scope === this.#scope ? this : new ContentSealer(this.#sealer, scope, this.#series);
+      const headers = call.headers.map((header) => callee.header(header));
+      // One copy serves both, unless the callee has another key.
+      const payload = callee === this ? command.call.payload : callee.value(call.payload);
+      command = { ...command, call: { ...call, headers, payload } };
+    }
+    return { ...event, body, command };
+  }
+}
+
+function goesIntoEvent(event: AttemptEvent, { sendsResult = false }: ContentOwner): boolean {
+  if (event.kind !== "command") return event.kind === "fail" && sendsResult;
+  const { command } = event;
+  if ("call" in command) return isEventService(command.call.target.service);
+  return command.kind === "output" && sendsResult;
+}

@@ -1,0 +1,196 @@
+import { createLocalJWKSet, errors, type JWTPayload, type JWTVerifyGetKey, jwtVerify } from "jose";
+import type { AuthorizationServer } from "oauth4webapi";
+import type { Clock } from "#base/clock";
+import type { Conditions } from "#base/conditions";
+import { ServerError } from "#core/errors/index";
+import type { ProviderFetch } from "./provider-fetch.ts";
+import type { ProviderSettings } from "./provider-settings.ts";
+
+export interface IdentityProviderOptions {
+  readonly settings: ProviderSettings;
+  readonly fetch: ProviderFetch;
+  readonly clock: Clock;
+  readonly conditions: Conditions;
+}
+
+/** What a provider says of itself, and the keys with which it signs. */
+export interface ProviderFacts {
+  readonly server: AuthorizationServer;
+  readonly keys: SigningKeys;
+  readonly readAtMs: number;
+}
+
+/** Another object after each change, so that what was verified with withdrawn keys ends. */
+interface SigningKeys {
+  readonly text: string;
+  readonly find: JWTVerifyGetKey;
+  readonly algorithms: readonly string[];
+}
+
+const FRESH_MS = 10 * 60_000;
+/** While the provider is down, its tokens count for so long. */
+const KEPT_MS = 24 * 3_600_000;
+/** After a look that brought nothing new: anyone can send tokens with unknown keys. */
+const PAUSE_MS = 5_000;
+/** Clocks of machines differ. */
+export const SKEW_SECONDS = 60;
+const UNREADABLE = "IDENTITY_PROVIDER_SILENT";
+/** These do not prove that the provider has signed. */
+const SHARED = /^(none$|HS)/;
+
+/** Follows the keys of an identity provider, and verifies what they have signed. */
+export class IdentityProvider {
+  readonly settings: ProviderSettings;
+  readonly #options: IdentityProviderOptions;
+  #facts: ProviderFacts | undefined;
+  /** Why the last look has failed. */
+  #failure: string | undefined;
+  #look: Promise<void> | undefined;
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: IdentityProviderOptions) {
+    this.settings = options.settings;
+    this.#options = options;
+  }
+
+  /**
+   * The present keys; looks for newer ones in the background if there are none, or old ones.
+   */
+  presentKeys(): SigningKeys | undefined {
+    if (this.#ageMs() > FRESH_MS) void this.#lookAgain();
+    return this.#ageMs() > KEPT_MS ? undefined : this.#facts?.keys;
+  }
+
+  /** @throws ServerError `PROVIDER_UNAVAILABLE` */
+  async facts(): Promise<ProviderFacts> {
+    if (this.presentKeys() === undefined) await this.#lookAgain();
+    if (this.presentKeys() === undefined || this.#facts === undefined) throw this.#unavailable();
+    return this.#facts;
+  }
+
+  /**
+   * Reads a token that the provider has signed for this cluster.
+   *
+   * @throws ServerError `PROVIDER_UNAVAILABLE`, or one of `TOKEN_…`
+   */
+  async verify(token: string, audiences = this.settings.audiences): Promise<JWTPayload> {
+    try {
+      return await this.#verifyWith(await this.facts(), token, audiences);
+    } catch (error) {
+      if (!(error instanceof errors.JWKSNoMatchingKey)) throw this.#refusal(error, audiences);
+    }
+    await this.#lookAgain();
+    if (this.#failure !== undefined) throw this.#unavailable();
+    try {
+      return await this.#verifyWith(await this.facts(), token, audiences);
+    } catch (error) {
+      throw this.#refusal(error, audiences);
+    }
+  }
+
+  async #verifyWith(
+    { server, keys }: ProviderFacts,
+    token: string,
+    audiences: readonly string[],
+  ): Promise<JWTPayload> {
+    const { payload, protectedHeader } = await jwtVerify(token, keys.find, {
+      issuer: server.issuer,
+      audience: [...audiences],
+      algorithms: [...keys.algorithms],
+      requiredClaims: ["sub", "exp"],
+      clockTolerance: SKEW_SECONDS,
+      currentDate: new Date(this.#options.clock.nowMs()),
+    });
+    // What tells of a sign-out has the same issuer and audience.
+    if (payload["events"] !== undefined || !/^(at\+)?jwt$/i.test(protectedHeader.typ ?? "JWT")) {
+      throw new errors.JWTInvalid("it is of another kind");
+    }
+    return payload;
+  }
+
+  #refusal(error: unknown, audiences: readonly string[]): ServerError {
+    if (error instanceof ServerError) return error;
+    const { title } = this.settings;
+    const options = { cause: error };
+    if (error instanceof errors.JWTExpired) {
+      const endedAt = new Date(Number(error.payload.exp) * 1_000).toISOString();
+      return new ServerError("TOKEN_EXPIRED", `This token of ${title} expired at ${endedAt}`);
+    }
+    if (error instanceof errors.JWTClaimValidationFailed && error.claim === "aud") {
+      const given = [error.payload.aud ?? "nobody"].flat().join(", ");
+      const text = `This token of ${title} is for ${given}, and not for ${audiences.join(" or ")}`;
+      return new ServerError("TOKEN_FOR_OTHERS", text, options);
+    }
+    const reason = error instanceof errors.JOSEError ? error.message : "it cannot be read";
+    return new ServerError("TOKEN_INVALID", `This is no token of ${title}: ${reason}`, options);
+  }
+
+  #unavailable(): ServerError {
+    const { title, issuer } = this.settings;
+    const reason = this.#failure ?? "it was asked a moment ago";
+    const text = `The keys of ${title} cannot be read from ${issuer}: ${reason}`;
+    return new ServerError("PROVIDER_UNAVAILABLE", text);
+  }
+
+  #ageMs(): number {
+    return this.#options.clock.monotonicMs() - (this.#facts?.readAtMs ?? Number.NEGATIVE_INFINITY);
+  }
+
+  /** Asks the provider, once for all who wait. */
+  #lookAgain(): Promise<void> {
+    const { clock, conditions } = this.#options;
+    const setting = `identity-providers.${this.settings.name}`;
+    if (this.#look !== undefined) return this.#look;
+    if (clock.monotonicMs() < this.#pausedUntilMs) return Promise.resolve();
+    const before = this.#facts?.keys;
+    this.#look = this.#read()
+      .then((facts) => {
+        this.#facts = facts;
+        this.#failure = undefined;
+        conditions.clear(UNREADABLE, { setting });
+      })
+      .catch((error: Error) => {
+        this.#failure = error.message;
+        conditions.report(UNREADABLE, { setting, detail: error.message });
+      })
+      .finally(() => {
+        this.#look = undefined;
+        if (this.#facts?.keys === before) this.#pausedUntilMs = clock.monotonicMs() + PAUSE_MS;
+      });
+    return this.#look;
+  }
+
+  async #readText(url: string): Promise<string> {
+    // Without TLS, anyone in between could replace the keys.
+    if (this.settings.issuer.startsWith("https:") && !url.startsWith("https:")) {
+      throw new Error(`it names an address without TLS: ${url}`);
+    }
+    const answer = await this.#options.fetch(url);
+    if (answer.status === 200) return answer.text();
+    throw new Error(`${url} answers with the status ${answer.status}`);
+  }
+
+  async #read(): Promise<ProviderFacts> {
+    const { clock } = this.#options;
+    const issuer = withoutSlash(this.settings.issuer);
+    const about = await this.#readText(`${issuer}/.well-known/openid-configuration`);
+    const server = JSON.parse(about) as AuthorizationServer;
+    if (withoutSlash(String(server.issuer)) !== issuer) {
+      throw new Error(`it calls itself ${server.issuer}: set issuer to that`);
+    }
+    const text = await this.#readText(String(server.jwks_uri));
+    const supported = server["id_token_signing_alg_values_supported"] as readonly string[];
+    const algorithms = (supported ?? ["RS256"]).filter((each) => !SHARED.test(each));
+    const known = this.#facts?.keys;
+    const keys =
+      known?.text === text && known.algorithms.join() === algorithms.join()
+        ? known
+        : { text, find: createLocalJWKSet(JSON.parse(text)), algorithms };
+    return { server, keys, readAtMs: clock.monotonicMs() };
+  }
+}
+
+/** Providers differ in whether their address ends with one, and people do not see it. */
+export function withoutSlash(issuer: string): string {
+  return issuer.replace(/\/$/, "");
+}

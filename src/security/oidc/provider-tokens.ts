@@ -1,0 +1,112 @@
+import { decodeJwt } from "jose";
+import type { Clock } from "#base/clock";
+import { Secret } from "#base/secret";
+import { ServerError } from "#core/errors/index";
+import type { Authenticator, Proven } from "#security/auth/identity";
+import { type IdentityProvider, withoutSlash } from "./identity-provider.ts";
+import { hasRole, personOf } from "./person.ts";
+import type { ProviderSettings } from "./provider-settings.ts";
+
+/** A token that was verified. */
+interface Verified {
+  readonly identity: Proven;
+  readonly provider: IdentityProvider;
+  readonly keys: object | undefined;
+  readonly expiresAtMs: number;
+}
+
+/** Each takes as much memory as the token. */
+const VERIFIED_MAX = 5_000;
+const KEPT_LENGTH_MAX = 8_192;
+const JWT = /^Bearer +([\w-]+\.[\w-]+\.[\w-]+) *$/i;
+
+/**
+ * Knows who asks by the tokens (JWT) of identity providers. Each is verified once, until it expires
+ * or the provider changes its keys.
+ *
+ * It is asked last: it refuses tokens that it does not know, and says why.
+ */
+export function providerTokens(
+  providers: readonly IdentityProvider[],
+  clock: Clock,
+): Authenticator {
+  /** By the whole header: calls of handlers are over before a hash is made. */
+  const verified = new Map<string, Verified>();
+
+  const verify = async (token: string, header: string): Promise<Proven> => {
+    const provider = findProvider(providers, token);
+    const claims = await provider.verify(token);
+    const person = personOf(claims, provider.settings);
+    const identity: Proven = { ...person, proof: "provider", secret: new Secret(token) };
+    const expiresAtMs = Number(claims.exp) * 1_000;
+    if (header.length > KEPT_LENGTH_MAX) return identity;
+    if (verified.size >= VERIFIED_MAX) verified.delete(verified.keys().next().value ?? "");
+    verified.set(header, { identity, provider, keys: provider.presentKeys(), expiresAtMs });
+    return identity;
+  };
+
+  return {
+    identify({ headers: { authorization: header = "" } }) {
+      const known = verified.get(header);
+      if (known !== undefined) {
+        const { identity, provider, keys, expiresAtMs } = known;
+        if (keys === provider.presentKeys() && clock.nowMs() < expiresAtMs) return identity;
+        verified.delete(header);
+      }
+      const token = JWT.exec(header)?.[1];
+      return token === undefined ? undefined : verify(token, header);
+    },
+  };
+}
+
+/**
+ * Finds a token that says it is for this cluster, and would give a role here. Its signature and
+ * its end are not checked: calls must not wait for a provider, and no handler needs forged tokens.
+ */
+export function findProviderToken(
+  providers: readonly ProviderSettings[],
+  authorization: string,
+): string | undefined {
+  const token = JWT.exec(authorization)?.[1];
+  if (token === undefined) return undefined;
+  let claims: ReturnType<typeof decodeJwt>;
+  try {
+    claims = decodeJwt(token);
+  } catch {
+    return undefined;
+  }
+  const isOwn = providers.some(
+    (settings) =>
+      isIssuer(settings, claims.iss) &&
+      isAudience(settings, claims.aud) &&
+      hasRole(claims, settings),
+  );
+  return isOwn ? token : undefined;
+}
+
+function isIssuer({ issuer }: ProviderSettings, iss: unknown): boolean {
+  return typeof iss === "string" && withoutSlash(issuer) === withoutSlash(iss);
+}
+
+function isAudience({ audiences }: ProviderSettings, aud: string | string[] | undefined): boolean {
+  return [aud ?? []].flat().some((each) => audiences.includes(each));
+}
+
+/** Several may have one issuer, such as one for people and one for programs. */
+function findProvider(providers: readonly IdentityProvider[], token: string): IdentityProvider {
+  const { iss, aud } = claimsOf(token);
+  const named = providers.filter(({ settings }) => isIssuer(settings, iss));
+  const found = named.find(({ settings }) => isAudience(settings, aud)) ?? named[0];
+  if (found !== undefined) return found;
+  const known = providers.map(({ settings }) => settings.issuer).join(" and ");
+  const text = `This token is from ${iss ?? "nobody"}; this node knows ${known}`;
+  throw new ServerError("ISSUER_UNKNOWN", text);
+}
+
+function claimsOf(token: string): ReturnType<typeof decodeJwt> {
+  try {
+    return decodeJwt(token);
+  } catch (cause) {
+    throw new ServerError("TOKEN_INVALID", "This token cannot be read", { cause });
+  }
+}

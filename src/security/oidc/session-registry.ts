@@ -1,0 +1,195 @@
+import { z } from "zod";
+import type { Clock } from "#base/clock";
+import type { Logger } from "#base/logger";
+import { Secret } from "#base/secret";
+import { ServerError } from "#core/errors/index";
+import { ROLE_NAMES } from "#core/model/role-names";
+import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
+import type { Authenticator, Credentials, Proven } from "#security/auth/identity";
+import { createSecret, hashOf, SESSION_SECRET } from "#security/auth/token-book";
+import type { Person } from "./person.ts";
+
+/** Somebody who has signed in, as the cluster keeps it: without the secret. */
+export interface Session extends Person {
+  /** Name of the identity provider in the configuration. */
+  readonly provider: string;
+  /** SHA-256 of the secret, in hexadecimal. */
+  readonly hash: string;
+  readonly createdAtMs: number;
+  readonly expiresAtMs: number;
+}
+
+export interface SessionRegistryOptions {
+  readonly documents: DocumentStore;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Whether all nodes know roles with limits. */
+  readonly allowsGrants: () => boolean;
+  /** Sessions of other providers do not count on this node. */
+  readonly providers: ReadonlySet<string>;
+}
+
+type Sessions = readonly Session[];
+
+/** Beyond, the oldest end: people sign in again. */
+const SESSIONS_MAX = 2_000;
+const SESSIONS_MAX_PER_PERSON = 10;
+const KIND = "session_";
+
+const BYTES_MAX = 1024 * 1024;
+/** Leaves room for what surrounds the sessions in their document. */
+const SESSION_BYTES_MAX = BYTES_MAX - 100;
+
+const patterns = z.array(z.string()).optional();
+const grantSchema = z.object({
+  role: z.literal(ROLE_NAMES),
+  limits: z.object({ services: patterns, scopes: patterns, keys: patterns }),
+});
+const documentSchema = z.object({
+  version: z.literal(1),
+  sessions: z.array(
+    z.looseObject({
+      name: z.string(),
+      // Later versions may have others.
+      roles: z
+        .array(z.string())
+        .transform((roles) => ROLE_NAMES.filter((role) => roles.includes(role))),
+      grants: z.array(grantSchema).optional(),
+      provider: z.string(),
+      hash: z.string(),
+      createdAtMs: z.number(),
+      expiresAtMs: z.number(),
+    }),
+  ),
+});
+
+const FORMAT = {
+  name: "access/sessions" as const,
+  empty: [] as Sessions,
+  bytesMax: BYTES_MAX,
+  encode: (sessions: Sessions): Uint8Array => Buffer.from(JSON.stringify({ version: 1, sessions })),
+  decode: (contents: Uint8Array): Sessions =>
+    documentSchema.parse(JSON.parse(Buffer.from(contents).toString())).sessions,
+};
+
+/** People who have signed in at an identity provider: the same on all nodes. */
+export class SessionRegistry implements Authenticator {
+  readonly #options: SessionRegistryOptions;
+  readonly #document: VersionedDocument<Sessions>;
+  #byHash: ReadonlyMap<string, Session> = new Map();
+
+  private constructor(options: SessionRegistryOptions) {
+    this.#options = options;
+    this.#document = new VersionedDocument({
+      store: options.documents,
+      logger: options.logger,
+      format: FORMAT,
+      onChange: (sessions) => {
+        this.#byHash = new Map(sessions.map((session) => [session.hash, session]));
+      },
+    });
+  }
+
+  static async open(options: SessionRegistryOptions): Promise<SessionRegistry> {
+    const registry = new SessionRegistry(options);
+    await registry.#document.open();
+    return registry;
+  }
+
+  identify({ headers }: Credentials): ReturnType<Authenticator["identify"]> {
+    const secret = secretIn(headers);
+    if (secret === undefined) return undefined;
+    const session = this.#byHash.get(hashOf(secret));
+    return session === undefined ? this.#findLatest(secret) : this.#identityOf(session, secret);
+  }
+
+  list(): Sessions {
+    return [...this.#byHash.values()].filter((session) => this.#isValid(session));
+  }
+
+  /**
+   * Begins a session; the secret is nowhere else.
+   *
+   * @throws ServerError `UPGRADE_UNFINISHED`
+   */
+  async start(
+    { name, roles, grants }: Person,
+    { provider, lifetimeMs }: { readonly provider: string; readonly lifetimeMs: number },
+  ): Promise<{ readonly session: Session; readonly secret: string }> {
+    if (grants !== undefined && !this.#options.allowsGrants()) {
+      const text = 'People whose roles have limits can sign in after "stet cluster finish-upgrade"';
+      throw new ServerError("UPGRADE_UNFINISHED", text);
+    }
+    const secret = createSecret(KIND);
+    const createdAtMs = this.#options.clock.nowMs();
+    const expiresAtMs = createdAtMs + lifetimeMs;
+    const hash = hashOf(secret);
+    const session = { name, roles, grants, provider, hash, createdAtMs, expiresAtMs };
+    const isOwn = (other: Session) => other.name === name && other.provider === provider;
+    await this.#document.change((sessions) => {
+      const valid = sessions.filter((other) => createdAtMs < other.expiresAtMs);
+      const ended = new Set(valid.filter(isOwn).slice(0, 1 - SESSIONS_MAX_PER_PERSON));
+      const kept = valid.filter((other) => !ended.has(other)).slice(1 - SESSIONS_MAX);
+      return { content: newestThatFit([...kept, session]), result: undefined };
+    });
+    return { session, secret };
+  }
+
+  /** Ends those to which this applies, on all nodes; returns how many there were. */
+  end(applies: (session: Session) => boolean): Promise<number> {
+    return this.#document.change((sessions) => {
+      const rest = sessions.filter((session) => !applies(session));
+      const count = sessions.length - rest.length;
+      return { content: count === 0 ? sessions : rest, result: count };
+    });
+  }
+
+  /** Ends the session that these headers show, if there is one. */
+  async endOf(headers: Credentials["headers"]): Promise<void> {
+    const secret = secretIn(headers);
+    if (secret === undefined) return;
+    const hash = hashOf(secret);
+    await this.end((session) => session.hash === hash);
+  }
+
+  close(): void {
+    this.#document.close();
+  }
+
+  /** Another node may have begun it a moment ago. One question at a time, for all who wait. */
+  async #findLatest(secret: string): Promise<Proven | undefined> {
+    const hash = hashOf(secret);
+    const session = await this.#document
+      .change((sessions) => {
+        return { content: sessions, result: sessions.find((each) => each.hash === hash) };
+      })
+      // Without a leader of the metadata, what this node knows has to do.
+      .catch(() => undefined);
+    return session && this.#identityOf(session, secret);
+  }
+
+  #identityOf(session: Session, secret: string): Proven | undefined {
+    const { name, roles, grants } = session;
+    if (!this.#isValid(session)) return undefined;
+    return { name, roles, grants, proof: "provider", secret: new Secret(secret) };
+  }
+
+  #isValid({ expiresAtMs, provider }: Session): boolean {
+    const { clock, providers } = this.#options;
+    return clock.nowMs() < expiresAtMs && providers.has(provider);
+  }
+}
+
+/** Sessions with many grants are large, and a full document must not keep people out. */
+function newestThatFit(sessions: Sessions): Sessions {
+  let bytes = 0;
+  const lastLeftOut = sessions.findLastIndex((session) => {
+    bytes += Buffer.byteLength(JSON.stringify(session)) + 1;
+    return bytes > SESSION_BYTES_MAX;
+  });
+  return sessions.slice(Math.min(lastLeftOut + 1, sessions.length - 1));
+}
+
+function secretIn({ authorization, cookie }: Credentials["headers"]): string | undefined {
+  return SESSION_SECRET.exec(`${authorization} ${cookie}`)?.[0];
+}

@@ -1,0 +1,15 @@
+/** A certificate carries each role as an organizational unit (OU) of its subject. */
+import { ROLE_NAMES, type Role } from "#core/model/role-names";
+
+const PREFIX = "stet-role:";
+
+export function unitOf(role: Role): string {
+  return PREFIX + role;
+}
+
+/** Undefined if the certificate names no role. A role that this build lacks gives nothing. */
+export function rolesIn(units: string | readonly string[] = []): readonly Role[] | undefined {
+  const named = [units].flat().filter((unit) => unit.startsWith(PREFIX));
+  if (named.length === 0) return undefined;
+  return ROLE_NAMES.filter((role) => named.includes(unitOf(role)));
+}

@@ -1,0 +1,106 @@
+/** Roles that hold only within limits, as the groups of a person give them. */
+
+import { fitsPattern } from "#base/fits-pattern";
+import type { Operation } from "#base/operation";
+import {
+  LIMIT_KINDS,
+  type LimitedRule,
+  type Patterns,
+  PLACEHOLDER,
+  type Role,
+  type RoleRules,
+} from "#core/model/role-names";
+import { describeLimits, type Limits, uniteLimits } from "./limits.ts";
+import { mayUse, seesEverything, seesPayloads } from "./roles.ts";
+
+/** A role within limits. */
+export interface Grant {
+  readonly role: Role;
+  readonly limits: Patterns;
+}
+
+/** All that somebody may do. */
+export interface Rights {
+  /** These hold everywhere. */
+  readonly roles: readonly Role[];
+  /** Left out if there are none. */
+  readonly grants?: readonly Grant[] | undefined;
+}
+
+const PART_LENGTH_MAX = 200;
+
+/** The rights of whoever has these names; `*` also fits who has none. */
+export function matchRights(rules: RoleRules, names: readonly string[]): Rights {
+  const roles = new Set<Role>();
+  const grants = new Map<string, Grant>();
+  for (const [pattern, rule] of Object.entries(rules)) {
+    const fitting = names.filter((name) => fitsPattern(pattern, name));
+    for (const name of pattern === "*" ? ["", ...fitting] : fitting) {
+      if (typeof rule === "string") {
+        roles.add(rule);
+        break;
+      }
+      const grant = grantOf(rule, partsOf(pattern, name));
+      if (grant !== undefined) grants.set(JSON.stringify(grant), grant);
+    }
+  }
+  const more = [...grants.values()].filter(({ role }) => !roles.has(role) && !roles.has("admin"));
+  return more.length === 0 ? { roles: [...roles] } : { roles: [...roles], grants: more };
+}
+
+/** What each `*` stands for in a name that fits; earlier ones take as little as they can. */
+function partsOf(pattern: string, name: string): readonly string[] {
+  const [first = "", ...others] = pattern.split("*");
+  let at = first.length;
+  return others.map((text, index) => {
+    const end = index === others.length - 1 ? name.length - text.length : name.indexOf(text, at);
+    const part = name.slice(at, end);
+    at = end + text.length;
+    return part;
+  });
+}
+
+/** Undefined if a part would widen a pattern: it has a `*`, or it is empty, as in `{1}*`. */
+function grantOf({ role, ...patterns }: LimitedRule, parts: readonly string[]): Grant | undefined {
+  let isText = true;
+  const fill = (pattern: string) =>
+    pattern.replace(PLACEHOLDER, (_, number: string) => {
+      const part = parts[Number(number) - 1] ?? "";
+      isText &&= part !== "" && !part.includes("*") && part.length <= PART_LENGTH_MAX;
+      return part;
+    });
+  const kinds = Object.values(LIMIT_KINDS).filter((kind) => patterns[kind] !== undefined);
+  const limits = Object.fromEntries(kinds.map((kind) => [kind, patterns[kind]?.map(fill)]));
+  return isText ? { role, limits } : undefined;
+}
+
+/**
+ * The roles and limits with which somebody uses an operation: without limits if they can, and else
+ * within those of all grants that allow it.
+ */
+export function rightsFor(
+  rights: Rights,
+  operation: Operation,
+): { readonly roles: readonly Role[]; readonly limits: Limits | undefined } {
+  const { roles, grants = [] } = rights;
+  if (mayUse(roles, operation)) return { roles, limits: undefined };
+  const allowing = grants.filter(({ role }) => mayUse([role], operation));
+  // The role holds within all these limits, so it has to be the one that shows least.
+  const [least] = allowing.map(({ role }) => role).sort((a, b) => rankOf(a) - rankOf(b));
+  if (least === undefined) return { roles: allRoles(rights), limits: undefined };
+  return { roles: [least], limits: uniteLimits(allowing.map(({ limits }) => limits)) };
+}
+
+function rankOf(role: Role): number {
+  return Number(role !== "reader") + Number(seesPayloads([role])) + Number(seesEverything([role]));
+}
+
+/** The roles with and without limits, to name them; never to decide what somebody may do. */
+export function allRoles({ roles, grants = [] }: Rights): readonly Role[] {
+  return [...new Set([...roles, ...grants.map(({ role }) => role)])];
+}
+
+/** Each role as people read it, such as `operator (scope shop)`. */
+export function describeRights({ roles, grants = [] }: Rights): readonly string[] {
+  return [...roles, ...grants.map(({ role, limits }) => `${role} (${describeLimits(limits)})`)];
+}

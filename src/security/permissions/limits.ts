@@ -1,0 +1,61 @@
+import { fitsPattern } from "#base/fits-pattern";
+import { LIMIT_KINDS, type Patterns } from "#core/model/role-names";
+
+/** What an invocation, or the state of an object, belongs to. */
+export interface Belongings {
+  readonly service: string;
+  /** Undefined outside all scopes. */
+  readonly scope?: string | undefined;
+  /** Undefined for services without keys. */
+  readonly key?: string | undefined;
+}
+
+/** What somebody is limited to. */
+export interface Limits extends Patterns {
+  /** For a person with several groups: one of these has to fit as a whole, too. */
+  readonly anyOf?: readonly Patterns[] | undefined;
+}
+
+export function isWithin(limits: Limits | undefined, belongings: Belongings): boolean {
+  if (limits === undefined) return true;
+  const { services, scopes, keys, anyOf } = limits;
+  const { service, scope, key } = belongings;
+  if (!(fits(services, service) && fits(scopes, scope) && fits(keys, key))) return false;
+  return anyOf === undefined || anyOf.some((each) => isWithin(each, belongings));
+}
+
+/** Limits within which is exactly what is within one of the given ones. */
+export function uniteLimits(all: readonly Patterns[]): Limits {
+  const unite = (kind: keyof Patterns) =>
+    all.some((each) => each[kind] === undefined)
+      ? undefined
+      : [...new Set(all.flatMap((each) => each[kind] ?? []))];
+  const united = { services: unite("services"), scopes: unite("scopes"), keys: unite("keys") };
+  // The lists alone would allow the services of one in the scopes of another.
+  return all.length === 1 ? united : { ...united, anyOf: all };
+}
+
+/** Whether anything of a service can be within the limits. */
+export function mayConcern(limits: Limits | undefined, service: string): boolean {
+  return fits(limits?.services, service);
+}
+
+/** Why something is refused that is outside. */
+export function describeRefusal(limits: Limits): string {
+  return `This is outside the limits of the token: ${describeLimits(limits)}`;
+}
+
+/** The limits as people write them: `service Shop*, scope eu`. */
+export function describeLimits(limits: Limits | undefined): string {
+  if (limits?.anyOf !== undefined) return limits.anyOf.map(describeLimits).join("; or ");
+  const kinds = Object.entries(LIMIT_KINDS);
+  return kinds
+    .flatMap(([word, kind]) =>
+      (limits?.[kind] ?? []).map((pattern) => `${word} ${pattern || '""'}`),
+    )
+    .join(", ");
+}
+
+function fits(patterns: readonly string[] | undefined, name = ""): boolean {
+  return patterns === undefined || patterns.some((pattern) => fitsPattern(pattern, name));
+}

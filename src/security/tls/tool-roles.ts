@@ -1,0 +1,69 @@
+/** What the certificate of a tool allows on the node port. */
+import type { Duplex } from "node:stream";
+import { type PeerCertificate, TLSSocket } from "node:tls";
+import { fitsPattern } from "#base/fits-pattern";
+import type { Operation } from "#base/operation";
+import type { Role, RolesByName } from "#core/model/role-names";
+import { rolesIn } from "#security/permissions/certificate-roles";
+import { matchRoles } from "#security/permissions/match-roles";
+import { mayUse, rolesFor } from "#security/permissions/roles";
+import { type AllowedNames, createTrust, namesOf } from "./trust.ts";
+
+/** The owner of a certificate. */
+export interface Holder {
+  readonly name: string;
+  readonly roles: readonly Role[];
+  /** A tool that is an admin only because nothing gives it a role, or it passes for a node. */
+  readonly lacksRole: boolean;
+}
+
+export interface ToolRolesOptions {
+  readonly allowedNames: AllowedNames;
+  /** For certificates that carry no role. */
+  readonly toolRoles?: RolesByName | undefined;
+}
+
+/** Undefined for a connection without a certificate of a trusted authority. */
+export type FindHolder = (connection: Duplex | undefined) => Holder | undefined;
+
+export function createFindHolder({ allowedNames, toolRoles = {} }: ToolRolesOptions): FindHolder {
+  const trustIn = createTrust(allowedNames);
+  // A pattern such as `*` is meant for whatever is no node.
+  const ofTools = [...Object.keys(toolRoles), ...allowedNames.tools].filter(
+    (pattern) => !allowedNames.nodes.some((ofNodes) => fitsPattern(pattern, ofNodes)),
+  );
+  const holderOf = (certificate: PeerCertificate): Holder => {
+    const names = namesOf(certificate);
+    const name = names[0] ?? "";
+    const trust = trustIn(certificate);
+    if (trust === "node") {
+      const lacksRole = ofTools.some((pattern) => names.some((each) => fitsPattern(pattern, each)));
+      // A node can write every document, so no role could hold it back.
+      return { name, roles: ["admin"], lacksRole };
+    }
+    const matched = matchRoles(toolRoles, names);
+    const roles = rolesIn(certificate.subject?.OU) ?? (matched.length > 0 ? matched : undefined);
+    return { name, roles: roles ?? ["admin"], lacksRole: roles === undefined && trust === "tool" };
+  };
+  // Reading a certificate is slow, and a connection may carry many calls.
+  const known = new WeakMap<TLSSocket, Holder>();
+  return (connection) => {
+    if (!(connection instanceof TLSSocket) || !connection.authorized) return undefined;
+    const before = known.get(connection);
+    if (before !== undefined) return before;
+    const certificate: PeerCertificate | null = connection.getPeerCertificate();
+    // A closed connection has forgotten its certificate, and must not count as one without a role.
+    if (!certificate?.raw) return { name: "", roles: [], lacksRole: false };
+    const holder = holderOf(certificate);
+    known.set(connection, holder);
+    return holder;
+  };
+}
+
+/** Why the roles of a certificate do not allow an operation; undefined if they do. */
+export function findRoleRefusal({ name, roles }: Holder, operation: Operation): string | undefined {
+  if (mayUse(roles, operation)) return undefined;
+  const needed = rolesFor(operation).join(" or ");
+  const own = roles.join(" and ") || "no role that this node knows";
+  return `"${operation.text}" needs the role ${needed}; the certificate of "${name}" has ${own}`;
+}

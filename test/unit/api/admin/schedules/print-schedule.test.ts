@@ -1,0 +1,29 @@
+// What is printed of a schedule can be sent back, whatever its input is.
+import { expect, test } from "vitest";
+import { printDefinition } from "#api/admin/schedules/print-schedule";
+import { readSchedule } from "#api/admin/schedules/read-schedule";
+import { scheduleSchema } from "#api/admin/schedules/schedule-body";
+
+const CONTEXT = { schema: undefined, nowMs: Date.parse("2027-01-01T00:00:00Z") };
+const JSON_TYPE = { "Content-Type": "application/json" };
+
+test.each([
+  { body: "hello", headers: JSON_TYPE },
+  { body: "", headers: JSON_TYPE },
+  { headers: { ...JSON_TYPE, a: "b" } },
+  { body: '{"a":1}', headers: JSON_TYPE },
+  { json: { a: 1 }, due_member: "due" },
+  { json: "text" },
+  { body: "text" },
+])("%o", (input) => {
+  const read = readSchedule({ name: "a", call: "S/run", cron: "0 9 * * *", ...input }, CONTEXT);
+  expect(readSchedule(printDefinition(read), CONTEXT)).toEqual(read);
+});
+
+test.each([".", "..", "a\nb"])("a schedule cannot be called %j", (name) => {
+  expect(scheduleSchema.safeParse({ name, call: "S/run" }).success).toBe(false);
+});
+
+test.each(["...", ".a", "a/../b", " "])("a schedule can be called %j", (name) => {
+  expect(scheduleSchema.safeParse({ name, call: "S/run" }).success).toBe(true);
+});

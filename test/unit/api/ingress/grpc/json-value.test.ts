@@ -1,0 +1,59 @@
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { decodeToJson, encodeJson } from "#api/ingress/grpc/json-value";
+import { WireFormatError } from "#base/byte-reader";
+
+const encode = (value: unknown) => encodeJson(Buffer.from(JSON.stringify(value)));
+
+describe("a value", () => {
+  test("has the bytes that other readers of protobuf expect", () => {
+    expect(Buffer.from(encode("a")).toString("hex")).toBe("1a0161");
+    expect(Buffer.from(encode(true)).toString("hex")).toBe("2001");
+    expect(Buffer.from(encode(1)).toString("hex")).toBe("11000000000000f03f");
+    expect(Buffer.from(encode(null)).toString("hex")).toBe("0800");
+  });
+
+  test("is the same JSON after a way there and back", () => {
+    fc.assert(
+      fc.property(fc.jsonValue({ maxDepth: 8 }), (value) => {
+        expect(JSON.parse(decodeToJson(encode(value)))).toEqual(JSON.parse(JSON.stringify(value)));
+      }),
+    );
+  });
+
+  test("keeps names that objects have by themselves", () => {
+    const json = '{"__proto__":{"constructor":[1]}}';
+    expect(decodeToJson(encodeJson(Buffer.from(json)))).toBe(json);
+  });
+
+  test("of nothing is null, and a message with nothing in it no text", () => {
+    expect(decodeToJson(encodeJson(Buffer.alloc(0)))).toBe("null");
+    expect(decodeToJson(Buffer.alloc(0))).toBe("");
+  });
+
+  test.each([
+    ["a number without a form in JSON", Buffer.from("11000000000000f07f", "hex")],
+    ["a string that is cut off", Buffer.from("1a0561", "hex")],
+    ["a string that is not UTF-8", Buffer.from("1a01ff", "hex")],
+  ])("with %s is refused", (_what, message) => {
+    expect(() => decodeToJson(message)).toThrow(WireFormatError);
+  });
+
+  test("that is nested too deeply is refused, both ways", () => {
+    const deep = `${"[".repeat(200)}${"]".repeat(200)}`;
+    expect(() => encodeJson(Buffer.from(deep))).toThrow("nested deeper than 100 levels");
+    let message: Buffer = Buffer.alloc(0);
+    for (let level = 0; level < 200; level++) message = nest(message);
+    expect(() => decodeToJson(message)).toThrow("nested deeper than 100 levels");
+  });
+});
+
+/** A list with one value. */
+function nest(value: Buffer): Buffer {
+  const item = Buffer.concat([Buffer.from([0x0a]), lengthOf(value), value]);
+  return Buffer.concat([Buffer.from([0x32]), lengthOf(item), item]);
+}
+
+function lengthOf({ length }: Buffer): Buffer {
+  return Buffer.from([(length & 0x7f) | 0x80, length >>> 7]);
+}

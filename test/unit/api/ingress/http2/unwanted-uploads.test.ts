@@ -1,0 +1,21 @@
+import { expect, test } from "vitest";
+import { UnwantedUploads } from "#api/ingress/http2/unwanted-uploads";
+
+test("an upload is reset a while after its response, unless the client has ended it", () => {
+  const uploads = new UnwantedUploads();
+  uploads.add(1, 0);
+  uploads.add(3, 0);
+  uploads.add(5, 400);
+  uploads.delete(3);
+
+  expect(uploads.take(0, 10)).toEqual([]);
+  expect(uploads.take(600, 10)).toEqual([1]);
+  expect(uploads.take(1_000, 10)).toEqual([5]);
+});
+
+test("with too many of them, the oldest are reset at once", () => {
+  const uploads = new UnwantedUploads();
+  for (const streamId of [1, 3, 5]) uploads.add(streamId, 0);
+
+  expect(uploads.take(0, 2)).toEqual([1]);
+});

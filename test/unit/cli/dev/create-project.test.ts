@@ -1,0 +1,98 @@
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { createProject } from "#cli/dev/create-project";
+import { findCommand } from "#cli/dev/find-command";
+import type { Language } from "#cli/dev/templates";
+
+const ROOT = join(import.meta.dirname, "../../../..");
+
+let folder: string;
+let output: string;
+
+beforeEach(() => {
+  folder = join(mkdtempSync(join(tmpdir(), "stet-new-")), "My Shop");
+  output = "";
+});
+
+afterEach(() => {
+  vi.restoreAllMocks();
+  rmSync(join(folder, ".."), { recursive: true });
+});
+
+function create(language: Language, environment?: Record<string, string>): number {
+  const write = (text: string): void => {
+    output += text;
+  };
+  const installs = environment !== undefined;
+  return createProject({ folder, language, installs, environment: environment ?? {}, write });
+}
+
+test.each([
+  ["typescript", ["npm", "run", "start"]],
+  ["python", [".venv/bin/python", "app.py"]],
+] as const)("stet dev knows how a new service in %s starts", (language, words) => {
+  expect(create(language)).toBe(0);
+
+  expect(findCommand(folder)?.words).toEqual(words);
+  expect(readFileSync(join(folder, "README.md"), "utf8")).toMatch(/^# my-shop\n/);
+  expect(output).toMatch(/cd '.*My Shop'\n.*install.*\n {2}stet dev\n/s);
+});
+
+test("a folder that has something in it stays as it is", () => {
+  mkdirSync(folder);
+  writeFileSync(join(folder, "package.json"), "{}");
+
+  expect(create("typescript")).toBe(1);
+
+  expect(readFileSync(join(folder, "package.json"), "utf8")).toBe("{}");
+});
+
+test("packages are got with the package manager that is there, or runs the command", () => {
+  const tools = join(folder, "..", "tools");
+  mkdirSync(tools);
+  const agent = "yarn/1.22.22 npm/? node/v22.18.0 linux x64";
+  const environment = { PATH: tools, npm_config_user_agent: agent };
+
+  expect(create("typescript", environment)).toBe(1);
+  expect(output).toContain("Running npm install");
+  expect(output).toContain("there is no npm on this machine");
+
+  for (const name of ["pnpm", "yarn"]) {
+    rmSync(folder, { recursive: true });
+    output = "";
+    writeFileSync(join(tools, name), "#!/bin/sh\n", { mode: 0o755 });
+    expect(create("typescript", environment)).toBe(0);
+    expect(output).toContain(`Running ${name} install\n`);
+  }
+});
+
+test("who has stet in a project is told how to call it from the new folder", () => {
+  const place = join(folder, "..");
+  vi.spyOn(process, "cwd").mockReturnValue(place);
+  mkdirSync(join(place, "node_modules", ".bin"), { recursive: true });
+  writeFileSync(join(place, "node_modules", ".bin", "stet"), "");
+  const shown = ["", "npm/10.9.0 node/v22", "pnpm/10.0.0 npm/? node/v22"].map((agent) => {
+    rmSync(folder, { recursive: true, force: true });
+    output = "";
+    create("python", { PATH: "", npm_config_user_agent: agent });
+    return / {2}(\S.* dev)\n/.exec(output)?.[1];
+  });
+
+  expect(shown).toEqual(["stet dev", "npx stet dev", "../node_modules/.bin/stet dev"]);
+});
+
+test("a new service uses the SDKs that Stet is tested with", () => {
+  const { devDependencies } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+  const examples = readFileSync(join(ROOT, "docs/examples/python/requirements.txt"), "utf8");
+  create("typescript");
+  const { dependencies } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+  rmSync(folder, { recursive: true });
+  create("python");
+
+  const sdk = "@restatedev/restate-sdk";
+  expect(dependencies[sdk]).toBe(`^${devDependencies[sdk]}`);
+  const requirements = readFileSync(join(folder, "requirements.txt"), "utf8");
+  expect(requirements).toBe(examples.replaceAll("==", ">="));
+});

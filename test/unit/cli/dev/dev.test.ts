@@ -1,0 +1,169 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { CallLog, describeProgress } from "#cli/dev/call-log";
+import { exampleCall } from "#cli/dev/example-call";
+import { findCommand, givenCommand, usualCommand } from "#cli/dev/find-command";
+import { findFault } from "#cli/dev/registered-service";
+import { ATTEMPT_CODES } from "#core/errors/index";
+import type { Service } from "#libraries/endpoint/registration";
+
+let folder: string;
+
+beforeAll(() => {
+  folder = mkdtempSync(join(tmpdir(), "stet-find-"));
+});
+
+afterAll(() => {
+  rmSync(folder, { recursive: true });
+});
+
+function findIn(scripts: Readonly<Record<string, string>>) {
+  writeFileSync(join(folder, "package.json"), JSON.stringify({ scripts }));
+  return findCommand(folder);
+}
+
+test("a package tells how its service starts, and never with this very command", () => {
+  expect(findIn({ dev: "tsx watch src/app.ts", start: "node dist/app.js" })).toEqual({
+    words: ["npm", "run", "dev"],
+    watchesSources: true,
+  });
+  expect(findIn({ dev: "stet dev -- tsx app.ts", start: "node app.js" })).toEqual({
+    words: ["npm", "run", "start"],
+    watchesSources: false,
+  });
+  expect(findIn({ test: "vitest" })).toBeUndefined();
+  writeFileSync(join(folder, "pnpm-lock.yaml"), "");
+  expect(findIn({ start: "node app.js" })?.words).toEqual(["pnpm", "run", "start"]);
+  expect(givenCommand(["python", "app.py"]).watchesSources).toBe(false);
+});
+
+test("who has named no command is shown one for the files of the folder", () => {
+  const place = mkdtempSync(join(tmpdir(), "stet-usual-"));
+  const commandWith = (file: string, text: string) => {
+    writeFileSync(join(place, file), text);
+    return usualCommand(place, 9_081);
+  };
+
+  try {
+    expect(commandWith("notes.ts", "// nothing")).toBe("node src/app.ts");
+    expect(commandWith("shop.py", "asyncio.run(serve(restate.app([shop]), config))")).toBe(
+      "python shop.py",
+    );
+    expect(commandWith("greeter.py", "app = restate.app(services=[greeter])")).toBe(
+      "hypercorn --bind 127.0.0.1:9081 greeter:app",
+    );
+    expect(commandWith("app.ts", "restate.serve({ services: [greeter] });")).toBe("node app.ts");
+    expect(commandWith("go.mod", "module shop")).toBe("go run .");
+  } finally {
+    rmSync(place, { recursive: true });
+  }
+});
+
+test.each([
+  ["registered in time", ["there", "registered"], undefined],
+  ["still starting", ["absent", "there", "registered"], undefined],
+  ["away", ["absent", "absent"], "absent"],
+  ["something else", ["there", "there"], "stranger"],
+  ["something else that starts", ["absent", "there", "there"], "stranger"],
+])("a service that is %s is told of when that is certain", async (_, states, fault) => {
+  const service = { isThere: false, isRegistered: false };
+  const waiting = [...states];
+  const pause = async () => {
+    const state = waiting.shift();
+    if (state === undefined) throw new Error("it waits for ever");
+    service.isThere = state !== "absent";
+    service.isRegistered = state === "registered";
+  };
+
+  expect(await findFault(service, pause)).toBe(fault);
+});
+
+test("the example is a call that the handler takes", () => {
+  const schema = {
+    type: "object",
+    properties: { name: { type: "string" }, age: { type: "integer" } },
+  };
+  const service = (ty: Service["ty"], input?: unknown): Service => ({
+    name: "Greeter",
+    ty,
+    revision: 1,
+    handlers: [{ name: "greet", input_json_schema: input }],
+  });
+
+  const url = "http://localhost:8080";
+  const type = "-H 'content-type: application/json'";
+  expect(exampleCall(url, [service("Service", schema)])).toBe(
+    `curl ${url}/Greeter/greet ${type} -d '{"name":"Ada","age":1}'`,
+  );
+  expect(exampleCall(url, [service("VirtualObject")])).toBe(
+    `curl ${url}/Greeter/my-key/greet ${type} -d '"Ada"'`,
+  );
+  expect(exampleCall(url, [])).toBeUndefined();
+});
+
+test("a line says how long a call took, or what follows", () => {
+  const progress = { attemptCount: 20, failure: { code: 500, message: "down" } };
+  const describe = (state: string, failure = progress.failure) =>
+    describeProgress({ ...progress, failure, state } as never, {
+      tookMs: 1_250,
+      inMs: 90_000,
+      failures: 20,
+    });
+
+  expect(describe("paused")).toBe(
+    "PAUSED, after 20 failed attempts: down [500]; resume it in the console",
+  );
+  expect(describe("backing-off")).toBe("attempt 20 failed: down [500]; tried again in 1 m 30 s");
+  expect(describe("running")).toBeUndefined();
+  expect(describe("scheduled")).toBe("starts in 1 m 30 s");
+});
+
+/** What is printed of two calls, one after the other, whose attempts failed alike. */
+async function readLines(failureCode: string, isRestarting: boolean): Promise<readonly string[]> {
+  const lines: string[] = [];
+  const news = [["inv_1"], ["inv_2"], undefined];
+  const target = { serviceType: "service", service: "Order", handler: "place" };
+  const failure = { code: 570, message: "Other steps:\n  charge != check" };
+  const progress = { target, state: "backing-off", attemptCount: 1, createdAtMs: 0, failure };
+  const isRead = Promise.withResolvers<void>();
+  const partitions = {
+    changes: {
+      subscribe: () => ({
+        next: async () => {
+          const ids = news.shift();
+          if (ids === undefined) isRead.resolve();
+          return ids && { ids, isPartial: false };
+        },
+        close: () => undefined,
+      }),
+    },
+    progress: async () => ({ ...progress, nextStartAtMs: 500, failureCode }),
+  };
+  new CallLog({
+    partitions: partitions as never,
+    print: (line) => lines.push(line),
+    nowMs: () => 0,
+    isRestarting: () => isRestarting,
+  });
+  await isRead.promise;
+  return lines;
+}
+
+const FAILED =
+  "Order/place  attempt 1 failed: Other steps: charge != check [570]; tried again in 500 ms";
+
+test("what to do about a failure is said once for a handler", async () => {
+  expect(await readLines("RT0016", true)).toEqual([
+    FAILED,
+    `  What to do (RT0016): ${ATTEMPT_CODES.RT0016.advice}`,
+    "  stet invocations kill --yes inv_1 && stet invocations restart-as-new --yes inv_1",
+    FAILED,
+  ]);
+});
+
+test("calls that wait while a change is started are no failures", async () => {
+  expect(await readLines("RT0010", true)).toEqual([]);
+  expect(await readLines("RT0010", false)).toEqual([FAILED, FAILED]);
+});

@@ -1,0 +1,125 @@
+// Records on their way into the real tables of a partition that refuses some and loses answers.
+import { expect, test } from "vitest";
+import { deploymentOf } from "#connectors/events/built-in-deployment";
+import { DEFAULT_SETTINGS } from "#connectors/events/event-book";
+import { Feeder, type FeederOptions } from "#connectors/subscriptions/feeder";
+import type { Partitions } from "#connectors/subscriptions/producer-link";
+import type { StoredSubscription } from "#connectors/subscriptions/subscription-registry";
+import { ServerError } from "#core/errors/index";
+import type { CommandOf } from "#core/state-machine/index";
+import { repliesOf, TestPartition } from "#fixtures/partition";
+import { requestId } from "#fixtures/partition-commands";
+import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
+import { backgroundScheduler } from "#platform/telemetry/index";
+import type { PartitionReply } from "#runtime/partition/index";
+import { EMPTY_SCHEMA_DOCUMENT } from "#runtime/schema/schema-document";
+import { SchemaSnapshot } from "#runtime/schema/schema-snapshot";
+
+const RECORDS = 600;
+const receiver = { type: "kafka", cluster: "main", topic: "out" } as const;
+const sink = deploymentOf({ ...DEFAULT_SETTINGS, name: "out", receiver });
+const schema = new SchemaSnapshot(EMPTY_SCHEMA_DOCUMENT, 1, STANDARD_SCHEMA_DEFAULTS, [sink]);
+const subscription = {
+  ...{ id: "sub_1", sink: "service://stet.events.out/send", sinkType: "virtual-object" },
+  ...{ epoch: 1, soughtStreams: {} },
+} as StoredSubscription;
+
+const offsets = Array.from({ length: RECORDS }, (_, offset) => offset);
+const records = offsets.map((offset) => ({
+  offset,
+  key: "k",
+  payload: new Uint8Array(),
+  headers: [],
+}));
+
+function feederOf(request: Partitions["request"], more: Partial<FeederOptions>): Feeder {
+  let count = 0;
+  return new Feeder(subscription, {
+    reader: {
+      clock: { nowMs: () => ++count, monotonicMs: () => count },
+      random: { nextBelow: () => 0, nextBytes: (length) => new Uint8Array(length) },
+      features: { scopes: false, scopedVirtualObjects: false },
+      recordBytesMax: 1024,
+      schema: () => schema,
+    },
+    partitions: {
+      ids: () => [0],
+      format: () => 5,
+      ledIds: () => [0],
+      partitionOf: () => 0,
+      request,
+    },
+    scheduler: { after: (_delayMs, call) => backgroundScheduler.after(0, call) },
+    signal: new AbortController().signal,
+    refreshSchema: async () => undefined,
+    onTaken: () => undefined,
+    onTrouble: () => undefined,
+    ...more,
+  });
+}
+
+test("each record becomes one call, in order, despite overload and lost answers", async () => {
+  const partition = await TestPartition.open();
+  const fates = ["taken", ...Array(6).fill("overloaded"), "unanswered", "taken", "unanswered"];
+  const taken: number[] = [];
+  const troubles: (string | undefined)[] = [];
+  const request = async (_id: number, batch: object): Promise<PartitionReply> => {
+    const fate = fates.shift();
+    if (fate === "overloaded") throw new ServerError("PARTITION_OVERLOADED", "too much");
+    const command = { ...batch, requestId: requestId(1) } as CommandOf<"ingest">;
+    const [reply] = repliesOf(await partition.apply(command));
+    for (const { offset, request } of command.calls) {
+      if ((await partition.status(request.id)) !== "free") taken.push(offset);
+    }
+    if (fate === "unanswered") throw new ServerError("PARTITION_UNAVAILABLE", "no leader");
+    return reply as PartitionReply;
+  };
+  const feeder = feederOf(request, { onTrouble: (_stream, problem) => troubles.push(problem) });
+
+  expect(await feeder.deliver("0", records)).toBeUndefined();
+
+  expect(taken).toEqual(offsets);
+  expect(troubles).toEqual(["too much", "no leader", "no leader", undefined]);
+});
+
+test("streams with a backlog take turns, and one with few records passes them", async () => {
+  const asked = new Set<string>();
+  const answer = Promise.withResolvers<PartitionReply>();
+  const request = (_id: number, batch: object): Promise<PartitionReply> => {
+    asked.add((batch as CommandOf<"ingest">).stream);
+    return answer.promise;
+  };
+  const feeder = feederOf(request, {});
+
+  const delivered = ["0", "1", "2"].map((stream) => feeder.deliver(stream, records));
+  delivered.push(feeder.deliver("few", records.slice(0, 3)));
+  await new Promise((resolve) => setImmediate(resolve));
+
+  expect([...asked].sort()).toEqual(["0", "few"]);
+  answer.resolve({ kind: "ingested", takenCount: 0, highestOffset: undefined });
+  await Promise.all(delivered);
+  expect(asked.size).toBe(4);
+});
+
+test("a stop lets a delivery end, so that the source knows what has become calls", async () => {
+  const stopping = new AbortController();
+  const request = async (): Promise<PartitionReply> => {
+    stopping.abort();
+    return { kind: "ingested", takenCount: 0, highestOffset: undefined };
+  };
+  const feeder = feederOf(request, { signal: stopping.signal });
+
+  expect(await feeder.deliver("0", records)).toBeUndefined();
+
+  await expect(feeder.deliver("0", records)).rejects.toThrow("aborted");
+});
+
+test("a partition that does not answer does not hold up a stop", async () => {
+  const stopping = new AbortController();
+  const feeder = feederOf(() => new Promise(() => undefined), { signal: stopping.signal });
+  const delivered = feeder.deliver("0", records);
+
+  stopping.abort();
+
+  await expect(delivered).rejects.toThrow("aborted");
+});

@@ -1,0 +1,17 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { formatTime, TIME_MS_MAX } from "#core/model/index";
+
+test("a time is printed as a calendar prints it", () => {
+  const leapDays = ["2000-02-29", "2024-02-29", "2100-03-01", "1970-01-01"].map((day) => [
+    Date.parse(day),
+  ]);
+  const time = fc.integer({ min: 0, max: TIME_MS_MAX });
+  const asCalendar = (timeMs: number) => {
+    expect(formatTime(timeMs)).toBe(new Date(timeMs).toISOString());
+  };
+  fc.assert(fc.property(time, asCalendar), {
+    examples: leapDays as [number][],
+    numRuns: 5_000,
+  });
+});

@@ -1,0 +1,463 @@
+// What is written into the log is what is read from it, for every command.
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import type {
+  AttemptEvent,
+  AttemptFailure,
+  Failure,
+  Future,
+  InvocationId,
+  InvocationRequest,
+  InvocationResult,
+  InvocationTarget,
+  InvokedBy,
+  JournalCommand,
+  NotificationResult,
+  ResolvedCall,
+  Retention,
+  ScheduleDefinition,
+  ScheduleTiming,
+  SignalId,
+} from "#core/model/index";
+import { deploymentIdFromUlid, invocationIdFromBytes } from "#core/model/index";
+import { decodeRecord, encodeRecord } from "#core/records/command-codec";
+import type {
+  Command,
+  Expiry,
+  InvocationSink,
+  OutboxMessage,
+  PartitionRule,
+  PinChange,
+  RequestId,
+  ScheduleChange,
+  ScheduleTurn,
+  StateMutation,
+  Timer,
+} from "#core/state-machine/index";
+
+/** A generator for each case of a union: leaving one out does not compile. */
+type Cases<T extends { readonly kind: string }> = {
+  [Kind in T["kind"]]: Omit<Extract<T, { readonly kind: Kind }>, "kind"> extends infer Fields
+    ? { [Name in keyof Fields]: fc.Arbitrary<Fields[Name]> }
+    : never;
+};
+
+function union<T extends { readonly kind: string }>(cases: Cases<T>): fc.Arbitrary<T> {
+  const arbitraries = Object.entries(cases).map(([kind, fields]) =>
+    fc.record({ kind: fc.constant(kind), ...(fields as Record<string, fc.Arbitrary<unknown>>) }),
+  );
+  return fc.oneof(...arbitraries) as unknown as fc.Arbitrary<T>;
+}
+
+function optional<T>(arbitrary: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> {
+  return fc.option(arbitrary, { nil: undefined });
+}
+
+function list<T>(arbitrary: fc.Arbitrary<T>): fc.Arbitrary<T[]> {
+  return fc.array(arbitrary, { maxLength: 3 });
+}
+
+const uint = fc.oneof(fc.nat(), fc.maxSafeNat());
+const text = fc.string({ unit: "grapheme", maxLength: 12 });
+const payload = fc.uint8Array({ maxLength: 40 });
+const invocationId: fc.Arbitrary<InvocationId> = fc
+  .uint8Array({ minLength: 24, maxLength: 24 })
+  .map(invocationIdFromBytes);
+const deploymentId = fc.uint8Array({ minLength: 16, maxLength: 16 }).map(deploymentIdFromUlid);
+
+const target: fc.Arbitrary<InvocationTarget> = fc.record({
+  serviceType: fc.constantFrom("service", "virtual-object", "workflow"),
+  handlerType: fc.constantFrom("exclusive", "shared", "workflow"),
+  service: text,
+  handler: text,
+  key: optional(text),
+  scope: optional(text),
+});
+const retention: fc.Arbitrary<Retention> = fc.record({ completionMs: uint, journalMs: uint });
+const headers = list(fc.tuple(text, text));
+const failure: fc.Arbitrary<Failure> = fc.record({
+  code: fc.nat({ max: 65_535 }),
+  message: text,
+  metadata: optional(fc.array(fc.tuple(text, text), { minLength: 1, maxLength: 2 })),
+  stacktrace: optional(text),
+});
+const result = union<InvocationResult>({ success: { value: payload }, failure: { failure } });
+const notification = union<NotificationResult>({
+  void: {},
+  success: { value: payload },
+  failure: { failure },
+  "invocation-id": { invocationId },
+  "state-keys": { keys: list(text) },
+});
+const signal: fc.Arbitrary<SignalId> = fc.oneof(fc.nat(), text);
+const invokedBy = union<InvokedBy>({
+  ingress: {},
+  service: { invocationId, target },
+  subscription: { subscriptionId: text },
+  "restart-as-new": { invocationId },
+});
+const request: fc.Arbitrary<InvocationRequest> = fc.record({
+  id: invocationId,
+  target,
+  headers,
+  payload,
+  idempotencyKey: optional(text),
+  limitKey: optional(text),
+  executionTimeMs: optional(uint),
+  retention,
+  invokedBy,
+  traceParent: optional(text),
+});
+const call: fc.Arbitrary<ResolvedCall> = fc.record({
+  calleeId: invocationId,
+  target,
+  headers,
+  payload,
+  idempotencyKey: optional(text),
+  limitKey: optional(text),
+  retention,
+  traceParent: optional(text),
+});
+const { future } = fc.letrec<{ future: Future }>((tie) => ({
+  future: fc.record({
+    combinator: fc.constantFrom(
+      "unknown",
+      "first-completed",
+      "all-completed",
+      "first-succeeded-or-all-failed",
+      "all-succeeded-or-first-failed",
+    ),
+    completions: list(fc.nat()),
+    signals: list(fc.nat()),
+    namedSignals: list(text),
+    nested: fc.oneof({ maxDepth: 3 }, fc.constant([]), list(tie("future"))),
+  }),
+}));
+
+const numbered = { key: text, completionId: uint };
+const journalCommand = union<JournalCommand>({
+  "record-only": {},
+  output: { result },
+  "get-lazy-state": numbered,
+  "get-lazy-state-keys": { completionId: uint },
+  "set-state": { key: text, value: payload },
+  "clear-state": { key: text },
+  "clear-all-state": {},
+  "get-promise": numbered,
+  "peek-promise": numbered,
+  "complete-promise": { ...numbered, result },
+  sleep: { wakeUpTimeMs: uint, completionId: uint },
+  call: { call, invocationIdCompletionId: uint, completionId: uint },
+  "one-way-call": { call, invocationIdCompletionId: uint, invokeTimeMs: uint },
+  "send-signal": { targetId: invocationId, signal, result: notification },
+  "attach-invocation": { targetId: invocationId, completionId: uint },
+  "get-invocation-output": { targetId: invocationId, completionId: uint },
+});
+const cause: fc.Arbitrary<AttemptFailure> = fc.record({
+  failure,
+  documentedCode: optional(text),
+  relatedCommandIndex: optional(uint),
+  relatedCommandName: optional(text),
+  relatedCommandType: optional(text),
+});
+const attemptEvent = union<AttemptEvent>({
+  pin: { deploymentId, protocolVersion: fc.nat() },
+  command: {
+    type: fc.nat({ max: 0x7fff }),
+    body: payload,
+    requiresAck: fc.boolean(),
+    command: journalCommand,
+  },
+  "run-completion": { completionId: uint, result, ackOnly: fc.boolean() },
+  suspend: { future, recordEvent: fc.boolean() },
+  end: {},
+  "fail-attempt": { cause },
+  pause: { cause: optional(cause), isAskedFor: optional(fc.boolean()) },
+  fail: { failure },
+});
+
+const timer = union<Timer>({
+  sleep: { timeMs: uint, invocationId, completionId: uint, incarnation: uint },
+  start: { timeMs: uint, invocationId },
+  schedule: { timeMs: uint, scheduleId: invocationId },
+});
+const expiry: fc.Arbitrary<Expiry> = fc.record({
+  timeMs: uint,
+  invocationId,
+  kind: fc.constantFrom("completion", "journal"),
+});
+const sink: fc.Arbitrary<InvocationSink> = fc.record({
+  kind: fc.constant("invocation"),
+  invocationId,
+  completionId: uint,
+  notificationType: fc.nat({ max: 0xffff }),
+  incarnation: uint,
+});
+const message = union<OutboxMessage>({
+  invoke: { request, sink: optional(sink) },
+  complete: {
+    targetId: invocationId,
+    completionId: uint,
+    notificationType: fc.nat({ max: 0xffff }),
+    result: notification,
+    incarnation: uint,
+  },
+  signal: { targetId: invocationId, signal, result: notification },
+  kill: { targetId: invocationId },
+  attach: { targetId: invocationId, sink, blocking: fc.boolean() },
+  "answer-page": {
+    targetId: invocationId,
+    page: uint,
+    target: optional(target),
+    result: optional(result),
+  },
+  "continue-kill": {
+    targetId: invocationId,
+    incarnation: uint,
+    from: uint,
+    requestId: optional(fc.record({ epoch: uint, sequence: uint })),
+  },
+  "release-lock": { targetId: invocationId, instance: text },
+  "start-waiters": { targetId: invocationId },
+});
+const requestId: fc.Arbitrary<RequestId> = fc.record({ epoch: uint, sequence: uint });
+const deduplicationId = optional(text);
+const operation = { invocationId, requestId: optional(requestId), deduplicationId };
+const given = optional(fc.record({ index: fc.nat(), result }));
+const pinChange = union<PinChange>({
+  keep: {},
+  unpin: {},
+  move: {
+    deploymentId,
+    minProtocolVersion: fc.nat(),
+    maxProtocolVersion: fc.nat(),
+    lenient: fc.boolean(),
+  },
+});
+const mutation: fc.Arbitrary<StateMutation> = fc.record({
+  serviceType: fc.constantFrom("virtual-object", "workflow"),
+  service: text,
+  key: text,
+  scope: optional(text),
+  expectedVersion: optional(text),
+  state: list(fc.tuple(text, payload)),
+  waiter: optional(requestId),
+});
+const rule = union<PartitionRule>({
+  limit: { pattern: text.filter((pattern) => !pattern.startsWith("#")), concurrency: uint },
+  pause: { path: text.map((number) => `#${number}`) },
+  event: {
+    name: text,
+    service: optional(text),
+    handler: optional(text),
+    onCompleted: fc.boolean(),
+    onFailed: fc.boolean(),
+    includesResult: fc.boolean(),
+    destination: text,
+    retentionMs: uint,
+  },
+  lineage: {},
+});
+
+const scheduleOperation = {
+  scheduleId: invocationId,
+  requestId: optional(requestId),
+  deduplicationId,
+};
+const next = fc.record({ dueMs: uint, wakeMs: uint });
+const later = list(fc.record({ dueMs: uint, untilMs: uint }));
+const timing = union<ScheduleTiming>({
+  cron: { expression: text, zone: text },
+  interval: { everyMs: uint, offsetMs: uint },
+  dates: { timesMs: list(uint) },
+});
+const backfill = fc.record({
+  dueMs: uint,
+  wakeMs: uint,
+  endMs: uint,
+  everyMs: uint,
+  later,
+  timing: optional(timing),
+});
+const callee = fc.record({ target, retention });
+const definition: fc.Arbitrary<ScheduleDefinition> = fc.record({
+  name: text,
+  set: optional(text),
+  call: fc.record({
+    service: text,
+    handler: text,
+    key: optional(text),
+    scope: optional(text),
+    limitKey: optional(text),
+    headers: list(fc.tuple(text, text)),
+    payload,
+    dueMember: optional(text),
+  }),
+  timing,
+  startMs: optional(uint),
+  endMs: optional(uint),
+  callsMax: optional(uint),
+  jitterMs: uint,
+  overlap: fc.constantFrom("skip", "queue-one", "queue-all", "cancel", "allow"),
+  catchUp: fc.constantFrom("none", "last", "all"),
+  catchUpWindowMs: uint,
+  failuresMax: uint,
+});
+const missed = fc.record({ dueMs: uint, untilMs: uint });
+const scheduleTurn: fc.Arbitrary<ScheduleTurn> = fc.record({
+  scheduleId: invocationId,
+  incarnation: uint,
+  wakeMs: uint,
+  callee: optional(callee),
+  firings: list(fc.record({ dueMs: uint, cause: fc.constantFrom("time", "backfill", "trigger") })),
+  missed: optional(missed),
+  next: optional(next),
+  backfill: optional(backfill),
+});
+
+const producer = { subscriptionId: text, epoch: uint };
+const changeSink = fc.record({
+  name: text,
+  position: fc.record({ number: uint, mark: uint }),
+  plannedUpTo: optional(uint),
+});
+
+const commands: Cases<Command> = {
+  ingest: {
+    ...producer,
+    stream: text,
+    generation: uint,
+    calls: list(fc.record({ offset: uint, request })),
+    floor: optional(uint),
+    requestId: optional(requestId),
+  },
+  "list-producers": {
+    epoch: uint,
+    producers: list(fc.record(producer)),
+    requestId: optional(requestId),
+  },
+  invoke: {
+    request,
+    requestId: optional(requestId),
+    mode: fc.constantFrom("call", "send"),
+    isFresh: optional(fc.boolean()),
+    submission: optional(fc.string()),
+  },
+  "attempt-event": { invocationId, token: uint, events: list(attemptEvent) },
+  "fire-timers": { timers: list(timer) },
+  deliver: {
+    producer: uint,
+    items: list(fc.record({ sequence: uint, message })),
+    cut: optional(uint),
+  },
+  "truncate-outbox": { upTo: uint, cut: optional(uint) },
+  "attach-invocation": { invocationId, requestId },
+  "append-signal": { ...operation, signal, result: notification },
+  "cancel-invocation": operation,
+  "kill-invocation": operation,
+  "pause-invocation": { ...operation, afterStep: optional(fc.boolean()) },
+  "resume-invocation": { ...operation, pinChange, given },
+  "restart-invocation": {
+    ...operation,
+    newInvocationId: invocationId,
+    from: fc.nat(),
+    pinChange,
+    retention,
+    input: optional(fc.uint8Array()),
+    given,
+  },
+  "purge-invocation": operation,
+  "purge-journal": operation,
+  "purge-expired": { expiries: list(expiry) },
+  "patch-state": { mutation, requestId: optional(requestId), deduplicationId },
+  "update-rules": { rules: list(rule) },
+  "check-digest": {},
+  "mark-cut": { cut: uint },
+  "fire-schedules": { turns: list(scheduleTurn) },
+  "put-schedule": {
+    ...scheduleOperation,
+    definition,
+    next: optional(next),
+    expected: optional(uint),
+  },
+  "change-schedule": {
+    ...scheduleOperation,
+    change: union<ScheduleChange>({
+      delete: {},
+      pause: { isJoint: optional(fc.boolean()) },
+      resume: { next: optional(next), missed: optional(missed) },
+      trigger: { callee: optional(callee) },
+      backfill: { backfill },
+    }),
+  },
+  "complete-promise": {
+    ...operation,
+    instance: fc.record({ service: text, key: text, scope: optional(text) }),
+    promise: text,
+    result,
+  },
+  "configure-changes": {
+    revision: uint,
+    settings: optional(
+      fc.record({
+        feedId: uint,
+        only: optional(fc.record({ services: fc.array(text) })),
+        retentionMs: uint,
+        bytesMax: uint,
+      }),
+    ),
+    requestId: optional(requestId),
+  },
+  "move-change-sink": {
+    feedId: uint,
+    from: changeSink,
+    to: changeSink,
+    requestId: optional(requestId),
+  },
+  "append-audit": {
+    source: fc.record({ nodeId: uint, run: text, batch: uint }),
+    begun: fc.array(fc.record({ id: uint, text })),
+    entries: fc.array(fc.record({ begunId: optional(uint), text })),
+    keepFromMs: uint,
+    bytesMax: uint,
+    requestId: optional(requestId),
+  },
+};
+
+describe("a record", () => {
+  test.each(Object.keys(commands) as Command["kind"][])("of %s survives the log", (kind) => {
+    const fields = commands[kind] as Record<string, fc.Arbitrary<unknown>>;
+    const record = fc.record({
+      timeMs: uint,
+      command: fc.record({ kind: fc.constant(kind), ...fields }) as fc.Arbitrary<unknown>,
+    }) as fc.Arbitrary<Parameters<typeof encodeRecord>[0]>;
+
+    fc.assert(
+      fc.property(record, (written) => {
+        expect(decodeRecord(encodeRecord(written))).toEqual(written);
+      }),
+      { numRuns: 150 },
+    );
+  });
+
+  test("that is cut short or damaged is an error, never a crash or a hang", () => {
+    const anyCommand = union<Command>(commands);
+    const damaged = fc.tuple(fc.record({ timeMs: uint, command: anyCommand }), fc.nat(), fc.nat());
+
+    fc.assert(
+      fc.property(damaged, ([written, where, byte]) => {
+        const data = encodeRecord(written);
+        const flipped = data.slice();
+        flipped[where % data.length] = byte & 0xff;
+        for (const source of [flipped, data.subarray(0, where % data.length)]) {
+          try {
+            decodeRecord(source);
+          } catch (error) {
+            expect((error as Error).name).toBe("WireFormatError");
+          }
+        }
+      }),
+      { numRuns: 500 },
+    );
+  });
+});

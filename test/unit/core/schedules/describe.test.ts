@@ -1,0 +1,33 @@
+// What is said of a schedule in a sentence.
+import { expect, test } from "vitest";
+import type { ScheduleStatus } from "#core/model/index";
+import { describeSchedule } from "#core/schedules/index";
+import { schedule } from "#fixtures/partition-commands";
+
+const REST = {
+  definition: schedule("report"),
+  pause: undefined,
+  next: { dueMs: 60_000, wakeMs: 60_000 },
+  backfill: undefined,
+  running: [],
+  waiting: [],
+  failuresInRow: 0,
+  results: [],
+};
+const run = { dueMs: 0, cause: "time", number: 1, startedAtMs: 0 };
+const backfill = { dueMs: 0, wakeMs: 0, endMs: 0, everyMs: 0, later: [] };
+
+test.each([
+  [{}, "next at 1970-01-01T00:01:00Z"],
+  [{ next: undefined }, "over: nothing is due any more"],
+  [
+    { failuresInRow: 2, results: [{ outcome: "failed", reason: "[500] no" }] },
+    "2 failures in a row: [500] no, next at 1970-01-01T00:01:00Z",
+  ],
+  [
+    { pause: { atMs: 1_234, reason: "operator" }, running: [run], backfill },
+    "paused since 1970-01-01T00:00:01Z, 1 call under way, calls for the past wait as well",
+  ],
+])("%o", (change, sentence) => {
+  expect(describeSchedule({ ...REST, ...change } as unknown as ScheduleStatus)).toBe(sentence);
+});

@@ -1,0 +1,84 @@
+import { EventEmitter } from "node:events";
+import { type Client, Metadata } from "@grpc/grpc-js";
+import { expect, test, vi } from "vitest";
+import { OfferedStreams } from "#libraries/endpoint/offered-streams";
+
+/** A stream as the library has it, whose node is the test. */
+class FakeStream extends EventEmitter {
+  readonly written: unknown[] = [];
+
+  write(part: unknown): boolean {
+    this.written.push(part);
+    return true;
+  }
+
+  cancel(): void {
+    this.emit("status", {});
+  }
+}
+
+function startOffering() {
+  const opened: FakeStream[] = [];
+  const client = {
+    makeBidiStreamRequest() {
+      const stream = new FakeStream();
+      opened.push(stream);
+      return stream;
+    },
+  };
+  const taker = { take: () => {}, end: () => {} };
+  const streams = new OfferedStreams(
+    client as unknown as Client,
+    new Metadata(),
+    () => taker,
+    () => {},
+  );
+  streams.start();
+  /** The node accepts what was opened. */
+  const accept = (): readonly FakeStream[] => {
+    const fresh = opened.splice(0);
+    const answer = new Metadata();
+    answer.set("stet-node", "1");
+    for (const stream of fresh) stream.emit("metadata", answer);
+    return fresh;
+  };
+  return { streams, opened, accept };
+}
+
+test("more streams wait for requests once a burst has taken all", () => {
+  const { streams, opened, accept } = startOffering();
+  const first = accept();
+  const openedIdle = opened.length;
+
+  for (const stream of first) stream.emit("data", { head: {} });
+
+  expect(openedIdle).toBe(0);
+  expect(opened.length).toBeGreaterThan(first.length);
+  streams.stop();
+});
+
+test("a request now and then takes the place of one stream only", () => {
+  const { streams, opened, accept } = startOffering();
+  const [stream] = accept();
+
+  stream?.emit("data", { head: {} });
+
+  expect(opened.length).toBe(1);
+  streams.stop();
+});
+
+test("every stream shows that it is alive, and what the node sends back is no request", () => {
+  vi.useFakeTimers();
+  const { streams, opened, accept } = startOffering();
+  const [busy, idle] = accept();
+  busy?.emit("data", { head: {} });
+  opened.length = 0;
+
+  vi.advanceTimersByTime(45_000);
+  idle?.emit("data", {});
+
+  expect([busy?.written.length, idle?.written.length]).toEqual([2, 2]);
+  expect(opened.length).toBe(0);
+  streams.stop();
+  vi.useRealTimers();
+});

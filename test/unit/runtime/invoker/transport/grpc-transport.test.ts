@@ -1,0 +1,44 @@
+import { expect, test } from "vitest";
+import { GrpcTransport } from "#runtime/invoker/transport/grpc/grpc-transport";
+import type {
+  RequestStream,
+  StreamHandlers,
+  Transport,
+  TransportError,
+} from "#runtime/invoker/transport/transport";
+
+/** Fails a request with a status and returns what the caller hears. */
+function failWith(message: string): string | undefined {
+  let answering: StreamHandlers | undefined;
+  const inner = {
+    open: (_request: unknown, handlers: StreamHandlers) => {
+      answering = handlers;
+      return {} as RequestStream;
+    },
+  } as unknown as Transport;
+  let heard: TransportError | undefined;
+  new GrpcTransport(inner).open(
+    { method: "POST", path: "/invoke/S/h", headers: [] },
+    {
+      onHead: () => {},
+      onData: () => {},
+      onEnd: () => {},
+      onError: (error) => {
+        heard = error;
+      },
+    },
+  );
+  const status = new Map([
+    ["content-type", "application/grpc"],
+    ["grpc-status", "2"],
+    ["grpc-message", message],
+  ]);
+  answering?.onHead(200, status);
+  answering?.onEnd();
+  return heard?.message;
+}
+
+test("the message of a status is shown as text", () => {
+  expect(failWith("no%20such%20f%C3%A4hre")).toMatch(/status 2: no such fähre$/);
+  expect(failWith("100% of it")).toMatch(/status 2: 100% of it$/);
+});

@@ -1,0 +1,60 @@
+import { expect, test } from "vitest";
+import { FlushSchedule } from "#runtime/partition/flush-schedule";
+import type { StoreFlusher } from "#runtime/partition-store/index";
+
+const MEBIBYTE = 1024 * 1024;
+
+/** A schedule over a store that writes only when it is told to. */
+function slowStore(): { schedule: FlushSchedule; writes: (() => void)[] } {
+  const writes: (() => void)[] = [];
+  const schedule = new FlushSchedule({
+    flusher: {
+      flush: () => new Promise<void>((resolve) => writes.push(resolve)),
+      unwrittenRecords: 0,
+      isBlocked: false,
+    } as unknown as StoreFlusher,
+    scheduler: { after: () => ({ cancel: () => undefined }) },
+    clock: { nowMs: () => 0, monotonicMs: () => 0 },
+    writeDuration: { observe: () => undefined },
+    onFatal: (error) => {
+      throw error;
+    },
+  });
+  return { schedule, writes };
+}
+
+test("many small records wait for a store that does not write", async () => {
+  const { schedule, writes } = slowStore();
+  const batches = Array.from({ length: 30 }, (_, i) => schedule.noteApplied(i, 1_000, 10_000));
+
+  // Enough to begin a write with, and far fewer than would be felt when the log is replayed.
+  expect(batches.findIndex((wait) => wait !== undefined)).toBe(19);
+  expect(batches.slice(19)).not.toContain(undefined);
+  expect(writes).toHaveLength(1);
+
+  writes[0]?.();
+  await new Promise(setImmediate);
+  writes[1]?.();
+  await Promise.all(batches);
+  expect(schedule.noteApplied(1, 1_000, 10_000)).toBeUndefined();
+});
+
+test("large records make the stores be written, and those that follow wait for it", async () => {
+  const { schedule, writes } = slowStore();
+
+  expect(schedule.noteApplied(1, 1, 15 * MEBIBYTE)).toBeUndefined();
+  expect(writes).toHaveLength(0);
+  expect(schedule.noteApplied(2, 1, MEBIBYTE)).toBeUndefined();
+  expect(writes).toHaveLength(1);
+  const held = schedule.noteApplied(1, 1, 60 * MEBIBYTE);
+  expect(held).toBeInstanceOf(Promise);
+  // Small records of other partitions go on.
+  expect(schedule.noteApplied(3, 1, 100)).toBeUndefined();
+
+  writes[0]?.();
+  await new Promise(setImmediate);
+  writes[1]?.();
+  await held;
+  expect(schedule.noteApplied(1, 1, MEBIBYTE)).toBeUndefined();
+  expect(writes).toHaveLength(2);
+});
