@@ -30,9 +30,9 @@ node_modules/.stet-setup: package-lock.json
 	@ln -sf ../../src/cli/launcher.js node_modules/.bin/stet
 
 # The original's binaries: 200 MB, for the targets that compare with it.
-test/conformance/node_modules/.stet-setup: test/conformance/package-lock.json
+test/compat/conformance/node_modules/.stet-setup: test/compat/conformance/package-lock.json
 	@cmp -s $< $@ || { echo "Installing the original server" && \
-	  npm ci --loglevel=error --ignore-scripts --prefix test/conformance; }
+	  npm ci --loglevel=error --ignore-scripts --prefix test/compat/conformance; }
 	@cp $< $@
 
 build: .build/stet.mjs .build/ui .build/revision ## bundle src/main.ts into .build/stet.mjs
@@ -80,26 +80,26 @@ test: node_modules/.stet-setup ## unit, scenario and replay tests
 	@$(VITEST) --project unit
 
 replay-record: setup ## let this build write the replay fixture of a release: make replay-record VERSION=2
-	@$(NODE) test/replay/record.ts --version "$(VERSION)"
+	@$(NODE) test/simulation/stored-data/record.ts --version "$(VERSION)"
 
 test-raft: node_modules/.stet-setup ## run etcd-format scripts against the Raft core: make test-raft DIR=folder
 	@test -n "$(DIR)" || { echo "Usage: make test-raft DIR=folder"; exit 2; }
-	@RAFT_TESTDATA_DIR="$(abspath $(DIR))" $(VITEST) --project unit test/scenario/raft
+	@RAFT_TESTDATA_DIR="$(abspath $(DIR))" $(VITEST) --project unit test/simulation/scenario/raft
 
 packages: build .build/types ## packages for others, in .build/packages; each is installed and tried
-	@$(NODE) test/packages/run.ts $(ARGS)
+	@$(NODE) test/product/packages/run.ts $(ARGS)
 
 newcomer: build .build/types ## from nothing to a first service that is changed and killed, on machines with other tools
-	@$(NODE) test/newcomer/run.ts $(ARGS)
+	@$(NODE) test/product/newcomer/run.ts $(ARGS)
 
 manifests: node_modules/.stet-setup ## Helm, Kubernetes and Compose read what is in deploy/; needs Go
-	@$(NODE) test/manifests/run.ts $(ARGS)
+	@$(NODE) test/product/manifests/run.ts $(ARGS)
 
 h2spec: node_modules/.stet-setup ## h2spec against the HTTP/2 server of the ingress; needs it (H2SPEC=path) or Go
-	@$(NODE) test/http2/run.ts $(ARGS)
+	@$(NODE) test/compat/http2/run.ts $(ARGS)
 
 grpc: setup ## gRPC clients of others call handlers; needs Go, Python, Java with Maven, Chromium
-	@$(NODE) test/grpc/run.ts $(ARGS)
+	@$(NODE) test/compat/grpc/run.ts $(ARGS)
 
 sim: node_modules/.stet-setup ## whole clusters under virtual time: make sim SECONDS=60, make sim SEED=7
 	@$(NODE) test/simulation/nodes/run.ts $(if $(SEED),--from $(SEED) --seeds 1 --trace,--seconds $(or \
@@ -109,10 +109,10 @@ planted-bugs: node_modules/.stet-setup ## plants known defects one by one; each 
 	@$(NODE) test/simulation/planted-bugs.ts $(ARGS)
 
 ui: setup ## open every page of the console in Chromium, and take pictures of it
-	@$(NODE) test/ui/run.ts $(ARGS)
+	@$(NODE) test/product/console/run.ts $(ARGS)
 
-web-ui: setup test/conformance/node_modules/.stet-setup ## the original's web UI, in Chromium, with the admin API of Stet
-	@$(NODE) test/web-ui/run.ts $(ARGS)
+web-ui: setup test/compat/conformance/node_modules/.stet-setup ## the original's web UI, in Chromium, with the admin API of Stet
+	@$(NODE) test/compat/web-ui/run.ts $(ARGS)
 
 integration: setup ## real sockets, real RocksDB, real processes
 	@INTEGRATION=in-parts $(VITEST) --project 'integration-*'
@@ -120,60 +120,60 @@ integration: setup ## real sockets, real RocksDB, real processes
 connectors: setup ## the same with other systems: Lambda, PostgreSQL, object stores, sign-on, webhooks, traces
 	@INTEGRATION=in-parts $(VITEST) --project connectors
 
-conformance: setup test/conformance/node_modules/.stet-setup ## the same suite against the original server and against Stet
-	@$(NODE) test/conformance/run.ts $(ARGS)
+conformance: setup test/compat/conformance/node_modules/.stet-setup ## the same suite against the original server and against Stet
+	@$(NODE) test/compat/conformance/run.ts $(ARGS)
 
-cli-compat: setup test/conformance/node_modules/.stet-setup ## the original's command against both servers, and stet with the same words
-	@$(NODE) test/cli-compat/run.ts $(ARGS)
+cli-compat: setup test/compat/conformance/node_modules/.stet-setup ## the original's command against both servers, and stet with the same words
+	@$(NODE) test/compat/cli/run.ts $(ARGS)
 
-ordinary: setup test/conformance/node_modules/.stet-setup ## what happens to a server every day, beside the original
-	@$(NODE) test/ordinary/run.ts $(ARGS)
+ordinary: setup test/compat/conformance/node_modules/.stet-setup ## what happens to a server every day, beside the original
+	@$(NODE) test/faults/ordinary/run.ts $(ARGS)
 
-sql-compat: setup test/conformance/node_modules/.stet-setup ## the same SQL to the original and to Stet
-	@$(NODE) test/sql-compat/run.ts $(ARGS)
+sql-compat: setup test/compat/conformance/node_modules/.stet-setup ## the same SQL to the original and to Stet
+	@$(NODE) test/compat/sql/run.ts $(ARGS)
 
 soak: setup ## three nodes under everything ordinary at once, for half an hour
-	@$(NODE) test/soak/run.ts $(ARGS)
+	@$(NODE) test/faults/soak/run.ts $(ARGS)
 
 sdk: setup ## deployments in Python, Go, Java and Rust; needs those toolchains
-	@$(NODE) test/sdk/run.ts $(ARGS)
+	@$(NODE) test/compat/sdk/run.ts $(ARGS)
 
-tracing: setup test/conformance/node_modules/.stet-setup ## a trace over three SDKs in the OpenTelemetry Collector, beside the original
-	@$(NODE) test/tracing/run.ts $(ARGS)
+tracing: setup test/compat/conformance/node_modules/.stet-setup ## a trace over three SDKs in the OpenTelemetry Collector, beside the original
+	@$(NODE) test/compat/tracing/run.ts $(ARGS)
 
 examples: setup ## the examples of docs/examples in all languages do what they show
-	@$(NODE) test/examples/run.ts $(ARGS)
+	@$(NODE) test/product/examples/run.ts $(ARGS)
 
-kafka: setup test/conformance/node_modules/.stet-setup ## a real broker: clients, subscriptions, and a million records under faults; needs Java with Maven
+kafka: setup test/compat/conformance/node_modules/.stet-setup ## a real broker: clients, subscriptions, and a million records under faults; needs Java with Maven
 	@$(VITEST) --project kafka
-	@$(NODE) test/everything/run.ts --mode kafka $(ARGS)
+	@$(NODE) test/faults/everything/run.ts --mode kafka $(ARGS)
 
 crash: setup ## SIGKILL under load, again and again; nothing lost, nothing twice
-	@$(NODE) test/crash/run.ts $(ARGS)
+	@$(NODE) test/faults/crash/run.ts $(ARGS)
 
 crash-ingestion: setup ## a stream of sends while nodes are killed; each takes effect once, in order
-	@$(NODE) test/crash/ingestion/run.ts $(ARGS)
+	@$(NODE) test/faults/crash/ingestion/run.ts $(ARGS)
 
 crash-outbox: setup ## rows of an outbox while nodes and PostgreSQL fail; each takes effect once, in order
-	@$(NODE) test/everything/run.ts --mode outbox $(ARGS)
+	@$(NODE) test/faults/everything/run.ts --mode outbox $(ARGS)
 
 everything: setup ## all features at once, through faults and a restore; needs Java with Maven, Python
-	@$(NODE) test/everything/run.ts $(ARGS)
+	@$(NODE) test/faults/everything/run.ts $(ARGS)
 
 backup-drill: setup ## backups to an S3 server while nodes are killed; restored copies balance; needs Python
-	@$(NODE) test/everything/run.ts --mode drill $(ARGS)
+	@$(NODE) test/faults/everything/run.ts --mode drill $(ARGS)
 
-bench: setup test/conformance/node_modules/.stet-setup ## the original server and Stet in alternating rounds on this machine
+bench: setup test/compat/conformance/node_modules/.stet-setup ## the original server and Stet in alternating rounds on this machine
 	@$(NODE) test/bench/run.ts $(ARGS)
 
-failover-bench: setup test/conformance/node_modules/.stet-setup ## kill, stop, freeze and cut off a node: how long who waits, beside the original
-	@$(NODE) test/failover/run.ts $(ARGS)
+failover-bench: setup test/compat/conformance/node_modules/.stet-setup ## kill, stop, freeze and cut off a node: how long who waits, beside the original
+	@$(NODE) test/faults/failover/run.ts $(ARGS)
 
 linearizability: setup ## what clients of three nodes saw under faults, checked
-	@$(NODE) test/linearizability/run.ts $(ARGS)
+	@$(NODE) test/faults/linearizability/run.ts $(ARGS)
 
 upgrade: setup ## a rolling restart under load from an earlier revision, and back: make upgrade FROM=HEAD~5
-	@$(NODE) test/upgrade/run.ts $(if $(FROM),--from $(FROM)) $(ARGS)
+	@$(NODE) test/faults/upgrade/run.ts $(if $(FROM),--from $(FROM)) $(ARGS)
 
 proto: node_modules/.stet-setup ## regenerate proto/gen
 	@$(MAKE) -s generate OUT=proto/gen

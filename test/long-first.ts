@@ -5,9 +5,9 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
  * Those that keep several nodes at work alternate with those that mostly wait.
  */
 const LONG_FILES: readonly string[] = [
-  "ordinary",
+  "faults/ordinary",
   "tls/change-over",
-  "dev",
+  "cli/dev",
   "upgrade/rolling-restart",
   "cli/operator",
   "cluster/broken-link",
@@ -16,8 +16,8 @@ const LONG_FILES: readonly string[] = [
   "introspection/lifecycle",
   "cluster/ingestion",
   "ui/console",
-  "schedules",
-  "crash",
+  "admin/schedules",
+  "faults/crash",
   "change-feed/failover",
   "snapshots/beside-original",
   "outbox/outbox",

@@ -14,7 +14,7 @@ const ALL = ["test/integration/**/*.test.ts"];
 const CONNECTORS = [
   "test/integration/{aws,change-feed,events,outbox,tracing}/*.test.ts",
   "test/integration/{backups,encryption,marks,sign-on,snapshots}/*.test.ts",
-  "test/integration/{cluster/outbox,examples}.test.ts",
+  "test/integration/{cluster/outbox,manual/examples}.test.ts",
 ];
 /** Much load, full disks, or nodes that act on their load: these need the whole machine. */
 const ALONE = [
@@ -68,7 +68,7 @@ export default defineConfig({
         extends: true,
         test: {
           name: "unit",
-          include: ["test/{unit,scenario,replay,sim,simulation}/**/*.test.ts"],
+          include: ["test/{unit,simulation}/**/*.test.ts"],
           // Pure computation, but some of it long, and machines are shared.
           testTimeout: 180_000,
           // No I/O and no shared state, so files share a process: half of the run time.
@@ -83,7 +83,7 @@ export default defineConfig({
         test: {
           ...integration,
           name: "kafka",
-          include: ["test/kafka/*.test.ts"],
+          include: ["test/compat/kafka/*.test.ts"],
           testTimeout: 180_000,
           hookTimeout: 300_000,
         },

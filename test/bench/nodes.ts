@@ -2,8 +2,8 @@
 import { mkdirSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import process from "node:process";
-import { TestCluster } from "../failover/cluster.ts";
-import { createNetwork, type Network } from "../failover/network.ts";
+import { TestCluster } from "../faults/failover/cluster.ts";
+import { createNetwork, type Network } from "../faults/failover/network.ts";
 import { Deployment, Generator } from "./helpers.ts";
 import type { Job, JobResult } from "./load/jobs.ts";
 import { formatNodes, type NodesSample } from "./nodes-report.ts";

@@ -62,7 +62,7 @@ Options:
 Environment:
   STET_COMMAND         how to start Stet (default: node_modules/.bin/stet server)
   ORACLE_MODULES       node_modules folder with the original server
-                       (default: test/conformance/node_modules, which make bench fills)
+                       (default: test/compat/conformance/node_modules, which make bench fills)
 
 Exit code: 0 when everything was measured, 1 when an answer was wrong or missing, 2 on wrong usage.
 `;

@@ -1,7 +1,7 @@
 /** What a call costs the server by the way it comes in, and by the way to the handler. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
-import { Producer } from "../crash/ingestion/producer.ts";
+import { Producer } from "../faults/crash/ingestion/producer.ts";
 import { SERVICES } from "./deployment/services.ts";
 import { Deployment, Generator } from "./helpers.ts";
 import { callOverHttp2, type Http2Request } from "./load/http2-load.ts";

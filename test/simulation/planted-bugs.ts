@@ -57,7 +57,7 @@ const CHECKS: readonly Check[] = [
       "test/simulation/raft-scenarios.test.ts",
       "test/simulation/log-store.test.ts",
       "test/simulation/cuts.test.ts",
-      "test/scenario",
+      "test/simulation/scenario",
     ],
   },
   {

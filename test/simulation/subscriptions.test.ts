@@ -1,4 +1,4 @@
-// Whole nodes read from a simulated Kafka that changes. `test/kafka/places.test.ts` does the same
+// Whole nodes read from a simulated Kafka that changes. `test/compat/kafka/places.test.ts` does the same
 // with real brokers. More random runs: `make sim KIND=subscriptions`.
 import { expect, test } from "vitest";
 import { assertPresent } from "#base/assert";

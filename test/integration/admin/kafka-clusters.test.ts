@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { NodeProcess } from "#fixtures/node-process";
 import { StetProcess } from "#fixtures/stet-process";
-import { askAdmin, startShop } from "../../outbox/shop.ts";
+import { askAdmin, startShop } from "../../fixtures/outbox-shop.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "stet-kafka-clusters-"));
 /** In place of a broker: hangs up at once. */

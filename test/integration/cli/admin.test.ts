@@ -1,7 +1,7 @@
 // The commands of the admin API against a node and an SDK: from a registration to a removal.
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { prepare, type Scene } from "../../cli-compat/scene.ts";
-import { serve } from "../../cli-compat/services.ts";
+import { prepare, type Scene } from "../../compat/cli/scene.ts";
+import { serve } from "../../compat/cli/services.ts";
 import { NodeProcess } from "../../fixtures/node-process.ts";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { expect, test } from "vitest";
 
-const RUN = join(import.meta.dirname, "..", "..", "failover", "broken-link.ts");
+const RUN = join(import.meta.dirname, "../../faults/failover/broken-link.ts");
 /** A bound for hangs, not for speed. */
 const TIMEOUT_MS = 300_000;
 

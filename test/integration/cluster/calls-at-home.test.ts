@@ -1,8 +1,8 @@
 // Calls of services stay with the node that took them. Needs the built server.
 import { expect, test } from "vitest";
-import { TestCluster } from "../../failover/cluster.ts";
-import { DeploymentProcess } from "../../failover/deployment-process.ts";
-import { createNetwork } from "../../failover/network.ts";
+import { TestCluster } from "../../faults/failover/cluster.ts";
+import { DeploymentProcess } from "../../faults/failover/deployment-process.ts";
+import { createNetwork } from "../../faults/failover/network.ts";
 
 const CALLS = 300;
 /** Spread evenly, two of three calls leave; even the busiest node keeps a third by intent. */

@@ -3,9 +3,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, credentials } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import { TestCluster } from "../../failover/cluster.ts";
-import { DeploymentProcess } from "../../failover/deployment-process.ts";
-import { createNetwork } from "../../failover/network.ts";
+import { TestCluster } from "../../faults/failover/cluster.ts";
+import { DeploymentProcess } from "../../faults/failover/deployment-process.ts";
+import { createNetwork } from "../../faults/failover/network.ts";
 import { type Fields, follow } from "../ingress/typed-client.ts";
 
 const KILLS = 3;

@@ -1,8 +1,8 @@
 // A short run of `make crash-ingestion`: a producer goes on while nodes are killed. Needs the built
 // server.
 import { expect, test } from "vitest";
-import { runIngestion } from "../../crash/ingestion/campaign.ts";
-import { SeededRandom } from "../../crash/seeded-random.ts";
+import { runIngestion } from "../../faults/crash/ingestion/campaign.ts";
+import { SeededRandom } from "../../faults/crash/seeded-random.ts";
 
 /** A bound for hangs, not for speed. */
 const TIMEOUT_MS = 300_000;
@@ -12,7 +12,7 @@ test("records take effect once and in order, though nodes are killed and all are
 }, async () => {
   const seed = Math.floor(Math.random() * 1_000_000);
   const random = new SeededRandom(seed);
-  const lines = [`again with: node test/crash/ingestion/run.ts --seed ${seed}`];
+  const lines = [`again with: node test/faults/crash/ingestion/run.ts --seed ${seed}`];
 
   const { violations, kills, cuts } = await runIngestion({
     records: 2_000,

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { expect, test } from "vitest";
 
-const RUN = join(import.meta.dirname, "..", "..", "linearizability", "run.ts");
+const RUN = join(import.meta.dirname, "../../faults/linearizability/run.ts");
 const SECONDS = 20;
 /** A bound for hangs, not for speed. */
 const TIMEOUT_MS = 300_000;

@@ -1,6 +1,6 @@
 // The faults of `make crash-outbox`, on an open cluster. Needs the built server.
 import { expect, test } from "vitest";
-import { runOutbox } from "../../crash/outbox/campaign.ts";
+import { runOutbox } from "../../faults/crash/outbox/campaign.ts";
 
 /** A bound for hangs, not for speed. */
 const TIMEOUT_MS = 300_000;

@@ -9,12 +9,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { NodeProcess } from "#fixtures/node-process";
-import { unpackDirectory } from "../../replay/packed-directory.ts";
+import { unpackDirectory } from "../../simulation/stored-data/packed-directory.ts";
 import { callNode, filesWith, queryNode, sendAdmin } from "./encrypted.ts";
 import { type Deployment, serveServices } from "./services.ts";
 
 const STET = fileURLToPath(new URL("../../../src/cli/launcher.js", import.meta.url));
-const RELEASED = new URL("../../replay/fixtures/v3/directory.json.gz", import.meta.url);
+const RELEASED = new URL("../../simulation/stored-data/fixtures/v3/directory.json.gz", import.meta.url);
 const SECRET = `secret${randomBytes(12).toString("hex")}`;
 /** Bytes of a user that begin as encrypted ones do. */
 const MARKED = Buffer.from(`\xf5SEALT${"x".repeat(60)}`, "latin1");

@@ -4,8 +4,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Webhook } from "standardwebhooks";
 import { expect, test } from "vitest";
 import { exchange, PATIENTLY, Receiver, serveOrders } from "#fixtures/webhooks";
-import { TestCluster } from "../../failover/cluster.ts";
-import { createNetwork } from "../../failover/network.ts";
+import { TestCluster } from "../../faults/failover/cluster.ts";
+import { createNetwork } from "../../faults/failover/network.ts";
 
 const KEYS = Array.from({ length: 12 }, (_, i) => `key-${i}`);
 /** Each call sends one event itself, and a rule sends another. */

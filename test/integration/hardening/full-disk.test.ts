@@ -9,7 +9,7 @@ import process from "node:process";
 import { afterAll, expect, test } from "vitest";
 import { eventually } from "#fixtures/eventually";
 import { NodeProcess } from "../../fixtures/node-process.ts";
-import { serveUpgradeServices } from "../../replay/upgrade-services.ts";
+import { serveUpgradeServices } from "../../simulation/stored-data/upgrade-services.ts";
 
 const namespaces = ["--mount", ...(process.getuid?.() === 0 ? [] : ["--map-root-user"])];
 const MOUNT = 'mount -t tmpfs -o size=320m tmpfs "$1" && shift && exec "$@"';

@@ -14,7 +14,7 @@ import { type KeyValueEngine, WriteBatch } from "#engine";
 import { FakeCluster } from "#fixtures/partition-cluster";
 import { bytes, request, target } from "#fixtures/partition-commands";
 import { createScanner } from "#runtime/partition/index";
-import { readFixtures } from "../../replay/fixture.ts";
+import { readFixtures } from "../../simulation/stored-data/fixture.ts";
 import { SILENT_LOGGER } from "../admin/admin-harness.ts";
 import { EMPTY_RULES, snapshotOf } from "./schema-fixture.ts";
 

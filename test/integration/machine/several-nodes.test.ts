@@ -7,7 +7,7 @@ import type { OperatorReplies } from "#cluster";
 import { findFreePorts } from "#fixtures/free-ports";
 import { nodePids, signalProcess } from "#fixtures/machine-nodes";
 import { NodeProcess } from "#fixtures/node-process";
-import { DeploymentProcess } from "../../failover/deployment-process.ts";
+import { DeploymentProcess } from "../../faults/failover/deployment-process.ts";
 
 const CLIENTS = 8;
 /** A bound for hangs, not for speed. */

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { defineTable } from "#connectors/postgres-outbox/table-definition";
 import { Postgres } from "#fixtures/postgres";
-import { startShop } from "../../outbox/shop.ts";
+import { startShop } from "../../fixtures/outbox-shop.ts";
 import { ask, post, SnapshotLab } from "../snapshots/snapshot-nodes.ts";
 
 const PATIENT = { timeout: 40_000, interval: 50 };

@@ -6,7 +6,7 @@ import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { TestServer } from "#libraries/testing/index";
 import type { AskRows } from "#runtime/replay-check/index";
-import { until } from "../../conformance/support/wait.ts";
+import { until } from "../../compat/conformance/support/wait.ts";
 import { replayWith, rowsOf } from "./recording.ts";
 
 interface Answer {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { Scheduler } from "#base/clock";
 import { systemScheduler } from "#cluster";
-import { unpackDirectory } from "../../replay/packed-directory.ts";
+import { unpackDirectory } from "../../simulation/stored-data/packed-directory.ts";
 import {
   ask,
   call,
@@ -20,7 +20,7 @@ import {
 
 const lab = SnapshotLab.use();
 /** What `lab.work` had done, written by the release of format 2. */
-const BACKUP = new URL("../../replay/fixtures/v2/backup.json.gz", import.meta.url);
+const BACKUP = new URL("../../simulation/stored-data/fixtures/v2/backup.json.gz", import.meta.url);
 const TOTALS = KEYS.map((_, i) => i + 1);
 
 interface Snapshots {

@@ -9,7 +9,7 @@ import { delimiter, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, expect, test } from "vitest";
 import { findServerPorts, type ServerPorts } from "#fixtures/free-ports";
-import { commandsFor } from "../../examples/page-commands.ts";
+import { commandsFor } from "../../product/examples/page-commands.ts";
 
 const COMMANDS = join(import.meta.dirname, "..", "..", "..", "node_modules", ".bin");
 /** A bound for hangs, not for speed. */

@@ -10,7 +10,7 @@ import { askedFor, startHttpProxy } from "#fixtures/http-proxy";
 import { OtlpCollector } from "#fixtures/otlp-collector";
 import { ProxyRules } from "#platform/outbound/index";
 import { backgroundScheduler, createLogger } from "#platform/telemetry/index";
-import { until } from "../../conformance/support/wait.ts";
+import { until } from "../../compat/conformance/support/wait.ts";
 
 const pathOf = (name: string) => join(import.meta.dirname, "../../fixtures/certificates", name);
 const TLS = { cert: readFileSync(pathOf("node.crt")), key: readFileSync(pathOf("node.key")) };

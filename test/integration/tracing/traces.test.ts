@@ -9,7 +9,7 @@ import { findServerPorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 import { OtlpCollector } from "#fixtures/otlp-collector";
 import { printTree, type ReceivedSpan } from "#fixtures/otlp-spans";
-import { until } from "../../conformance/support/wait.ts";
+import { until } from "../../compat/conformance/support/wait.ts";
 import { awakeables, CALLER_ID, newTrace, post, serveTraced } from "./traced-services.ts";
 
 /** A bound for hangs, not for speed. */

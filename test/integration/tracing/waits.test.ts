@@ -3,7 +3,7 @@ import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { NodeProcess } from "#fixtures/node-process";
 import { OtlpCollector } from "#fixtures/otlp-collector";
-import { until } from "../../conformance/support/wait.ts";
+import { until } from "../../compat/conformance/support/wait.ts";
 import { post, serveTraced } from "./traced-services.ts";
 
 const SLOTS = 2;

@@ -3,11 +3,11 @@
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { findChromium } from "#fixtures/chromium";
-import { QUESTIONS } from "../../ui/questions.ts";
-import { openShop, type Shop } from "../../ui/sample/shop.ts";
-import { SIZE_MAX, sizeOfConsole } from "../../ui/size.ts";
-import { SLIPS } from "../../ui/slips.ts";
-import { Visitor } from "../../ui/visitor.ts";
+import { QUESTIONS } from "../../product/console/questions.ts";
+import { openShop, type Shop } from "../../product/console/sample/shop.ts";
+import { SIZE_MAX, sizeOfConsole } from "../../product/console/size.ts";
+import { SLIPS } from "../../product/console/slips.ts";
+import { Visitor } from "../../product/console/visitor.ts";
 
 const STEPS = 40;
 /** Every third one touches most pages. */

@@ -1,7 +1,7 @@
 // A short run of `make upgrade` between equal builds: nodes under load restart one after the other.
 // Needs the built server.
 import { expect, test } from "vitest";
-import { runUpgrade } from "../../upgrade/rolling-upgrade.ts";
+import { runUpgrade } from "../../faults/upgrade/rolling-upgrade.ts";
 
 /** A bound for hangs, not for speed. */
 const TIMEOUT_MS = 300_000;
@@ -11,7 +11,7 @@ test("clients of a cluster whose nodes restart one after the other see no error"
 }, async () => {
   const seed = Math.floor(Math.random() * 1_000_000);
   const again = `--from same --one-way --clients 6 --partitions 4 --seed ${seed}`;
-  const lines = [`again with: node test/upgrade/run.ts ${again}`];
+  const lines = [`again with: node test/faults/upgrade/run.ts ${again}`];
 
   const { checks, restarts } = await runUpgrade({
     seed,

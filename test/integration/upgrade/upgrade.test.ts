@@ -6,13 +6,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { fixtureNames } from "../../replay/fixture.ts";
-import { unpackDirectory } from "../../replay/packed-directory.ts";
-import type { DirectoryFacts } from "../../replay/record-directory.ts";
-import { ServerProcess } from "../../replay/server-process.ts";
-import { serveUpgradeServices } from "../../replay/upgrade-services.ts";
+import { fixtureNames } from "../../simulation/stored-data/fixture.ts";
+import { unpackDirectory } from "../../simulation/stored-data/packed-directory.ts";
+import type { DirectoryFacts } from "../../simulation/stored-data/record-directory.ts";
+import { ServerProcess } from "../../simulation/stored-data/server-process.ts";
+import { serveUpgradeServices } from "../../simulation/stored-data/upgrade-services.ts";
 
-const FIXTURES = fileURLToPath(new URL("../../replay/fixtures", import.meta.url));
+const FIXTURES = fileURLToPath(new URL("../../simulation/stored-data/fixtures", import.meta.url));
 
 describe.each(fixtureNames())("the data directory of %s", (name) => {
   const directory = mkdtempSync(join(tmpdir(), "stet-upgrade-"));

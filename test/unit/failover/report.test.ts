@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { keyIn, partitionOfKey } from "../../failover/keys.ts";
-import { firstSuccessMs, longestGapMs, type Success } from "../../failover/prober.ts";
-import { findProblems, spreadOf, summarize } from "../../failover/report.ts";
-import type { ProberResult, TrialResult } from "../../failover/trial.ts";
+import { keyIn, partitionOfKey } from "../../faults/failover/keys.ts";
+import { firstSuccessMs, longestGapMs, type Success } from "../../faults/failover/prober.ts";
+import { findProblems, spreadOf, summarize } from "../../faults/failover/report.ts";
+import type { ProberResult, TrialResult } from "../../faults/failover/trial.ts";
 
 /** Answers at these moments, to calls that took two milliseconds. */
 function answeredAt(...momentsMs: number[]): readonly Success[] {

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { SeededRandom } from "../../crash/seeded-random.ts";
-import { checkHistory } from "../../linearizability/checker.ts";
-import type { Operation, Outcome, Request } from "../../linearizability/history.ts";
-import { applyTo, INITIAL_STATE } from "../../linearizability/models.ts";
-import { PLANTS, plantInto } from "../../linearizability/plant.ts";
+import { SeededRandom } from "../../faults/crash/seeded-random.ts";
+import { checkHistory } from "../../faults/linearizability/checker.ts";
+import type { Operation, Outcome, Request } from "../../faults/linearizability/history.ts";
+import { applyTo, INITIAL_STATE } from "../../faults/linearizability/models.ts";
+import { PLANTS, plantInto } from "../../faults/linearizability/plant.ts";
 
 const UNKNOWN: Outcome = { kind: "unknown" };
 const FAILED: Outcome = { kind: "failed" };

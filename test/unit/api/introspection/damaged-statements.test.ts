@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import { prepareStatement } from "#api/introspection/queries/statement";
 import { QueryError } from "#api/introspection/query-error";
-import { readExpressions } from "../../../sql-compat/expressions.ts";
-import { readQueries } from "../../../sql-compat/queries.ts";
+import { readExpressions } from "../../../compat/sql/expressions.ts";
+import { readQueries } from "../../../compat/sql/queries.ts";
 
 const STATEMENTS = [...readExpressions(), ...readQueries()];
 const ROUNDS = 5_000;

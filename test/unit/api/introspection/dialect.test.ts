@@ -1,9 +1,9 @@
 // What the original answers to more than a thousand expressions: names, types, values.
 // `make sql-compat ARGS=--record` asks it again.
 import { expect, test } from "vitest";
-import { isSameAnswer } from "../../../sql-compat/answer.ts";
-import { EmptyEngine } from "../../../sql-compat/engine.ts";
-import { readDifferences, readExpressions, readRecorded } from "../../../sql-compat/expressions.ts";
+import { isSameAnswer } from "../../../compat/sql/answer.ts";
+import { EmptyEngine } from "../../../compat/sql/engine.ts";
+import { readDifferences, readExpressions, readRecorded } from "../../../compat/sql/expressions.ts";
 
 test("expressions have the name, type and value that the original gives them", async () => {
   const engine = await EmptyEngine.open();

@@ -6,7 +6,7 @@ import { PARTITION_ID, TestPartition } from "#fixtures/partition";
 import { bytes, eventRule, invoke, local, requestId, schedule } from "#fixtures/partition-commands";
 import { assertPartitionInvariants } from "#fixtures/partition-invariants";
 import { TABLES } from "#runtime/partition-store/keys";
-import { liveStory } from "../../../replay/story.ts";
+import { liveStory } from "../../../simulation/stored-data/story.ts";
 import { all, optionsFor, PlainCluster } from "./plain-cluster.ts";
 import { Workload } from "./workload.ts";
 

@@ -9,7 +9,7 @@ import { journalChunkCodec, statusCodec } from "#core/records/row-codec";
 import { mangled, RUNS, readOrRefused } from "#fixtures/mangled";
 import { deliveryCodec } from "#runtime/partition/routing/call-codec";
 import { TABLES } from "#runtime/partition-store/keys";
-import { readFixtures } from "../../../replay/fixture.ts";
+import { readFixtures } from "../../../simulation/stored-data/fixture.ts";
 
 const REFUSALS = [WireFormatError];
 const TABLE_BYTE = 2;

@@ -1,0 +1,234 @@
+/** Real processes that form a cluster, of Stet or of the original server. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { BUILD_FOLDER, copyBuild } from "../../fixtures/build-copy.ts";
+import { signalMachine } from "../../fixtures/machine-nodes.ts";
+import { type Command, NodeProcess, whyMissing } from "../../fixtures/node-process.ts";
+import { findLeaders, isSettled, spreadLeaders } from "./leaders.ts";
+import type { Network, NodeAddresses } from "./network.ts";
+
+/** A server that can be compared. */
+export type Target = "stet" | "oracle";
+
+/** What a cluster is made of. */
+export interface ClusterOptions {
+  readonly target: Target;
+  readonly network: Network;
+  /** Commands that are started, each a machine of its own. */
+  readonly nodeCount: number;
+  /** Nodes that each of them runs, by its starts, and from the first again; one if missing. */
+  readonly threads?: readonly number[];
+  readonly partitionCount: number;
+  /** Folder of the built server, inside the repository; the one of `make build` if missing. */
+  readonly build?: string;
+  /** Extra environment of the nodes, such as NODE_OPTIONS. */
+  readonly environment?: Readonly<Record<string, string>>;
+}
+
+/** One node, running or not. */
+export interface ClusterNode {
+  readonly index: number;
+  readonly name: string;
+  readonly addresses: NodeAddresses;
+  readonly process: NodeProcess;
+}
+
+const READY_TIMEOUT_MS = 90_000;
+const POLL_MS = 100;
+const LOG_TAIL_CHARACTERS = 2_000;
+/** Copies that are durable before a call counts, where there are enough nodes. */
+const REPLICATION = 2;
+
+/** A cluster on a folder of its own; whoever starts it disposes of it. */
+export class TestCluster {
+  readonly target: Target;
+  readonly network: Network;
+  readonly partitionCount: number;
+  readonly nodes: ClusterNode[] = [];
+  /** Logs and data of the nodes. */
+  readonly folder: string;
+  readonly #options: ClusterOptions;
+  readonly #threads: readonly number[];
+  /** How often each machine has started. */
+  readonly #starts: number[] = [];
+  readonly #builds: string[] = [];
+
+  private constructor(options: ClusterOptions) {
+    this.target = options.target;
+    this.network = options.network;
+    this.partitionCount = options.partitionCount;
+    this.#threads = options.threads ?? [1];
+    this.folder = mkdtempSync(join(tmpdir(), `failover-${options.target}-`));
+    this.#options = options;
+    if (options.target === "stet") this.use(options.build);
+  }
+
+  /** Starts all nodes; resolves when every partition has a leader and all its replicas. */
+  static async start(options: ClusterOptions): Promise<TestCluster> {
+    const cluster = new TestCluster(options);
+    try {
+      for (let index = 0; index < options.nodeCount; index++) await cluster.#addNode(index);
+      await cluster.waitUntilSettled();
+      return cluster;
+    } catch (error) {
+      await cluster.dispose();
+      throw error;
+    }
+  }
+
+  /** Nodes that start from now on run this build; the one of `make build` if none is given. */
+  use(build = BUILD_FOLDER): void {
+    const copy = copyBuild(build);
+    this.#builds.push(copy);
+    for (const { process } of this.nodes) process.use(copy);
+  }
+
+  startNode(index: number): void {
+    this.#starts[index] = (this.#starts[index] ?? 0) + 1;
+    this.#node(index).process.spawn(this.#threadSettings(index));
+  }
+
+  /** Nodes that the machines are to run now, all together. */
+  get threadCount(): number {
+    return this.nodes.reduce((sum, { index }) => sum + this.#threadsOf(index), 0);
+  }
+
+  /** Sends a signal to what runs a node, or several. */
+  signal(index: number, signal: NodeJS.Signals): void {
+    this.#node(index).process.signal(signal);
+  }
+
+  /** Freezes a machine, or lets it go on. */
+  freeze(index: number, signal: "SIGSTOP" | "SIGCONT"): void {
+    signalMachine(this.#node(index).process, signal);
+  }
+
+  /** Resolves with the exit code once the process is gone; `undefined` if a signal ended it. */
+  async exited(index: number): Promise<number | undefined> {
+    const { process } = this.#node(index);
+    await process.whenEnded();
+    return process.exitCode;
+  }
+
+  /** Which node leads each partition, by partition; asks running nodes. */
+  leaders(): Promise<ReadonlyMap<number, number>> {
+    return findLeaders(this);
+  }
+
+  /**
+   * Resolves when all nodes are up and every partition has a leader and all its replicas.
+   *
+   * @throws Error with the end of the logs after a minute and a half
+   */
+  async waitUntilSettled(): Promise<void> {
+    const giveUpAtMs = Date.now() + READY_TIMEOUT_MS;
+    let reason: string | undefined = "not asked yet";
+    while (Date.now() < giveUpAtMs) {
+      reason = await isSettled(this).catch(String);
+      if (reason === undefined) return;
+      if (this.nodes.some(({ process }) => !process.isRunning)) break;
+      await sleep(POLL_MS);
+    }
+    const logs = this.nodes.map((node) => `${node.name}: ${this.logTail(node.index)}`);
+    throw new Error(`${this.target} did not settle: ${reason}\n${logs.join("\n")}`);
+  }
+
+  /** Spreads leaders evenly over the nodes. */
+  spreadLeaders(): Promise<void> {
+    return spreadLeaders(this);
+  }
+
+  /** Makes a deployment known. */
+  async register(uri: string): Promise<void> {
+    const answer = await fetch(`http://${this.#node(0).addresses.admin}/deployments`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ uri, force: true }),
+    });
+    if (!answer.ok) throw new Error(`${this.target} refused: ${await answer.text()}`);
+  }
+
+  /** What the node logged last. */
+  logTail(index: number): string {
+    return this.#node(index).process.log.slice(-LOG_TAIL_CHARACTERS);
+  }
+
+  /** Ends all processes as an operator would. */
+  async stop(): Promise<void> {
+    for (const { index } of this.nodes) this.signal(index, "SIGTERM");
+    for (const { index } of this.nodes) await this.exited(index);
+  }
+
+  /** Kills all processes; keeps the logs if asked to. */
+  async dispose({ keepsFolder = false } = {}): Promise<void> {
+    // One that is frozen would not notice that the process has ended which started it.
+    for (const { process } of this.nodes) signalMachine(process, "SIGKILL");
+    for (const { index } of this.nodes) await this.exited(index);
+    for (const folder of this.#builds) rmSync(folder, { recursive: true });
+    if (!keepsFolder) rmSync(this.folder, { recursive: true, force: true });
+  }
+
+  async #addNode(index: number): Promise<void> {
+    const { network, environment = {} } = this.#options;
+    const name = `n${index + 1}`;
+    const build = this.#builds.at(-1);
+    const addresses = network.addresses(index);
+    const process = await NodeProcess.start({
+      target: this.target === "stet" ? "stet" : "original",
+      name,
+      folder: this.folder,
+      addresses,
+      ...(build === undefined ? {} : { build }),
+      settings: { ...this.#settings(index), ...this.#threadSettings(index), ...environment },
+      wrap: (command) => network.wrap(index, command) as Command,
+      startsUnready: true,
+    });
+    this.nodes.push({ index, name, addresses, process });
+  }
+
+  #threadsOf(index: number): number {
+    return this.#threads[(this.#starts[index] ?? 0) % this.#threads.length] as number;
+  }
+
+  #threadSettings(index: number): Readonly<Record<string, string>> {
+    const isSaid = this.#options.threads !== undefined;
+    return isSaid ? { WORKER__THREADS: `${this.#threadsOf(index)}` } : {};
+  }
+
+  #node(index: number): ClusterNode {
+    const node = this.nodes[index];
+    if (node === undefined) throw new Error(`There is no node ${index}`);
+    return node;
+  }
+
+  /** Both servers read the same names. What is not here is the default of each. */
+  #settings(index: number): Readonly<Record<string, string>> {
+    const { network, nodeCount } = this.#options;
+    const peers = Array.from(
+      { length: nodeCount },
+      (_, peer) => `http://${network.addresses(peer).node}`,
+    );
+    const common = {
+      CLUSTER_NAME: "failover",
+      DEFAULT_REPLICATION: String(Math.min(REPLICATION, nodeCount)),
+      DEFAULT_NUM_PARTITIONS: String(this.partitionCount),
+      AUTO_PROVISION: String(index === 0),
+      METADATA_CLIENT__ADDRESSES: JSON.stringify(peers),
+      LOG_FORMAT: "json",
+    };
+    if (this.target === "stet") return common;
+    return {
+      ...common,
+      // Its default, said aloud: the log is synced before an append counts.
+      LOG_SERVER__ROCKSDB_DISABLE_WAL_FSYNC: "false",
+      LOG_FILTER: "warn,restate_worker::partition::leadership=info",
+    };
+  }
+}
+
+/** Why a target cannot be run; `undefined` when it can. */
+export function findMissing(target: Target): string | undefined {
+  return whyMissing(target === "stet" ? "stet" : "original");
+}

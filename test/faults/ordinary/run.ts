@@ -1,0 +1,104 @@
+// `make ordinary`: what happens to a server every day, tried on real processes, and on the original
+// beside them where it can do the same.
+import process from "node:process";
+import { parseArgs } from "node:util";
+import { type Target, whyMissing } from "#fixtures/node-process";
+import { explainUsage, readFlags, UsageError } from "#fixtures/usage-error";
+import { findScenarios, type NamedScenario, play } from "./play.ts";
+import type { Outcome } from "./scenario.ts";
+
+const HELP = `Usage: node test/faults/ordinary/run.ts [options]
+
+Runs scenarios of ordinary load and ordinary mishaps against the built server, and against the
+original where it can do the same. What the original does is printed and counts for nothing.
+
+Options:
+  --only NAME      scenarios whose name contains this; may be repeated
+  --target WHICH   stet, original or both (default: both)
+  --short          few and small instead of many and large, as with every change
+  --list           print the scenarios and end
+  --help           print this text
+
+Exit code: 0 when every check of Stet holds, 1 otherwise, 2 on wrong usage.
+`;
+
+interface Options {
+  readonly scenarios: readonly NamedScenario[];
+  readonly targets: readonly Target[];
+  readonly isShort: boolean;
+}
+
+async function main(): Promise<number> {
+  const options = await readOptions();
+  if (options === undefined) return 0;
+  const outcomes: Outcome[] = [];
+  for (const scenario of options.scenarios) {
+    print(`${scenario.name}: ${scenario.says}`);
+    for (const target of options.targets) {
+      if (target === "original" && !scenario.isComparable) continue;
+      const outcome = await play(scenario, { target, isShort: options.isShort });
+      printOutcome(outcome);
+      outcomes.push(outcome);
+    }
+  }
+  const checks = outcomes.filter(({ target }) => target === "stet").flatMap((each) => each.checks);
+  const failed = checks.filter(({ isHeld }) => !isHeld).length;
+  print(`${checks.length - failed} passed, ${failed} failed`);
+  return failed === 0 ? 0 : 1;
+}
+
+async function readOptions(): Promise<Options | undefined> {
+  const { values } = readFlags(() =>
+    parseArgs({
+      options: {
+        only: { type: "string", multiple: true, default: [] },
+        target: { type: "string", default: "both" },
+        short: { type: "boolean", default: false },
+        list: { type: "boolean", default: false },
+        help: { type: "boolean", default: false },
+      },
+    }),
+  );
+  if (values.help) {
+    process.stdout.write(HELP);
+    return undefined;
+  }
+  const all = await findScenarios();
+  if (values.list) {
+    for (const { name, says } of all) print(`${name.padEnd(28)} ${says}`);
+    return undefined;
+  }
+  const { only } = values;
+  const scenarios = all.filter(
+    ({ name }) => only.length === 0 || only.some((o) => name.includes(o)),
+  );
+  if (scenarios.length === 0) throw new UsageError(`No scenario is called ${only.join(" or ")}`);
+  return { scenarios, targets: readTargets(values.target), isShort: values.short };
+}
+
+function readTargets(text: string): readonly Target[] {
+  if (text !== "both" && text !== "stet" && text !== "original") {
+    throw new UsageError(`--target needs stet, original or both, not "${text}"`);
+  }
+  const targets: readonly Target[] = text === "both" ? ["stet", "original"] : [text];
+  for (const target of targets) {
+    const reason = whyMissing(target);
+    if (reason !== undefined) throw new UsageError(reason);
+  }
+  return targets;
+}
+
+function printOutcome({ target, checks, readings }: Outcome): void {
+  for (const { what, isHeld, detail } of checks) {
+    print(`  ${target.padEnd(8)} ${isHeld ? "yes" : "NO "} ${what}${isHeld ? "" : `: ${detail}`}`);
+  }
+  for (const { what, value, unit } of readings) {
+    print(`  ${target.padEnd(8)}     ${what}: ${Number(value.toPrecision(3))} ${unit}`);
+  }
+}
+
+function print(line: string): void {
+  process.stdout.write(`${line}\n`);
+}
+
+process.exitCode = await explainUsage(main);

@@ -1,0 +1,124 @@
+// `make upgrade`: nodes under load change to this build one after the other, and back again.
+import process from "node:process";
+import { parseArgs } from "node:util";
+import { formatChecks } from "../crash/checks.ts";
+import { findMissing } from "../failover/cluster.ts";
+import {
+  explainUsage,
+  readFlags,
+  UsageError,
+  wholeNumber,
+  wholeNumbers,
+} from "../../fixtures/usage-error.ts";
+import { buildRevision } from "./old-build.ts";
+import { runUpgrade, type UpgradeReport } from "./rolling-upgrade.ts";
+
+const HELP = `Usage: node test/faults/upgrade/run.ts [options]
+
+Starts three nodes of an earlier revision, under a mixed load of counters, sends, delayed sends,
+sleeps, workflows, awakeables and calls between services that any node may get. Then stops one node
+after the other with SIGTERM and starts it with the present build on its data directory, the same
+way back, and forward again. Then the upgrade is finished, and every node restarts once more.
+
+Checks that no client sees an error, that every acknowledged effect is there exactly once, that
+every timer fires and not early, that every invocation ends, and that no node logs an error, such as
+one about replicas that differ.
+
+Options:
+  --from REVISION  what the nodes run at first (default: HEAD~1); "same" is the present build
+  --one-way        do not go back
+  --clients N      clients at once (default: 12)
+  --partitions N   of the cluster (default: 12)
+  --threads N      nodes per machine, as worker.threads, which both builds have to know; 1,2 takes
+                   another number at each start (default: 1)
+  --seed N         seed of all choices (default: drawn, and printed)
+  --help           print this text
+
+Exit code: 0 when every check holds, 1 otherwise, 2 on wrong usage.
+`;
+
+const SEED_MAX = 0xffff_ffff;
+const SAME = "same";
+
+interface Options {
+  readonly revision: string;
+  readonly goesBack: boolean;
+  readonly clientCount: number;
+  readonly partitionCount: number;
+  readonly threads: readonly number[];
+  readonly seed: number;
+}
+
+async function main(): Promise<number> {
+  const options = readOptions();
+  if (options === "help") {
+    process.stdout.write(HELP);
+    return 0;
+  }
+  const missing = findMissing("stet");
+  if (missing !== undefined) throw new UsageError(missing);
+  const { revision, seed } = options;
+  print(`upgrade: from ${revision}; again with --seed ${seed}`);
+  const old = revision === SAME ? undefined : buildRevision(revision);
+  try {
+    const report = await runUpgrade({
+      ...options,
+      oldBuild: old?.folder,
+      onProgress: (line) => print(`  ${line}`),
+    });
+    return conclude(report);
+  } finally {
+    old?.dispose();
+  }
+}
+
+function conclude(report: UpgradeReport): number {
+  const { checks, operations, restarts, lateRequests, durationMs, folder } = report;
+  print("");
+  for (const line of formatChecks(checks)) print(line);
+  const counts = Object.entries(operations).map(([kind, count]) => `${count} ${kind}`);
+  print(`\noperations: ${counts.join(", ")}`);
+  print(`${lateRequests} requests met a connection that was closing, and were repeated`);
+  print(`${restarts} restarts, ${Math.round(durationMs / 1_000)} s`);
+  if (folder !== undefined) print(`data and logs of the nodes: ${folder}`);
+  const failed = checks.filter(({ violations }) => violations.length > 0).length;
+  print(`${checks.length - failed} passed, ${failed} failed`);
+  return failed === 0 ? 0 : 1;
+}
+
+function readOptions(): Options | "help" {
+  const { values } = readFlags(() =>
+    parseArgs({
+      options: {
+        from: { type: "string", default: "HEAD~1" },
+        "one-way": { type: "boolean", default: false },
+        clients: { type: "string", default: "12" },
+        partitions: { type: "string", default: "12" },
+        threads: { type: "string", default: "1" },
+        seed: { type: "string", default: String(Math.floor(Math.random() * SEED_MAX)) },
+        help: { type: "boolean", default: false },
+      },
+    }),
+  );
+  if (values.help) return "help";
+  return {
+    revision: values.from,
+    goesBack: !values["one-way"],
+    clientCount: wholeNumber("--clients", values.clients, 1),
+    partitionCount: wholeNumber("--partitions", values.partitions, 1),
+    threads: wholeNumbers("--threads", values.threads, 1),
+    seed: wholeNumber("--seed", values.seed),
+  };
+}
+
+function print(line: string): void {
+  process.stdout.write(`${line}\n`);
+}
+
+try {
+  process.exitCode = await explainUsage(main);
+} catch (error) {
+  process.stderr.write(`${error instanceof Error ? error.stack : String(error)}\n`);
+  print("0 passed, 1 failed");
+  process.exitCode = 1;
+}

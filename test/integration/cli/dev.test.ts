@@ -1,0 +1,316 @@
+// `stet dev` as people use it: in the folder of their service. Needs the built server.
+import { once } from "node:events";
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { createServer, type ServerHttp2Session } from "node:http2";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import process from "node:process";
+import { fileURLToPath } from "node:url";
+import * as restate from "@restatedev/restate-sdk";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { findFreePorts } from "#fixtures/free-ports";
+import { StetProcess } from "#fixtures/stet-process";
+
+const MODULES = fileURLToPath(new URL("../../../node_modules", import.meta.url));
+
+let folder: string;
+let ports: readonly number[];
+let development: StetProcess | undefined;
+
+beforeEach(async () => {
+  folder = mkdtempSync(join(tmpdir(), "stet-dev-"));
+  symlinkSync(MODULES, join(folder, "node_modules"));
+  ports = await findFreePorts(4);
+});
+
+afterEach(async () => {
+  // After SIGKILL, its service would be left behind.
+  await development?.end("SIGTERM");
+  rmSync(folder, { recursive: true });
+});
+
+function develop(...words: readonly string[]): StetProcess {
+  const [ingress, admin, node, service] = ports.map(String);
+  const environment = {
+    // Those of the original hold as well.
+    RESTATE_INGRESS__BIND_PORT: ingress,
+    STET_ADMIN__BIND_PORT: admin,
+    STET_BIND_PORT: node,
+    PORT: service,
+  };
+  development = new StetProcess(["dev", ...words], { environment, folder });
+  return development;
+}
+
+/** A service of the official SDK, as one file. */
+function writeService(handlers: string): void {
+  writeFileSync(
+    join(folder, "app.mjs"),
+    `import * as restate from "@restatedev/restate-sdk";
+    const shop = restate.service({ name: "Shop", handlers: { ${handlers} } });
+    restate.serve({ services: [shop], port: Number(process.env.PORT) });`,
+  );
+}
+
+async function call(handler: string): Promise<unknown> {
+  const response = await fetch(`http://127.0.0.1:${ports[0]}/Shop/${handler}`, { method: "POST" });
+  return await response.json();
+}
+
+test("a service is started, shown at work, and registered again when it is edited", async () => {
+  const script = `'${process.execPath}' app.mjs`;
+  writeFileSync(join(folder, "package.json"), JSON.stringify({ scripts: { dev: script } }));
+  writeService(`
+    price: async () => 5,
+    pay: async () => { throw new restate.TerminalError("card declined", { errorCode: 409 }); },
+    mail: async (context) => {
+      if (globalThis.wasDown) return "sent";
+      globalThis.wasDown = true;
+      throw new Error("mail server is down");
+    },`);
+  const development = develop();
+  await development.whenSaid("Registered");
+  expect(development.output).toContain(`http://localhost:${ports[1]}/ui/`);
+
+  expect(await call("price")).toBe(5);
+  await development.whenSaid("Shop/price  done in");
+  await call("pay");
+  await development.whenSaid("card declined [409]; not tried again");
+  expect(await call("mail")).toBe("sent");
+  await development.whenSaid("attempt 1 failed: mail server is down [500]; tried again in");
+  await development.whenSaid("after 1 failed attempt");
+  await call("prize");
+  await development.whenSaid("Shop/prize  refused: the service 'Shop' exists");
+
+  writeService("price: async () => 6, discount: async () => 1");
+  await development.whenSaid("Registered", 2);
+  expect([await call("price"), await call("discount")]).toEqual([6, 1]);
+
+  expect(await development.end("SIGINT")).toBe(0);
+  await expect(fetch(`http://127.0.0.1:${ports[3]}/health`)).rejects.toThrow();
+});
+
+test("a change that would break waiting calls is named before they wake up", async () => {
+  const order = (step: string) => `price: async () => 5, order: async (context) => {
+    await context.run("${step}", () => 1);
+    console.log("sleeps");
+    await context.sleep({ days: 1 });
+  }`;
+  writeService(order("charge"));
+  const development = develop("--", process.execPath, "app.mjs");
+  await development.whenSaid("Registered");
+  await call("order/send");
+  await development.whenSaid("sleeps");
+
+  writeService(order("pay"));
+
+  await development.whenSaid("This code would break 1 of 1 unfinished calls");
+  await development.whenSaid('step 1 was run "charge", and is now run "pay"');
+  expect(await call("price")).toBe(5);
+  expect(await development.end("SIGTERM")).toBe(0);
+});
+
+test("a service that somebody else starts is found, and missed until then", async () => {
+  const development = develop();
+  await development.whenSaid("No service found at");
+  const services = [restate.service({ name: "Shop", handlers: { price: async () => 7 } })];
+  const handler = restate.createEndpointHandler({ services, logger: () => {} });
+  const serve = async () => {
+    const server = createServer(handler).listen(ports[3], "127.0.0.1");
+    const sessions = new Set<ServerHttp2Session>();
+    server.on("session", (session) => sessions.add(session));
+    await once(server, "listening");
+    return () => {
+      server.close();
+      for (const session of sessions) session.destroy();
+    };
+  };
+  const end = await serve();
+  await development.whenSaid("Registered");
+  end();
+  await development.whenSaid("is away: calls wait for it");
+  const endAgain = await serve();
+  await development.whenSaid("is back, with the same handlers");
+
+  expect(await call("price")).toBe(7);
+  expect(await development.end("SIGTERM")).toBe(0);
+  endAgain();
+});
+
+test("a Node that is too old for the SDK is named, since calls would wait for ever", async () => {
+  const error = "TypeError: Promise.withResolvers is not a function";
+  writeFileSync(join(folder, "app.mjs"), `console.error("${error}"); setInterval(() => {}, 1e6);`);
+  const development = develop("--", process.execPath, "app.mjs");
+
+  await development.whenSaid("needs Node 22 or later");
+
+  expect(await development.end("SIGTERM")).toBe(0);
+});
+
+test("what a killed start has left is ended by the next one", async () => {
+  writeService("price: async () => 5,");
+  const killed = develop("--", process.execPath, "app.mjs");
+  await killed.whenSaid("Registered");
+  await killed.end("SIGKILL");
+
+  const next = develop("--", process.execPath, "app.mjs");
+  await next.whenSaid("Ended the service that the last start had left");
+  await next.whenSaid("Shop (revision 1)");
+
+  expect(await call("price")).toBe(5);
+  expect(await next.end("SIGTERM")).toBe(0);
+});
+
+test("a node beside another one leaves the service of that one alone", async () => {
+  writeService("price: async () => 5,");
+  const first = develop("--", process.execPath, "app.mjs");
+  await first.whenSaid("Registered");
+
+  const environment = { PORT: String(ports[3]) };
+  const beside = new StetProcess(["dev", "--use-random-ports"], { folder, environment });
+  await beside.whenSaid("console  http");
+  await beside.end("SIGTERM");
+
+  expect(await call("price")).toBe(5);
+  expect(first.output).not.toContain("has ended");
+});
+
+test("calls that wait for their next try go on once the service is corrected", async () => {
+  const policy = '[default-retry-policy]\ninitial-interval = "1h"\nmax-interval = "1h"';
+  writeFileSync(join(folder, "slow.toml"), policy);
+  writeService('price: async () => { throw new Error("no price yet"); },');
+  const development = develop("-c", "slow.toml", "--", process.execPath, "app.mjs");
+  await development.whenSaid("Registered");
+  const price = call("price");
+  await development.whenSaid("attempt 1 failed");
+
+  writeService("price: async () => 5,");
+
+  expect(await price).toBe(5);
+});
+
+test("a service that writes a source with each start comes up", async () => {
+  writeService("price: async () => 5,");
+  writeFileSync(
+    join(folder, "start.mjs"),
+    `import { existsSync, writeFileSync } from "node:fs";
+    writeFileSync("generated.ts", "// " + Date.now());
+    setInterval(() => existsSync(".stet/go") && import("./app.mjs"), 20);`,
+  );
+  const development = develop("--", process.execPath, "start.mjs");
+
+  await development.whenSaid("generated.ts changes with each start");
+  writeFileSync(join(folder, ".stet", "go"), "");
+  await development.whenSaid("Registered");
+
+  expect(await call("price")).toBe(5);
+  expect(await development.end("SIGTERM")).toBe(0);
+});
+
+test("a service starts with the first version that works, however many did not", async () => {
+  writeService("price: async () => 5,");
+  const program = join(folder, "run.sh");
+  const script = `#!/bin/sh\nexec '${process.execPath}' app.mjs\n`;
+  writeFileSync(program, script, { mode: 0o755 });
+  const development = develop("--", program);
+  await development.whenSaid("Registered");
+  for (const failures of [1, 2, 3, 4]) {
+    writeFileSync(join(folder, "app.mjs"), `throw new Error("draft ${failures}");`);
+    await development.whenSaid("has ended (exit code 1)", failures);
+  }
+  // As while a compiler puts a new one there.
+  rmSync(program);
+  writeService("price: async () => 6,");
+  await development.whenSaid("Cannot start");
+  writeFileSync(program, script, { mode: 0o755 });
+
+  writeService("price: async () => 7,");
+
+  await development.whenSaid("is back, with the same handlers");
+  expect(await call("price")).toBe(7);
+  expect(await development.end("SIGTERM")).toBe(0);
+});
+
+test("what a command leaves in the background is started again and ended with the rest", async () => {
+  writeService("price: async () => 5,");
+  const development = develop("--", "sh", "-c", `'${process.execPath}' app.mjs & sleep 0.1`);
+  await development.whenSaid("Registered");
+
+  writeService("price: async () => 6, discount: async () => 1");
+  await development.whenSaid("Registered", 2);
+  expect(await call("price")).toBe(6);
+  expect(await development.end("SIGINT")).toBe(0);
+
+  await expect(fetch(`http://127.0.0.1:${ports[3]}/health`)).rejects.toThrow("fetch failed");
+});
+
+test("a service that comes back with a server of HTTP/1 is called over HTTP/1", async () => {
+  writeService("price: async () => 5,");
+  const serveHttp1 = () =>
+    writeFileSync(
+      join(folder, "app.mjs"),
+      `import { createServer } from "node:http";
+      import * as restate from "@restatedev/restate-sdk/fetch";
+      const shop = restate.service({ name: "Shop", handlers: { price: async () => 6 } });
+      const answer = restate.createEndpointHandler({ services: [shop], bidirectional: false });
+      createServer(async (request, response) => {
+        const { method, headers, url } = request;
+        const parts = await request.toArray();
+        const body = method === "GET" ? undefined : Buffer.concat(parts);
+        const result = await answer(new Request("http://shop" + url, { method, headers, body }));
+        response.writeHead(result.status, Object.fromEntries(result.headers));
+        response.end(Buffer.from(await result.arrayBuffer()));
+      }).listen(Number(process.env.PORT));`,
+    );
+  const first = develop("--", process.execPath, "app.mjs");
+  await first.whenSaid("Registered");
+  serveHttp1();
+  await first.whenSaid("Registered", 2);
+  expect(await call("price")).toBe(6);
+  writeService("price: async () => 7,");
+  await first.whenSaid("Registered", 3);
+  expect(await call("price")).toBe(7);
+  expect(await first.end("SIGTERM")).toBe(0);
+
+  serveHttp1();
+  await develop("--", process.execPath, "app.mjs").whenSaid("Registered");
+
+  expect(await call("price")).toBe(6);
+});
+
+test("a new service runs as it was created", async () => {
+  const created = new StetProcess(["new", "shop", "--no-install"], { folder });
+  expect(await created.whenEnded()).toBe(0);
+  const above = folder;
+  folder = join(above, "shop");
+  const development = develop();
+  folder = above;
+  await development.whenSaid("Registered");
+
+  const answer = await fetch(`http://127.0.0.1:${ports[0]}/Greeter/greet`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: '"Ada"',
+  });
+
+  expect(await answer.json()).toMatch(/^(Hello|Good day) Ada!$/);
+  expect(await development.end("SIGTERM")).toBe(0);
+});
+
+test("a command that cannot be started, and a port that is taken, are told of", async () => {
+  const unknown = develop("--", "no-such-program");
+  expect(await unknown.whenEnded()).toBe(1);
+  expect(unknown.output).toContain('Cannot start "no-such-program"');
+
+  const server = createServer().listen(ports[3], "127.0.0.1");
+  const late = develop("--", "node", "app.mjs");
+  expect(await late.whenEnded()).toBe(1);
+  expect(late.output).toContain(`Something listens on port ${ports[3]} already`);
+  server.close();
+
+  const other = createServer().listen(ports[2], "127.0.0.1");
+  const second = develop();
+  expect(await second.whenEnded()).toBe(1);
+  expect(second.output).toContain("have a node beside it: stet dev --use-random-ports");
+  other.close();
+});

@@ -1,0 +1,108 @@
+// The examples of `docs/examples` do what they show, on a real node and in a test server.
+// Needs the built server.
+import { globSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import process from "node:process";
+import { fileURLToPath } from "node:url";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { findFreePorts } from "#fixtures/free-ports";
+import { NodeProcess } from "#fixtures/node-process";
+import { TestServer, type TestServerOptions } from "#libraries/testing/index";
+import { withExample } from "../../product/examples/example-process.ts";
+import { startModel } from "../../product/examples/scripted-model.ts";
+import { runShownCommands, type ShownNode } from "../../product/examples/shown-commands.ts";
+
+const FOLDER = fileURLToPath(new URL("../../../docs/examples", import.meta.url));
+/** What others import. */
+const PARTS = ["model.ts"];
+const WAIT = { timeout: 50_000 };
+const files = globSync("*.ts", { cwd: FOLDER }).filter((file) => !PARTS.includes(file));
+
+/** What each example would serve, when it is imported instead of started. */
+const served = vi.hoisted((): TestServerOptions[] => []);
+vi.mock(import("@restatedev/restate-sdk"), async (original) => ({
+  ...(await original()),
+  serve: async (options: TestServerOptions) => served.push(options),
+}));
+
+let realNode: NodeProcess;
+let model: Awaited<ReturnType<typeof startModel>>;
+let ports: number[];
+let folder: string;
+const imported = new Map<string, TestServerOptions>();
+
+beforeAll(async () => {
+  folder = mkdtempSync(join(tmpdir(), "stet-examples-"));
+  ports = [...(await findFreePorts(files.length + 1))];
+  model = await startModel();
+  realNode = await NodeProcess.start();
+  vi.stubEnv("MODEL_URL", model.url).stubEnv("DATABASE", join(folder, "imported.db"));
+  for (const name of files) {
+    await import(join(FOLDER, name));
+    imported.set(name, served.pop() ?? {});
+  }
+});
+
+afterAll(async () => {
+  await realNode?.dispose();
+  model?.close();
+  rmSync(folder, { recursive: true });
+});
+
+type Act = (node: ShownNode) => Promise<void>;
+
+function onRealNode(name: string, act: Act): Promise<void> {
+  const file = join(FOLDER, name);
+  const environment = { DATABASE: join(folder, `${basename(name, ".ts")}.db`) };
+  const example = { file, program: process.execPath, parameters: [file], environment };
+  return withExample(example, realNode, ports.pop() ?? 0, () => act(realNode));
+}
+
+async function inTestServer(name: string, act: Act): Promise<void> {
+  await using server = await TestServer.start({ ...imported.get(name), logger: () => undefined });
+  await act({ ingress: server.baseUrl(), admin: server.adminAPIBaseUrl() });
+}
+
+describe.each([
+  ["on a real node", onRealNode],
+  ["in a test server", inTestServer],
+])("%s", (_, serve) => {
+  test.concurrent.each(files)("%s does what it shows", async (name) => {
+    const shown = serve(name, (node) => runShownCommands(join(FOLDER, name), node));
+
+    await expect(shown).resolves.toBeUndefined();
+  });
+
+  test("a payment that is cancelled after the charge is refunded", async () => {
+    await expect(serve("payment.ts", expectRefund)).resolves.toBeUndefined();
+  });
+});
+
+async function expectRefund(node: ShownNode): Promise<void> {
+  const headers = { accept: "application/json", "content-type": "application/json" };
+  const query = async (condition: string): Promise<readonly { readonly status: string }[]> => {
+    const sql = `SELECT status FROM sys_invocation WHERE ${condition}`;
+    const body = JSON.stringify({ query: sql });
+    const response = await fetch(`${node.admin}/query`, { method: "POST", headers, body });
+    return ((await response.json()) as { rows: { status: string }[] }).rows;
+  };
+  /** The first answer of the bank gets lost; the call is cancelled before the second one. */
+  const cancelCharge = async (): Promise<boolean> => {
+    const url = `${node.ingress}/Payment/charge/send`;
+    const response = await fetch(url, { method: "POST", headers, body: "900" });
+    const { invocationId: id } = (await response.json()) as { invocationId: string };
+    const isCharged = (): Promise<boolean> =>
+      query(`id = '${id}' AND status IN ('backing-off', 'completed')`).then(
+        (rows) => rows.length > 0,
+      );
+    await vi.waitUntil(isCharged, WAIT);
+    await fetch(`${node.admin}/invocations/${id}/cancel`, { method: "PATCH" });
+    return (await fetch(`${node.ingress}/restate/attach/${id}`)).status === 409;
+  };
+
+  await vi.waitUntil(cancelCharge, WAIT);
+
+  const refunds = "target = 'Payment/refund' AND completion_result = 'success'";
+  await expect.poll(() => query(refunds), WAIT).toHaveLength(1);
+}

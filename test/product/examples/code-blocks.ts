@@ -1,0 +1,43 @@
+/** The code blocks of the pages for users. */
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+
+/** A block as it stands on a page. */
+export interface CodeBlock {
+  readonly page: string;
+  readonly line: number;
+  /** Empty if none is named: then it is for a shell. */
+  readonly language: string;
+  readonly text: string;
+}
+
+const ROOT = join(import.meta.dirname, "../../..");
+const DEPLOYING = "deploy/README.md";
+const BLOCK = /^```(\w*)\n(.*?)^```$/gms;
+
+/** All blocks of the README, `docs/` and the page about deploying, in their order. */
+export function readCodeBlocks(): readonly CodeBlock[] {
+  const pages = ["README.md", ...globSync("docs/**/*.md", { cwd: ROOT }).sort(), DEPLOYING];
+  return pages.flatMap((page) => {
+    const content = readFileSync(join(ROOT, page), "utf8");
+    return [...content.matchAll(BLOCK)].map(({ 1: language = "", 2: text = "", index }) => {
+      const line = content.slice(0, index).split("\n").length;
+      return { page, line, language, text };
+    });
+  });
+}
+
+/** The commands of a block for a shell: lines, with what belongs to them. */
+export function splitCommands(text: string): readonly string[] {
+  const commands: string[] = [];
+  let rest = text;
+  while (rest.trim() !== "") {
+    const [, line = "", word] = /^((?:[^\n]*\\\n)*[^\n]*?(?:<<(\w+))?)\n/.exec(rest) ?? [];
+    const end =
+      word === undefined ? line.length + 1 : rest.indexOf(`\n${word}\n`) + word.length + 2;
+    const command = rest.slice(0, end).trim();
+    if (command !== "" && !command.startsWith("#")) commands.push(command);
+    rest = rest.slice(end);
+  }
+  return commands;
+}

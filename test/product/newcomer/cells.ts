@@ -1,0 +1,122 @@
+/** The machines, ways to install Stet and languages that are tried: each with one of the others. */
+import { join } from "node:path";
+import { transformSync } from "esbuild";
+import { TEMPLATES } from "#cli/dev/templates";
+import { archivePath, makeArchive } from "../../../deploy/packages/archive.ts";
+import { packForNpm } from "../../../deploy/packages/npm-package.ts";
+import { ROOT } from "../../../deploy/packages/places.ts";
+import { HERE } from "../packages/root-folder.ts";
+import type { Tool } from "./machine.ts";
+
+/** One newcomer. */
+export interface Cell {
+  readonly name: string;
+  readonly tools: readonly Tool[];
+  /** Resolves with what they got, which is `$STET` in the commands. */
+  readonly from: () => Promise<string>;
+  /** What they type in an empty folder. `$JAVASCRIPT` is a service that they write by hand. */
+  readonly commands: string;
+  /** What starts the service, and where. */
+  readonly develop: string;
+  readonly folder: string;
+  readonly source: string;
+}
+
+const NEW = { develop: "stet dev", folder: "shop" };
+const TYPESCRIPT = { ...NEW, source: TEMPLATES.typescript.main };
+const PYTHON = { ...NEW, source: TEMPLATES.python.main };
+const BY_HAND = { folder: ".", source: "app.mjs" };
+const WRITE = 'echo "$JAVASCRIPT" > app.mjs';
+const SDK = "@restatedev/restate-sdk";
+
+const fromArchive = async (): Promise<string> => {
+  await makeArchive(HERE);
+  return archivePath(HERE);
+};
+const UNPACK = `mkdir stet && tar -xf "$STET" --strip-components 1 -C stet`;
+const fromGit = async (): Promise<string> => `git+file://${ROOT}`;
+
+export const CELLS: readonly Cell[] = [
+  {
+    name: "global",
+    tools: ["node18", "npm10"],
+    from: packForNpm,
+    commands: 'npm install --global --prefix "$PWD/global" "$STET" && stet new shop',
+    ...TYPESCRIPT,
+  },
+  {
+    name: "archive",
+    tools: ["python3.12"],
+    from: fromArchive,
+    commands: `${UNPACK} && stet new shop --language python`,
+    ...PYTHON,
+  },
+  {
+    name: "npm",
+    tools: ["node20", "npm10"],
+    from: packForNpm,
+    commands: `npm install "$STET" ${SDK} && ${WRITE}`,
+    develop: "npx stet dev -- node app.mjs",
+    ...BY_HAND,
+  },
+  {
+    name: "latest",
+    tools: ["node24", "npm12"],
+    from: packForNpm,
+    commands: 'npm install "$STET" && npx stet new shop',
+    ...TYPESCRIPT,
+    develop: "npx stet dev",
+  },
+  {
+    name: "pnpm",
+    tools: ["node22", "pnpm10"],
+    from: packForNpm,
+    commands: `pnpm add "$STET" ${SDK} && ${WRITE}`,
+    develop: "pnpm stet dev -- node app.mjs",
+    ...BY_HAND,
+  },
+  {
+    name: "yarn1",
+    tools: ["node20", "yarn1"],
+    from: packForNpm,
+    commands: `yarn init --yes && yarn add "stet@file:$STET" ${SDK} && ${WRITE}`,
+    develop: "yarn stet dev -- node app.mjs",
+    ...BY_HAND,
+  },
+  {
+    name: "yarn4",
+    tools: ["node22", "yarn4"],
+    from: packForNpm,
+    // As this command asks for where Yarn uses archives.
+    commands: `echo "nodeLinker: node-modules" > .yarnrc.yml && yarn init --yes &&
+      yarn add "stet@file:$STET" ${SDK} && ${WRITE}`,
+    develop: "yarn stet dev -- node app.mjs",
+    ...BY_HAND,
+  },
+  {
+    name: "python",
+    tools: ["node22", "npm10", "python3.10"],
+    from: packForNpm,
+    commands:
+      'npm install --global --prefix "$PWD/global" "$STET" && stet new shop --language python',
+    ...PYTHON,
+  },
+  {
+    name: "git",
+    tools: ["node20", "npm10"],
+    from: fromGit,
+    commands: `npm install "$STET" ${SDK} && ${WRITE}`,
+    develop: "npx stet dev -- node app.mjs",
+    ...BY_HAND,
+  },
+];
+
+/** The first service of the templates, as those write it who know no types. */
+export const JAVASCRIPT = transformSync(TEMPLATES.typescript.files["src/app.ts"], {
+  loader: "ts",
+}).code;
+
+/** Where the commands above put `stet`. */
+export function programFolders(folder: string): readonly string[] {
+  return ["global/bin", "stet/bin"].map((each) => join(folder, each));
+}

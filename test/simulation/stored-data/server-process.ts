@@ -1,0 +1,91 @@
+/** The built server on a data directory, and requests to it. */
+import { NodeProcess } from "../../fixtures/node-process.ts";
+
+const POLL_MS = 50;
+const POLLS_MAX = 400;
+
+/** A running server; `kill` it. */
+export class ServerProcess {
+  readonly #node: NodeProcess;
+
+  private constructor(node: NodeProcess) {
+    this.#node = node;
+  }
+
+  /** Resolves when it is ready; rejects with what it said if it ends before. */
+  static async start(directory: string, flags: readonly string[] = []): Promise<ServerProcess> {
+    const node = await NodeProcess.start({
+      name: "upgraded",
+      settings: {
+        BASE_DIR: directory,
+        CLUSTER_NAME: "localcluster",
+        // Handlers that wait are suspended at once.
+        WORKER__INVOKER__INACTIVITY_TIMEOUT: "0s",
+      },
+      flags,
+    });
+    return new ServerProcess(node);
+  }
+
+  /** Ends it as a crash does. */
+  kill(): Promise<void> {
+    return this.#node.dispose();
+  }
+
+  /** Calls a handler; the answer is parsed. */
+  call(path: string, body?: unknown, headers: Record<string, string> = {}): Promise<unknown> {
+    return send(`${this.#node.ingress}/${path}`, { body, headers });
+  }
+
+  /** Asks the ingress without sending anything. */
+  get(path: string): Promise<unknown> {
+    return send(`${this.#node.ingress}/${path}`, { method: "GET" });
+  }
+
+  /** A request to the admin API. */
+  manage(method: string, path: string, body?: unknown): Promise<unknown> {
+    return send(`${this.#node.admin}/${path}`, { method, body });
+  }
+
+  /** Rows of a query. */
+  async query(sql: string): Promise<Record<string, unknown>[]> {
+    const { rows } = (await this.manage("POST", "query", { query: sql })) as {
+      rows: Record<string, unknown>[];
+    };
+    return rows;
+  }
+
+  /** Resolves when the invocation has the status. */
+  async whenStatus(invocationId: string, status: string): Promise<void> {
+    const sql = `SELECT status FROM sys_invocation WHERE id = '${invocationId}'`;
+    let last: unknown;
+    for (let i = 0; i < POLLS_MAX; i++) {
+      last = (await this.query(sql))[0]?.["status"];
+      if (last === status) return;
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    }
+    throw new Error(`${invocationId} is ${last}, not ${status}`);
+  }
+}
+
+interface Request {
+  readonly method?: string;
+  readonly body?: unknown;
+  readonly headers?: Record<string, string>;
+}
+
+async function send(url: string, { method, body, headers }: Request): Promise<unknown> {
+  const hasBody = body !== undefined;
+  const response = await fetch(url, {
+    method: method ?? "POST",
+    headers: {
+      accept: "application/json",
+      ...(hasBody ? { "content-type": "application/json" } : {}),
+      ...headers,
+    },
+    ...(hasBody ? { body: JSON.stringify(body) } : {}),
+  });
+  const text = await response.text();
+  if (!response.ok) throw new Error(`${url} answered ${response.status}: ${text}`);
+  return text === "" ? undefined : JSON.parse(text);
+}
