@@ -4,12 +4,12 @@ import type { Cluster } from "#cluster";
 import { allows } from "#core/records/formats";
 import type { DocumentStore } from "#platform/documents/versioned-document";
 import { firstOperator } from "#security/auth/first-operator";
-import { Gate, type RateOptions } from "#security/auth/gate";
+import { Authorizer, type RateOptions } from "#security/auth/authorizer";
 import type { Authenticator } from "#security/auth/identity";
 import { knownCertificates } from "#security/auth/known-certificates";
 import { knownTokens } from "#security/auth/known-tokens";
 import { TokenRegistry } from "#security/auth/token-registry";
-import type { SignOn } from "#security/oidc/sign-on";
+import type { Oidc } from "#security/oidc/oidc";
 import { perSecond } from "#security/permissions/rate";
 import type { NodeAudit } from "./audit.ts";
 import { measuredMetadata } from "./metrics/metrics.ts";
@@ -21,7 +21,7 @@ import { outboundOptions } from "./outbound-options.ts";
 export interface Access {
   readonly tokens: TokenRegistry;
   /** Identity providers, if the node knows some. */
-  readonly signOn: SignOn | undefined;
+  readonly oidc: Oidc | undefined;
   /** Ways to prove it beside tokens; with any, the admin port is closed to everyone else. */
   readonly authenticators: readonly Authenticator[];
 }
@@ -31,28 +31,28 @@ export async function openAccess(options: NodeOptions, cluster: Cluster): Promis
   const { world, metrics } = options;
   const logger = options.logger.child({ component: "admin" });
   const documents = measuredMetadata(cluster.metadata, metrics);
-  const signOn = await openSignOn(options, documents, cluster);
+  const oidc = await openOidc(options, documents, cluster);
   const { certificateRoles } = options.configuration.admin;
   const hasRoles = Object.keys(certificateRoles).length > 0;
   const certificates = hasRoles ? [knownCertificates(certificateRoles)] : [];
   // A token says more about a request than the certificate of its connection.
-  const others = [...(signOn?.authenticators ?? []), ...certificates];
+  const others = [...(oidc?.authenticators ?? []), ...certificates];
   const isClosed = options.isProduction === true && others.length === 0;
   const onChange = (hasTokens: boolean) =>
     reportOpenIngress(options, hasTokens || isClosed || others.length > 0);
   const tokens = await TokenRegistry.open({ documents, clock: world.clock, logger, onChange });
-  return { tokens, signOn, authenticators: isClosed ? [firstOperator(tokens)] : others };
+  return { tokens, oidc, authenticators: isClosed ? [firstOperator(tokens)] : others };
 }
 
 /** Lets identity providers say who asks, if the node knows some. */
-async function openSignOn(
+async function openOidc(
   { configuration, environment = {}, world, logger, conditions }: NodeOptions,
   documents: DocumentStore,
   cluster: Cluster,
-): Promise<SignOn | undefined> {
+): Promise<Oidc | undefined> {
   const { identityProviders: providers } = configuration;
   if (providers.length === 0) return undefined;
-  const { openSignOn: open } = await import("#security/oidc/sign-on");
+  const { openOidc: open } = await import("#security/oidc/oidc");
   return open({
     providers,
     wayOut: outboundOptions(configuration, environment),
@@ -64,20 +64,20 @@ async function openSignOn(
   });
 }
 
-/** What a gate asks, and tells. */
+/** What an authorizer asks, and tells. */
 interface Surroundings {
   readonly access: Access;
   readonly audit: NodeAudit;
 }
 
 /** Asks clients who they are, also while there are no tokens yet. */
-export function openGate(
+export function openAuthorizer(
   options: NodeOptions,
   { access: { tokens, authenticators }, audit }: Surroundings,
   component: "ingress" | "admin",
-): Gate {
+): Authorizer {
   const { logger, world } = options;
-  return new Gate({
+  return new Authorizer({
     isProtected: () => true,
     authenticators: [knownTokens(tokens), ...authenticators],
     logger: logger.child({ component }),

@@ -4,7 +4,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
 import { AccessFolder } from "#security/ca/access-folder";
 import { watchAuthority } from "#security/ca/authority-watch";
-import { CertificateDesk } from "#security/ca/certificate-desk";
+import { CertificateService } from "#security/ca/certificate-service";
 import { watchAuthorityKey } from "#security/ca/key-watch";
 import { ownHosts } from "#security/ca/own-hosts";
 import { Renewal } from "#security/ca/renewal";
@@ -26,10 +26,10 @@ interface Renewed {
 }
 
 /** Makes what answers questions about certificates. Nothing is read before somebody asks. */
-export function createCertificateDesk({ configuration, world }: NodeOptions): CertificateDesk {
+export function createCertificateService({ configuration, world }: NodeOptions): CertificateService {
   const { tls, node } = configuration;
   const folder = new AccessFolder(tls.accessFolder);
-  return new CertificateDesk({
+  return new CertificateService({
     folder,
     clock: world.clock,
     lifetimeMs: tls.lifetimeMs,
@@ -43,7 +43,7 @@ export function createCertificateDesk({ configuration, world }: NodeOptions): Ce
 /** Follows revoked certificates, and renews that of this node; returns how to stop. */
 export async function openCertificates(
   { configuration, certificates, world, metrics, conditions, logger: parent }: NodeOptions,
-  { cluster, desk }: { readonly cluster: Cluster; readonly desk: CertificateDesk },
+  { cluster, issuer }: { readonly cluster: Cluster; readonly issuer: CertificateService },
 ): Promise<() => void> {
   const { transport } = cluster;
   const address = () => transport.identity.advertisedAddress;
@@ -64,14 +64,14 @@ export async function openCertificates(
       registry.close();
       return registry;
     };
-    desk.open({ revocations: undefined, readRevocations, address });
+    issuer.open({ revocations: undefined, readRevocations, address });
     return () => undefined;
   }
   const revocations = await openRevocations();
   transport.register(SERVICE, async (question) => {
     const { certificate = "", isProbe = false } = decodeJson<Renewed>(question);
-    if (isProbe) return encodeJson(desk.canRenew(certificate) ? { certificate } : {});
-    return encodeJson({ certificate: await desk.renew(certificate) });
+    if (isProbe) return encodeJson(issuer.canRenew(certificate) ? { certificate } : {});
+    return encodeJson({ certificate: await issuer.renew(certificate) });
   });
 
   const { tls, node } = configuration;
@@ -88,7 +88,7 @@ export async function openCertificates(
     ...{ folder, clock, logger, isOwner, reload, renew },
     toolsOf: (authority) => certificates.tools.issuedBy(authority),
   });
-  desk.open({ revocations, address, reload, renewal: authorityRenewal });
+  issuer.open({ revocations, address, reload, renewal: authorityRenewal });
   if (!isOwner) return () => revocations.close();
   const stopWatchingAuthority = watchAuthority({
     ...{ folder, clock, scheduler, conditions, logger },

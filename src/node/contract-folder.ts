@@ -1,6 +1,6 @@
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
-import type { ContractDesk } from "#api/contracts/index";
+import type { ContractService } from "#api/contracts/index";
 import type { ScheduledCall, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import { findErrorDefinition, type ServerError } from "#core/errors/index";
@@ -15,7 +15,7 @@ const FILE_BYTES_MAX = 32 * 1024 * 1024;
 /** What following a folder takes. */
 export interface ContractFolderOptions {
   readonly path: string;
-  readonly desk: Pick<ContractDesk, "set">;
+  readonly contracts: Pick<ContractService, "set">;
   readonly scheduler: Scheduler;
   readonly logger: Logger;
 }
@@ -71,7 +71,7 @@ export class ContractFolder {
   async #lookAt(name: string): Promise<void> {
     const service = FILE_NAME.exec(name)?.[1];
     if (service === undefined || this.#isClosed) return;
-    const { path, desk, logger } = this.#options;
+    const { path, contracts, logger } = this.#options;
     const file = join(path, name);
     const { size, mtimeMs, ino } = await stat(file);
     const state = `${size} ${mtimeMs} ${ino}`;
@@ -79,7 +79,7 @@ export class ContractFolder {
     try {
       const descriptorSet = size > FILE_BYTES_MAX ? new Uint8Array(0) : await readFile(file);
       const request = { service, descriptorSet, protobufService: undefined, keys: undefined };
-      const { protobufService, revision } = await desk.set({ ...request, isForced: false }, false);
+      const { protobufService, revision } = await contracts.set({ ...request, isForced: false }, false);
       logger.info("Contract read", { file, service, protobufService, revision });
     } catch (error) {
       const { code = "" } = error as Partial<ServerError>;

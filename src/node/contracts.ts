@@ -1,6 +1,6 @@
 /** Contracts on a node: where they are kept, who may ask for them, and the folder that has some. */
 
-import { ContractDesk, ContractRegistry, type ContractRequest } from "#api/contracts/index";
+import { ContractService, ContractRegistry, type ContractRequest } from "#api/contracts/index";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ServiceName } from "#base/service-table";
 import type { Cluster, NodeCalls } from "#cluster";
@@ -13,7 +13,7 @@ import type { NodeOptions } from "./options.ts";
 /** Contracts as the parts of a node use them. */
 export interface NodeContracts {
   readonly registry: ContractRegistry;
-  readonly desk: ContractDesk;
+  readonly service: ContractService;
   close(): void;
 }
 
@@ -27,20 +27,20 @@ export async function openContracts(
     documents: measuredMetadata(cluster.metadata, metrics),
     logger: ownLogger,
   });
-  const desk = new ContractDesk({
+  const service = new ContractService({
     contracts: registry,
     schema: () => schema.view(),
     clock: world.clock,
   });
-  registerCommands(cluster.calls, desk);
+  registerCommands(cluster.calls, service);
   const path = configuration.ingress.contractsFolder;
   const folder =
     path === undefined
       ? undefined
-      : new ContractFolder({ path, desk, scheduler: world.scheduler, logger: ownLogger });
+      : new ContractFolder({ path, contracts: service, scheduler: world.scheduler, logger: ownLogger });
   return {
     registry,
-    desk,
+    service,
     close: () => {
       folder?.close();
       registry.close();
@@ -57,26 +57,26 @@ type Command = Partial<
   }
 >;
 
-type ContractService = Extract<ServiceName, `contracts.${string}`>;
+type ContractCommand = Extract<ServiceName, `contracts.${string}`>;
 
-function registerCommands(calls: NodeCalls, desk: ContractDesk): void {
+function registerCommands(calls: NodeCalls, service: ContractService): void {
   const register = (
-    service: ContractService,
+    name: ContractCommand,
     answer: (command: Command) => Promise<unknown>,
   ): void => {
-    calls.register(service, async (payload) => {
+    calls.register(name, async (payload) => {
       const command = decodeJson<Command>(payload);
       return encodeJson((await answer(command)) ?? {});
     });
   };
-  register("contracts.list", async () => ({ contracts: await desk.list() }));
-  register("contracts.show", (command) => desk.show(serviceOf(command)));
-  register("contracts.remove", (command) => desk.remove(serviceOf(command)));
+  register("contracts.list", async () => ({ contracts: await service.list() }));
+  register("contracts.show", (command) => service.show(serviceOf(command)));
+  register("contracts.remove", (command) => service.remove(serviceOf(command)));
   register("contracts.set", (command) => {
     const { protobufService, keys, descriptorSet = "", isForced = false, isDryRun } = command;
     const bytes = Buffer.from(descriptorSet, "base64");
     const request = { protobufService, keys, descriptorSet: bytes, isForced };
-    return desk.set({ ...request, service: serviceOf(command) }, isDryRun === true);
+    return service.set({ ...request, service: serviceOf(command) }, isDryRun === true);
   });
 }
 

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import type { Discover, Post } from "#api/admin/index";
-import type { EventDesk } from "#connectors/events/index";
+import type { EventService } from "#connectors/events/index";
 import type { Home } from "#runtime/calls/resolve-call";
 import {
   createInvoker,
@@ -30,7 +30,7 @@ export class Deployments {
   /** Connects to a receiver of webhooks, under the same rules as to deployments. */
   readonly connectTo: (origin: string) => Transport;
   /** Serves the deployments that are built in, once there are any. */
-  builtIn: Pick<EventDesk, "transportTo" | "concurrencyOf"> | undefined;
+  builtIn: Pick<EventService, "transportTo" | "concurrencyOf"> | undefined;
   readonly #transports: DeploymentTransports<Transport>;
 
   /**

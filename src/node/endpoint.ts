@@ -23,14 +23,14 @@ export interface EndpointGuard {
   refuse(page: Operation, client: Socket): string | undefined;
   readonly admit: NodePortsOptions["admit"];
   /** Who may read metrics, by tokens and whatever the certificate; else who is trusted may. */
-  readonly metricsGate: NodePortsOptions["metricsGate"];
+  readonly metricsAuthorizer: NodePortsOptions["metricsAuthorizer"];
 }
 
 /** Everyone gets everything, and there are no certificates. */
 const NO_GUARD: EndpointGuard = {
   refuse: () => undefined,
   admit: async () => undefined,
-  metricsGate: undefined,
+  metricsAuthorizer: undefined,
 };
 
 type NodePath = keyof typeof NODE_PAGES;
@@ -54,14 +54,14 @@ const ANSWERS: Readonly<Record<NodePath, AnswerPage>> = {
 /** Answers HTTP/1 on the node port. */
 export function createNodeEndpoint(
   options: NodeEndpointOptions,
-  { refuse, admit, metricsGate }: EndpointGuard = NO_GUARD,
+  { refuse, admit, metricsAuthorizer }: EndpointGuard = NO_GUARD,
 ): HttpServer {
   return new HttpServer((request, response, connection) => {
     const { isEncrypted } = connection;
     const isJoin = request.method === "POST" && request.url === "/join" && isEncrypted === true;
     const answered = isJoin
       ? answerJoin(admit, request, response, connection)
-      : answer(options, { request, response, connection, refuse, metricsGate });
+      : answer(options, { request, response, connection, refuse, metricsAuthorizer });
     answered.catch((error: Error) => {
       end(response, 500, `This node cannot answer: ${error.message}\n`);
     });
@@ -73,12 +73,12 @@ interface Exchange {
   readonly response: HttpResponse;
   readonly connection: ConnectionFacts;
   readonly refuse: EndpointGuard["refuse"];
-  readonly metricsGate: EndpointGuard["metricsGate"];
+  readonly metricsAuthorizer: EndpointGuard["metricsAuthorizer"];
 }
 
 async function answer(
   options: NodeEndpointOptions,
-  { request, response, connection, refuse, metricsGate }: Exchange,
+  { request, response, connection, refuse, metricsAuthorizer }: Exchange,
 ): Promise<void> {
   if (request.method !== "GET" && request.method !== "HEAD") {
     response.setHeader("allow", "GET,HEAD");
@@ -88,8 +88,8 @@ async function answer(
   if (!isNodePath(path)) return end(response, 404, "");
   // Only the user of this process can open a socket in the data directory.
   const isOpen = path === "/health" || connection.localPort === undefined;
-  if (!isOpen && path === "/metrics" && metricsGate !== undefined) {
-    const refusal = await findScrapeRefusal(metricsGate(), request, connection);
+  if (!isOpen && path === "/metrics" && metricsAuthorizer !== undefined) {
+    const refusal = await findScrapeRefusal(metricsAuthorizer(), request, connection);
     if (refusal !== undefined) {
       response.setHeader("www-authenticate", "Bearer");
       return end(response, refusal.status, refusal.text);

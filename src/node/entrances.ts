@@ -13,13 +13,13 @@ import type { DialIns } from "#runtime/invoker/index";
 import { createScanner, type PartitionHost } from "#runtime/partition/index";
 import type { LostWaits } from "#runtime/partition/lost-waits/lost-waits";
 import { RuleRegistry, type SchemaRegistry } from "#runtime/schema/index";
-import type { CertificateDesk } from "#security/ca/certificate-desk";
+import type { CertificateService } from "#security/ca/certificate-service";
 import type { ClusterKeys } from "#security/encryption/index";
-import { type Access, openGate, ratesOf } from "./access.ts";
+import { type Access, openAuthorizer, ratesOf } from "./access.ts";
 import type { NodeAudit } from "./audit.ts";
 import type { NodeChangeFeed } from "./change-feed.ts";
 import type { NodeContracts } from "./contracts.ts";
-import { openDialInDesk } from "./dial-in-desk.ts";
+import { openDialInService } from "./dial-in-service.ts";
 import type { NodeEvents } from "./events.ts";
 import type { NodeKafka } from "./kafka.ts";
 import { encrypts } from "./keys.ts";
@@ -115,13 +115,13 @@ export function openIngress(
     conditions,
     openTls: () => portTls(options, "ingress"),
     http2: ingress.http2Server,
-    dialIns: openDialInDesk({ configuration, cluster, scheduler: world.scheduler }, dialIns),
+    dialIns: openDialInService({ configuration, cluster, scheduler: world.scheduler }, dialIns),
     contracts: contracts.registry,
     changeFeed: changeFeed.open,
     tracer: options.tracer,
     problemOfScope: keys && ((scope) => keys.sealing.problemOf(scope)),
-    gate: ingress.requiresToken ? openGate(options, { access, audit }, "ingress") : undefined,
-    findProviderToken: access.signOn?.findToken,
+    authorizer: ingress.requiresToken ? openAuthorizer(options, { access, audit }, "ingress") : undefined,
+    findProviderToken: access.oidc?.findToken,
     audit: configuration.audit.includesCalls ? audit.log : undefined,
     feedAudit: audit.log,
   });
@@ -178,7 +178,7 @@ export async function openIntrospection(
     environment: options.environment,
     isSecret,
     keys: () => keys?.secrets,
-    mirror:
+    sqlIndex:
       // A node without an admin port gets no queries.
       folder === undefined || configuration.admin.listener.listenMode === "none"
         ? undefined
@@ -206,7 +206,7 @@ export interface AdminTools {
   readonly introspection: Introspection;
   readonly discover: Discover;
   readonly post: Post;
-  readonly certificates: CertificateDesk;
+  readonly certificates: CertificateService;
   /** Where clients reach the ingress. */
   ingressUrl(): string;
 }
@@ -247,12 +247,12 @@ export async function openAdmin(
   const created = createAdmin({
     registry,
     rules,
-    events: () => events.desk(),
+    events: () => events.service(),
     documents: measuredMetadata(cluster.metadata, options.metrics),
     format: () => cluster.format,
-    contracts: contracts.desk,
+    contracts: contracts.service,
     kafkaClusters: kafka.clusters,
-    subscriptions: subscriptions.desk,
+    subscriptions: subscriptions.service,
     audit: audit.log,
     auditStore: audit.store,
     tokens: access.tokens,
@@ -260,7 +260,7 @@ export async function openAdmin(
     partitions: host,
     queryTimeoutMs: admin.queryTimeoutMs,
     ...createCaller({
-      findProviderToken: access.signOn?.findToken,
+      findProviderToken: access.oidc?.findToken,
       requestBytesMax: configuration.ingress.requestBytesMax,
       tracer: options.tracer,
       features: flowFeatures(configuration),
@@ -293,7 +293,7 @@ export async function openAdmin(
     rates: ratesOf(options, "admin"),
     webUiFolder: admin.webUiEnabled ? WEB_UI_FOLDER : undefined,
     peers: peersOf(cluster),
-    signOn: access.signOn,
+    oidc: access.oidc,
     authenticators: access.authenticators,
   });
   cluster.transport.register(PEER_SERVICE, async (question) => created.answerPeer(question));

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { pause } from "#async/sleep";
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import type { EventDesk } from "#connectors/events/index";
+import type { EventService } from "#connectors/events/index";
 import { ServerError } from "#core/errors/index";
 import { allows } from "#core/records/formats";
 import { type EventRule, eventRulesOf, LINEAGE_RULE } from "#core/state-machine/index";
@@ -29,7 +29,7 @@ export class NodeEvents {
   readonly #options: NodeOptions;
   readonly #parts: Parts;
   readonly #deployments: Deployments;
-  #opening: Promise<EventDesk> | undefined;
+  #opening: Promise<EventService> | undefined;
   #rules: readonly EventRule[] = [];
   #hasDestinations = false;
   #keepsLineages = false;
@@ -48,7 +48,7 @@ export class NodeEvents {
     host.addInspector(RULES_INSPECTOR, ({ read }) => read((state) => eventRulesOf(state.rules())));
     const unwatch = cluster.metadata.watch(DOCUMENT_NAME, (document) => {
       if (document === undefined) return;
-      this.desk().catch((error: unknown) => {
+      this.service().catch((error: unknown) => {
         this.#options.logger.error("Destinations of events cannot be read", { error });
       });
     });
@@ -64,8 +64,8 @@ export class NodeEvents {
     this.#unwatchers.push(unwatchFormat);
   }
 
-  desk(): Promise<EventDesk> {
-    this.#opening ??= this.#openDesk();
+  service(): Promise<EventService> {
+    this.#opening ??= this.#openService();
     return this.#opening;
   }
 
@@ -75,12 +75,12 @@ export class NodeEvents {
     await (await this.#opening)?.close();
   }
 
-  async #openDesk(): Promise<EventDesk> {
+  async #openService(): Promise<EventService> {
     const { world, logger, metrics } = this.#options;
     const { cluster, registry, secrets, kafka } = this.#parts;
     const deployments = this.#deployments;
-    const { EventDesk } = await import("#connectors/events/index");
-    const desk: EventDesk = new EventDesk({
+    const { EventService } = await import("#connectors/events/index");
+    const service: EventService = new EventService({
       clock: world.clock,
       scheduler: world.scheduler,
       random: world.random,
@@ -94,7 +94,7 @@ export class NodeEvents {
       isRegistered: (service) => registry.view().latestRevision(service) !== undefined,
       whenRulesApply: () => this.#whenRulesApply(),
       onChange: (builtIn, rules) => {
-        deployments.builtIn = desk;
+        deployments.builtIn = service;
         registry.setBuiltIn(builtIn);
         this.#rules = rules;
         this.#hasDestinations = builtIn.length > 0;
@@ -107,8 +107,8 @@ export class NodeEvents {
         if (outcome === "delivered") delay.with(destination).observe(ageMs / MS_PER_SECOND);
       },
     });
-    await desk.open();
-    return desk;
+    await service.open();
+    return service;
   }
 
   /** Reads both kinds of rules from the leader of the metadata, as soon as there is one. */
@@ -118,7 +118,7 @@ export class NodeEvents {
       try {
         await rules.refresh();
         const hasEvents = (await cluster.metadata.getLatest(DOCUMENT_NAME)) !== undefined;
-        if (hasEvents) await (await this.desk()).read();
+        if (hasEvents) await (await this.service()).read();
         return true;
       } catch {
         await pause(this.#options.world.scheduler, REFRESH_PAUSE_MS);

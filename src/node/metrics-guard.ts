@@ -1,7 +1,7 @@
 import { ERRORS, type ErrorCode, ServerError } from "#core/errors/index";
 import type { ConnectionFacts } from "#platform/listener/connection-facts";
 import type { HttpRequest } from "#platform/listener/http-server";
-import type { Gate } from "#security/auth/gate";
+import type { Authorizer } from "#security/auth/authorizer";
 import { NODE_PAGES } from "#security/permissions/node-pages";
 
 /** An answer to a client that gets no metrics. */
@@ -16,13 +16,13 @@ export interface ScrapeRefusal {
  * @param gate undefined until the node knows the tokens of its cluster
  */
 export async function findScrapeRefusal(
-  gate: Gate | undefined,
+  authorizer: Authorizer | undefined,
   { headers }: HttpRequest,
   connection: ConnectionFacts,
 ): Promise<ScrapeRefusal | undefined> {
-  if (gate === undefined) return { status: 503, text: "The node is starting\n" };
+  if (authorizer === undefined) return { status: 503, text: "The node is starting\n" };
   try {
-    await gate.admit(NODE_PAGES["/metrics"], { headers, connection });
+    await authorizer.admit(NODE_PAGES["/metrics"], { headers, connection });
     return undefined;
   } catch (error) {
     if (!(error instanceof ServerError)) throw error;

@@ -8,12 +8,12 @@ import { urlOf } from "#platform/listener/port";
 import type { NodeInvoker } from "#runtime/invoker/index";
 import type { PartitionHost } from "#runtime/partition/index";
 import { openLostWaits } from "#runtime/partition/lost-waits/lost-waits";
-import type { Gate } from "#security/auth/gate";
-import type { CertificateDesk } from "#security/ca/certificate-desk";
-import { openAccess, openGate } from "./access.ts";
+import type { Authorizer } from "#security/auth/authorizer";
+import type { CertificateService } from "#security/ca/certificate-service";
+import { openAccess, openAuthorizer } from "./access.ts";
 import { type NodeAudit, openAudit } from "./audit.ts";
 import type { NodeBackups } from "./backups.ts";
-import { createCertificateDesk, openCertificates } from "./certificates.ts";
+import { createCertificateService, openCertificates } from "./certificates.ts";
 import { watchChangeFeed } from "./change-feed.ts";
 import { watchNode } from "./conditions.ts";
 import { openContracts } from "./contracts.ts";
@@ -87,7 +87,7 @@ class StetNode {
   readonly #deployments: Deployments;
   readonly #partitions: NodePartitions;
   readonly #ports: NodePorts;
-  readonly #certificateDesk: CertificateDesk;
+  readonly #certificateService: CertificateService;
   /** How to close what was opened, last opened first. */
   readonly #closers: (() => void | Promise<void>)[] = [];
   #snapshots: NodeSnapshots | undefined;
@@ -95,7 +95,7 @@ class StetNode {
   #restore: NodeRestore | undefined;
   readonly #status: NodeStatus;
   #cluster: Cluster | undefined;
-  #metricsGate: Gate | undefined;
+  #metricsAuthorizer: Authorizer | undefined;
   #audit: NodeAudit | undefined;
   #subscriptions: NodeSubscriptions | undefined;
   /** URL of the ingress for clients; the configured one until the port is open. */
@@ -128,17 +128,17 @@ class StetNode {
       isStopping: this.#closing !== undefined,
     }));
     const { certificates } = options;
-    this.#certificateDesk = createCertificateDesk(options);
+    this.#certificateService = createCertificateService(options);
     this.#ports = world.openPorts({
       admit: async (node, connection) => {
         // What is revoked is not known yet.
         if (!this.#audit) throw new ServerError("NOT_PROVISIONED", "The node is starting");
-        const admit = () => this.#certificateDesk.admit(node);
+        const admit = () => this.#certificateService.admit(node);
         return await recordJoin(this.#audit.log, { node, connection }, admit);
       },
       onRefused: (call) => this.#audit?.witness.refused(call),
-      metricsGate: configuration.telemetry.metricsRequireToken
-        ? () => this.#metricsGate
+      metricsAuthorizer: configuration.telemetry.metricsRequireToken
+        ? () => this.#metricsAuthorizer
         : undefined,
       configuration,
       certificates,
@@ -163,7 +163,7 @@ class StetNode {
     const { host, registry, keys, secrets } = await this.#partitions.join(cluster, copies);
     registry.onChange((view) => this.#deployments.retain(view));
     this.#closers.push(
-      await openCertificates(this.#options, { cluster, desk: this.#certificateDesk }),
+      await openCertificates(this.#options, { cluster, issuer: this.#certificateService }),
     );
     registerRelease(cluster, registry);
     registerMetrics(cluster, () => this.#status.renderOwn());
@@ -178,14 +178,14 @@ class StetNode {
     this.#closers.push(() => kafka.close());
     this.#closers.push(() => contracts.close());
     this.#closers.push(() => access.tokens.close());
-    this.#closers.push(() => access.signOn?.close());
+    this.#closers.push(() => access.oidc?.close());
     const kinds = { ...outboxKinds(this.#options), kafka: kafka.loadSource };
     const isPaused = () => this.#partitions.isPaused;
     const released = () => this.#partitions.released;
     const parts = { cluster, host, registry, keys, secrets, kinds, released };
     const subscriptions = await openSubscriptions(this.#options, parts);
     this.#subscriptions = subscriptions;
-    registerRestoreReport(cluster, lostWaits, subscriptions.desk);
+    registerRestoreReport(cluster, lostWaits, subscriptions.service);
     const known = { cluster, host, registry, keys, rules, kafka };
     const events = new NodeEvents(this.#options, { ...known, secrets }, this.#deployments);
     this.#closers.push(() => events.close());
@@ -196,7 +196,7 @@ class StetNode {
     const audit = openAudit(this.#options, { cluster, host, access });
     this.#audit = audit;
     this.#closers.push(() => audit.log.close());
-    this.#metricsGate = openGate(this.#options, { access, audit }, "admin");
+    this.#metricsAuthorizer = openAuthorizer(this.#options, { access, audit }, "admin");
     const changeFeed = watchChangeFeed(this.#options, { cluster, host, keys, kafka, isPaused });
     this.#closers.push(() => changeFeed.close());
     const lists = { contracts, access, audit, lostWaits, copies };
@@ -316,7 +316,7 @@ class StetNode {
     this.#closers.push(() => introspection.close());
     const { discover, post } = this.#deployments;
     const ingressUrl = (): string => this.#ingressUrl;
-    const certificates = this.#certificateDesk;
+    const certificates = this.#certificateService;
     const tools = { introspection, discover, post, ingressUrl, certificates };
     const admin = await openAdmin(this.#options, inside, tools);
     this.#closers.push(async () => {

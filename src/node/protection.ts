@@ -4,7 +4,7 @@ import type { PortTls } from "#platform/listener/listener";
 import type { PortName } from "#platform/listener/ports";
 import { createLinkSecurity } from "#security/tls/link-security";
 import { createPersonNames } from "#security/tls/person-names";
-import { TlsDoor } from "#security/tls/tls-door";
+import { TlsTerminator } from "#security/tls/tls-terminator";
 import { createFindHolder } from "#security/tls/tool-roles";
 import { createTrust } from "#security/tls/trust";
 import type { NodeOptions } from "./options.ts";
@@ -30,7 +30,7 @@ export function portTls(
     ? createPersonNames(createTrust(tls.allowedNames), admin.certificateRoles)
     : undefined;
   const findHolder = port === "node" ? createFindHolder(tls) : undefined;
-  return new TlsDoor(certificates, {
+  return new TlsTerminator(certificates, {
     // Clients that name none of them are refused. On the node port HTTP/2 is for gRPC alone.
     protocols: port === "node" ? ["http/1.1", "h2", "http/1.0"] : ["h2", "http/1.1", "http/1.0"],
     asksForCertificate: port === "node" || asksPeople,

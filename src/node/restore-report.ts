@@ -7,7 +7,7 @@ import {
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
 import { noteOnRestore } from "#connectors/subscriptions/after-restore";
-import type { SubscriptionDesk } from "#connectors/subscriptions/subscription-desk";
+import type { SubscriptionService } from "#connectors/subscriptions/subscription-service";
 import { RESTORED_DOCUMENT, type RestoredBackup } from "#core/api-types/backups";
 import type { LostWaits } from "#runtime/partition/lost-waits/lost-waits";
 
@@ -39,7 +39,7 @@ export interface RestoreReply {
 export function registerRestoreReport(
   { calls, metadata }: Pick<Cluster, "calls" | "metadata">,
   lostWaits: LostWaits,
-  subscriptions: Pick<SubscriptionDesk, "list">,
+  subscriptions: Pick<SubscriptionService, "list">,
 ): void {
   calls.register(REPORT_SERVICE, async () => {
     const document = await metadata.get(REPORT_DOCUMENT);

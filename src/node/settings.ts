@@ -4,7 +4,7 @@ import type { ClusterTiming } from "#cluster";
 import { PROTOCOL_VERSION_MAX } from "#core/service-protocol/index";
 import { type PartitionRule, pauseOf } from "#core/state-machine/index";
 import type { FeatureConfiguration, StetConfiguration } from "#platform/config/index";
-import type { FlowFeatures } from "#runtime/calls/flow-control";
+import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { RuleBook, SchemaDefaults } from "#runtime/schema/index";
 
 /** What services get that say nothing themselves. */

@@ -8,7 +8,7 @@ import type { ReadingReport } from "#connectors/subscriptions/reading";
 import { Runner } from "#connectors/subscriptions/runner";
 import { invalidSubscription, parseSink } from "#connectors/subscriptions/sink";
 import type { SourceKind, Subscription } from "#connectors/subscriptions/source";
-import { type DeskOptions, SubscriptionDesk } from "#connectors/subscriptions/subscription-desk";
+import { type ServiceOptions, SubscriptionService } from "#connectors/subscriptions/subscription-service";
 import { SubscriptionRegistry } from "#connectors/subscriptions/subscription-registry";
 import type { SecretKeeper } from "#platform/documents/secret-keeper";
 import type { PartitionHost } from "#runtime/partition/index";
@@ -26,7 +26,7 @@ const REPORT_TIMEOUT_MS = 2_000;
 export type SourceKinds = Readonly<Record<string, () => Promise<SourceKind>>>;
 
 export interface NodeSubscriptions {
-  readonly desk: SubscriptionDesk;
+  readonly service: SubscriptionService;
   readonly runner: Pick<Runner, "start">;
   close(): Promise<void>;
 }
@@ -63,7 +63,7 @@ export async function openSubscriptions(
     // A sink with `*` for the service waits for the whole cluster.
     isHeld: ({ sink }: Subscription) => parts.released()?.has(parseSink(sink).service) === false,
   };
-  const desk = new SubscriptionDesk({
+  const service = new SubscriptionService({
     ...shared,
     random,
     schema: () => schema.latest(),
@@ -86,9 +86,9 @@ export async function openSubscriptions(
       problemOfScope: keys && ((scope) => keys.sealing.problemOf(scope)),
     },
     refreshSchema: () => schema.latest(),
-    halt: (subscription, reason) => desk.halt(subscription, reason),
-    settle: (subscription, placement) => desk.settle(subscription, placement),
-    isBeingRead: (id) => desk.isBeingRead(id),
+    halt: (subscription, reason) => service.halt(subscription, reason),
+    settle: (subscription, placement) => service.settle(subscription, placement),
+    isBeingRead: (id) => service.isBeingRead(id),
     count: countRecords(metrics),
   });
   observeReadings(metrics, () => runner.readings());
@@ -97,10 +97,10 @@ export async function openSubscriptions(
     await runner.close();
     registry.close();
   };
-  return { desk, runner, close };
+  return { service, runner, close };
 }
 
-function kindFinder(kinds: SourceKinds): DeskOptions["kindOf"] {
+function kindFinder(kinds: SourceKinds): ServiceOptions["kindOf"] {
   const loaded = new Map<string, Promise<SourceKind>>();
   return async (source) => {
     const scheme = source.slice(0, Math.max(0, source.indexOf("://")));

@@ -26,7 +26,7 @@ export class SystemPorts implements NodePorts {
     const security = linkSecurity(options);
     this.#endpoint = createNodeEndpoint(status, {
       admit: options.admit,
-      metricsGate: options.metricsGate,
+      metricsAuthorizer: options.metricsAuthorizer,
       refuse: (operation, connection) => {
         const trust = security?.trust(connection);
         const reason =

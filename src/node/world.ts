@@ -12,7 +12,7 @@ import type { StetConfiguration } from "#platform/config/index";
 import type { ConnectionFacts } from "#platform/listener/connection-facts";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import type { createTransport, Suspects } from "#runtime/invoker/index";
-import type { Gate } from "#security/auth/gate";
+import type { Authorizer } from "#security/auth/authorizer";
 import type { NewNode } from "#security/ca/authority";
 import type { NodeEndpointOptions } from "./endpoint.ts";
 import type { NodeOptions } from "./options.ts";
@@ -63,7 +63,7 @@ export interface NodePortsOptions {
   /** Told of a client that the node port has refused a page. */
   readonly onRefused: ToolWitness["refused"];
   /** Who may read metrics, once the node knows the tokens; without it, everyone may. */
-  readonly metricsGate: (() => Gate | undefined) | undefined;
+  readonly metricsAuthorizer: (() => Authorizer | undefined) | undefined;
   /** Answers of the node port for probes. */
   readonly status: NodeEndpointOptions;
 }

@@ -175,7 +175,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   },
   {
     name: "a locked key is entered",
-    file: "src/core/state-machine/admission.ts",
+    file: "src/core/state-machine/flow-control/admission.ts",
     from: "    if (turn.state.lock(instance) !== undefined) {",
     to: "    if (turn.state.lock(instance) === id) {",
   },

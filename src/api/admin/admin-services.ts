@@ -1,4 +1,4 @@
-import type { ContractDesk } from "#api/contracts/index";
+import type { ContractService } from "#api/contracts/index";
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
@@ -6,9 +6,9 @@ import type { Secret } from "#base/secret";
 import type { ServiceName } from "#base/service-table";
 import type { NodeCallOptions } from "#cluster";
 import type { ChangeFeed } from "#connectors/change-feed/change-feed";
-import type { EventDesk } from "#connectors/events/index";
+import type { EventService } from "#connectors/events/index";
 import type { KafkaClusters } from "#connectors/kafka/index";
-import type { SubscriptionDesk } from "#connectors/subscriptions/subscription-desk";
+import type { SubscriptionService } from "#connectors/subscriptions/subscription-service";
 import type { Question } from "#core/filter-words/index";
 import type { ContentCaches, InvocationId } from "#core/model/index";
 import type { DocumentCopies } from "#platform/documents/document-copies";
@@ -24,8 +24,8 @@ import type { RuleRegistry, SchemaRegistry, ServiceRevision } from "#runtime/sch
 import type { Audit } from "#security/audit/no-audit";
 import type { Authenticator } from "#security/auth/identity";
 import type { TokenRegistry } from "#security/auth/token-registry";
-import type { CertificateDesk } from "#security/ca/certificate-desk";
-import type { SignOn } from "#security/oidc/sign-on";
+import type { CertificateService } from "#security/ca/certificate-service";
+import type { Oidc } from "#security/oidc/oidc";
 import type { View } from "#security/permissions/view";
 import type { Board } from "./board/board.ts";
 import type { OperationDirectory } from "./bulk/operation-directory.ts";
@@ -33,7 +33,7 @@ import type { Discover, Post } from "./discovery.ts";
 import type { CauseTrends } from "./views/cause-trends.ts";
 import type { StreamPlaces } from "./views/event-stream.ts";
 import type { LiveAnswers } from "./views/live-answers.ts";
-import type { OutlookDesk } from "./views/outlook-desk.ts";
+import type { OutlookService } from "./views/outlook-service.ts";
 
 /** What `GET /version` answers, besides the API versions. */
 export interface VersionInfo {
@@ -108,7 +108,7 @@ export interface AdminServices {
   readonly registry: SchemaRegistry;
   readonly rules: RuleRegistry;
   /** Destinations and rules of outgoing events; loaded with the first use. */
-  readonly events: () => Promise<EventDesk>;
+  readonly events: () => Promise<EventService>;
   readonly board: Board;
   /** Format that the cluster has released. */
   readonly format: () => number;
@@ -118,13 +118,13 @@ export interface AdminServices {
   readonly audit?: Audit | undefined;
   readonly auditStore: Pick<AuditStore, "lines" | "segments">;
   /** Undefined on nodes that know no identity provider. */
-  readonly signOn?: SignOn | undefined;
+  readonly oidc?: Oidc | undefined;
   /** Ways to prove who asks beside tokens; with any, nobody gets in without proof. */
   readonly authenticators: readonly Authenticator[];
-  readonly certificates: CertificateDesk;
-  readonly contracts: ContractDesk;
+  readonly certificates: CertificateService;
+  readonly contracts: ContractService;
   readonly kafkaClusters: KafkaClusters;
-  readonly subscriptions: SubscriptionDesk;
+  readonly subscriptions: SubscriptionService;
   readonly partitions: PartitionClient;
   readonly sendCall: SendCall;
   readonly payloadRules: PayloadRules;
@@ -137,7 +137,7 @@ export interface AdminServices {
   readonly streams: StreamPlaces;
   readonly live: Pick<LiveAnswers, "answer" | "next">;
   readonly trends: CauseTrends;
-  readonly outlook: Pick<OutlookDesk, "answer">;
+  readonly outlook: Pick<OutlookService, "answer">;
   readonly schedules: PartitionScanner["schedules"];
   readonly operations: OperationDirectory;
   /** Undefined on nodes without a query engine. */

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ConnectionFacts } from "#platform/listener/connection-facts";
 import type { HttpHandler, HttpRequest, HttpResponse } from "#platform/listener/http-server";
-import { Gate, type RateOptions } from "#security/auth/gate";
+import { Authorizer, type RateOptions } from "#security/auth/authorizer";
 import { knownTokens } from "#security/auth/known-tokens";
 import { LOCAL_SOCKET } from "#security/auth/local-socket";
 import { AdminError } from "./admin-error.ts";
@@ -29,7 +29,7 @@ import { health } from "./routes/server.ts";
 import { CauseTrends } from "./views/cause-trends.ts";
 import { StreamPlaces } from "./views/event-stream.ts";
 import { LiveAnswers } from "./views/live-answers.ts";
-import { OutlookDesk } from "./views/outlook-desk.ts";
+import { OutlookService } from "./views/outlook-service.ts";
 import { WebUi } from "./web-ui/web-ui.ts";
 
 export type AdminOptions = Omit<
@@ -83,7 +83,7 @@ export function createAdmin(options: AdminOptions): Admin {
   const operations = new OperationDirectory(options.peers ?? ALONE);
   const live = new LiveAnswers(options.changes);
   const board = new Board({ ...options, onChange: () => live.noteChange() });
-  const outlook = new OutlookDesk(registry.view());
+  const outlook = new OutlookService(registry.view());
   const unfollow = registry.onChange((snapshot) => {
     outlook.noteRegistry(snapshot, options.clock.nowMs());
     // Lists say whose deployment is gone.
@@ -134,7 +134,7 @@ class AdminServer {
   readonly #services: AdminServices;
   readonly #router = new Router(ALL_ROUTES);
   readonly #webUi: WebUi;
-  readonly #gate: Gate;
+  readonly #authorizer: Authorizer;
   readonly #requestsMax: number;
   readonly #roomOfReads = new BodyRoom(READS_HELD_BYTES_MAX);
   readonly #roomOfChanges = new BodyRoom(CHANGES_HELD_BYTES_MAX);
@@ -148,7 +148,7 @@ class AdminServer {
     this.#services = services;
     this.#webUi = webUi;
     const { tokens, authenticators, logger, clock } = services;
-    this.#gate = new Gate({
+    this.#authorizer = new Authorizer({
       isProtected: () => tokens.isProtected || authenticators.length > 0,
       authenticators: [LOCAL_SOCKET, knownTokens(tokens), ...authenticators],
       logger,
@@ -221,7 +221,7 @@ class AdminServer {
       target: Object.values(params).join("/") || undefined,
       requestId: this.#nameRequest(request, response),
     };
-    const identity = await this.#gate.admit(operation, credentials);
+    const identity = await this.#authorizer.admit(operation, credentials);
     const hold = (operation.access === "change" ? this.#roomOfChanges : this.#roomOfReads).hold();
     const reply = await this.#read(request, match, { search, hold, identity, ...client })
       .then((asked) => answerRecorded(this.#services, { route, identity, credentials }, asked))
@@ -229,7 +229,7 @@ class AdminServer {
     const { stream } = reply;
     const watched = stream && {
       ...reply,
-      stream: { ...stream, chunks: this.#gate.watch(stream.chunks, operation, credentials) },
+      stream: { ...stream, chunks: this.#authorizer.watch(stream.chunks, operation, credentials) },
     };
     await sendReply(request, response, watched ?? reply, client.signal);
   }
@@ -238,7 +238,7 @@ class AdminServer {
     if (match.kind !== "route") return;
     const { operation } = match.route;
     const credentials = { headers, connection };
-    this.#gate.tellRefusal({ operation, credentials, identity: undefined, code: "FOREIGN_PAGE" });
+    this.#authorizer.tellRefusal({ operation, credentials, identity: undefined, code: "FOREIGN_PAGE" });
   }
 
   /** Operators find a request in the audit log by what its answer says. */

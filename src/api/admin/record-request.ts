@@ -38,7 +38,7 @@ export async function answerRecorded(
   const { connection, requestId } = credentials;
   const event = {
     operation,
-    // Anyone may send these, so the gate has asked nobody.
+    // Anyone may send these, so the authorizer has asked nobody.
     identity: isForAnyone(operation) ? undefined : identity,
     ...printFacts({ ...details, target: [credentials.target, ...target] }),
     isDryRun: isDryRun(route, request),

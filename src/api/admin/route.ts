@@ -27,7 +27,7 @@ export interface RouteRequest<Query, Body> {
   /** Names of answers that the client has. */
   readonly ifNoneMatch: string | undefined;
   readonly userAgent: string | undefined;
-  /** What says who asks; the gate has looked at it already. */
+  /** What says who asks; the authorizer has looked at it already. */
   readonly credentials: Credentials["headers"];
   readonly identity: Identity;
   /** Over which the client asks: the port, and where from. */

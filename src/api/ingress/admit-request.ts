@@ -7,7 +7,7 @@ import { limitClient } from "#runtime/partition/index";
 import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError } from "#runtime/submit/ingress-error";
 import type { AuditEnd } from "#security/audit/audit-log";
-import type { Gate } from "#security/auth/gate";
+import type { Authorizer } from "#security/auth/authorizer";
 import type { Credentials, Identity } from "#security/auth/identity";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import type { RouteAnswer, RouteEnvironment, RouteResponse } from "./http/environment.ts";
@@ -27,7 +27,7 @@ interface Asked {
  */
 export function admitRequest(
   request: IngressRequest,
-  gate: Gate,
+  authorizer: Authorizer,
   environment: RouteEnvironment,
   { operation, answer }: Asked,
 ): RouteAnswer {
@@ -39,10 +39,10 @@ export function admitRequest(
   const goOn = (identity: Identity): RouteAnswer => {
     request.pass = {
       identity,
-      watch: (answers) => watch(gate.watch(answers, operation, credentials)),
+      watch: (answers) => watch(authorizer.watch(answers, operation, credentials)),
     };
     const allowed = within(identity, environment, () => {
-      gate.tellRefusal({ operation, credentials, identity, code: "ROLE_INSUFFICIENT" });
+      authorizer.tellRefusal({ operation, credentials, identity, code: "ROLE_INSUFFICIENT" });
     });
     const { audit } = environment;
     // The change feed records its readers by itself.
@@ -53,7 +53,7 @@ export function admitRequest(
     const event = { operation, identity, target, address: connection.remoteAddress };
     return audit.record(event, () => answer(allowed), describeEnd);
   };
-  const admitted = admit(gate, operation, credentials);
+  const admitted = admit(authorizer, operation, credentials);
   return admitted instanceof Promise ? admitted.then(goOn, refuse) : goOn(admitted);
 }
 
@@ -77,12 +77,12 @@ export function credentialsOf(
 }
 
 function admit(
-  gate: Gate,
+  authorizer: Authorizer,
   operation: Operation,
   credentials: Credentials,
 ): Identity | Promise<Identity> {
   try {
-    return gate.admit(operation, credentials);
+    return authorizer.admit(operation, credentials);
   } catch (error) {
     return refuse(error);
   }

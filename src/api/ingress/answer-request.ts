@@ -23,10 +23,10 @@ export function answerRequest(request: IngressRequest, environment: RouteEnviron
     const route = findHttpRoute(request.segments);
     const { operation } = route;
     request.operation = operation;
-    const { gate } = environment;
-    if (gate === undefined) return route.answer(request, environment);
+    const { authorizer } = environment;
+    if (authorizer === undefined) return route.answer(request, environment);
     const answer = (allowed: RouteEnvironment) => route.answer(request, allowed);
-    return admitRequest(request, gate, environment, { operation, answer });
+    return admitRequest(request, authorizer, environment, { operation, answer });
   }
   if (request.exchange.method !== "POST") throw methodNotAllowed("POST");
   if (request.exchange.httpVersion === 1 && !format.isWeb) {
@@ -36,11 +36,11 @@ export function answerRequest(request: IngressRequest, environment: RouteEnviron
   const method = BUILT_IN_METHODS.get(request.path);
   const { operation } = method ?? { operation: INGRESS_OPERATIONS.call };
   request.operation = operation;
-  const { gate } = environment;
-  if (gate === undefined) return answerGrpc({ request, format, environment }, method);
+  const { authorizer } = environment;
+  if (authorizer === undefined) return answerGrpc({ request, format, environment }, method);
   const answer = (allowed: RouteEnvironment) =>
     answerGrpc({ request, format, environment: allowed }, method);
-  return admitRequest(request, gate, environment, { operation, answer });
+  return admitRequest(request, authorizer, environment, { operation, answer });
 }
 
 /** What a client is told that is refused before its route, or by it, in its own protocol. */

@@ -9,7 +9,7 @@
 
 export type { BoundAddress, ListenAddress } from "#platform/listener/listener";
 export { createCaller } from "./caller.ts";
-export type { DialInDesk } from "./http/environment.ts";
+export type { DialInService } from "./http/environment.ts";
 export { Ingress, type IngressLimits, type IngressOptions } from "./ingress.ts";
 export type { FinishedRequest, IngressMetrics, RequestOutcome } from "./ingress-metrics.ts";
 export type {

@@ -12,20 +12,20 @@ import {
 } from "#platform/listener/listener";
 import type { ExchangeHandler } from "#platform/listener/server-exchange";
 import type { CallTracer } from "#runtime/calls/call-tracer";
-import { ALL_FLOW_FEATURES, type FlowFeatures } from "#runtime/calls/flow-control";
+import { ALL_FLOW_FEATURES, type FlowFeatures } from "#runtime/calls/scope-checks";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import type { PartitionClient } from "#runtime/partition/index";
 import type { SchemaView } from "#runtime/schema/index";
 import { shuttingDown } from "#runtime/submit/routing-failure";
 import type { Audit } from "#security/audit/no-audit";
-import type { Gate } from "#security/auth/gate";
+import type { Authorizer } from "#security/auth/authorizer";
 import { RequestRates } from "#security/auth/request-rates";
 import type { FindProviderToken } from "#security/auth/without-credentials";
 import { perSecond } from "#security/permissions/rate";
 import { answerRequest } from "./answer-request.ts";
 import { allowCrossOrigin } from "./cross-origin.ts";
 import { HEALTH_SERVICE } from "./grpc/health.ts";
-import type { ContractSource, DialInDesk, RouteEnvironment } from "./http/environment.ts";
+import type { ContractSource, DialInService, RouteEnvironment } from "./http/environment.ts";
 import { ingressErrorResponse } from "./http/responses.ts";
 import { Http1Server } from "./http1/http1-server.ts";
 import { Http2Server } from "./http2/http2-server.ts";
@@ -65,7 +65,7 @@ export interface IngressOptions {
   readonly metrics: IngressMetrics;
   readonly conditions?: Conditions | undefined;
   /** Handlers may dial in here. */
-  readonly dialIns?: DialInDesk | undefined;
+  readonly dialIns?: DialInService | undefined;
   readonly changeFeed?: RouteEnvironment["changeFeed"];
   /** Messages that users have given their services. */
   readonly contracts?: ContractSource;
@@ -74,16 +74,16 @@ export interface IngressOptions {
   /** Integrations of Restate may push records; they may unless that is switched off. */
   readonly takesIngestion?: boolean;
   /** Asks for tokens; everyone may call without it. */
-  readonly gate?: Gate | undefined;
+  readonly authorizer?: Authorizer | undefined;
   /** Undefined on nodes that know no identity provider. */
   readonly findProviderToken?: FindProviderToken | undefined;
   /** Undefined unless the node exports traces. */
   readonly tracer?: CallTracer | undefined;
   /** Why a scope takes no calls any more; undefined if it does. */
   readonly problemOfScope?: ((scope: string | undefined) => ServerError | undefined) | undefined;
-  /** Records every request that the gate lets in. */
+  /** Records every request that the authorizer lets in. */
   readonly audit?: Audit | undefined;
-  /** Records readers of the change feed, with or without a gate. */
+  /** Records readers of the change feed, with or without an authorizer. */
   readonly feedAudit?: Audit | undefined;
   /** Which HTTP/2 server to use: the own one, or that of Node. */
   readonly http2?: "own" | "node";
@@ -268,7 +268,7 @@ function requestHandlerOf(
       dialIns: options.dialIns,
       changeFeed: options.changeFeed,
       contracts: options.contracts,
-      gate: options.gate,
+      authorizer: options.authorizer,
       findProviderToken: options.findProviderToken,
       audit: options.audit,
       feedAudit: options.feedAudit,

@@ -20,11 +20,11 @@ import {
   type FoundLost,
   machineMs,
   type QueryFormat,
-  type ToMirror,
+  type ToSqlIndex,
 } from "./queries/worker-protocol.ts";
 import { QueryError } from "./query-error.ts";
-import { MirrorLink } from "./sql-index/mirror-link.ts";
-import { mirrorPaths } from "./sql-index/mirror-paths.ts";
+import { SqlIndexLink } from "./sql-index/index-link.ts";
+import { sqlIndexPaths } from "./sql-index/index-paths.ts";
 import type { TableSources } from "./table.ts";
 
 /** Queries of one client that run at a time, unless configured. */
@@ -63,7 +63,7 @@ const STALL_CHECKS = 5;
 const NODE = "";
 
 /** What the copy of all invocations is made from. */
-export interface MirrorSource {
+export interface SqlIndexSource {
   readonly feed: InvocationFeed;
   readonly folder: string;
   /** True if there is so much that the first query should not have to wait for the copy. */
@@ -92,7 +92,7 @@ export interface IntrospectionOptions {
    * Invocations of this node, and a folder for a copy of them that answers queries. Without it,
    * every query reads them all.
    */
-  readonly mirror?: MirrorSource | undefined;
+  readonly sqlIndex?: SqlIndexSource | undefined;
   /** Invocations that wait in vain; without it there are none. */
   readonly lostWaits?: LostWaits;
   /** The query process's module; a bundle puts it elsewhere. */
@@ -170,7 +170,7 @@ class WorkerIntrospection implements Introspection {
   readonly #sources: TableSources;
   readonly #places: Places;
   readonly #gate = new PageGate();
-  readonly #mirror: MirrorLink | undefined;
+  readonly #sqlIndex: SqlIndexLink | undefined;
   readonly #supervisor: Supervisor;
   #processCount = 0;
   #beginTimer: NodeJS.Timeout | undefined;
@@ -183,28 +183,28 @@ class WorkerIntrospection implements Introspection {
     const { scanner, schema, rules, queriesMax = QUERIES_MAX } = options;
     this.#places = new Places({ inAll: queriesMax + SPARE_PLACES, perClient: queriesMax });
     this.#sources = { scanner, schema, rules };
-    const { mirror, logger } = options;
-    const post = (message: ToMirror): void => this.#supervisor.post(message);
+    const { sqlIndex, logger } = options;
+    const post = (message: ToSqlIndex): void => this.#supervisor.post(message);
     const { keys } = options;
-    this.#mirror = mirror && new MirrorLink({ feed: mirror.feed, logger, keys, post });
+    this.#sqlIndex = sqlIndex && new SqlIndexLink({ feed: sqlIndex.feed, logger, keys, post });
     this.#supervisor = this.#supervise();
     // Clients have sent queries to the process before this one, and will send more.
-    if (mirror !== undefined && mirrorPaths(mirror.folder).some((path) => existsSync(path))) {
-      this.#beginTimer = setTimeout(() => this.#beginMirror(), BEGIN_DELAY_MS).unref();
-    } else this.#mirror?.forget();
-    if (mirror?.isLarge !== undefined) this.#watchSize(mirror.isLarge, mirror.lookMs ?? LOOK_MS);
+    if (sqlIndex !== undefined && sqlIndexPaths(sqlIndex.folder).some((path) => existsSync(path))) {
+      this.#beginTimer = setTimeout(() => this.#beginSqlIndex(), BEGIN_DELAY_MS).unref();
+    } else this.#sqlIndex?.forget();
+    if (sqlIndex?.isLarge !== undefined) this.#watchSize(sqlIndex.isLarge, sqlIndex.lookMs ?? LOOK_MS);
   }
 
   #supervise(): Supervisor {
-    const { serverVersion, logger, mirror, isSecret = false } = this.#options;
+    const { serverVersion, logger, sqlIndex, isSecret = false } = this.#options;
     const { memoryBytesMax = MEMORY_BYTES_MAX, idleTimeoutMs = IDLE_TIMEOUT_MS } = this.#options;
     const settings = {
       serverVersion,
       memoryBytesMax,
-      folder: mirror?.folder,
+      folder: sqlIndex?.folder,
       isSecret,
-      memoryRowsMax: mirror?.memoryRowsMax ?? MEMORY_ROWS_MAX,
-      searchesPayloads: mirror?.searchesPayloads !== false,
+      memoryRowsMax: sqlIndex?.memoryRowsMax ?? MEMORY_ROWS_MAX,
+      searchesPayloads: sqlIndex?.searchesPayloads !== false,
     };
     return new Supervisor({
       spawn: (told, mayResume) => {
@@ -222,7 +222,7 @@ class WorkerIntrospection implements Introspection {
       memoryBytesMax,
       idleTimeoutMs,
       logger,
-      mirror: this.#mirror,
+      sqlIndex: this.#sqlIndex,
     });
   }
 
@@ -230,7 +230,7 @@ class WorkerIntrospection implements Introspection {
     return this.#options.queryTimeoutMs ?? QUERY_TIMEOUT_MS;
   }
 
-  #beginMirror(): void {
+  #beginSqlIndex(): void {
     this.ask({ kind: "summary" }).catch(() => undefined);
   }
 
@@ -241,11 +241,11 @@ class WorkerIntrospection implements Introspection {
       const now = performance.eventLoopUtilization();
       const { utilization } = performance.eventLoopUtilization(now, before);
       before = now;
-      const isFollowing = this.#mirror?.isFollowing === true;
+      const isFollowing = this.#sqlIndex?.isFollowing === true;
       if (!isFollowing && utilization > BUSY_SHARE) return;
       if (!(await isLarge().catch(() => false)) || this.#isClosed) return;
-      if (isFollowing) this.#mirror?.keep();
-      else this.#beginMirror();
+      if (isFollowing) this.#sqlIndex?.keep();
+      else this.#beginSqlIndex();
     }, lookMs).unref();
   }
 
@@ -304,7 +304,7 @@ class WorkerIntrospection implements Introspection {
   }
 
   async ask(question: Question, asker: Asker = {}): Promise<Uint8Array> {
-    if (this.#isClosed || this.#mirror === undefined) throw UNAVAILABLE;
+    if (this.#isClosed || this.#sqlIndex === undefined) throw UNAVAILABLE;
     const { client = NODE, view, signal } = asker;
     const askedAtMs = machineMs();
     const lost = isAboutLost(question) ? await this.#findLost() : undefined;
@@ -347,7 +347,7 @@ class WorkerIntrospection implements Introspection {
   }
 
   async glance(question: Question, patienceMs: number): Promise<Uint8Array | undefined> {
-    if (this.#mirror?.isFollowing !== true) return undefined;
+    if (this.#sqlIndex?.isFollowing !== true) return undefined;
     if (this.#supervisor.requests("question").length >= GLANCES_MAX) return undefined;
     const answer = this.ask(question).catch(() => undefined);
     return Promise.race([answer, sleep(patienceMs, undefined, { ref: false })]);
@@ -360,7 +360,7 @@ class WorkerIntrospection implements Introspection {
   forget(): void {
     if (this.#processCount === 0) return;
     void this.#supervisor.stop();
-    this.#mirror?.forget();
+    this.#sqlIndex?.forget();
   }
 
   async close(): Promise<void> {

@@ -60,7 +60,7 @@ export const nothing = (): undefined => undefined;
 export const serverVersion = (_row: unknown, facts: TableFacts): string => facts.serverVersion;
 
 /**
- * Columns of what is known of an invocation, by name. Tables pick from them, the mirror has them
+ * Columns of what is known of an invocation, by name. Tables pick from them, the index has them
  * all: a new one is a line here.
  */
 export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {

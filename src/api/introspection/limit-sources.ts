@@ -3,13 +3,13 @@
 import { type InvocationId, invocationIdFromBytes } from "#core/model/index";
 import type { PartitionScanner, ScheduleFilter } from "#runtime/partition/index";
 import { limitSnapshot, type RuleBook } from "#runtime/schema/index";
-import { type Belongings, isWithin, type Limits, mayConcern } from "#security/permissions/limits";
+import { type Belongings, isWithin, type TokenRestrictions, mayConcern } from "#security/permissions/limits";
 import type { TableSources } from "./table.ts";
 
 /** Invocations of which a scan remembers whether they are within the limits. */
 const KNOWN_MAX = 10_000;
 
-export function limitSources(sources: TableSources, limits: Limits | undefined): TableSources {
+export function limitSources(sources: TableSources, limits: TokenRestrictions | undefined): TableSources {
   if (limits === undefined) return sources;
   return {
     scanner: limitScanner(sources.scanner, limits),
@@ -19,12 +19,12 @@ export function limitSources(sources: TableSources, limits: Limits | undefined):
 }
 
 /** Rules and paused queues say nothing of services; the first part of a pattern is a scope. */
-function limitRules(book: RuleBook, { scopes }: Limits): RuleBook {
+function limitRules(book: RuleBook, { scopes }: TokenRestrictions): RuleBook {
   const isShown = (scope = "") => scope === "*" || isWithin({ scopes }, { service: "", scope });
   return { ...book, rules: book.rules.filter(({ pattern }) => isShown(pattern.split("/")[0])) };
 }
 
-function limitScanner(scanner: PartitionScanner, limits: Limits): PartitionScanner {
+function limitScanner(scanner: PartitionScanner, limits: TokenRestrictions): PartitionScanner {
   const within = (belongings: Belongings): boolean => isWithin(limits, belongings);
   const ownsState = ({ service, scope, serviceKey: key }: StateOwner) =>
     within({ service, scope, key });

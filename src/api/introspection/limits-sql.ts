@@ -1,16 +1,16 @@
 import type { Patterns } from "#core/model/role-names";
-import type { Limits } from "#security/permissions/limits";
+import type { TokenRestrictions } from "#security/permissions/limits";
 import { fitsSql } from "./pattern-sql.ts";
 
-/** Columns of the mirror that limits are about. */
+/** Columns of the index that limits are about. */
 const COLUMNS = {
   services: "target_service_name",
   scopes: "scope",
   keys: "target_service_key",
 } as const satisfies Readonly<Record<keyof Patterns, string>>;
 
-/** Rows of the mirror within the limits of a token, as a condition; undefined: all. */
-export function withinSql(limits: Limits | undefined): string | undefined {
+/** Rows of the index within the limits of a token, as a condition; undefined: all. */
+export function withinSql(limits: TokenRestrictions | undefined): string | undefined {
   const kinds = Object.entries(COLUMNS) as [keyof Patterns, string][];
   const conditions = kinds.flatMap(([kind, column]) => {
     const patterns = limits?.[kind];

@@ -96,11 +96,11 @@ export interface Table<Row, Scanned = Row> {
   readonly isAudit?: true;
   readonly isView?: true;
   /**
-   * Answered by the mirror, but for reads by id; all columns have a source. With a condition on
-   * columns of the mirror, in SQL, only the rows that meet it are rows of the table.
+   * Answered by the index, but for reads by id; all columns have a source. With a condition on
+   * columns of the index, in SQL, only the rows that meet it are rows of the table.
    */
-  readonly mirrored?: { readonly where?: string };
-  /** With a service and a key, `scan` reads a few rows, which is faster than the mirror. */
+  readonly indexed?: { readonly where?: string };
+  /** With a service and a key, `scan` reads a few rows, which is faster than the index. */
   readonly isReadByKey?: true;
   /** The rows with one `id` follow from the journal of that invocation alone. */
   readonly isOfJournals?: true;

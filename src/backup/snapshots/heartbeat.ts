@@ -70,12 +70,12 @@ export class Heartbeat {
     this.#isClosed = true;
     this.#timer?.cancel();
     const { scheduler, isWriting } = this.#options;
-    const farewell = this.#beating.then(async () => {
+    const gracefulClose = this.#beating.then(async () => {
       for (const store of isWriting() ? await this.#folders() : []) await store.delete(ALIVE_KEY);
     });
     const { promise: late, resolve } = Promise.withResolvers<void>();
     const timer = scheduler.after(FAREWELL_MS, resolve);
-    await Promise.race([farewell.catch(() => undefined), late]);
+    await Promise.race([gracefulClose.catch(() => undefined), late]);
     timer.cancel();
   }
 

@@ -2,7 +2,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { urlPath } from "#base/url-path";
 import { LIMIT_KINDS, ROLE_NAMES, type Role } from "#core/model/role-names";
 import { describeRights, type Rights } from "#security/permissions/grants";
-import { describeLimits, type Limits } from "#security/permissions/limits";
+import { describeLimits, type TokenRestrictions } from "#security/permissions/limits";
 import { parseRate, RATE_FORM } from "#security/permissions/rate";
 import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../command.ts";
 import { authorityCommands } from "./authority.ts";
@@ -16,7 +16,7 @@ import {
 } from "./certificates.ts";
 import { roleOption, rolesText } from "./role-option.ts";
 
-type TokenLimits = Limits & { readonly rate?: string | undefined };
+type TokenLimits = TokenRestrictions & { readonly rate?: string | undefined };
 
 interface TokenReply extends Rights {
   readonly name: string;

@@ -5,7 +5,7 @@ import type { Scheduler } from "#base/clock";
 import type { Counter } from "#base/metric";
 import { findErrorDefinition } from "#core/errors/index";
 import { type ChangePosition, type ChangeRow, endOfChanges } from "#core/state-machine/index";
-import { isWithin, type Limits } from "#security/permissions/limits";
+import { isWithin, type TokenRestrictions } from "#security/permissions/limits";
 import { parseCursor, printCursor } from "./cursor.ts";
 import type { FeedEvent } from "./feed-event.ts";
 import { type FeedPartitions, otherFeed, WAIT_MS } from "./feed-partitions.ts";
@@ -18,7 +18,7 @@ export interface FollowRequest {
   /** Undefined: all that the feed has. */
   readonly services: readonly string[] | undefined;
   /** Of the client's token. */
-  readonly limits: Limits | undefined;
+  readonly limits: TokenRestrictions | undefined;
   /** Must abort when the client has left or has its answer. */
   readonly signal: AbortSignal;
 }

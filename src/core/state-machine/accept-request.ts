@@ -9,7 +9,7 @@ import {
   resultExpiresAtMs,
   WORKFLOW_ALREADY_INVOKED,
 } from "#core/model/index";
-import { admit } from "./admission.ts";
+import { admit } from "./flow-control/admission.ts";
 import { senderScopeOf } from "./event-rules.ts";
 import { lineageOfRequest } from "./lineage.ts";
 import { answer, reply } from "./messages.ts";

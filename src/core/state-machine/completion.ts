@@ -15,7 +15,7 @@ import {
   type ScheduledStatus,
   type SuspendedStatus,
 } from "#core/model/index";
-import { hasRun, leaveLimitQueue, releaseLimits, releaseLock } from "./admission.ts";
+import { hasRun, leaveLimitQueue, releaseLimits, releaseLock } from "./flow-control/admission.ts";
 import { compareCodePoints } from "./entries/state.ts";
 import { announceEnd } from "./event-rules.ts";
 import { noteChange, noteCompletion } from "./note-change.ts";

@@ -51,8 +51,8 @@ export { compareCodePoints } from "./entries/state.ts";
 export type { EventRule } from "./event-rules.ts";
 export { eventRulesOf, sendsResultOf } from "./event-rules.ts";
 export { headersForNewInput } from "./given-results.ts";
-export { LimitQueue } from "./limit-queue.ts";
-export { limitPaths, matchingRule } from "./limits.ts";
+export { LimitQueue } from "./flow-control/limit-queue.ts";
+export { limitPaths, matchingRule } from "./flow-control/limits.ts";
 export { keepsLineages, LINEAGE_RULE, lineageOf } from "./lineage.ts";
 export { nextRow, segmentsWith } from "./note-change.ts";
 export { readNotificationHead, signalKey } from "./notification-head.ts";
@@ -75,7 +75,7 @@ export type {
   RememberedReply,
   StoredEvent,
 } from "./partition-state.ts";
-export { findPause, pauseOf, QUEUE_MARK } from "./paused-queues.ts";
+export { findPause, pauseOf, QUEUE_MARK } from "./flow-control/paused-queues.ts";
 export {
   ALL_STREAMS,
   type Floor,

@@ -6,7 +6,7 @@ import {
   type SignalId,
   type StartedFacts,
 } from "#core/model/index";
-import { hasRun, type ResumedStatus, startOrWait } from "./admission.ts";
+import { hasRun, type ResumedStatus, startOrWait } from "./flow-control/admission.ts";
 import type { StartedStatus } from "./completion.ts";
 import { JournalDraft } from "./journal-draft.ts";
 import { signalKey } from "./notification-head.ts";

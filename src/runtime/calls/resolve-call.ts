@@ -17,7 +17,7 @@ import {
   ULID_RANDOM_BYTES,
   ulidFromParts,
 } from "#core/model/index";
-import { type Checked, checkLimitKey, checkScope, type FlowFeatures } from "./flow-control.ts";
+import { type Checked, checkLimitKey, checkScope, type FlowFeatures } from "./scope-checks.ts";
 import type { HandlerEntry } from "./handler-cache.ts";
 
 /** Which instance of a service is called. */

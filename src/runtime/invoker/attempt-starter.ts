@@ -15,7 +15,7 @@ import type { DeploymentCalls } from "./deployment-call.ts";
 import type { InvokerOptions } from "./invoker.ts";
 import type { AttemptInput, EagerState } from "./invoker-contract.ts";
 import type { SlotRelief } from "./slot-relief.ts";
-import type { Stay } from "./stay.ts";
+import type { ActiveInvocation } from "./active-invocation.ts";
 
 export interface StarterParts {
   readonly options: InvokerOptions;
@@ -24,9 +24,9 @@ export interface StarterParts {
   readonly relief: SlotRelief;
   readonly resolveCommand: ResolveCommand;
   /** Hears what the stream of a stay reports. */
-  ownerOf(stay: Stay): AttemptOwner;
+  ownerOf(stay: ActiveInvocation): AttemptOwner;
   /** There is no stream. Such failures do not count in what the SDK is told about retries. */
-  onFailed(stay: Stay, cause: ReturnType<typeof causeOf>): void;
+  onFailed(stay: ActiveInvocation, cause: ReturnType<typeof causeOf>): void;
 }
 
 interface PreparedAttempt {
@@ -45,7 +45,7 @@ export class AttemptStarter {
     this.#options = parts.options;
   }
 
-  start(stay: Stay): void {
+  start(stay: ActiveInvocation): void {
     const { clock } = this.#options;
     stay.phase = "starting";
     stay.attemptCount++;
@@ -60,7 +60,7 @@ export class AttemptStarter {
     }
   }
 
-  #continueWithInput(stay: Stay, input: AttemptInput): void {
+  #continueWithInput(stay: ActiveInvocation, input: AttemptInput): void {
     stay.owner = input.owner ?? stay.target;
     const versionMax = this.#options.protocolVersionMax ?? PROTOCOL_VERSION_MAX;
     const planned = planAttempt(input, this.#options.schema(), versionMax);
@@ -97,7 +97,7 @@ export class AttemptStarter {
   }
 
   /** Goes on when a read has answered, unless the stay went another way meanwhile. */
-  #whenRead<T>(stay: Stay, read: Promise<T>, proceed: (value: T) => void): void {
+  #whenRead<T>(stay: ActiveInvocation, read: Promise<T>, proceed: (value: T) => void): void {
     const { attemptCount } = stay;
     const isCurrent = () => stay.phase === "starting" && stay.attemptCount === attemptCount;
     read
@@ -109,7 +109,7 @@ export class AttemptStarter {
       });
   }
 
-  #openStream(stay: Stay, { input, plan, state }: PreparedAttempt): void {
+  #openStream(stay: ActiveInvocation, { input, plan, state }: PreparedAttempt): void {
     const { environment, calls, relief, resolveCommand } = this.#parts;
     const { deployment, version, options } = plan;
     if (state.isCut === true) environment.observer.onEagerStateTruncated?.();
@@ -144,7 +144,7 @@ export class AttemptStarter {
     for (const repeat of stay.pendingCalls.splice(0)) repeat(stream);
   }
 
-  #failRead(stay: Stay, error: unknown): void {
+  #failRead(stay: ActiveInvocation, error: unknown): void {
     const message = error instanceof Error ? error.message : String(error);
     // Once, for the stack: what repeats itself is counted as any failure.
     if (stay.lastFailure === undefined) {

@@ -1,9 +1,9 @@
 import { type InvocationId, instanceOf, isExclusive } from "#core/model/index";
 import type { AttemptStream } from "./attempt-stream.ts";
-import type { Stay } from "./stay.ts";
+import type { ActiveInvocation } from "./active-invocation.ts";
 
 interface Departure {
-  readonly stay: Stay;
+  readonly stay: ActiveInvocation;
   readonly followers: (() => void)[];
 }
 
@@ -15,7 +15,7 @@ export class Departures {
   readonly #byName = new Map<string, Departure>();
 
   /** Notes the stream of a stay that has left it, if its handler may still run. */
-  add(stay: Stay, stream: AttemptStream): void {
+  add(stay: ActiveInvocation, stream: AttemptStream): void {
     if (!stream.isDeparting) return;
     const names = namesOf(stay);
     const departure: Departure = { stay, followers: [] };
@@ -40,7 +40,7 @@ export class Departures {
    *
    * @returns false if that is so already; then `follow` is not called
    */
-  awaitFor(stay: Stay, follow: () => void): boolean {
+  awaitFor(stay: ActiveInvocation, follow: () => void): boolean {
     if (this.#byName.size === 0) return false;
     for (const name of namesOf(stay)) {
       const departure = this.#byName.get(name);
@@ -52,6 +52,6 @@ export class Departures {
   }
 }
 
-function namesOf({ invocationId, target }: Stay): readonly string[] {
+function namesOf({ invocationId, target }: ActiveInvocation): readonly string[] {
   return isExclusive(target) ? [invocationId, instanceOf(target)] : [invocationId];
 }

@@ -9,7 +9,7 @@ import type {
   IsDestroyed,
   JournalEntry,
 } from "#core/model/index";
-import { ALL_FLOW_FEATURES, type FlowFeatures } from "#runtime/calls/flow-control";
+import { ALL_FLOW_FEATURES, type FlowFeatures } from "#runtime/calls/scope-checks";
 import type { Home } from "#runtime/calls/resolve-call";
 import type { ResolvedDeployment, RetryPolicy, SchemaView } from "#runtime/schema/index";
 import type { AttemptOutcome } from "./attempt/attempt.ts";
@@ -34,7 +34,7 @@ import { RepeatedSuspensions } from "./repeated-suspensions.ts";
 import type { RequestIdentity } from "./request-identity.ts";
 import { decideRetry } from "./retry-policy.ts";
 import { SlotRelief } from "./slot-relief.ts";
-import { Stay, type StayDriver } from "./stay.ts";
+import { ActiveInvocation, type ActiveInvocationDriver } from "./active-invocation.ts";
 import type { Suspects } from "./suspects.ts";
 import type { Transport } from "./transport/transport.ts";
 
@@ -80,11 +80,11 @@ export function createInvoker(options: InvokerOptions): NodeInvoker {
   return new AttemptRunner(options);
 }
 
-class AttemptRunner implements NodeInvoker, StayDriver {
+class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   readonly #options: InvokerOptions;
   readonly #limits: InvokerLimits;
   readonly #observer: InvokerObserver;
-  readonly #stays = new ChurningMap<InvocationId, Stay>();
+  readonly #stays = new ChurningMap<InvocationId, ActiveInvocation>();
   readonly #lastReports = new LastReports();
   readonly #quota: Quota;
   readonly #deadlines: Deadlines;
@@ -156,7 +156,7 @@ class AttemptRunner implements NodeInvoker, StayDriver {
       this.#endStay(previous);
     }
     this.#lastReports.forget(invocationId);
-    const stay = new Stay(this, host, handover);
+    const stay = new ActiveInvocation(this, host, handover);
     this.#stays.set(invocationId, stay);
     this.#observer.onEnqueued?.(host.partitionId);
     const delayMs = this.#repeated.delayMs(invocationId, this.#options.clock.monotonicMs());
@@ -165,7 +165,7 @@ class AttemptRunner implements NodeInvoker, StayDriver {
   }
 
   /** Lets a stay have a slot, as soon as nothing is left that it would run beside. */
-  #makeReady(stay: Stay): void {
+  #makeReady(stay: ActiveInvocation): void {
     stay.phase = "following";
     const follow = () => {
       if (stay.phase === "following") this.#makeReady(stay);
@@ -183,7 +183,7 @@ class AttemptRunner implements NodeInvoker, StayDriver {
   }
 
   /** Starts a stay later: its last attempts changed nothing, so that this one would not either. */
-  #holdBack(stay: Stay, delayMs: number): void {
+  #holdBack(stay: ActiveInvocation, delayMs: number): void {
     stay.phase = "backing-off";
     stay.isHeldBack = true;
     stay.nextRetryAtMs = this.#options.clock.nowMs() + delayMs;
@@ -337,7 +337,7 @@ class AttemptRunner implements NodeInvoker, StayDriver {
   }
 
   /** Those whose handlers do something, for all that is known. */
-  #busyStays(): Stay[] {
+  #busyStays(): ActiveInvocation[] {
     return this.#stays.values().filter(({ stream }) => stream?.isAwaiting === false);
   }
 
@@ -352,14 +352,14 @@ class AttemptRunner implements NodeInvoker, StayDriver {
   }
 
   /** Called by a stay whose retry is due. */
-  retry(stay: Stay): void {
+  retry(stay: ActiveInvocation): void {
     stay.isHeldBack = false;
     stay.nextRetryAtMs = undefined;
     this.#makeReady(stay);
   }
 
   /** Called by a stay that got its slot. */
-  startAttempt(stay: Stay): void {
+  startAttempt(stay: ActiveInvocation): void {
     this.#observer.onSlotAcquired?.();
     const ends = this.#environment.suspects?.takeGuilty(stay.invocationId);
     if (ends !== undefined) {
@@ -371,7 +371,7 @@ class AttemptRunner implements NodeInvoker, StayDriver {
   }
 
   #onProgress(
-    stay: Stay,
+    stay: ActiveInvocation,
     stream: AttemptStream,
     events: AttemptEvent[],
     outcome: AttemptOutcome | undefined,
@@ -399,20 +399,20 @@ class AttemptRunner implements NodeInvoker, StayDriver {
   }
 
   /** Its failure is over as soon as an attempt gets further, not only when that has ended. */
-  #noteRecovery(stay: Stay, stream: AttemptStream): void {
+  #noteRecovery(stay: ActiveInvocation, stream: AttemptStream): void {
     if (!stay.isFailing || !stream.isBeyond(stay.lastFailure?.relatedCommandIndex)) return;
     stay.isFailing = false;
     this.#observer.onRecovered?.(stay.invocationId, stay.lastDeploymentId);
   }
 
-  #noteRepetition(stay: Stay, stream: AttemptStream, { kind }: AttemptOutcome): void {
+  #noteRepetition(stay: ActiveInvocation, stream: AttemptStream, { kind }: AttemptOutcome): void {
     const { invocationId, journalLength } = stay;
     if (kind !== "suspended" || stream.hasProgress) this.#repeated.forget(invocationId);
     else this.#repeated.note(invocationId, journalLength, this.#options.clock.monotonicMs());
   }
 
   #fail(
-    stay: Stay,
+    stay: ActiveInvocation,
     events: AttemptEvent[],
     failed: { readonly cause: AttemptFailure; readonly retryDelayMs: number | undefined },
   ): void {
@@ -456,7 +456,7 @@ class AttemptRunner implements NodeInvoker, StayDriver {
   }
 
   /** Reports the end of an attempt. The slot is free before the host may answer. */
-  #report(stay: Stay, events: readonly AttemptEvent[], phase: "recording" | "over"): void {
+  #report(stay: ActiveInvocation, events: readonly AttemptEvent[], phase: "recording" | "over"): void {
     stay.pendingCalls.length = 0;
     if (phase === "over") {
       stay.end();
@@ -469,11 +469,11 @@ class AttemptRunner implements NodeInvoker, StayDriver {
     this.#releaseSlot(stay);
   }
 
-  #keepInSight(stay: Stay): void {
+  #keepInSight(stay: ActiveInvocation): void {
     if (this.#environment.countsAppliedReports) this.#lastReports.add(stay);
   }
 
-  #endStay(stay: Stay): void {
+  #endStay(stay: ActiveInvocation): void {
     const { holdsSlot, phase } = stay;
     stay.end();
     stay.endTrace("abandoned");
@@ -488,18 +488,18 @@ class AttemptRunner implements NodeInvoker, StayDriver {
     if (holdsSlot) this.#releaseSlot(stay);
   }
 
-  #forget(stay: Stay): void {
+  #forget(stay: ActiveInvocation): void {
     if (this.#stays.get(stay.invocationId) !== stay) return;
     this.#stays.delete(stay.invocationId);
     this.#observer.onLeft?.(stay.invocationId);
   }
 
-  #releaseSlot({ service }: Stay): void {
+  #releaseSlot({ service }: ActiveInvocation): void {
     this.#observer.onSlotReleased?.();
     this.#quota.release(service);
   }
 
-  #find(invocationId: InvocationId, token: AttemptToken): Stay | undefined {
+  #find(invocationId: InvocationId, token: AttemptToken): ActiveInvocation | undefined {
     const stay = this.#stays.get(invocationId);
     return stay?.token === token ? stay : undefined;
   }
@@ -515,7 +515,7 @@ class AttemptRunner implements NodeInvoker, StayDriver {
     else if (stay?.phase === "starting") stay.pendingCalls.push(call);
   }
 
-  #observeEnd(stay: Stay, result: AttemptResult, isTransient: boolean): void {
+  #observeEnd(stay: ActiveInvocation, result: AttemptResult, isTransient: boolean): void {
     const cause = result === "failed" ? stay.lastFailure : undefined;
     stay.endTrace(result, cause);
     const { onAttemptFinished } = this.#observer;

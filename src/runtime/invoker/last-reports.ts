@@ -1,24 +1,24 @@
 import { ChurningMap } from "#base/churning-map";
 import type { InvocationId } from "#core/model/index";
 import type { AttemptToken, InvokerHost } from "./invoker-contract.ts";
-import type { Stay } from "./stay.ts";
+import type { ActiveInvocation } from "./active-invocation.ts";
 
 /**
  * Stays that are over, until their partition has applied their last report. Until then it has them
  * as invoked, and an invocation that the invoker does not know would show as waiting for a slot.
  */
 export class LastReports {
-  readonly #stays = new ChurningMap<InvocationId, Stay>();
+  readonly #stays = new ChurningMap<InvocationId, ActiveInvocation>();
 
-  add(stay: Stay): void {
+  add(stay: ActiveInvocation): void {
     this.#stays.set(stay.invocationId, stay);
   }
 
-  stayOf(invocationId: InvocationId): Stay | undefined {
+  stayOf(invocationId: InvocationId): ActiveInvocation | undefined {
     return this.#stays.get(invocationId);
   }
 
-  stays(): Stay[] {
+  stays(): ActiveInvocation[] {
     return this.#stays.values();
   }
 

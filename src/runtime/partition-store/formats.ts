@@ -17,9 +17,9 @@ import {
 } from "#core/records/row-codec";
 import { scheduleCodec } from "#core/records/schedule-codec";
 import type { InboxItem, PromiseStatus } from "#core/state-machine/index";
-import type { CacheRooms } from "./cache-rooms.ts";
+import type { CacheBudgets } from "./cache-budgets.ts";
 import { encodeEndedRow } from "./ended-rows.ts";
-import { CacheRoom } from "./generational-cache.ts";
+import { CacheBudget } from "./generational-cache.ts";
 import type { GroupFormat } from "./group-table.ts";
 import { instancePrefix, invocationKey, sequenceKey, TABLES, tablePrefix } from "./keys.ts";
 import type { QueueFormat } from "./queue-table.ts";
@@ -49,7 +49,7 @@ const storedInstanceCodec = message<StoredInstance>({
 /** @param takeJournal gives what the row of an ended invocation takes along */
 export function invocationFormat(
   partitionId: number,
-  { invocations: room }: CacheRooms,
+  { invocations: room }: CacheBudgets,
   {
     follower,
     takeJournal,
@@ -76,7 +76,7 @@ export function invocationFormat(
 
 export function instanceFormat(
   partitionId: number,
-  { instances: room }: CacheRooms,
+  { instances: room }: CacheBudgets,
   follower: RowFollower<InstanceFacts>,
 ): RowFormat<InstanceFacts> {
   const prefix = tablePrefix(partitionId, TABLES.instance);
@@ -115,7 +115,7 @@ export function scheduleFormat(
   return {
     follower,
     assert: rowAssertion(partitionId, "schedule"),
-    room: new CacheRoom(SCHEDULES_MAX),
+    room: new CacheBudget(SCHEDULES_MAX),
     key: (name) => invocationKey(prefix, name as InvocationId),
     encode: (value) => encodeShared(scheduleCodec, value),
     decode: (bytes) => decode(scheduleCodec, bytes),
@@ -129,7 +129,7 @@ export function sinkPageFormat(partitionId: number): RowFormat<StoredSinkPage> {
   const prefix = tablePrefix(partitionId, TABLES.sinkPage);
   return {
     assert: rowAssertion(partitionId, "sinkPage"),
-    room: new CacheRoom(SINK_PAGES_MAX),
+    room: new CacheBudget(SINK_PAGES_MAX),
     key: (name) => sequenceKey(prefix, Number(name)),
     encode: (value) => encodeShared(sinkPageCodec, value),
     decode: (bytes) => decode(sinkPageCodec, bytes),
@@ -138,7 +138,7 @@ export function sinkPageFormat(partitionId: number): RowFormat<StoredSinkPage> {
 
 export function inboxFormat(
   partitionId: number,
-  { groups: room }: CacheRooms,
+  { groups: room }: CacheBudgets,
 ): QueueFormat<InboxItem> {
   const table = tablePrefix(partitionId, TABLES.inbox);
   return {
@@ -152,7 +152,7 @@ export function inboxFormat(
 
 export function stateFormat(
   partitionId: number,
-  { groups: room }: CacheRooms,
+  { groups: room }: CacheBudgets,
 ): GroupFormat<Uint8Array> {
   const table = tablePrefix(partitionId, TABLES.state);
   return {
@@ -169,7 +169,7 @@ const LISTENER_WEIGHT = 100;
 
 export function promiseFormat(
   partitionId: number,
-  { groups: room }: CacheRooms,
+  { groups: room }: CacheBudgets,
 ): GroupFormat<PromiseStatus> {
   const table = tablePrefix(partitionId, TABLES.promise);
   return {

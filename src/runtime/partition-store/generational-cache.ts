@@ -1,7 +1,7 @@
 import { ChurningMap } from "#base/churning-map";
 
 /** What several caches may hold together: the one that is used most gets most of it. */
-export class CacheRoom {
+export class CacheBudget {
   readonly #weightMax: number;
   #weight = 0;
   #generation = 0;
@@ -34,7 +34,7 @@ export class CacheRoom {
  * them in one by one.
  */
 export class GenerationalCache<V> {
-  readonly #room: CacheRoom;
+  readonly #room: CacheBudget;
   readonly #weigh: (value: V) => number;
   #young = new ChurningMap<string, V>();
   #old = new ChurningMap<string, V>();
@@ -43,7 +43,7 @@ export class GenerationalCache<V> {
   #recentKey: string | undefined;
   #recentValue: V | undefined;
 
-  constructor(room: CacheRoom, weigh: (value: V) => number) {
+  constructor(room: CacheBudget, weigh: (value: V) => number) {
     this.#room = room;
     this.#weigh = weigh;
     this.#generation = room.turn();

@@ -1,5 +1,5 @@
 import type { KeyValueReader, WriteBatch } from "#engine";
-import type { CacheRoom } from "./generational-cache.ts";
+import type { CacheBudget } from "./generational-cache.ts";
 import { concat, keyAfter, prefixEnd, readTextKey, textKey } from "./keys.ts";
 import { MissSignal } from "./miss.ts";
 import type { RowAssertion } from "./row-assertion.ts";
@@ -9,7 +9,7 @@ import { type Held, NEWLY_HELD, WriteBehindCache } from "./write-behind-cache.ts
 /** What distinguishes one table of groups from another. */
 export interface GroupFormat<V> {
   readonly assert: RowAssertion;
-  readonly room: CacheRoom;
+  readonly room: CacheBudget;
   weigh(value: V): number;
   /** Start of all keys of one group. */
   prefix(parent: string): Uint8Array;

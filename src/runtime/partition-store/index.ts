@@ -5,12 +5,12 @@
  * flushes.
  */
 
-export { type CacheRooms, cacheRooms } from "./cache-rooms.ts";
+export { type CacheBudgets, cacheRooms } from "./cache-budgets.ts";
 export { ChangeNotes, type NotedState } from "./change-notes.ts";
 export type { ChangeRows } from "./change-rows.ts";
 export { encodeEndedRow, entriesIn, hasEntries } from "./ended-rows.ts";
 export type { Cut } from "./facts.ts";
-export { CacheRoom } from "./generational-cache.ts";
+export { CacheBudget } from "./generational-cache.ts";
 export { BLOCKS, type Block, blockOf, readBlocks } from "./image-blocks.ts";
 export { entriesOfRun, runOf, type StoredRun } from "./journal-runs.ts";
 export { instancePartitionKey, partitionRange, splitInstance } from "./keys.ts";

@@ -1,7 +1,7 @@
 import type { InvocationId } from "#core/model/index";
 import type { InboxItem, PromiseStatus, QueuedItem } from "#core/state-machine/index";
 import type { KeyValueReader, WriteBatch } from "#engine";
-import type { CacheRooms } from "./cache-rooms.ts";
+import type { CacheBudgets } from "./cache-budgets.ts";
 import {
   type InstanceFacts,
   inboxFormat,
@@ -36,7 +36,7 @@ export class InstanceTables {
     undo,
   }: {
     readonly partitionId: number;
-    readonly rooms: CacheRooms;
+    readonly rooms: CacheBudgets;
     readonly reader: KeyValueReader;
     readonly undo: UndoLog;
   }) {

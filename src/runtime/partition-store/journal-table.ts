@@ -10,7 +10,7 @@ import {
 } from "#core/state-machine/index";
 import type { KeyValueReader, WriteBatch } from "#engine";
 import { entriesIn } from "./ended-rows.ts";
-import { type CacheRoom, GenerationalCache } from "./generational-cache.ts";
+import { type CacheBudget, GenerationalCache } from "./generational-cache.ts";
 import { invocationKey, keyAfter, numberedKey, numberOfKey, prefixEnd } from "./keys.ts";
 import { MissSignal } from "./miss.ts";
 import type { RowAssertion } from "./row-assertion.ts";
@@ -406,7 +406,7 @@ export interface JournalTableOptions {
   readonly undo: UndoLog;
   readonly assert: RowAssertion;
   /** For what it takes to append to journals. */
-  readonly room: CacheRoom;
+  readonly room: CacheBudget;
   /** For entries that are written. */
-  readonly entriesRoom: CacheRoom;
+  readonly entriesRoom: CacheBudget;
 }

@@ -1,5 +1,5 @@
 import { type KeyValueReader, SCAN_LIMIT_MAX, type WriteBatch } from "#engine";
-import type { CacheRoom } from "./generational-cache.ts";
+import type { CacheBudget } from "./generational-cache.ts";
 import { concat, prefixEnd, readUint64, uint64Key } from "./keys.ts";
 import { MissSignal } from "./miss.ts";
 import type { RowAssertion } from "./row-assertion.ts";
@@ -9,7 +9,7 @@ import { type Held, NEWLY_HELD, WriteBehindCache } from "./write-behind-cache.ts
 /** What distinguishes one table of queues from another. */
 export interface QueueFormat<V> {
   readonly assert: RowAssertion;
-  readonly room: CacheRoom;
+  readonly room: CacheBudget;
   /** Start of all keys of one queue. */
   prefix(name: string): Uint8Array;
   encode(item: V): Uint8Array;

@@ -1,5 +1,5 @@
 import type { KeyValueReader, WriteBatch } from "#engine";
-import { type CacheRoom, GenerationalCache } from "./generational-cache.ts";
+import { type CacheBudget, GenerationalCache } from "./generational-cache.ts";
 import { type Missing, MissSignal } from "./miss.ts";
 import type { RowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
@@ -32,7 +32,7 @@ export interface RowFormat<V> {
   readonly follower?: RowFollower<V> | undefined;
   readonly assert: RowAssertion;
   /** Counts rows. */
-  readonly room: CacheRoom;
+  readonly room: CacheBudget;
   key(name: string): Uint8Array;
   encode(value: V, name: string): Uint8Array;
   /** Spares writing a row that came back to what it was; left out where that does not happen. */

@@ -1,7 +1,7 @@
 import type { InvocationId, InvocationStatus } from "#core/model/index";
 import type { PartitionState } from "#core/state-machine/index";
 import type { KeyValueEngine, WriteBatch } from "#engine";
-import type { CacheRooms } from "./cache-rooms.ts";
+import type { CacheBudgets } from "./cache-budgets.ts";
 import type { RowFollower } from "./row-table.ts";
 
 /** A write of a partition: everything between two places of its log. */
@@ -23,7 +23,7 @@ export interface PartitionStoreOptions {
   /** True if the invocation's partition key falls into this partition. */
   isLocal(id: InvocationId): boolean;
   /** Perhaps shared with other partitions. */
-  readonly rooms: CacheRooms;
+  readonly rooms: CacheBudgets;
   /** Format that the cluster has released. */
   format(): number;
   /** The tables for those who read contents of users, if those are sealed. */

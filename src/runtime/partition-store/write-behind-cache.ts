@@ -1,4 +1,4 @@
-import { type CacheRoom, GenerationalCache } from "./generational-cache.ts";
+import { type CacheBudget, GenerationalCache } from "./generational-cache.ts";
 import type { RowAssertion } from "./row-assertion.ts";
 
 /** What is in memory, or is not, as one: the known rows of an object, a queue, a journal. */
@@ -31,7 +31,7 @@ export class WriteBehindCache<T extends Held> {
   #writing: readonly T[] = [];
   readonly #reading = new Set<T>();
 
-  constructor(room: CacheRoom, assert: RowAssertion) {
+  constructor(room: CacheBudget, assert: RowAssertion) {
     this.#assert = assert;
     this.#cache = new GenerationalCache(room, ({ weight }) => weight);
   }

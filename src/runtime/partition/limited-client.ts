@@ -3,7 +3,7 @@ import {
   type Belongings,
   describeRefusal,
   isWithin,
-  type Limits,
+  type TokenRestrictions,
 } from "#security/permissions/limits";
 import type { PartitionClient, PartitionReply, PartitionRequest } from "./client.ts";
 import { kindOf } from "./rpc/request-kinds.ts";
@@ -16,7 +16,7 @@ import { kindOf } from "./rpc/request-kinds.ts";
  */
 export function limitClient(
   client: PartitionClient,
-  limits: Limits,
+  limits: TokenRestrictions,
   onOutside: () => void = () => undefined,
 ): PartitionClient {
   const check = (belongings: Belongings): void => {
@@ -51,12 +51,12 @@ export function limitClient(
 const GONE: PartitionReply = { kind: "not-found" };
 
 /** Refuses what a token with limits may not reach. */
-export function outsideLimits(limits: Limits): ServerError {
+export function outsideLimits(limits: TokenRestrictions): ServerError {
   return new ServerError("ROLE_INSUFFICIENT", describeRefusal(limits));
 }
 
 /** What a request says itself that it is about; undefined if it names only an invocation. */
-function belongingsOf(request: PartitionRequest, limits: Limits): Belongings | undefined {
+function belongingsOf(request: PartitionRequest, limits: TokenRestrictions): Belongings | undefined {
   const owner = kindOf(request).owner(request);
   if (owner === "cluster") throw outsideLimits(limits);
   return "service" in owner ? owner : undefined;

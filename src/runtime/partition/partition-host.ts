@@ -28,15 +28,15 @@ import type { SchemaView } from "#runtime/schema/index";
 import type { Sealing } from "#security/encryption/index";
 import { restoreImage } from "./backup/restore-image.ts";
 import { acceptedFirst, type Caller } from "./caller.ts";
-import { ChangeDesk } from "./changes/change-desk.ts";
-import { ChangeFeed, type InvocationChanges } from "./changes/change-feed.ts";
+import { ChangeService } from "./changes/change-service.ts";
+import { InvocationNotifier, type InvocationChanges } from "./changes/invocation-notifier.ts";
 import { ClusterChanges } from "./changes/cluster-changes.ts";
 import type { PartitionClient, PartitionReply, PartitionRequest } from "./client.ts";
 import type { DigestVerdict } from "./digest/compare-digests.ts";
 import { Digester } from "./digest/digester.ts";
 import { registerVerify } from "./digest/verify-service.ts";
 import { InvocationFeed } from "./feed/invocation-feed.ts";
-import { WatchDesk } from "./feed/watch-desk.ts";
+import { WatchService } from "./feed/watch-service.ts";
 import { FlushSchedule } from "./flush-schedule.ts";
 import type { InvocationProgress, ProgressRequest } from "./following/progress.ts";
 import type {
@@ -140,7 +140,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   readonly #compaction: LogCompaction;
   /** Changed invocations of this node, for the SQL index. */
   readonly feed: InvocationFeed;
-  readonly #changes = new ChangeFeed();
+  readonly #changes = new InvocationNotifier();
   /** Reports changed invocations of the whole cluster. */
   readonly clusterChanges: ClusterChanges;
   readonly #inspectors = new Map<string, Inspector>();
@@ -171,14 +171,14 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     const flush = () => this.#flushes.flush();
     const tables = (partitionId: number) => this.tables(partitionId);
     const { nodeId, calls } = options.peers;
-    new ChangeDesk(this.#changes, clock.nowMs()).register(calls);
+    new ChangeService(this.#changes, clock.nowMs()).register(calls);
     this.clusterChanges = new ClusterChanges({
       nodeId,
       calls,
       feed: this.#changes,
       nodeIds: () => [...new Set(this.allPartitionIds.flatMap((id) => options.peers.nodesOf(id)))],
     });
-    const desk = new WatchDesk({ nodeId, clock, invoker, processor, tables, flush });
+    const watches = new WatchService({ nodeId, clock, invoker, processor, tables, flush });
     this.#router = new PartitionRouter({
       ...options,
       metrics,
@@ -188,7 +188,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
         engine,
         changes: this.#changes,
         inspectors: this.#inspectors,
-        desk,
+        watches,
         attemptOf: (id) => invoker.status(id),
         tables,
         flush,
@@ -207,7 +207,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
       tables: (partitionId) =>
         processor(partitionId) ? tables(partitionId) : this.#router.remoteTables(partitionId),
       askLeader: (request) => this.#router.ask(WATCH, request),
-      desk,
+      watches,
       notes: new ChangeNotes({
         engine,
         // Simulated nodes have no copy that could outlive them.

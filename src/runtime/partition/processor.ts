@@ -22,7 +22,7 @@ import type { FlushSchedule } from "./flush-schedule.ts";
 import type { LeaderServices } from "./leadership/leader-services.ts";
 import type { DeliveryOutcome } from "./leadership/outbox-shuffle.ts";
 import { PartitionLeader } from "./leadership/partition-leader.ts";
-import { LARGE_BYTES } from "./leadership/room-queue.ts";
+import { LARGE_BYTES } from "./leadership/proposal-backlog.ts";
 import { loadNamedRows } from "./named-rows.ts";
 import type { RecordTrace } from "./partition-tracer.ts";
 import { readAhead } from "./read-ahead.ts";

@@ -5,11 +5,11 @@ import type { Random } from "#base/random";
 import type { ServerError } from "#core/errors/index";
 import type { Header, InvocationTarget } from "#core/model/index";
 import type { CallTracer } from "#runtime/calls/call-tracer";
-import type { FlowFeatures } from "#runtime/calls/flow-control";
+import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
 import { resolveCall, resolveTarget } from "#runtime/calls/resolve-call";
 import type { Caller, PartitionClient, PartitionReply } from "#runtime/partition/index";
-import { describeRefusal, isWithin, type Limits } from "#security/permissions/limits";
+import { describeRefusal, isWithin, type TokenRestrictions } from "#security/permissions/limits";
 import { accept } from "./flow-refusal.ts";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 import { validateInput } from "./input-rules.ts";
@@ -21,7 +21,7 @@ export interface Entrance {
   readonly clock: Clock;
   readonly features: FlowFeatures;
   /** Of the token that calls; undefined if everything may be called. */
-  readonly limits?: Limits | undefined;
+  readonly limits?: TokenRestrictions | undefined;
   /** Told of calls outside of these limits. */
   readonly onOutside?: (() => void) | undefined;
   /** Undefined unless the node exports traces. */

@@ -1,5 +1,5 @@
 import { assertNever } from "#base/assert";
-import type { Checked, FlowProblem } from "#runtime/calls/flow-control";
+import type { Checked, FlowProblem } from "#runtime/calls/scope-checks";
 import { IngressError } from "./ingress-error.ts";
 
 /**

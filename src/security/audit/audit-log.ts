@@ -1,5 +1,5 @@
 import { findErrorDefinition } from "#core/errors/index";
-import type { Refusal } from "#security/auth/gate";
+import type { Refusal } from "#security/auth/authorizer";
 import { AuditQueue, type AuditQueueOptions } from "./audit-queue.ts";
 import { type AuditEvent, type AuditOutcome, eventText, outcomeText } from "./entry.ts";
 import { type PrintedFacts, TEXT_LENGTH_MAX } from "./facts.ts";
@@ -105,7 +105,7 @@ export class AuditLog {
     return value;
   }
 
-  /** Notes a request that the gate has not let in. Its answer does not wait for that. */
+  /** Notes a request that the authorizer has not let in. Its answer does not wait for that. */
   refuse({ operation, credentials, identity, code: error }: Refusal): void {
     if (!this.isOn) return;
     const { connection, requestId } = credentials;

@@ -15,7 +15,7 @@ export interface AuditEvent extends PrintedFacts {
 
 /** How a request ended. */
 export interface AuditOutcome {
-  /** `refused`: the gate did not let it in. `unknown`: it has not ended yet. */
+  /** `refused`: the authorizer did not let it in. `unknown`: it has not ended yet. */
   readonly result: "done" | "refused" | "failed" | "unknown";
   readonly error?: string | undefined;
   /** Such requests that ended like this within a moment; 1 if left out. */

@@ -3,7 +3,7 @@ import type { Secret } from "#base/secret";
 import type { Role } from "#core/model/role-names";
 import type { ConnectionFacts } from "#platform/listener/connection-facts";
 import type { Grant } from "#security/permissions/grants";
-import type { Limits } from "#security/permissions/limits";
+import type { TokenRestrictions } from "#security/permissions/limits";
 import type { Rate } from "#security/permissions/rate";
 
 /** What says who asks. */
@@ -23,8 +23,8 @@ export interface Identity {
   readonly proof: "token" | "provider" | "certificate" | "socket" | "open";
   readonly roles: readonly Role[];
   /** What they see and change; undefined: everything that their roles allow. */
-  readonly limits?: Limits | undefined;
-  /** Further roles, each within limits. The gate makes `roles` and `limits` of them per request. */
+  readonly limits?: TokenRestrictions | undefined;
+  /** Further roles, each within limits. The authorizer makes `roles` and `limits` of them per request. */
   readonly grants?: readonly Grant[] | undefined;
   /** Of a token; it replaces the usual rate of the port. */
   readonly rate?: Rate | undefined;

@@ -2,7 +2,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { z } from "zod";
 import { ServerError } from "#core/errors/index";
 import { ROLE_NAMES, type Role } from "#core/model/role-names";
-import type { Limits } from "#security/permissions/limits";
+import type { TokenRestrictions } from "#security/permissions/limits";
 import type { Rate } from "#security/permissions/rate";
 
 /** A token as the cluster keeps it: without its secret. */
@@ -10,7 +10,7 @@ export interface StoredToken {
   /** Names its owner in the log. */
   readonly name: string;
   readonly roles: readonly Role[];
-  readonly limits?: Limits | undefined;
+  readonly limits?: TokenRestrictions | undefined;
   readonly rate?: Rate | undefined;
   /** SHA-256 of the secret, in hexadecimal. */
   readonly hash: string;

@@ -63,7 +63,7 @@ export function createAuthority(generation: number, clock: Clock): Promise<Keyed
 }
 
 /** Issues the certificates of a cluster: a small authority whose key is on one node. */
-export class Authority {
+export class CertificateAuthority {
   readonly #options: AuthorityOptions;
   readonly #root: KeyedCertificate;
 
@@ -73,16 +73,16 @@ export class Authority {
   }
 
   /** Undefined if the key of the authority is not on this node. */
-  static open(options: AuthorityOptions): Authority | undefined {
+  static open(options: AuthorityOptions): CertificateAuthority | undefined {
     const root = readAuthority(options.folder);
-    return root === undefined ? undefined : new Authority(options, root);
+    return root === undefined ? undefined : new CertificateAuthority(options, root);
   }
 
   /** Creates the authority, or one in place of a lost one, and gives its node a certificate. */
   static async found(options: AuthorityOptions, node: Pick<Subject, "name" | "hosts">) {
     const { folder, clock } = options;
     const root = await createAuthority(1, clock);
-    const authority = new Authority(options, root);
+    const authority = new CertificateAuthority(options, root);
     // With the key that it has, the node can start wherever this is interrupted.
     const key = folder.read("key") ?? createKey();
     const request = await createRequest(key, node.name);

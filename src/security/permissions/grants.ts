@@ -10,7 +10,7 @@ import {
   type Role,
   type RoleRules,
 } from "#core/model/role-names";
-import { describeLimits, type Limits, uniteLimits } from "./limits.ts";
+import { describeLimits, type TokenRestrictions, uniteLimits } from "./limits.ts";
 import { mayUse, seesEverything, seesPayloads } from "./roles.ts";
 
 /** A role within limits. */
@@ -81,7 +81,7 @@ function grantOf({ role, ...patterns }: LimitedRule, parts: readonly string[]): 
 export function rightsFor(
   rights: Rights,
   operation: Operation,
-): { readonly roles: readonly Role[]; readonly limits: Limits | undefined } {
+): { readonly roles: readonly Role[]; readonly limits: TokenRestrictions | undefined } {
   const { roles, grants = [] } = rights;
   if (mayUse(roles, operation)) return { roles, limits: undefined };
   const allowing = grants.filter(({ role }) => mayUse([role], operation));

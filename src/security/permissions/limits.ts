@@ -11,12 +11,12 @@ export interface Belongings {
 }
 
 /** What somebody is limited to. */
-export interface Limits extends Patterns {
+export interface TokenRestrictions extends Patterns {
   /** For a person with several groups: one of these has to fit as a whole, too. */
   readonly anyOf?: readonly Patterns[] | undefined;
 }
 
-export function isWithin(limits: Limits | undefined, belongings: Belongings): boolean {
+export function isWithin(limits: TokenRestrictions | undefined, belongings: Belongings): boolean {
   if (limits === undefined) return true;
   const { services, scopes, keys, anyOf } = limits;
   const { service, scope, key } = belongings;
@@ -25,7 +25,7 @@ export function isWithin(limits: Limits | undefined, belongings: Belongings): bo
 }
 
 /** Limits within which is exactly what is within one of the given ones. */
-export function uniteLimits(all: readonly Patterns[]): Limits {
+export function uniteLimits(all: readonly Patterns[]): TokenRestrictions {
   const unite = (kind: keyof Patterns) =>
     all.some((each) => each[kind] === undefined)
       ? undefined
@@ -36,17 +36,17 @@ export function uniteLimits(all: readonly Patterns[]): Limits {
 }
 
 /** Whether anything of a service can be within the limits. */
-export function mayConcern(limits: Limits | undefined, service: string): boolean {
+export function mayConcern(limits: TokenRestrictions | undefined, service: string): boolean {
   return fits(limits?.services, service);
 }
 
 /** Why something is refused that is outside. */
-export function describeRefusal(limits: Limits): string {
+export function describeRefusal(limits: TokenRestrictions): string {
   return `This is outside the limits of the token: ${describeLimits(limits)}`;
 }
 
 /** The limits as people write them: `service Shop*, scope eu`. */
-export function describeLimits(limits: Limits | undefined): string {
+export function describeLimits(limits: TokenRestrictions | undefined): string {
   if (limits?.anyOf !== undefined) return limits.anyOf.map(describeLimits).join("; or ");
   const kinds = Object.entries(LIMIT_KINDS);
   return kinds

@@ -1,5 +1,5 @@
 import type { Role } from "#core/model/role-names";
-import type { Limits } from "./limits.ts";
+import type { TokenRestrictions } from "./limits.ts";
 import { seesEverything, seesPayloads } from "./roles.ts";
 
 /** What a client is shown of invocations, state and everything else. */
@@ -9,14 +9,14 @@ export interface View {
   /** Also who has done what. */
   readonly seesAudit: boolean;
   /** Nothing that is outside; undefined: everything. */
-  readonly limits: Limits | undefined;
+  readonly limits: TokenRestrictions | undefined;
 }
 
 export const WHOLE_VIEW: View = { seesPayloads: true, seesAudit: true, limits: undefined };
 
 export function viewOf(client: {
   readonly roles: readonly Role[];
-  readonly limits?: Limits | undefined;
+  readonly limits?: TokenRestrictions | undefined;
 }): View {
   const { roles, limits } = client;
   const seesAudit = limits === undefined && seesEverything(roles);

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { ALL_ROUTES, type QueryRunner } from "#api/admin/index";
 import { ROLE_NAMES, type Role } from "#core/model/role-names";
-import type { Limits } from "#security/permissions/limits";
+import type { TokenRestrictions } from "#security/permissions/limits";
 import { mayUse } from "#security/permissions/roles";
 import { type AdminHarness, startAdmin } from "./admin-harness.ts";
 
@@ -26,7 +26,7 @@ afterAll(() => admin.close());
 async function create(body: {
   name: string;
   roles: Role[];
-  limits?: Limits;
+  limits?: TokenRestrictions;
   expires_in?: string;
 }): Promise<void> {
   const answer = await ask("POST", TOKENS, "admin", body);

@@ -7,12 +7,12 @@ import {
   type Post,
   type QueryRunner,
 } from "#api/admin/index";
-import { ContractDesk, ContractRegistry } from "#api/contracts/index";
+import { ContractService, ContractRegistry } from "#api/contracts/index";
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import { KafkaClusters } from "#connectors/kafka/index";
-import { SubscriptionDesk } from "#connectors/subscriptions/subscription-desk";
+import { SubscriptionService } from "#connectors/subscriptions/subscription-service";
 import { SubscriptionRegistry } from "#connectors/subscriptions/subscription-registry";
 import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
@@ -26,8 +26,8 @@ import { RuleRegistry, type SchemaDefaults, SchemaRegistry } from "#runtime/sche
 import type { Audit } from "#security/audit/no-audit";
 import { TokenRegistry } from "#security/auth/token-registry";
 import { AccessFolder } from "#security/ca/access-folder";
-import { CertificateDesk } from "#security/ca/certificate-desk";
-import type { SignOn } from "#security/oidc/sign-on";
+import { CertificateService } from "#security/ca/certificate-service";
+import type { Oidc } from "#security/oidc/oidc";
 
 type PostRequest = Parameters<Post>[0];
 
@@ -189,7 +189,7 @@ export async function startAdmin(
     readonly discoverError?: () => Error | undefined;
     readonly concurrentRequestsMax?: number;
     readonly audit?: Audit;
-    readonly openSignOn?: (documents: DocumentStore, clock: Clock) => Promise<SignOn>;
+    readonly openOidc?: (documents: DocumentStore, clock: Clock) => Promise<Oidc>;
     /** What deployments answer when they are to convert a value; 404 if missing. */
     readonly converted?: DiscoverResponse;
   } = {},
@@ -211,12 +211,12 @@ export async function startAdmin(
     logger,
   });
   const rules = await RuleRegistry.open({ documents, clock, logger, format: () => 3 });
-  const contracts = new ContractDesk({
+  const contracts = new ContractService({
     contracts: await ContractRegistry.open({ documents, logger }),
     schema: () => registry.view(),
     clock,
   });
-  const signOn = await options.openSignOn?.(documents, clock);
+  const oidc = await options.openOidc?.(documents, clock);
   const admin = createAdmin({
     queryTimeoutMs: 60_000,
     registry,
@@ -224,7 +224,7 @@ export async function startAdmin(
     kafkaClusters: await KafkaClusters.open({ documents, configured: [], clock, logger }),
     tokens: await TokenRegistry.open({ documents, clock, logger }),
     copies: { follow: async () => ({ pending: [], notReached: [] }) },
-    certificates: new CertificateDesk({
+    certificates: new CertificateService({
       folder: new AccessFolder(join(tmpdir(), "stet-admin-without-certificates")),
       clock,
       lifetimeMs: 1,
@@ -233,7 +233,7 @@ export async function startAdmin(
       caFiles: [],
       hasForeignCertificate: true,
     }),
-    subscriptions: new SubscriptionDesk({
+    subscriptions: new SubscriptionService({
       registry: await SubscriptionRegistry.open(documents, "1", logger),
       ...{ clock, random, scheduler: { after: () => ({ cancel: () => undefined }) } },
       schema: () => registry.latest(),
@@ -292,8 +292,8 @@ export async function startAdmin(
     random,
     logger,
     concurrentRequestsMax: options.concurrentRequestsMax,
-    signOn,
-    authenticators: signOn?.authenticators ?? [],
+    oidc,
+    authenticators: oidc?.authenticators ?? [],
   });
   const listener = new Listener({ port: "admin", servers: new HttpServer(admin.handle) });
   const bound = await listener.listen({ host: "127.0.0.1", port: 0 });

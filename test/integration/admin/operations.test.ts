@@ -24,7 +24,7 @@ const shop = restate.service({
     work: () => new Promise<void>(() => undefined),
   },
 });
-const desk = restate.object({
+const service = restate.object({
   name: "Desk",
   handlers: { hold: () => new Promise<void>(() => undefined) },
 });
@@ -36,7 +36,7 @@ let node: NodeProcess;
 beforeAll(async () => {
   const [port = 0] = await findFreePorts(1);
   const logger = () => undefined;
-  const handler = restate.createEndpointHandler({ services: [shop, desk, order], logger });
+  const handler = restate.createEndpointHandler({ services: [shop, service, order], logger });
   deployment = createServer(handler);
   await new Promise<void>((resolve) => {
     deployment.listen(port, "127.0.0.1", resolve);

@@ -3,14 +3,14 @@ import { Client, credentials, Metadata } from "@grpc/grpc-js";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { BUILT_IN_METHODS } from "#api/ingress/grpc/built-in-methods";
 import { RESTATE_ROUTES } from "#api/ingress/http/restate-routes";
-import type { DialInDesk } from "#api/ingress/index";
+import type { DialInService } from "#api/ingress/index";
 import type { Operation } from "#base/operation";
 import { type InvocationId, parseInvocationId } from "#core/model/index";
 import { ROLE_NAMES, type Role } from "#core/model/role-names";
 import { EMPTY_MESSAGE, GRPC_WEB, grpcStatusOf } from "#fixtures/grpc-web-status";
 import { ingest, type Refusal } from "#libraries/client/index";
 import type { InvocationProgress } from "#runtime/partition/index";
-import { Gate } from "#security/auth/gate";
+import { Authorizer } from "#security/auth/authorizer";
 import { knownTokens } from "#security/auth/known-tokens";
 import { createSecret, hashOf, type StoredToken } from "#security/auth/token-book";
 import { TokenRegistry } from "#security/auth/token-registry";
@@ -29,7 +29,7 @@ const DESK = {
     await meanwhile();
     yield Buffer.from("second");
   },
-} as Partial<DialInDesk> as DialInDesk;
+} as Partial<DialInService> as DialInService;
 let meanwhile = async (): Promise<void> => undefined;
 
 let gateTimeMs = (): number => 0;
@@ -45,7 +45,7 @@ beforeAll(async () => {
     logger,
   });
   const authenticators = [knownTokens(tokens)];
-  const gate = new Gate({
+  const authorizer = new Authorizer({
     isProtected: () => true,
     authenticators,
     logger,
@@ -54,7 +54,7 @@ beforeAll(async () => {
     onRefused: ({ credentials, identity, code }) =>
       refusals.push(`${identity?.name} ${credentials.target} ${code}`),
   });
-  ingress = await new TestIngress({ gate, dialIns: DESK }).start();
+  ingress = await new TestIngress({ authorizer, dialIns: DESK }).start();
   await create("first", "admin");
   for (const role of ROLE_NAMES) await create(`the-${role}`, role);
   await create("expired", "admin", { expiresAtMs: FAKE_CLOCK.nowMs() });
@@ -63,7 +63,7 @@ beforeAll(async () => {
   await create("shop", "caller", { limits: { services: ["Ech*", "Obj"], keys: ["", "user-*"] } });
 });
 
-/** Those that the gate has told of. */
+/** Those that the authorizer has told of. */
 const refusals: string[] = [];
 
 afterAll(async () => {

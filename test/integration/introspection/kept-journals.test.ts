@@ -7,10 +7,10 @@ import { idIn } from "#fixtures/partition-cluster";
 import { PartitionTables } from "#runtime/partition-store/index";
 import { WHOLE_VIEW } from "#security/permissions/view";
 import { rowsOf } from "./introspection-harness.ts";
-import { idsFound, MirroredCluster } from "./mirrored-cluster.ts";
+import { idsFound, IndexedCluster } from "./indexed-cluster.ts";
 
 const BY_ID = "SELECT id, count(*) AS n, max(appended_at) FROM sys_journal GROUP BY id ORDER BY id";
-let life: MirroredCluster;
+let life: IndexedCluster;
 let keeping: Introspection;
 let scanning: Introspection;
 
@@ -39,7 +39,7 @@ async function readFor(sql: string): Promise<readonly string[] | "all"> {
 }
 
 beforeAll(async () => {
-  life = await MirroredCluster.start();
+  life = await IndexedCluster.start();
   await run(idIn(0, "first"));
   [keeping, scanning] = [life.open(1, true), life.open(1, false)];
   await idsFound(keeping, "");

@@ -6,13 +6,13 @@ import type { InvocationList, Summary } from "#core/api-types/lists";
 import type { InvocationId } from "#core/model/index";
 import { idIn } from "#fixtures/partition-cluster";
 import { objectTarget, request } from "#fixtures/partition-commands";
-import { idsFound, MirroredCluster } from "./mirrored-cluster.ts";
+import { idsFound, IndexedCluster } from "./indexed-cluster.ts";
 
-let life: MirroredCluster;
+let life: IndexedCluster;
 let index: Introspection;
 
 beforeAll(async () => {
-  life = await MirroredCluster.start();
+  life = await IndexedCluster.start();
   index = life.open(1, true);
   await idsFound(index, "");
 });

@@ -5,17 +5,17 @@ import type { Introspection } from "#api/introspection/index";
 import type { InvocationList, ListedInvocation, Summary } from "#core/api-types/lists";
 import { parseFilter, type Sort } from "#core/filter-words/index";
 import { idIn } from "#fixtures/partition-cluster";
-import { MirroredCluster } from "./mirrored-cluster.ts";
+import { IndexedCluster } from "./indexed-cluster.ts";
 
 const LIMIT = 500;
 const HOUR_MS = 3_600_000;
 
-let life: MirroredCluster;
+let life: IndexedCluster;
 let introspection: Introspection;
 let all: InvocationList;
 
 beforeAll(async () => {
-  life = await MirroredCluster.start();
+  life = await IndexedCluster.start();
   introspection = life.open(1, true);
   for (const [index, handler] of ["hold", "hold", "echo", "echo"].entries()) {
     await life.send(idIn(index % 3, `listed ${index}`), handler);

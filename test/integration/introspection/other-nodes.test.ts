@@ -5,15 +5,15 @@ import { COMMAND_TYPES } from "#core/model/index";
 import { idIn, until } from "#fixtures/partition-cluster";
 import { PIN, run, suspend } from "#fixtures/partition-commands";
 import { rowsOf } from "./introspection-harness.ts";
-import { idsFound, MirroredCluster } from "./mirrored-cluster.ts";
+import { idsFound, IndexedCluster } from "./indexed-cluster.ts";
 
 const ID = idIn(0, "other nodes");
-let life: MirroredCluster;
+let life: IndexedCluster;
 
 afterEach(() => life.close());
 
 test("a node without a replica builds its index while an invocation is suspended", async () => {
-  life = await MirroredCluster.start([1, 2]);
+  life = await IndexedCluster.start([1, 2]);
   // Only its journal says that the step is a timer.
   const effects = [PIN, { ...run(1), type: COMMAND_TYPES.sleep }, suspend(1)];
   vi.spyOn(life.cluster.node(1).invoker, "invoke").mockImplementation((host, { token }) => {
@@ -27,7 +27,7 @@ test("a node without a replica builds its index while an invocation is suspended
 });
 
 test("a follower that is ahead of its leader keeps no old journal", async () => {
-  life = await MirroredCluster.start([1, 2, 3]);
+  life = await IndexedCluster.start([1, 2, 3]);
   const [group, { invoker }] = [life.cluster.group(0), life.cluster.node(1)];
   await life.send(ID, "hold");
   await invoker.whenRunning(ID);

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Introspection } from "#api/introspection/index";
 import type { InvocationId } from "#core/model/index";
 import { idIn } from "#fixtures/partition-cluster";
-import { idsFound, MirroredCluster } from "./mirrored-cluster.ts";
+import { idsFound, IndexedCluster } from "./indexed-cluster.ts";
 
 const INPUTS = {
   ended: '{"order":4711,"item":"Sofa-3-Seater"}',
@@ -16,13 +16,13 @@ const NAMES = Object.keys(INPUTS) as Name[];
 const idOf = (name: Name): InvocationId => idIn(NAMES.indexOf(name) % 3, name);
 const ids = (...names: Name[]) => names.map(idOf).sort();
 
-let life: MirroredCluster;
+let life: IndexedCluster;
 let index: Introspection;
 const ask = (id: InvocationId, kind: "attach-invocation" | "purge-journal" | "purge-invocation") =>
   life.cluster.node(1).host.request(id, { kind, invocationId: id });
 
 beforeAll(async () => {
-  life = await MirroredCluster.start();
+  life = await IndexedCluster.start();
   for (const name of NAMES)
     await life.send(idOf(name), name === "held" ? "hold" : "echo", INPUTS[name]);
   for (const name of ["ended", "long", "odd"] as const) await ask(idOf(name), "attach-invocation");

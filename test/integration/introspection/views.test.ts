@@ -3,11 +3,11 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { TABLES } from "#api/introspection/catalogue";
 import type { Introspection } from "#api/introspection/index";
 import type { InvocationList } from "#core/api-types/lists";
-import type { Limits } from "#security/permissions/limits";
+import type { TokenRestrictions } from "#security/permissions/limits";
 import { isWithin } from "#security/permissions/limits";
 import { type View, WHOLE_VIEW } from "#security/permissions/view";
 import { FakeScanner, idOf, invocationRow, startIntrospection } from "./introspection-harness.ts";
-import { MirroredCluster } from "./mirrored-cluster.ts";
+import { IndexedCluster } from "./indexed-cluster.ts";
 
 type Rows = readonly Readonly<Record<string, unknown>>[];
 
@@ -104,20 +104,20 @@ describe("without payloads", () => {
   });
 });
 
-describe.each([true, false])("within limits, with a mirror: %s", (hasMirror) => {
-  let life: MirroredCluster;
+describe.each([true, false])("within limits, with a mirror: %s", (hasSqlIndex) => {
+  let life: IndexedCluster;
   let introspection: Introspection;
 
   beforeAll(async () => {
-    life = await MirroredCluster.start();
-    introspection = life.open(1, hasMirror);
+    life = await IndexedCluster.start();
+    introspection = life.open(1, hasSqlIndex);
   });
 
   afterAll(() => life.close());
 
-  const viewOf = (limits: Limits): View => ({ ...WHOLE_VIEW, limits });
+  const viewOf = (limits: TokenRestrictions): View => ({ ...WHOLE_VIEW, limits });
 
-  async function limitsOf(): Promise<readonly Limits[]> {
+  async function limitsOf(): Promise<readonly TokenRestrictions[]> {
     const sql =
       "SELECT target_service_name AS s, target_service_key AS k, scope FROM sys_invocation";
     const [one, other] = [...new Set((await rowsOf(introspection, sql)).map(({ s }) => String(s)))];
@@ -184,8 +184,8 @@ describe.each([true, false])("within limits, with a mirror: %s", (hasMirror) => 
     await expect(plan).rejects.toThrow("EXPLAIN needs a token without limits");
   });
 
-  test.runIf(hasMirror)("lists and counts have no others", async () => {
-    const ask = async (limits?: Limits) => {
+  test.runIf(hasSqlIndex)("lists and counts have no others", async () => {
+    const ask = async (limits?: TokenRestrictions) => {
       const question = {
         kind: "list",
         terms: [],

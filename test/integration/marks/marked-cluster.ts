@@ -50,7 +50,7 @@ export const OF_DEPLOYMENT = { header: mark("header"), query: mark("query") };
 export const SECRETS = {
   masterKey: randomBytes(32).toString("base64"),
   dialIn: mark("dialin"),
-  signOn: mark("signon"),
+  oidc: mark("signon"),
   kafka: mark("kafka"),
   webhookPath: mark("path"),
   webhookHeader: mark("hook"),
@@ -258,7 +258,7 @@ function configurationOf(folder: string, issuer: string): string {
     issuer = "${issuer}"
     audiences = ["${AUDIENCE}"]
     client-id = "stet"
-    client-secret = "${SECRETS.signOn}"
+    client-secret = "${SECRETS.oidc}"
     role-claim = "repository"
     roles = { "acme/*" = "admin" }`;
 }

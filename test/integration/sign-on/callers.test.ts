@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { AUDIENCE, startIdentityProvider } from "#fixtures/identity-provider";
-import { Gate } from "#security/auth/gate";
-import { openSignOn } from "#security/oidc/sign-on";
+import { Authorizer } from "#security/auth/authorizer";
+import { openOidc } from "#security/oidc/oidc";
 import { MemoryDocuments } from "../admin/admin-harness.ts";
 import { TestIngress } from "../ingress/support.ts";
 import { QUIETLY, settingsOf } from "./support.ts";
@@ -16,10 +16,10 @@ test("callers show tokens of their provider, where the ingress asks for tokens",
   } as const;
   const clock = { nowMs: () => Date.now(), monotonicMs: () => performance.now() };
   const documents = new MemoryDocuments();
-  const signOn = await openSignOn({ providers: [settings], documents, clock, ...QUIETLY });
-  const { authenticators } = signOn;
-  const gate = new Gate({ isProtected: () => true, authenticators, clock, logger: QUIETLY.logger });
-  const server = await new TestIngress({ gate }).start();
+  const oidc = await openOidc({ providers: [settings], documents, clock, ...QUIETLY });
+  const { authenticators } = oidc;
+  const authorizer = new Authorizer({ isProtected: () => true, authenticators, clock, logger: QUIETLY.logger });
+  const server = await new TestIngress({ authorizer }).start();
   const call = async (token: string): Promise<number> => {
     const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
     const url = `http://127.0.0.1:${server.port}/Echo/echo`;
@@ -31,6 +31,6 @@ test("callers show tokens of their provider, where the ingress asks for tokens",
   expect(await call(await provider.issueToken("https://other.example"))).toBe(401);
 
   await server.ingress.close();
-  signOn.close();
+  oidc.close();
   await provider.close();
 });

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type LocalIdentityProvider, startIdentityProvider } from "#fixtures/identity-provider";
-import { openSignOn } from "#security/oidc/sign-on";
+import { openOidc } from "#security/oidc/oidc";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 import { type AdminHarness, startAdmin } from "../admin/admin-harness.ts";
 import { QUIETLY, settingsOf } from "./support.ts";
@@ -18,7 +18,7 @@ beforeAll(async () => {
   const clock = { nowMs: () => Date.now(), monotonicMs: () => performance.now() };
   const providers = [{ ...settingsOf(provider), roles: { ops: "admin" } as const }];
   admin = await startAdmin({
-    openSignOn: (documents) => openSignOn({ providers, documents, clock, ...QUIETLY }),
+    openOidc: (documents) => openOidc({ providers, documents, clock, ...QUIETLY }),
   });
 });
 
@@ -74,7 +74,7 @@ test("a browser on this machine helps where the provider takes no codes", async 
   other.refuseDevices();
   const providers = [settingsOf(other)];
   const node = await startAdmin({
-    openSignOn: (documents, clock) => openSignOn({ providers, documents, clock, ...QUIETLY }),
+    openOidc: (documents, clock) => openOidc({ providers, documents, clock, ...QUIETLY }),
   });
   node.clock.timeMs = Date.now();
   const variables = { RESTATE_ADMIN_URL: `http://127.0.0.1:${node.port}` };

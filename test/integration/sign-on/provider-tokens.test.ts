@@ -9,7 +9,7 @@ import {
 } from "#fixtures/identity-provider";
 import type { DocumentStore } from "#platform/documents/versioned-document";
 import type { Authenticator } from "#security/auth/identity";
-import { openSignOn, type SignOn } from "#security/oidc/sign-on";
+import { openOidc, type Oidc } from "#security/oidc/oidc";
 import { FakeClock, MemoryDocuments, startAdmin } from "../admin/admin-harness.ts";
 import { QUIETLY, settingsOf } from "./support.ts";
 
@@ -24,7 +24,7 @@ const conditions: Conditions = {
   report: (_code, { setting = "", detail } = {}) => void reported.add(`${setting}: ${detail}`),
   clear: () => reported.clear(),
 };
-let openWith: (documents: DocumentStore) => Promise<SignOn>;
+let openWith: (documents: DocumentStore) => Promise<Oidc>;
 let authenticator: Authenticator | undefined;
 const identify = (token: string) =>
   authenticator?.identify({ headers: { authorization: `Bearer ${token}` }, connection });
@@ -43,7 +43,7 @@ beforeEach(async () => {
     roles: { "acme/*": "deployer" },
   } as const;
   openWith = (documents) =>
-    openSignOn({ providers: [settings], documents, clock, ...QUIETLY, conditions });
+    openOidc({ providers: [settings], documents, clock, ...QUIETLY, conditions });
   const { authenticators } = await openWith(new MemoryDocuments());
   [, authenticator] = authenticators;
 });
@@ -137,7 +137,7 @@ test("a provider that is down does not lock out those whose keys are known", asy
 });
 
 test("the admin API of a node that knows a provider is closed to everyone else", async () => {
-  const admin = await startAdmin({ openSignOn: openWith });
+  const admin = await startAdmin({ openOidc: openWith });
   const ask = async (authorization?: string) => {
     const headers: Record<string, string> = authorization === undefined ? {} : { authorization };
     const answer = await fetch(`http://127.0.0.1:${admin.port}/services`, { headers });
@@ -153,7 +153,7 @@ test("the admin API of a node that knows a provider is closed to everyone else",
 });
 
 test("every operation refuses tokens that are expired, or for others", async () => {
-  const admin = await startAdmin({ openSignOn: openWith });
+  const admin = await startAdmin({ openOidc: openWith });
   const expired = await provider.issueToken();
   clock.timeMs += 20 * MINUTE_MS;
   const tokens = {

@@ -11,7 +11,7 @@ import {
   startIdentityProvider,
 } from "#fixtures/identity-provider";
 import { type Audit, NO_AUDIT } from "#security/audit/no-audit";
-import { openSignOn } from "#security/oidc/sign-on";
+import { openOidc } from "#security/oidc/oidc";
 import { type AdminHarness, MemoryDocuments, startAdmin } from "../admin/admin-harness.ts";
 import { QUIETLY, settingsOf } from "./support.ts";
 
@@ -48,10 +48,10 @@ beforeEach(async () => {
   const providers = [{ ...settingsOf(provider), clientSecret: undefined, clientSecretFile }];
   const documents = new MemoryDocuments();
   const clock = { nowMs: () => Date.now(), monotonicMs: () => performance.now() };
-  const open = () => openSignOn({ providers, documents, clock, ...QUIETLY });
+  const open = () => openOidc({ providers, documents, clock, ...QUIETLY });
   [first, second] = await Promise.all([
-    startAdmin({ openSignOn: open, audit }),
-    startAdmin({ openSignOn: open, audit }),
+    startAdmin({ openOidc: open, audit }),
+    startAdmin({ openOidc: open, audit }),
   ]);
 });
 

@@ -9,7 +9,7 @@ import { systemClock } from "#cluster";
 import { ServerError } from "#core/errors/index";
 import { answerJoin } from "#node/join-page";
 import { AccessFolder } from "#security/ca/access-folder";
-import { Authority, type NewNode } from "#security/ca/authority";
+import { CertificateAuthority, type NewNode } from "#security/ca/authority";
 import { joinWithToken } from "#security/ca/join-cluster";
 import { printJoinToken } from "#security/ca/join-token";
 import { silentLogger } from "../cluster/log-store/log-harness.ts";
@@ -17,7 +17,7 @@ import { silentLogger } from "../cluster/log-store/log-harness.ts";
 const HOUR_MS = 3_600_000;
 
 let parent: string;
-let authority: Authority;
+let authority: CertificateAuthority;
 let server: Server;
 /** What nodes have sent. */
 let asked: NewNode[];
@@ -34,7 +34,7 @@ const optionsFor = (name: string) => ({
 beforeEach(async () => {
   parent = mkdtempSync(join(tmpdir(), "stet-join-"));
   const options = optionsFor("node-1");
-  authority = await Authority.found(options, { name: "node-1", hosts: ["localhost"] });
+  authority = await CertificateAuthority.found(options, { name: "node-1", hosts: ["localhost"] });
   asked = [];
   refusals = [];
   const { folder } = options;
@@ -57,7 +57,7 @@ afterEach(() => {
   rmSync(parent, { recursive: true });
 });
 
-function tokenOf({ fingerprint }: Authority): string {
+function tokenOf({ fingerprint }: CertificateAuthority): string {
   const { port } = server.address() as AddressInfo;
   const { secret } = authority.invite("node-2", HOUR_MS);
   return printJoinToken({ address: `https://127.0.0.1:${port}/`, authority: fingerprint, secret });
@@ -101,7 +101,7 @@ test("a node that is starting is asked again", async () => {
 });
 
 test("the secret goes to no server of another authority", async () => {
-  const other = await Authority.found(optionsFor("other"), { name: "other", hosts: [] });
+  const other = await CertificateAuthority.found(optionsFor("other"), { name: "other", hosts: [] });
   await expect(joinAs("node-2", tokenOf(other))).rejects.toThrow("belongs to another cluster");
   expect(asked).toEqual([]);
 });

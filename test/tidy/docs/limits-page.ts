@@ -94,7 +94,7 @@ const HANDLERS: readonly Limit[] = [
 const SUBSCRIPTIONS: readonly Limit[] = [
   [
     "subscriptions",
-    ["src/connectors/subscriptions/subscription-desk.ts", "SUBSCRIPTIONS_MAX"],
+    ["src/connectors/subscriptions/subscription-service.ts", "SUBSCRIPTIONS_MAX"],
     "REGISTRY_FULL",
   ],
   [
@@ -285,7 +285,7 @@ const ADMIN: readonly Limit[] = [
   ],
   [
     "operations that wait",
-    ["src/api/admin/bulk/operation-desk.ts", "WAITING_MAX"],
+    ["src/api/admin/bulk/operation-service.ts", "WAITING_MAX"],
     "TOO_MANY_REQUESTS",
   ],
   [

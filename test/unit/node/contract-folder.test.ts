@@ -24,7 +24,7 @@ test("a file that cannot be read keeps no other one from its service", async () 
   });
   const logger: Logger = { error: quiet, warn, info: quiet, debug: quiet, child: () => logger };
 
-  const folder = new ContractFolder({ path, desk: { set }, scheduler: { after }, logger });
+  const folder = new ContractFolder({ path, contracts: { set }, scheduler: { after }, logger });
   await vi.waitFor(() => expect(after).toHaveBeenCalledTimes(1));
   look();
   await vi.waitFor(() => expect(after).toHaveBeenCalledTimes(2));

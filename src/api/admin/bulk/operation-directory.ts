@@ -2,7 +2,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Operation } from "#core/api-types/bulk";
 import type { InvocationId } from "#core/model/index";
 import { AdminError } from "../admin-error.ts";
-import { OperationDesk } from "./operation-desk.ts";
+import { OperationService } from "./operation-service.ts";
 import type { OperationRun } from "./operation-run.ts";
 
 /** The nodes of the cluster, as operations need them. */
@@ -33,7 +33,7 @@ const ID = /^op_(\d{1,9})_[0-9a-f]+$/;
 
 /** Finds operations wherever they run: clients may reach another node with each request. */
 export class OperationDirectory {
-  readonly #desk = new OperationDesk();
+  readonly #operations = new OperationService();
   readonly #peers: Peers;
 
   constructor(peers: Peers) {
@@ -42,11 +42,11 @@ export class OperationDirectory {
 
   /** Runs an operation on this node, when its turn comes. @throws AdminError if too many wait */
   add(run: OperationRun): void {
-    this.#desk.add(run);
+    this.#operations.add(run);
   }
 
   close(): void {
-    this.#desk.close();
+    this.#operations.close();
   }
 
   idOf(random: Uint8Array): string {
@@ -92,8 +92,8 @@ export class OperationDirectory {
   }
 
   #answer(question: Question): Answers[Question["about"]] {
-    if (question.about === "all") return this.#desk.runs.map((run) => run.view());
-    const run = this.#desk.runs.find(({ id }) => id === question.id);
+    if (question.about === "all") return this.#operations.runs.map((run) => run.view());
+    const run = this.#operations.runs.find(({ id }) => id === question.id);
     if (question.about === "failed") return run?.failed;
     if (question.about === "stop") run?.stop();
     return run?.view();

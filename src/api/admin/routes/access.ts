@@ -8,7 +8,7 @@ import { requireFollowed } from "#platform/documents/document-copies";
 import { type ConnectionFacts, isFromHere } from "#platform/listener/connection-facts";
 import { createSecret, hashOf, type StoredToken } from "#security/auth/token-book";
 import type { Rights } from "#security/permissions/grants";
-import type { Limits } from "#security/permissions/limits";
+import type { TokenRestrictions } from "#security/permissions/limits";
 import { formatRate, parseRate, RATE_FORM } from "#security/permissions/rate";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
@@ -36,11 +36,11 @@ const listTokens = route({
     200: "Names, roles, limits and dates. Without tokens, the admin API is open to everyone",
   },
   records: "nothing",
-  handle: (_request, { tokens, signOn }) => ({
+  handle: (_request, { tokens, oidc }) => ({
     status: 200,
     json: {
       tokens: tokens.list().map(print),
-      sessions: signOn?.sessions.list().map(print),
+      sessions: oidc?.sessions.list().map(print),
     },
   }),
 });
@@ -115,10 +115,10 @@ const revokeToken = route({
   errors: [404, 409, 503],
   records: ({ query }) => ({ open: query.open || undefined }),
 
-  async handle({ params, query }, { tokens, signOn, copies }) {
+  async handle({ params, query }, { tokens, oidc, copies }) {
     const { name = "" } = params;
     const isOfIt = (other: { readonly name: string }) => other.name === name;
-    const endedCount = (await signOn?.sessions.end(isOfIt)) ?? 0;
+    const endedCount = (await oidc?.sessions.end(isOfIt)) ?? 0;
     if (endedCount > 0 && !tokens.list().some(isOfIt)) return { status: 204 };
     const whenFollowed = async (done: string) => {
       requireFollowed(await copies.follow("access/tokens"), done);
@@ -172,7 +172,7 @@ function print(token: Omit<StoredToken, "hash"> & Rights) {
 }
 
 /** Limits that limit nothing are none. */
-function withoutEmpty(limits: Limits = {}): Limits | undefined {
+function withoutEmpty(limits: TokenRestrictions = {}): TokenRestrictions | undefined {
   return Object.values(limits).some((each) => each !== undefined) ? limits : undefined;
 }
 

@@ -5,7 +5,7 @@ import { formatDuration } from "#base/duration";
 import {
   type ChangedDestination,
   type Destination,
-  type EventDesk,
+  type EventService,
   findHeaderProblem,
   findSecretProblem,
   type StoredRule,
@@ -77,13 +77,13 @@ function newName({ name = "" }: Readonly<Record<string, string>>): string {
   throw invalidField("name", "expected up to 64 letters, digits, - and _");
 }
 
-function destinationBody(destination: Destination, desk: EventDesk, nowMs: number) {
+function destinationBody(destination: Destination, eventService: EventService, nowMs: number) {
   const { name, receiver } = destination;
   const place =
     receiver.type === "kafka"
       ? { kafka: { cluster: receiver.cluster, topic: receiver.topic } }
       : {
-          origin: desk.originOf(receiver),
+          origin: eventService.originOf(receiver),
           header_names: receiver.headers.map(([header]) => header),
           old_secrets_expire_at: validSecrets(receiver, nowMs).flatMap(({ expiresAtMs }) =>
             expiresAtMs === undefined ? [] : [new Date(expiresAtMs).toISOString()],
@@ -103,8 +103,8 @@ function destinationBody(destination: Destination, desk: EventDesk, nowMs: numbe
   };
 }
 
-function changedBody(changed: ChangedDestination, desk: EventDesk, nowMs: number) {
-  return { ...destinationBody(changed.destination, desk, nowMs), secret: changed.generatedSecret };
+function changedBody(changed: ChangedDestination, eventService: EventService, nowMs: number) {
+  return { ...destinationBody(changed.destination, eventService, nowMs), secret: changed.generatedSecret };
 }
 
 const listDestinations = route({
@@ -118,9 +118,9 @@ const listDestinations = route({
   records: "nothing",
 
   async handle(_request, { events, clock }) {
-    const desk = await events();
-    const { destinations } = await desk.read();
-    const bodies = destinations.map((each) => destinationBody(each, desk, clock.nowMs()));
+    const eventService = await events();
+    const { destinations } = await eventService.read();
+    const bodies = destinations.map((each) => destinationBody(each, eventService, clock.nowMs()));
     return { status: 200, json: { destinations: bodies } };
   },
 });
@@ -137,9 +137,9 @@ const getDestination = route({
   records: "nothing",
 
   async handle({ params }, { events, clock }) {
-    const desk = await events();
-    const destination = await desk.destination(params["name"] ?? "");
-    return { status: 200, json: destinationBody(destination, desk, clock.nowMs()) };
+    const eventService = await events();
+    const destination = await eventService.destination(params["name"] ?? "");
+    return { status: 200, json: destinationBody(destination, eventService, clock.nowMs()) };
   },
 });
 
@@ -178,9 +178,9 @@ const setDestination = route({
     });
     const settings = Object.fromEntries(given.filter(([, value]) => value !== undefined));
     const { url, secret, kafka } = body;
-    const desk = await events();
-    const changed = await desk.setDestination(name, { url, headers, secret, kafka, settings });
-    return { status: changed.isNew ? 201 : 200, json: changedBody(changed, desk, clock.nowMs()) };
+    const eventService = await events();
+    const changed = await eventService.setDestination(name, { url, headers, secret, kafka, settings });
+    return { status: changed.isNew ? 201 : 200, json: changedBody(changed, eventService, clock.nowMs()) };
   },
 });
 
@@ -201,12 +201,12 @@ const rotateSecret = route({
 
   async handle({ params, body: { secret, overlap: overlapMs = DAY_MS } }, services) {
     const { events, clock, copies } = services;
-    const desk = await events();
-    const changed = await desk.rotateSecret(params["name"] ?? "", { secret, overlapMs });
+    const eventService = await events();
+    const changed = await eventService.rotateSecret(params["name"] ?? "", { secret, overlapMs });
     // Unlike a revocation, this cannot end with `BACKUP_PENDING`: the secret is shown only here.
     const { pending } = await copies.follow("schema/events");
     const behind = pending.length > 0 && { backups_pending: pending };
-    return { status: 200, json: { ...changedBody(changed, desk, clock.nowMs()), ...behind } };
+    return { status: 200, json: { ...changedBody(changed, eventService, clock.nowMs()), ...behind } };
   },
 });
 

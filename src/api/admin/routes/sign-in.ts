@@ -1,7 +1,7 @@
 /** People sign in at an identity provider, with the console or with a command. */
 import { z } from "zod";
 import { ServerError } from "#core/errors/index";
-import type { FinishedSignIn } from "#security/oidc/sign-in-desk";
+import type { FinishedSignIn } from "#security/oidc/sign-in-service";
 import { allRoles } from "#security/permissions/grants";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
@@ -22,9 +22,9 @@ const listProviders = route({
   summary: "List the identity providers at which people can sign in",
   replies: { 200: "Their names, and what people call them" },
   records: "nothing",
-  handle: (_request, { signOn }) => ({
+  handle: (_request, { oidc }) => ({
     status: 200,
-    json: { providers: signOn?.desk.list() ?? [] },
+    json: { providers: oidc?.signIns.list() ?? [] },
   }),
 });
 
@@ -49,7 +49,7 @@ const beginSignIn = route({
     const { provider, address } = body;
     const [path = ""] = body.page.split("?");
     const page = [body.page, path].find((each) => each.length <= PAGE_LENGTH_MAX) ?? "";
-    const { location, attempt } = await deskOf(services).begin(provider, { address, page });
+    const { location, attempt } = await signInsOf(services).begin(provider, { address, page });
     const isEncrypted = address.startsWith("https:");
     return {
       status: 200,
@@ -84,7 +84,7 @@ const finishSignIn = route({
     const answer = new URLSearchParams(given as [string, string][]);
     const isBrowser = accept?.includes("text/html") === true;
     try {
-      const finished = await deskOf(services).finish(attemptIn(credentials.cookie), answer);
+      const finished = await signInsOf(services).finish(attemptIn(credentials.cookie), answer);
       const { session, secret, page, isEncrypted } = finished;
       if (!isBrowser) return { status: 200, json: print(finished), recorded: signedIn(finished) };
       const seconds = Math.floor((session.expiresAtMs - session.createdAtMs) / 1_000);
@@ -119,7 +119,7 @@ const beginOnDevice = route({
   records: "nothing",
 
   async handle({ body }, services) {
-    const begun = await deskOf(services).beginOnDevice(body.provider);
+    const begun = await signInsOf(services).beginOnDevice(body.provider);
     return {
       status: 200,
       json: {
@@ -146,8 +146,8 @@ const finishOnDevice = route({
   records: "identity",
 
   async handle({ body }, services) {
-    const desk = deskOf(services);
-    const finished = await desk.finishOnDevice(body.provider, body.device_code);
+    const signIns = signInsOf(services);
+    const finished = await signIns.finishOnDevice(body.provider, body.device_code);
     if (typeof finished === "string") return { status: 202, json: { reason: finished } };
     return { status: 200, json: print(finished), recorded: signedIn(finished) };
   },
@@ -162,9 +162,9 @@ const signOut = route({
   replies: { 204: "Nobody is signed in here any more" },
   records: "identity",
 
-  async handle({ credentials, connection }, { signOn }) {
-    const identity = await signOn?.sessions.identify({ headers: credentials, connection });
-    await signOn?.sessions.endOf(credentials);
+  async handle({ credentials, connection }, { oidc }) {
+    const identity = await oidc?.sessions.identify({ headers: credentials, connection });
+    await oidc?.sessions.endOf(credentials);
     return { status: 204, cookies: forgetSignedIn(), recorded: { identity } };
   },
 });
@@ -178,8 +178,8 @@ export const signInRoutes = [
   signOut,
 ];
 
-function deskOf({ signOn }: AdminServices) {
-  if (signOn !== undefined) return signOn.desk;
+function signInsOf({ oidc }: AdminServices) {
+  if (oidc !== undefined) return oidc.signIns;
   throw new AdminError("NOT_FOUND", "This node knows no identity provider");
 }
 

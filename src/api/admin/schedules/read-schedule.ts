@@ -10,7 +10,7 @@ import {
 } from "#core/model/index";
 import { findValueProblem } from "#core/model/scope-name";
 import { dueAfter, findCronProblem, parseLocalTime } from "#core/schedules/index";
-import { checkLimitKey } from "#runtime/calls/flow-control";
+import { checkLimitKey } from "#runtime/calls/scope-checks";
 import type { SchemaView } from "#runtime/schema/index";
 import { invalidField } from "../admin-error.ts";
 import type { ScheduleBody } from "./schedule-body.ts";

@@ -4,7 +4,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ListedObject } from "#core/api-types/views";
 import type { InspectedPartition, PartitionInspection } from "#runtime/partition/index";
 import { splitInstance } from "#runtime/partition/index";
-import { isWithin, type Limits } from "#security/permissions/limits";
+import { isWithin, type TokenRestrictions } from "#security/permissions/limits";
 import type { Moment } from "./invocation-view.ts";
 import type { KeyQueues } from "./key-queue.ts";
 
@@ -18,7 +18,7 @@ export interface ObjectsQuestion {
   readonly after: string | null;
   readonly limit: number;
   /** Of the token that asks. */
-  readonly limits?: Limits | undefined;
+  readonly limits?: TokenRestrictions | undefined;
 }
 
 export interface ObjectsAnswer {
@@ -65,7 +65,7 @@ export async function listObjects(
 export async function listWithin(
   inspection: PartitionInspection,
   asked: Parameters<PartitionInspection["inspect"]>[0],
-  limits: Limits,
+  limits: TokenRestrictions,
 ): Promise<Uint8Array | undefined> {
   const question = { ...(asked.request as ObjectsQuestion), limits };
   const answer = await inspection.inspect({ ...asked, request: question });

@@ -4,7 +4,7 @@ import type { Operation } from "#base/operation";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
-import { DIAL_IN_SERVICE, deskOf, factsOf, pieceFactsOf } from "./dial-in.ts";
+import { DIAL_IN_SERVICE, dialInsOf, factsOf, pieceFactsOf } from "./dial-in.ts";
 import { follow } from "./follow.ts";
 import { followChanges } from "./follow-changes.ts";
 import type { GrpcFormat } from "./grpc-format.ts";
@@ -84,15 +84,15 @@ const METHODS: Readonly<Record<string, BuiltInMethod>> = {
   },
   [`/${DIAL_IN_SERVICE}/Serve`]: {
     operation: serve,
-    stream: (call, read, signal) => deskOf(call).carry(factsOf(call.request), read(), signal),
+    stream: (call, read, signal) => dialInsOf(call).carry(factsOf(call.request), read(), signal),
   },
   [`/${DIAL_IN_SERVICE}/Continue`]: {
     operation: serve,
-    stream: (call, read) => deskOf(call).takePiece(pieceFactsOf(call.request), read()),
+    stream: (call, read) => dialInsOf(call).takePiece(pieceFactsOf(call.request), read()),
   },
   [`/${DIAL_IN_SERVICE}/Follow`]: {
     operation: serve,
-    stream: (call, _, signal) => deskOf(call).follow(signal),
+    stream: (call, _, signal) => dialInsOf(call).follow(signal),
   },
 };
 

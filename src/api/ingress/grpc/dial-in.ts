@@ -2,7 +2,7 @@
 import { DIAL_IN_NAME_RULE, isDialInName } from "#core/model/index";
 import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
-import type { DialInDesk, RouteEnvironment } from "../http/environment.ts";
+import type { DialInService, RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
 import type { GrpcFormat } from "./grpc-format.ts";
 
@@ -21,8 +21,8 @@ interface DialInCall {
   readonly environment: RouteEnvironment;
 }
 
-/** The desk that accepts the process. @throws IngressError if it may not dial in */
-export function deskOf({ request, format, environment }: DialInCall): DialInDesk {
+/** The service that accepts the process. @throws IngressError if it may not dial in */
+export function dialInsOf({ request, format, environment }: DialInCall): DialInService {
   const { headers, connection } = request.exchange;
   const { dialIns } = environment;
   if (dialIns === undefined) {

@@ -37,7 +37,7 @@ export async function* followChanges(
   call: Asked,
   client: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
-  const { changeFeed, gate, limits, stopping } = call.environment;
+  const { changeFeed, authorizer, limits, stopping } = call.environment;
   const { value } = await messages.next();
   const { cursor, services, maxValueBytes } = requestMessage.decode(value ?? EMPTY_BODY);
   const ended = new AbortController();
@@ -48,7 +48,7 @@ export async function* followChanges(
     await feed.settings();
     // An ingress is often public, and the feed shows the state of every object.
     const isAllowed = (): boolean =>
-      gate !== undefined || feed.document.settings?.isIngressOpen !== false;
+      authorizer !== undefined || feed.document.settings?.isIngressOpen !== false;
     const asked = { cursor: cursor || "now", services, limits, signal };
     const reader = await recordReader(call, asked, () => {
       if (!isAllowed()) throw needsTokens();

@@ -12,7 +12,7 @@ import reflection from "#proto/reflection.json" with { type: "json" };
 import struct from "#proto/struct.json" with { type: "json" };
 import wrappers from "#proto/wrappers.json" with { type: "json" };
 import type { HandlerCache } from "#runtime/calls/handler-cache";
-import { type Limits, mayConcern } from "#security/permissions/limits";
+import { type TokenRestrictions, mayConcern } from "#security/permissions/limits";
 import type { ContractSource, RouteEnvironment } from "../http/environment.ts";
 import {
   type DescribedFile,
@@ -76,7 +76,7 @@ function builtInFiles(): readonly DescribedFile[] {
 export class Reflection {
   readonly #handlers: HandlerCache;
   readonly #contracts: ContractSource | undefined;
-  readonly #limits: Limits | undefined;
+  readonly #limits: TokenRestrictions | undefined;
   readonly #builtInServices: readonly string[];
   #builtIn: readonly DescribedFile[] | undefined;
 

@@ -7,18 +7,18 @@ import type { ConnectionFacts } from "#platform/listener/connection-facts";
 import type { IngressResponse } from "#platform/listener/server-exchange";
 import type { StreamedResponse } from "#platform/listener/streamed-response";
 import type { CallTracer } from "#runtime/calls/call-tracer";
-import type { FlowFeatures } from "#runtime/calls/flow-control";
+import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { HandlerCache } from "#runtime/calls/handler-cache";
 import type { PartitionClient } from "#runtime/partition/index";
 import type { Audit } from "#security/audit/no-audit";
-import type { Gate } from "#security/auth/gate";
+import type { Authorizer } from "#security/auth/authorizer";
 import type { FindProviderToken } from "#security/auth/without-credentials";
-import type { Limits } from "#security/permissions/limits";
+import type { TokenRestrictions } from "#security/permissions/limits";
 import type { BodyBudget } from "../transport/body-budget.ts";
 import type { IngressRequest } from "./ingress-request.ts";
 
 /** Takes handlers that dial in, instead of being reached. */
-export interface DialInDesk {
+export interface DialInService {
   /** Why a process may not; undefined if all is well. */
   findProblem(secret: string | undefined, connection: ConnectionFacts): string | undefined;
   /** Carries one request over a stream of theirs: parts of the answer in, of the request out. */
@@ -56,7 +56,7 @@ export interface RouteEnvironment {
   readonly features: FlowFeatures;
   /** Integrations of Restate may push records. */
   readonly takesIngestion: boolean;
-  readonly dialIns: DialInDesk | undefined;
+  readonly dialIns: DialInService | undefined;
   /** Loads the change feed. */
   readonly changeFeed?: (() => Promise<ChangeFeed>) | undefined;
   /** Messages that users have given their services. */
@@ -68,11 +68,11 @@ export interface RouteEnvironment {
   /** Aborts when the node is about to stop: streams that would never end go elsewhere. */
   readonly stopping: AbortSignal;
   /** Asks for tokens; undefined: everyone may call. */
-  readonly gate: Gate | undefined;
+  readonly authorizer: Authorizer | undefined;
   /** Undefined on nodes that know no identity provider. */
   readonly findProviderToken?: FindProviderToken | undefined;
   /** Of the token of the request; `partitions` keeps to them. */
-  readonly limits: Limits | undefined;
+  readonly limits: TokenRestrictions | undefined;
   /** Told of requests outside of these limits. */
   readonly onOutside?: (() => void) | undefined;
   /** Undefined unless the node exports traces. */
@@ -81,7 +81,7 @@ export interface RouteEnvironment {
   readonly problemOfScope?: ((scope: string | undefined) => ServerError | undefined) | undefined;
   /** Records every request that is let in; undefined: only refusals are recorded. */
   readonly audit: Audit | undefined;
-  /** Records readers of the change feed, with or without a gate. */
+  /** Records readers of the change feed, with or without an authorizer. */
   readonly feedAudit?: Audit | undefined;
 }
 

@@ -78,12 +78,12 @@ export function findRestateRoute(segments: readonly string[]): HttpRoute {
 }
 
 /** Probes need no token. Services are listed for those who may also see them by reflection. */
-function health({ exchange }: IngressRequest, { handlers, gate }: RouteEnvironment): RouteAnswer {
+function health({ exchange }: IngressRequest, { handlers, authorizer }: RouteEnvironment): RouteAnswer {
   requireMethod(exchange.method, "GET");
   const names = handlers.serviceNames();
-  if (gate === undefined) return jsonResponse({ services: names });
+  if (authorizer === undefined) return jsonResponse({ services: names });
   const { reflect } = INGRESS_OPERATIONS;
-  return gate.peek(reflect, credentialsOf(exchange, reflect)).then((identity) => {
+  return authorizer.peek(reflect, credentialsOf(exchange, reflect)).then((identity) => {
     const isShown = (name: string) => identity !== undefined && mayConcern(identity.limits, name);
     return jsonResponse({ services: names.filter(isShown) });
   });

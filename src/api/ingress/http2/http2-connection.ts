@@ -4,7 +4,7 @@
  * | state    | how it gets there                  | new streams                       |
  * |----------|------------------------------------|-----------------------------------|
  * | open     | created                            | up to the setting, others refused |
- * | draining | end of `Farewell`, client's GOAWAY | refused: safe to send elsewhere   |
+ * | draining | end of `GracefulClose`, client's GOAWAY | refused: safe to send elsewhere   |
  * | closed   | last stream, fault, socket         | no                                |
  *
  * Requests are handed over when the chunk that brought them is parsed: their bodies are mostly in
@@ -47,7 +47,7 @@ import type { AnswerBudget } from "../transport/answer-budget.ts";
 import type { BodyLimits } from "../transport/body-collector.ts";
 import type { DateHeader } from "../transport/date-header.ts";
 import { ClosedStreams, type StreamEnd } from "./closed-streams.ts";
-import { Farewell, type FarewellOwner } from "./farewell.ts";
+import { GracefulClose, type GracefulCloseOwner } from "./graceful-close.ts";
 import { Http2Exchange, STREAM_WINDOW_BYTES } from "./http2-exchange.ts";
 import { type RequestHead, requestHeadDecoder } from "./request-head.ts";
 import type { ResponseFields } from "./response-fields.ts";
@@ -92,7 +92,7 @@ export interface Http2Host {
 }
 
 /** Speaks HTTP/2 on a socket. */
-export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, FarewellOwner {
+export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, GracefulCloseOwner {
   readonly facts: ConnectionFacts;
   readonly #host: Http2Host;
   readonly #socket: Socket;
@@ -102,7 +102,7 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, F
   readonly #streams = new ChurningMap<number, Http2Exchange>();
   readonly #closedStreams = new ClosedStreams();
   readonly #unwanted = new UnwantedUploads();
-  readonly #farewell = new Farewell(this);
+  readonly #gracefulClose = new GracefulClose(this);
   readonly #receiveWindow = new ReceiveWindow(CONNECTION_WINDOW_BYTES, CONNECTION_WINDOW_BYTES);
   #state: "open" | "draining" | "closed" = "open";
   /** Streams whose heads were read and that no route has seen. */
@@ -192,7 +192,7 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, F
 
   /** Ends with the last stream, and takes no more as soon as the client knows. */
   drain(): void {
-    if (this.#state === "open") this.#farewell.begin(this.#lastStreamId > 0);
+    if (this.#state === "open") this.#gracefulClose.begin(this.#lastStreamId > 0);
   }
 
   get isWorking(): boolean {
@@ -347,7 +347,7 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, F
     if (this.#streams.size > 0) return;
     this.#idleSinceMs = this.nowMs();
     if (this.#state === "draining") this.#close(HTTP2_ERROR.NO_ERROR);
-    else this.#farewell.onIdle();
+    else this.#gracefulClose.onIdle();
   }
 
   // --- events of the receiver -------------------------------------------------------------------
@@ -381,7 +381,7 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, F
     }
     const exchange = new Http2Exchange(this, { id, head, sendWindow: this.#peerWindowBytes });
     this.#streams.set(id, exchange);
-    this.#farewell.onRequest(this.#streams.size === 1);
+    this.#gracefulClose.onRequest(this.#streams.size === 1);
     if (endStream) exchange.receiveEnd();
     if (head.isTooLarge) exchange.respond(HEADERS_TOO_LARGE);
     else this.#arrived.push(exchange);
@@ -448,7 +448,7 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, F
   }
 
   onPingAck(): void {
-    this.#farewell.onPingAck();
+    this.#gracefulClose.onPingAck();
   }
 
   /** A client that ends well still reads the answers to what it has asked. */
@@ -518,7 +518,7 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, F
   }
 
   #sendGoaway(http2Code: number, lastStreamId = this.#lastStreamId): void {
-    const named = this.#farewell.nameLastStream(lastStreamId);
+    const named = this.#gracefulClose.nameLastStream(lastStreamId);
     this.#sendControl(FRAME.GOAWAY, 0, goawayPayload(named, http2Code));
   }
 
@@ -542,7 +542,7 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, F
 
   #finish(): void {
     this.#state = "closed";
-    this.#farewell.end();
+    this.#gracefulClose.end();
     this.#parser.stop();
     this.#waiting.clear();
     const streams = [...this.#streams.values()];

@@ -7,13 +7,13 @@ import {
   type Wait,
 } from "#core/filter-words/index";
 import { invocationIdToBytes, parseInvocationId } from "#core/model/index";
-import { AWAITED } from "#runtime/partition/feed/mirror-source";
+import { AWAITED } from "#runtime/partition/feed/sql-index-source";
 import { quote } from "../engine/query-engine.ts";
 import { fitsSql } from "../pattern-sql.ts";
-import { keyOf } from "../sql-index/mirror-store.ts";
+import { keyOf } from "../sql-index/index-store.ts";
 import { timeBefore } from "./row-source.ts";
 
-/** Columns of the mirror in which a text is looked for; it has to be the whole value. */
+/** Columns of the index in which a text is looked for; it has to be the whole value. */
 const EXACT: Readonly<Partial<Record<TextField, readonly string[]>>> = {
   service: ["target_service_name"],
   handler: ["target_handler_name"],
@@ -54,7 +54,7 @@ export const IS_UNFINISHED = `state IN (${UNFINISHED.map(quote).join(", ")})`;
 /** Statements that select the `payload_key` of all that terms find; others look at no payloads. */
 export type FoundKeys = ReadonlyMap<Term, string>;
 
-/** Filter words as a condition on the mirror. */
+/** Filter words as a condition on the index. */
 export function conditionOn(terms: readonly Term[], found?: FoundKeys): string {
   if (terms.length === 0) return "true";
   return terms

@@ -6,7 +6,7 @@ import { type Row, textOrNull, timeOf } from "./row-source.ts";
 const numberOrNull = (value: unknown) => (value === null ? null : Number(value));
 const knownTime = (value: unknown) => timeOf(value) ?? "";
 
-/** What a line says of an invocation: where it stands in the mirror, and how it is printed. */
+/** What a line says of an invocation: where it stands in the index, and how it is printed. */
 const FACTS: {
   readonly [Name in keyof IndexedInvocation]: readonly [
     sql: string,
@@ -14,7 +14,7 @@ const FACTS: {
   ];
 } = {
   id: ["id", String],
-  // The mirror stores no other words.
+  // The index stores no other words.
   state: ["state::VARCHAR", (value) => value as State],
   service: ["target_service_name", String],
   key: ["target_service_key", textOrNull],

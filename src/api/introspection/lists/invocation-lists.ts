@@ -2,15 +2,15 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Indexing } from "#core/api-types/lists";
 import type { Question, Term, UsualQuestion } from "#core/filter-words/index";
 import { formatTime } from "#core/model/index";
-import type { Limits } from "#security/permissions/limits";
+import type { TokenRestrictions } from "#security/permissions/limits";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import type { QueryEngine } from "../engine/query-engine.ts";
 import { withinSql } from "../limits-sql.ts";
 import { Places } from "../process/places.ts";
 import type { Watchdog } from "../process/watchdog.ts";
 import { type FoundLost, machineMs } from "../queries/worker-protocol.ts";
-import type { Mirror } from "../sql-index/mirror.ts";
-import { fillKeys, fillTable, MIRROR_TABLE } from "../sql-index/mirror-store.ts";
+import type { SqlIndex } from "../sql-index/sql-index.ts";
+import { fillKeys, fillTable, SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
 import type { TableFacts } from "../table.ts";
 import { LOST } from "./conditions.ts";
 import { groupInvocations } from "./group-invocations.ts";
@@ -26,9 +26,9 @@ import { UsualRuns } from "./usual-runs.ts";
 /** What lists are made from. */
 export interface InvocationListsOptions {
   readonly engine: () => Promise<QueryEngine>;
-  readonly mirror: Mirror;
+  readonly sqlIndex: SqlIndex;
   readonly facts: TableFacts;
-  /** Set if the mirror has no inputs and results. */
+  /** Set if the index has no inputs and results. */
   readonly notSearched: NotSearched | undefined;
   readonly watchdog: Pick<Watchdog, "during">;
   /** The process before this one has ended while it had an index. */
@@ -57,7 +57,7 @@ interface Answer {
 /** What comes with a question. */
 export interface QuestionFacts {
   /** Of the token that asks: nothing outside is told or counted. */
-  readonly limits?: Limits | undefined;
+  readonly limits?: TokenRestrictions | undefined;
   /** Who asks. */
   readonly client: string;
   /** By `machineMs`. */
@@ -67,7 +67,7 @@ export interface QuestionFacts {
 }
 
 interface Asked extends QuestionFacts {
-  /** Resolves when the mirror has all that was applied then. */
+  /** Resolves when the index has all that was applied then. */
   readonly isFresh: Promise<boolean>;
   readonly lane: Lane;
 }
@@ -90,7 +90,7 @@ export class InvocationLists {
   readonly #freeLanes: Lane[] = [];
   readonly #kept = new KeptRows();
   readonly #resumedAtMs: number;
-  /** The mirror has all that was applied before this time. */
+  /** The index has all that was applied before this time. */
   #caughtUpAtMs = Date.now();
   #summary: { readonly bytes: Uint8Array; readonly untilMs: number } | undefined;
 
@@ -144,38 +144,38 @@ export class InvocationLists {
 
   async #catchUp(): Promise<boolean> {
     const startMs = Date.now();
-    const isFresh = await this.#options.mirror.refresh().catch(() => false);
+    const isFresh = await this.#options.sqlIndex.refresh().catch(() => false);
     if (isFresh) this.#caughtUpAtMs = startMs;
     return isFresh;
   }
 
   async #answer(question: ListsQuestion, asked: Asked): Promise<Answer> {
     const { isFresh, askedAtMs, lost, limits } = asked;
-    const { mirror, watchdog } = this.#options;
+    const { sqlIndex, watchdog } = this.#options;
     const { connection } = asked.lane;
     if (lost !== undefined) await fillKeys(connection, LOST, lost.ids);
     const isRenewable = "isRenewal" in question || "patienceMs" in question;
     const { patienceMs } = isRenewable ? question : {};
     const isCaughtUp = await this.#isCaughtUp(isFresh, leftOf(patienceMs, askedAtMs));
     // While a leader is missing, what was known before is better than nothing.
-    if (!isCaughtUp && mirror.progress.state !== "ready") {
+    if (!isCaughtUp && sqlIndex.progress.state !== "ready") {
       const answer = this.#answerInFlight(connection, question, limits);
-      mirror.giveWay(answer);
+      sqlIndex.giveWay(answer);
       return answer;
     }
-    return watchdog.during(() => this.#answerFromMirror(question, asked, isCaughtUp));
+    return watchdog.during(() => this.#answerFromSqlIndex(question, asked, isCaughtUp));
   }
 
-  async #answerFromMirror(
+  async #answerFromSqlIndex(
     question: ListsQuestion,
     { askedAtMs, lost, limits, lane: { connection, search } }: Asked,
     isCaughtUp: boolean,
   ): Promise<Answer> {
-    const { mirror } = this.#options;
+    const { sqlIndex } = this.#options;
     const isRenewal = "isRenewal" in question && question.isRenewal === true;
     const waited_ms = machineMs() - askedAtMs;
     const age = !isCaughtUp && { behind_since: formatTime(this.#caughtUpAtMs) };
-    const place = mirror.payloads;
+    const place = sqlIndex.payloads;
     const terms = "terms" in question ? question.terms : [];
     const read = (sql: string) => connection.readRows(sql);
     const kept = this.#kept;
@@ -183,14 +183,14 @@ export class InvocationLists {
     // Old rows must not pass for current ones until the next change.
     let renewAtMs = isCaughtUp ? Number.POSITIVE_INFINITY : performance.now() + PATIENCE_MS;
     const source: RowSource = {
-      table: tableWithin(MIRROR_TABLE, limits),
+      table: tableWithin(SQL_INDEX_TABLE, limits),
       isWhole: true,
       found: place && (await search.find(terms, place)),
       read,
       readAfter: (change, name, sql) =>
-        kept.whileSame(own(name), { sql, read }, mirror.markOf(change)),
+        kept.whileSame(own(name), { sql, read }, sqlIndex.markOf(change)),
       recall: async (name, sql) => {
-        const mark = mirror.markOf("any");
+        const mark = sqlIndex.markOf("any");
         const old = isRenewal ? kept.recall(own(name)) : undefined;
         if (old === undefined) return kept.read(own(name), { sql, read }, mark);
         if (old.mark !== mark) renewAtMs = Math.min(renewAtMs, old.untilMs);
@@ -206,14 +206,14 @@ export class InvocationLists {
     return this.#print(answer, isSearched ? null : this.#indexing(lost.part, limits));
   }
 
-  /** What runs on this node, while the mirror is built. */
+  /** What runs on this node, while the index is built. */
   async #answerInFlight(
     connection: EngineConnection,
     question: ListsQuestion,
-    limits: Limits | undefined,
+    limits: TokenRestrictions | undefined,
   ): Promise<Answer> {
-    const { mirror, facts } = this.#options;
-    await fillTable(connection, { name: IN_FLIGHT, bytes: await mirror.readInFlight(), facts });
+    const { sqlIndex, facts } = this.#options;
+    await fillTable(connection, { name: IN_FLIGHT, bytes: await sqlIndex.readInFlight(), facts });
     const read = (sql: string) => connection.readRows(sql);
     const source: RowSource = {
       table: tableWithin(IN_FLIGHT, limits),
@@ -223,12 +223,12 @@ export class InvocationLists {
       recall: (_, sql) => read(sql),
     };
     const answer = await find(source, question);
-    return this.#print(answer, this.#indexing(mirror.progress.part, limits));
+    return this.#print(answer, this.#indexing(sqlIndex.progress.part, limits));
   }
 
   /** The index counts all invocations, so a token with limits is told of none. */
-  #indexing(part: number, limits: Limits | undefined): Indexing {
-    return { part, invocations: limits === undefined ? this.#options.mirror.progress.rows : 0 };
+  #indexing(part: number, limits: TokenRestrictions | undefined): Indexing {
+    return { part, invocations: limits === undefined ? this.#options.sqlIndex.progress.rows : 0 };
   }
 
   #print(answer: object, indexing: Indexing | null): Answer {
@@ -240,9 +240,9 @@ export class InvocationLists {
     return this.#encoder.encode(JSON.stringify(answer));
   }
 
-  /** False if the mirror does not get all that was applied in time. */
+  /** False if the index does not get all that was applied in time. */
   #isCaughtUp(isFresh: Promise<boolean>, patienceMs: number): Promise<boolean> {
-    const isBuilt = this.#options.mirror.progress.state === "ready";
+    const isBuilt = this.#options.sqlIndex.progress.state === "ready";
     const buildMs = Math.max(patienceMs, this.#resumedAtMs - performance.now());
     return Promise.race([isFresh, sleep(isBuilt ? PATIENCE_MS : buildMs, false)]);
   }
@@ -256,7 +256,7 @@ function unlessAborted<T>(shared: Promise<T>, signal: AbortSignal): Promise<T> {
   });
 }
 
-function tableWithin(table: string, limits: Limits | undefined): string {
+function tableWithin(table: string, limits: TokenRestrictions | undefined): string {
   const within = withinSql(limits);
   return within === undefined ? table : `(SELECT * FROM ${table} WHERE ${within})`;
 }

@@ -11,7 +11,7 @@ const KEPT_MAX = 200;
 
 interface Recalled {
   readonly rows: readonly Row[];
-  /** Of the mirror when they were read. */
+  /** Of the index when they were read. */
   readonly mark: symbol;
   readonly untilMs: number;
   usedAtMs: number;

@@ -5,7 +5,7 @@ import {
   type Term,
 } from "#core/filter-words/index";
 import type { EngineConnection } from "../engine/engine-connection.ts";
-import { MIRROR_TABLE } from "../sql-index/mirror-store.ts";
+import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
 import { inOneCase, PAYLOAD_TABLE, type PayloadPlace } from "../sql-index/payload-table.ts";
 import { selectBlocksWithout } from "../sql-index/signatures.ts";
 import { conditionOn, containsAsTyped, type FoundKeys } from "./conditions.ts";
@@ -73,7 +73,7 @@ export class PayloadSearch {
       // Errors change, so what is found in rows themselves is not kept.
       const rows = await this.#connection.read(
         `CREATE OR REPLACE TEMP TABLE found_rows_${index} AS SELECT payload_key
-         FROM ${MIRROR_TABLE} WHERE ${conditionOn([{ ...term, isNot: false }])}`,
+         FROM ${SQL_INDEX_TABLE} WHERE ${conditionOn([{ ...term, isNot: false }])}`,
       );
       const keys = `FROM ${table} UNION ALL FROM temp.found_rows_${index}`;
       found.push({ term, keys, keyCount: keyCount + Number(rows[0]?.[0]) });

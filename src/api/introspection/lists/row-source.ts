@@ -5,7 +5,7 @@ import type { StateChange } from "../sql-index/state-marks.ts";
 /** A row with values that JavaScript has itself. */
 export type Row = Readonly<Record<string, unknown>>;
 
-/** A table with the columns of the mirror. */
+/** A table with the columns of the index. */
 export interface RowSource {
   /** As statements name it. */
   readonly table: string;

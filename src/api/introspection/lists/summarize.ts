@@ -86,7 +86,7 @@ function nameOf(service: unknown, handler: unknown): string {
 export function countsOf(rows: readonly Row[]): StateCounts {
   const counts = new Map<State, number>();
   for (const { state, count } of rows) {
-    // The mirror stores no other words.
+    // The index stores no other words.
     const word = state as State;
     counts.set(word, (counts.get(word) ?? 0) + Number(count));
   }

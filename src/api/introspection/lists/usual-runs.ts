@@ -3,8 +3,8 @@ import type { UsualQuestion } from "#core/filter-words/index";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import type { QueryEngine } from "../engine/query-engine.ts";
 import { Turns } from "../engine/turns.ts";
-import type { Mirror } from "../sql-index/mirror.ts";
-import { MIRROR_TABLE } from "../sql-index/mirror-store.ts";
+import type { SqlIndex } from "../sql-index/sql-index.ts";
+import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
 
 /** The latest runs of a handler that have succeeded. */
 interface LatestRuns {
@@ -24,24 +24,24 @@ const KNOWN_MS_MIN = 1_000;
 const LATEST = `
   SELECT median(took) AS median, list(id)[:2] AS ids FROM (
     SELECT id, epoch_ms(completed_at) - epoch_ms(coalesce(running_at, created_at)) AS took
-    FROM ${MIRROR_TABLE}
+    FROM ${SQL_INDEX_TABLE}
     WHERE state = 'succeeded' AND target_service_name = $1 AND target_handler_name = $2
     ORDER BY completed_at DESC LIMIT 100)`;
 
-/** Tells how runs of a handler usually go, from the mirror; waits for none who ask for lists. */
+/** Tells how runs of a handler usually go, from the index; waits for none who ask for lists. */
 export class UsualRuns {
   readonly #engine: () => Promise<QueryEngine>;
-  readonly #mirror: Mirror;
+  readonly #sqlIndex: SqlIndex;
   readonly #turns = new Turns();
   readonly #known = new Map<string, Known>();
   #connection: Promise<EngineConnection> | undefined;
 
-  constructor({ engine, mirror }: { engine: () => Promise<QueryEngine>; mirror: Mirror }) {
+  constructor({ engine, sqlIndex }: { engine: () => Promise<QueryEngine>; sqlIndex: SqlIndex }) {
     this.#engine = engine;
-    this.#mirror = mirror;
+    this.#sqlIndex = sqlIndex;
   }
 
-  /** Says nothing while the mirror is built. */
+  /** Says nothing while the index is built. */
   async answer(question: UsualQuestion): Promise<{ readonly usual?: UsualRun | null }> {
     if (!this.#isReady()) return {};
     const runs = await this.#find(question);
@@ -51,7 +51,7 @@ export class UsualRuns {
   }
 
   #isReady(): boolean {
-    return this.#mirror.progress.state === "ready";
+    return this.#sqlIndex.progress.state === "ready";
   }
 
   #find({ service, handler }: UsualQuestion): Promise<LatestRuns | undefined> {
@@ -73,7 +73,7 @@ export class UsualRuns {
   }
 
   async #read(service: string, handler: string): Promise<LatestRuns | undefined> {
-    await this.#mirror.refresh();
+    await this.#sqlIndex.refresh();
     this.#connection ??= this.#engine().then((engine) => engine.connect());
     const connection = await this.#connection;
     const [[median, ids] = []] = await connection.read(LATEST, [service, handler]);

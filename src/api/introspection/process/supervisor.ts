@@ -1,7 +1,7 @@
 import type { Logger } from "#base/logger";
 import type { FromRequest, FromWorker, ToWorker } from "../queries/worker-protocol.ts";
 import type { QueryError } from "../query-error.ts";
-import type { FromMirror } from "../sql-index/mirror-protocol.ts";
+import type { FromSqlIndex } from "../sql-index/index-protocol.ts";
 import { Pauses } from "./pauses.ts";
 import type { ProcessEnd, QueryProcess, QueryProcessOptions } from "./query-process.ts";
 import {
@@ -41,8 +41,8 @@ export interface SupervisorOptions {
   readonly idleTimeoutMs: number;
   readonly logger: Logger;
   /** The node's end of the index. */
-  readonly mirror:
-    | { readonly isFollowing: boolean; accept(message: FromMirror): void; detach(): void }
+  readonly sqlIndex:
+    | { readonly isFollowing: boolean; accept(message: FromSqlIndex): void; detach(): void }
     | undefined;
 }
 
@@ -211,7 +211,7 @@ export class Supervisor {
       this.#isReady = true;
       for (const job of this.#byId.values()) if (job.state === "cancelled") this.#beginGrace(job);
     } else {
-      this.#options.mirror?.accept(message);
+      this.#options.sqlIndex?.accept(message);
       if (message.kind === "mirror-ended") this.#restWhenIdle();
     }
   }
@@ -299,7 +299,7 @@ export class Supervisor {
   #restart(): { readonly jobs: readonly Job[]; readonly restarted: Promise<void> } {
     const jobs = [...this.#byId.values()];
     // One that fails by itself is started again by the next request, and not in a loop.
-    const wantsIndex = this.#options.mirror?.isFollowing === true && jobs.length > 0;
+    const wantsIndex = this.#options.sqlIndex?.isFollowing === true && jobs.length > 0;
     this.#mayResume = true;
     const stopping = this.#stopProcess();
     this.#restarted ??= Promise.withResolvers();
@@ -336,7 +336,7 @@ export class Supervisor {
     clearTimeout(this.#idleTimer);
     if (this.#process === undefined || this.#jobs.size > 0) return;
     this.#idleTimer = setTimeout(() => {
-      if (this.#options.mirror?.isFollowing !== true) void this.stop();
+      if (this.#options.sqlIndex?.isFollowing !== true) void this.stop();
     }, this.#options.idleTimeoutMs).unref();
   }
 
@@ -362,7 +362,7 @@ export class Supervisor {
       Object.assign(job, { queryId: undefined, indexed: undefined });
     }
     this.#byId.clear();
-    this.#options.mirror?.detach();
+    this.#options.sqlIndex?.detach();
     this.#isReady = false;
     this.#stopping ??= this.#process?.stop().then(() => {
       this.#stopping = undefined;

@@ -1,11 +1,11 @@
 /**
  * Tables over all journals that stay for the next statements. Reading them takes long, and most
- * journals never change again: the mirror tells which of them have, and only these are read anew.
+ * journals never change again: the index tells which of them have, and only these are read anew.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { InvocationId } from "#core/model/index";
 import type { EngineConnection } from "../engine/engine-connection.ts";
-import { MIRROR_TABLE } from "../sql-index/mirror-store.ts";
+import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
 import { type TableScan, tableNamed } from "./scan-plan.ts";
 
 /** Appends the rows of a scan to a table. */
@@ -14,17 +14,17 @@ export type ReadInto = (table: string, scan: TableScan) => Promise<void>;
 /** To read one journal by its id takes as long as so many in a scan. */
 const ID_COST = 20;
 const IDS_MIN = 32;
-/** The mirror follows the replica of this node, which may apply a record before its leader does. */
+/** The index follows the replica of this node, which may apply a record before its leader does. */
 const LOCAL = { isLocal: true } as const;
 const ALL_ENTRIES = { indexMin: 0, indexMax: Infinity, types: undefined };
 /**
  * Another number whenever the journal may differ. It is null while an attempt may add to it, and
- * while the mirror hides its length, since it waits for the invoker.
+ * while the index hides its length, since it waits for the invoker.
  */
 const VERSIONS = `SELECT id, CASE
   WHEN stored_status <> 'invoked' AND (stored_status <> 'inboxed' OR cause <> 'slot')
   THEN hash(id, created_at, modified_at, journal_size, stored_status, payload_key) END AS version
-  FROM ${MIRROR_TABLE}`;
+  FROM ${SQL_INDEX_TABLE}`;
 
 /** True if the scan reads all journals, and nothing of their payloads. */
 export function isWorthKeeping({ table, columns, filters, rowsMax }: TableScan): boolean {
@@ -50,7 +50,7 @@ export class KeptJournals {
   }
 
   /**
-   * Brings a table up to date, once the mirror is.
+   * Brings a table up to date, once the index is.
    *
    * @returns its name; undefined if it is much faster to read only the entries that are asked for
    */

@@ -113,7 +113,7 @@ function readOf(
 function areNamed(filters: readonly ScanFilter[], table: AnyTable): boolean {
   return filters.every(
     (filter) =>
-      filter.invocationId !== undefined || (table.mirrored === undefined && isWholeKey(filter)),
+      filter.invocationId !== undefined || (table.indexed === undefined && isWholeKey(filter)),
   );
 }
 

@@ -7,9 +7,9 @@ import type { Watchdog } from "../process/watchdog.ts";
 import { QueryError, toQueryFailure } from "../query-error.ts";
 import { encodeRows } from "../results/encode-rows.ts";
 import { chunksIn, type RowChunk } from "../results/row-chunk.ts";
-import type { Mirror, MirrorProgress } from "../sql-index/mirror.ts";
-import { selectFromMirror } from "../sql-index/mirror-columns.ts";
-import { MIRROR_TABLE } from "../sql-index/mirror-store.ts";
+import type { SqlIndex, SqlIndexProgress } from "../sql-index/sql-index.ts";
+import { selectFromSqlIndex } from "../sql-index/index-columns.ts";
+import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
 import { type Cell, isWholeKey } from "../table.ts";
 import { unpackJournal } from "./journal-page.ts";
 import { isWorthKeeping } from "./kept-journals.ts";
@@ -41,7 +41,7 @@ export interface Surroundings {
   readonly settings: WorkerSettings;
   readonly databases: QueryDatabases;
   /** Without one, all tables are filled with rows that the event loop reads. */
-  readonly mirror: Mirror | undefined;
+  readonly sqlIndex: SqlIndex | undefined;
   readonly watchdog: Pick<Watchdog, "except">;
   readonly send: (message: FromWorker) => void;
 }
@@ -60,7 +60,7 @@ export class QuerySession {
   readonly #settings: WorkerSettings;
   readonly #view: View;
   readonly #databases: QueryDatabases;
-  readonly #mirror: Mirror | undefined;
+  readonly #sqlIndex: SqlIndex | undefined;
   readonly #send: (message: FromWorker) => void;
   readonly #inbox: ScanMessage[] = [];
   #wakeScan: () => void = () => undefined;
@@ -74,12 +74,12 @@ export class QuerySession {
   #taken: Promise<void> | undefined;
 
   constructor(queryId: number, surroundings: Surroundings) {
-    const { settings, databases, mirror, watchdog, send, view } = surroundings;
+    const { settings, databases, sqlIndex, watchdog, send, view } = surroundings;
     this.#watchdog = watchdog;
     this.#view = view;
     this.#queryId = queryId;
     this.#databases = databases;
-    this.#mirror = mirror;
+    this.#sqlIndex = sqlIndex;
     this.#settings = settings;
     this.#send = send;
   }
@@ -133,12 +133,12 @@ export class QuerySession {
     }
   }
 
-  /** Answers once more if the mirror was damaged, which is built again then. */
+  /** Answers once more if the index was damaged, which is built again then. */
   async #answerSoundly(statement: PreparedStatement, format: QueryFormat): Promise<void> {
     try {
       await this.#answer(statement, format);
     } catch (error) {
-      if (this.#hasStarted || !(await this.#mirror?.giveUpDamaged(error))) throw error;
+      if (this.#hasStarted || !(await this.#sqlIndex?.giveUpDamaged(error))) throw error;
       if (this.#database !== undefined) await this.#databases.giveBack(this.#database, false);
       this.#database = undefined;
       await this.#answer(statement, format);
@@ -162,7 +162,7 @@ export class QuerySession {
   }
 
   async #provide(database: QueryDatabase, scan: TableScan): Promise<void> {
-    if (isMirrored(scan) && (await this.#refreshMirror())) await this.#showMirror(database, scan);
+    if (isIndexed(scan) && (await this.#refreshSqlIndex())) await this.#showSqlIndex(database, scan);
     else if (!(await this.#showKept(database, scan))) await this.#fill(database, scan);
   }
 
@@ -177,24 +177,24 @@ export class QuerySession {
     }
   }
 
-  /** Journals are no reason to build a mirror. With encryption, tables cannot spill to disk. */
+  /** Journals are no reason to build an index. With encryption, tables cannot spill to disk. */
   #keeps(scan: TableScan): boolean {
     const isForAll = this.#view.limits === undefined && !this.#settings.isSecret;
-    return isForAll && this.#mirror?.progress.state === "ready" && isWorthKeeping(scan);
+    return isForAll && this.#sqlIndex?.progress.state === "ready" && isWorthKeeping(scan);
   }
 
   async #showKept(database: QueryDatabase, scan: TableScan): Promise<boolean> {
-    if (!this.#keeps(scan) || !(await this.#refreshMirror())) return false;
+    if (!this.#keeps(scan) || !(await this.#refreshSqlIndex())) return false;
     return database.keepJournals(scan, (name, part) => this.#readInto(database, name, part));
   }
 
-  /** True once the mirror has all that was applied before. */
-  async #refreshMirror(): Promise<boolean> {
+  /** True once the index has all that was applied before. */
+  async #refreshSqlIndex(): Promise<boolean> {
     const isCancelled = new Promise<void>((resolve) => {
       this.#wakeScan = resolve;
     });
     // One that has failed begins anew. Without one, the stores answer, if there are few rows.
-    const refresh = () => this.#mirror?.refresh();
+    const refresh = () => this.#sqlIndex?.refresh();
     const isFresh = refresh()
       ?.catch(refresh)
       .catch(() => false);
@@ -208,7 +208,7 @@ export class QuerySession {
     const queryId = this.#queryId;
     let reportedRows = 0;
     const timer = setInterval(() => {
-      const { state, part, rows } = this.#mirror?.progress ?? IDLE;
+      const { state, part, rows } = this.#sqlIndex?.progress ?? IDLE;
       if (state !== "building" || rows === reportedRows) return;
       reportedRows = rows;
       const indexed = { part, rows: this.#view.limits === undefined ? rows : undefined };
@@ -222,14 +222,14 @@ export class QuerySession {
     }
   }
 
-  /** Lets a table be a view of the mirror. */
-  async #showMirror(database: QueryDatabase, scan: TableScan): Promise<void> {
+  /** Lets a table be a view of the index. */
+  async #showSqlIndex(database: QueryDatabase, scan: TableScan): Promise<void> {
     const { serverVersion: version } = this.#settings;
     const { derived } = tableNamed(scan.table);
     const { queueNumbers } = scan;
     const { limits } = this.#view;
-    const selection = { from: MIRROR_TABLE, version, queueNumbers, limits };
-    const rows = selectFromMirror(sourceOf(scan), selection);
+    const selection = { from: SQL_INDEX_TABLE, version, queueNumbers, limits };
+    const rows = selectFromSqlIndex(sourceOf(scan), selection);
     await database.createView(scan.table, derived?.select(`(${rows})`) ?? rows);
   }
 
@@ -318,12 +318,12 @@ export class QuerySession {
 }
 
 /** Rows that are named by their ids, or found by their keys, are read from the stores. */
-function isMirrored(scan: TableScan): boolean {
-  const { mirrored, isReadByKey } = sourceOf(scan);
+function isIndexed(scan: TableScan): boolean {
+  const { indexed, isReadByKey } = sourceOf(scan);
   const isNamed = scan.filters.every(
     (filter) => filter.invocationId !== undefined || (isReadByKey === true && isWholeKey(filter)),
   );
-  return mirrored !== undefined && !isNamed;
+  return indexed !== undefined && !isNamed;
 }
 
 async function* chunksOf(database: QueryDatabase, result: DuckDBResult): AsyncGenerator<RowChunk> {
@@ -349,7 +349,7 @@ function failureOf({ failure }: ScanMessage & { readonly kind: "scan-failed" }):
   return new QueryError(failure.code, failure.message);
 }
 
-const IDLE: MirrorProgress = { state: "off", part: 0, rows: 0 };
+const IDLE: SqlIndexProgress = { state: "off", part: 0, rows: 0 };
 
 /** The engine shows the line of the statement where it failed, which clients do not expect. */
 function withoutLine(message: string): string {

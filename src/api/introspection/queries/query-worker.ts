@@ -14,8 +14,8 @@ import { Channel } from "../process/channel.ts";
 import { CANCELLED, isMemoryFull, tooLarge } from "../process/refusals.ts";
 import { Watchdog } from "../process/watchdog.ts";
 import { toQueryFailure } from "../query-error.ts";
-import { Mirror } from "../sql-index/mirror.ts";
-import { mirrorPaths, withCompanions } from "../sql-index/mirror-paths.ts";
+import { SqlIndex } from "../sql-index/sql-index.ts";
+import { sqlIndexPaths, withCompanions } from "../sql-index/index-paths.ts";
 import { QueryDatabases } from "./query-database.ts";
 import { QuerySession } from "./query-session.ts";
 import type { FromWorker, ToWorker, WorkerSettings } from "./worker-protocol.ts";
@@ -34,30 +34,30 @@ const channel = new Channel<FromWorker, ToWorker>(socket, accept);
 const send = (message: FromWorker): void => channel.send(message);
 
 const notSearched = isSecret ? "encrypted" : settings.searchesPayloads ? undefined : "disabled";
-const paths = folder === undefined ? [] : mirrorPaths(folder);
+const paths = folder === undefined ? [] : sqlIndexPaths(folder);
 if (folder !== undefined) {
   // What an earlier process has left, but for a copy to go on with.
   const useless = settings.mayResume ? join(folder, "spill") : folder;
   attempt(() => rmSync(useless, { recursive: true, force: true }));
 }
-const mirror =
+const sqlIndex =
   folder === undefined
     ? undefined
-    : new Mirror({
+    : new SqlIndex({
         engine: openEngine,
         paths,
         facts: { serverVersion },
         memoryRowsMax: isSecret ? settings.memoryRowsMax : undefined,
         keepsPayloads: notSearched === undefined,
         send,
-        // The next process goes on with the file, which a mirror that has failed would delete.
+        // The next process goes on with the file, which an index that has failed would delete.
         onMemoryFull: () => runningSessions().length > 0 && watchdog.endForMemory(),
       });
 const lists =
-  mirror &&
+  sqlIndex &&
   new InvocationLists({
     engine: openEngine,
-    mirror,
+    sqlIndex,
     facts: { serverVersion },
     notSearched,
     watchdog,
@@ -130,7 +130,7 @@ async function answer({ queryId, question, ...facts }: ToWorker & { kind: "quest
     send({ kind: "answer", queryId, bytes });
     send({ kind: "end", queryId });
   } catch (error) {
-    await mirror?.giveUpDamaged(error);
+    await sqlIndex?.giveUpDamaged(error);
     const cause = isMemoryFull(error) ? tooLarge(memoryBytesMax) : error;
     send({ kind: "failed", queryId, failure: toQueryFailure(cause, (message) => message) });
   } finally {
@@ -139,7 +139,7 @@ async function answer({ queryId, question, ...facts }: ToWorker & { kind: "quest
 }
 
 async function run({ queryId, statement, format, view }: ToWorker & { kind: "query" }) {
-  const surroundings = { settings, databases, mirror, watchdog, send, view };
+  const surroundings = { settings, databases, sqlIndex, watchdog, send, view };
   const session = new QuerySession(queryId, surroundings);
   sessions.set(queryId, session);
   await watchdog.during(() => session.run(statement, format));
@@ -147,13 +147,13 @@ async function run({ queryId, statement, format, view }: ToWorker & { kind: "que
 }
 
 async function buildIndex(): Promise<void> {
-  await mirror?.refresh().catch(() => undefined);
+  await sqlIndex?.refresh().catch(() => undefined);
   send({ kind: "index-ready" });
 }
 
 function accept(message: ToWorker): void {
   if (message.kind === "build-index") void buildIndex();
-  else if (!("queryId" in message)) mirror?.accept(message);
+  else if (!("queryId" in message)) sqlIndex?.accept(message);
   else if (message.kind === "question") void answer(message);
   else if (message.kind === "query") void run(message);
   else if (message.kind !== "cancel") sessions.get(message.queryId)?.accept(message);

@@ -1,17 +1,17 @@
 import process from "node:process";
 import type { Question } from "#core/filter-words/index";
-import type { Limits } from "#security/permissions/limits";
+import type { TokenRestrictions } from "#security/permissions/limits";
 import type { View } from "#security/permissions/view";
 import type { CallTargets } from "../call-targets.ts";
 import type { Indexed } from "../process/refusals.ts";
 import type { QueryFailure } from "../query-error.ts";
-import type { FromMirror, ToMirror } from "../sql-index/mirror-protocol.ts";
+import type { FromSqlIndex, ToSqlIndex } from "../sql-index/index-protocol.ts";
 import type { Cell } from "../table.ts";
 import type { JournalPage } from "./journal-page.ts";
 import type { TableScan } from "./scan-plan.ts";
 import type { PreparedStatement } from "./statement.ts";
 
-export type { ToMirror };
+export type { ToSqlIndex };
 
 /** Form of the answer. */
 export type QueryFormat = "json" | "arrow";
@@ -31,7 +31,7 @@ export interface FoundLost {
 
 /** What the event loop tells the query process. */
 export type ToWorker =
-  | ToMirror
+  | ToSqlIndex
   /** The process before this one had an index. */
   | { readonly kind: "build-index" }
   | {
@@ -41,7 +41,7 @@ export type ToWorker =
       /** Who asks. */
       readonly client: string;
       /** Of the token that asks. */
-      readonly limits?: Limits | undefined;
+      readonly limits?: TokenRestrictions | undefined;
       /** By `machineMs`: the process may only be starting. */
       readonly askedAtMs: number;
       /** Set if the question is about them. */
@@ -74,7 +74,7 @@ export type ToWorker =
 
 /** What the query process tells the event loop. */
 export type FromWorker =
-  | FromMirror
+  | FromSqlIndex
   | FromRequest
   /** It has loaded, and reads messages. */
   | { readonly kind: "ready" }
@@ -100,17 +100,17 @@ export interface WorkerSettings {
   readonly serverVersion: string;
   /** Memory of the engine, in bytes. */
   readonly memoryBytesMax: number;
-  /** Folder for what does not fit into memory, and for the mirror; undefined: there is neither. */
+  /** Folder for what does not fit into memory, and for the index; undefined: there is neither. */
   readonly folder: string | undefined;
   /** Contents of users are encrypted on the disk: what does not fit into memory is refused. */
   readonly isSecret: boolean;
-  /** Rows of a mirror in memory, which it is then. */
+  /** Rows of an index in memory, which it is then. */
   readonly memoryRowsMax: number;
-  /** False if an operator wants no inputs and results in the mirror. */
+  /** False if an operator wants no inputs and results in the index. */
   readonly searchesPayloads: boolean;
-  /** Whether a mirror in the folder may be used. */
+  /** Whether an index in the folder may be used. */
   readonly mayResume: boolean;
-  /** Lists wait longer for the mirror, since clients have had it. */
+  /** Lists wait longer for the index, since clients have had it. */
   readonly isReplacement: boolean;
 }
 

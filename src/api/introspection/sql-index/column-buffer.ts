@@ -1,12 +1,12 @@
 import duckdb, { type Vector } from "@duckdb/node-bindings";
 import type { Cell } from "../table.ts";
-import type { MirrorColumn, StoredForm } from "./mirror-columns.ts";
+import type { SqlIndexColumn, StoredForm } from "./index-columns.ts";
 
 /** Rows that the engine takes at a time. */
 export const CHUNK_ROWS = 2_048;
 
 /** How a column is laid out; tables that are filled for a query have two more forms. */
-export interface BufferedColumn extends Pick<MirrorColumn, "words"> {
+export interface BufferedColumn extends Pick<SqlIndexColumn, "words"> {
   readonly form: StoredForm | "bytes" | "interval";
 }
 

@@ -1,13 +1,13 @@
 import { sealedKindOf, searchedText } from "#core/model/index";
 import type { EngineConnection } from "../engine/engine-connection.ts";
-import { MIRROR } from "./mirror-paths.ts";
+import { SQL_INDEX } from "./index-paths.ts";
 import { RowAppender } from "./row-appender.ts";
 import { OpenBlock, SIGNATURE_COLUMNS, SIGNATURE_TABLE } from "./signatures.ts";
 
 /** The beginnings of inputs and results in lower case, for searches; joined by `payload_key`. */
-export const PAYLOAD_TABLE = `${MIRROR}.payload`;
+export const PAYLOAD_TABLE = `${SQL_INDEX}.payload`;
 /** Keys whose rows are removed before the file is written. */
-const DROPPED = `${MIRROR}.dropped`;
+const DROPPED = `${SQL_INDEX}.dropped`;
 
 /** The engine would choose the same, after trying all others. */
 const TEXT = "VARCHAR USING COMPRESSION fsst";
@@ -94,8 +94,8 @@ export class PayloadTable {
   /** Begins a batch. */
   async open(): Promise<PayloadWriter> {
     const batch = ++this.#lastBatch;
-    const rows = new RowAppender(await this.#connection.appendTo("payload", MIRROR), COLUMNS);
-    const signatures = await this.#connection.appendTo("signature", MIRROR);
+    const rows = new RowAppender(await this.#connection.appendTo("payload", SQL_INDEX), COLUMNS);
+    const signatures = await this.#connection.appendTo("signature", SQL_INDEX);
     const block = this.#block;
     let unflushed = 0;
     return {
@@ -127,7 +127,7 @@ export class PayloadTable {
   /** Notes keys that no invocation has any more. */
   async drop(keys: readonly bigint[]): Promise<void> {
     if (keys.length === 0) return;
-    const appender = await this.#connection.appendTo("dropped", MIRROR);
+    const appender = await this.#connection.appendTo("dropped", SQL_INDEX);
     const rows = new RowAppender(appender, COLUMNS.slice(0, 1));
     for (const key of keys) {
       rows.set(0, key);

@@ -3,7 +3,7 @@ import {
   type NotedState,
   type RowChange,
   readChanges,
-} from "#runtime/partition/feed/mirror-source";
+} from "#runtime/partition/feed/sql-index-source";
 
 /** What a table has to do to follow a row. */
 export interface PendingRow {

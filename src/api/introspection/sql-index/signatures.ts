@@ -4,10 +4,10 @@
  * signatures have all the bits of its text.
  */
 import type { DuckDBAppender } from "@duckdb/node-api";
-import { MIRROR } from "./mirror-paths.ts";
+import { SQL_INDEX } from "./index-paths.ts";
 import { RowAppender } from "./row-appender.ts";
 
-export const SIGNATURE_TABLE = `${MIRROR}.signature`;
+export const SIGNATURE_TABLE = `${SQL_INDEX}.signature`;
 /** About 2,000 usual payloads: the engine unpacks no fewer at a time. */
 const BLOCK_CHARACTERS = 768 * 1024;
 /** With fewer, an order number has candidates in nearly all blocks. */

@@ -21,7 +21,7 @@ const entries = table({
     retry_count last_start_at next_retry_at pinned_deployment_id
   `),
   pushed: {},
-  mirrored: {},
+  indexed: {},
   scan: ({ scanner }, filter) => scanner.invocations(filter),
 });
 

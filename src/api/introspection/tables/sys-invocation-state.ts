@@ -13,7 +13,7 @@ export const sysInvocationState = table({
     last_failure_related_entry_name last_failure_related_entry_type last_awaiting_on_future_json
   `),
   pushed: { invocationId: "id" },
-  mirrored: { where: "in_flight IS NOT NULL" },
+  indexed: { where: "in_flight IS NOT NULL" },
   scan: ({ scanner }, filter) => attempted(scanner, filter),
 });
 

@@ -22,6 +22,6 @@ export const sysInvocationStatus = table({
     service: "target_service_name",
     serviceKey: "target_service_key",
   },
-  mirrored: {},
+  indexed: {},
   scan: ({ scanner }, filter) => scanner.invocations(filter),
 });

@@ -25,6 +25,6 @@ export const sysInvocation = table({
     service: "target_service_name",
     serviceKey: "target_service_key",
   },
-  mirrored: {},
+  indexed: {},
   scan: ({ scanner }, filter) => scanner.invocations(filter),
 });

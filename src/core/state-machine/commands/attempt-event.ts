@@ -7,7 +7,7 @@ import {
   NOTIFICATION_TYPES,
   type Pin,
 } from "#core/model/index";
-import { releaseLimits } from "../admission.ts";
+import { releaseLimits } from "../flow-control/admission.ts";
 import type { CommandOf } from "../command.ts";
 import { complete } from "../completion.ts";
 import { applyJournalCommand } from "../entries/journal-command.ts";

@@ -1,6 +1,6 @@
 import { assertNever } from "#base/assert";
 import { CANCEL_SIGNAL, CANCELED, type InvocationId } from "#core/model/index";
-import { hasRun } from "../admission.ts";
+import { hasRun } from "../flow-control/admission.ts";
 import type { CommandOf } from "../command.ts";
 import { completeUnstarted } from "../completion.ts";
 import { reply } from "../messages.ts";

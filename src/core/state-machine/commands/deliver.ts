@@ -10,7 +10,7 @@ import {
   SCHEDULE_RESULT,
 } from "#core/model/index";
 import { acceptRequest, attach } from "../accept-request.ts";
-import { releaseLock, startWaiters } from "../admission.ts";
+import { releaseLock, startWaiters } from "../flow-control/admission.ts";
 import type { CommandOf } from "../command.ts";
 import { answer, send } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";

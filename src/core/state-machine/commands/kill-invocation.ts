@@ -7,7 +7,7 @@ import {
   KILLED,
   NOTIFICATION_TYPES,
 } from "#core/model/index";
-import { hasRun, leaveLimitQueue } from "../admission.ts";
+import { hasRun, leaveLimitQueue } from "../flow-control/admission.ts";
 import type { CommandOf, RequestId } from "../command.ts";
 import { complete, completeUnstarted, type StartedStatus } from "../completion.ts";
 import { reply, sendLater } from "../messages.ts";

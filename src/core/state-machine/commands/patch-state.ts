@@ -1,7 +1,7 @@
-import { hasRun } from "../admission.ts";
+import { hasRun } from "../flow-control/admission.ts";
 import type { CommandOf } from "../command.ts";
 import { reply } from "../messages.ts";
-import { findPause } from "../paused-queues.ts";
+import { findPause } from "../flow-control/paused-queues.ts";
 import { mutatedInstance, replaceState } from "../replace-state.ts";
 import type { Turn } from "../turn.ts";
 

@@ -1,6 +1,6 @@
 import { assertNever } from "#base/assert";
 import type { AttemptFailure, InvocationId, InvokedStatus } from "#core/model/index";
-import { releaseLimits } from "../admission.ts";
+import { releaseLimits } from "../flow-control/admission.ts";
 import type { CommandOf } from "../command.ts";
 import type { StartedStatus } from "../completion.ts";
 import { JournalDraft } from "../journal-draft.ts";

@@ -15,7 +15,7 @@ import {
   randomSeedOf,
   type Uint64Halves,
 } from "#core/model/index";
-import { admit } from "../admission.ts";
+import { admit } from "../flow-control/admission.ts";
 import type { CommandOf } from "../command.ts";
 import { withInput, withResult } from "../given-results.ts";
 import { reply } from "../messages.ts";

@@ -6,7 +6,7 @@ import {
   type Pin,
   resultCompletionOf,
 } from "#core/model/index";
-import { releaseLimits } from "../admission.ts";
+import { releaseLimits } from "../flow-control/admission.ts";
 import type { CommandOf, GivenResult, PinChange } from "../command.ts";
 import type { StartedStatus } from "../completion.ts";
 import { JournalDraft } from "../journal-draft.ts";

@@ -1,4 +1,4 @@
-import { startWaiters } from "../admission.ts";
+import { startWaiters } from "../flow-control/admission.ts";
 import type { CommandOf } from "../command.ts";
 import type { Turn } from "../turn.ts";
 

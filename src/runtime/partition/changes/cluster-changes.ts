@@ -1,15 +1,15 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { decode, encode } from "#base/wire-codec";
 import { ClusterError, type NodeCalls } from "#cluster";
-import { CHANGES_SERVICE, changesReplyCodec, changesRequestCodec } from "./change-desk.ts";
-import { ChangeFeed, type ChangeReader, type InvocationChanges } from "./change-feed.ts";
+import { CHANGES_SERVICE, changesReplyCodec, changesRequestCodec } from "./change-service.ts";
+import { InvocationNotifier, type ChangeReader, type InvocationChanges } from "./invocation-notifier.ts";
 
 /** What hearing of changes on other nodes takes. */
 export interface ClusterChangesOptions {
   readonly nodeId: number;
   readonly calls: NodeCalls;
   /** Of this node. */
-  readonly feed: ChangeFeed;
+  readonly feed: InvocationNotifier;
   /** Nodes that may lead partitions. */
   nodeIds(): readonly number[];
 }
@@ -29,7 +29,7 @@ const NODES_MS = 2_000;
  */
 export class ClusterChanges implements Pick<InvocationChanges, "subscribe"> {
   readonly #options: ClusterChangesOptions;
-  readonly #feed = new ChangeFeed();
+  readonly #feed = new InvocationNotifier();
   #listening: AbortController | undefined;
 
   constructor(options: ClusterChangesOptions) {

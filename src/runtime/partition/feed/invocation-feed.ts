@@ -14,7 +14,7 @@ import type { AttemptSource } from "./attempt-watch.ts";
 import { type AskLeader, type LeaderNews, LeaderWatch } from "./leader-watch.ts";
 import { RowTeller } from "./row-teller.ts";
 import { readStoredRows } from "./stored-rows.ts";
-import type { WatchDesk } from "./watch-desk.ts";
+import type { WatchService } from "./watch-service.ts";
 
 /** One who keeps a copy of all invocations. */
 export interface FeedListener {
@@ -32,7 +32,7 @@ export interface InvocationFeedOptions {
   tables(partitionId: number): PartitionTables;
   readonly askLeader: AskLeader;
   /** Tells other nodes. */
-  readonly desk: WatchDesk;
+  readonly watches: WatchService;
   /** For a listener whose copy outlives this process. */
   readonly notes: ChangeNotes;
   /** Writes what is applied. */
@@ -70,8 +70,8 @@ export class InvocationFeed implements InvocationFollower {
   }
 
   get isFollowing(): boolean {
-    const { desk, notes } = this.#options;
-    return this.hasListener || desk.isFollowing || notes.isNoting;
+    const { watches, notes } = this.#options;
+    return this.hasListener || watches.isFollowing || notes.isNoting;
   }
 
   get hasListener(): boolean {
@@ -127,10 +127,10 @@ export class InvocationFeed implements InvocationFollower {
   }
 
   onWritten(row: WrittenRow<InvocationStatus>): void {
-    const { desk, notes } = this.#options;
+    const { watches, notes } = this.#options;
     if (notes.isNoting) notes.add(row.key);
     if (this.hasListener) this.#teller.onWritten(row);
-    if (desk.isFollowing) desk.onWritten(row);
+    if (watches.isFollowing) watches.onWritten(row);
   }
 
   onCollected(batch: WriteBatch, write: CollectedWrite): void {

@@ -6,8 +6,8 @@ import type { InvocationId } from "#core/model/index";
 import type { KeyValueEngine } from "#engine";
 import type { InvokerStatus } from "#runtime/invoker/index";
 import type { PartitionTables } from "#runtime/partition-store/index";
-import type { InvocationChanges } from "../changes/change-feed.ts";
-import type { WatchDesk } from "../feed/watch-desk.ts";
+import type { InvocationChanges } from "../changes/invocation-notifier.ts";
+import type { WatchService } from "../feed/watch-service.ts";
 import type { PartitionLeader } from "../leadership/partition-leader.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import type { Inspector } from "./inspectors.ts";
@@ -36,7 +36,7 @@ export interface AskedNode {
   readonly changes: InvocationChanges;
   readonly inspectors: ReadonlyMap<string, Inspector>;
   /** Tells other nodes what they need for their copies. */
-  readonly desk: WatchDesk;
+  readonly watches: WatchService;
   attemptOf(id: InvocationId): InvokerStatus | undefined;
   tables(partitionId: number): PartitionTables;
   /** Writes what is applied, so that it can be read from the engine. */

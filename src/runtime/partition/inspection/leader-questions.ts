@@ -51,7 +51,7 @@ export const WATCH: LeaderQuestion<WatchRequest, WatchReply | undefined> = {
   // Other nodes always get one.
   answer: watchReplyCodec as LeaderQuestion<WatchRequest, WatchReply | undefined>["answer"],
   find: async (request, { node, askedBy }) =>
-    askedBy === node.nodeId ? undefined : node.desk.answer(askedBy, request),
+    askedBy === node.nodeId ? undefined : node.watches.answer(askedBy, request),
 };
 
 /** What one of the inspectors is asked. */

@@ -6,7 +6,7 @@ import type { NodeInvoker } from "#runtime/invoker/index";
 import type { PartitionTables } from "#runtime/partition-store/index";
 import type { SchemaView } from "#runtime/schema/index";
 import type { Sealing } from "#security/encryption/index";
-import type { ChangeFeed } from "../changes/change-feed.ts";
+import type { InvocationNotifier } from "../changes/invocation-notifier.ts";
 import type { DigestVerdict } from "../digest/compare-digests.ts";
 import type { PartitionMetrics } from "../partition-metrics.ts";
 import type { PartitionTracer } from "../partition-tracer.ts";
@@ -27,7 +27,7 @@ export interface LeaderServices {
   /** Undefined unless the node exports traces. */
   readonly tracer?: PartitionTracer | undefined;
   /** The readers that follow changes. */
-  readonly changes: ChangeFeed;
+  readonly changes: InvocationNotifier;
   /** Large requests that wait for room in the log. */
   readonly waitingRequests: WaitingBudget;
   /** Messages to other partitions that are in memory. */

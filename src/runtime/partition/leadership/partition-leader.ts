@@ -38,7 +38,7 @@ import { attemptInput, NO_SCOPE, openedInput } from "./attempt-input.ts";
 import { Cleaner } from "./cleaner.ts";
 import { DigestCheck } from "./digest-check.ts";
 import { withNotes } from "./event-notes.ts";
-import { Hold } from "./hold.ts";
+import { PausedServices } from "./paused-services.ts";
 import type { LeaderServices } from "./leader-services.ts";
 import type { LeaderStatistics } from "./leader-statistics.ts";
 import { openEffect } from "./open-effect.ts";
@@ -46,7 +46,7 @@ import { type DeliveryOutcome, OutboxShuffle } from "./outbox-shuffle.ts";
 import { PendingReplies } from "./pending-replies.ts";
 import { recoverAttempts } from "./recover-attempts.ts";
 import { aborted, refusalOf } from "./refusals.ts";
-import { LARGE_BYTES, RoomQueue } from "./room-queue.ts";
+import { LARGE_BYTES, ProposalBacklog } from "./proposal-backlog.ts";
 import { ScheduleRunner } from "./schedule-runner.ts";
 import { ScheduleTroubles } from "./schedule-troubles.ts";
 import { selectState } from "./select-state.ts";
@@ -91,9 +91,9 @@ export class PartitionLeader implements InvokerHost {
   readonly #cleaner: Cleaner;
   readonly #digestCheck: DigestCheck;
   /** Reports, messages and large requests that the log has no room for. */
-  readonly #room = new RoomQueue();
+  readonly #room = new ProposalBacklog();
   /** Undefined unless the cluster is paused. */
-  #hold: Hold | undefined;
+  #hold: PausedServices | undefined;
   #isClosed = false;
 
   constructor(options: LeaderOptions) {
@@ -547,7 +547,7 @@ export class PartitionLeader implements InvokerHost {
     });
   }
 
-  #setTimerIfReleased(timer: Timer, hold: Hold): void {
+  #setTimerIfReleased(timer: Timer, hold: PausedServices): void {
     // After a further release, the new queue finds it in the store.
     const queue = this.#timers;
     hold.select([timer]).then(
@@ -567,7 +567,7 @@ export class PartitionLeader implements InvokerHost {
   }
 }
 
-function holdOf({ services, store }: LeaderOptions): Hold | undefined {
+function holdOf({ services, store }: LeaderOptions): PausedServices | undefined {
   const released = services.released();
-  return released && new Hold(released, store);
+  return released && new PausedServices(released, store);
 }

@@ -2,9 +2,9 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { LiveAnswers, type LiveClient } from "#api/admin/views/live-answers";
 import type { InvocationId } from "#core/model/index";
-import { ChangeFeed } from "#runtime/partition/changes/change-feed";
+import { InvocationNotifier } from "#runtime/partition/changes/invocation-notifier";
 
-let feed: ChangeFeed;
+let feed: InvocationNotifier;
 let live: LiveAnswers;
 let leaving: AbortController;
 let value: number;
@@ -19,7 +19,7 @@ const question = {
 };
 
 beforeEach(() => {
-  feed = new ChangeFeed();
+  feed = new InvocationNotifier();
   live = new LiveAnswers(feed);
   leaving = new AbortController();
   value = 1;

@@ -14,7 +14,7 @@ import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { silentMetrics } from "#fixtures/silent-metrics";
 import type { ConnectionFacts } from "#platform/listener/connection-facts";
 import type { IngressResponse, ServerExchange } from "#platform/listener/server-exchange";
-import type { FlowFeatures } from "#runtime/calls/flow-control";
+import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import type {
   Caller,
@@ -238,7 +238,7 @@ export class Harness {
         stopping: new AbortController().signal,
         dialIns: undefined,
         contracts: undefined,
-        gate: undefined,
+        authorizer: undefined,
         limits: undefined,
         takesIngestion: true,
         features: { scopes: true, scopedVirtualObjects: true, ...options.features },

@@ -43,7 +43,7 @@ beforeEach(() => {
     memoryBytesMax: 2 ** 30,
     idleTimeoutMs: TIMEOUT_MS,
     logger: { warn: () => {}, error: () => {} } as unknown as Logger,
-    mirror: { isFollowing: true, accept: () => {}, detach: () => {} },
+    sqlIndex: { isFollowing: true, accept: () => {}, detach: () => {} },
   });
 });
 

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { CacheRoom, GenerationalCache } from "#runtime/partition-store/generational-cache";
+import { CacheBudget, GenerationalCache } from "#runtime/partition-store/generational-cache";
 
 const WEIGHT_MAX = 20;
 const WEIGHT_OF_ONE_MAX = 10;
@@ -15,7 +15,7 @@ describe("a cache in two generations", () => {
   test("holds what was set or nothing, and no more than two generations", () => {
     const property = fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
       const cache = new GenerationalCache<{ weight: number }>(
-        new CacheRoom(WEIGHT_MAX),
+        new CacheBudget(WEIGHT_MAX),
         ({ weight }) => weight,
       );
       const set = new Map<string, { weight: number }>();
@@ -41,7 +41,7 @@ describe("a cache in two generations", () => {
   });
 
   test("keeps what is used and drops what is not", () => {
-    const cache = new GenerationalCache<number>(new CacheRoom(3), () => 1);
+    const cache = new GenerationalCache<number>(new CacheBudget(3), () => 1);
     cache.set("used", 1);
     cache.set("unused", 2);
     for (let i = 0; i < 20; i++) {

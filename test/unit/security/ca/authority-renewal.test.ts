@@ -7,7 +7,7 @@ import {
   readAuthorities,
   splitCertificates,
 } from "#security/ca/authorities";
-import { Authority, createAuthority } from "#security/ca/authority";
+import { CertificateAuthority, createAuthority } from "#security/ca/authority";
 import { AuthorityRenewal } from "#security/ca/authority-renewal";
 import { watchAuthority } from "#security/ca/authority-watch";
 import { answerTrust } from "#security/ca/node-trust";
@@ -92,8 +92,8 @@ class TestNode {
   }
 }
 
-function issuer(): Authority {
-  return nodes.map(({ options }) => Authority.open(options)).find(Boolean) as Authority;
+function issuer(): CertificateAuthority {
+  return nodes.map(({ options }) => CertificateAuthority.open(options)).find(Boolean) as CertificateAuthority;
 }
 
 async function join(name: string): Promise<TestNode> {
@@ -131,7 +131,7 @@ beforeEach(async () => {
   revoked = new Map();
   first = new TestNode("a");
   nodes = [first];
-  await Authority.found(first.options, { name: "a", hosts: [] });
+  await CertificateAuthority.found(first.options, { name: "a", hosts: [] });
   second = await join("b");
   third = await join("c");
 });

@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { beforeEach, expect, test } from "vitest";
 import type { AccessFolder } from "#security/ca/access-folder";
-import { Authority } from "#security/ca/authority";
+import { CertificateAuthority } from "#security/ca/authority";
 import { createKey, createRequest } from "#security/ca/x509";
 
 const DAY_MS = 86_400_000;
@@ -11,7 +11,7 @@ const START_MS = Date.parse("2030-01-01T00:00:00Z");
 let nowMs: number;
 let files: Map<string, string>;
 let revoked: Map<string, number>;
-let authority: Authority;
+let authority: CertificateAuthority;
 
 const options = {
   folder: {
@@ -29,7 +29,7 @@ beforeEach(async () => {
   nowMs = START_MS;
   files = new Map();
   revoked = new Map();
-  authority = await Authority.found(options, { name: "node-1", hosts: ["node-1.test", "::1"] });
+  authority = await CertificateAuthority.found(options, { name: "node-1", hosts: ["node-1.test", "::1"] });
 });
 
 /** What a new node says, with a key of its own. */
@@ -106,7 +106,7 @@ test("a certificate is renewed with its key and names, until it expires or is re
     nowMs,
   );
 
-  const other = await Authority.found(options, { name: "node-1", hosts: [] });
+  const other = await CertificateAuthority.found(options, { name: "node-1", hosts: [] });
   await expect(other.renew(first)).rejects.toThrow("Another authority");
 });
 

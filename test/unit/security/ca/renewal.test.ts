@@ -1,6 +1,6 @@
 import { X509Certificate } from "node:crypto";
 import { expect, test } from "vitest";
-import { Authority } from "#security/ca/authority";
+import { CertificateAuthority } from "#security/ca/authority";
 import { Renewal } from "#security/ca/renewal";
 
 const DAY_MS = 86_400_000;
@@ -17,7 +17,7 @@ test("a node renews its certificate after two thirds of its life, and tries unti
   };
   const clock = { nowMs: () => nowMs, monotonicMs: () => nowMs };
   const options = { folder, clock, lifetimeMs: 30 * DAY_MS, revokedAtMs: () => undefined };
-  const authority = await Authority.found(options, { name: "node-1", hosts: [] });
+  const authority = await CertificateAuthority.found(options, { name: "node-1", hosts: [] });
   const daysLeft = () => {
     const { validTo } = new X509Certificate(files.get("certificate") ?? "");
     return Math.round((Date.parse(validTo) - nowMs) / DAY_MS);

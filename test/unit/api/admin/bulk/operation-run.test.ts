@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { Page, PageRequest } from "#api/admin/bulk/invocation-finder";
-import { OperationDesk } from "#api/admin/bulk/operation-desk";
+import { OperationService } from "#api/admin/bulk/operation-service";
 import { OperationRun } from "#api/admin/bulk/operation-run";
 import type { OperationOutcome } from "#api/admin/invocation-operation";
 import { parseFilter } from "#core/filter-words/index";
@@ -105,9 +105,9 @@ describe("an operation", () => {
 });
 
 test("a node runs one operation after the other, and none that was stopped before", async () => {
-  const desk = new OperationDesk();
+  const service = new OperationService();
   const trials = [new Trial(2, 1), new Trial(2, 1), new Trial(2, 1)];
-  for (const { run } of trials) desk.add(run);
+  for (const { run } of trials) service.add(run);
   const states = () => trials.map(({ run }) => run.view().state);
   await Promise.resolve();
   expect(states()).toEqual(["running", "waiting", "waiting"]);

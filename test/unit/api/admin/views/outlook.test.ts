@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import type { AdminServices } from "#api/admin/admin-services";
 import { countTimers } from "#api/admin/views/coming-timers";
-import { OutlookDesk } from "#api/admin/views/outlook-desk";
+import { OutlookService } from "#api/admin/views/outlook-service";
 import { withAudit } from "#api/admin/views/recent-changes";
 import { countCalls, findFailing } from "#api/admin/views/schedule-outlook";
 import type { AuditRow } from "#core/api-types/audit";
@@ -107,8 +107,8 @@ test("a schedule that begins to fail is told within seconds, while the rest is k
     inspection: { allPartitionIds: [] },
     schedules: () => [[scheduleOf({ failuresInRow, createdAtMs: 0 })]],
   } as unknown as AdminServices;
-  const desk = new OutlookDesk(services.registry.view());
-  const failing = async () => (await desk.answer(services, WHOLE_VIEW)).failing_schedules.length;
+  const service = new OutlookService(services.registry.view());
+  const failing = async () => (await service.answer(services, WHOLE_VIEW)).failing_schedules.length;
 
   expect(await failing()).toBe(0);
   failuresInRow = 1;
@@ -147,10 +147,10 @@ test("reads in the audit log do not push changes out, and no entry is read twice
     inspection: { allPartitionIds: [] },
     schedules: () => [],
   } as unknown as AdminServices;
-  const desk = new OutlookDesk(services.registry.view());
+  const service = new OutlookService(services.registry.view());
   const changes = async () => {
-    desk.noteRegistry(services.registry.view(), 0);
-    return (await desk.answer(services, WHOLE_VIEW)).changes.map(({ text }) => text);
+    service.noteRegistry(services.registry.view(), 0);
+    return (await service.answer(services, WHOLE_VIEW)).changes.map(({ text }) => text);
   };
   add("kill_invocation", "change");
   for (let count = 0; count < 300; count++) add("list_invocations", "read-payloads");

@@ -1,0 +1,212 @@
+/** Gathers what is due and what has changed, once for all pages that ask at about the same time. */
+
+import { decodeJson } from "#base/json-bytes";
+import type { AuditRow } from "#core/api-types/audit";
+import type { Change, FailingSchedule, Outlook } from "#core/api-types/overview";
+import { formatTime, type ScheduleStatus } from "#core/model/index";
+import type { SchemaSnapshot } from "#runtime/schema/index";
+import type { View } from "#security/permissions/view";
+import type { AdminServices } from "../admin-services.ts";
+import { findEntries } from "../routes/audit-search.ts";
+import type { ComingTimers, TimersQuestion } from "./coming-timers.ts";
+import { ask } from "./inspectors.ts";
+import {
+  changesOfDeployments,
+  changesOfOperations,
+  changesOfRules,
+  changesOfSchedules,
+  changesOfSettings,
+  withAudit,
+} from "./recent-changes.ts";
+import { countCalls, findFailing, findNext } from "./schedule-outlook.ts";
+
+const MINUTE_MS = 60_000;
+const MINUTES = 30;
+const SCHEDULES_MAX = 10_000;
+const CHANGES_MAX = 50;
+const CHANGES_MS = 7 * 24 * 60 * MINUTE_MS;
+const AUDIT_ENTRIES = 200;
+/** Part of a core that gathering may take, and the least and the most time between two. */
+const SHARE = 0.005;
+const KEPT_MS_MIN = 1_000;
+const KEPT_MS_MAX = 30_000;
+/** Failing schedules are news, and cheap to find unless there are thousands. */
+const FAILING_KEPT_MS = 4_000;
+const KEPT_MS_PER_SCHEDULE = 3;
+/** A partition without a leader must not hold up the rest. */
+const PATIENCE_MS = 2_000;
+
+interface Gathered {
+  readonly outlook: Outlook;
+  readonly entries: readonly AuditRow[];
+}
+
+/** The latest changes in the audit log, up to the entry with the number `last`. */
+interface Audited {
+  readonly last: number;
+  readonly entries: readonly AuditRow[];
+}
+
+/** Undefined if the schedules could never be read. */
+type Failing = readonly FailingSchedule[] | undefined;
+
+/** What was gathered last; it has the errors of schedules. */
+interface Shared {
+  whole?: {
+    readonly gathered: Promise<Gathered>;
+    readonly document: SchemaSnapshot["document"];
+    untilMs: number;
+  };
+  failing?: { readonly found: Promise<Failing>; untilMs: number };
+}
+
+const newShared = (): Shared => ({});
+
+export class OutlookService {
+  #audited: Audited = { last: 0, entries: [] };
+  #document: SchemaSnapshot["document"];
+  #settings: readonly Change[] = [];
+
+  constructor({ document }: SchemaSnapshot) {
+    this.#document = document;
+  }
+
+  /** To be called with every new version of the registry. */
+  noteRegistry({ document }: SchemaSnapshot, nowMs: number): void {
+    const changes = changesOfSettings(this.#document, document, Math.floor(nowMs));
+    this.#settings = [...changes, ...this.#settings].slice(0, CHANGES_MAX);
+    this.#document = document;
+  }
+
+  /** @param services as the client may use them; one with limits is told of its schedules only */
+  async answer(services: AdminServices, { limits, seesAudit }: View): Promise<Outlook> {
+    if (limits !== undefined) return (await this.#gather(services, true)).outlook;
+    const [{ outlook: kept, entries }, failing] = await Promise.all([
+      this.#share(services),
+      this.#findFailing(services),
+    ]);
+    const outlook = { ...kept, failing_schedules: failing ?? kept.failing_schedules };
+    if (!seesAudit) return outlook;
+    return { ...outlook, changes: latest(withAudit(outlook.changes, entries), outlook.as_of) };
+  }
+
+  #share(services: AdminServices): Promise<Gathered> {
+    const startMs = performance.now();
+    const shared = services.caches.of(this, newShared);
+    const { whole } = shared;
+    if (whole?.document === this.#document && startMs < whole.untilMs) return whole.gathered;
+    const gathered = this.#gather(services, false).finally(() => {
+      const keptMs = Math.max(KEPT_MS_MIN, (performance.now() - startMs) / SHARE);
+      kept.untilMs = performance.now() + Math.min(KEPT_MS_MAX, keptMs);
+    });
+    const kept = { gathered, document: this.#document, untilMs: Number.POSITIVE_INFINITY };
+    shared.whole = kept;
+    return gathered;
+  }
+
+  #findFailing(services: AdminServices): Promise<Failing> {
+    const startMs = services.clock.nowMs();
+    const shared = services.caches.of(this, newShared);
+    const { failing } = shared;
+    if (failing !== undefined && startMs < failing.untilMs) return failing.found;
+    const last = failing?.found;
+    const found = inTime(readSchedules(services)).then((all) => {
+      kept.untilMs += all === undefined ? 2 * PATIENCE_MS : all.length * KEPT_MS_PER_SCHEDULE;
+      // A schedule has not recovered only because the node is too busy to read it.
+      return all === undefined ? last : findFailing(all);
+    });
+    const kept = { found, untilMs: startMs + FAILING_KEPT_MS };
+    shared.failing = kept;
+    return found;
+  }
+
+  async #gather(services: AdminServices, isLimited: boolean): Promise<Gathered> {
+    const { clock, registry, rules, operations, inspection } = services;
+    const nowMs = Math.floor(clock.nowMs());
+    const span = { fromMs: nowMs - (nowMs % MINUTE_MS), minutes: MINUTES };
+    const partitionIds = isLimited ? [] : inspection.allPartitionIds;
+    const [schedules, operated, audited, ...timers] = await Promise.all([
+      inTime(readSchedules(services)),
+      isLimited ? undefined : inTime(operations.list()),
+      isLimited ? undefined : inTime(this.#readAudit(services, nowMs - CHANGES_MS)),
+      ...partitionIds.map((partitionId) => inTime(readTimers(services, partitionId, span))),
+    ]);
+    const known = schedules ?? [];
+    const calls = countCalls(known, span);
+    const steps = { from: formatTime(span.fromMs), step_ms: MINUTE_MS };
+    const sleeps = calls.counts.map((_, minute) =>
+      timers.reduce((sum, each) => sum + (each?.counts[minute] ?? 0), 0),
+    );
+    const changes = isLimited
+      ? []
+      : [
+          ...changesOfDeployments(registry.view().document),
+          ...this.#settings,
+          ...changesOfRules(rules.view()),
+          ...changesOfOperations(operated ?? []),
+        ];
+    const as_of = formatTime(nowMs);
+    const hasAll = schedules !== undefined && known.length < SCHEDULES_MAX;
+    const outlook = {
+      as_of,
+      timers: { ...steps, counts: sleeps },
+      scheduled_calls: { ...steps, counts: calls.counts },
+      is_whole: hasAll && [calls, ...timers].every((each) => each?.isWhole === true),
+      next_schedules: findNext(known),
+      failing_schedules: findFailing(known),
+      changes: latest([...changes, ...changesOfSchedules(known)], as_of),
+    };
+    return { outlook, entries: audited?.entries ?? [] };
+  }
+
+  /** Most entries are reads, so it keeps the changes, and looks only at what is new. */
+  async #readAudit({ auditStore }: AdminServices, sinceMs: number): Promise<Audited> {
+    const known = this.#audited;
+    const last = (await auditStore.segments()).at(-1)?.last ?? 0;
+    const { entries } = await findEntries(auditStore, {
+      limit: AUDIT_ENTRIES,
+      after: known.last,
+      before: last + 1,
+      sinceMs,
+      access: "change",
+      result: "done",
+    });
+    this.#audited = {
+      last: Math.max(last, known.last),
+      entries: [...entries, ...known.entries].slice(0, AUDIT_ENTRIES),
+    };
+    return this.#audited;
+  }
+}
+
+function latest(changes: readonly Change[], now: string): readonly Change[] {
+  const oldest = formatTime(Date.parse(now) - CHANGES_MS);
+  return changes
+    .filter(({ at }) => at >= oldest)
+    .sort((left, right) => Number(left.at < right.at) - Number(left.at > right.at))
+    .slice(0, CHANGES_MAX);
+}
+
+async function readSchedules({ schedules }: AdminServices): Promise<readonly ScheduleStatus[]> {
+  const found: ScheduleStatus[] = [];
+  for await (const page of schedules({})) {
+    if (found.push(...page) >= SCHEDULES_MAX) break;
+  }
+  return found;
+}
+
+async function readTimers(
+  { inspection }: AdminServices,
+  partitionId: number,
+  span: TimersQuestion,
+): Promise<ComingTimers | undefined> {
+  const answer = await ask(inspection, "console.timers", { partitionId, ...span });
+  return answer && decodeJson<ComingTimers>(answer);
+}
+
+/** Undefined if it fails or takes too long. */
+function inTime<T>(promise: Promise<T>): Promise<T | undefined> {
+  const { promise: late, resolve } = Promise.withResolvers<undefined>();
+  const timer = setTimeout(resolve, PATIENCE_MS, undefined);
+  return Promise.race([promise.catch(() => undefined), late]).finally(() => clearTimeout(timer));
+}

@@ -1,0 +1,27 @@
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+
+/** Name of the database that has the index. */
+export const SQL_INDEX = "mirror";
+
+const FILES = ["invocations-1.db", "invocations-2.db"];
+/** What the engine writes beside a database file. */
+const COMPANIONS = ["", ".wal", ".wal.checkpoint", ".wal.recovery"];
+
+/**
+ * Files that the index has in turn: a copy is begun in a file of its own, since readers may still
+ * have the one before.
+ */
+export function sqlIndexPaths(folder: string): readonly string[] {
+  return FILES.map((name) => join(folder, name));
+}
+
+/** A database with what may lie beside it. */
+export function withCompanions(path: string): readonly string[] {
+  return COMPANIONS.map((end) => `${path}${end}`);
+}
+
+/** Removes a database. */
+export function removeDatabase(path: string): void {
+  for (const each of withCompanions(path)) rmSync(each, { force: true });
+}

@@ -1,0 +1,391 @@
+import type { State } from "#core/filter-words/index";
+import {
+  inputIn,
+  type NotedState,
+  type RowChange,
+  readChanges,
+  readInvocation,
+  readToldRow,
+} from "#runtime/partition/feed/sql-index-source";
+import type { EngineConnection } from "../engine/engine-connection.ts";
+import { quote } from "../engine/query-engine.ts";
+import type { TableFacts } from "../table.ts";
+import { SQL_INDEX_COLUMNS } from "./index-columns.ts";
+import { SQL_INDEX } from "./index-paths.ts";
+import { PAYLOAD_COLUMNS, PayloadTable, type PayloadWriter, payloadKey } from "./payload-table.ts";
+import type { PendingRow, TakenChanges } from "./pending-changes.ts";
+import { RowAppender } from "./row-appender.ts";
+import { withShownErrors } from "./shown-errors.ts";
+import { StateMarks } from "./state-marks.ts";
+
+/** The index, in any statement. */
+export const SQL_INDEX_TABLE = `${SQL_INDEX}.invocation`;
+
+/** Up to which place of which log the index has each partition; the largest counts. */
+const STATES = `${SQL_INDEX}.states`;
+
+/** The row's part of the invocation's id, its partition, bits of `AWAITED`, and its payloads. */
+const OWN_COLUMNS = [
+  { name: "row_key", form: "uint64", sqlType: "UBIGINT", words: [] },
+  { name: "row_partition", form: "uint32", sqlType: "UINTEGER", words: [] },
+  { name: "awaits", form: "uint32", sqlType: "UINTEGER", words: [] },
+  { name: "payload_key", form: "uint64", sqlType: "UBIGINT", words: [] },
+] as const;
+const COLUMNS = [...OWN_COLUMNS, ...SQL_INDEX_COLUMNS];
+/** Ids are random: compressing them saves little, and makes every list unpack all of them. */
+const DESCRIBED = COLUMNS.map(({ name, sqlType }) => {
+  return `"${name}" ${sqlType}${name === "id" ? " USING COMPRESSION uncompressed" : ""}`;
+}).join(", ");
+const KEYS = [{ form: "uint64", words: [] }] as const;
+const GONE = [
+  { form: "uint64", words: [] },
+  { form: "micros", words: [] },
+] as const;
+/** Raised when the same columns get other values of the same rows. */
+const FORMAT = 1;
+const ID_BYTES = 24;
+/** What follows them in an id is random, or a digest. */
+const PARTITION_KEY_BYTES = 8;
+/** Rows that were created further apart are removed by different statements. */
+const GROUP_SPAN_MS = 10 * 60_000;
+const GROUPS_MAX = 8;
+
+/** The tables of the index, and what changes them; one call at a time. */
+export class SqlIndexStore {
+  readonly #connection: EngineConnection;
+  readonly #facts: TableFacts;
+  readonly #keepsPayloads: boolean;
+  readonly payloads: PayloadTable;
+  readonly marks = new StateMarks();
+  /** The last batch of payloads before partitions were read; undefined while none are. */
+  #beforeReading: number | undefined;
+
+  /** @param connection for this store alone; the database is attached */
+  constructor(connection: EngineConnection, facts: TableFacts, keepsPayloads: boolean) {
+    this.#keepsPayloads = keepsPayloads;
+    this.#connection = connection;
+    this.#facts = facts;
+    this.payloads = new PayloadTable(connection);
+  }
+
+  /** Creates the tables of an empty database. */
+  async create(): Promise<void> {
+    await this.#connection.run(`CREATE TABLE ${SQL_INDEX_TABLE} (${DESCRIBED})`);
+    await this.#connection.run(`CREATE TABLE ${SQL_INDEX}.format AS SELECT ${this.#format()} AS name`);
+    await this.#connection.run(
+      `CREATE TABLE ${STATES} (id UINTEGER, place UBIGINT, session VARCHAR)`,
+    );
+    await this.payloads.create();
+    await this.#createGone();
+  }
+
+  /** What the database has of each partition; empty if another build has made it. */
+  async resume(): Promise<ReadonlyMap<number, NotedState>> {
+    const made = `SELECT name = ${this.#format()} FROM ${SQL_INDEX}.format`;
+    const isOwn = (await this.#connection.read(made))[0]?.[0] === true;
+    if (!isOwn) return new Map();
+    await this.payloads.resume();
+    await this.#createGone();
+    const rows = await this.#connection.read(
+      `SELECT id, max(place), arg_max(session, place) FROM ${STATES} GROUP BY id`,
+    );
+    return new Map(
+      rows.map(([id, at, session]) => [Number(id), { index: Number(at), session: `${session}` }]),
+    );
+  }
+
+  /** Replaces older forms of rows by the newest ones, all at once for those who read. */
+  async merge({ rows, reached }: TakenChanges): Promise<void> {
+    if (rows.length === 0 && reached.size === 0) return;
+    const groups = groupsOf(rows.filter(({ isStored }) => isStored));
+    await this.#transact(async () => {
+      for (const group of groups) await this.#remove(SQL_INDEX_TABLE, group);
+      if (rows.length > 0) await this.#append("invocation", rows);
+      await this.#noteStates(reached);
+    });
+  }
+
+  /** Ids of invocations that ran when the database was written: who knows what became of them. */
+  async idsInvoked(partitionId: number): Promise<readonly string[]> {
+    const rows = await this.#connection.read(
+      `SELECT id FROM ${SQL_INDEX_TABLE}
+       WHERE stored_status = 'invoked' AND row_partition = ${partitionId}`,
+    );
+    return rows.map(([id]) => `${id}`);
+  }
+
+  /** Makes room for the rows of partitions that are read anew. */
+  async beginReading(): Promise<void> {
+    // What is read may bring dropped invocations back.
+    await this.payloads.sweep();
+    this.#beforeReading = this.payloads.place.batch;
+    await this.#connection.run(`CREATE OR REPLACE TABLE ${SQL_INDEX}.found (${DESCRIBED})`);
+    await this.#connection.run(`CREATE OR REPLACE TABLE ${SQL_INDEX}.recent (${DESCRIBED})`);
+    await this.#connection.run(`CREATE OR REPLACE TABLE ${SQL_INDEX}.touched (row_key UBIGINT)`);
+    await this.#connection.run(`CREATE OR REPLACE TABLE ${SQL_INDEX}.stale (row_key UBIGINT)`);
+  }
+
+  /** Rows that were there before, and are found again if they still are. */
+  async addStale(ids: readonly Uint8Array[]): Promise<void> {
+    const stale = new RowAppender(await this.#connection.appendTo("stale", SQL_INDEX), KEYS);
+    for (const id of ids) {
+      stale.set(0, keyOf(id));
+      stale.endRow();
+    }
+    stale.close();
+  }
+
+  /** Takes rows as they are found; they count when `endReading` is done. */
+  async openFound(): Promise<{ add(change: RowChange): void; close(): void }> {
+    const appender = await this.#openAppender("found");
+    const payloads = await this.#openPayloads();
+    return {
+      add: (change) => {
+        const { key, result } = addRow(appender, change, this.#facts);
+        payloads?.add(key, inputIn(change.status), result);
+      },
+      close: () => {
+        appender.close();
+        payloads?.close();
+      },
+    };
+  }
+
+  /** Takes what changes while rows are found: these are newer, whenever they are found. */
+  async mergeRecent(rows: readonly PendingRow[]): Promise<void> {
+    if (rows.length === 0) return;
+    await this.#transact(async () => {
+      await this.#remove(`${SQL_INDEX}.recent`, rows, false);
+      await this.#connection.run(`INSERT INTO ${SQL_INDEX}.touched SELECT row_key FROM gone`);
+      await this.#append("recent", rows);
+    });
+  }
+
+  /**
+   * Replaces all rows of the partitions, or only those that are stale, by those that were found, in
+   * order of time.
+   *
+   * @param keptIds partitions whose other rows stay
+   * @param states what the database has of the partitions then, as far as that can be resumed
+   */
+  async endReading(
+    partitionIds: readonly number[],
+    {
+      keptIds,
+      states,
+    }: {
+      readonly keptIds: ReadonlySet<number>;
+      readonly states: ReadonlyMap<number, NotedState>;
+    },
+  ): Promise<void> {
+    const names = COLUMNS.map(({ name }) => `"${name}"`).join(", ");
+    const read = partitionIds.join(", ");
+    const replaced = partitionIds.filter((id) => !keptIds.has(id)).join(", ") || "NULL";
+    await this.#transact(async () => {
+      await this.payloads.removeUpTo(
+        this.#beforeReading ?? 0,
+        `SELECT payload_key FROM ${SQL_INDEX_TABLE}
+         WHERE row_partition IN (${replaced}) OR row_key IN (SELECT row_key FROM ${SQL_INDEX}.stale)`,
+      );
+      await this.#connection.run(
+        `DELETE FROM ${SQL_INDEX_TABLE} WHERE row_partition IN (${replaced})`,
+      );
+      if (keptIds.size > 0) {
+        await this.#connection.run(
+          `DELETE FROM ${SQL_INDEX_TABLE} WHERE row_key IN (
+             SELECT row_key FROM ${SQL_INDEX}.stale UNION ALL SELECT row_key FROM ${SQL_INDEX}.touched)`,
+        );
+      }
+      await this.#connection.run(`DELETE FROM ${STATES} WHERE id IN (${read})`);
+      await this.#noteStates(states);
+      await this.#connection.run(
+        `INSERT INTO ${SQL_INDEX_TABLE} SELECT ${names} FROM (
+           SELECT * FROM ${SQL_INDEX}.found ANTI JOIN ${SQL_INDEX}.touched USING (row_key)
+           UNION ALL SELECT * FROM ${SQL_INDEX}.recent
+         ) ORDER BY created_at`,
+      );
+    });
+    this.#beforeReading = undefined;
+    this.payloads.publish(Symbol());
+    this.marks.publishAll();
+    for (const name of ["found", "recent", "touched", "stale"]) {
+      await this.#connection.run(`DROP TABLE ${SQL_INDEX}.${name}`);
+    }
+  }
+
+  /**
+   * Writes the index to its file, and frees the space of removed rows.
+   *
+   * @returns how far that is, by partition
+   */
+  async checkpoint(): Promise<ReadonlyMap<number, number>> {
+    const read = `SELECT id, max(place) FROM ${STATES} GROUP BY id`;
+    const rows = await this.#connection.read(read);
+    const places = new Map(rows.map(([id, at]) => [Number(id), Number(at)]));
+    await this.#transact(async () => {
+      await this.#connection.run(
+        `DELETE FROM ${STATES} AS old USING (${read}) AS newest(id, place)
+         WHERE old.id = newest.id AND old.place < newest.place`,
+      );
+      // Rows of invocations that were removed meanwhile may still be found.
+      if (this.#beforeReading === undefined) await this.payloads.sweep();
+    });
+    await this.#connection.run(`CHECKPOINT ${SQL_INDEX}`);
+    return places;
+  }
+
+  async countRows(): Promise<number> {
+    const rows = await this.#connection.read(`SELECT count(*) FROM ${SQL_INDEX_TABLE}`);
+    return Number(rows[0]?.[0]);
+  }
+
+  close(): void {
+    this.#connection.close();
+  }
+
+  #createGone(): Promise<void> {
+    return this.#connection.run(
+      "CREATE OR REPLACE TEMP TABLE gone (row_key UBIGINT, created_at TIMESTAMPTZ)",
+    );
+  }
+
+  /** A literal that is another one whenever rows would look different. */
+  #format(): string {
+    const payloads = this.#keepsPayloads ? PAYLOAD_COLUMNS : "";
+    return quote(`${FORMAT}, ${this.#facts.serverVersion}: ${DESCRIBED}; ${payloads}`);
+  }
+
+  /** Together with the rows, so that no file ever says more of itself than it has. */
+  async #noteStates(states: ReadonlyMap<number, NotedState>): Promise<void> {
+    if (states.size === 0) return;
+    const rows = [...states].map(
+      ([id, { index, session }]) => `(${id}, ${index}, ${quote(session)})`,
+    );
+    await this.#connection.run(`INSERT INTO ${STATES} VALUES ${rows.join(", ")}`);
+  }
+
+  async #transact(change: () => Promise<void>): Promise<void> {
+    await this.#connection.run("BEGIN");
+    try {
+      await change();
+      await this.#connection.run("COMMIT");
+      this.payloads.publish();
+      this.marks.publish();
+    } catch (error) {
+      await this.#connection.run("ROLLBACK").catch(() => undefined);
+      throw error;
+    }
+  }
+
+  /** By number alone, or with the time, which spares looking at all other blocks of the table. */
+  async #remove(table: string, rows: readonly PendingRow[], isTimed = true): Promise<void> {
+    await this.#connection.run("DELETE FROM gone");
+    const gone = new RowAppender(await this.#connection.appendTo("gone", "temp"), GONE);
+    for (const { change, beforeMs } of rows) {
+      gone.set(0, keyOf(change.id));
+      gone.set(1, beforeMs);
+      gone.endRow();
+    }
+    gone.close();
+    const isKnown = isTimed && rows.every(({ beforeMs }) => beforeMs > 0);
+    const time = isKnown ? " AND old.created_at = gone.created_at" : "";
+    const isGone = `old.row_key = gone.row_key${time}`;
+    const states = await this.#connection.read(
+      `SELECT DISTINCT state::VARCHAR FROM ${table} AS old JOIN gone ON ${isGone}`,
+    );
+    // The index stores no other words.
+    for (const [state] of states) this.marks.noteRemoved(state as State);
+    await this.#connection.run(`DELETE FROM ${table} AS old USING gone WHERE ${isGone}`);
+  }
+
+  async #append(table: string, rows: readonly PendingRow[]): Promise<void> {
+    const appender = await this.#openAppender(table);
+    const payloads = await this.#openPayloads();
+    const dropped: bigint[] = [];
+    for (const { change, beforeMs, withInput } of rows) {
+      const added = change.kind === "removed" ? undefined : addRow(appender, change, this.#facts);
+      if (added !== undefined) this.marks.noteAdded(added.state);
+      const input = added?.keepsInput && withInput ? inputIn(withInput) : undefined;
+      if (added !== undefined) payloads?.add(added.key, input, added.result);
+      const isSame = added?.createdAtMs === beforeMs;
+      if (beforeMs === 0 || (isSame && added.keepsInput)) continue;
+      dropped.push(payloadKey(keyOf(change.id), beforeMs, true));
+      if (!isSame) dropped.push(payloadKey(keyOf(change.id), beforeMs, false));
+    }
+    appender.close();
+    payloads?.close();
+    if (payloads !== undefined) await this.payloads.drop(dropped);
+  }
+
+  async #openPayloads(): Promise<PayloadWriter | undefined> {
+    return this.#keepsPayloads ? this.payloads.open() : undefined;
+  }
+
+  async #openAppender(table: string): Promise<RowAppender> {
+    return new RowAppender(await this.#connection.appendTo(table, SQL_INDEX), COLUMNS);
+  }
+}
+
+/** Fills a temporary table, with the columns of the index, with rows that were told. */
+export async function fillTable(
+  connection: EngineConnection,
+  rows: { readonly name: string; readonly bytes: Uint8Array; readonly facts: TableFacts },
+): Promise<void> {
+  await connection.run(`CREATE OR REPLACE TEMP TABLE ${rows.name} (${DESCRIBED})`);
+  const appender = new RowAppender(await connection.appendTo(rows.name, "temp"), COLUMNS);
+  readChanges(rows.bytes, (change) => void addRow(appender, change, rows.facts));
+  appender.close();
+}
+
+/** Fills a temporary table with what stands for some ids in the index, 24 bytes each. */
+export async function fillKeys(
+  connection: EngineConnection,
+  name: string,
+  ids: Uint8Array,
+): Promise<void> {
+  await connection.run(`CREATE OR REPLACE TEMP TABLE ${name} (row_key UBIGINT)`);
+  const appender = new RowAppender(await connection.appendTo(name, "temp"), KEYS);
+  for (let start = 0; start < ids.length; start += ID_BYTES) {
+    appender.set(0, keyOf(ids.subarray(start, start + ID_BYTES)));
+    appender.endRow();
+  }
+  appender.close();
+}
+
+function addRow(appender: RowAppender, change: RowChange, facts: TableFacts) {
+  const { status, result, keepsInput } = readToldRow(change.status);
+  const known = readInvocation(change, status);
+  const { createdAtMs } = known;
+  const rowKey = keyOf(change.id);
+  const key = payloadKey(rowKey, createdAtMs, keepsInput);
+  const row = facts.showError === undefined ? known : withShownErrors(known, facts.showError);
+  appender.set(0, rowKey);
+  appender.set(1, change.partitionId);
+  appender.set(2, change.awaits);
+  appender.set(3, key);
+  let column = OWN_COLUMNS.length;
+  for (const { value } of SQL_INDEX_COLUMNS) appender.set(column++, value(row, facts));
+  appender.endRow();
+  return { key, result, keepsInput, createdAtMs, state: known.state };
+}
+
+/** A number for an id; two invocations that were created in one millisecond never share one. */
+export function keyOf(id: Uint8Array): bigint {
+  const view = new DataView(id.buffer, id.byteOffset, ID_BYTES);
+  return view.getBigUint64(PARTITION_KEY_BYTES) ^ view.getBigUint64(PARTITION_KEY_BYTES + 8);
+}
+
+/** Rows that were created at about the same time, which lie together in the table. */
+function groupsOf(rows: readonly PendingRow[]): readonly (readonly PendingRow[])[] {
+  const unknown = rows.filter(({ beforeMs }) => beforeMs === 0);
+  const known = rows.filter(({ beforeMs }) => beforeMs > 0);
+  known.sort((left, right) => left.beforeMs - right.beforeMs);
+  const groups: PendingRow[][] = [];
+  for (const row of known) {
+    const group = groups.at(-1);
+    const isNear = group?.[0] !== undefined && row.beforeMs - group[0].beforeMs < GROUP_SPAN_MS;
+    if (group !== undefined && (isNear || groups.length === GROUPS_MAX)) group.push(row);
+    else groups.push([row]);
+  }
+  return unknown.length === 0 ? groups : [...groups, unknown];
+}

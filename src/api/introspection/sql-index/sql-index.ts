@@ -1,0 +1,452 @@
+import { existsSync } from "node:fs";
+import { type Failure, type InvocationId, invocationIdToBytes } from "#core/model/index";
+import {
+  type NotedState,
+  openStoredInvocations,
+  type StoredInvocations,
+  type StoredRow,
+} from "#runtime/partition/feed/sql-index-source";
+import type { EngineConnection } from "../engine/engine-connection.ts";
+import { type QueryEngine, quote } from "../engine/query-engine.ts";
+import { Turns } from "../engine/turns.ts";
+import { isMemoryFull } from "../process/refusals.ts";
+import type { TableFacts } from "../table.ts";
+import { SQL_INDEX, removeDatabase } from "./index-paths.ts";
+import type { FromSqlIndex, SqlIndexAnswer, SqlIndexRequest, ToSqlIndex } from "./index-protocol.ts";
+import { SqlIndexStore } from "./index-store.ts";
+import type { PayloadPlace } from "./payload-table.ts";
+import { PendingChanges } from "./pending-changes.ts";
+import { hideError, type ShowError } from "./shown-errors.ts";
+import type { StateChange } from "./state-marks.ts";
+
+/** What an index is made from. */
+export interface SqlIndexOptions {
+  readonly engine: () => Promise<QueryEngine>;
+  /** Files that the index may have, one after the other. */
+  readonly paths: readonly string[];
+  readonly facts: TableFacts;
+  /**
+   * Set where contents are encrypted: the index is in memory, and has texts of errors. With more
+   * rows it is a file, and leaves them out.
+   */
+  readonly memoryRowsMax?: number | undefined;
+  /** Whether it has inputs and results; never where contents are encrypted. */
+  readonly keepsPayloads: boolean;
+  send(message: FromSqlIndex): void;
+  /** Told before an index ends because the engine has no memory left. */
+  onMemoryFull(): void;
+}
+
+/** How far the index is. */
+export interface SqlIndexProgress {
+  readonly state: "off" | "building" | "ready";
+  /** Part of the partitions that were read, from 0 to 1. */
+  readonly part: number;
+  /** Rows that were read. */
+  readonly rows: number;
+}
+
+/** What a file of an earlier process has, and how it is found out what has changed since. */
+interface SavedCopy {
+  readonly store: SqlIndexStore;
+  readonly states: ReadonlyMap<number, NotedState>;
+}
+
+/** What reading partitions brings besides rows. */
+interface ReadResult {
+  /** Partitions that were read in part, since the index had the rest. */
+  readonly keptIds: Set<number>;
+  /** What the index has of each partition then. */
+  readonly states: Map<number, NotedState>;
+}
+
+type FoundRows = Awaited<ReturnType<SqlIndexStore["openFound"]>>;
+
+/** Changed rows that wait at most. */
+const WAITING_ROWS_MAX = 50_000;
+/** Their bytes: the event loop gives the index up at four times as many. */
+const WAITING_BYTES_MAX = 16 * 1024 * 1024;
+/** Texts of payloads after which the file is written: until then they are in memory. */
+const CHECKPOINT_CHARACTERS = 128 * 1024 * 1024;
+/** Changed rows after which the file is written, at the latest. */
+const CHECKPOINT_ROWS = 500_000;
+/** The file is written when nothing was merged for that long. */
+const IDLE_MS = 30_000;
+const REST_MS = 30_000;
+/** Rows that are read before others have a turn. */
+const TURN_ROWS = 200;
+const NO_PARTITIONS: ReadonlySet<number> = new Set();
+const NO_STATES: ReadonlyMap<number, NotedState> = new Map();
+const EMPTY = new Uint8Array(0);
+const TOO_LARGE = new Error("There are too many invocations for a copy in memory");
+/** What the engine says of a block that is not as it was written. */
+const DAMAGED = /Corrupt database file/;
+
+/**
+ * A copy of all invocations, in columns and in the order of time, for statements.
+ *
+ * Follows what the stores write. Nothing happens before the first `refresh`, which reads the store
+ * of this node beside its owner. What goes wrong ends the index, and the next `refresh` begins
+ * anew: no call and no store ever waits for it.
+ */
+export class SqlIndex {
+  readonly #options: SqlIndexOptions;
+  readonly #turns = new Turns();
+  readonly #answers = new Map<number, PromiseWithResolvers<SqlIndexAnswer>>();
+  #lastRequestId = 0;
+  #beginnings = 0;
+  #pending = new PendingChanges();
+  #store: SqlIndexStore | undefined;
+  #found: FoundRows | undefined;
+  /** What the index had of each partition when an earlier process saved it. */
+  #saved = NO_STATES;
+  /** Partitions whose rows are all there. */
+  #complete = new Set<number>();
+  #refresh: Promise<boolean> | undefined;
+  #isMergeDue = false;
+  #others: Promise<unknown> | undefined;
+  /** It has shown to be too large for memory. */
+  #isFile: boolean;
+  /** Undefined as long as there are no keys, and no errors that need them. */
+  #openError: ((failure: Failure) => Failure) | undefined;
+  /** After a beginning that has failed, as on a full disk. */
+  #restsUntilMs = 0;
+  #changedRows = 0;
+  #idleTimer: NodeJS.Timeout | undefined;
+  progress: SqlIndexProgress = { state: "off", part: 0, rows: 0 };
+
+  constructor(options: SqlIndexOptions) {
+    this.#options = options;
+    this.#isFile =
+      options.memoryRowsMax === undefined || options.paths.some((path) => existsSync(path));
+  }
+
+  /** How far the table of payloads is; undefined if there is none to search. */
+  get payloads(): PayloadPlace | undefined {
+    return this.#options.keepsPayloads ? this.#store?.payloads.place : undefined;
+  }
+
+  /** The same as long as no such change has reached the index. */
+  markOf(change: StateChange): symbol {
+    return this.#store?.marks.of(change) ?? Symbol();
+  }
+
+  /** Takes a message of the event loop. */
+  accept(message: ToSqlIndex): void {
+    if (message.kind === "mirror-changes") this.#addChanges(message.bytes);
+    else if (message.kind === "mirror-end") void this.#turns.run(() => this.#end(undefined));
+    else {
+      const answer = this.#answers.get(message.requestId);
+      this.#answers.delete(message.requestId);
+      if (message.answer !== undefined) answer?.resolve(message.answer);
+      else answer?.reject(new Error(message.failure));
+    }
+  }
+
+  /**
+   * Brings the index up to everything that was applied before the call.
+   *
+   * @returns false if it cannot answer, since other nodes know more
+   */
+  refresh(): Promise<boolean> {
+    if (performance.now() < this.#restsUntilMs) return Promise.resolve(false);
+    // One that has not begun serves all who ask until then.
+    this.#refresh ??= this.#guarded(async () => {
+      this.#refresh = undefined;
+      return this.#catchUp();
+    });
+    return this.#refresh;
+  }
+
+  /** Rows of what runs on this node, as `readChanges` reads them; at once, also while it builds. */
+  async readInFlight(): Promise<Uint8Array> {
+    return (await this.#ask({ ask: "in-flight" })).rows ?? EMPTY;
+  }
+
+  /** Lets other work have the thread for a moment, while rows are read. */
+  giveWay(work: Promise<unknown>): void {
+    this.#others = work.catch(() => undefined);
+  }
+
+  /**
+   * Gives up a file that a reader has found to be damaged; the next `refresh` begins anew.
+   *
+   * @returns false if the failure is another one
+   */
+  async giveUpDamaged(failure: unknown): Promise<boolean> {
+    if (!(failure instanceof Error && DAMAGED.test(failure.message))) return false;
+    const store = this.#store;
+    await this.#turns.run(async () => {
+      // Several readers may have found it.
+      if (store !== undefined && this.#store === store) await this.#end(failure);
+    });
+    return true;
+  }
+
+  /** A failure ends the index, since its contents are uncertain then. */
+  #guarded<T>(step: () => Promise<T>): Promise<T> {
+    return this.#turns.run(async () => {
+      try {
+        return await step();
+      } catch (error) {
+        if (isMemoryFull(error)) this.#options.onMemoryFull();
+        await this.#end(error);
+        throw error;
+      }
+    });
+  }
+
+  async #catchUp(): Promise<boolean> {
+    const store = this.#store ?? (await this.#begin());
+    for (;;) {
+      const answer = await this.#ask({ ask: "catch-up" });
+      if (!answer.isWhole) return false;
+      for (const partitionId of this.#pending.takeResets()) this.#complete.delete(partitionId);
+      const missing = answer.partitionIds.filter((id) => !this.#complete.has(id));
+      if (missing.length === 0) break;
+      // Some may be others again when they are read.
+      await this.#read(store, new Set(missing), answer);
+    }
+    await this.#merge(store);
+    this.progress = { ...this.progress, state: "ready" };
+    return true;
+  }
+
+  async #begin(): Promise<SqlIndexStore> {
+    const { engine } = this.#options;
+    this.progress = { state: "building", part: 0, rows: 0 };
+    this.#pending = new PendingChanges();
+    this.#complete = new Set();
+    this.#changedRows = 0;
+    const connection = await (await engine()).connect();
+    const saved = await this.#openSaved(connection);
+    const store = saved?.store ?? (await this.#create(connection));
+    this.#store = store;
+    this.#saved = saved?.states ?? NO_STATES;
+    const { keys } = await this.#ask({ ask: "begin", isResumed: saved !== undefined });
+    this.#openError = keys && (await import("#security/encryption/index")).errorOpener(keys);
+    return store;
+  }
+
+  async #create(connection: EngineConnection): Promise<SqlIndexStore> {
+    const { paths, facts } = this.#options;
+    if (!this.#isFile) {
+      await connection.run(`ATTACH ':memory:' AS ${SQL_INDEX} (COMPRESS)`);
+      const showError: ShowError = (failure, isStored) =>
+        (isStored && this.#openError?.(failure)) || failure;
+      const store = new SqlIndexStore(connection, { ...facts, showError }, false);
+      await store.create();
+      return store;
+    }
+    const path = paths[this.#beginnings++ % paths.length] ?? "";
+    removeDatabase(path);
+    const store = await this.#open(connection, path);
+    await store.create();
+    return store;
+  }
+
+  async #open(connection: EngineConnection, path: string): Promise<SqlIndexStore> {
+    // The file is a cache: what was merged since it was written may be lost.
+    await connection.run(`ATTACH ${quote(path)} AS ${SQL_INDEX} (RECOVERY_MODE no_wal_writes)`);
+    const { facts, memoryRowsMax, keepsPayloads } = this.#options;
+    return new SqlIndexStore(
+      connection,
+      memoryRowsMax === undefined ? facts : { ...facts, showError: hideError },
+      keepsPayloads,
+    );
+  }
+
+  /** Opens what an earlier process has left, if it says of itself what it has. */
+  async #openSaved(connection: EngineConnection): Promise<SavedCopy | undefined> {
+    if (this.#beginnings > 0) return undefined;
+    for (const [index, path] of this.#options.paths.entries()) {
+      if (!existsSync(path)) continue;
+      try {
+        const store = await this.#open(connection, path);
+        const states = await store.resume();
+        this.#beginnings = index + 1;
+        if (states.size > 0) return { store, states };
+      } catch {
+        // Not a file of this engine, or not a whole one.
+      }
+      await connection.run(`DETACH DATABASE IF EXISTS ${SQL_INDEX}`);
+      removeDatabase(path);
+    }
+    return undefined;
+  }
+
+  /** Reads the rows of partitions, while their changes are collected. */
+  async #read(
+    store: SqlIndexStore,
+    partitionIds: ReadonlySet<number>,
+    { directory, storedIds }: SqlIndexAnswer,
+  ): Promise<void> {
+    if (this.#complete.size === 0) this.progress = { state: "building", part: 0, rows: 0 };
+    await store.beginReading();
+    this.#found = await store.openFound();
+    const wanted = { withInputs: this.#options.keepsPayloads };
+    const stored =
+      directory === undefined ? undefined : await openStoredInvocations(directory, wanted);
+    const result: ReadResult = { keptIds: new Set(), states: new Map() };
+    try {
+      for (const [index, partitionId] of [...partitionIds].entries()) {
+        this.progress = { ...this.progress, part: index / partitionIds.size };
+        const isStored = stored !== undefined && storedIds.includes(partitionId);
+        if (isStored) await this.#readPartition(store, { stored, partitionId }, result);
+        else await this.#ask({ ask: "tell-all", partitionId });
+        const isMuch = this.#isMuchWaiting || store.payloads.characterCount > CHECKPOINT_CHARACTERS;
+        if (isMuch || !isStored) reach(result, await this.#merge(store, partitionIds));
+      }
+      // What was new while rows were read may be among them: all of it has to be there first.
+      await this.#ask({ ask: "catch-up" });
+    } finally {
+      this.#found.close();
+      this.#found = undefined;
+      await stored?.close();
+    }
+    reach(result, await this.#merge(store, partitionIds));
+    this.#saved = NO_STATES;
+    await store.endReading([...partitionIds], result);
+    for (const partitionId of partitionIds) this.#complete.add(partitionId);
+    await this.#checkpoint(store);
+  }
+
+  /** Reads all rows, or those that have changed since the index was saved. */
+  async #readPartition(
+    store: SqlIndexStore,
+    { stored, partitionId }: { readonly stored: StoredInvocations; readonly partitionId: number },
+    result: ReadResult,
+  ): Promise<void> {
+    const saved = this.#saved.get(partitionId);
+    const changed = saved && (await stored.changedSince(partitionId, saved));
+    if (changed === undefined) await this.#readStored(stored.of(partitionId), partitionId);
+    else {
+      const invoked = await store.idsInvoked(partitionId);
+      const ids = unique([
+        ...changed,
+        ...invoked.map((id) => invocationIdToBytes(id as InvocationId)),
+      ]);
+      await store.addStale(ids);
+      await this.#readStored(stored.some(partitionId, ids), partitionId);
+      result.keptIds.add(partitionId);
+    }
+    const state = await stored.stateOf(partitionId);
+    if (state !== undefined) reach(result, new Map([[partitionId, state]]));
+  }
+
+  async #readStored(pages: AsyncIterable<readonly StoredRow[]>, partitionId: number) {
+    let count = 0;
+    for await (const page of pages) {
+      for (const { id, status, awaits } of page) {
+        const kind = "found";
+        this.#found?.add({ kind, id, status, awaits, partitionId, beforeMs: 0, attempt: EMPTY });
+        if (++count % TURN_ROWS === 0) await this.#endTurn();
+      }
+    }
+  }
+
+  async #endTurn(): Promise<void> {
+    this.progress = { ...this.progress, rows: this.progress.rows + TURN_ROWS };
+    this.#requireMemoryFor(this.progress.rows);
+    await new Promise<void>((resolve) => setImmediate(resolve));
+    await this.#others;
+  }
+
+  /**
+   * @param reading partitions whose rows are being read: what changes there counts later
+   * @returns how far the changes there go
+   */
+  async #merge(store: SqlIndexStore, reading = NO_PARTITIONS) {
+    const { byteCount } = this.#pending;
+    this.#pending.byteCount = 0;
+    const recent = this.#pending.take((partitionId) => reading.has(partitionId));
+    const changes = this.#pending.take((partitionId) => this.#complete.has(partitionId));
+    await store.mergeRecent(recent.rows);
+    await store.merge(changes);
+    this.#options.send({ kind: "mirror-merged", byteCount });
+    this.#changedRows += changes.rows.length;
+    const hasMuchText = store.payloads.characterCount > CHECKPOINT_CHARACTERS;
+    if (this.#changedRows >= CHECKPOINT_ROWS || hasMuchText) await this.#checkpoint(store);
+    this.#idleTimer ??= setTimeout(() => this.#checkpointIdle(store), IDLE_MS).unref();
+    this.#idleTimer.refresh();
+    return recent.reached;
+  }
+
+  #checkpointIdle(store: SqlIndexStore): void {
+    if (this.#changedRows === 0 || this.#store !== store) return;
+    this.#guarded(() => this.#checkpoint(store)).catch(() => undefined);
+  }
+
+  async #checkpoint(store: SqlIndexStore): Promise<void> {
+    this.#changedRows = 0;
+    store.payloads.characterCount = 0;
+    this.#options.send({ kind: "mirror-saved", places: await store.checkpoint() });
+    if (!this.#isFile) this.#requireMemoryFor(await store.countRows());
+  }
+
+  #requireMemoryFor(rowCount: number): void {
+    const { memoryRowsMax = 0 } = this.#options;
+    if (!this.#isFile && rowCount > memoryRowsMax) throw TOO_LARGE;
+  }
+
+  get #isMuchWaiting(): boolean {
+    const { rowCount, byteCount } = this.#pending;
+    return rowCount > WAITING_ROWS_MAX || byteCount > WAITING_BYTES_MAX;
+  }
+
+  #addChanges(bytes: Uint8Array): void {
+    this.#pending.add(bytes, (row) => this.#found?.add(row));
+    const store = this.#store;
+    const isDue = this.#isMuchWaiting && this.progress.state === "ready";
+    if (!isDue || this.#isMergeDue || store === undefined) return;
+    this.#isMergeDue = true;
+    const merge = async (): Promise<void> => {
+      this.#isMergeDue = false;
+      if (this.#store === store) await this.#merge(store);
+    };
+    this.#guarded(merge).catch(() => undefined);
+  }
+
+  async #end(error: unknown): Promise<void> {
+    clearTimeout(this.#idleTimer);
+    this.#idleTimer = undefined;
+    // What an earlier process has left may be at fault.
+    const isTooLarge = !this.#isFile && (error === TOO_LARGE || isMemoryFull(error));
+    if (isTooLarge) this.#isFile = true;
+    const mayBeginAgain = isTooLarge || this.progress.state === "ready" || this.#saved.size > 0;
+    if (error !== undefined && !mayBeginAgain) this.#restsUntilMs = performance.now() + REST_MS;
+    this.progress = { state: "off", part: 0, rows: 0 };
+    const store = this.#store;
+    this.#store = undefined;
+    this.#refresh = undefined;
+    this.#saved = NO_STATES;
+    this.#pending = new PendingChanges();
+    const reason = error instanceof Error ? error.message : undefined;
+    this.#options.send({ kind: "mirror-ended", reason });
+    if (store === undefined) return;
+    store.close();
+    await (await this.#options.engine()).drop(SQL_INDEX).catch(() => undefined);
+    for (const path of this.#options.paths) removeDatabase(path);
+  }
+
+  #ask(request: SqlIndexRequest): Promise<SqlIndexAnswer> {
+    const requestId = ++this.#lastRequestId;
+    const answer = Promise.withResolvers<SqlIndexAnswer>();
+    this.#answers.set(requestId, answer);
+    this.#options.send({ kind: "mirror-request", requestId, request });
+    return answer.promise;
+  }
+}
+
+/** What was told while rows were read may be older than these. */
+function reach({ states }: ReadResult, reached: ReadonlyMap<number, NotedState>): void {
+  for (const [partitionId, state] of reached) {
+    if (state.index >= (states.get(partitionId)?.index ?? 0)) states.set(partitionId, state);
+  }
+}
+
+/** In the order of the store. */
+function unique(ids: readonly Uint8Array[]): readonly Uint8Array[] {
+  const names = new Set(ids.map((id) => Buffer.from(id).toString("latin1")));
+  return [...names].sort().map((name) => Buffer.from(name, "latin1"));
+}

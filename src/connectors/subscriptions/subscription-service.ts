@@ -1,0 +1,303 @@
+import { isDeepStrictEqual } from "node:util";
+import { pause } from "#async/sleep";
+import type { Clock, Scheduler } from "#base/clock";
+import type { Random } from "#base/random";
+import { HIDDEN, revealedJson } from "#base/secret";
+import { guardOptions } from "#base/secret-options";
+import type { SubscriptionStatus } from "#core/api-types/subscriptions";
+import { ServerError } from "#core/errors/index";
+import { formatResourceId, ULID_RANDOM_BYTES, ulidFromParts } from "#core/model/index";
+import { allows } from "#core/records/formats";
+import type { SchemaView } from "#runtime/schema/index";
+import { GROUP } from "./after-restore.ts";
+import { type NodeReport, statusOf } from "./describe.ts";
+import { ANY, typeOfSink } from "./sink.ts";
+import type {
+  Options,
+  Placement,
+  Progress,
+  SeekTarget,
+  SourceKind,
+  StreamStatus,
+  Subscription,
+} from "./source.ts";
+import type {
+  StoredSubscription,
+  SubscriptionDocument,
+  SubscriptionRegistry,
+} from "./subscription-registry.ts";
+
+const SUBSCRIPTIONS_MAX = 1_000;
+/** How long a seek waits for the nodes to stop reading; partitions refuse those that go on. */
+const STOP_WAIT_MS = 5_000;
+const STOP_LOOK_MS = 100;
+/** How long a status waits for a source that no node reads, and how long its answer is kept. */
+const MEASURE_WAIT_MS = 3_000;
+const MEASURE_KEPT_MS = 5_000;
+
+export interface ServiceOptions {
+  readonly registry: SubscriptionRegistry;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly random: Random;
+  /** With what other nodes have just registered. */
+  schema(): Promise<SchemaView>;
+  format(): number;
+  /** @throws ServerError `SUBSCRIPTION_INVALID` for an unknown scheme */
+  kindOf(source: string): Promise<SourceKind>;
+  /** Whether a paused cluster holds its sink. */
+  isHeld(subscription: Subscription): boolean;
+  progressOf(subscription: StoredSubscription): Progress;
+  /** What all nodes that answer are reading. */
+  reports(): Promise<readonly NodeReport[]>;
+}
+
+export interface SubscriptionRequest {
+  readonly id: string | undefined;
+  readonly source: string;
+  /** Any public handler if undefined. */
+  readonly sink: string | undefined;
+  readonly options: Options;
+}
+
+/** What operators do with subscriptions. Refusals are thrown as `ServerError`. */
+export class SubscriptionService {
+  readonly #options: ServiceOptions;
+  readonly #measures = new Map<string, Promise<readonly StreamStatus[]>>();
+
+  constructor(options: ServiceOptions) {
+    this.#options = options;
+  }
+
+  async list(): Promise<readonly Subscription[]> {
+    return (await this.#options.registry.latest()).subscriptions;
+  }
+
+  async get(id: string): Promise<StoredSubscription> {
+    return find(await this.#options.registry.latest(), id);
+  }
+
+  async create(request: SubscriptionRequest): Promise<Subscription> {
+    const { registry, clock, random, format, kindOf, schema } = this.#options;
+    if (!allows(format(), "subscriptions")) {
+      const text =
+        'Subscriptions need all nodes on this release: run "stet cluster finish-upgrade"';
+      throw new ServerError("UPGRADE_UNFINISHED", text);
+    }
+    const createdAtMs = clock.nowMs();
+    const ulid = ulidFromParts(createdAtMs, random.nextBytes(ULID_RANDOM_BYTES));
+    const { id = formatResourceId("sub", ulid), sink = `service://${ANY}/${ANY}` } = request;
+    const kind = await kindOf(request.source);
+    const sinkType = typeOfSink(sink, await schema(), kind.namesTargets);
+    const { source, options } = await kind.check({ ...request, id, sink }, format());
+    const placed = await kind.begin?.({ id, source, sink, options });
+    const created = await registry.change((document) => {
+      requireRoom(document, { id, source }, kind);
+      const epoch = this.#nextEpoch(document);
+      const subscription: StoredSubscription = {
+        ...{ id, source, sink, sinkType, options: guardOptions(options), createdAtMs, epoch },
+        ...{ generation: 1, startOffsets: {}, soughtStreams: {} },
+        ...(placed && { startOffsets: placed.startOffsets, identity: placed.identity }),
+        ...{ isPaused: false, pauseReason: undefined },
+      };
+      return { epoch, subscriptions: [...document.subscriptions, subscription] };
+    });
+    return find(created, id);
+  }
+
+  async remove(id: string): Promise<void> {
+    await this.#options.registry.change((document) => {
+      const subscriptions = document.subscriptions.filter((each) => each.id !== id);
+      if (subscriptions.length < document.subscriptions.length) {
+        return { epoch: this.#nextEpoch(document), subscriptions };
+      }
+      const text = `not found in the schema registry: subscription with id '${id}'`;
+      throw new ServerError("SUBSCRIPTION_NOT_FOUND", text);
+    });
+  }
+
+  /** Sets options, and removes those that are null; the offsets stay. */
+  async changeOptions(id: string, changes: Readonly<Record<string, string | null>>) {
+    const { kindOf, format } = this.#options;
+    const present = await this.get(id);
+    const wanted = new Map(Object.entries(present.options));
+    for (const [name, value] of Object.entries(changes)) {
+      if (value === null) wanted.delete(name);
+      else if (value !== HIDDEN) wanted.set(name, value);
+    }
+    const kind = await kindOf(present.source);
+    const { source, options } = await kind.check(
+      { ...present, options: Object.fromEntries(wanted) },
+      format(),
+    );
+    if (source !== present.source) {
+      const text = `These options would change the source of ${id}: create another subscription`;
+      throw new ServerError("SUBSCRIPTION_CONFLICT", text);
+    }
+    // The offsets that another group has say nothing about this subscription.
+    const step = Number(options[GROUP] !== present.options[GROUP]);
+    return this.#update(id, (latest) => {
+      if (revealedJson(latest.options) === revealedJson(present.options)) {
+        return { options: guardOptions(options), generation: latest.generation + step };
+      }
+      const text = `Another request has just changed the options of ${id}: try again`;
+      throw new ServerError("SUBSCRIPTION_CONFLICT", text);
+    });
+  }
+
+  pause(id: string): Promise<StoredSubscription> {
+    return this.#update(id, () => ({ isPaused: true, pauseReason: undefined }));
+  }
+
+  /** Pauses for a source that cannot go on, unless the subscription has another place by now. */
+  halt(read: Subscription, reason: string): Promise<StoredSubscription> {
+    return this.#update(read.id, (present) =>
+      hasSamePlace(present, read) ? { isPaused: true, pauseReason: reason } : {},
+    );
+  }
+
+  /** Stores the place that a source has found. Of several nodes that find one, the first counts. */
+  async settle(read: Subscription, { earlier, ...place }: Placement): Promise<void> {
+    await this.#update(read.id, (present, epoch) => {
+      if (present.isPaused || !hasSamePlace(present, read)) return {};
+      const generation = present.generation + Number(earlier !== "kept");
+      return { ...place, generation, ...(earlier === "void" && { epoch, soughtStreams: {} }) };
+    });
+  }
+
+  async isBeingRead(id: string): Promise<boolean> {
+    const reports = await this.#options.reports();
+    return reports.some((report) => report.id === id && report.streams.length > 0);
+  }
+
+  resume(id: string): Promise<StoredSubscription> {
+    return this.#update(id, () => ({ isPaused: false, pauseReason: undefined }));
+  }
+
+  /** Lets streams go on elsewhere; records from there on become calls, whether or not they have. */
+  async seek(id: string, target: SeekTarget): Promise<Subscription> {
+    const { kindOf, schema, progressOf } = this.#options;
+    const before = await this.get(id);
+    const kind = await kindOf(before.source);
+    if (kind.seek === undefined) {
+      throw new ServerError("NOT_SUPPORTED", `${before.source} keeps no records to seek in`);
+    }
+    const { stream } = target;
+    const sinkType = typeOfSink(before.sink, await schema(), kind.namesTargets);
+    try {
+      const paused = before.isPaused ? before : await this.pause(id);
+      await this.#whenStopped(id);
+      const { earlier, ...place } = await kind.seek(paused, target, progressOf(paused));
+      await this.#update(id, ({ generation: last, soughtStreams }, epoch) => {
+        const moved = { generation: last + 1, ...place };
+        if (stream === undefined) return { ...moved, epoch, sinkType, soughtStreams: {} };
+        if (earlier === "void") return { ...moved, epoch, soughtStreams: {} };
+        // The other streams keep their offsets in the partitions, so that none of them repeats.
+        return { ...moved, soughtStreams: { ...soughtStreams, [stream]: moved.generation } };
+      });
+      this.#measures.delete(id);
+    } finally {
+      if (!before.isPaused) await this.resume(id);
+    }
+    return this.get(id);
+  }
+
+  /** Asks all nodes how far they are. */
+  async statuses(subscriptions: readonly Subscription[]): Promise<SubscriptionStatus[]> {
+    const reports = subscriptions.length === 0 ? [] : await this.#options.reports();
+    return Promise.all(
+      subscriptions.map(async (subscription) => {
+        const { id, isPaused } = subscription;
+        if (this.#options.isHeld(subscription)) {
+          return {
+            ...statusOf(subscription, [], []),
+            ...(!isPaused && { state: "held" as const }),
+          };
+        }
+        if (isPaused) return statusOf(subscription, [], await this.#measure(id));
+        return statusOf(
+          subscription,
+          reports.filter((report) => report.id === id),
+          [],
+        );
+      }),
+    );
+  }
+
+  /** The lag of a paused subscription; unknown if its source does not answer soon. */
+  #measure(id: string): Promise<readonly StreamStatus[]> {
+    const { scheduler, kindOf, progressOf } = this.#options;
+    const ask = async (): Promise<readonly StreamStatus[]> => {
+      const subscription = await this.get(id);
+      const kind = await kindOf(subscription.source);
+      return (await kind.measure?.(subscription, progressOf(subscription))) ?? [];
+    };
+    let measured = this.#measures.get(id);
+    if (measured === undefined) {
+      measured = ask().catch(() => []);
+      this.#measures.set(id, measured);
+      void measured.then(() => scheduler.after(MEASURE_KEPT_MS, () => this.#measures.delete(id)));
+    }
+    return Promise.race([measured, pause(scheduler, MEASURE_WAIT_MS).then(() => [])]);
+  }
+
+  async #whenStopped(id: string): Promise<void> {
+    const { reports, scheduler, clock } = this.#options;
+    const endMs = clock.monotonicMs() + STOP_WAIT_MS;
+    while ((await reports()).some((report) => report.id === id) && clock.monotonicMs() < endMs) {
+      await pause(scheduler, STOP_LOOK_MS);
+    }
+  }
+
+  async #update(
+    id: string,
+    change: (present: StoredSubscription, nextEpoch: number) => Partial<StoredSubscription>,
+  ): Promise<StoredSubscription> {
+    const updated = await this.#options.registry.change((document) => {
+      const present = find(document, id);
+      const changed = { ...present, ...change(present, this.#nextEpoch(document)) };
+      return {
+        epoch: Math.max(document.epoch, changed.epoch),
+        subscriptions: document.subscriptions.map((each) => (each === present ? changed : each)),
+      };
+    });
+    return find(updated, id);
+  }
+
+  /** By the clock, since a restore may bring back a document that is older than the partitions. */
+  #nextEpoch({ epoch }: SubscriptionDocument): number {
+    return Math.max(epoch + 1, Math.floor(this.#options.clock.nowMs()));
+  }
+}
+
+function find({ subscriptions }: SubscriptionDocument, id: string): StoredSubscription {
+  const found = subscriptions.find((each) => each.id === id);
+  if (found !== undefined) return found;
+  const text = `The requested subscription '${id}' does not exist`;
+  throw new ServerError("SUBSCRIPTION_NOT_FOUND", text);
+}
+
+function hasSamePlace(one: Subscription, other: Subscription): boolean {
+  return one.generation === other.generation && isDeepStrictEqual(one.identity, other.identity);
+}
+
+function requireRoom(
+  { subscriptions }: SubscriptionDocument,
+  { id, source }: Pick<Subscription, "id" | "source">,
+  { runsOn }: SourceKind,
+): void {
+  if (subscriptions.some((each) => each.id === id)) {
+    throw new ServerError("SUBSCRIPTION_CONFLICT", `subscription ${id} already exists`);
+  }
+  const rival = runsOn === "one-node" && subscriptions.find((each) => each.source === source);
+  if (rival) {
+    throw new ServerError(
+      "SUBSCRIPTION_CONFLICT",
+      `subscription ${rival.id} already reads ${source}`,
+    );
+  }
+  if (subscriptions.length >= SUBSCRIPTIONS_MAX) {
+    const text = `A cluster has at most ${SUBSCRIPTIONS_MAX} subscriptions: delete one first`;
+    throw new ServerError("REGISTRY_FULL", text);
+  }
+}

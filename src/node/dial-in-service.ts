@@ -1,0 +1,65 @@
+import { createHash, timingSafeEqual } from "node:crypto";
+import type { DialInService } from "#api/ingress/index";
+import type { Scheduler } from "#base/clock";
+import type { Cluster } from "#cluster";
+import type { StetConfiguration } from "#platform/config/index";
+import { type DialIns, knownNodesMessage } from "#runtime/invoker/index";
+import { IngressDirectory } from "./ingress-directory.ts";
+
+/** What it needs of the node. */
+interface ServiceParts {
+  readonly configuration: StetConfiguration;
+  readonly cluster: Pick<Cluster, "calls" | "membership">;
+  readonly scheduler: Scheduler;
+}
+
+/** Which processes may dial in, as configured; undefined if none may. */
+export function openDialInService(parts: ServiceParts, dialIns: DialIns): DialInService | undefined {
+  const { configuration, cluster, scheduler } = parts;
+  const { dialInSecret, dialsInFromLoopback, requiresToken } = configuration.ingress;
+  const isOpen = dialInSecret !== undefined || dialsInFromLoopback || requiresToken;
+  if (!isOpen) return undefined;
+  const directory = new IngressDirectory(cluster, scheduler);
+  const { self, clusterFingerprint } = cluster.membership;
+  const retirement = new AbortController();
+  return {
+    nodeId: self.nodeId,
+    carry: (facts, answers, signal) => dialIns.carry(facts, answers, signal),
+    takePiece: (facts, parts) => dialIns.takePiece(facts, parts),
+    async *follow(signal) {
+      const either = AbortSignal.any([signal, retirement.signal]);
+      const { nodeId } = self;
+      for await (const nodes of directory.follow(either)) {
+        yield knownNodesMessage.encode({
+          cluster: clusterFingerprint.toString(36),
+          nodeId,
+          nodes,
+        });
+      }
+    },
+    advertise: (url) => directory.advertise(url),
+    retire() {
+      retirement.abort();
+      dialIns.retire();
+    },
+    findProblem(secret, { remoteAddress }) {
+      if (dialsInFromLoopback && isLoopback(remoteAddress)) return undefined;
+      if (secret === undefined) return "handlers need the secret of ingress.dial-in-secret";
+      const isKnown = dialInSecret !== undefined && isEqual(secret, dialInSecret.reveal());
+      return isKnown
+        ? undefined
+        : "the secret of the handlers is not that of ingress.dial-in-secret";
+    },
+  };
+}
+
+/** Unix sockets have no address. */
+function isLoopback(address: string | undefined): boolean {
+  return address === undefined || address === "::1" || address.startsWith("127.");
+}
+
+/** Takes as long for any two texts. */
+function isEqual(first: string, second: string): boolean {
+  const [left, right] = [first, second].map((text) => createHash("sha256").update(text).digest());
+  return timingSafeEqual(left as Buffer, right as Buffer);
+}

@@ -1,0 +1,168 @@
+import type {
+  AttemptEvent,
+  AttemptFailure,
+  ContentOwner,
+  DeploymentId,
+  Future,
+  InvocationId,
+  InvocationTarget,
+} from "#core/model/index";
+import type { RetryPolicy } from "#runtime/schema/index";
+import type { AttemptStream } from "./attempt-stream.ts";
+import type { AttemptTrace } from "./attempt-tracer.ts";
+import { type Deadline, NOT_SCHEDULED } from "./deadlines.ts";
+import type { AttemptToken, Handover, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
+import type { Line } from "./line.ts";
+import type { Waiting } from "./quota.ts";
+import { DEFAULT_RETRY_POLICY } from "./retry-policy.ts";
+
+export interface ActiveInvocationDriver {
+  startAttempt(stay: ActiveInvocation): void;
+  retry(stay: ActiveInvocation): void;
+}
+
+/**
+ * One stay of an invocation with the invoker: all its attempts until it suspends, ends or pauses.
+ *
+ * | phase         | meaning                                            | leaves to               |
+ * |---------------|----------------------------------------------------|-------------------------|
+ * | `following`   | waits until the handler before it has ended        | `ready`                 |
+ * | `ready`       | waits for a slot                                   | `starting`              |
+ * | `starting`    | has a slot, reads journal and state                | `running`, `recording`  |
+ * | `running`     | has a slot and a stream                            | `recording`, `over`     |
+ * | `recording`   | the failure is being stored                        | `backing-off`           |
+ * | `backing-off` | waits for the time of the retry, or is held back   | `following`             |
+ * | `over`        | its last report is made, or it was aborted         |                         |
+ */
+export class ActiveInvocation implements Deadline, Waiting {
+  readonly #driver: ActiveInvocationDriver;
+  readonly host: InvokerHost;
+  readonly invocationId: InvocationId;
+  readonly token: AttemptToken;
+  readonly target: InvocationTarget;
+  owner: ContentOwner;
+  phase: "following" | "ready" | "starting" | "running" | "recording" | "backing-off" | "over" =
+    "following";
+  /** What it was doing when it came to its end. */
+  #lastPhase: InvokerStatus["phase"] | undefined;
+  #hidesFailures = false;
+  /** Reports that its partition has not said to be applied. */
+  unappliedReports = 0;
+
+  /** Attempts so far, the current one included. */
+  attemptCount = 0;
+  /** Failed attempts that count against the retry policy. */
+  budgetUsed = 0;
+  /** Failed attempts since something was stored. */
+  failuresSinceEntry = 0;
+  /** From a failed attempt until one gets further. */
+  isFailing = false;
+  /** Start of the first of these attempts. */
+  failingSinceMs: number | undefined;
+  retryPolicy: RetryPolicy = DEFAULT_RETRY_POLICY;
+
+  /** Entries that the current attempt began with. */
+  journalLength = 0;
+  /** True while it waits before its first attempt; see `RepeatedSuspensions`. */
+  isHeldBack = false;
+
+  stream: AttemptStream | undefined;
+  /** Of the current attempt, if the node exports traces. */
+  trace: AttemptTrace | undefined;
+  /** The trace context of the last attempt, for the deployment and the log. */
+  traceParent: string | undefined;
+  /** When it began to wait for a slot; only set if the node exports traces. */
+  readyAtMs = 0;
+  lastStartAtMs: number | undefined;
+  startedAtMs = 0;
+  nextRetryAtMs: number | undefined;
+  lastDeploymentId: DeploymentId | undefined;
+  lastServer: string | undefined;
+  lastFailure: AttemptFailure | undefined;
+  lastAwaitingOn: Future | undefined;
+  /** Calls that arrived while the journal was being read, to be repeated on the stream. */
+  pendingCalls: ((stream: AttemptStream) => void)[] = [];
+
+  // Fields of `Deadline`, written by `Deadlines`.
+  dueMs = 0;
+  heapIndex = NOT_SCHEDULED;
+
+  // Fields of `Waiting`, written by `Quota`.
+  line: Line<Waiting> | undefined = undefined;
+  before: Waiting | undefined = undefined;
+  behind: Waiting | undefined = undefined;
+
+  constructor(driver: ActiveInvocationDriver, host: InvokerHost, handover: Handover) {
+    this.#driver = driver;
+    this.host = host;
+    this.invocationId = handover.invocationId;
+    this.token = handover.token;
+    this.target = handover.target;
+    this.owner = handover.target;
+  }
+
+  get service(): string {
+    return this.target.service;
+  }
+
+  get partitionId(): number {
+    return this.host.partitionId;
+  }
+
+  /** Called by `Quota`. */
+  start(): void {
+    this.#driver.startAttempt(this);
+  }
+
+  /** Called by `Deadlines` when the retry is due. */
+  fire(): void {
+    this.#driver.retry(this);
+  }
+
+  report(events: readonly AttemptEvent[]): void {
+    this.unappliedReports++;
+    this.host.report(this.invocationId, this.token, events, this.owner);
+  }
+
+  /** The key of its contents was destroyed: what its handler says is no longer shown. */
+  forgetContents(): void {
+    this.#hidesFailures = true;
+    this.lastFailure = undefined;
+  }
+
+  /** Ends it; `status` goes on showing what it did last. */
+  end(): void {
+    this.#lastPhase = this.#printedPhase();
+    this.phase = "over";
+  }
+
+  endTrace(...outcome: Parameters<AttemptTrace["end"]>): void {
+    this.trace?.end(...outcome);
+    this.trace = undefined;
+  }
+
+  get holdsSlot(): boolean {
+    return this.phase === "starting" || this.phase === "running";
+  }
+
+  /** What introspection shows. */
+  status(): InvokerStatus {
+    return {
+      phase: this.#lastPhase ?? this.#printedPhase(),
+      retryCount: this.attemptCount,
+      lastStartAtMs: this.lastStartAtMs,
+      nextRetryAtMs: this.nextRetryAtMs,
+      lastAttemptDeploymentId: this.lastDeploymentId,
+      lastAttemptServer: this.stream?.server ?? this.lastServer,
+      lastFailure: this.#hidesFailures ? undefined : this.lastFailure,
+      lastAwaitingOn: this.stream?.awaitingOn ?? this.lastAwaitingOn,
+      isFailing: this.isFailing ? true : undefined,
+      failingSinceMs: this.isFailing ? this.failingSinceMs : undefined,
+    };
+  }
+
+  #printedPhase(): InvokerStatus["phase"] {
+    if (this.holdsSlot) return "running";
+    return this.phase === "ready" || this.phase === "following" ? "ready" : "backing-off";
+  }
+}

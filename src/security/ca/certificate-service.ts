@@ -1,0 +1,182 @@
+import { X509Certificate } from "node:crypto";
+import { resolve } from "node:path";
+import type { Clock } from "#base/clock";
+import { ServerError } from "#core/errors/index";
+import type { Role } from "#core/model/role-names";
+import { type AccessFolder, readAuthority, readTrusted } from "./access-folder.ts";
+import { hasIssued } from "./authorities.ts";
+import type { CertificateAuthority, AuthorityOptions, NewNode } from "./authority.ts";
+import type { AuthorityRenewal } from "./authority-renewal.ts";
+import { printJoinToken } from "./join-token.ts";
+import type { RevocationRegistry, RevokedName } from "./revocation-registry.ts";
+
+/** What answering questions about certificates takes. */
+export interface CertificateServiceOptions {
+  readonly folder: AccessFolder;
+  readonly clock: Clock;
+  readonly lifetimeMs: number;
+  readonly nodeName: string;
+  /** Host names and addresses of this node. */
+  hosts(): readonly string[];
+  /** Files of authorities that the configuration names. */
+  readonly caFiles: readonly string[];
+  /** The node has a certificate that `stet access` has not made. */
+  readonly hasForeignCertificate: boolean;
+}
+
+/** Where this node is, and what is revoked: known once it belongs to a cluster. */
+export interface ServiceSurroundings {
+  /** Undefined while this node runs without a certificate. */
+  readonly revocations: RevocationRegistry | undefined;
+  /** Reads the list for such a node: a restored cluster has one before it has certificates. */
+  readRevocations?(): Promise<RevocationRegistry>;
+  /** URL of the node port. */
+  address(): string;
+  /** Lets the node use the certificate in its folder at once. */
+  reload?(): void;
+  readonly renewal?: AuthorityRenewal;
+}
+
+/** A join token, as text. */
+export interface Invited {
+  readonly token: string;
+  readonly expiresAtMs: number;
+}
+
+/** What operators and new nodes ask of this node about certificates. */
+export class CertificateService {
+  readonly #options: CertificateServiceOptions;
+  #surroundings: ServiceSurroundings | undefined;
+
+  constructor(options: CertificateServiceOptions) {
+    this.#options = options;
+  }
+
+  /** The node is part of a cluster. */
+  open(surroundings: ServiceSurroundings): void {
+    this.#surroundings = surroundings;
+  }
+
+  /**
+   * Creates the authority of the cluster on this node, unless nodes have certificates already.
+   *
+   * @returns the file with the certificate that clients have to trust, and whether it is new
+   */
+  async found(): Promise<{ readonly caFile: string | undefined; readonly isNew: boolean }> {
+    const { folder, caFiles, hasForeignCertificate } = this.#options;
+    if (hasForeignCertificate) return { caFile: caFiles[0], isNew: false };
+    const caFile = resolve(folder.pathOf("authority"));
+    if (folder.read("authority") !== undefined) return { caFile, isNew: false };
+    await this.#createAuthority();
+    return { caFile, isNew: true };
+  }
+
+  /**
+   * Creates an authority on this node in place of the one that has certified it. The other nodes
+   * need a join token then.
+   *
+   * @returns the file with the certificate that clients have to trust from now on
+   * @throws ServerError if the cluster has no authority of its own
+   */
+  async replace(): Promise<string> {
+    const { folder, hasForeignCertificate, nodeName } = this.#options;
+    if (hasForeignCertificate || folder.read("authority") === undefined) {
+      const text = `The node "${nodeName}" has no certificate of "stet access" to replace`;
+      throw new ServerError("INVALID_ARGUMENT", text);
+    }
+    await this.#createAuthority();
+    this.#surroundings?.reload?.();
+    return resolve(folder.pathOf("authority"));
+  }
+
+  /** What replaces the authority while the cluster runs. @throws ServerError */
+  renewal(): AuthorityRenewal {
+    const { renewal } = this.#surroundings ?? {};
+    if (renewal !== undefined) return renewal;
+    throw new ServerError("AUTHORITY_MISSING", "This node runs without certificates");
+  }
+
+  /** Whether this node has the key to sign a certificate again; cheap, unlike `renew`. */
+  canRenew(certificate: string): boolean {
+    const { folder } = this.#options;
+    if (readAuthority(folder) === undefined) return false;
+    const present = new X509Certificate(certificate);
+    return readTrusted(folder).some((root) => hasIssued(root, present));
+  }
+
+  /** Makes a token with which a new node gets its certificate. @throws ServerError */
+  async invite(node: string, lifetimeMs: number): Promise<Invited> {
+    const authority = await this.#requireAuthority();
+    const { secret, expiresAtMs } = authority.invite(node, lifetimeMs);
+    const address = (this.#surroundings?.address() ?? "").replace(/^http:/, "https:");
+    const token = printJoinToken({ address, authority: authority.fingerprint, secret });
+    return { token, expiresAtMs };
+  }
+
+  /** Gives a new node its certificate; undefined if this node issues none. */
+  async admit(node: NewNode): Promise<string | undefined> {
+    return await (await this.#findAuthority())?.admit(node);
+  }
+
+  /** Signs a certificate for a tool. @throws ServerError */
+  async certifyTool(name: string, request: string, roles: readonly Role[]): Promise<string> {
+    return await (await this.#requireAuthority()).certifyTool(name, request, roles);
+  }
+
+  /** Signs a certificate again; undefined if this node issues none. @throws ServerError */
+  async renew(certificate: string): Promise<string | undefined> {
+    return await (await this.#findAuthority())?.renew(certificate);
+  }
+
+  /** Revokes all certificates of a name. @throws ServerError if this node has one of them */
+  async revoke(name: string): Promise<void> {
+    const own = this.#options.folder.read("certificate");
+    const { subject, subjectAltName = "" } = own === undefined ? {} : new X509Certificate(own);
+    const names = `${subject}, ${subjectAltName}`
+      .split(", ")
+      .map((each) => each.replace(/.*[=:]/, ""));
+    if (names.includes(name)) {
+      const text = `This node has a certificate of "${name}" itself: ask another node`;
+      throw new ServerError("INVALID_ARGUMENT", text);
+    }
+    const { revocations } = this.#surroundings ?? {};
+    if (revocations === undefined) {
+      throw new ServerError("AUTHORITY_MISSING", "This node runs without certificates");
+    }
+    await revocations.revoke(name);
+  }
+
+  listRevoked(): readonly RevokedName[] {
+    return this.#surroundings?.revocations?.list() ?? [];
+  }
+
+  async #authorityOptions(): Promise<AuthorityOptions> {
+    const surroundings = this.#surroundings;
+    const revocations = surroundings?.revocations ?? (await surroundings?.readRevocations?.());
+    return { ...this.#options, revokedAtMs: (name) => revocations?.revokedAtMs(name) };
+  }
+
+  async #createAuthority(): Promise<void> {
+    const { CertificateAuthority } = await import("./authority.ts");
+    const node = { name: this.#options.nodeName, hosts: this.#options.hosts() };
+    await CertificateAuthority.found(await this.#authorityOptions(), node);
+  }
+
+  /** Loads what can issue certificates only where the key is, which may come and go. */
+  async #findAuthority(): Promise<CertificateAuthority | undefined> {
+    if (this.#options.folder.read("authorityKey") === undefined) return undefined;
+    const { CertificateAuthority } = await import("./authority.ts");
+    return CertificateAuthority.open(await this.#authorityOptions());
+  }
+
+  async #requireAuthority(): Promise<CertificateAuthority> {
+    const authority = await this.#findAuthority();
+    if (authority !== undefined) return authority;
+    const { folder, nodeName } = this.#options;
+    const text =
+      folder.read("authorityKey") === undefined
+        ? `The key of the authority is not on the node "${nodeName}"`
+        : `The file "${folder.pathOf("authorityKey")}" is not the key of the ca.crt beside it`;
+    throw new ServerError("AUTHORITY_MISSING", text);
+  }
+}

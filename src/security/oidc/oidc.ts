@@ -1,0 +1,68 @@
+/** Lets identity providers say who asks. Loaded only by nodes that know some. */
+import type { Clock } from "#base/clock";
+import type { Conditions } from "#base/conditions";
+import type { Logger } from "#base/logger";
+import type { DocumentStore } from "#platform/documents/versioned-document";
+import type { Authenticator } from "#security/auth/identity";
+import type { FindProviderToken } from "#security/auth/without-credentials";
+import { IdentityProvider } from "./identity-provider.ts";
+import { createFetch, type WayOut } from "./provider-fetch.ts";
+import type { ProviderSettings } from "./provider-settings.ts";
+import { findProviderToken, providerTokens } from "./provider-tokens.ts";
+import { SessionRegistry } from "./session-registry.ts";
+import { SignInService } from "./sign-in-service.ts";
+
+export interface OidcOptions {
+  readonly providers: readonly ProviderSettings[];
+  readonly wayOut: WayOut;
+  /** `Metadata` of `#cluster`. */
+  readonly documents: DocumentStore;
+  /** Whether all nodes know roles with limits. */
+  readonly allowsGrants: () => boolean;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly conditions: Conditions;
+}
+
+/** What a node does with identity providers. */
+export interface Oidc {
+  /** What proves who asks, to be asked after the tokens of the cluster. */
+  readonly authenticators: readonly Authenticator[];
+  readonly findToken: FindProviderToken;
+  readonly signIns: SignInService;
+  readonly sessions: SessionRegistry;
+  close(): void;
+}
+
+/** How often the keys are looked at. */
+const LOOK_MS = 60_000;
+
+export async function openOidc(options: OidcOptions): Promise<Oidc> {
+  const { wayOut, clock, logger, documents, conditions, allowsGrants } = options;
+  const fetch = createFetch(wayOut);
+  const providers = options.providers.map(
+    (settings) => new IdentityProvider({ settings, fetch, clock, conditions }),
+  );
+  // Operators hear of a provider that is not there before someone wants to sign in.
+  const look = (): void => providers.forEach((provider) => void provider.presentKeys());
+  look();
+  const timer = setInterval(look, LOOK_MS).unref();
+  const names = new Set(options.providers.map(({ name }) => name));
+  const sessions = await SessionRegistry.open({
+    documents,
+    clock,
+    logger,
+    allowsGrants,
+    providers: names,
+  });
+  return {
+    authenticators: [sessions, providerTokens(providers, clock)],
+    findToken: (authorization) => findProviderToken(options.providers, authorization),
+    signIns: new SignInService({ providers, sessions, fetch, clock, logger }),
+    sessions,
+    close() {
+      clearInterval(timer);
+      sessions.close();
+    },
+  };
+}

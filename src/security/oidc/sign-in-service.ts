@@ -1,0 +1,321 @@
+import { readFile } from "node:fs/promises";
+import {
+  AuthorizationResponseError,
+  allowInsecureRequests,
+  authorizationCodeGrantRequest,
+  type Client,
+  type ClientAuth,
+  ClientSecretBasic,
+  ClientSecretPost,
+  calculatePKCECodeChallenge,
+  clockTolerance,
+  customFetch,
+  deviceAuthorizationRequest,
+  deviceCodeGrantRequest,
+  generateRandomCodeVerifier,
+  generateRandomNonce,
+  generateRandomState,
+  None,
+  processAuthorizationCodeResponse,
+  processDeviceAuthorizationResponse,
+  processDeviceCodeResponse,
+  processUserInfoResponse,
+  ResponseBodyError,
+  type TokenEndpointResponse,
+  userInfoRequest,
+  validateAuthResponse,
+} from "oauth4webapi";
+import { z } from "zod";
+import type { Clock } from "#base/clock";
+import { decodeText } from "#base/decode-text";
+import type { Logger } from "#base/logger";
+import { OccasionalLog } from "#base/occasional-log";
+import { ServerError } from "#core/errors/index";
+import { type IdentityProvider, SKEW_SECONDS } from "./identity-provider.ts";
+import { hasRoleClaim, personOf } from "./person.ts";
+import type { ProviderFetch } from "./provider-fetch.ts";
+import type { Session, SessionRegistry } from "./session-registry.ts";
+
+/** What the browser keeps while its user is at the provider. */
+const attemptSchema = z.object({
+  provider: z.string(),
+  state: z.string(),
+  nonce: z.string(),
+  verifier: z.string(),
+  redirectUri: z.string(),
+  page: z.string(),
+});
+type Attempt = z.output<typeof attemptSchema>;
+
+/** Where someone signs in, and what their browser has to bring back. */
+export interface BegunSignIn {
+  readonly location: string;
+  readonly attempt: string;
+}
+
+export interface FinishedSignIn {
+  readonly session: Session;
+  readonly secret: string;
+}
+
+/** Of someone whose browser comes back. */
+export interface ReturnedSignIn extends FinishedSignIn {
+  readonly page: string;
+  /** The browser uses TLS, also if a proxy ends it. */
+  readonly isEncrypted: boolean;
+}
+
+/** Of someone who signs in with another device: what to enter there, and where. */
+export interface DeviceSignIn {
+  readonly deviceCode: string;
+  readonly userCode: string;
+  readonly address: string;
+  /** With the code in it. */
+  readonly wholeAddress: string | undefined;
+  readonly intervalMs: number;
+  readonly lifetimeMs: number;
+}
+
+export interface SignInServiceOptions {
+  readonly providers: readonly IdentityProvider[];
+  readonly sessions: SessionRegistry;
+  readonly fetch: ProviderFetch;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Where providers send people back to, below the address of the admin API. */
+const CALLBACK = "stet/access/callback";
+/** Anyone can begin a sign-in, and each asks the provider. */
+const AT_ONCE_MAX = 20;
+/** What has to wait for the user; after `slow_down`, it has to ask less often. */
+const PENDING = ["authorization_pending", "slow_down"] as const;
+
+/** Lets people sign in; a sign-in may begin on one node and end on another. */
+export class SignInService {
+  readonly #options: SignInServiceOptions;
+  /** Anyone can fail, as often as they like. */
+  readonly #failures: OccasionalLog;
+  #busyCount = 0;
+
+  constructor(options: SignInServiceOptions) {
+    this.#options = options;
+    this.#failures = new OccasionalLog(options.clock, options.logger);
+  }
+
+  /** Providers at which people can sign in. */
+  list(): readonly { readonly name: string; readonly title: string }[] {
+    const { providers } = this.#options;
+    return providers
+      .map(({ settings }) => settings)
+      .filter(({ clientId }) => clientId !== undefined)
+      .map(({ name, title }) => ({ name, title }));
+  }
+
+  /** @param place address of the admin API, as the browser sees it, and the page to return to */
+  begin(name: string, place: { readonly address: string; readonly page: string }) {
+    return this.#run(name, async (provider): Promise<BegunSignIn> => {
+      const { server } = await provider.facts();
+      const { clientId = "", scopes } = provider.settings;
+      const state = generateRandomState();
+      const nonce = generateRandomNonce();
+      const verifier = generateRandomCodeVerifier();
+      const redirectUri = new URL(CALLBACK, place.address.replace(/\/*$/, "/")).href;
+      const location = new URL(server.authorization_endpoint ?? "");
+      const parameters = {
+        response_type: "code",
+        client_id: clientId,
+        redirect_uri: redirectUri,
+        scope: scopes.join(" "),
+        state,
+        nonce,
+        code_challenge: await calculatePKCECodeChallenge(verifier),
+        code_challenge_method: "S256",
+      };
+      for (const [key, value] of Object.entries(parameters)) location.searchParams.set(key, value);
+      const attempt = { provider: name, state, nonce, verifier, redirectUri, page: place.page };
+      return { location: location.href, attempt: encode(attempt) };
+    });
+  }
+
+  /**
+   * @param kept the attempt, which the browser has brought back
+   * @param answer what the provider has sent with it
+   */
+  async finish(kept: string | undefined, answer: URLSearchParams): Promise<ReturnedSignIn> {
+    const attempt = readAttempt(kept);
+    const finished = await this.#run(attempt.provider, async (provider) => {
+      const { server } = await provider.facts();
+      const client = clientOf(provider);
+      const parameters = validateAuthResponse(server, client, answer, attempt.state);
+      const response = await authorizationCodeGrantRequest(
+        server,
+        client,
+        await this.#proofOf(provider),
+        parameters,
+        attempt.redirectUri,
+        attempt.verifier,
+        this.#wayTo(provider),
+      );
+      const checks = { expectedNonce: attempt.nonce, requireIdToken: true };
+      const tokens = await processAuthorizationCodeResponse(server, client, response, checks);
+      return this.#welcome(provider, tokens);
+    });
+    const { page, redirectUri } = attempt;
+    return { ...finished, page, isEncrypted: redirectUri.startsWith("https:") };
+  }
+
+  /** Begins a sign-in that ends on another device, such as a telephone. */
+  beginOnDevice(name: string): Promise<DeviceSignIn> {
+    return this.#run(name, async (provider) => {
+      const { server } = await provider.facts();
+      if (server.device_authorization_endpoint === undefined) throw noDevices(provider);
+      const client = clientOf(provider);
+      const proof = await this.#proofOf(provider);
+      const parameters = { scope: provider.settings.scopes.join(" ") };
+      const way = this.#wayTo(provider);
+      const response = await deviceAuthorizationRequest(server, client, proof, parameters, way);
+      const answer = await processDeviceAuthorizationResponse(server, client, response).catch(
+        (error: unknown) => {
+          // Providers have different words for a client that may not do this.
+          const isRefused = error instanceof ResponseBodyError && error.error !== "invalid_client";
+          throw isRefused ? noDevices(provider) : error;
+        },
+      );
+      return {
+        deviceCode: answer.device_code,
+        userCode: answer.user_code,
+        address: answer.verification_uri,
+        wholeAddress: answer.verification_uri_complete,
+        intervalMs: (answer.interval ?? 5) * 1_000,
+        lifetimeMs: answer.expires_in * 1_000,
+      };
+    });
+  }
+
+  /** What the provider says instead, as long as the user has not signed in on the other device. */
+  finishOnDevice(
+    name: string,
+    deviceCode: string,
+  ): Promise<FinishedSignIn | (typeof PENDING)[number]> {
+    return this.#run(name, async (provider) => {
+      const { server } = await provider.facts();
+      const client = clientOf(provider);
+      const proof = await this.#proofOf(provider);
+      const way = this.#wayTo(provider);
+      const response = await deviceCodeGrantRequest(server, client, proof, deviceCode, way);
+      try {
+        const tokens = await processDeviceCodeResponse(server, client, response);
+        return await this.#welcome(provider, tokens);
+      } catch (error) {
+        const said = error instanceof ResponseBodyError ? error.error : undefined;
+        const pending = PENDING.find((each) => each === said);
+        if (pending === undefined) throw error;
+        return pending;
+      }
+    });
+  }
+
+  async #run<T>(name: string, work: (provider: IdentityProvider) => Promise<T>): Promise<T> {
+    const { providers } = this.#options;
+    const provider = providers.find(({ settings }) => settings.name === name);
+    if (provider?.settings.clientId === undefined) {
+      const text = `No identity provider called "${name}" lets people sign in here`;
+      throw new ServerError("NOT_FOUND", text);
+    }
+    if (this.#busyCount >= AT_ONCE_MAX) {
+      throw new ServerError("TOO_MANY_REQUESTS", "Too many people sign in at once");
+    }
+    this.#busyCount += 1;
+    try {
+      return await work(provider);
+    } catch (error) {
+      const explained = explain(error as Error, provider);
+      const { code, message: reason } = explained;
+      this.#failures.info(`${name} ${code}`, "A sign-in has failed", { provider: name, reason });
+      throw explained;
+    } finally {
+      this.#busyCount -= 1;
+    }
+  }
+
+  async #welcome(
+    provider: IdentityProvider,
+    tokens: TokenEndpointResponse,
+  ): Promise<FinishedSignIn> {
+    const { settings } = provider;
+    const signed = await provider.verify(tokens.id_token ?? "", [settings.clientId ?? ""]);
+    // Many providers keep the token short, and tell the groups only when they are asked.
+    const isAsked = !hasRoleClaim(signed, settings);
+    const told = isAsked ? await this.#askAbout(provider, tokens, String(signed.sub)) : {};
+    const person = personOf({ ...told, ...signed }, settings);
+    const { name, sessionMs: lifetimeMs } = settings;
+    const { sessions, logger } = this.#options;
+    const started = await sessions.start(person, { provider: name, lifetimeMs });
+    logger.info("Someone has signed in", { token: person.name, provider: name });
+    return started;
+  }
+
+  async #askAbout(
+    provider: IdentityProvider,
+    { access_token: token }: TokenEndpointResponse,
+    subject: string,
+  ): Promise<object> {
+    const { server } = await provider.facts();
+    if (server.userinfo_endpoint === undefined) return {};
+    const client = clientOf(provider);
+    const response = await userInfoRequest(server, client, token, this.#wayTo(provider));
+    return processUserInfoResponse(server, client, subject, response);
+  }
+
+  #wayTo({ settings }: IdentityProvider) {
+    const isPlain = settings.issuer.startsWith("http:");
+    return { [customFetch]: this.#options.fetch, [allowInsecureRequests]: isPlain };
+  }
+
+  /** How the cluster shows the provider that it is the client. */
+  async #proofOf(provider: IdentityProvider): Promise<ClientAuth> {
+    const { clientSecret, clientSecretFile } = provider.settings;
+    const kept = clientSecretFile && decodeText(await readFile(clientSecretFile)).trim();
+    const secret = clientSecret?.reveal() ?? kept;
+    if (secret === undefined) return None();
+    const { server } = await provider.facts();
+    const methods = server.token_endpoint_auth_methods_supported ?? ["client_secret_basic"];
+    const isBasic = methods.includes("client_secret_basic");
+    return isBasic ? ClientSecretBasic(secret) : ClientSecretPost(secret);
+  }
+}
+
+function readAttempt(text: string | undefined): Attempt {
+  try {
+    const json = Buffer.from(text ?? "", "base64url").toString();
+    return attemptSchema.parse(JSON.parse(json));
+  } catch (cause) {
+    const words = "This sign-in has begun in another browser, or more than 10 minutes ago";
+    throw new ServerError("SIGN_IN_FAILED", words, { cause });
+  }
+}
+
+function encode(attempt: Attempt): string {
+  return Buffer.from(JSON.stringify(attempt)).toString("base64url");
+}
+
+function clientOf({ settings }: IdentityProvider): Client {
+  return { client_id: settings.clientId ?? "", [clockTolerance]: SKEW_SECONDS };
+}
+
+function noDevices({ settings }: IdentityProvider): ServerError {
+  const text = `${settings.title} does not let people sign in here with another device`;
+  return new ServerError("NOT_SUPPORTED", text);
+}
+
+function explain(error: Error, { settings }: IdentityProvider): ServerError {
+  if (error instanceof ServerError) return error;
+  const isRefusal =
+    error instanceof AuthorizationResponseError || error instanceof ResponseBodyError;
+  const reason = isRefusal
+    ? [error.error, error.error_description].filter((part) => part !== undefined).join(": ")
+    : [error.message, (error.cause as Error | undefined)?.message].filter(Boolean).join(": ");
+  const text = `${settings.title} has not let you sign in: ${reason}`;
+  return new ServerError("SIGN_IN_FAILED", text, { cause: error });
+}

@@ -1,0 +1,99 @@
+/** Partitions with invocations of every kind, and SQL over them with and without an index. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import {
+  createIntrospection,
+  type Introspection,
+  type SqlIndexSource,
+} from "#api/introspection/index";
+import type { InvocationList } from "#core/api-types/lists";
+import { parseFilter } from "#core/filter-words/index";
+import type { InvocationId } from "#core/model/index";
+import { type KeyValueEngine, WriteBatch } from "#engine";
+import { FakeCluster } from "#fixtures/partition-cluster";
+import { bytes, request, target } from "#fixtures/partition-commands";
+import { createScanner } from "#runtime/partition/index";
+import { readFixtures } from "../../simulation/stored-data/fixture.ts";
+import { SILENT_LOGGER } from "../admin/admin-harness.ts";
+import { EMPTY_RULES, snapshotOf } from "./schema-fixture.ts";
+
+/** In the keys of rows. */
+const INVOCATION_TABLE = 2;
+
+/** Ids of the invocations that filter words find, in the order of the alphabet. */
+export async function idsFound(introspection: Introspection, words: string): Promise<string[]> {
+  const filter = parseFilter(words);
+  if (!filter.ok) throw new Error(filter.problem);
+  const { terms } = filter;
+  for (;;) {
+    const question = { kind: "list", terms, sort: "newest", after: undefined, limit: 500 } as const;
+    const answer = Buffer.from(await introspection.ask(question));
+    const { indexing, invocations } = JSON.parse(answer.toString()) as InvocationList;
+    if (indexing === null) return invocations.map(({ id }) => id).sort();
+  }
+}
+
+export class IndexedCluster {
+  readonly cluster: FakeCluster;
+  readonly #folder = mkdtempSync(join(tmpdir(), "mirror-"));
+  readonly #opened: Introspection[] = [];
+
+  private constructor(cluster: FakeCluster) {
+    this.cluster = cluster;
+  }
+
+  /** Stores invocations of every status and kind, as a build has recorded them for partition 3. */
+  static async start(
+    replicas: readonly number[] = [1],
+    engine?: KeyValueEngine,
+  ): Promise<IndexedCluster> {
+    const cluster = await FakeCluster.start({ replicas });
+    if (engine !== undefined) await cluster.restart(1, engine);
+    const batch = new WriteBatch();
+    for (const { key, value } of readFixtures().at(-1)?.end.rows ?? []) {
+      if (key[2] === INVOCATION_TABLE) batch.put(key, value);
+    }
+    if (batch.count < 50) throw new Error("There are few recorded invocations");
+    for (const nodeId of replicas) await cluster.node(nodeId).engine.write(batch);
+    return new IndexedCluster(cluster);
+  }
+
+  /** SQL on a node. */
+  open(
+    nodeId: number,
+    hasSqlIndex: boolean,
+    folder = join(this.#folder, `${this.#opened.length}`),
+    more: Pick<SqlIndexSource, "isLarge" | "lookMs" | "memoryRowsMax" | "searchesPayloads"> = {},
+  ): Introspection {
+    const { host } = this.cluster.node(nodeId);
+    const opened = createIntrospection({
+      scanner: createScanner(host),
+      sqlIndex: hasSqlIndex ? { feed: host.feed, folder, ...more } : undefined,
+      schema: () => snapshotOf([]),
+      rules: () => EMPTY_RULES,
+      serverVersion: "1.8.1",
+      logger: SILENT_LOGGER,
+      isSecret: more.memoryRowsMax !== undefined,
+    });
+    this.#opened.push(opened);
+    return opened;
+  }
+
+  async send(id: InvocationId, handler: string, input = "p"): Promise<void> {
+    const content = request(id, { target: target({ handler }), payload: bytes(input) });
+    const asked = {
+      kind: "append-invocation",
+      request: content,
+      mode: "send",
+      fresh: true,
+    } as const;
+    await this.cluster.node(1).host.request(id, asked);
+  }
+
+  async close(): Promise<void> {
+    for (const introspection of this.#opened) await introspection.close();
+    await this.cluster.close();
+    rmSync(this.#folder, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,75 @@
+// The event loop's end of the copy that answers SQL: calls never wait for it.
+import { expect, test, vi } from "vitest";
+import { SqlIndexLink } from "#api/introspection/sql-index/index-link";
+import type { ToSqlIndex } from "#api/introspection/sql-index/index-protocol";
+import type { Logger } from "#base/logger";
+import type { InvocationFeed } from "#runtime/partition/index";
+
+type Listener = Parameters<InvocationFeed["begin"]>[0];
+
+const MEBIBYTE = 1024 * 1024;
+
+async function begin() {
+  const posted: ToSqlIndex[] = [];
+  let listener: Listener | undefined;
+  const feed = {
+    storedIds: [],
+    partitionIds: [],
+    directory: undefined,
+    get hasListener() {
+      return listener !== undefined;
+    },
+    begin: async (given: Listener) => {
+      listener = given;
+    },
+    end: () => {
+      listener = undefined;
+    },
+    forget: async () => undefined,
+  };
+  const warn = vi.fn();
+  const link = new SqlIndexLink({
+    // What the link uses of it.
+    feed: feed as unknown as InvocationFeed,
+    logger: { warn } as unknown as Logger,
+    post: (message) => posted.push(message),
+  });
+  link.accept({
+    kind: "mirror-request",
+    requestId: 1,
+    request: { ask: "begin", isResumed: false },
+  });
+  await vi.waitFor(() => expect(posted).toHaveLength(1));
+  const tell = (mebibytes: number) => listener?.onChanges(new Uint8Array(mebibytes * MEBIBYTE));
+  return { link, posted, tell, warn };
+}
+
+test("a copy that cannot follow is given up, and begins anew when somebody asks", async () => {
+  const { link, posted, tell, warn } = await begin();
+
+  for (let i = 0; i < 70; i++) tell(1);
+
+  expect(posted.at(-1)).toEqual({ kind: "mirror-end" });
+  expect(posted.filter(({ kind }) => kind === "mirror-changes")).toHaveLength(64);
+  expect(link.isFollowing).toBe(false);
+  expect(warn).toHaveBeenCalledOnce();
+  link.accept({
+    kind: "mirror-request",
+    requestId: 2,
+    request: { ask: "begin", isResumed: false },
+  });
+  await vi.waitFor(() => expect(link.isFollowing).toBe(true));
+  link.close();
+});
+
+test("what is merged makes room for more", async () => {
+  const { link, tell } = await begin();
+
+  for (let i = 0; i < 200; i++) {
+    tell(1);
+    link.accept({ kind: "mirror-merged", byteCount: MEBIBYTE });
+  }
+
+  expect(link.isFollowing).toBe(true);
+  link.close();
+});
