@@ -20,7 +20,7 @@ function isOn({ format = NEWEST_FORMAT, isEnabled, isProtected = true }: Situati
     random: { nextBytes: (count: number) => new Uint8Array(count) },
   };
   const audit = { isEnabled, retentionMs: 1_000, bytesMax: 1_000 };
-  const configuration = { audit };
+  const configuration = { audit, tls: { allowedNames: { nodes: [], tools: [] }, toolRoles: {} } };
   const logger = Object.assign(new FakeLogger(), { child: () => new FakeLogger() });
   const options = { configuration, world, logger, conditions: UNHEARD_CONDITIONS };
   const cluster = { format, membership: { self: { nodeId: 1 } }, transport: {} };
