@@ -33,6 +33,7 @@ const UNMOVED: Readonly<Record<string, readonly RegExp[]>> = {
   "needs a collector of traces": [/^stet_tracing_/],
   "needs a subscription": [/^stet_subscription_/, /^restate_kafka_ingress_/],
   "needs a destination of events": [/^stet_event_/],
+  "needs a token with a rate": [/^stet_identity_rate_limited_total$/],
   "needs the change feed": [/^stet_change_feed_/],
   "needs an object store": [
     /^restate_partition_(?:store_snapshots_|snapshot_age_seconds$)/,
@@ -206,6 +207,7 @@ describe("a node at work", () => {
   });
 
   test("has moved every family but those that are listed with a reason", async () => {
+    await (await post(`${node.addresses.admin}query`, { query: "SELECT 1" })).arrayBuffer();
     await scrape();
     const moved = movedFamilies(scrapes);
     const allowed = Object.values(UNMOVED).flat();
