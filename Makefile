@@ -8,10 +8,11 @@ PROTOC  = $(NODE) node_modules/protobufjs-cli/bin
 
 # Folders that compile without any library of the platform: each has a tsconfig.json of its own.
 PURE = $(patsubst %/tsconfig.json,%,$(wildcard $(addsuffix /tsconfig.json, \
-  cluster/base cluster/raft cluster/partitioning src/core/model src/core/filter-words src/core/service-protocol \
-  src/core/journal src/core/state-machine src/runtime/invoker/attempt src/console)))
+  cluster/base cluster/raft cluster/partitioning src/core/* src/runtime/invoker/attempt src/console)))
 
 SOURCES = $(shell find src cluster proto -type f \( -name '*.ts' -o -name '*.js' \) 2>/dev/null)
+
+ORACLE = test/compat/conformance/node_modules/.stet-setup
 
 .DEFAULT_GOAL := help
 .PHONY: tracing backup-drill everything
@@ -30,7 +31,7 @@ node_modules/.stet-setup: package-lock.json
 	@ln -sf ../../src/cli/launcher.js node_modules/.bin/stet
 
 # The original's binaries: 200 MB, for the targets that compare with it.
-test/compat/conformance/node_modules/.stet-setup: test/compat/conformance/package-lock.json
+$(ORACLE): test/compat/conformance/package-lock.json
 	@cmp -s $< $@ || { echo "Installing the original server" && \
 	  npm ci --loglevel=error --ignore-scripts --prefix test/compat/conformance; }
 	@cp $< $@
@@ -52,10 +53,10 @@ BUNDLED_WITH = node_modules/.stet-setup package.json deploy/packages/bundle.js
 	$(BUNDLE) server
 
 .build/ui: $(BUNDLED_WITH) deploy/packages/manual.js \
-  $(shell find src/console src/core/filter-words cluster/base docs README.md deploy/README.md -type f)
+  $(shell find src/console src/core cluster/base docs README.md deploy/README.md -type f)
 	$(BUNDLE) console
 
-.build/types: $(BUNDLED_WITH) deploy/packages/tsconfig.json $(wildcard src/libraries/client/*.ts src/libraries/endpoint/*.ts)
+.build/types: $(BUNDLED_WITH) deploy/packages/tsconfig.json $(wildcard src/libraries/*/*.ts)
 	$(BUNDLE) types
 
 # With job control Ctrl-C ends the command, and not make, which would call that an error.
@@ -111,7 +112,7 @@ planted-bugs: node_modules/.stet-setup ## plants known defects one by one; each 
 ui: setup ## open every page of the console in Chromium, and take pictures of it
 	@$(NODE) test/product/console/run.ts $(ARGS)
 
-web-ui: setup test/compat/conformance/node_modules/.stet-setup ## the original's web UI, in Chromium, with the admin API of Stet
+web-ui: setup $(ORACLE) ## the original's web UI, in Chromium, with the admin API of Stet
 	@$(NODE) test/compat/web-ui/run.ts $(ARGS)
 
 integration: setup ## real sockets, real RocksDB, real processes
@@ -120,16 +121,16 @@ integration: setup ## real sockets, real RocksDB, real processes
 connectors: setup ## the same with other systems: Lambda, PostgreSQL, object stores, sign-on, webhooks, traces
 	@INTEGRATION=in-parts $(VITEST) --project connectors
 
-conformance: setup test/compat/conformance/node_modules/.stet-setup ## the same suite against the original server and against Stet
+conformance: setup $(ORACLE) ## the same suite against the original server and against Stet
 	@$(NODE) test/compat/conformance/run.ts $(ARGS)
 
-cli-compat: setup test/compat/conformance/node_modules/.stet-setup ## the original's command against both servers, and stet with the same words
+cli-compat: setup $(ORACLE) ## the original's command against both servers, and stet with the same words
 	@$(NODE) test/compat/cli/run.ts $(ARGS)
 
-ordinary: setup test/compat/conformance/node_modules/.stet-setup ## what happens to a server every day, beside the original
+ordinary: setup $(ORACLE) ## what happens to a server every day, beside the original
 	@$(NODE) test/faults/ordinary/run.ts $(ARGS)
 
-sql-compat: setup test/compat/conformance/node_modules/.stet-setup ## the same SQL to the original and to Stet
+sql-compat: setup $(ORACLE) ## the same SQL to the original and to Stet
 	@$(NODE) test/compat/sql/run.ts $(ARGS)
 
 soak: setup ## three nodes under everything ordinary at once, for half an hour
@@ -138,13 +139,13 @@ soak: setup ## three nodes under everything ordinary at once, for half an hour
 sdk: setup ## deployments in Python, Go, Java and Rust; needs those toolchains
 	@$(NODE) test/compat/sdk/run.ts $(ARGS)
 
-tracing: setup test/compat/conformance/node_modules/.stet-setup ## a trace over three SDKs in the OpenTelemetry Collector, beside the original
+tracing: setup $(ORACLE) ## a trace over three SDKs in the OpenTelemetry Collector, beside the original
 	@$(NODE) test/compat/tracing/run.ts $(ARGS)
 
 examples: setup ## the examples of docs/examples in all languages do what they show
 	@$(NODE) test/product/examples/run.ts $(ARGS)
 
-kafka: setup test/compat/conformance/node_modules/.stet-setup ## a real broker: clients, subscriptions, and a million records under faults; needs Java with Maven
+kafka: setup $(ORACLE) ## a real broker: clients, subscriptions, and a million records under faults; needs Java with Maven
 	@$(VITEST) --project kafka
 	@$(NODE) test/faults/everything/run.ts --mode kafka $(ARGS)
 
@@ -163,10 +164,10 @@ everything: setup ## all features at once, through faults and a restore; needs J
 backup-drill: setup ## backups to an S3 server while nodes are killed; restored copies balance; needs Python
 	@$(NODE) test/faults/everything/run.ts --mode drill $(ARGS)
 
-bench: setup test/compat/conformance/node_modules/.stet-setup ## the original server and Stet in alternating rounds on this machine
+bench: setup $(ORACLE) ## the original server and Stet in alternating rounds on this machine
 	@$(NODE) test/bench/run.ts $(ARGS)
 
-failover-bench: setup test/compat/conformance/node_modules/.stet-setup ## kill, stop, freeze and cut off a node: how long who waits, beside the original
+failover-bench: setup $(ORACLE) ## kill, stop, freeze and cut off a node: how long who waits, beside the original
 	@$(NODE) test/faults/failover/run.ts $(ARGS)
 
 linearizability: setup ## what clients of three nodes saw under faults, checked

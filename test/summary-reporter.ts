@@ -3,10 +3,12 @@ import type { Reporter, SerializedError, TestCase, TestModule } from "vitest/nod
 
 const REASON_MAX = 300;
 const LOG_MAX = 600;
+/** Quicker files are not worth a look. */
+const SLOW_SECONDS_MIN = 5;
 
 /**
  * Ends every run with a line for each failure and one plain line, `N passed, N failed`, for people
- * and for `.ci/run`.
+ * and for `.ci/run`. Slow files come before them.
  *
  * A file that does not load and an error outside of any test count as one failure each; a skipped
  * test counts as neither and is named if there is one.
@@ -32,11 +34,15 @@ export class SummaryReporter implements Reporter {
     const skipped = count.skipped === 0 ? "" : `, ${count.skipped} skipped`;
     // After the other reporters, whose last lines are written in this turn.
     process.once("exit", () => {
-      process.stdout.write(
-        `${failures.join("")}${count.passed} passed, ${count.failed} failed${skipped}\n`,
-      );
+      const lines = [...modules.flatMap(slowLineOf), ...failures].join("");
+      process.stdout.write(`${lines}${count.passed} passed, ${count.failed} failed${skipped}\n`);
     });
   }
+}
+
+function slowLineOf(module: TestModule): string[] {
+  const seconds = Math.round(module.diagnostic().duration / 1_000);
+  return seconds < SLOW_SECONDS_MIN ? [] : [`SLOW ${seconds} s ${module.relativeModuleId}\n`];
 }
 
 function nameOf(test: TestCase): string {
