@@ -3,6 +3,7 @@ import { MESSAGE_BYTES_MAX } from "#base/size-limits";
 import type { ConfigurationNotice } from "./load.ts";
 import { type Surroundings, settleTls } from "./own-certificate.ts";
 import type { FileValues } from "./schema.ts";
+import { CLUSTER_NAME_HEADER } from "./secret-leaf.ts";
 
 /** Levels of awaited combinators that every part of the server can walk down. */
 const AWAITED_FUTURE_DEPTH_MAX = 1_000;
@@ -44,7 +45,7 @@ export function inherit(given: FileValues, surroundings: Surroundings): FileValu
         ),
         "per-invocation-memory-limit": invoker["per-invocation-memory-limit"] ?? messageLimit,
         "additional-request-headers": invoker["additional-request-headers"] ?? {
-          "x-restate-cluster-name": new Secret(values["cluster-name"], values["cluster-name"]),
+          [CLUSTER_NAME_HEADER]: new Secret(values["cluster-name"], values["cluster-name"]),
         },
       },
     },

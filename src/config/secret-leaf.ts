@@ -11,12 +11,19 @@ export function secret(): Leaf<Secret> {
   return guarded(text(), (value) => new Secret(value), String);
 }
 
-/** Any header may prove who sends it, so only the names are printed. */
+/** Nodes send it to deployments unless they are told otherwise. It is no secret. */
+export const CLUSTER_NAME_HEADER = "x-restate-cluster-name";
+
+/** Any other header may prove who sends it, so only the names are printed. */
 export function secretHeaders(): Leaf<Readonly<Record<string, Secret>>> {
   return guarded(
     textMap(),
-    (headers) => mapValues(headers, (value) => new Secret(value)),
-    (headers) => mapValues(headers, String),
+    (headers) =>
+      mapValues(
+        headers,
+        (value, name) => new Secret(value, name === CLUSTER_NAME_HEADER ? value : HIDDEN),
+      ),
+    (headers) => mapValues(headers, (value) => `${value}`),
   );
 }
 
@@ -53,7 +60,9 @@ function guarded<Plain, Guarded>(
 
 function mapValues<From, To>(
   table: Readonly<Record<string, From>>,
-  change: (value: From) => To,
+  change: (value: From, name: string) => To,
 ): Record<string, To> {
-  return Object.fromEntries(Object.entries(table).map(([name, value]) => [name, change(value)]));
+  return Object.fromEntries(
+    Object.entries(table).map(([name, value]) => [name, change(value, name)]),
+  );
 }

@@ -19,6 +19,7 @@ const isPassedOn = (name: string) => name.startsWith("relayed.");
 /** Answered by nodes that issue certificates, or encrypt data. */
 const ON_DEMAND: ReadonlySet<string> = new Set([
   "access.renew",
+  "access.trust",
   "encryption.state",
   "encryption.drop-caches",
 ]);
