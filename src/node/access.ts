@@ -3,8 +3,8 @@
 import type { Cluster } from "#cluster";
 import { allows } from "#core/records/formats";
 import type { DocumentStore } from "#platform/documents/versioned-document";
-import { firstOperator } from "#security/auth/first-operator";
 import { Authorizer, type RateOptions } from "#security/auth/authorizer";
+import { firstOperator } from "#security/auth/first-operator";
 import type { Authenticator } from "#security/auth/identity";
 import { knownCertificates } from "#security/auth/known-certificates";
 import { knownTokens } from "#security/auth/known-tokens";

@@ -26,7 +26,10 @@ interface Renewed {
 }
 
 /** Makes what answers questions about certificates. Nothing is read before somebody asks. */
-export function createCertificateService({ configuration, world }: NodeOptions): CertificateService {
+export function createCertificateService({
+  configuration,
+  world,
+}: NodeOptions): CertificateService {
   const { tls, node } = configuration;
   const folder = new AccessFolder(tls.accessFolder);
   return new CertificateService({

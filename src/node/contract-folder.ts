@@ -79,7 +79,10 @@ export class ContractFolder {
     try {
       const descriptorSet = size > FILE_BYTES_MAX ? new Uint8Array(0) : await readFile(file);
       const request = { service, descriptorSet, protobufService: undefined, keys: undefined };
-      const { protobufService, revision } = await contracts.set({ ...request, isForced: false }, false);
+      const { protobufService, revision } = await contracts.set(
+        { ...request, isForced: false },
+        false,
+      );
       logger.info("Contract read", { file, service, protobufService, revision });
     } catch (error) {
       const { code = "" } = error as Partial<ServerError>;

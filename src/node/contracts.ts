@@ -1,6 +1,6 @@
 /** Contracts on a node: where they are kept, who may ask for them, and the folder that has some. */
 
-import { ContractService, ContractRegistry, type ContractRequest } from "#api/contracts/index";
+import { ContractRegistry, type ContractRequest, ContractService } from "#api/contracts/index";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ServiceName } from "#base/service-table";
 import type { Cluster, NodeCalls } from "#cluster";
@@ -37,7 +37,12 @@ export async function openContracts(
   const folder =
     path === undefined
       ? undefined
-      : new ContractFolder({ path, contracts: service, scheduler: world.scheduler, logger: ownLogger });
+      : new ContractFolder({
+          path,
+          contracts: service,
+          scheduler: world.scheduler,
+          logger: ownLogger,
+        });
   return {
     registry,
     service,

@@ -14,7 +14,10 @@ interface ServiceParts {
 }
 
 /** Which processes may dial in, as configured; undefined if none may. */
-export function openDialInService(parts: ServiceParts, dialIns: DialIns): DialInService | undefined {
+export function openDialInService(
+  parts: ServiceParts,
+  dialIns: DialIns,
+): DialInService | undefined {
   const { configuration, cluster, scheduler } = parts;
   const { dialInSecret, dialsInFromLoopback, requiresToken } = configuration.ingress;
   const isOpen = dialInSecret !== undefined || dialsInFromLoopback || requiresToken;

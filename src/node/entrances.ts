@@ -120,7 +120,9 @@ export function openIngress(
     changeFeed: changeFeed.open,
     tracer: options.tracer,
     problemOfScope: keys && ((scope) => keys.sealing.problemOf(scope)),
-    authorizer: ingress.requiresToken ? openAuthorizer(options, { access, audit }, "ingress") : undefined,
+    authorizer: ingress.requiresToken
+      ? openAuthorizer(options, { access, audit }, "ingress")
+      : undefined,
     findProviderToken: access.oidc?.findToken,
     audit: configuration.audit.includesCalls ? audit.log : undefined,
     feedAudit: audit.log,

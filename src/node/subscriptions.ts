@@ -8,8 +8,11 @@ import type { ReadingReport } from "#connectors/subscriptions/reading";
 import { Runner } from "#connectors/subscriptions/runner";
 import { invalidSubscription, parseSink } from "#connectors/subscriptions/sink";
 import type { SourceKind, Subscription } from "#connectors/subscriptions/source";
-import { type ServiceOptions, SubscriptionService } from "#connectors/subscriptions/subscription-service";
 import { SubscriptionRegistry } from "#connectors/subscriptions/subscription-registry";
+import {
+  type ServiceOptions,
+  SubscriptionService,
+} from "#connectors/subscriptions/subscription-service";
 import type { SecretKeeper } from "#platform/documents/secret-keeper";
 import type { PartitionHost } from "#runtime/partition/index";
 import type { SchemaRegistry } from "#runtime/schema/index";

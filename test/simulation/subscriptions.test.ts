@@ -1,5 +1,5 @@
-// Whole nodes read from a simulated Kafka that changes. `test/compat/kafka/places.test.ts` does the same
-// with real brokers. More random runs: `make sim KIND=subscriptions`.
+// Whole nodes read from a simulated Kafka that changes. `test/compat/kafka/places.test.ts` does the
+// same with real brokers. More random runs: `make sim KIND=subscriptions`.
 import { expect, test } from "vitest";
 import { assertPresent } from "#base/assert";
 import { decodeJson, encodeJson } from "#base/json-bytes";

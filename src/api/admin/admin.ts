@@ -238,7 +238,12 @@ class AdminServer {
     if (match.kind !== "route") return;
     const { operation } = match.route;
     const credentials = { headers, connection };
-    this.#authorizer.tellRefusal({ operation, credentials, identity: undefined, code: "FOREIGN_PAGE" });
+    this.#authorizer.tellRefusal({
+      operation,
+      credentials,
+      identity: undefined,
+      code: "FOREIGN_PAGE",
+    });
   }
 
   /** Operators find a request in the audit log by what its answer says. */

@@ -9,7 +9,7 @@ import {
 } from "#runtime/partition/index";
 import { limitSnapshot, type SchemaRegistry } from "#runtime/schema/index";
 import type { Identity } from "#security/auth/identity";
-import { isWithin, type TokenRestrictions, mayConcern } from "#security/permissions/limits";
+import { isWithin, mayConcern, type TokenRestrictions } from "#security/permissions/limits";
 import { type View, viewOf } from "#security/permissions/view";
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices, QueryRunner } from "./admin-services.ts";

@@ -12,8 +12,8 @@ import {
 } from "#platform/listener/listener";
 import type { ExchangeHandler } from "#platform/listener/server-exchange";
 import type { CallTracer } from "#runtime/calls/call-tracer";
-import { ALL_FLOW_FEATURES, type FlowFeatures } from "#runtime/calls/scope-checks";
 import { HandlerCache } from "#runtime/calls/handler-cache";
+import { ALL_FLOW_FEATURES, type FlowFeatures } from "#runtime/calls/scope-checks";
 import type { PartitionClient } from "#runtime/partition/index";
 import type { SchemaView } from "#runtime/schema/index";
 import { shuttingDown } from "#runtime/submit/routing-failure";

@@ -5,7 +5,12 @@
  * and it does not know how partitions store what it reads.
  */
 
-export type { Asker, Introspection, IntrospectionOptions, SqlIndexSource } from "./introspection.ts";
+export type {
+  Asker,
+  Introspection,
+  IntrospectionOptions,
+  SqlIndexSource,
+} from "./introspection.ts";
 export { createIntrospection } from "./introspection.ts";
 export type { QueryAnswer } from "./queries/query-handle.ts";
 export type { QueryFormat } from "./queries/worker-protocol.ts";

@@ -192,7 +192,8 @@ class WorkerIntrospection implements Introspection {
     if (sqlIndex !== undefined && sqlIndexPaths(sqlIndex.folder).some((path) => existsSync(path))) {
       this.#beginTimer = setTimeout(() => this.#beginSqlIndex(), BEGIN_DELAY_MS).unref();
     } else this.#sqlIndex?.forget();
-    if (sqlIndex?.isLarge !== undefined) this.#watchSize(sqlIndex.isLarge, sqlIndex.lookMs ?? LOOK_MS);
+    if (sqlIndex?.isLarge !== undefined)
+      this.#watchSize(sqlIndex.isLarge, sqlIndex.lookMs ?? LOOK_MS);
   }
 
   #supervise(): Supervisor {

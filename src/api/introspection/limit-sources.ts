@@ -3,13 +3,21 @@
 import { type InvocationId, invocationIdFromBytes } from "#core/model/index";
 import type { PartitionScanner, ScheduleFilter } from "#runtime/partition/index";
 import { limitSnapshot, type RuleBook } from "#runtime/schema/index";
-import { type Belongings, isWithin, type TokenRestrictions, mayConcern } from "#security/permissions/limits";
+import {
+  type Belongings,
+  isWithin,
+  mayConcern,
+  type TokenRestrictions,
+} from "#security/permissions/limits";
 import type { TableSources } from "./table.ts";
 
 /** Invocations of which a scan remembers whether they are within the limits. */
 const KNOWN_MAX = 10_000;
 
-export function limitSources(sources: TableSources, limits: TokenRestrictions | undefined): TableSources {
+export function limitSources(
+  sources: TableSources,
+  limits: TokenRestrictions | undefined,
+): TableSources {
   if (limits === undefined) return sources;
   return {
     scanner: limitScanner(sources.scanner, limits),

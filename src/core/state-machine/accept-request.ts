@@ -9,8 +9,8 @@ import {
   resultExpiresAtMs,
   WORKFLOW_ALREADY_INVOKED,
 } from "#core/model/index";
-import { admit } from "./flow-control/admission.ts";
 import { senderScopeOf } from "./event-rules.ts";
+import { admit } from "./flow-control/admission.ts";
 import { lineageOfRequest } from "./lineage.ts";
 import { answer, reply } from "./messages.ts";
 import { noteJoin } from "./repeated-request.ts";

@@ -15,9 +15,9 @@ import {
   type ScheduledStatus,
   type SuspendedStatus,
 } from "#core/model/index";
-import { hasRun, leaveLimitQueue, releaseLimits, releaseLock } from "./flow-control/admission.ts";
 import { compareCodePoints } from "./entries/state.ts";
 import { announceEnd } from "./event-rules.ts";
+import { hasRun, leaveLimitQueue, releaseLimits, releaseLock } from "./flow-control/admission.ts";
 import { noteChange, noteCompletion } from "./note-change.ts";
 import { noteEnd, REPEATED_WITHIN_MS } from "./repeated-request.ts";
 import { answerAll, forgetLater } from "./sinks.ts";

@@ -50,9 +50,10 @@ export type { Effect, JournalEvent } from "./effect.ts";
 export { compareCodePoints } from "./entries/state.ts";
 export type { EventRule } from "./event-rules.ts";
 export { eventRulesOf, sendsResultOf } from "./event-rules.ts";
-export { headersForNewInput } from "./given-results.ts";
 export { LimitQueue } from "./flow-control/limit-queue.ts";
 export { limitPaths, matchingRule } from "./flow-control/limits.ts";
+export { findPause, pauseOf, QUEUE_MARK } from "./flow-control/paused-queues.ts";
+export { headersForNewInput } from "./given-results.ts";
 export { keepsLineages, LINEAGE_RULE, lineageOf } from "./lineage.ts";
 export { nextRow, segmentsWith } from "./note-change.ts";
 export { readNotificationHead, signalKey } from "./notification-head.ts";
@@ -75,7 +76,6 @@ export type {
   RememberedReply,
   StoredEvent,
 } from "./partition-state.ts";
-export { findPause, pauseOf, QUEUE_MARK } from "./flow-control/paused-queues.ts";
 export {
   ALL_STREAMS,
   type Floor,

@@ -6,8 +6,8 @@ import {
   type SignalId,
   type StartedFacts,
 } from "#core/model/index";
-import { hasRun, type ResumedStatus, startOrWait } from "./flow-control/admission.ts";
 import type { StartedStatus } from "./completion.ts";
+import { hasRun, type ResumedStatus, startOrWait } from "./flow-control/admission.ts";
 import { JournalDraft } from "./journal-draft.ts";
 import { signalKey } from "./notification-head.ts";
 import { completeWithOutput } from "./output.ts";

@@ -17,8 +17,8 @@ import {
   ULID_RANDOM_BYTES,
   ulidFromParts,
 } from "#core/model/index";
-import { type Checked, checkLimitKey, checkScope, type FlowFeatures } from "./scope-checks.ts";
 import type { HandlerEntry } from "./handler-cache.ts";
+import { type Checked, checkLimitKey, checkScope, type FlowFeatures } from "./scope-checks.ts";
 
 /** Which instance of a service is called. */
 export interface Instance {

@@ -1,4 +1,5 @@
 import { PROTOCOL_VERSION_MAX } from "#core/service-protocol/index";
+import type { ActiveInvocation } from "./active-invocation.ts";
 import { createAttempt, type ResolveCommand } from "./attempt/attempt.ts";
 import { causeOf } from "./attempt/failure-cause.ts";
 import { findUnfinishedSteps } from "./attempt/own-steps.ts";
@@ -15,7 +16,6 @@ import type { DeploymentCalls } from "./deployment-call.ts";
 import type { InvokerOptions } from "./invoker.ts";
 import type { AttemptInput, EagerState } from "./invoker-contract.ts";
 import type { SlotRelief } from "./slot-relief.ts";
-import type { ActiveInvocation } from "./active-invocation.ts";
 
 export interface StarterParts {
   readonly options: InvokerOptions;

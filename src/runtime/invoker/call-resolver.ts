@@ -8,9 +8,9 @@ import {
 } from "#core/model/index";
 import type { CallRequest, WireCommand } from "#core/service-protocol/index";
 import { invocationIdOf } from "#runtime/calls/call-subject";
-import type { FlowFeatures, FlowProblem } from "#runtime/calls/scope-checks";
 import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
 import { type IdSources, resolveCall, resolveTarget } from "#runtime/calls/resolve-call";
+import type { FlowFeatures, FlowProblem } from "#runtime/calls/scope-checks";
 import type { SchemaView } from "#runtime/schema/index";
 import type { CommandRefusal, ResolvedCommand } from "./attempt/attempt.ts";
 

@@ -1,6 +1,6 @@
 import { type InvocationId, instanceOf, isExclusive } from "#core/model/index";
-import type { AttemptStream } from "./attempt-stream.ts";
 import type { ActiveInvocation } from "./active-invocation.ts";
+import type { AttemptStream } from "./attempt-stream.ts";
 
 interface Departure {
   readonly stay: ActiveInvocation;

@@ -9,9 +9,10 @@ import type {
   IsDestroyed,
   JournalEntry,
 } from "#core/model/index";
-import { ALL_FLOW_FEATURES, type FlowFeatures } from "#runtime/calls/scope-checks";
 import type { Home } from "#runtime/calls/resolve-call";
+import { ALL_FLOW_FEATURES, type FlowFeatures } from "#runtime/calls/scope-checks";
 import type { ResolvedDeployment, RetryPolicy, SchemaView } from "#runtime/schema/index";
+import { ActiveInvocation, type ActiveInvocationDriver } from "./active-invocation.ts";
 import type { AttemptOutcome } from "./attempt/attempt.ts";
 import { causeOf } from "./attempt/failure-cause.ts";
 import { AttemptStarter } from "./attempt-starter.ts";
@@ -34,7 +35,6 @@ import { RepeatedSuspensions } from "./repeated-suspensions.ts";
 import type { RequestIdentity } from "./request-identity.ts";
 import { decideRetry } from "./retry-policy.ts";
 import { SlotRelief } from "./slot-relief.ts";
-import { ActiveInvocation, type ActiveInvocationDriver } from "./active-invocation.ts";
 import type { Suspects } from "./suspects.ts";
 import type { Transport } from "./transport/transport.ts";
 
@@ -456,7 +456,11 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   }
 
   /** Reports the end of an attempt. The slot is free before the host may answer. */
-  #report(stay: ActiveInvocation, events: readonly AttemptEvent[], phase: "recording" | "over"): void {
+  #report(
+    stay: ActiveInvocation,
+    events: readonly AttemptEvent[],
+    phase: "recording" | "over",
+  ): void {
     stay.pendingCalls.length = 0;
     if (phase === "over") {
       stay.end();

@@ -1,7 +1,7 @@
 import { ChurningMap } from "#base/churning-map";
 import type { InvocationId } from "#core/model/index";
-import type { AttemptToken, InvokerHost } from "./invoker-contract.ts";
 import type { ActiveInvocation } from "./active-invocation.ts";
+import type { AttemptToken, InvokerHost } from "./invoker-contract.ts";
 
 /**
  * Stays that are over, until their partition has applied their last report. Until then it has them

@@ -8,8 +8,8 @@ export { findPause, type PartitionState } from "#core/state-machine/index";
 export { splitInstance } from "#runtime/partition-store/index";
 export { type AuditStore, openAuditStore } from "./audit-store.ts";
 export { type Caller, callerOf } from "./caller.ts";
-export type { ChangeReader, Changes, InvocationChanges } from "./changes/invocation-notifier.ts";
 export type { ClusterChanges } from "./changes/cluster-changes.ts";
+export type { ChangeReader, Changes, InvocationChanges } from "./changes/invocation-notifier.ts";
 export type {
   DeploymentChoice,
   InboxRow,

@@ -56,7 +56,10 @@ export function outsideLimits(limits: TokenRestrictions): ServerError {
 }
 
 /** What a request says itself that it is about; undefined if it names only an invocation. */
-function belongingsOf(request: PartitionRequest, limits: TokenRestrictions): Belongings | undefined {
+function belongingsOf(
+  request: PartitionRequest,
+  limits: TokenRestrictions,
+): Belongings | undefined {
   const owner = kindOf(request).owner(request);
   if (owner === "cluster") throw outsideLimits(limits);
   return "service" in owner ? owner : undefined;

@@ -24,7 +24,10 @@ export interface Identity {
   readonly roles: readonly Role[];
   /** What they see and change; undefined: everything that their roles allow. */
   readonly limits?: TokenRestrictions | undefined;
-  /** Further roles, each within limits. The authorizer makes `roles` and `limits` of them per request. */
+  /**
+   * Further roles, each within limits. The authorizer makes `roles` and `limits` of them per
+   * request.
+   */
   readonly grants?: readonly Grant[] | undefined;
   /** Of a token; it replaces the usual rate of the port. */
   readonly rate?: Rate | undefined;

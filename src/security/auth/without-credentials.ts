@@ -20,8 +20,8 @@ const OWN_COOKIE = /^\s*stet-(?:token|name|sign-in|problem)=/;
 const SECRET_LENGTH_MIN = 32;
 
 /**
- * Removes the secret that the authorizer has accepted from all headers, since proxies make copies. It
- * also removes credentials that no authorizer has asked for: callers send their tokens before
+ * Removes the secret that the authorizer has accepted from all headers, since proxies make copies.
+ * It also removes credentials that no authorizer has asked for: callers send their tokens before
  * `ingress.require-token` is on, and these already work on the admin port.
  *
  * @param headers names in lower case, alternating with values

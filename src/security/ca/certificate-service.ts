@@ -5,7 +5,7 @@ import { ServerError } from "#core/errors/index";
 import type { Role } from "#core/model/role-names";
 import { type AccessFolder, readAuthority, readTrusted } from "./access-folder.ts";
 import { hasIssued } from "./authorities.ts";
-import type { CertificateAuthority, AuthorityOptions, NewNode } from "./authority.ts";
+import type { AuthorityOptions, CertificateAuthority, NewNode } from "./authority.ts";
 import type { AuthorityRenewal } from "./authority-renewal.ts";
 import { printJoinToken } from "./join-token.ts";
 import type { RevocationRegistry, RevokedName } from "./revocation-registry.ts";

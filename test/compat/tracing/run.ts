@@ -8,11 +8,11 @@ import { join } from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
 import * as restate from "@restatedev/restate-sdk";
-import { until } from "../conformance/support/wait.ts";
 import { findFreePorts } from "../../fixtures/free-ports.ts";
 import { NodeProcess, type Target } from "../../fixtures/node-process.ts";
 import { printTree, type ReceivedSpan, spansIn, valuesOf } from "../../fixtures/otlp-spans.ts";
 import { explainUsage, readFlags } from "../../fixtures/usage-error.ts";
+import { until } from "../conformance/support/wait.ts";
 import { DeploymentProcess, prepare } from "../sdk/deployment-process.ts";
 import { BUILD_FOLDER, LANGUAGES, type Language } from "../sdk/languages.ts";
 

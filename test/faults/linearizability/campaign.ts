@@ -1,11 +1,11 @@
 /** A cluster, clients of all its nodes, and one fault after the other. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { nodePids, signalProcess } from "../../fixtures/machine-nodes.ts";
 import { type ClusterNode, TestCluster } from "../failover/cluster.ts";
 import { DeploymentProcess } from "../failover/deployment-process.ts";
 import { FAULTS, type Fault, faultOf } from "../failover/faults.ts";
 import { shuffleLeaders } from "../failover/leaders.ts";
 import type { Network } from "../failover/network.ts";
-import { nodePids, signalProcess } from "../../fixtures/machine-nodes.ts";
 import { Calls } from "./calls.ts";
 import { checkHistory, type Verdict } from "./checker.ts";
 import type { History } from "./history.ts";

@@ -4,9 +4,6 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { SeededRandom } from "../crash/seeded-random.ts";
-import { findMissing } from "../failover/cluster.ts";
-import { createNetwork, enterNamespaces } from "../failover/network.ts";
 import {
   explainUsage,
   readFlags,
@@ -14,6 +11,9 @@ import {
   wholeNumber,
   wholeNumbers,
 } from "../../fixtures/usage-error.ts";
+import { SeededRandom } from "../crash/seeded-random.ts";
+import { findMissing } from "../failover/cluster.ts";
+import { createNetwork, enterNamespaces } from "../failover/network.ts";
 import { type CampaignReport, runCampaign } from "./campaign.ts";
 import type { Operation } from "./history.ts";
 import { PLANTS, type Plant } from "./plant.ts";

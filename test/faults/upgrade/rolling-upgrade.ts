@@ -1,5 +1,6 @@
 /** Three nodes under load that change to another build one after the other, and back. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { findFreePorts } from "../../fixtures/free-ports.ts";
 import { Aftermath } from "../crash/aftermath.ts";
 import type { CheckResult } from "../crash/checks.ts";
 import { DeploymentProcess } from "../crash/deployment-process.ts";
@@ -9,7 +10,6 @@ import { Workload } from "../crash/workload.ts";
 import { TestCluster } from "../failover/cluster.ts";
 import { finishUpgrade, verifyReplicas } from "../failover/leaders.ts";
 import { createNetwork } from "../failover/network.ts";
-import { findFreePorts } from "../../fixtures/free-ports.ts";
 import { NodesClient } from "./nodes-client.ts";
 
 /** What is run. */

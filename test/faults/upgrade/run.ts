@@ -1,8 +1,6 @@
 // `make upgrade`: nodes under load change to this build one after the other, and back again.
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { formatChecks } from "../crash/checks.ts";
-import { findMissing } from "../failover/cluster.ts";
 import {
   explainUsage,
   readFlags,
@@ -10,6 +8,8 @@ import {
   wholeNumber,
   wholeNumbers,
 } from "../../fixtures/usage-error.ts";
+import { formatChecks } from "../crash/checks.ts";
+import { findMissing } from "../failover/cluster.ts";
 import { buildRevision } from "./old-build.ts";
 import { runUpgrade, type UpgradeReport } from "./rolling-upgrade.ts";
 

@@ -7,13 +7,13 @@ import {
   type Post,
   type QueryRunner,
 } from "#api/admin/index";
-import { ContractService, ContractRegistry } from "#api/contracts/index";
+import { ContractRegistry, ContractService } from "#api/contracts/index";
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import { KafkaClusters } from "#connectors/kafka/index";
-import { SubscriptionService } from "#connectors/subscriptions/subscription-service";
 import { SubscriptionRegistry } from "#connectors/subscriptions/subscription-registry";
+import { SubscriptionService } from "#connectors/subscriptions/subscription-service";
 import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
 import { ContentCaches } from "#core/model/index";

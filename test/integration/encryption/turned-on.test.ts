@@ -14,7 +14,10 @@ import { callNode, filesWith, queryNode, sendAdmin } from "./encrypted.ts";
 import { type Deployment, serveServices } from "./services.ts";
 
 const STET = fileURLToPath(new URL("../../../src/cli/launcher.js", import.meta.url));
-const RELEASED = new URL("../../simulation/stored-data/fixtures/v3/directory.json.gz", import.meta.url);
+const RELEASED = new URL(
+  "../../simulation/stored-data/fixtures/v3/directory.json.gz",
+  import.meta.url,
+);
 const SECRET = `secret${randomBytes(12).toString("hex")}`;
 /** Bytes of a user that begin as encrypted ones do. */
 const MARKED = Buffer.from(`\xf5SEALT${"x".repeat(60)}`, "latin1");

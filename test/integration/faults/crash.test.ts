@@ -11,7 +11,9 @@ describe("a server that is killed under load", () => {
     timeout: TIMEOUT_MS,
   }, async () => {
     const seed = Math.floor(Math.random() * 1_000_000);
-    const lines = [`again with: node test/faults/crash/run.ts --kills 5 --clients 12 --seed ${seed}`];
+    const lines = [
+      `again with: node test/faults/crash/run.ts --kills 5 --clients 12 --seed ${seed}`,
+    ];
 
     const { checks, serverKills, operations } = await runCampaign({
       seed,

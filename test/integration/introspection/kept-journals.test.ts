@@ -6,8 +6,8 @@ import type { InvocationId } from "#core/model/index";
 import { idIn } from "#fixtures/partition-cluster";
 import { PartitionTables } from "#runtime/partition-store/index";
 import { WHOLE_VIEW } from "#security/permissions/view";
+import { IndexedCluster, idsFound } from "./indexed-cluster.ts";
 import { rowsOf } from "./introspection-harness.ts";
-import { idsFound, IndexedCluster } from "./indexed-cluster.ts";
 
 const BY_ID = "SELECT id, count(*) AS n, max(appended_at) FROM sys_journal GROUP BY id ORDER BY id";
 let life: IndexedCluster;

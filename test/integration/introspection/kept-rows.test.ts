@@ -6,7 +6,7 @@ import type { InvocationList, Summary } from "#core/api-types/lists";
 import type { InvocationId } from "#core/model/index";
 import { idIn } from "#fixtures/partition-cluster";
 import { objectTarget, request } from "#fixtures/partition-commands";
-import { idsFound, IndexedCluster } from "./indexed-cluster.ts";
+import { IndexedCluster, idsFound } from "./indexed-cluster.ts";
 
 let life: IndexedCluster;
 let index: Introspection;

@@ -4,8 +4,8 @@ import type { Introspection } from "#api/introspection/index";
 import { COMMAND_TYPES } from "#core/model/index";
 import { idIn, until } from "#fixtures/partition-cluster";
 import { PIN, run, suspend } from "#fixtures/partition-commands";
+import { IndexedCluster, idsFound } from "./indexed-cluster.ts";
 import { rowsOf } from "./introspection-harness.ts";
-import { idsFound, IndexedCluster } from "./indexed-cluster.ts";
 
 const ID = idIn(0, "other nodes");
 let life: IndexedCluster;

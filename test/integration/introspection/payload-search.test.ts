@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Introspection } from "#api/introspection/index";
 import type { InvocationId } from "#core/model/index";
 import { idIn } from "#fixtures/partition-cluster";
-import { idsFound, IndexedCluster } from "./indexed-cluster.ts";
+import { IndexedCluster, idsFound } from "./indexed-cluster.ts";
 
 const INPUTS = {
   ended: '{"order":4711,"item":"Sofa-3-Seater"}',

@@ -3,8 +3,8 @@ import { afterEach, expect, test } from "vitest";
 import type { Introspection } from "#api/introspection/index";
 import type { InvocationId } from "#core/model/index";
 import { idIn } from "#fixtures/partition-cluster";
+import { IndexedCluster, idsFound } from "./indexed-cluster.ts";
 import { rowsOf } from "./introspection-harness.ts";
-import { idsFound, IndexedCluster } from "./indexed-cluster.ts";
 
 const ALL = "SELECT * FROM sys_invocation ORDER BY id";
 /** Nodes keep these between two statements. */

@@ -7,8 +7,8 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import type { Introspection } from "#api/introspection/index";
 import { openRocksDbEngine } from "#engine";
 import { idIn } from "#fixtures/partition-cluster";
+import { IndexedCluster, idsFound } from "./indexed-cluster.ts";
 import { rowsOf } from "./introspection-harness.ts";
-import { idsFound, IndexedCluster } from "./indexed-cluster.ts";
 
 const ALL = "SELECT * FROM sys_invocation ORDER BY id";
 /** Written into the file: it is seen if the file was used, and never otherwise. */

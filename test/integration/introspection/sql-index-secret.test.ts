@@ -6,8 +6,8 @@ import { DuckDBInstance } from "@duckdb/node-api";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { decodeJson } from "#base/json-bytes";
 import { idIn } from "#fixtures/partition-cluster";
+import { IndexedCluster, idsFound } from "./indexed-cluster.ts";
 import { rowsOf } from "./introspection-harness.ts";
-import { idsFound, IndexedCluster } from "./indexed-cluster.ts";
 
 const FAILED = `SELECT DISTINCT completion_failure AS text FROM sys_invocation
   WHERE completion_result = 'failure'`;

@@ -5,8 +5,8 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Introspection } from "#api/introspection/index";
 import { eventually } from "#fixtures/eventually";
 import { idIn } from "#fixtures/partition-cluster";
-import { rowsOf } from "./introspection-harness.ts";
 import { IndexedCluster } from "./indexed-cluster.ts";
+import { rowsOf } from "./introspection-harness.ts";
 
 const TABLES = ["sys_invocation", "sys_invocation_status", "sys_invocation_state"] as const;
 /** Tables that are made of the same rows. */
@@ -104,7 +104,10 @@ describe("the copy of invocations", () => {
     }
     await life.send(id, "echo");
 
-    const rows = await rowsOf(indexedCluster, `SELECT id FROM sys_invocation WHERE id LIKE '${id}'`);
+    const rows = await rowsOf(
+      indexedCluster,
+      `SELECT id FROM sys_invocation WHERE id LIKE '${id}'`,
+    );
 
     expect(rows).toEqual([{ id }]);
   });

@@ -6,8 +6,8 @@ import type { InvocationList } from "#core/api-types/lists";
 import type { TokenRestrictions } from "#security/permissions/limits";
 import { isWithin } from "#security/permissions/limits";
 import { type View, WHOLE_VIEW } from "#security/permissions/view";
-import { FakeScanner, idOf, invocationRow, startIntrospection } from "./introspection-harness.ts";
 import { IndexedCluster } from "./indexed-cluster.ts";
+import { FakeScanner, idOf, invocationRow, startIntrospection } from "./introspection-harness.ts";
 
 type Rows = readonly Readonly<Record<string, unknown>>[];
 

@@ -18,7 +18,11 @@ import { registerSample } from "#fixtures/sample/registration";
 import { Receiver } from "#fixtures/webhooks";
 import { serveGrpc } from "#libraries/endpoint/index";
 import { loadConfiguration } from "#platform/config/index";
-import { type CodeBlock, readCodeBlocks, splitCommands } from "../../product/examples/code-blocks.ts";
+import {
+  type CodeBlock,
+  readCodeBlocks,
+  splitCommands,
+} from "../../product/examples/code-blocks.ts";
 import { runnerOf, withAddresses } from "../../product/examples/page-commands.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));

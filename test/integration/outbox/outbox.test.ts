@@ -14,8 +14,8 @@ import { OtlpCollector } from "#fixtures/otlp-collector";
 import { printTree } from "#fixtures/otlp-spans";
 import { PASSWORD, Postgres } from "#fixtures/postgres";
 import { Receiver } from "#fixtures/webhooks";
-import { readCodeBlocks } from "../../product/examples/code-blocks.ts";
 import { askAdmin, startShop, tallyOf } from "../../fixtures/outbox-shop.ts";
+import { readCodeBlocks } from "../../product/examples/code-blocks.ts";
 import { readAll } from "../change-feed/feed-clients.ts";
 import { filesWith, queryNode } from "../encryption/encrypted.ts";
 

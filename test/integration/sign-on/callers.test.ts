@@ -18,7 +18,12 @@ test("callers show tokens of their provider, where the ingress asks for tokens",
   const documents = new MemoryDocuments();
   const oidc = await openOidc({ providers: [settings], documents, clock, ...QUIETLY });
   const { authenticators } = oidc;
-  const authorizer = new Authorizer({ isProtected: () => true, authenticators, clock, logger: QUIETLY.logger });
+  const authorizer = new Authorizer({
+    isProtected: () => true,
+    authenticators,
+    clock,
+    logger: QUIETLY.logger,
+  });
   const server = await new TestIngress({ authorizer }).start();
   const call = async (token: string): Promise<number> => {
     const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };

@@ -9,7 +9,7 @@ import {
 } from "#fixtures/identity-provider";
 import type { DocumentStore } from "#platform/documents/versioned-document";
 import type { Authenticator } from "#security/auth/identity";
-import { openOidc, type Oidc } from "#security/oidc/oidc";
+import { type Oidc, openOidc } from "#security/oidc/oidc";
 import { FakeClock, MemoryDocuments, startAdmin } from "../admin/admin-harness.ts";
 import { QUIETLY, settingsOf } from "./support.ts";
 

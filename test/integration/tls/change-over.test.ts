@@ -19,8 +19,8 @@ import { registerSample } from "#fixtures/sample/registration";
 import { readCredentials } from "#security/tls/certificates";
 import { createLinkSecurity } from "#security/tls/link-security";
 import { GrpcNodeTransport } from "#transport";
-import { commandsFor } from "../../product/examples/page-commands.ts";
 import { NodesClient } from "../../faults/upgrade/nodes-client.ts";
+import { commandsFor } from "../../product/examples/page-commands.ts";
 import { silentLogger } from "../cluster/log-store/log-harness.ts";
 
 const LAUNCHER = join(import.meta.dirname, "..", "..", "..", "src", "cli", "launcher.js");

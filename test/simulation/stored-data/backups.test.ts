@@ -4,8 +4,8 @@ import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { chooseRestorePoint, verifyRestorePoint } from "#backup/backups/index";
-import { BackedUpBank, movedBy, type Order } from "../nodes/backed-up-bank.ts";
 import { MemoryStore } from "../../unit/backup/snapshots/memory-store.ts";
+import { BackedUpBank, movedBy, type Order } from "../nodes/backed-up-bank.ts";
 
 interface Recorded {
   readonly wallMs: number;

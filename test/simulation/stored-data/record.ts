@@ -20,7 +20,8 @@ import { liveStory } from "./story.ts";
 
 const USAGE = `Usage: make replay-record VERSION=<number>
 
-Writes test/simulation/stored-data/fixtures/v<number>: the log and the rows that this build makes of a fixed story,
+Writes test/simulation/stored-data/fixtures/v<number>: the log and the rows that this build
+makes of a fixed story,
 and the data directory of a node that was killed while things were under way.
 `;
 /** Share of the log after which the store is recorded on the way. */

@@ -2,8 +2,8 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Operation } from "#core/api-types/bulk";
 import type { InvocationId } from "#core/model/index";
 import { AdminError } from "../admin-error.ts";
-import { OperationService } from "./operation-service.ts";
 import type { OperationRun } from "./operation-run.ts";
+import { OperationService } from "./operation-service.ts";
 
 /** The nodes of the cluster, as operations need them. */
 export interface Peers {

@@ -104,7 +104,10 @@ function destinationBody(destination: Destination, eventService: EventService, n
 }
 
 function changedBody(changed: ChangedDestination, eventService: EventService, nowMs: number) {
-  return { ...destinationBody(changed.destination, eventService, nowMs), secret: changed.generatedSecret };
+  return {
+    ...destinationBody(changed.destination, eventService, nowMs),
+    secret: changed.generatedSecret,
+  };
 }
 
 const listDestinations = route({
@@ -179,8 +182,17 @@ const setDestination = route({
     const settings = Object.fromEntries(given.filter(([, value]) => value !== undefined));
     const { url, secret, kafka } = body;
     const eventService = await events();
-    const changed = await eventService.setDestination(name, { url, headers, secret, kafka, settings });
-    return { status: changed.isNew ? 201 : 200, json: changedBody(changed, eventService, clock.nowMs()) };
+    const changed = await eventService.setDestination(name, {
+      url,
+      headers,
+      secret,
+      kafka,
+      settings,
+    });
+    return {
+      status: changed.isNew ? 201 : 200,
+      json: changedBody(changed, eventService, clock.nowMs()),
+    };
   },
 });
 
@@ -206,7 +218,10 @@ const rotateSecret = route({
     // Unlike a revocation, this cannot end with `BACKUP_PENDING`: the secret is shown only here.
     const { pending } = await copies.follow("schema/events");
     const behind = pending.length > 0 && { backups_pending: pending };
-    return { status: 200, json: { ...changedBody(changed, eventService, clock.nowMs()), ...behind } };
+    return {
+      status: 200,
+      json: { ...changedBody(changed, eventService, clock.nowMs()), ...behind },
+    };
   },
 });
 

@@ -149,7 +149,8 @@ async function openStream(call: GrpcCall, method: StreamingMethod): Promise<Stre
     const { authorizer } = environment;
     if (pass === undefined || authorizer === undefined) return method(call, read, signal);
     // Each record is a call.
-    const paced: typeof read = (onTooLarge) => authorizer.pace(read(onTooLarge), pass.identity, signal);
+    const paced: typeof read = (onTooLarge) =>
+      authorizer.pace(read(onTooLarge), pass.identity, signal);
     return pass.watch(method(call, operation === INGRESS_OPERATIONS.ingest ? paced : read, signal));
   };
   return streamAnswers(format, answer, headers);

@@ -78,7 +78,10 @@ export function findRestateRoute(segments: readonly string[]): HttpRoute {
 }
 
 /** Probes need no token. Services are listed for those who may also see them by reflection. */
-function health({ exchange }: IngressRequest, { handlers, authorizer }: RouteEnvironment): RouteAnswer {
+function health(
+  { exchange }: IngressRequest,
+  { handlers, authorizer }: RouteEnvironment,
+): RouteAnswer {
   requireMethod(exchange.method, "GET");
   const names = handlers.serviceNames();
   if (authorizer === undefined) return jsonResponse({ services: names });

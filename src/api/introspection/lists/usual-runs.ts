@@ -3,8 +3,8 @@ import type { UsualQuestion } from "#core/filter-words/index";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import type { QueryEngine } from "../engine/query-engine.ts";
 import { Turns } from "../engine/turns.ts";
-import type { SqlIndex } from "../sql-index/sql-index.ts";
 import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
+import type { SqlIndex } from "../sql-index/sql-index.ts";
 
 /** The latest runs of a handler that have succeeded. */
 interface LatestRuns {

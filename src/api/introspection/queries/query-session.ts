@@ -7,9 +7,9 @@ import type { Watchdog } from "../process/watchdog.ts";
 import { QueryError, toQueryFailure } from "../query-error.ts";
 import { encodeRows } from "../results/encode-rows.ts";
 import { chunksIn, type RowChunk } from "../results/row-chunk.ts";
-import type { SqlIndex, SqlIndexProgress } from "../sql-index/sql-index.ts";
 import { selectFromSqlIndex } from "../sql-index/index-columns.ts";
 import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
+import type { SqlIndex, SqlIndexProgress } from "../sql-index/sql-index.ts";
 import { type Cell, isWholeKey } from "../table.ts";
 import { unpackJournal } from "./journal-page.ts";
 import { isWorthKeeping } from "./kept-journals.ts";
@@ -162,7 +162,8 @@ export class QuerySession {
   }
 
   async #provide(database: QueryDatabase, scan: TableScan): Promise<void> {
-    if (isIndexed(scan) && (await this.#refreshSqlIndex())) await this.#showSqlIndex(database, scan);
+    if (isIndexed(scan) && (await this.#refreshSqlIndex()))
+      await this.#showSqlIndex(database, scan);
     else if (!(await this.#showKept(database, scan))) await this.#fill(database, scan);
   }
 

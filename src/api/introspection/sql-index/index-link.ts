@@ -1,7 +1,12 @@
 import type { Logger } from "#base/logger";
 import type { InvocationFeed } from "#runtime/partition/index";
 import type { KeySecrets } from "#security/encryption/index";
-import type { FromSqlIndex, SqlIndexAnswer, SqlIndexRequest, ToSqlIndex } from "./index-protocol.ts";
+import type {
+  FromSqlIndex,
+  SqlIndexAnswer,
+  SqlIndexRequest,
+  ToSqlIndex,
+} from "./index-protocol.ts";
 
 /** What connects the index with the partitions. */
 export interface SqlIndexLinkOptions {

@@ -31,7 +31,11 @@ export interface SqlIndexAnswer {
 
 /** From the query process. */
 export type FromSqlIndex =
-  | { readonly kind: "mirror-request"; readonly requestId: number; readonly request: SqlIndexRequest }
+  | {
+      readonly kind: "mirror-request";
+      readonly requestId: number;
+      readonly request: SqlIndexRequest;
+    }
   /** So many bytes of changes are merged. */
   | { readonly kind: "mirror-merged"; readonly byteCount: number }
   /** The index is saved up to these places of the logs, by partition. */

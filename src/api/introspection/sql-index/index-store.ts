@@ -71,7 +71,9 @@ export class SqlIndexStore {
   /** Creates the tables of an empty database. */
   async create(): Promise<void> {
     await this.#connection.run(`CREATE TABLE ${SQL_INDEX_TABLE} (${DESCRIBED})`);
-    await this.#connection.run(`CREATE TABLE ${SQL_INDEX}.format AS SELECT ${this.#format()} AS name`);
+    await this.#connection.run(
+      `CREATE TABLE ${SQL_INDEX}.format AS SELECT ${this.#format()} AS name`,
+    );
     await this.#connection.run(
       `CREATE TABLE ${STATES} (id UINTEGER, place UBIGINT, session VARCHAR)`,
     );
@@ -185,7 +187,8 @@ export class SqlIndexStore {
       await this.payloads.removeUpTo(
         this.#beforeReading ?? 0,
         `SELECT payload_key FROM ${SQL_INDEX_TABLE}
-         WHERE row_partition IN (${replaced}) OR row_key IN (SELECT row_key FROM ${SQL_INDEX}.stale)`,
+         WHERE row_partition IN (${replaced})
+           OR row_key IN (SELECT row_key FROM ${SQL_INDEX}.stale)`,
       );
       await this.#connection.run(
         `DELETE FROM ${SQL_INDEX_TABLE} WHERE row_partition IN (${replaced})`,
@@ -193,7 +196,8 @@ export class SqlIndexStore {
       if (keptIds.size > 0) {
         await this.#connection.run(
           `DELETE FROM ${SQL_INDEX_TABLE} WHERE row_key IN (
-             SELECT row_key FROM ${SQL_INDEX}.stale UNION ALL SELECT row_key FROM ${SQL_INDEX}.touched)`,
+             SELECT row_key FROM ${SQL_INDEX}.stale
+             UNION ALL SELECT row_key FROM ${SQL_INDEX}.touched)`,
         );
       }
       await this.#connection.run(`DELETE FROM ${STATES} WHERE id IN (${read})`);

@@ -11,8 +11,13 @@ import { type QueryEngine, quote } from "../engine/query-engine.ts";
 import { Turns } from "../engine/turns.ts";
 import { isMemoryFull } from "../process/refusals.ts";
 import type { TableFacts } from "../table.ts";
-import { SQL_INDEX, removeDatabase } from "./index-paths.ts";
-import type { FromSqlIndex, SqlIndexAnswer, SqlIndexRequest, ToSqlIndex } from "./index-protocol.ts";
+import { removeDatabase, SQL_INDEX } from "./index-paths.ts";
+import type {
+  FromSqlIndex,
+  SqlIndexAnswer,
+  SqlIndexRequest,
+  ToSqlIndex,
+} from "./index-protocol.ts";
 import { SqlIndexStore } from "./index-store.ts";
 import type { PayloadPlace } from "./payload-table.ts";
 import { PendingChanges } from "./pending-changes.ts";

@@ -7,10 +7,10 @@ import {
   NOTIFICATION_TYPES,
   type Pin,
 } from "#core/model/index";
-import { releaseLimits } from "../flow-control/admission.ts";
 import type { CommandOf } from "../command.ts";
 import { complete } from "../completion.ts";
 import { applyJournalCommand } from "../entries/journal-command.ts";
+import { releaseLimits } from "../flow-control/admission.ts";
 import { JournalDraft } from "../journal-draft.ts";
 import { resume } from "../notifications.ts";
 import { completeWithOutput, endedByCancel } from "../output.ts";

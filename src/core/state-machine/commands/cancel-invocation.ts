@@ -1,8 +1,8 @@
 import { assertNever } from "#base/assert";
 import { CANCEL_SIGNAL, CANCELED, type InvocationId } from "#core/model/index";
-import { hasRun } from "../flow-control/admission.ts";
 import type { CommandOf } from "../command.ts";
 import { completeUnstarted } from "../completion.ts";
+import { hasRun } from "../flow-control/admission.ts";
 import { reply } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
 import type { PartitionReply } from "../partition-reply.ts";

@@ -10,8 +10,8 @@ import {
   SCHEDULE_RESULT,
 } from "#core/model/index";
 import { acceptRequest, attach } from "../accept-request.ts";
-import { releaseLock, startWaiters } from "../flow-control/admission.ts";
 import type { CommandOf } from "../command.ts";
+import { releaseLock, startWaiters } from "../flow-control/admission.ts";
 import { answer, send } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
 import type { OutboxMessage } from "../outbox-message.ts";

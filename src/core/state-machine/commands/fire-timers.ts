@@ -1,7 +1,7 @@
 import { assertNever } from "#base/assert";
 import { NOTIFICATION_TYPES } from "#core/model/index";
-import { admit } from "../flow-control/admission.ts";
 import type { CommandOf, Timer } from "../command.ts";
+import { admit } from "../flow-control/admission.ts";
 import { appendNotification } from "../notifications.ts";
 import type { Turn } from "../turn.ts";
 

@@ -7,9 +7,9 @@ import {
   KILLED,
   NOTIFICATION_TYPES,
 } from "#core/model/index";
-import { hasRun, leaveLimitQueue } from "../flow-control/admission.ts";
 import type { CommandOf, RequestId } from "../command.ts";
 import { complete, completeUnstarted, type StartedStatus } from "../completion.ts";
+import { hasRun, leaveLimitQueue } from "../flow-control/admission.ts";
 import { reply, sendLater } from "../messages.ts";
 import type { OutboxMessage } from "../outbox-message.ts";
 import type { PartitionReply } from "../partition-reply.ts";

@@ -1,7 +1,7 @@
-import { hasRun } from "../flow-control/admission.ts";
 import type { CommandOf } from "../command.ts";
-import { reply } from "../messages.ts";
+import { hasRun } from "../flow-control/admission.ts";
 import { findPause } from "../flow-control/paused-queues.ts";
+import { reply } from "../messages.ts";
 import { mutatedInstance, replaceState } from "../replace-state.ts";
 import type { Turn } from "../turn.ts";
 

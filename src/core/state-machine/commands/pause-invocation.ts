@@ -1,8 +1,8 @@
 import { assertNever } from "#base/assert";
 import type { AttemptFailure, InvocationId, InvokedStatus } from "#core/model/index";
-import { releaseLimits } from "../flow-control/admission.ts";
 import type { CommandOf } from "../command.ts";
 import type { StartedStatus } from "../completion.ts";
+import { releaseLimits } from "../flow-control/admission.ts";
 import { JournalDraft } from "../journal-draft.ts";
 import { reply } from "../messages.ts";
 import type { PartitionReply } from "../partition-reply.ts";

@@ -15,8 +15,8 @@ import {
   randomSeedOf,
   type Uint64Halves,
 } from "#core/model/index";
-import { admit } from "../flow-control/admission.ts";
 import type { CommandOf } from "../command.ts";
+import { admit } from "../flow-control/admission.ts";
 import { withInput, withResult } from "../given-results.ts";
 import { reply } from "../messages.ts";
 import { readNotificationHead } from "../notification-head.ts";

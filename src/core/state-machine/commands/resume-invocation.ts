@@ -6,9 +6,9 @@ import {
   type Pin,
   resultCompletionOf,
 } from "#core/model/index";
-import { releaseLimits } from "../flow-control/admission.ts";
 import type { CommandOf, GivenResult, PinChange } from "../command.ts";
 import type { StartedStatus } from "../completion.ts";
+import { releaseLimits } from "../flow-control/admission.ts";
 import { JournalDraft } from "../journal-draft.ts";
 import { reply } from "../messages.ts";
 import { resume } from "../notifications.ts";

@@ -1,5 +1,5 @@
-import { startWaiters } from "../flow-control/admission.ts";
 import type { CommandOf } from "../command.ts";
+import { startWaiters } from "../flow-control/admission.ts";
 import type { Turn } from "../turn.ts";
 
 /**

@@ -9,12 +9,12 @@ import {
   type ResponseSink,
   type StartedFacts,
 } from "#core/model/index";
-import { acquireSlots, hasCapacity, nextWaiter, releaseSlots } from "./limits.ts";
 import { sendLater } from "../messages.ts";
 import type { LimitWaiter, QueuedItem } from "../partition-state.ts";
-import { findPause, pausePathOf } from "./paused-queues.ts";
 import { replaceState } from "../replace-state.ts";
 import type { Turn } from "../turn.ts";
+import { acquireSlots, hasCapacity, nextWaiter, releaseSlots } from "./limits.ts";
+import { findPause, pausePathOf } from "./paused-queues.ts";
 
 /** Position of a journal that holds only its Input. */
 const INITIAL_JOURNAL: JournalPosition = {

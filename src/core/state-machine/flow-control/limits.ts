@@ -2,8 +2,8 @@ import { assert } from "#base/assert";
 import type { InvocationTarget } from "#core/model/index";
 import type { LimitRule, PartitionRule } from "../command.ts";
 import type { LimitWaiter } from "../partition-state.ts";
-import { pausedPaths } from "./paused-queues.ts";
 import type { Turn } from "../turn.ts";
+import { pausedPaths } from "./paused-queues.ts";
 
 /** What decides the slots that an invocation holds while it runs. */
 export interface Limited {

@@ -12,7 +12,7 @@ import {
 import type { NodeCalls } from "#cluster";
 import type { InvocationId } from "#core/model/index";
 import { invocationIdCodec } from "#core/records/model-codec";
-import type { InvocationNotifier, ChangeReader, Changes } from "./invocation-notifier.ts";
+import type { ChangeReader, Changes, InvocationNotifier } from "./invocation-notifier.ts";
 
 export const CHANGES_SERVICE = "partition.changes";
 

@@ -2,7 +2,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { decode, encode } from "#base/wire-codec";
 import { ClusterError, type NodeCalls } from "#cluster";
 import { CHANGES_SERVICE, changesReplyCodec, changesRequestCodec } from "./change-service.ts";
-import { InvocationNotifier, type ChangeReader, type InvocationChanges } from "./invocation-notifier.ts";
+import {
+  type ChangeReader,
+  type InvocationChanges,
+  InvocationNotifier,
+} from "./invocation-notifier.ts";
 
 /** What hearing of changes on other nodes takes. */
 export interface ClusterChangesOptions {

@@ -1,6 +1,6 @@
 import type { FileDescriptorProto } from "@bufbuild/protobuf/wkt";
 import { beforeEach, describe, expect, test } from "vitest";
-import { ContractService, ContractRegistry, type ContractRequest } from "#api/contracts/index";
+import { ContractRegistry, type ContractRequest, ContractService } from "#api/contracts/index";
 import { readRawFiles } from "#api/contracts/raw-files";
 import { hasCode } from "#core/errors/index";
 import { changedSet, DESCRIPTOR_SET } from "#fixtures/contracts/descriptor-set";

@@ -14,8 +14,8 @@ import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { silentMetrics } from "#fixtures/silent-metrics";
 import type { ConnectionFacts } from "#platform/listener/connection-facts";
 import type { IngressResponse, ServerExchange } from "#platform/listener/server-exchange";
-import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import { HandlerCache } from "#runtime/calls/handler-cache";
+import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type {
   Caller,
   InvocationProgress,

@@ -2,9 +2,9 @@
 // looking at those who cannot.
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { limitPaths } from "#core/state-machine/flow-control/limits";
 import type { LimitWaiter } from "#core/state-machine/index";
 import { LimitQueue } from "#core/state-machine/index";
-import { limitPaths } from "#core/state-machine/flow-control/limits";
 import { local } from "#fixtures/partition-commands";
 
 const PATHS = ["s", "s/a", "s/b", "s/a/x", "s/a/y", "s/b/x", "t", "t/a", "t/a/x"];

@@ -1,7 +1,7 @@
 // Concurrency limits of scopes.
 import { describe, expect, test } from "vitest";
-import type { DeliveredMessage, Effect, PartitionRule } from "#core/state-machine/index";
 import { matchingRule } from "#core/state-machine/flow-control/limits";
+import type { DeliveredMessage, Effect, PartitionRule } from "#core/state-machine/index";
 import { effectsOf, PARTITION_ID, repliesOf, TestPartition } from "#fixtures/partition";
 import {
   anyOf,

@@ -5,8 +5,8 @@ import { command, invoke, local, PIN, workflowTarget } from "#fixtures/partition
 import type { InvokerStatus } from "#runtime/invoker/index";
 import { AWAITED } from "#runtime/partition/feed/awaited";
 import { type RowChange, readChanges } from "#runtime/partition/feed/change-buffer";
-import { readInvocation, readToldRow } from "#runtime/partition/feed/sql-index-source";
 import { RowTeller } from "#runtime/partition/feed/row-teller";
+import { readInvocation, readToldRow } from "#runtime/partition/feed/sql-index-source";
 
 const WAITING: InvokerStatus = {
   phase: "running",

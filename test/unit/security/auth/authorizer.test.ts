@@ -21,7 +21,10 @@ const operation = {
 const BOB: Proven = { name: "bob", proof: "token", roles: ["reader"], secret: new Secret("slow") };
 const connection = { port: "admin", localPort: 9_070, remoteAddress: "10.0.0.1" } as const;
 
-function createAuthorizer(token: Partial<StoredToken> = {}, options: Partial<AuthorizerOptions> = {}) {
+function createAuthorizer(
+  token: Partial<StoredToken> = {},
+  options: Partial<AuthorizerOptions> = {},
+) {
   const lines: string[] = [];
   const logger = Object.assign(new FakeLogger(), { info: (line: string) => lines.push(line) });
   const stored = { name: "ada", roles: ["admin"] as const, hash: "", createdAtMs: 0, ...token };
@@ -92,7 +95,10 @@ test("the token of a browser counts behind a proxy that adds one of its own", as
 });
 
 /** A gate whose port takes two requests a second, and a clock that stands still. */
-function createRatedAuthorizer(token: Partial<StoredToken>, options: Partial<AuthorizerOptions> = {}) {
+function createRatedAuthorizer(
+  token: Partial<StoredToken>,
+  options: Partial<AuthorizerOptions> = {},
+) {
   const clock = { timeMs: 0, nowMs: () => 0, monotonicMs: () => clock.timeMs };
   const rates = { usual: perSecond(2), onLimited: () => undefined };
   const { authorizer } = createAuthorizer(token, { clock, rates, ...options });
@@ -108,7 +114,9 @@ test("the rate of a token replaces that of the port, which holds for others", as
   const read = { ...operation, access: "read" } as const;
 
   expect(await countAdmitted(read)).toBe(4);
-  expect(() => authorizer.admit(read, withSecret)).toThrow("over its rate of 4/m; try again in 15 s");
+  expect(() => authorizer.admit(read, withSecret)).toThrow(
+    "over its rate of 4/m; try again in 15 s",
+  );
   expect(await countAdmitted(read, { headers: { authorization: "slow" }, connection })).toBe(2);
   clock.timeMs += 30_000;
   expect(await countAdmitted(read)).toBe(2);

@@ -93,7 +93,9 @@ class TestNode {
 }
 
 function issuer(): CertificateAuthority {
-  return nodes.map(({ options }) => CertificateAuthority.open(options)).find(Boolean) as CertificateAuthority;
+  return nodes
+    .map(({ options }) => CertificateAuthority.open(options))
+    .find(Boolean) as CertificateAuthority;
 }
 
 async function join(name: string): Promise<TestNode> {

@@ -29,7 +29,10 @@ beforeEach(async () => {
   nowMs = START_MS;
   files = new Map();
   revoked = new Map();
-  authority = await CertificateAuthority.found(options, { name: "node-1", hosts: ["node-1.test", "::1"] });
+  authority = await CertificateAuthority.found(options, {
+    name: "node-1",
+    hosts: ["node-1.test", "::1"],
+  });
 });
 
 /** What a new node says, with a key of its own. */

@@ -1,6 +1,11 @@
 /** Serves a function behind the mock of Lambda; servers assume a role to call it. */
 
-import { AwsMock, functionArn, type LambdaFunction, ROLE_ARN } from "../../../../fixtures/aws-mock.ts";
+import {
+  AwsMock,
+  functionArn,
+  type LambdaFunction,
+  ROLE_ARN,
+} from "../../../../fixtures/aws-mock.ts";
 import { type Served, servedAt } from "./served.ts";
 
 /** A server knows one endpoint of Lambda, so all functions are behind one mock. */

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { Page, PageRequest } from "#api/admin/bulk/invocation-finder";
-import { OperationService } from "#api/admin/bulk/operation-service";
 import { OperationRun } from "#api/admin/bulk/operation-run";
+import { OperationService } from "#api/admin/bulk/operation-service";
 import type { OperationOutcome } from "#api/admin/invocation-operation";
 import { parseFilter } from "#core/filter-words/index";
 import type { InvocationId } from "#core/model/index";
