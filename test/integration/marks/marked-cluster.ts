@@ -249,6 +249,7 @@ function configurationOf(folder: string, issuer: string): string {
     metrics-require-token = true
     encryption.master-key-file = "${folder}/master.key"
     backup.destination = "file://${folder}/backups"
+    backup.interval = "0s"
     worker.snapshots.destination = "file://${folder}/snapshots"
     ingress.require-token = true
     ingress.dial-in-secret = "${SECRETS.dialIn}"

@@ -30,6 +30,7 @@ const NEVER_ANSWERED = {
   decode_with_serde: "the services have no serde",
   encode_with_serde: "the services have no serde",
   get_operation: "there is no operation yet",
+  get_authority: "the cluster has no certificates",
   finish_sign_in: "no browser has signed in",
   begin_device_sign_in: "the provider takes no devices from this client",
   finish_device_sign_in: "no device has signed in",

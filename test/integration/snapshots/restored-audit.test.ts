@@ -41,7 +41,9 @@ const restoresIn = (log: readonly AuditRow[]) =>
 test("each restore gets one entry before all new ones, which explains the places it has undone", async () => {
   const audit = { AUDIT__ENABLE: "true", DEFAULT_NUM_PARTITIONS: "2" };
   const backups = `file://${lab.folder}/backups`;
-  const original = await lab.start("original", { ...audit, BACKUP__DESTINATION: backups });
+  // Otherwise the first scheduled backup may be under way when the test asks for its own.
+  const manual = { BACKUP__DESTINATION: backups, BACKUP__INTERVAL: "0s" };
+  const original = await lab.start("original", { ...audit, ...manual });
   const before = await change(original);
   await ask(original, "backups.create");
   const listed = async () => (await ask<{ backups: unknown[] }>(original, "backups.list")).backups;
