@@ -13,7 +13,7 @@ const SELF_LINES = 45;
 const TOTAL_LINES = 40;
 const AREA_LINES = 30;
 /** Folders this deep make one area. */
-const AREA_DEPTH = 3;
+const AREA_DEPTH = 4;
 
 interface CallFrame {
   readonly functionName: string;

@@ -82,7 +82,7 @@ export interface QueryRunner {
    * @throws an error with `status` and `message` when the statement is refused
    */
   query(sql: string, format: "json" | "arrow", asker: Asker): Promise<QueryReply>;
-  /** Answers what pages and commands ask of all invocations: JSON, as `list-types.ts` says. */
+  /** Answers what pages and commands ask of all invocations: JSON, as `lists.ts` says. */
   ask(question: Question, asker?: Asker): Promise<Uint8Array>;
   /** As `ask`, if the answer is there in a moment; else undefined. Begins no index. */
   glance(question: Question, patienceMs: number): Promise<Uint8Array | undefined>;

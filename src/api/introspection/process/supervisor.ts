@@ -212,7 +212,7 @@ export class Supervisor {
       for (const job of this.#byId.values()) if (job.state === "cancelled") this.#beginGrace(job);
     } else {
       this.#options.sqlIndex?.accept(message);
-      if (message.kind === "mirror-ended") this.#restWhenIdle();
+      if (message.kind === "index-ended") this.#restWhenIdle();
     }
   }
 

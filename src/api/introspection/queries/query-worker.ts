@@ -118,7 +118,7 @@ async function answer({ queryId, question, ...facts }: ToWorker & { kind: "quest
   const client = new AbortController();
   questions.set(queryId, client);
   const ask = () =>
-    assertPresent(lists, "lists need a mirror").answer(question, facts, client.signal);
+    assertPresent(lists, "lists need an index").answer(question, facts, client.signal);
   try {
     const bytes = await ask().catch(async (error: unknown) => {
       const others = isMemoryFull(error) ? runningSessions() : [];

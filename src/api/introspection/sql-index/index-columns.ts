@@ -112,7 +112,7 @@ export function selectFromSqlIndex(
 
 function expressionOf(source: string, version: string): string {
   const definition = INVOCATION_COLUMNS[source];
-  if (definition === undefined) throw new Error(`The mirror has no column "${source}"`);
+  if (definition === undefined) throw new Error(`The index has no column "${source}"`);
   const [type, , value, , sql] = definition;
   if (sql !== undefined) return sql;
   if (value === serverVersion) return quote(version);

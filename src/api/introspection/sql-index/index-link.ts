@@ -19,7 +19,7 @@ export interface SqlIndexLinkOptions {
 
 /** Changes that wait in the query process; beyond, the index is given up, and built again. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
-/** A mirror ends after that long without queries. */
+/** An index ends after that long without queries. */
 const UNUSED_MS = 7 * 24 * 3_600_000;
 
 /** The event loop's end of the index: passes changes on, as long as clients send queries. */
@@ -45,9 +45,9 @@ export class SqlIndexLink {
   }
 
   accept(message: FromSqlIndex): void {
-    if (message.kind === "mirror-request") void this.#answer(message.requestId, message.request);
-    else if (message.kind === "mirror-merged") this.#waitingBytes -= message.byteCount;
-    else if (message.kind === "mirror-saved") {
+    if (message.kind === "index-request") void this.#answer(message.requestId, message.request);
+    else if (message.kind === "index-merged") this.#waitingBytes -= message.byteCount;
+    else if (message.kind === "index-saved") {
       // What cannot be written ends the process elsewhere.
       this.#options.feed.noteSaved(message.places).catch(() => undefined);
     } else {
@@ -82,7 +82,7 @@ export class SqlIndexLink {
   /** Ends the index from here; the next query begins another one. */
   end(): void {
     this.close();
-    this.#options.post({ kind: "mirror-end" });
+    this.#options.post({ kind: "index-end" });
   }
 
   async #answer(requestId: number, request: SqlIndexRequest): Promise<void> {
@@ -92,10 +92,10 @@ export class SqlIndexLink {
     };
     try {
       const answer = await this.#carryOut(request);
-      post({ kind: "mirror-answer", requestId, answer, failure: undefined });
+      post({ kind: "index-answer", requestId, answer, failure: undefined });
     } catch (error) {
       const failure = error instanceof Error ? error.message : String(error);
-      post({ kind: "mirror-answer", requestId, answer: undefined, failure });
+      post({ kind: "index-answer", requestId, answer: undefined, failure });
     }
   }
 
@@ -125,6 +125,6 @@ export class SqlIndexLink {
     if (this.#waitingBytes > WAITING_BYTES_MAX) {
       this.#options.logger.warn("Changes come faster than the copy for SQL can follow");
       this.end();
-    } else this.#options.post({ kind: "mirror-changes", bytes });
+    } else this.#options.post({ kind: "index-changes", bytes });
   }
 }

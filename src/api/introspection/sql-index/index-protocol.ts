@@ -32,26 +32,26 @@ export interface SqlIndexAnswer {
 /** From the query process. */
 export type FromSqlIndex =
   | {
-      readonly kind: "mirror-request";
+      readonly kind: "index-request";
       readonly requestId: number;
       readonly request: SqlIndexRequest;
     }
   /** So many bytes of changes are merged. */
-  | { readonly kind: "mirror-merged"; readonly byteCount: number }
+  | { readonly kind: "index-merged"; readonly byteCount: number }
   /** The index is saved up to these places of the logs, by partition. */
-  | { readonly kind: "mirror-saved"; readonly places: ReadonlyMap<number, number> }
+  | { readonly kind: "index-saved"; readonly places: ReadonlyMap<number, number> }
   /** The index has failed and begins anew with the next query: send it no more changes. */
-  | { readonly kind: "mirror-ended"; readonly reason: string | undefined };
+  | { readonly kind: "index-ended"; readonly reason: string | undefined };
 
 /** To the query process. */
 export type ToSqlIndex =
-  | { readonly kind: "mirror-changes"; readonly bytes: Uint8Array<ArrayBuffer> }
+  | { readonly kind: "index-changes"; readonly bytes: Uint8Array<ArrayBuffer> }
   | {
-      readonly kind: "mirror-answer";
+      readonly kind: "index-answer";
       readonly requestId: number;
       readonly answer: SqlIndexAnswer | undefined;
       /** Why there is none. */
       readonly failure: string | undefined;
     }
   /** Changes are no longer told: what is there is of no use. */
-  | { readonly kind: "mirror-end" };
+  | { readonly kind: "index-end" };

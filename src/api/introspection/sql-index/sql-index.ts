@@ -138,8 +138,8 @@ export class SqlIndex {
 
   /** Takes a message of the event loop. */
   accept(message: ToSqlIndex): void {
-    if (message.kind === "mirror-changes") this.#addChanges(message.bytes);
-    else if (message.kind === "mirror-end") void this.#turns.run(() => this.#end(undefined));
+    if (message.kind === "index-changes") this.#addChanges(message.bytes);
+    else if (message.kind === "index-end") void this.#turns.run(() => this.#end(undefined));
     else {
       const answer = this.#answers.get(message.requestId);
       this.#answers.delete(message.requestId);
@@ -368,7 +368,7 @@ export class SqlIndex {
     const changes = this.#pending.take((partitionId) => this.#complete.has(partitionId));
     await store.mergeRecent(recent.rows);
     await store.merge(changes);
-    this.#options.send({ kind: "mirror-merged", byteCount });
+    this.#options.send({ kind: "index-merged", byteCount });
     this.#changedRows += changes.rows.length;
     const hasMuchText = store.payloads.characterCount > CHECKPOINT_CHARACTERS;
     if (this.#changedRows >= CHECKPOINT_ROWS || hasMuchText) await this.#checkpoint(store);
@@ -385,7 +385,7 @@ export class SqlIndex {
   async #checkpoint(store: SqlIndexStore): Promise<void> {
     this.#changedRows = 0;
     store.payloads.characterCount = 0;
-    this.#options.send({ kind: "mirror-saved", places: await store.checkpoint() });
+    this.#options.send({ kind: "index-saved", places: await store.checkpoint() });
     if (!this.#isFile) this.#requireMemoryFor(await store.countRows());
   }
 
@@ -427,7 +427,7 @@ export class SqlIndex {
     this.#saved = NO_STATES;
     this.#pending = new PendingChanges();
     const reason = error instanceof Error ? error.message : undefined;
-    this.#options.send({ kind: "mirror-ended", reason });
+    this.#options.send({ kind: "index-ended", reason });
     if (store === undefined) return;
     store.close();
     await (await this.#options.engine()).drop(SQL_INDEX).catch(() => undefined);
@@ -438,7 +438,7 @@ export class SqlIndex {
     const requestId = ++this.#lastRequestId;
     const answer = Promise.withResolvers<SqlIndexAnswer>();
     this.#answers.set(requestId, answer);
-    this.#options.send({ kind: "mirror-request", requestId, request });
+    this.#options.send({ kind: "index-request", requestId, request });
     return answer.promise;
   }
 }

@@ -35,7 +35,7 @@ async function begin() {
     post: (message) => posted.push(message),
   });
   link.accept({
-    kind: "mirror-request",
+    kind: "index-request",
     requestId: 1,
     request: { ask: "begin", isResumed: false },
   });
@@ -49,12 +49,12 @@ test("a copy that cannot follow is given up, and begins anew when somebody asks"
 
   for (let i = 0; i < 70; i++) tell(1);
 
-  expect(posted.at(-1)).toEqual({ kind: "mirror-end" });
-  expect(posted.filter(({ kind }) => kind === "mirror-changes")).toHaveLength(64);
+  expect(posted.at(-1)).toEqual({ kind: "index-end" });
+  expect(posted.filter(({ kind }) => kind === "index-changes")).toHaveLength(64);
   expect(link.isFollowing).toBe(false);
   expect(warn).toHaveBeenCalledOnce();
   link.accept({
-    kind: "mirror-request",
+    kind: "index-request",
     requestId: 2,
     request: { ask: "begin", isResumed: false },
   });
@@ -67,7 +67,7 @@ test("what is merged makes room for more", async () => {
 
   for (let i = 0; i < 200; i++) {
     tell(1);
-    link.accept({ kind: "mirror-merged", byteCount: MEBIBYTE });
+    link.accept({ kind: "index-merged", byteCount: MEBIBYTE });
   }
 
   expect(link.isFollowing).toBe(true);
