@@ -73,7 +73,7 @@ export const CONDITION_KINDS = {
     meaning: "No leader is known: calls to this partition wait",
     action:
       'Start the nodes that are down, or repair the network to them; "stet partitions list" ' +
-      "shows where its copies are",
+      "shows where its replicas are",
     lastsMs: 5_000,
     alertAfter: "10s",
   },

@@ -29,7 +29,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.node_name }}: No leader is known: calls to this partition wait"
-          description: 'Start the nodes that are down, or repair the network to them; "stet partitions list" shows where its copies are'
+          description: 'Start the nodes that are down, or repair the network to them; "stet partitions list" shows where its replicas are'
       - alert: StetLeaderUnreachable
         expr: max by (cluster_name, node_name) (stet_condition{code="LEADER_UNREACHABLE"}) > 0
         for: 10s

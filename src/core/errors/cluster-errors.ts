@@ -97,7 +97,7 @@ export const CLUSTER_ERRORS = defineErrors<ClusterErrorCode>({
   },
   NODE_IN_USE: {
     status: 409,
-    meaning: "The node still holds copies of partitions",
+    meaning: "The node still holds replicas",
     advice: 'Run "stet nodes drain" first',
   },
   NODE_NAME_TAKEN: {
@@ -135,8 +135,8 @@ export const CLUSTER_ERRORS = defineErrors<ClusterErrorCode>({
   },
   REPLICATION_UNSATISFIABLE: {
     status: 409,
-    meaning: "There are fewer nodes than copies",
-    advice: "Add nodes, choose fewer copies, or add --force",
+    meaning: "There are fewer nodes than replicas",
+    advice: "Add nodes, choose fewer replicas, or add --force",
   },
 
   DATA_DIRECTORY_LOCKED: {
@@ -160,23 +160,23 @@ export const CLUSTER_ERRORS = defineErrors<ClusterErrorCode>({
     grpc: "DATA_LOSS",
     meaning: "The log of the node is damaged",
     advice:
-      "Check the disk; empty the data directory if other nodes have copies, else restore a backup",
+      "Check the disk; empty the data directory if others have replicas, else restore a backup",
   },
   REPLICA_DESTROYED: {
     status: 409,
-    meaning: "A copy of a partition was replaced by another one",
+    meaning: "A replica was replaced by another one",
     advice: "No action is needed",
   },
   SNAPSHOT_ABORTED: {
     status: 503,
     grpc: "ABORTED",
-    meaning: "A copy of a partition did not arrive completely at another node",
+    meaning: "The data for a new replica did not arrive completely at another node",
     advice:
       "No action is needed: the node sends it again. If it lasts, check the network between nodes",
   },
   SNAPSHOT_REFUSED: {
     status: 409,
-    meaning: "A node refused a copy of a partition that it does not need",
+    meaning: "A node refused the data for a replica that it does not need",
     advice: "No action is needed",
   },
 });
@@ -241,12 +241,12 @@ export const COMMAND_ERRORS = defineErrors({
   NOTHING_LEFT: {
     status: 409,
     grpc: "DATA_LOSS",
-    meaning: "No node has a copy of the partition any more",
+    meaning: "No node has a replica of the partition any more",
     advice: 'Restore it from snapshots: see "stet snapshots restore"',
   },
   METADATA_LOST: {
     status: 409,
-    meaning: "The documents that describe the cluster have lost most of their copies",
+    meaning: "The documents that describe the cluster have lost most of their replicas",
     advice: "Recover them first, as the message says",
   },
 });

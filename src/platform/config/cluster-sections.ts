@@ -35,7 +35,7 @@ export const bifrostSection = z
     "default-provider": choice(["replicated"])
       .default("replicated")
       .describe(
-        "How the log is kept: replicated by the nodes. Other values of the original are refused.",
+        "How the log is kept: replicated by the nodes. Restate's other values are refused.",
       ),
   })
   .prefault({});

@@ -77,7 +77,7 @@ export const nodeShape = {
   roles: list(role)
     .default([...ROLES])
     .describe(
-      "What the node does. Without worker or log-server it holds no copies of partitions and " +
+      "What the node does. Without worker or log-server it holds no replicas and " +
         "only forwards calls to other nodes; its ports are open in any case.",
     ),
   "node-name": folderName()
@@ -102,7 +102,7 @@ export const nodeShape = {
   location: text()
     .optional()
     .describe(
-      "Location of the machine, as region or region.zone. The cluster spreads the copies of a " +
+      "Location of the machine, as region or region.zone. The cluster spreads the replicas of a " +
         "partition over different locations, so that enough remain if one is lost.",
     ),
   "base-dir": text()

@@ -70,7 +70,7 @@ export const raftSection = z
       .describe("How many bytes are kept for a slow node."),
     "snapshot-transfer-bytes-per-second": byteSize({ min: 1 })
       .default(64 * MIB)
-      .describe("Speed at which copies of partitions are sent."),
+      .describe("Speed at which a node sends a partition to a new replica."),
     "leader-balance-interval": duration()
       .default(10_000)
       .describe(
@@ -89,7 +89,7 @@ export const raftSection = z
     "replica-dead-after": duration()
       .default(600_000)
       .describe(
-        "How long a node may be unreachable before other nodes replace its copies. Make it " +
+        "How long a node may be unreachable before other nodes replace its replicas. Make it " +
           "longer than your longest restart or repair, since copying takes time and bandwidth.",
       ),
     "disk-reserve-bytes": byteSize()

@@ -40,7 +40,7 @@ const FIRST_KEYS: readonly (readonly [key: string, why: string])[] = [
   ["bind-ip", "who can reach the ports; `127.0.0.1` is only this machine"],
   ["advertised-address", "how the other nodes reach this one"],
   ["default-replication", "how many nodes have each partition: 2 survive the loss of one"],
-  ["worker.snapshots.destination", "where backups go"],
+  ["backup.destination", "where backups go"],
   ["worker.invoker.abort-timeout", "how long a single step may take"],
   ["default-retry-policy.max-attempts", "when a failing invocation is paused"],
   ["default-journal-retention", "how long you can look at what an invocation did"],

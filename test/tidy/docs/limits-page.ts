@@ -371,6 +371,7 @@ function printSource(source: Source): string {
   const factors = new RegExp(`const ${name} = ([\\d_ *]+);`).exec(text)?.[1]?.split("*");
   if (factors === undefined) throw new Error(`There is no ${name} in ${file}`);
   const value = factors.reduce((product, each) => product * Number(each.replaceAll("_", "")), 1);
+  if (/_MS(_|$)/.test(name)) return `${value / 1_000} s`;
   return name.includes("BYTES") && value >= 1_024 ? bytes(value) : value.toLocaleString("en");
 }
 

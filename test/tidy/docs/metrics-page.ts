@@ -33,7 +33,7 @@ the others begin with \`stet_\`.
   is common, there is also a *histogram*, whose name ends in \`_hist\`.
 - Durations are in seconds.
 
-A *partition* is a part of all keys. Several nodes have a copy of it, a *replica*, and one of them
+A *partition* is a part of all keys. Several nodes have a *replica* of it, and one of them
 *leads*: it serves the calls. The replicas of one partition are a *group*; the documents of the
 cluster have one as well. The leader *proposes* a record to the group. The record is *committed*
 when enough replicas have it on disk, and then *applied*.`;

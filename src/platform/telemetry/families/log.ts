@@ -151,7 +151,7 @@ export function metadataFamilies(registry: Registry) {
     /** The name is a mistake of the original, whose dashboards read the term here. */
     term: registry.readGauge(
       `${replicated}_snapshot_bytes`,
-      "Term of the leader of the documents; the name is that of the original.",
+      "Term of the leader of the documents; the name is Restate's.",
     ),
   };
 }

@@ -251,7 +251,7 @@ describe("nodes", () => {
     });
     expect(refused.exitCode).toBe(1);
     expect(refused.noted).toContain(
-      "too few\nREPLICATION_UNSATISFIABLE: Add nodes, choose fewer copies",
+      "too few\nREPLICATION_UNSATISFIABLE: Add nodes, choose fewer replicas",
     );
   });
 
