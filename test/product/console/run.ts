@@ -26,7 +26,7 @@ const HELP = `Usage: node test/product/console/run.ts [options]
 
 Opens every page of the console in Chromium, against a node with a small shop, answers ten
 questions by keyboard, changes things, kills one of three nodes, signs in, and does twelve tasks by
-mouse, by keyboard and by command, in as many steps as docs/console.md says. Fails on errors in
+mouse, by keyboard and by command, in as many steps as its README says. Fails on errors in
 the browser, requests to other hosts, missing texts, pale texts, overflow, invisible focus, and on
 the size of the console. Writes pictures of every page to .build/ui-pictures, at three widths, in
 light and dark, and as people see them who cannot tell red from green: look at them.

@@ -21,14 +21,15 @@ such as \`column = 'value'\` on these columns reads only the matching rows; othe
 whole table.
 
 An index answers queries on the tables of invocations: counting a million takes milliseconds. Each
-node builds its own, in the folder \`sql\` of its data directory; [sizing](sizing.md) lists the CPU,
-memory and disk for it. From about 50,000 invocations on, a node that is not busy and has 1 GiB of
+node builds its own, in the folder \`sql\` of its data directory; it takes
+[CPU, memory and disk](performance.md#the-index).
+From about 50,000 invocations on, a node that is not busy and has 1 GiB of
 free memory builds the index in advance; otherwise the first query does. Queries wait while it is
 built, and \`stet sql\` shows the progress. After a restart or a crash, the node resumes from the
 saved part. It deletes the index of fewer invocations after a week without queries.
 
 Name an invocation in queries of \`sys_journal\` and \`sys_step\` where you can: reading all
-journals takes some seconds for each million entries, which is longer than in Restate. A node that
+journals takes [longer than in Restate](performance.md#journals). A node that
 has its index keeps what it has read for ten minutes, and later queries read only the journals that
 have changed, unless more than one in twenty has. That does not apply to columns with payloads,
 tokens with limits, encrypted clusters, or queries that only select rows. Conditions on \`index\`

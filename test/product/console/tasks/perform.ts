@@ -42,7 +42,7 @@ export async function perform(task: Task, way: Way, night: Night, visitor: Visit
         : await inConsole(attempt, new Hand(await visitor.open("", name), way));
     await attempt.check?.();
     const promised = promisedSteps(task.name)[WAYS.indexOf(way)];
-    if (steps !== promised) throw new Error(`${steps} steps, but docs/console.md says ${promised}`);
+    if (steps !== promised) throw new Error(`${steps} steps, but the README says ${promised}`);
   } catch (error) {
     visitor.problems.push(`${name}: ${(error as Error).message}`);
   }
@@ -80,9 +80,9 @@ async function byCommand(attempt: Attempt, { admin }: Night): Promise<number> {
   return steps;
 }
 
-/** The numbers in the task's row of the manual. */
+/** The numbers in the task's row of the README. */
 function promisedSteps(name: string): readonly number[] {
-  const rows = readFileSync(join(ROOT, "docs", "console.md"), "utf8").split("\n");
+  const rows = readFileSync(join(ROOT, "test/product/console/README.md"), "utf8").split("\n");
   const row = rows.find((line) => line.startsWith(`| ${name} |`)) ?? "";
   return row
     .split("|")
