@@ -19,6 +19,10 @@ const README = `# {{name}}
 Stop everything while it waits, and start it again: the call goes on where it stopped.
 `;
 
+const ABOUT_TEST = `
+\`npm test\` runs the test. It needs \`stet\` on the path, and Node 22.18 or later.
+`;
+
 const TYPESCRIPT = `import * as restate from "@restatedev/restate-sdk";
 
 const greeter = restate.service({
@@ -37,6 +41,56 @@ const greeter = restate.service({
 });
 
 restate.serve({ services: [greeter] });
+`;
+
+const TYPESCRIPT_TEST = `import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
+import { createInterface } from "node:readline";
+import { after, test } from "node:test";
+
+// Find a free port for the service, so that the test can run beside \`stet dev\`.
+const probe = createServer().listen(0, "127.0.0.1");
+await once(probe, "listening");
+const { port } = probe.address() as AddressInfo;
+await once(probe.close(), "close");
+
+// Start the service with a server of its own, which has free ports and no data.
+const command = \`dev --use-random-ports --port \${port} -- node src/app.ts\`;
+const stet = spawn("stet", command.split(" "), { stdio: ["ignore", "pipe", "inherit"] });
+after(() => stet.kill());
+const url = await new Promise<string>((resolve, reject) => {
+  let output = "";
+  const fail = (reason: string) => {
+    stet.kill();
+    reject(new Error(\`\${reason}\\n\${output}\`));
+  };
+  const timer = setTimeout(fail, 60_000, "The service did not start in a minute.").unref();
+  stet.on("error", () => fail("Cannot run stet: it has to be on the PATH."));
+  stet.on("close", () => fail("stet dev has ended."));
+  createInterface(stet.stdout).on("line", (line) => {
+    output += \`\${line}\\n\`;
+    if (!line.includes("Registered")) return;
+    clearTimeout(timer);
+    resolve(/calls +(\\S+)/.exec(output)?.[1] ?? "");
+  });
+});
+
+/** Calls a handler, such as "Greeter/greet", and returns its result. */
+async function call(path: string, input?: unknown) {
+  const headers: Record<string, string> =
+    input === undefined ? {} : { "content-type": "application/json" };
+  const body = JSON.stringify(input);
+  const response = await fetch(\`\${url}/\${path}\`, { method: "POST", headers, body });
+  const text = await response.text();
+  assert.ok(response.ok, text);
+  return text === "" ? undefined : JSON.parse(text);
+}
+
+test("greets by name", async () => {
+  assert.match(await call("Greeter/greet", "Ada"), /Ada!$/);
+});
 `;
 
 const PYTHON = `import asyncio
@@ -85,14 +139,14 @@ export const TEMPLATES = {
     main: "src/app.ts",
     install: [["npm", "install", "--no-fund", "--no-audit"]],
     files: {
-      "README.md": README,
+      "README.md": README + ABOUT_TEST,
       ".gitignore": "node_modules/\n.stet/\n",
       "package.json": printJson({
         name: "{{name}}",
         version: "0.1.0",
         private: true,
         type: "module",
-        scripts: { start: "node src/app.ts", check: "tsc" },
+        scripts: { start: "node src/app.ts", test: "node --test", check: "tsc" },
         dependencies: { "@restatedev/restate-sdk": "^1.17.2" },
         devDependencies: { "@types/node": "^24.0.0", typescript: "^5.9.0" },
       }),
@@ -108,9 +162,10 @@ export const TEMPLATES = {
           verbatimModuleSyntax: true,
           skipLibCheck: true,
         },
-        include: ["src"],
+        include: ["src", "test"],
       }),
       "src/app.ts": TYPESCRIPT,
+      "test/app.test.ts": TYPESCRIPT_TEST,
     },
   },
   python: {

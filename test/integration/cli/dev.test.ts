@@ -1,15 +1,25 @@
 // `stet dev` as people use it: in the folder of their service. Needs the built server.
+import { execFile } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { createServer, type ServerHttp2Session } from "node:http2";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { delimiter, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import * as restate from "@restatedev/restate-sdk";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { findFreePorts } from "#fixtures/free-ports";
 import { StetProcess } from "#fixtures/stet-process";
+import { readCodeBlocks } from "../../product/examples/code-blocks.ts";
 
 const MODULES = fileURLToPath(new URL("../../../node_modules", import.meta.url));
 
@@ -295,6 +305,29 @@ test("a new service runs as it was created", async () => {
 
   expect(await answer.json()).toMatch(/^(Hello|Good day) Ada!$/);
   expect(await development.end("SIGTERM")).toBe(0);
+});
+
+test("the service of the tutorial passes the created test and its own", async () => {
+  expect(await new StetProcess(["new", "shop", "--no-install"], { folder }).whenEnded()).toBe(0);
+  const [steps = "", state = "", approval = "", ownTest = ""] = readCodeBlocks()
+    .filter(({ page, language }) => page === "docs/tutorial.md" && language === "ts")
+    .map(({ text }) => text);
+  const shop = join(folder, "shop");
+  const service = readFileSync(join(shop, "src/app.ts"), "utf8")
+    .replace(/^restate\.serve.*\n/m, () => steps)
+    .replace(/^const order = .*?^\}\);\n/ms, () => state)
+    .replace("// The approval goes here.", () => approval);
+  writeFileSync(join(shop, "src/app.ts"), service);
+  appendFileSync(join(shop, "test/app.test.ts"), ownTest);
+  const env = {
+    ...process.env,
+    PATH: [join(MODULES, ".bin"), process.env["PATH"]].join(delimiter),
+  };
+
+  const words = ["--test", "--test-reporter=tap"];
+  const { stdout } = await promisify(execFile)(process.execPath, words, { cwd: shop, env });
+
+  expect(stdout).toContain("# pass 2\n# fail 0\n");
 });
 
 test("a command that cannot be started, and a port that is taken, are told of", async () => {
