@@ -71,6 +71,7 @@ const url = await new Promise<string>((resolve, reject) => {
   stet.on("close", () => fail("stet dev has ended."));
   createInterface(stet.stdout).on("line", (line) => {
     output += \`\${line}\\n\`;
+    if (line.includes('"node src/app.ts" has ended')) fail("The service has ended.");
     if (!line.includes("Registered")) return;
     clearTimeout(timer);
     resolve(/calls +(\\S+)/.exec(output)?.[1] ?? "");
