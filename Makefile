@@ -118,7 +118,7 @@ web-ui: setup $(ORACLE) ## the original's web UI, in Chromium, with the admin AP
 integration: setup ## real sockets, real RocksDB, real processes
 	@INTEGRATION=in-parts $(VITEST) --project 'integration-*'
 
-connectors: setup ## the same with other systems: Lambda, PostgreSQL, object stores, sign-on, webhooks, traces
+connectors: setup ## the same with other systems: Lambda, PostgreSQL, the SQL engine, object stores, sign-on, webhooks, traces
 	@INTEGRATION=in-parts $(VITEST) --project connectors
 
 conformance: setup $(ORACLE) ## the same suite against the original server and against Stet

@@ -12,7 +12,7 @@ const WORKERS = Math.max(2, availableParallelism() - 1);
 const ALL = ["test/integration/**/*.test.ts"];
 /** With other systems, for `make connectors`; `README.md` names them. */
 const CONNECTORS = [
-  "test/integration/{aws,change-feed,events,outbox,tracing}/*.test.ts",
+  "test/integration/{aws,change-feed,events,introspection,outbox,tracing}/*.test.ts",
   "test/integration/{backups,encryption,marks,sign-on,snapshots}/*.test.ts",
   "test/integration/{cluster/outbox,manual/examples}.test.ts",
 ];
