@@ -205,6 +205,8 @@ test(
       WHERE target_service_name || '/' || scope || '/' || target_service_key IN (${names})
       ORDER BY id`;
     const before = await cluster.ask("POST", "/query", { query });
+    // From here on, the answers to changes are kept for the later tests.
+    exchanges.length = 0;
     await change("limited");
 
     expect(before.rows).toHaveLength(9);
@@ -253,7 +255,6 @@ async function change(client: string): Promise<void> {
 test(
   "no client gets what is hidden from it by changing something",
   async () => {
-    exchanges.length = 0;
     for (const client of CLIENTS) if (client !== "limited") await change(client);
 
     expect(leaks()).toEqual([]);
