@@ -27,6 +27,8 @@ export interface InvokerObserver {
   onSlotReleased?(): void;
   onAttemptStarted?(partitionId: number): void;
   onAttemptFinished?(partitionId: number, attempt: FinishedAttempt): void;
+  /** A retry counts as failed without a request, since its deployment takes no connections. */
+  onFailureShared?(partitionId: number): void;
   /** An attempt has got further than the failed one before it. */
   onRecovered?(invocationId: InvocationId, deploymentId: DeploymentId | undefined): void;
   /** No attempt follows: it has ended, waits, or was taken away. */

@@ -369,9 +369,8 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       this.#retry(stay);
       return;
     }
-    this.#deadlines.schedule(stay, delayMs);
-    this.#observer.onAttemptStarted?.(stay.host.partitionId);
-    this.#observeEnd(stay, "failed", true);
+    this.#deadlines.scheduleRoughly(stay, delayMs);
+    this.#observer.onFailureShared?.(stay.host.partitionId);
   }
 
   #retry(stay: ActiveInvocation): void {
