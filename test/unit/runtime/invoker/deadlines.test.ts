@@ -106,7 +106,11 @@ test("a callback may cancel, or move, another deadline of the same moment", () =
 test("many rough deadlines fire once, never early, and wake the process rarely", () => {
   const time = new FakeTime();
   const deadlines = new Deadlines(time.clock, time.scheduler);
-  for (let i = 0; i < 1_000; i++) deadlines.schedule(item(() => undefined), 60_000);
+  for (let i = 0; i < 1_000; i++)
+    deadlines.schedule(
+      item(() => undefined),
+      60_000,
+    );
   const firedAtMs = Array.from({ length: 900 }, (): number[] => []);
   const items = firedAtMs.map((times) => item(() => times.push(time.nowMs)));
   for (const [i, each] of items.entries()) deadlines.scheduleRoughly(each, 501 + i);

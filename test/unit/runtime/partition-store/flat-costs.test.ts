@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import type { AttemptEvent, InvocationId } from "#core/model/index";
 import { CountingEngine } from "#fixtures/counting-engine";
-import { CRAMPED, TestPartition } from "#fixtures/partition";
+import { CRAMPED, ROOMY, TestPartition } from "#fixtures/partition";
 import {
   bytes,
   command,
@@ -164,4 +164,26 @@ describe("a journal", () => {
     for await (const [owner] of (await partition.tables()).journal()) journals.push(owner);
     expect(journals.filter((owner) => shorts.includes(owner))).toEqual([]);
   });
+});
+
+// A budget may be lowered, but never raised.
+test.each<[string, boolean, AttemptEvent[], number]>([
+  ["a plain call", false, [], 2],
+  ["a call that sets state", true, [set("count")], 4],
+  ["a call with three steps", false, [1, 2, 3].flatMap((n) => [run(n), runResult(n)]), 2],
+])("%s writes no more rows than its budget", async (_what, isKeyed, events, rowsMax) => {
+  const CALLS = 100;
+  const engine = new CountingEngine();
+  const partition = await TestPartition.open(ROOMY, engine);
+
+  for (let i = 0; i < CALLS; i++) {
+    const each = local(`call ${i}`);
+    await partition.apply(invoke(each, isKeyed ? { target: objectTarget(`key ${i}`) } : {}));
+    await partition.attempt(each, PIN, ...events, output(), END);
+    expect(await partition.status(each)).toBe("completed");
+  }
+  await partition.flush();
+
+  // The flush itself writes two rows.
+  expect((engine.rowsWritten - 2) / CALLS).toBeLessThanOrEqual(rowsMax);
 });
