@@ -131,6 +131,7 @@ export class Outages {
       // An early attempt is an extra one: the retries of the policy keep their times.
       next.skippedRetryAtMs = next.nextRetryAtMs;
       next.budgetUsed--;
+      next.failuresSinceEntry--;
       this.#retryNow(next);
     }
   }

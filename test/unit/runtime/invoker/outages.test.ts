@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { FakeNode, type FakeStream } from "./fake-node.ts";
 import { END, output } from "./messages.ts";
-import { kindsOf } from "./observations.ts";
+import { kindsOf, startOf } from "./observations.ts";
 
 /** Invocations arrive a millisecond apart, and retry every second. */
 class Outage {
@@ -158,6 +158,16 @@ test("an early attempt that fails leaves the next retry at its time", () => {
   outage.stayDown(100);
 
   expect(times()).toEqual(before);
+});
+
+test("an early attempt that fails is not among the retries that a step counts", () => {
+  const outage = new Outage(200);
+  outage.comeBack();
+  outage.stayDown(100);
+
+  outage.comeBack();
+
+  expect(startOf(outage.node).retryCountSinceLastStoredEntry).toBe(0);
 });
 
 test("an answer on a connection from before the outage starts none", () => {
