@@ -12,6 +12,7 @@ const OTHERS = new Map([
     "keys of objects, as signatures need them; nothing resolves them",
   ],
   ["src/connectors/events/webhook.ts", "a header"],
+  ["src/connectors/postgres-outbox/source-url.ts", "user and database; no request has that path"],
   ["src/runtime/invoker/deployment-call.ts", "a header"],
   ["src/core/model/schedule.ts", "a header"],
   ["src/platform/object-store/object-store.ts", "a location that is shown"],

@@ -202,8 +202,8 @@ export class OutboxReader implements RunningSource {
 
 function explainSlowness(restMs: number): string {
   return (
-    `Stet looks at the table only every ${(restMs / 1_000).toFixed(1)} s, because each look reads ` +
-    "many deleted rows. PostgreSQL keeps them while an older transaction is open: look for the " +
-    "oldest backend_xmin in pg_stat_activity. If there is none, run VACUUM on the table"
+    `Stet looks at the table only every ${(restMs / 1_000).toFixed(1)} s, because each look ` +
+    "reads many deleted rows. PostgreSQL keeps them while an older transaction is open: look for " +
+    "the oldest backend_xmin in pg_stat_activity. If there is none, run VACUUM on the table"
   );
 }

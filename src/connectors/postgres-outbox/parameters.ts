@@ -1,4 +1,4 @@
-/** The parameters that `psql`, hosting providers, Prisma and JDBC put into the URL of a database. */
+/** The parameters that `psql`, hosting providers, Prisma and JDBC put into a database's URL. */
 import { invalidSubscription } from "#connectors/subscriptions/sink";
 import type { Options } from "#connectors/subscriptions/source";
 import { DEFAULT_TABLE } from "./table-definition.ts";
@@ -39,7 +39,7 @@ const WITHOUT_EFFECT = new Set(
 const NO_FILES = "Stet reads no files for a subscription";
 const NO_REVOCATION = "Stet checks no lists of revoked certificates";
 
-/** Why Stet cannot do what a parameter asks for, and the values that ask for nothing of the kind. */
+/** Why Stet cannot do what a parameter asks for, and the values that are harmless. */
 const REFUSED: ReadonlyMap<string, readonly [reason: string, ...harmless: string[]]> = new Map([
   ["gssencmode", ["Stet has no GSSAPI. Use sslmode=verify-full", "disable", "prefer"]],
   ["sslcertmode", ["Stet sends sslcert whenever the server asks for it", "allow"]],

@@ -35,8 +35,8 @@ export const bifrostSection = z
     "default-provider": choice(["replicated"])
       .default("replicated")
       .describe(
-        "How the log is kept: replicated by the nodes. Restate's local is ignored with a warning, " +
-          "and its other values are refused.",
+        "How the log is kept: replicated by the nodes. Restate's local is ignored with a " +
+          "warning, and its other values are refused.",
       ),
   })
   .prefault({});

@@ -115,7 +115,7 @@ const FORMER_KEYS: readonly FormerKeys[] = [
   },
 ];
 
-/** Settings of storage that the sections of its databases took, beside those that they still take. */
+/** Storage settings that the section of each of Restate's databases used to take. */
 const STORAGE_KNOB = new RegExp(
   "^((worker|worker\\.storage|log-server|metadata-server|bifrost\\.local)\\.)?" +
     "(always-commit-in-background|rocksdb-(write-buffer-size|max-total-wal-size|" +
@@ -124,8 +124,8 @@ const STORAGE_KNOB = new RegExp(
 
 /** Names that were spelled with underscores until 0.9, and have dashes today. */
 const RESPELLED = new RegExp(
-  "^(aws_profile|aws_assume_role_external_id|worker\\.invoker\\.(abort_timeout|" +
-    "inactivity_timeout|message_size_limit|message_size_warning))$",
+  "^(aws_(profile|assume_role_external_id)|" +
+    "worker\\.invoker\\.((abort|inactivity)_timeout|message_size_(limit|warning)))$",
 );
 
 let byName: ReadonlyMap<string, FormerKeys> | undefined;

@@ -164,8 +164,8 @@ test("while an old transaction keeps deleted rows, the reader looks less often a
   onTestFinished(() => report.release());
   await report.query("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1");
   // Four of these rows fill a page.
-  await postgres.query(`INSERT INTO kept (target) SELECT repeat('x', 1800) FROM generate_series(1, 4800);
-    DELETE FROM kept`);
+  await postgres.query(`INSERT INTO kept (target)
+    SELECT repeat('x', 1800) FROM generate_series(1, 4800); DELETE FROM kept`);
 
   const { reader, rests, payloads } = startReader(postgres.url("kept"));
 

@@ -61,6 +61,7 @@ test.each([
   ["bifrost.replicated-loglet.default-log-replication = 2", "default-replication = 2", "one copy"],
   ["metadata-store-client.addresses = ['a']", "metadata-client.address = 'a'", "of its own"],
   ["worker.invoker.retry-policy.type = 'none'", "default-retry-policy.max-attempts = 1", "paused"],
+  ["worker.invoker.abort_timeout = '1m'", "worker.invoker.abort-timeout = '1m'", "abort-timeout"],
   ["aws_profile = 'shop'", "worker.invoker.aws-profile = 'shop'", '"worker.invoker.aws-profile"'],
 ])("the warning about %s says what is at stake until %s is set", (former, successor, risk) => {
   expect(warningsOf(former)).toEqual([expect.stringMatching(`${risk}.* instead$`)]);
