@@ -176,6 +176,8 @@ test("while an old transaction keeps deleted rows, the reader looks less often a
   await postgres.query("INSERT INTO kept (target, payload) VALUES ('A/b', '1')");
   await expect.poll(payloads, PATIENT).toEqual(["1"]);
   await report.query("COMMIT");
+  // A session finds out that nobody needs the rows only after another write.
+  await postgres.query("SELECT txid_current()");
   await expect.poll(() => rests, PATIENT).toContain(100);
   expect(reason()).toBeUndefined();
 });
