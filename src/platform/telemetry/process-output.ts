@@ -40,8 +40,8 @@ function openWithoutWaiting(descriptor: number): number {
   if (fstatSync(descriptor).isFile()) return descriptor;
   const reopened = operatingSystem.reopenWithoutWaiting(descriptor);
   if (reopened !== undefined) return reopened;
-  // Sockets, such as the journal's, cannot be opened again, nor can anything on macOS; the runtime's
-  // own streams do the same to the descriptor that they are made for.
+  // Sockets, such as the journal's, cannot be opened again, nor can anything on macOS; the
+  // runtime's own streams do the same to the descriptor that they are made for.
   void (descriptor === STDOUT ? process.stdout : process.stderr);
   return descriptor;
 }
