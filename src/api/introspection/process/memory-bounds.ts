@@ -1,12 +1,11 @@
 /** How much memory the query process may take, so that it fits into a container beside the node. */
 
-const MIB = 1024 * 1024;
 /** What the process may take beside the memory of the engine: code, heap, pages and answers. */
-const OVERHEAD_BYTES_MAX = 512 * MIB;
+const OVERHEAD_BYTES_MAX = 512 * 1024 * 1024;
 /** More than a process can grow between two looks of the watchdog. */
-const MARGIN_BYTES = 64 * MIB;
+const MARGIN_BYTES = 64 * 1024 * 1024;
 /** What is left to the node, unless the container is small. */
-const NODE_BYTES = 512 * MIB;
+const NODE_BYTES = 512 * 1024 * 1024;
 
 /** The most that the engine gets under a container's limit, whatever is configured. */
 export function engineBytesWithin(limitBytes = Number.POSITIVE_INFINITY): number {
