@@ -64,7 +64,7 @@ export class AzureStore extends BucketStore {
         ...(replaces &&
           (version === undefined ? { "if-none-match": "*" } : { "if-match": version })),
       },
-      body: [bytes],
+      body: bytes,
       accepts: (reply) => replaces !== undefined && CONFLICTS.includes(codeOf(reply)),
     };
     const reply = await this.client.send(request);

@@ -61,7 +61,7 @@ export class GoogleStore extends BucketStore {
         "content-type": `multipart/related; boundary=${boundary}`,
         "content-length": `${head.length + bytes.length + tail.length}`,
       },
-      body: [head, bytes, tail],
+      body: Buffer.concat([head, bytes, tail]),
       accepts: (reply) => replaces !== undefined && isConflict(reply),
     };
     const reply = await this.client.send(request);

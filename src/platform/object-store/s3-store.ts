@@ -57,7 +57,7 @@ export class S3Store extends BucketStore {
           ...this.#encryptionHeaders,
           ...condition,
         },
-        body: [bytes],
+        body: bytes,
         accepts: (reply) => replaces !== undefined && isConflict(reply),
       });
     const reply =

@@ -1,16 +1,11 @@
-import { type IncomingMessage, Agent as PlainAgent, request as plainRequest } from "node:http";
-import { Agent as SecureAgent, request as secureRequest } from "node:https";
+import type { Agent } from "node:http";
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import { ServerError } from "#core/errors/index";
 import { type AwsHost, CredentialsError } from "#platform/aws/index";
-import {
-  ProxyRules,
-  proxyAgentOptions,
-  proxySettingsOf,
-  trustSystemCertificates,
-} from "#platform/outbound/index";
+import { type Answer, agentFor, IncompleteAnswer, sendBounded } from "#platform/outbound/bounded-request";
+import { ProxyRules, proxySettingsOf, trustSystemCertificates } from "#platform/outbound/index";
 import { tooLarge } from "./object-store.ts";
 import { type RequestRetryPolicy, retryPauseMs } from "./retry.ts";
 
@@ -35,19 +30,14 @@ export interface StoreRequest {
   readonly key: string;
   readonly query?: Readonly<Record<string, string>>;
   readonly headers?: Readonly<Record<string, string>>;
-  /** In pieces, so that nobody has to copy a large one. */
-  readonly body?: readonly Uint8Array[];
+  readonly body?: Uint8Array;
   /** Larger answers are refused; by default, all but small ones. */
   readonly replyBytesMax?: number;
   /** Whether a reply that is no success is an answer all the same, as for a missing object. */
   accepts?(reply: StoreReply): boolean;
 }
 
-export interface StoreReply {
-  readonly status: number;
-  readonly headers: IncomingMessage["headers"];
-  readonly body: Uint8Array;
-}
+export type StoreReply = Answer;
 
 /** Why an attempt was in vain. */
 export interface Failure {
@@ -93,7 +83,7 @@ const STOPPING: Failure = { reason: "the node is stopping", isRetryable: false }
 export class StoreClient {
   readonly #options: StoreClientOptions;
   readonly #protocol: Protocol;
-  readonly #agent: PlainAgent;
+  readonly #agent: Agent;
   readonly #waits = new Set<{ readonly call: ScheduledCall; readonly end: () => void }>();
   /** What the service's clock is ahead of this node's, as far as it has complained. */
   #aheadMs = 0;
@@ -103,13 +93,9 @@ export class StoreClient {
     this.#options = options;
     this.#protocol = protocol;
     const { endpoint, environment } = options;
-    const secure = endpoint.protocol === "https:";
-    const port = Number(endpoint.port) || (secure ? 443 : 80);
-    const rules = new ProxyRules(proxySettingsOf(environment));
-    const proxy = rules.proxyFor({ secure, host: endpoint.hostname, port });
-    if (secure || proxy?.protocol === "https:") trustSystemCertificates(environment);
-    const limits = { keepAlive: true, maxSockets: CONNECTIONS_MAX, ...proxyAgentOptions(proxy) };
-    this.#agent = secure ? new SecureAgent(limits) : new PlainAgent(limits);
+    const proxies = new ProxyRules(proxySettingsOf(environment));
+    const way = { proxies, trustSystem: () => trustSystemCertificates(environment) };
+    this.#agent = agentFor(endpoint, way, { keepAlive: true, maxSockets: CONNECTIONS_MAX });
   }
 
   /**
@@ -185,29 +171,20 @@ export class StoreClient {
     return { reason: `its clock is ${seconds} s ahead of this node's`, isRetryable: true };
   }
 
-  #exchange(request: StoreRequest, { path, headers }: Attempt): Promise<StoreReply> {
-    const { endpoint } = this.#options;
-    const { promise, resolve, reject } = Promise.withResolvers<StoreReply>();
-    const send = endpoint.protocol === "https:" ? secureRequest : plainRequest;
-    const outgoing = send(
-      {
-        protocol: endpoint.protocol,
-        // URLs have brackets around addresses of IPv6, and sockets do not.
-        host: endpoint.hostname.replace(/^\[|\]$/g, ""),
-        port: endpoint.port,
-        method: request.method,
-        path,
-        headers,
-        agent: this.#agent,
-        timeout: SILENCE_MS_MAX,
-      },
-      (reply) => collect(reply, request).then(resolve, reject),
-    );
-    outgoing.on("timeout", () => outgoing.destroy(new Error("it does not answer")));
-    outgoing.on("error", reject);
-    for (const piece of request.body ?? []) outgoing.write(piece);
-    outgoing.end();
-    return promise;
+  async #exchange(request: StoreRequest, { path, headers }: Attempt): Promise<StoreReply> {
+    const { method, key, body, replyBytesMax = SMALL_REPLY_BYTES_MAX } = request;
+    const url = new URL(this.#options.endpoint.origin);
+    // Refusals come with an explanation, also those that are an answer, as 404 is.
+    const answerBytesMax = (status: number) =>
+      isSuccess({ status }) ? replyBytesMax : SMALL_REPLY_BYTES_MAX;
+    const bounds = { timeoutMs: SILENCE_MS_MAX, timesSilenceOnly: true, answerBytesMax };
+    try {
+      return await sendBounded({ method, url, path, headers, body, ...bounds }, this.#agent);
+    } catch (error) {
+      if (!(error instanceof IncompleteAnswer && error.isTooLarge)) throw error;
+      if (isSuccess(error.answer)) throw tooLarge(key, replyBytesMax);
+      return error.answer;
+    }
   }
 
   #wait(durationMs: number): Promise<void> {
@@ -234,27 +211,4 @@ export function textOf({ body }: StoreReply): string {
 export function reasonOf(said: string, advice: string | undefined): string {
   const line = said.replace(/\s+/g, " ").trim().slice(0, 1_000);
   return advice === undefined ? line : `${line.replace(/\.$/, "")}. ${advice}`;
-}
-
-async function collect(reply: IncomingMessage, request: StoreRequest): Promise<StoreReply> {
-  const { statusCode: status = 0, headers } = reply;
-  // Refusals come with an explanation, also those that are an answer, as 404 is.
-  const isContent = isSuccess({ status });
-  const bytesMax = (isContent ? request.replyBytesMax : undefined) ?? SMALL_REPLY_BYTES_MAX;
-  const parts: Uint8Array[] = [];
-  let length = 0;
-  for await (const part of reply as AsyncIterable<Uint8Array>) {
-    length += part.length;
-    if (length > bytesMax) {
-      reply.destroy();
-      if (isContent) throw tooLarge(request.key, bytesMax);
-      break;
-    }
-    parts.push(part);
-  }
-  return {
-    status,
-    headers,
-    body: parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts),
-  };
 }
