@@ -63,9 +63,12 @@ serviceAccount:
   create: true
   # The full name when empty.
   name: ""
+  # The identity for backups. On EKS, eks.amazonaws.com/role-arn; on GKE,
+  # iam.gke.io/gcp-service-account; on AKS, azure.workload.identity/client-id.
   annotations: {}
 
 podAnnotations: {}
+# Workload identity on AKS needs azure.workload.identity/use: "true".
 podLabels: {}
 priorityClassName: ""
 nodeSelector: {}

@@ -218,11 +218,13 @@ function toSnapshots({ worker: { snapshots } }: FileValues) {
     restoreAtMs: restoreAt === undefined ? undefined : Date.parse(restoreAt),
     restorePartitions: snapshots["restore-partitions"],
     ...toBucket(snapshots),
+    ...toEncryption(snapshots),
   };
 }
 
 function toBackup({ backup, worker }: FileValues) {
-  const bucket = toBucket(backup);
+  const access = toBucket(backup);
+  const own = { ...access, ...toEncryption(backup) };
   return {
     destination: backup.destination,
     intervalMs: backup.interval || undefined,
@@ -230,11 +232,15 @@ function toBackup({ backup, worker }: FileValues) {
     keptCount: backup["keep-last"],
     keptMs: backup["keep-for"],
     // All or nothing: the key of one store must not go to the address of another.
-    ...(Object.values(bucket).some(Boolean) ? bucket : toBucket(worker.snapshots)),
+    ...(Object.values(access).some(Boolean) ? access : toBucket(worker.snapshots)),
+    // Asking for encryption must not move the backups to another endpoint.
+    ...toEncryption(Object.values(own).some(Boolean) ? backup : worker.snapshots),
   };
 }
 
-function toBucket(section: FileValues["backup"] | FileValues["worker"]["snapshots"]) {
+type BucketSection = FileValues["backup"] | FileValues["worker"]["snapshots"];
+
+function toBucket(section: BucketSection) {
   return {
     awsProfile: section["aws-profile"],
     awsRegion: section["aws-region"],
@@ -243,6 +249,11 @@ function toBucket(section: FileValues["backup"] | FileValues["worker"]["snapshot
     awsSessionToken: section["aws-session-token"],
     awsEndpointUrl: section["aws-endpoint-url"],
     awsAllowHttp: section["aws-allow-http"],
+  };
+}
+
+function toEncryption(section: BucketSection) {
+  return {
     awsEncryption: section["aws-server-side-encryption"],
     awsKmsKeyId: section["aws-sse-kms-key-id"],
   };

@@ -42,6 +42,8 @@ const FILE_VARIABLES = [
   "GOOGLE_SERVICE_ACCOUNT_PATH",
   "GOOGLE_APPLICATION_CREDENTIALS",
 ];
+/** Sovereign clouds have other addresses, and no token service for keys. */
+const UNIVERSE = "googleapis.com";
 const SCOPE = "https://www.googleapis.com/auth/cloud-platform";
 const TOKEN_URL = "https://oauth2.googleapis.com/token";
 const TOKEN_SERVICE = "Google's token service";
@@ -112,6 +114,9 @@ function findKeyFile(host: AwsHost): KeyFile | undefined {
 
 function sourceOf(file: KeyFile, host: AwsHost): TokenSource {
   const { fields, name } = file;
+  if ((fields["universe_domain"] ?? UNIVERSE) !== UNIVERSE) {
+    throw new CredentialsError(`Cannot use ${name}: its universe_domain is not ${UNIVERSE}`);
+  }
   const { type = "private_key" in fields ? "service_account" : undefined } = fields;
   if (type === "service_account") return serviceAccount(file, host);
   if (type === "external_account") return externalAccount(file, host);

@@ -156,6 +156,7 @@ describe("Google", () => {
 
   test.each([
     [{}, "expected JSON with the type"],
+    [{ ...user, universe_domain: "cloud.test" }, "its universe_domain is not"],
     [{ ...user, client_id: 1 }, "it has no client_id"],
     [{ client_email: "a", private_key: "hush" }, "its private_key is no key in PEM"],
     [{ ...federation, credential_source: { executable: {} } }, "has to be a file or a URL"],
