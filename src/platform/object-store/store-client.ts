@@ -4,7 +4,12 @@ import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import { ServerError } from "#core/errors/index";
 import { type AwsHost, CredentialsError } from "#platform/aws/index";
-import { type Answer, agentFor, IncompleteAnswer, sendBounded } from "#platform/outbound/bounded-request";
+import {
+  type Answer,
+  agentFor,
+  IncompleteAnswer,
+  sendBounded,
+} from "#platform/outbound/bounded-request";
 import { ProxyRules, proxySettingsOf, trustSystemCertificates } from "#platform/outbound/index";
 import { tooLarge } from "./object-store.ts";
 import { type RequestRetryPolicy, retryPauseMs } from "./retry.ts";

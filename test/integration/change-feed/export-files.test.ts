@@ -201,13 +201,16 @@ test("the export starts by itself at its time, and not while the cluster is paus
   expect(await numbers()).toEqual([1]);
 });
 
-test.each(["gs://bucket", "az://container"])("an export to %s waits for the upgrade", async (destination) => {
-  const { feed } = await openFeed({ format: 4, isPaused: false });
+test.each(["gs://bucket", "az://container"])(
+  "an export to %s waits for the upgrade",
+  async (destination) => {
+    const { feed } = await openFeed({ format: 4, isPaused: false });
 
-  const enabling = feed.enable({ export: { destination, at: "00:00" } });
+    const enabling = feed.enable({ export: { destination, at: "00:00" } });
 
-  await expect(enabling).rejects.toMatchObject({ code: "UPGRADE_UNFINISHED" });
-});
+    await expect(enabling).rejects.toMatchObject({ code: "UPGRADE_UNFINISHED" });
+  },
+);
 
 test("the feed cannot be turned on before an upgrade is finished", async () => {
   const { feed } = await openFeed({ format: 3, isPaused: false });

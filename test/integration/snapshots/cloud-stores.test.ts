@@ -98,10 +98,15 @@ describe("Google", () => {
     await read(google({ GOOGLE_SERVICE_ACCOUNT_KEY: JSON.stringify(key) }), "a b");
 
     const audience = "https://oauth2.googleapis.com/token";
-    const { payload } = await jwtVerify(asked[0]?.fields["assertion"] ?? "", publicKey, { audience });
+    const { payload } = await jwtVerify(asked[0]?.fields["assertion"] ?? "", publicKey, {
+      audience,
+    });
     expect(payload).toMatchObject({ iss: "a@b", scope: expect.stringMatching(/cloud-platform$/) });
     expect(sent).toMatchObject([
-      { url: "/storage/v1/b/b/o/p%2Fa%20b?alt=media", headers: { authorization: "Bearer token-1" } },
+      {
+        url: "/storage/v1/b/b/o/p%2Fa%20b?alt=media",
+        headers: { authorization: "Bearer token-1" },
+      },
     ]);
   });
 
@@ -126,7 +131,10 @@ describe("Google", () => {
     const credential_source = { file: file("token", "subject\n") };
     const service_account_impersonation_url = `${mock}/auth/as`;
 
-    await read(withKeyFile({ ...federation, credential_source, service_account_impersonation_url }), "k");
+    await read(
+      withKeyFile({ ...federation, credential_source, service_account_impersonation_url }),
+      "k",
+    );
 
     expect(asked).toMatchObject([
       { fields: { subject_token: "subject", audience: "pool", subject_token_type: "jwt" } },
@@ -142,16 +150,25 @@ describe("Google", () => {
 
     await read(withKeyFile({ ...federation, credential_source }), "k");
 
-    expect(asked).toMatchObject([{ headers: { a: "b" } }, { fields: { subject_token: "subject" } }]);
+    expect(asked).toMatchObject([
+      { headers: { a: "b" } },
+      { fields: { subject_token: "subject" } },
+    ]);
   });
 
   test("lets a user impersonate a service account", async () => {
     const type = "impersonated_service_account";
     const service_account_impersonation_url = `${mock}/auth/as`;
 
-    await read(withKeyFile({ type, source_credentials: user, service_account_impersonation_url }), "k");
+    await read(
+      withKeyFile({ type, source_credentials: user, service_account_impersonation_url }),
+      "k",
+    );
 
-    expect([asked[1]?.headers.authorization, ...shown()]).toEqual(["Bearer token-1", "Bearer token-2"]);
+    expect([asked[1]?.headers.authorization, ...shown()]).toEqual([
+      "Bearer token-1",
+      "Bearer token-2",
+    ]);
   });
 
   test.each([
@@ -185,7 +202,11 @@ describe("Google", () => {
 });
 
 describe("Azure", () => {
-  const application = { AZURE_CLIENT_ID: "i", AZURE_TENANT_ID: "t", AZURE_AUTHORITY_HOST: `${mock}/auth/` };
+  const application = {
+    AZURE_CLIENT_ID: "i",
+    AZURE_TENANT_ID: "t",
+    AZURE_AUTHORITY_HOST: `${mock}/auth/`,
+  };
   const ofApplication = (proof: Variables) => ({
     path: "/auth/t/oauth2/v2.0/token",
     fields: { client_id: "i", scope: "https://storage.azure.com/.default", ...proof },
@@ -197,7 +218,11 @@ describe("Azure", () => {
       { ...application, AZURE_FEDERATED_TOKEN_FILE: file("federated", "subject\n") },
       ofApplication({ client_assertion: "subject" }),
     ],
-    ["a secret", { ...application, AZURE_CLIENT_SECRET: "s+&" }, ofApplication({ client_secret: "s+&" })],
+    [
+      "a secret",
+      { ...application, AZURE_CLIENT_SECRET: "s+&" },
+      ofApplication({ client_secret: "s+&" }),
+    ],
     [
       "the identity of a machine",
       { ...MACHINE, AZURE_CLIENT_ID: "i" },
@@ -206,13 +231,18 @@ describe("Azure", () => {
     [
       "the identity of an app",
       { IDENTITY_ENDPOINT: `${mock}/auth`, IDENTITY_HEADER: "h", AZURE_MSI_RESOURCE_ID: "/r" },
-      { fields: { "api-version": "2019-08-01", mi_res_id: "/r" }, headers: { "x-identity-header": "h" } },
+      {
+        fields: { "api-version": "2019-08-01", mi_res_id: "/r" },
+        headers: { "x-identity-header": "h" },
+      },
     ],
   ])("gives a token for %s", async (_, variables, request) => {
     await read(azure(variables), "a b");
 
     expect(asked).toMatchObject([request]);
-    expect(sent).toMatchObject([{ url: "/c/p/a%20b", headers: { authorization: "Bearer token-1" } }]);
+    expect(sent).toMatchObject([
+      { url: "/c/p/a%20b", headers: { authorization: "Bearer token-1" } },
+    ]);
   });
 
   test.each([
@@ -251,7 +281,10 @@ describe("Azure", () => {
     const blob = (name: string, type: string) =>
       `<Blob><Name>p/${name}</Name><Properties><ResourceType>${type}</ResourceType>` +
       "<Content-Length>1</Content-Length></Properties></Blob>";
-    const page = (inner: string): Answer => [200, `<EnumerationResults>${inner}</EnumerationResults>`];
+    const page = (inner: string): Answer => [
+      200,
+      `<EnumerationResults>${inner}</EnumerationResults>`,
+    ];
     answers.store.push(
       page(`${blob("a", "directory")}${blob("a/b", "file")}<NextMarker>2</NextMarker>`),
       page("<NextMarker>3</NextMarker>"),
@@ -265,7 +298,12 @@ describe("Azure", () => {
 
 describe.each([
   { name: "Google", openStore: google, endpoint: "GOOGLE_BASE_URL", allows: "GOOGLE_ALLOW_HTTP" },
-  { name: "Azure", openStore: azure, endpoint: "AZURE_STORAGE_ENDPOINT", allows: "AZURE_ALLOW_HTTP" },
+  {
+    name: "Azure",
+    openStore: azure,
+    endpoint: "AZURE_STORAGE_ENDPOINT",
+    allows: "AZURE_ALLOW_HTTP",
+  },
 ])("the store of $name", ({ name, openStore, endpoint, allows }) => {
   test("keeps its token until that expires", async () => {
     const store = openStore(MACHINE);
@@ -291,9 +329,14 @@ describe.each([
   });
 
   test("says why it has no token", async () => {
-    answers.auth.push([400, '{"error":"invalid_request","error_description":"Identity not found"}']);
+    answers.auth.push([
+      400,
+      '{"error":"invalid_request","error_description":"Identity not found"}',
+    ]);
 
-    await expect(read(openStore(MACHINE), "k")).rejects.toMatchObject(refused("Identity not found"));
+    await expect(read(openStore(MACHINE), "k")).rejects.toMatchObject(
+      refused("Identity not found"),
+    );
 
     expect(sent).toEqual([]);
   });
@@ -309,7 +352,11 @@ describe.each([
   test("is reached through the proxy of the environment", async () => {
     const proxy = await startHttpProxy((target) => (target === "objects.test" ? port : undefined));
     onTestFinished(() => proxy.close());
-    const store = openStore({ ...MACHINE, [endpoint]: "http://objects.test", HTTP_PROXY: proxy.url });
+    const store = openStore({
+      ...MACHINE,
+      [endpoint]: "http://objects.test",
+      HTTP_PROXY: proxy.url,
+    });
 
     expect(await read(store, "k")).toBe("kept");
 

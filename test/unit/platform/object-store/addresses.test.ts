@@ -17,7 +17,10 @@ test.each([
 ])("with %j and the permission %s, the metadata service is %s", (variables, may, expected) => {
   const host = hostOf(variables, may);
 
-  expect([googleMetadataUrl(host)?.host, azureIdentityUrl(host)?.host]).toEqual([expected, expected]);
+  expect([googleMetadataUrl(host)?.host, azureIdentityUrl(host)?.host]).toEqual([
+    expected,
+    expected,
+  ]);
 });
 
 const CHINA = "AccountName=abc;AccountKey=a2V5;EndpointSuffix=core.chinacloudapi.cn";
