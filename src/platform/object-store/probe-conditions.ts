@@ -45,7 +45,7 @@ async function mustWrite(
   key: string,
   version: string | undefined,
 ): Promise<string> {
-  const text = `${version === undefined ? "Written" : "Replaced"} to see whether conditions are kept.`;
+  const text = version === undefined ? "Written to test conditions." : "Replaced to test them.";
   // A directory also refuses while the probe of another node holds the lock of the folder.
   if (store.location.startsWith("file:")) return await store.put(key, Buffer.from(text));
   const written = await tryWrite(store, key, text, version);

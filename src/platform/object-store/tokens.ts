@@ -52,7 +52,8 @@ export function mayAskMetadata(world: AwsWorld): boolean {
 export function requireTls(url: URL, allowedBy: string, world: AwsWorld): URL {
   if (url.protocol === "https:" || isOn(world, allowedBy)) return url;
   throw new CredentialsError(
-    `The connection to ${url.origin} is not encrypted. Use https, or allow it with ${allowedBy}=true`,
+    `The connection to ${url.origin} is not encrypted. ` +
+      `Use https, or allow it with ${allowedBy}=true`,
   );
 }
 

@@ -1,4 +1,4 @@
-/** Azurite and fake-gcs-server on loopback, each with one bucket, and the variables that lead there. */
+/** Azurite and fake-gcs-server on loopback, each with one bucket and its variables. */
 import { spawn } from "node:child_process";
 import { createHmac, randomBytes } from "node:crypto";
 import { once } from "node:events";
