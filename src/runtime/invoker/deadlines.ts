@@ -45,6 +45,10 @@ export class Deadlines {
     return this.#heap.size;
   }
 
+  get nextMs(): number | undefined {
+    return this.#heap.first?.dueMs;
+  }
+
   /** Sets or moves a deadline. */
   schedule(item: Deadline, delayMs: number): void {
     item.dueMs = this.#clock.monotonicMs() + delayMs;

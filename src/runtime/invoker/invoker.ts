@@ -328,8 +328,18 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     const stays = this.#stays.values().filter(({ phase, stream }) => {
       return phase !== "backing-off" && stream?.isAwaiting !== true;
     });
-    if (asksToSuspend) for (const { stream } of stays) stream?.askToSuspend();
+    if (!asksToSuspend) return stays;
+    for (const { stream } of stays) if (stream?.isInStep === false) stream.askToSuspend();
     return stays;
+  }
+
+  nextDeadlineMs(): number | undefined {
+    return this.#deadlines.nextMs;
+  }
+
+  repeatAttempt(invocationId: InvocationId): void {
+    const stay = this.#stays.get(invocationId);
+    if (stay !== undefined && this.retryNow(invocationId)) stay.budgetUsed--;
   }
 
   async windDown(): Promise<void> {

@@ -21,9 +21,14 @@ export interface NodeInvoker extends Invoker {
   /**
    * Invocations that run or are about to, and neither say that they wait nor wait for a retry.
    *
-   * @param asksToSuspend asks their handlers to suspend, which they do if all they do is to wait
+   * @param asksToSuspend asks their handlers to suspend, which they do if all they do is to wait.
+   *   One that is in a step is not asked, since it could then no longer be told of a timeout.
    */
   atWork(asksToSuspend: boolean): readonly KnownAttempt[];
+  /** When the next retry or timeout of an attempt is due, in monotonic time. */
+  nextDeadlineMs(): number | undefined;
+  /** Retries an attempt that has just failed at once, without using up one of its policy. */
+  repeatAttempt(invocationId: InvocationId): void;
   /** All stays, and those that are over while their last report is not applied. */
   attempts(): readonly KnownAttempt[];
   /** Forgets the failures of destroyed scopes, and has their invocations end without a backoff. */
