@@ -107,6 +107,7 @@ async function bundleServer() {
       testing: "src/libraries/testing/index.ts",
     },
     splitting: true,
+    inject: ["deploy/packages/real-timers.js"],
     entryNames: "[name]",
     chunkNames: "stet-[name]-[hash]",
     banner: { js: REQUIRE },

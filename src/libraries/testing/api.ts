@@ -31,6 +31,11 @@ export interface TestServerOptions extends Omit<EndpointOptions, "services"> {
   readonly disableRetries?: boolean;
   /** Decides which messages of handlers are lost or late; `everyCrash` tries all of them. */
   readonly fates?: Fates;
+  /**
+   * A handler that is silent for this long, in real time, counts as hanging, and time passes
+   * without it. By default that is 2 s if it or its caller has a timeout, and otherwise never.
+   */
+  readonly hangsAfter?: Span;
   readonly settings?: TestSettings;
   readonly ports?: TestPortNumbers;
   /** Settings in the way of suites that were written for a container. */
@@ -66,10 +71,10 @@ export interface TimeControl {
    *
    * @param span how much; `next-timer` goes as far as the next of them
    * @returns what time it is then
-   * @throws Error if a handler goes on for more than 30 s
+   * @throws Error if a handler goes on for more than 30 s, and does not count as hanging
    */
   advance(span: Span | "next-timer"): Promise<Date>;
-  /** Resolves when no handler does anything: all have ended, or wait for a time or for others. */
+  /** Resolves when no handler does anything: all have ended, hang, or wait for something. */
   settle(): Promise<void>;
 }
 

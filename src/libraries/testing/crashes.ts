@@ -1,6 +1,8 @@
 import { errorMessage } from "#base/error-message";
 import { systemRandom } from "#cluster";
+import { AnswerGate, withGate } from "./answer-gate.ts";
 import type { Fate, Fates, HandlerMessage, TestServerOptions } from "./api.ts";
+import { Crash, type Moment } from "./crash.ts";
 import { describeMismatch, type Mismatch } from "./describe-mismatch.ts";
 import { TestServer } from "./test-server.ts";
 
@@ -22,7 +24,7 @@ const RUNS = 20;
 /** Of so many messages, one is lost and one late. */
 const FAULT_ONE_IN = 6;
 
-/** Attempts that were interrupted run again at once. */
+/** A handler that keeps failing ends its call soon, and so fails the scenario. */
 const QUICK_RETRIES = {
   STET_DEFAULT_RETRY_POLICY__INITIAL_INTERVAL: "1ms",
   STET_DEFAULT_RETRY_POLICY__MAX_INTERVAL: "10ms",
@@ -38,18 +40,45 @@ const QUICK_RETRIES = {
  * @throws Error that names the step whose interruption makes a difference
  */
 export async function everyCrash(options: TestServerOptions, scenario: Scenario): Promise<void> {
-  const steps: string[] = [];
-  const note = ({ isStep, text }: HandlerMessage): Fate => {
-    if (isStep) steps.push(text);
+  const inVain = new Set<number>();
+  for (const moment of await findMoments(options, scenario)) {
+    const crash = new Crash(moment, inVain);
+    await run(
+      {
+        options,
+        scenario: async (server) => {
+          await scenario(server);
+          await crash.checkSeen(server.time);
+        },
+        decide: (message) => crash.decide(message),
+        gate: crash.gate,
+      },
+      `Interrupted when ${moment.text} was on its way`,
+    ).finally(() => crash.release());
+  }
+}
+
+/** Runs the scenario without an interruption. */
+async function findMoments(options: TestServerOptions, scenario: Scenario): Promise<Moment[]> {
+  const moments: Moment[] = [];
+  const counts = new Map<string, number>();
+  const gate = new AnswerGate();
+  /** Once the scenario has ended, that of the scenario. */
+  let lastRequest: AnswerGate["lastRequest"] | undefined;
+  const decide = ({ isStep, text }: HandlerMessage): Fate => {
+    if (!isStep) return "arrives";
+    const count = (counts.get(text) ?? 0) + 1;
+    counts.set(text, count);
+    const { count: requests, atMs } = lastRequest ?? gate.lastRequest;
+    moments.push({ text, count, requests, afterMs: performance.now() - atMs });
     return "arrives";
   };
-  await run({ options, scenario, decide: note }, "Without an interruption");
-  for (const [index, step] of [...steps].entries()) {
-    let count = 0;
-    const decide = ({ isStep }: HandlerMessage): Fate =>
-      isStep && count++ === index ? "is-lost" : "arrives";
-    await run({ options, scenario, decide }, `Interrupted when ${step} was on its way`);
-  }
+  const noteEnd: Scenario = async (server) => {
+    await scenario(server);
+    lastRequest = gate.lastRequest;
+  };
+  await run({ options, scenario: noteEnd, decide, gate }, "Without an interruption");
+  return moments;
 }
 
 /**
@@ -78,15 +107,17 @@ async function run(
     readonly options: TestServerOptions;
     readonly scenario: Scenario;
     readonly decide: Fates;
+    readonly gate?: AnswerGate;
   },
   when: string,
 ): Promise<void> {
-  const { options, scenario, decide } = parts;
+  const { options, scenario, decide, gate } = parts;
   let mismatch: Mismatch | undefined;
   const server = await TestServer.start({
     // The SDK would report each interruption.
     logger: () => undefined,
     ...options,
+    ...withGate(gate),
     settings: { ...QUICK_RETRIES, ...options.settings },
     fates: (message) => {
       if (message.failure?.code === JOURNAL_MISMATCH) mismatch ??= message.failure;

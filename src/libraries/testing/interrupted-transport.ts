@@ -1,5 +1,8 @@
+import type { InvocationId } from "#core/model/index";
 import {
   type createTransport,
+  type OpenRequest,
+  type RequestStream,
   type StreamHandlers,
   type Transport,
   TransportError,
@@ -15,6 +18,10 @@ export interface Interference {
   readonly decide?: Fates | undefined;
   /** Changes a message. */
   readonly rewrite?: ((frame: Frame) => Uint8Array) | undefined;
+  /** Hears that an attempt has failed for a lost message. */
+  readonly onInterrupted?: (id: InvocationId) => void;
+  /** Hears that something was sent to a handler, or has come from it. */
+  readonly onTraffic?: (id: InvocationId) => void;
 }
 
 const HEADER_BYTES = 8;
@@ -29,7 +36,7 @@ const INVOCATION = /\/invoke\/([^/]+)\/([^/?]+)/;
  */
 export function interfere(
   create: typeof createTransport,
-  { decide, rewrite = (frame) => frame }: Interference,
+  { decide, rewrite = (frame) => frame, onInterrupted, onTraffic }: Interference,
 ): typeof createTransport {
   const names = new MessageNames();
   return (...options) => {
@@ -41,6 +48,7 @@ export function interfere(
         const [, service, handler] = INVOCATION.exec(request.path) ?? [];
         if (service === undefined) return inner.open(request, handlers);
         const target = `${service}/${handler}`;
+        const id = invocationOf(request);
         const response = new InterruptedResponse(handlers, {
           decide: (frame) => {
             if (decide === undefined) return "arrives";
@@ -48,13 +56,28 @@ export function interfere(
             return message === undefined ? "arrives" : decide(message);
           },
           rewrite: (frame) => unlessMalformed(() => rewrite(frame)) ?? frame,
+          onReceived: () => onTraffic?.(id),
+          onInterrupted: () => onInterrupted?.(id),
         });
         const stream = inner.open(request, response);
         response.onCut = () => stream.reset();
-        return stream;
+        return onTraffic === undefined ? stream : watchWrites(stream, () => onTraffic(id));
       },
     } satisfies Transport;
   };
+}
+
+function invocationOf({ headers }: OpenRequest): InvocationId {
+  return headers.find(([name]) => name === "x-restate-invocation-id")?.[1] as InvocationId;
+}
+
+function watchWrites(stream: RequestStream, onWrite: () => void): RequestStream {
+  const write = stream.write.bind(stream);
+  stream.write = (data) => {
+    onWrite();
+    return write(data);
+  };
+  return stream;
 }
 
 /** A malformed message reaches the server unchanged, which fails the attempt as it always does. */
@@ -69,6 +92,8 @@ function unlessMalformed<T>(read: () => T): T | undefined {
 interface FrameOptions {
   readonly decide: (frame: Frame) => Fate;
   readonly rewrite: (frame: Frame) => Uint8Array;
+  readonly onReceived: () => void;
+  readonly onInterrupted: () => void;
 }
 
 class InterruptedResponse implements StreamHandlers {
@@ -94,6 +119,7 @@ class InterruptedResponse implements StreamHandlers {
   }
 
   onData(chunk: Uint8Array): void {
+    this.#options.onReceived();
     this.#received = Buffer.concat([this.#received, chunk]);
     while (this.#received.length > 0 && !this.#isOver) {
       if (this.#unreadBytes > 0) {
@@ -150,6 +176,7 @@ class InterruptedResponse implements StreamHandlers {
     this.#isOver = true;
     this.onCut();
     this.#handlers.onError(new TransportError("CONNECTION_LOST", "The test cut the connection"));
+    this.#options.onInterrupted();
   }
 
   #then(run: () => void): void {

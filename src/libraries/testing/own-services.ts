@@ -1,7 +1,3 @@
-import { createRequire } from "node:module";
-import { join } from "node:path";
-import process from "node:process";
-import type * as Sdk from "@restatedev/restate-sdk/fetch";
 import type { Clock } from "#base/clock";
 import { errorMessage } from "#base/error-message";
 import {
@@ -13,29 +9,40 @@ import {
   TransportError,
 } from "#runtime/invoker/index";
 import type { EndpointOptions } from "./api.ts";
-import { withClock } from "./handler-clock.ts";
+import { aheadOfMockMs, withClock } from "./handler-clock.ts";
+import { interfere } from "./interrupted-transport.ts";
+import type { SdkCopy } from "./sdk-copies.ts";
+import { shiftTimes } from "./shifted-times.ts";
 
-type SdkModule = typeof Sdk;
 type Handler = (request: Request) => Promise<Response>;
 
 /** Under which services of this process are registered; no connection leads there. */
-export const OWN_SERVICES = "http://services-of-this-test/";
-const SDK = "@restatedev/restate-sdk/fetch";
+const OWN_SERVICES = "http://services-of-this-test/";
 
 /**
- * Connects to the services of this process without a socket, and to others as ever.
+ * Connects to the services of this process without a socket, and to others as ever. The services of
+ * each copy of the SDK are a deployment.
  *
  * @param clock that their handlers see
- * @throws Error if their SDK is not installed
  */
-export async function connectTo(
-  options: EndpointOptions,
+export function connectTo(
+  copies: readonly SdkCopy[],
+  options: Omit<EndpointOptions, "services">,
   { clock, create }: { readonly clock: Clock; readonly create: typeof createTransport },
-): Promise<typeof createTransport> {
-  const { createEndpointHandler } = await findSdk(options.services);
-  const handler: Handler = createEndpointHandler({ ...options, bidirectional: true });
-  return (address, settings) =>
-    address.uri === OWN_SERVICES ? new OwnTransport(handler, clock) : create(address, settings);
+): { readonly uris: readonly string[]; readonly connect: typeof createTransport } {
+  // A test that mocks `Date` takes the clock from its handlers, and their sleeps must still last.
+  const rewrite = (frame: Buffer) => shiftTimes(frame, aheadOfMockMs(clock));
+  const own = new Map(
+    copies.map(({ sdk, services }, index) => {
+      const handler = sdk.createEndpointHandler({ ...options, services, bidirectional: true });
+      const uri = index === 0 ? OWN_SERVICES : `http://services-of-this-test-${index + 1}/`;
+      return [uri, interfere(() => new OwnTransport(handler, clock), { rewrite })];
+    }),
+  );
+  return {
+    uris: [...own.keys()],
+    connect: (address, settings) => (own.get(address.uri) ?? create)(address, settings),
+  };
 }
 
 class OwnTransport implements Transport {
@@ -162,30 +169,4 @@ class OwnStream implements RequestStream {
     this.#handlers.onEnd();
     this.#body = undefined;
   }
-}
-
-/** The SDK exists twice, for `import` and for `require`, and serves only handlers of its own. */
-async function findSdk(services: EndpointOptions["services"]): Promise<SdkModule> {
-  const imported = await import(SDK).catch(() => undefined);
-  if (imported !== undefined && hasMade(imported, services)) return imported;
-  try {
-    return createRequire(join(process.cwd(), "tests"))(SDK);
-  } catch (cause) {
-    if (imported !== undefined) return imported;
-    const text = "Services need their SDK: npm install --save-dev @restatedev/restate-sdk";
-    throw new Error(text, { cause });
-  }
-}
-
-/** Whether handlers carry the mark that this SDK gives them. */
-function hasMade(sdk: SdkModule, services: EndpointOptions["services"]): boolean {
-  const own = marksOf(sdk.service({ name: "x", handlers: { x: async () => undefined } }));
-  return services.every((service) => marksOf(service).every((mark) => own.includes(mark)));
-}
-
-function marksOf(service: object): readonly symbol[] {
-  const handlers = Object.entries(service).find(([kind]) => kind !== "name")?.[1] ?? {};
-  return Object.values(handlers as object).flatMap((handler) =>
-    Object.getOwnPropertySymbols(handler),
-  );
 }

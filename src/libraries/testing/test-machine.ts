@@ -7,6 +7,7 @@ import { loadConfiguration, type StetConfiguration } from "#platform/config/inde
 import { ConditionRegistry, createLogger, createMetrics } from "#platform/telemetry/index";
 import { VERSION } from "#platform/version";
 import type { createTransport } from "#runtime/invoker/index";
+import type { AnswerGate } from "./answer-gate.ts";
 import type { TestPortNumbers, TestSettings } from "./api.ts";
 import { MemoryDisk, memoryFiles } from "./memory-disk.ts";
 import { TestPorts } from "./test-ports.ts";
@@ -27,6 +28,7 @@ export interface TestNodeParts {
   readonly time: TestTime;
   readonly connect: typeof createTransport;
   readonly ports?: TestPortNumbers | undefined;
+  readonly gate?: AnswerGate | undefined;
   /** Takes the log instead of the standard error output. */
   readonly log?: { write(line: string): unknown } | undefined;
 }
@@ -62,7 +64,7 @@ export class TestMachine {
       isTerminal: false,
       write: (_, line) => void log.write(line),
     });
-    const testPorts = new TestPorts(ports);
+    const testPorts = new TestPorts(ports, this.#parts.gate);
     this.#ports = testPorts;
     this.#node = await startNode({
       configuration: this.#configuration,
@@ -90,6 +92,11 @@ export class TestMachine {
         },
       },
     });
+  }
+
+  /** Writes a line for the author of the test. */
+  note(text: string): void {
+    (this.#parts.log ?? process.stderr).write(`${text}\n`);
   }
 
   /** Ends the node, and starts it again at the same addresses with what it has stored. */

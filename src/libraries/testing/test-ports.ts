@@ -4,6 +4,7 @@ import type { NodePorts } from "#node/world";
 import { HttpServer } from "#platform/listener/http-server";
 import { Listener } from "#platform/listener/listener";
 import { urlOf } from "#platform/listener/port";
+import type { AnswerGate } from "./answer-gate.ts";
 import type { TestPortNumbers } from "./api.ts";
 
 const PLACE = { host: "127.0.0.1", isBackground: true } as const;
@@ -11,11 +12,13 @@ const PLACE = { host: "127.0.0.1", isBackground: true } as const;
 /** Free ports of this machine for calls and operators. There are no other nodes. */
 export class TestPorts implements NodePorts {
   readonly #numbers: TestPortNumbers;
+  readonly #gate: AnswerGate | undefined;
   #admin: Listener | undefined;
   #ingress: Ingress | undefined;
 
-  constructor(numbers: TestPortNumbers) {
+  constructor(numbers: TestPortNumbers, gate?: AnswerGate) {
     this.#numbers = numbers;
+    this.#gate = gate;
   }
 
   async open(): Promise<string> {
@@ -28,7 +31,7 @@ export class TestPorts implements NodePorts {
 
   async serveAdmin(admin: Admin): Promise<string> {
     this.#admin = new Listener({ port: "admin", servers: new HttpServer(admin.handle) });
-    return urlOfBound(await this.#admin.listen({ ...PLACE, port: this.#numbers.admin ?? 0 }));
+    return this.#listen(this.#admin, this.#numbers.admin);
   }
 
   async closeAdmin(): Promise<void> {
@@ -37,7 +40,7 @@ export class TestPorts implements NodePorts {
 
   async serveIngress(ingress: Ingress): Promise<string> {
     this.#ingress = ingress;
-    return urlOfBound(await ingress.listen({ ...PLACE, port: this.#numbers.ingress ?? 0 }));
+    return this.#listen(ingress, this.#numbers.ingress);
   }
 
   /** Refuses the callers who still wait, without the seconds that a node would give them. */
@@ -51,9 +54,13 @@ export class TestPorts implements NodePorts {
 
   async close(): Promise<void> {
     await this.#admin?.close();
+    this.#gate?.closePorts();
   }
-}
 
-function urlOfBound(bound: Awaited<ReturnType<Listener["listen"]>>): string {
-  return urlOf(PLACE.host, "port" in bound ? bound.port : 0);
+  async #listen(server: Pick<Listener, "listen">, port = 0): Promise<string> {
+    const gate = this.#gate;
+    const bound = await server.listen({ ...PLACE, port: gate === undefined ? port : 0 });
+    const own = "port" in bound ? bound.port : 0;
+    return urlOf(PLACE.host, (await gate?.standBefore(own, { host: PLACE.host, port })) ?? own);
+  }
 }

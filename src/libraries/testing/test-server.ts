@@ -7,6 +7,7 @@ import type {
 import type { Ingress, IngressClient } from "@restatedev/restate-sdk-clients";
 import { createTransport } from "#runtime/invoker/index";
 import { createScanner } from "#runtime/partition/index";
+import { gateOf } from "./answer-gate.ts";
 import type {
   ContainerSetup,
   StateProxy,
@@ -14,18 +15,19 @@ import type {
   TimeControl,
   UntypedState,
 } from "./api.ts";
+import { refuseFakeTimers } from "./fake-timers.ts";
 import { realNowMs, replaceDate, restoreDate } from "./handler-clock.ts";
+import { Hangs } from "./hangs.ts";
 import { interfere } from "./interrupted-transport.ts";
-import { connectTo, OWN_SERVICES } from "./own-services.ts";
+import { connectTo } from "./own-services.ts";
 import { RestateContainer } from "./restate-container.ts";
+import { CLIENTS, findClients, findSdks } from "./sdk-copies.ts";
 import { shiftTimes } from "./shifted-times.ts";
 import { ServerState } from "./state-proxy.ts";
 import { stayAwake } from "./stay-awake.ts";
 import { TestMachine } from "./test-machine.ts";
 import { TestTime } from "./test-time.ts";
 import { ServerTime } from "./time-control.ts";
-
-const CLIENTS = "@restatedev/restate-sdk-clients";
 
 /** A whole server inside a test: it keeps everything in memory, and its time is in your hands. */
 export class TestServer {
@@ -37,13 +39,13 @@ export class TestServer {
   private constructor(
     machine: TestMachine,
     parts: {
-      readonly time: TestTime;
+      readonly time: TimeControl;
       readonly ingress: Ingress | undefined;
       readonly close: () => Promise<void>;
     },
   ) {
     this.#machine = machine;
-    this.time = new ServerTime(parts.time, machine);
+    this.time = parts.time;
     this.#ingress = parts.ingress;
     this.#close = parts.close;
   }
@@ -63,7 +65,12 @@ export class TestServer {
     if (options.alwaysReplay === true) setup.alwaysReplay();
     if (options.disableRetries === true) setup.disableRetries();
     const { settings } = setup.withEnvironment(options.settings ?? {});
+    const gate = gateOf(options);
+    const copies = await findSdks(services);
+    refuseFakeTimers(copies);
+    const hangs = new Hangs(options.hangsAfter, (text) => machine.note(text));
     const time = new TestTime();
+    let machine: TestMachine;
     const closers: (() => Promise<void> | void)[] = [() => time.close()];
     const close = async (): Promise<void> => {
       for (const each of closers.splice(0).reverse()) await each();
@@ -74,21 +81,26 @@ export class TestServer {
       let connect = interfere(createTransport, {
         rewrite: (frame) => shiftTimes(frame, aheadMs()),
       });
-      if (services.length > 0) {
+      if (copies.length > 0) {
         replaceDate();
         closers.push(restoreDate);
-        connect = await connectTo({ ...options, services }, { clock: time, create: connect });
-        uris.push(OWN_SERVICES);
+        const own = connectTo(copies, options, { clock: time, create: connect });
+        connect = own.connect;
+        uris.push(...own.uris);
       }
-      if (fates !== undefined) connect = interfere(connect, { decide: fates });
-      const machine = new TestMachine(settings, { time, connect, ports, log: container?.log });
+      connect = interfere(connect, {
+        decide: fates,
+        onInterrupted: (id) => machine.node.invoker.repeatAttempt(id),
+        onTraffic: (id) => hangs.noteTraffic(id),
+      });
+      machine = new TestMachine(settings, { time, connect, ports, gate, log: container?.log });
       closers.push(() => machine.close());
       await machine.start();
       const { addresses } = machine.node;
       for (const uri of uris) await register(addresses.admin, uri);
-      const clients = await import(CLIENTS).catch(() => undefined);
-      const ingress = clients?.connect({ url: addresses.ingress });
-      return new TestServer(machine, { time, ingress, close });
+      const ingress = (await findClients(copies))?.connect({ url: addresses.ingress });
+      const control = new ServerTime({ time, machine, hangs, onWait: () => gate?.noteRequest() });
+      return new TestServer(machine, { time: control, ingress, close });
     } catch (error) {
       await close();
       throw error;

@@ -8,6 +8,8 @@ interface Pending {
 
 /** What a timer of the platform holds; later ones are armed again. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
+/** Both clocks count whole milliseconds, so that a jump to a moment reaches it on each of them. */
+const ORIGIN_MS = Math.floor(performance.timeOrigin);
 
 /**
  * The clocks and timers of a test server: real time, which can stand still and jump ahead.
@@ -21,6 +23,8 @@ export class TestTime implements Clock, Scheduler {
   #aheadMs = 0;
   /** The monotonic time at which it stands. */
   #stoppedAtMs: number | undefined;
+  /** Why it stands: it runs again when no reason is left. */
+  readonly #reasons = new Set<unknown>();
 
   /** Time since the start of this process, and what was skipped. */
   monotonicMs(): number {
@@ -28,20 +32,23 @@ export class TestTime implements Clock, Scheduler {
   }
 
   nowMs(): number {
-    return Math.floor(performance.timeOrigin + this.monotonicMs());
+    return ORIGIN_MS + this.monotonicMs();
   }
 
-  get isStopped(): boolean {
-    return this.#stoppedAtMs !== undefined;
+  /** The first reading of `nowMs` at which a monotonic time has come. */
+  momentOf(monotonicMs: number): number {
+    return ORIGIN_MS + Math.ceil(monotonicMs);
   }
 
-  stop(): void {
+  stop(reason: unknown): void {
+    this.#reasons.add(reason);
     this.#stoppedAtMs ??= this.#realMs();
   }
 
   /** Goes on from where it stands. */
-  run(): void {
-    if (this.#stoppedAtMs === undefined) return;
+  run(reason: unknown): void {
+    this.#reasons.delete(reason);
+    if (this.#stoppedAtMs === undefined || this.#reasons.size > 0) return;
     this.#aheadMs += this.#stoppedAtMs - this.#realMs();
     this.#stoppedAtMs = undefined;
   }
@@ -78,7 +85,7 @@ export class TestTime implements Clock, Scheduler {
   }
 
   #realMs(): number {
-    return performance.now() + this.#aheadMs;
+    return Math.floor(performance.now()) + this.#aheadMs;
   }
 
   #arm(pending: Pending): void {

@@ -1,31 +1,41 @@
-import { parseDurationMs } from "#base/duration";
 import type { Span, TimeControl } from "./api.ts";
+import { type Hangs, SLOW_MS } from "./hangs.ts";
+import { toMs } from "./span.ts";
 import { stayAwake } from "./stay-awake.ts";
 import type { TestMachine } from "./test-machine.ts";
 import type { TestTime } from "./test-time.ts";
-
-const UNIT_MS = {
-  days: 86_400_000,
-  hours: 3_600_000,
-  minutes: 60_000,
-  seconds: 1_000,
-  milliseconds: 1,
-} as const;
 
 /** Turns of the event loop without any work after which nothing goes on. */
 const QUIET_TURNS = 5;
 /** How long a handler may do something before it is asked whether it only waits. */
 const ASK_AFTER_MS = 3;
+/** From here on, the process rests between two looks. */
+const REST_AFTER_MS = 50;
+/** One look counts for this long at most: while the machine stalls, a handler cannot work. */
+const LOOK_MS_MAX = 20;
 /** How long handlers may do something while time is to pass. */
 const PATIENCE_MS = 30_000;
+const NEVER = Number.POSITIVE_INFINITY;
+
+export interface TimeParts {
+  readonly time: TestTime;
+  readonly machine: TestMachine;
+  readonly hangs: Hangs;
+  /** Hears that the test begins to wait for handlers. */
+  readonly onWait: () => void;
+}
 
 export class ServerTime implements TimeControl {
   readonly #time: TestTime;
   readonly #machine: TestMachine;
+  readonly #hangs: Hangs;
+  readonly #onWait: () => void;
 
-  constructor(time: TestTime, machine: TestMachine) {
+  constructor({ time, machine, hangs, onWait }: TimeParts) {
     this.#time = time;
     this.#machine = machine;
+    this.#hangs = hangs;
+    this.#onWait = onWait;
   }
 
   now(): Date {
@@ -33,81 +43,108 @@ export class ServerTime implements TimeControl {
   }
 
   stop(): void {
-    this.#time.stop();
+    this.#time.stop(this);
   }
 
   run(): void {
-    this.#time.run();
+    this.#time.run(this);
   }
 
   advance(span: Span | "next-timer"): Promise<Date> {
+    this.#onWait();
     return stayAwake(() => this.#advance(span));
   }
 
   settle(): Promise<void> {
+    this.#onWait();
     return stayAwake(() => this.#settle());
   }
 
   async #advance(span: Span | "next-timer"): Promise<Date> {
-    await this.#settle();
-    const endMs = span === "next-timer" ? this.#nextMs() : this.#time.nowMs() + toMs(span);
-    if (endMs === undefined) throw new Error("There is no timer: nothing waits for a time");
-    for (;;) {
-      const nextMs = this.#nextMs() ?? Number.POSITIVE_INFINITY;
-      const nowMs = this.#time.nowMs();
-      const leapMs = Math.min(nextMs, endMs) - nowMs;
-      if (leapMs > 0) await this.#time.leap(leapMs);
-      await this.#settle();
-      if (nextMs > endMs || span === "next-timer") return this.now();
+    const spanMs = span === "next-timer" ? undefined : toMs(span);
+    // The work of handlers takes no time, or the second of two sleeps of a day would miss two days.
+    const reason = {};
+    this.#time.stop(reason);
+    try {
+      await this.#settleStopped(reason);
+      let leftMs = spanMs ?? this.#nextTimerMs() - this.#time.nowMs();
+      if (leftMs === NEVER) throw new Error("There is no timer: nothing waits for a time");
+      while (leftMs > 0) {
+        const leapMs = Math.max(0, Math.min(leftMs, this.#nextDueMs() - this.#time.nowMs()));
+        await this.#time.leap(leapMs);
+        await this.#settleStopped(reason);
+        leftMs -= leapMs;
+      }
+      return this.now();
+    } finally {
+      this.#time.run(reason);
     }
   }
 
-  async #settle(): Promise<void> {
-    const startMs = performance.now();
-    let busySinceMs = startMs;
+  /** Time runs meanwhile for a slow handler, which may be watching the clock. */
+  async #settleStopped(reason: object): Promise<void> {
+    await this.#settle(() => this.#time.run(reason));
+    this.#time.stop(reason);
+  }
+
+  async #settle(onSlow?: () => void): Promise<void> {
+    let lookedAtMs = performance.now();
+    let waitedMs = 0;
+    let busyMs = 0;
     for (let quietTurns = 0; quietTurns < QUIET_TURNS; ) {
-      await new Promise((resolve) => setImmediate(resolve));
-      const nowMs = performance.now();
-      if (this.#isQuiet()) {
-        quietTurns++;
-        continue;
-      }
-      if (quietTurns > 0) busySinceMs = nowMs;
-      quietTurns = 0;
-      const mayOnlyWait = nowMs - busySinceMs > ASK_AFTER_MS;
-      const [busy] = this.#machine.node.invoker.atWork(mayOnlyWait);
-      if (mayOnlyWait) busySinceMs = nowMs;
-      if (nowMs - startMs > PATIENCE_MS) {
-        const which = busy === undefined ? "the server" : busy.invocationId;
-        throw new Error(`Time cannot pass: ${which} has been at work for ${PATIENCE_MS / 1_000} s`);
-      }
+      const rests = quietTurns === 0 && waitedMs > REST_AFTER_MS;
+      await new Promise((resolve) => (rests ? setTimeout(resolve, 1) : setImmediate(resolve)));
+      const lookMs = Math.min(performance.now() - lookedAtMs, LOOK_MS_MAX);
+      lookedAtMs = performance.now();
+      waitedMs += lookMs;
+      const asks = busyMs > ASK_AFTER_MS;
+      const busy = await this.#hangs.findBusy(this.#machine.node, { lookMs, asks });
+      const isQuiet = busy === undefined && this.#isServerQuiet();
+      quietTurns = isQuiet ? quietTurns + 1 : 0;
+      busyMs = isQuiet || asks ? 0 : busyMs + lookMs;
+      if (busy !== undefined && busy.silentMs > SLOW_MS) onSlow?.();
+      if (waitedMs > PATIENCE_MS + (this.#hangs.afterMs ?? 0)) throw stillAtWork(busy?.id);
     }
   }
 
-  #isQuiet(): boolean {
-    const { cluster, partitions, invoker } = this.#machine.node;
-    if (cluster.statistics().pendingBytes > 0 || invoker.atWork(false).length > 0) return false;
+  #isServerQuiet(): boolean {
+    const { cluster, partitions } = this.#machine.node;
+    if (cluster.statistics().pendingBytes > 0) return false;
+    if (this.#nextDueMs() <= this.#time.nowMs()) return false;
     const leaders = [...partitions.leaderStatistics().values()];
-    const nowMs = this.#time.nowMs();
-    return leaders.every(
-      ({ outboxInFlight, outboxWaiting, nextTimerMs = Number.POSITIVE_INFINITY }) =>
-        outboxInFlight + outboxWaiting === 0 && nextTimerMs > nowMs,
-    );
+    return leaders.every((leader) => leader.outboxInFlight + leader.outboxWaiting === 0);
   }
 
-  /** When something happens next that waits for a time. */
-  #nextMs(): number | undefined {
-    const { partitions, invoker } = this.#machine.node;
-    const timers = [...partitions.leaderStatistics().values()].map((leader) => leader.nextTimerMs);
-    const retries = invoker.attempts().map((attempt) => attempt.status().nextRetryAtMs);
-    const times = [...timers, ...retries].filter((timeMs) => timeMs !== undefined);
-    return times.length === 0 ? undefined : Math.min(...times);
+  /** When something happens next that waits for a time, timeouts of attempts included. */
+  #nextDueMs(): number {
+    return Math.min(this.#nextStoredMs(), this.#nextDeadlineMs());
+  }
+
+  /** The same for tests, which count the timeouts of attempts only while a handler hangs. */
+  #nextTimerMs(): number {
+    const { invoker } = this.#machine.node;
+    if (invoker.atWork(false).length > 0) return this.#nextDueMs();
+    const retryMs = invoker
+      .attempts()
+      .reduce((first, attempt) => Math.min(first, attempt.status().nextRetryAtMs ?? NEVER), NEVER);
+    // The deadline of a retry may be a millisecond later than the time that it shows.
+    return Math.min(this.#nextStoredMs(), Math.max(retryMs, this.#nextDeadlineMs()));
+  }
+
+  /** Of sleeps, delayed calls and schedules. */
+  #nextStoredMs(): number {
+    const leaders = [...this.#machine.node.partitions.leaderStatistics().values()];
+    return Math.min(...leaders.map(({ nextTimerMs = NEVER }) => nextTimerMs));
+  }
+
+  #nextDeadlineMs(): number {
+    return this.#time.momentOf(this.#machine.node.invoker.nextDeadlineMs() ?? NEVER);
   }
 }
 
-function toMs(span: Span): number {
-  if (typeof span === "number") return span;
-  if (typeof span === "string") return parseDurationMs(span);
-  const units = Object.entries(UNIT_MS) as [keyof typeof UNIT_MS, number][];
-  return units.reduce((sum, [unit, unitMs]) => sum + (span[unit] ?? 0) * unitMs, 0);
+function stillAtWork(id: string | undefined): Error {
+  const hint =
+    id === undefined ? "" : ". If it is meant to hang, start the server with `hangsAfter`";
+  const text = `${id ?? "the server"} has been at work for ${PATIENCE_MS / 1_000} s${hint}`;
+  return new Error(`Time cannot pass: ${text}`);
 }

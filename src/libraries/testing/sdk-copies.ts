@@ -1,0 +1,137 @@
+/**
+ * Finds the SDK that has made a service. Only that copy can serve it, and a project may have
+ * several: for `import` and for `require`, in each package of a monorepo, and beside a linked Stet.
+ */
+import { existsSync, readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { dirname, join } from "node:path";
+import process from "node:process";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import type * as Sdk from "@restatedev/restate-sdk/fetch";
+import type * as Clients from "@restatedev/restate-sdk-clients";
+import type { EndpointOptions } from "./api.ts";
+
+type SdkModule = typeof Sdk;
+type Service = EndpointOptions["services"][number];
+
+export interface SdkCopy {
+  readonly sdk: SdkModule;
+  /** Of its package; undefined for the copy that Stet itself imports. */
+  readonly folder: string | undefined;
+  readonly isRequired: boolean;
+  readonly services: Service[];
+}
+
+const SDK = "@restatedev/restate-sdk";
+const SDK_FETCH = `${SDK}/fetch`;
+export const CLIENTS = "@restatedev/restate-sdk-clients";
+
+/** @throws Error if the SDK of a service is not found */
+export async function findSdks(services: readonly Service[]): Promise<readonly SdkCopy[]> {
+  const copies: SdkCopy[] = [];
+  for (const service of services) {
+    const known = copies.find(({ sdk }) => hasMade(sdk, service));
+    if (known === undefined) copies.push({ ...(await findSdk(service)), services: [service] });
+    else known.services.push(service);
+  }
+  return copies;
+}
+
+/** Those of the project come first, since clients know only the `rpc.opts` of their own copy. */
+export async function findClients(copies: readonly SdkCopy[]): Promise<typeof Clients | undefined> {
+  const isLinked = copies.some(({ folder }) => folder !== undefined);
+  const own = () => import(CLIENTS).catch(() => undefined);
+  const found = isLinked ? undefined : await own();
+  if (found !== undefined) return found;
+  const places = [...copies.flatMap(({ folder }) => folder ?? []), process.cwd()];
+  const folder = places
+    .flatMap(foldersAbove)
+    .map((above) => join(above, "node_modules", CLIENTS))
+    .find((each) => manifestOf(each) !== undefined);
+  return folder === undefined ? own() : importFrom(folder, ".");
+}
+
+async function findSdk(service: Service): Promise<Omit<SdkCopy, "services">> {
+  const own = await import(SDK_FETCH).catch(() => undefined);
+  if (own !== undefined && hasMade(own, service)) {
+    return { sdk: own, folder: undefined, isRequired: false };
+  }
+  const file = findMaker(service) ?? "";
+  const folder = foldersAbove(file).find((each) => manifestOf(each)?.name === SDK);
+  if (folder !== undefined) {
+    const isRequired = file.endsWith(".cjs") || manifestOf(folder)?.type !== "module";
+    const sdk: SdkModule = isRequired
+      ? createRequire(file)(SDK_FETCH)
+      : await importFrom(folder, "./fetch");
+    if (hasMade(sdk, service)) return { sdk, folder, isRequired };
+  }
+  throw new Error(
+    `The SDK that has made the service ${service.name} is not found. Install it with ` +
+      `\`npm install ${SDK}\`, and leave it out of the bundle if the services are bundled`,
+  );
+}
+
+/** Whether its handlers carry the mark that this SDK gives them. */
+function hasMade(sdk: SdkModule, service: Service): boolean {
+  const own = handlersOf(sdk.service({ name: "x", handlers: { x: async () => undefined } }));
+  const marks = own.flatMap(Object.getOwnPropertySymbols);
+  // What has no mark at all is no handler, and the SDK says so.
+  return handlersOf(service).every((handler) => {
+    const found = Object.getOwnPropertySymbols(handler);
+    return found.length === 0 || found.some((mark) => marks.includes(mark));
+  });
+}
+
+function handlersOf(definition: object): readonly object[] {
+  const { service, object, workflow } = definition as Record<string, object | undefined>;
+  return Object.values(service ?? object ?? workflow ?? {});
+}
+
+/**
+ * The file of the SDK that has wrapped the handlers. Nothing names it, so this calls a method of
+ * the wrapper on a stand-in, which looks at who touches it.
+ */
+function findMaker(service: Service): string | undefined {
+  const wrapper = handlersOf(service)
+    .flatMap((each) => Object.getOwnPropertySymbols(each).map((mark) => Reflect.get(each, mark)))
+    .find((marked) => typeof marked?.bindInstance === "function");
+  let file: string | undefined;
+  const bind = (): void => {
+    const { prepareStackTrace } = Error;
+    try {
+      Error.prepareStackTrace = (_, sites) => sites[0]?.getFileName();
+      const trace: { stack?: string } = {};
+      Error.captureStackTrace(trace, bind);
+      file = trace.stack ?? undefined;
+    } finally {
+      Error.prepareStackTrace = prepareStackTrace;
+    }
+  };
+  wrapper?.bindInstance.call({ handler: { bind } });
+  return file?.startsWith("file:") === true ? fileURLToPath(file) : file;
+}
+
+type Export = string | { readonly [condition: string]: Export | undefined };
+
+interface Manifest {
+  readonly name?: string;
+  readonly type?: string;
+  readonly exports?: Readonly<Record<string, Export>>;
+}
+
+function manifestOf(folder: string): Manifest | undefined {
+  const path = join(folder, "package.json");
+  return existsSync(path) ? JSON.parse(readFileSync(path, "utf8")) : undefined;
+}
+
+/** Node resolves what `import` would load only for the module that asks. */
+function importFrom<T>(folder: string, subpath: string): Promise<T> {
+  let entry = manifestOf(folder)?.exports?.[subpath];
+  while (typeof entry === "object") entry = entry["import"] ?? entry["default"];
+  return import(pathToFileURL(join(folder, entry ?? subpath)).href);
+}
+
+/** The path itself comes first. */
+function foldersAbove(path: string): readonly string[] {
+  return dirname(path) === path ? [path] : [path, ...foldersAbove(dirname(path))];
+}

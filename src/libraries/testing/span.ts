@@ -1,0 +1,24 @@
+import { parseDurationMs } from "#base/duration";
+import type { Span } from "./api.ts";
+
+const UNIT_MS: Readonly<Record<string, number>> = {
+  days: 86_400_000,
+  hours: 3_600_000,
+  minutes: 60_000,
+  seconds: 1_000,
+  milliseconds: 1,
+};
+
+/** @throws Error if it is no length of time */
+export function toMs(span: Span): number {
+  const spanMs = typeof span === "string" ? parseDurationMs(span) : sumOf(span);
+  if (Number.isFinite(spanMs)) return Math.round(spanMs);
+  const units = Object.keys(UNIT_MS).join(", ");
+  throw new Error(`A length of time is a number of milliseconds, a text such as 30d, or ${units}`);
+}
+
+function sumOf(span: Exclude<Span, string>): number {
+  if (typeof span === "number") return span;
+  const parts = Object.entries(UNIT_MS) as [keyof typeof span, number][];
+  return parts.reduce((sum, [unit, unitMs]) => sum + (span[unit] ?? 0) * unitMs, 0);
+}
