@@ -59,6 +59,10 @@ export class Deadlines {
     return this.#heap.size - this.#batches.size + this.#batchedCount;
   }
 
+  get nextMs(): number | undefined {
+    return this.#heap.first?.dueMs;
+  }
+
   /** Sets or moves a deadline. */
   schedule(item: Deadline, delayMs: number): void {
     if (item.heapIndex === IN_BATCH) this.cancel(item);
