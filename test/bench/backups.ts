@@ -1,5 +1,5 @@
 /** What backups cost a server: calls while it archives its log, and latency during a backup. */
-import { rmSync } from "node:fs";
+import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -8,6 +8,7 @@ import type { BackupStatus } from "#core/api-types/backups";
 import { Deployment, Generator } from "./helpers.ts";
 import type { JobResult } from "./load/jobs.ts";
 import type { Options } from "./options.ts";
+import { directoryBytes } from "./process-usage.ts";
 import { align, writeResults } from "./report.ts";
 import { Server } from "./servers.ts";
 import { WORKLOADS } from "./workloads.ts";
@@ -40,7 +41,18 @@ export async function runBackups(options: Options, directory: string): Promise<s
   });
   const servers = [plain, archiving] as const;
   const errors: string[] = [];
-  const rows = [["workload", "calls/s", "with archive", "CPU per call", "p99 in a backup", "MB"]];
+  const rows = [
+    [
+      "workload",
+      "calls/s",
+      "with archive",
+      "CPU per call",
+      "p99 in a backup",
+      "calls in a backup",
+      "MB/s",
+      "MB",
+    ],
+  ];
   try {
     for (const server of servers) await server.register(deployment.port);
     for (const { name, requests } of WORKLOADS.filter((each) => workloads.includes(each.name))) {
@@ -54,7 +66,7 @@ export async function runBackups(options: Options, directory: string): Promise<s
       };
       for (const server of servers) await run(server, WARMUP_MS);
       const rates = await compareRates(run, servers, rounds * TURNS_PER_ROUND);
-      rows.push([name, ...rates, ...(await compareLatencies(run, archiving, rounds))]);
+      rows.push([name, ...rates, ...(await compareLatencies(run, archiving, { rounds, store }))]);
     }
     console.log(align(rows));
     console.log(`Written to ${writeResults("backups", rows)}`);
@@ -83,15 +95,25 @@ async function compareRates(run: Run, servers: readonly [Server, Server], turns:
   return [rate(plain).toFixed(0), ...ratios.map((ratio) => ratio.toFixed(3))];
 }
 
-/** Means of the p99 in turns during a backup, and in as many without one. */
-async function compareLatencies(run: Run, server: Server, rounds: number) {
+/** Compares turns during a backup with as many without one, and says how fast it writes. */
+async function compareLatencies(
+  run: Run,
+  server: Server,
+  { rounds, store }: { readonly rounds: number; readonly store: string },
+) {
   const admin = `http://127.0.0.1:${server.adminPort}`;
+  const [fingerprint = ""] = readdirSync(join(store, "backups"));
+  const parts = join(store, "backups", fingerprint, "parts");
   const isRunning = async () => (await backupStatus(admin)).running !== undefined;
-  let [usualMs, duringMs] = [0, 0];
+  let [usualMs, duringMs, usualCalls, duringCalls, writtenBytes] = [0, 0, 0, 0, 0];
   for (let round = 0; round < rounds; round++) {
     const usual = await run(server, LATENCY_TURN_MS);
+    const storedBytes = directoryBytes(parts);
     await askBackups(admin, "create", { isFull: true });
     const during = await run(server, LATENCY_TURN_MS);
+    writtenBytes += directoryBytes(parts) - storedBytes;
+    usualCalls += usual.answers;
+    duringCalls += during.answers;
     if (!(await isRunning())) throw new Error("The backup ended within a turn: add --rounds");
     console.error(`p99 ${usual.p99Ms.toFixed(1)} ms, in a backup ${during.p99Ms.toFixed(1)} ms`);
     usualMs += usual.p99Ms;
@@ -99,7 +121,12 @@ async function compareLatencies(run: Run, server: Server, rounds: number) {
     while (await isRunning()) await sleep(200);
   }
   const { last } = await backupStatus(admin);
-  return [(duringMs / usualMs).toFixed(2), ((last?.bytes ?? 0) / 1e6).toFixed(0)];
+  return [
+    (duringMs / usualMs).toFixed(2),
+    (duringCalls / usualCalls).toFixed(2),
+    (writtenBytes / (1e3 * rounds * LATENCY_TURN_MS)).toFixed(1),
+    ((last?.bytes ?? 0) / 1e6).toFixed(0),
+  ];
 }
 
 export async function askBackups(admin: string, service: string, request = {}): Promise<unknown> {

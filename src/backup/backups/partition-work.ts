@@ -9,6 +9,7 @@ import type { PartitionProcessor } from "#runtime/partition/processor";
 import type { PartitionImage } from "#runtime/partition-store/index";
 import { CATALOG_KEY, type Part, partsPrefix } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
+import { BackupPace, type Load } from "./backup-pace.ts";
 import { readCatalog } from "./catalog.ts";
 import { continuesFrom } from "./cut-marks.ts";
 import { LeaderCall } from "./leader-call.ts";
@@ -65,9 +66,8 @@ const RECORDS_PART_BYTES = 4 * 1024 * 1024;
 const IMAGE_INLINE_BYTES = 1024;
 /** An image that the keeper has not spoken of for so long belongs to a backup that was given up. */
 const IMAGE_LEASE_MS = 60_000;
-/** A node that is busier rests after each block of an image, so that calls come first. */
-const BUSY_SHARE = 0.5;
-const REST_MS = 50;
+/** After a large row, a node that stops does not wait for the whole rest. */
+const REST_MS_MAX = 1_000;
 
 interface OpenImage {
   readonly id: number;
@@ -82,8 +82,7 @@ export class PartitionWork {
   readonly #running = new Set<Promise<unknown>>();
   /** The last backup for which this node has looked whether it has the folder of the keeper. */
   #sharing: { readonly id: number; readonly checked: Promise<void> } | undefined;
-  /** Sum of the applied indexes of this node. */
-  #applied = 0;
+  readonly #pace = new BackupPace();
   #isClosed = false;
 
   constructor(host: BackupHost) {
@@ -176,7 +175,7 @@ export class PartitionWork {
 
   async #write(request: ImageRequest, signal: AbortSignal): Promise<Part[]> {
     const { id, partitionId, index, known } = request;
-    const { store, scheduler, busyShare } = this.#host;
+    const { store } = this.#host;
     const open = this.#images.get(partitionId);
     if (open?.id !== id || open.image.index !== index) {
       throw new Error(`The image of partition ${partitionId} is gone`);
@@ -184,12 +183,20 @@ export class PartitionWork {
     this.#images.delete(partitionId);
     const prefix = partsPrefix(partitionId, id);
     const writer = new PartWriter({ store, prefix, known, inlineBytesMax: IMAGE_INLINE_BYTES });
+    const bounds = partBounds();
+    let rows = 0;
+    const startsPart = (key: Uint8Array, rowBytes: number): boolean => {
+      rows++;
+      return bounds(key, rowBytes);
+    };
     try {
-      for await (const { bytes, endsPart } of open.image.blocks(partBounds())) {
+      for await (const { bytes, endsPart } of open.image.blocks(startsPart)) {
         if (signal.aborted || this.#isClosed) throw new Error("A node has stopped");
         writer.add(bytes);
         if (endsPart) await writer.endPart();
-        if (this.#hasCalls() && busyShare() > BUSY_SHARE) await sleep(scheduler, REST_MS);
+        const restMs = this.#pace.restAfter({ bytes: bytes.length, rows }, this.#load());
+        rows = 0;
+        if (restMs > 0) await sleep(this.#host.scheduler, Math.min(restMs, REST_MS_MAX));
       }
     } finally {
       await open.image.close();
@@ -197,15 +204,12 @@ export class PartitionWork {
     return writer.finish();
   }
 
-  /** Whether records were applied since the last look: else the backup is what keeps it busy. */
-  #hasCalls(): boolean {
-    const { partitions } = this.#host;
-    const before = this.#applied;
-    this.#applied = 0;
-    for (const id of partitions.partitionIds) {
-      this.#applied += partitions.processor(id)?.appliedIndex ?? 0;
-    }
-    return this.#applied !== before;
+  #load(): Load {
+    const { partitions, clock, busyShare } = this.#host;
+    let applied = 0;
+    for (const id of partitions.partitionIds)
+      applied += partitions.processor(id)?.appliedIndex ?? 0;
+    return { nowMs: clock.monotonicMs(), busyShare: busyShare(), applied };
   }
 
   #drop(isUseless: (open: OpenImage) => boolean): void {
