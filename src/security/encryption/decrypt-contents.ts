@@ -35,6 +35,8 @@ const CUT = "(encrypted, and too long)";
 const FAILED_CALL = new RegExp(
   `^(\\[\\d+\\] )(${ENCRYPTED_TEXT}[\\w-]+)(… \\(\\d+ more characters\\))?$`,
 );
+/** Such an input is mostly read once, and decrypting it again costs less than keeping every one. */
+const SHORT_INPUT_BYTES = 1_024;
 const LOST_VALUE = new TextEncoder().encode(JSON.stringify(LOST));
 const LOST_INPUT = encodeInput([], LOST_VALUE);
 
@@ -92,11 +94,12 @@ export class ContentDecryptor {
   }
 
   entry(entry: JournalEntry): JournalEntry {
-    const known = this.#entries.get(entry);
+    const isKept = entry.type !== COMMAND_TYPES.input || entry.body.length > SHORT_INPUT_BYTES;
+    const known = isKept ? this.#entries.get(entry) : undefined;
     if (known !== undefined) return known;
     const body = this.#body(entry);
     const decrypted = body === entry.body ? entry : { ...entry, body };
-    this.#entries.set(entry, decrypted);
+    if (isKept) this.#entries.set(entry, decrypted);
     return decrypted;
   }
 

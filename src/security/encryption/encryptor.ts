@@ -97,7 +97,7 @@ export class Encryptor {
     const nonce =
       series !== undefined && key
         ? nonceFrom(key.aes, series, plain)
-        : this.#nextNonce(key && plain, encrypted);
+        : this.#nextNonce(key && recentForm(plain, kind), encrypted);
     encrypted.set(head);
     encrypted.set(nonce, HEAD_BYTES);
     if (plain.length <= SHORT_BYTES_MAX) {
@@ -210,10 +210,8 @@ export class Encryptor {
     const nonce = this.#nonce;
     for (let i = 0; i < 4; i++) nonce[SESSION_BYTES + i] = count >>> (24 - 8 * i);
     const place = count % RECENT_COUNT;
-    // A copy: it may be a small part of what a client has sent.
-    const isKept = plain !== undefined && plain.length <= RECENT_BYTES_MAX;
-    this.#recent[place] = isKept ? new Uint8Array(plain) : undefined;
-    this.#recentEncrypted[place] = isKept ? encrypted : undefined;
+    this.#recent[place] = plain;
+    this.#recentEncrypted[place] = plain && encrypted;
     return nonce;
   }
 
@@ -231,6 +229,13 @@ export class Encryptor {
     }
     return difference === 0 ? this.#recent[place] : undefined;
   }
+}
+
+/** What is kept of a content for the time in which it is likely to be decrypted. */
+function recentForm(plain: Uint8Array, kind: number): Uint8Array | undefined {
+  if (plain.length > RECENT_BYTES_MAX) return undefined;
+  // An input was encoded just for this. Others may be a small part of what a client has sent.
+  return kind === ENCRYPTED_KINDS.input ? plain : new Uint8Array(plain);
 }
 
 function decryptShort(key: Uint8Array, encrypted: Uint8Array): Uint8Array | undefined {
