@@ -81,7 +81,16 @@ export function ownResidentBytes(pid: number): number {
 
 /** The most that each of the two has had. */
 export function peakBytes(pid: number): number {
-  return sumOf([pid, ...queryPids(pid)], (each) => statusBytes(each, /^VmHWM:\s+(\d+) kB/m));
+  return sumOf([pid], ownPeakBytes) + queryPeakBytes(pid);
+}
+
+/** The most that the query process of a node has had. */
+export function queryPeakBytes(pid: number): number {
+  return sumOf(queryPids(pid), ownPeakBytes);
+}
+
+function ownPeakBytes(pid: number): number {
+  return statusBytes(pid, /^VmHWM:\s+(\d+) kB/m);
 }
 
 function statusBytes(pid: number, line: RegExp): number {

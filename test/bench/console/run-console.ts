@@ -5,8 +5,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Summary } from "#core/api-types/lists";
 import { Deployment, Generator } from "../helpers.ts";
 import type { Options } from "../options.ts";
-import { directoryBytes, queryCpuMs } from "../process-usage.ts";
-import { align, median, writeResults } from "../report.ts";
+import { directoryBytes, queryCpuMs, queryPeakBytes } from "../process-usage.ts";
+import { align, writeResults } from "../report.ts";
 import { Server, type ServerOptions } from "../servers.ts";
 import { call, PLAIN } from "../sql/rows.ts";
 import { fillNode, type Subjects } from "./fill-node.ts";
@@ -23,6 +23,10 @@ const MEASURE_MS = 30_000;
 /** Ten clients that call a hundred times a second each. */
 const PACED = { requests: PLAIN, clients: 10, everyMs: 10, durationMs: MEASURE_MS };
 const FLAT_OUT = { requests: PLAIN, clients: 64, durationMs: 5_000 };
+const TURN_CALLS = 2_000;
+const TURNS_PER_QUESTION = 5;
+/** Three rounds have so many calls that the index writes its file in them. */
+const TURNS_PER_ROUND = 25;
 const DEPLOYMENT_PORT_OFFSET = 7;
 const MIB = 1024 * 1024;
 
@@ -194,26 +198,47 @@ function measureConsoles({ place, subjects, generator, note }: Parties): Promise
   });
 }
 
-/** What it costs calls with an order as their input that the index follows them. */
+/**
+ * What it costs calls with an order as their input that the index follows them. Two copies of the
+ * node take short turns, so that both meet the same other load, and a dashboard asks one of them.
+ */
 async function measureCalls({ place, generator, rounds, note }: Parties): Promise<void> {
-  const job = { ...FLAT_OUT, requests: { ...PLAIN, body: inputOf(0).toString() } };
-  const measure = async (server: Server, what: string): Promise<void> => {
-    const results = [];
-    for (let round = 0; round <= rounds; round++) results.push(await call(server, generator, job));
-    const warm = results.slice(1);
-    const rate = median(warm.map(({ answers, seconds }) => answers / seconds));
-    const cpuUs = median(warm.map(({ answers, serverCpuMs }) => (1_000 * serverCpuMs) / answers));
-    note(`calls ${what}`, `${rate.toFixed(0)} per second, ${cpuUs.toFixed(0)} µs of CPU each`);
+  const requests = { ...PLAIN, body: inputOf(0).toString() };
+  const job = { ...FLAT_OUT, requests, total: TURN_CALLS, durationMs: MEASURE_MS };
+  const other = { ...place, directory: `${place.directory}-plain`, portBase: place.portBase + 3 };
+  rmSync(indexIn(place), { recursive: true, force: true });
+  cpSync(place.directory, other.directory, { recursive: true });
+  const compare = async (plain: Server, indexed: Server, what: string): Promise<void> => {
+    const servers = [plain, indexed];
+    const takeTurns = async (count: number): Promise<void> => {
+      for (let turn = 1; turn <= count; turn++) {
+        for (const each of turn % 2 ? servers : servers.toReversed())
+          await call(each, generator, job);
+        if (turn % TURNS_PER_QUESTION === 0) await untilIndexed(indexed);
+      }
+    };
+    note(`index ${what}`, await timed(indexed, () => untilIndexed(indexed)));
+    await takeTurns(2 * TURNS_PER_QUESTION);
+    const used = () => [plain.cpuMs, indexed.cpuMs, queryCpuMs(indexed.pid)];
+    const before = used();
+    const turns = Math.ceil(rounds) * TURNS_PER_ROUND;
+    await takeTurns(turns);
+    const [without = 0, all = 0, query = 0] = used().map(
+      (ms, index) => (1_000 * (ms - (before[index] ?? 0))) / (turns * TURN_CALLS),
+    );
+    const micros = `${all.toFixed(0)} µs, ${query.toFixed(0)} of them in the query process`;
+    note("  CPU per call", `${micros}; ${without.toFixed(0)} µs without an index`);
+    note("  ratio", (all / without).toFixed(2));
+    note(
+      "  memory of the query process",
+      `${(queryPeakBytes(indexed.pid) / MIB).toFixed(0)} MiB at most`,
+    );
   };
   for (const isSearched of [true, false]) {
     const environment = { ADMIN__DISABLE_PAYLOAD_SEARCH: `${!isSearched}` };
-    await withServer({ ...place, environment }, async (server) => {
-      const built = await timed(server, () => untilIndexed(server));
-      if (!isSearched) note("index without payloads", built);
-      await measure(server, `with the index, ${isSearched ? "with" : "without"} payloads`);
-    });
+    const what = `${isSearched ? "with" : "without"} payloads`;
+    await withServer(other, (plain) =>
+      withServer({ ...place, environment }, (indexed) => compare(plain, indexed, what)),
+    );
   }
-  // A busy node begins no index by itself.
-  rmSync(indexIn(place), { recursive: true, force: true });
-  await withServer(place, (server) => measure(server, "without an index"));
 }
