@@ -1,4 +1,5 @@
 import { existsSync } from "node:fs";
+import process from "node:process";
 import { sleep, withTimeout } from "#async/sleep";
 import { backgroundScheduler } from "#async/timers";
 import type { Logger } from "#base/logger";
@@ -9,6 +10,7 @@ import type { RuleBook, SchemaSnapshot } from "#runtime/schema/index";
 import type { KeySecrets } from "#security/encryption/index";
 import { type View, WHOLE_VIEW } from "#security/permissions/view";
 import { limitSources } from "./limit-sources.ts";
+import { budgetOf } from "./process/memory-budget.ts";
 import { Places } from "./process/places.ts";
 import { type Environment, QueryProcess } from "./process/query-process.ts";
 import { CANCELLED, notStarted, UNAVAILABLE } from "./process/refusals.ts";
@@ -42,14 +44,11 @@ const CLIENTS_FACTOR = 4;
 const GLANCES_MAX = 32;
 /** Statements that the event loop answers by itself at a time. */
 const LOOK_UPS_MAX = 64;
-const MEMORY_BYTES_MAX = 1024 * 1024 * 1024;
 const ROWS_MAX = 1_000_000;
 const QUERY_TIMEOUT_MS = 60_000;
 const IDLE_TIMEOUT_MS = 60_000;
 /** A reader that takes nothing for that long loses its place when others wait for one. */
 const STALL_TIMEOUT_MS = 5_000;
-/** These rows take some 300 MiB. A larger SQL index is a file, and has no texts of errors. */
-const MEMORY_ROWS_MAX = 1_000_000;
 /** A query for lost waits that takes longer than this gets the progress of the search instead. */
 const SEARCH_PATIENCE_MS = 1_000;
 /** Between the start of a node that was asked before, and the building of its index. */
@@ -71,8 +70,12 @@ export interface SqlIndexSource {
   readonly isLarge?: () => Promise<boolean>;
   /** Between two looks at that. */
   readonly lookMs?: number;
-  /** Where contents are encrypted, the SQL index stays in memory up to this many rows. */
+  /** Memory that the engine keeps while no statement runs. */
+  readonly bytesMax?: number | undefined;
+  /** Where contents are encrypted, it stays in memory up to this many rows, instead of bytes. */
   readonly memoryRowsMax?: number;
+  /** How much of the time the event loop is at work; building gives way to a busy one. */
+  readonly busyShare?: (() => number) | undefined;
   /** False keeps inputs and results out of the SQL index, as encryption does. */
   readonly searchesPayloads?: boolean;
 }
@@ -187,7 +190,7 @@ class WorkerIntrospection implements Introspection {
     const { sqlIndex, logger } = options;
     const post = (message: ToSqlIndex): void => this.#supervisor.post(message);
     const { keys } = options;
-    this.#sqlIndex = sqlIndex && new SqlIndexLink({ feed: sqlIndex.feed, logger, keys, post });
+    this.#sqlIndex = sqlIndex && new SqlIndexLink({ ...sqlIndex, logger, keys, post });
     this.#supervisor = this.#supervise();
     // Clients have sent queries to the process before this one, and will send more.
     if (sqlIndex !== undefined && sqlIndexPaths(sqlIndex.folder).some((path) => existsSync(path))) {
@@ -199,13 +202,21 @@ class WorkerIntrospection implements Introspection {
 
   #supervise(): Supervisor {
     const { serverVersion, logger, sqlIndex, isSecret = false } = this.#options;
-    const { memoryBytesMax = MEMORY_BYTES_MAX, idleTimeoutMs = IDLE_TIMEOUT_MS } = this.#options;
+    const { memoryBytesMax: engineBytes, idleTimeoutMs = IDLE_TIMEOUT_MS } = this.#options;
+    const containerBytes = process.constrainedMemory();
+    const budget = budgetOf({
+      engineBytes,
+      indexBytes: sqlIndex?.bytesMax,
+      containerBytes,
+      isSecret,
+    });
+    const { memoryBytesMax } = budget;
     const settings = {
       serverVersion,
-      memoryBytesMax,
+      ...budget,
       folder: sqlIndex?.folder,
       isSecret,
-      memoryRowsMax: sqlIndex?.memoryRowsMax ?? MEMORY_ROWS_MAX,
+      memoryRowsMax: sqlIndex?.memoryRowsMax ?? budget.memoryRowsMax,
       searchesPayloads: sqlIndex?.searchesPayloads !== false,
     };
     return new Supervisor({

@@ -68,6 +68,8 @@ export async function openSql(parts: NodeParts & { rules: NodeRules }): Promise<
             feed: host.feed,
             folder,
             searchesPayloads,
+            bytesMax: configuration.admin.sqlIndexBytesMax,
+            busyShare: parts.world.cluster.busyShare,
             ...(configuration.admin.prebuildsSqlIndex && { isLarge }),
           },
     ...(IS_BUNDLE ? { workerUrl: new URL("./query-worker.mjs", import.meta.url) } : {}),

@@ -55,7 +55,15 @@ export const adminSection = z
           .describe(
             "Memory for all SQL queries, lists and searches together. A query that needs more " +
               "fails; raise it for joins over many invocations. The process that runs them " +
-              "takes up to 512 MiB on top of it, and is restarted if it exceeds that.",
+              "takes up to 512 MiB on top of it, and is restarted if it exceeds that. In a " +
+              "container that is too small for both, the node lowers them.",
+          ),
+        "index-memory-size": byteSize({ min: 16 * 1024 * 1024 })
+          .optional()
+          .describe(
+            "The part of memory-size that the SQL index keeps between queries, at most half of " +
+              "it; the rest of the index is on disk. By default 96 MiB. Where contents are " +
+              "encrypted, it is 300 MB, and the index stays in memory as long as it fits.",
           ),
         timeout: duration({ min: 1, max: 86_400_000 })
           .default(60_000)

@@ -84,6 +84,7 @@ function toAdmin(values: FileValues) {
     prebuildsSqlIndex: values.admin["prebuild-sql-index"],
     deploymentRoutingHeaders: values.admin["deployment-routing-headers"],
     queryMemoryBytesMax: values.admin["query-engine"]["memory-size"],
+    sqlIndexBytesMax: values.admin["query-engine"]["index-memory-size"],
     queryTimeoutMs: values.admin["query-engine"].timeout,
   };
 }

@@ -1,6 +1,5 @@
 import { originalStatusOf, stateOf } from "#core/journal/index";
 import type {
-  Failure,
   InvocationId,
   InvocationMetadata,
   InvocationStatus,

@@ -67,7 +67,10 @@ export class IndexedCluster {
     nodeId: number,
     hasSqlIndex: boolean,
     folder = join(this.#folder, `${this.#opened.length}`),
-    more: Pick<SqlIndexSource, "isLarge" | "lookMs" | "memoryRowsMax" | "searchesPayloads"> = {},
+    more: Pick<
+      SqlIndexSource,
+      "isLarge" | "lookMs" | "memoryRowsMax" | "searchesPayloads" | "bytesMax"
+    > = {},
   ): Introspection {
     const { host } = this.cluster.node(nodeId);
     const opened = createIntrospection({

@@ -24,7 +24,8 @@ An index answers queries on the tables of invocations: counting a million takes 
 node builds its own, in the folder \`sql\` of its data directory; it takes
 [CPU, memory and disk](performance.md#the-index).
 The first query or list builds the index. Queries wait meanwhile, and \`stet sql\` shows the
-progress. After a restart or a crash, the node resumes from the saved part. It deletes the index
+progress. Calls come first: beside a busy node, building rests three quarters of the time.
+After a restart or a crash, the node resumes from the saved part. It deletes the index
 after a week without queries. With
 [\`admin.prebuild-sql-index\`](configuration.md#adminprebuild-sql-index), a node that has about
 50,000 invocations and 1 GiB of free memory builds the index in advance when it is not busy, and
@@ -49,6 +50,12 @@ Queries, lists and searches run in a child process of the node, which \`ps\` sho
 the query fails and the node restarts the process. Calls go on meanwhile. The node repeats the
 queries of others, unless their answers have begun. A client that causes a second restart within ten
 minutes has to wait before its next query, or gets status 429.
+
+Between queries, the index keeps no more than
+[its own budget](configuration.md#adminquery-engineindex-memory-size) in memory, and the rest on
+disk. Building it ends with a sort, which may take all the memory for queries. In a container with a
+memory limit, the node keeps a third of the limit for itself, at most 1 GiB, and lowers the bounds
+of the query process to fit into the rest.
 
 The dialect is that of Restate, which is Apache DataFusion's, with the same functions, types and
 column names. Stet refuses features that it lacks, such as structures and maps, and names them. Days

@@ -17,9 +17,12 @@ const INTERRUPT_EVERY_MS = 50;
 export class EngineConnection {
   readonly #connection: DuckDBConnection;
   #signal: AbortSignal | undefined;
+  readonly #pause: () => Promise<unknown> | undefined;
 
-  constructor(connection: DuckDBConnection) {
+  /** @param pause returns what has to end before a statement begins */
+  constructor(connection: DuckDBConnection, pause: () => Promise<unknown> | undefined) {
     this.#connection = connection;
+    this.#pause = pause;
   }
 
   /** Runs a statement without reading its rows. */
@@ -38,7 +41,8 @@ export class EngineConnection {
   }
 
   /** Runs a statement as far as its first rows; `fetch` has them made, and the others. */
-  stream(sql: string): Promise<DuckDBResult> {
+  async stream(sql: string): Promise<DuckDBResult> {
+    await this.#pause();
     this.#signal?.throwIfAborted();
     return this.#connection.stream(sql);
   }
@@ -52,7 +56,8 @@ export class EngineConnection {
     throw new Error("The query failed after its first rows; add ORDER BY to see why");
   }
 
-  appendTo(table: string, database: string): Promise<DuckDBAppender> {
+  async appendTo(table: string, database: string): Promise<DuckDBAppender> {
+    await this.#pause();
     return this.#connection.createAppender(table, null, database);
   }
 
@@ -79,7 +84,8 @@ export class EngineConnection {
     this.#connection.closeSync();
   }
 
-  #run(sql: string, values?: readonly DuckDBValue[]): Promise<DuckDBResult> {
+  async #run(sql: string, values?: readonly DuckDBValue[]): Promise<DuckDBResult> {
+    await this.#pause();
     this.#signal?.throwIfAborted();
     return this.#connection.run(sql, values && [...values]);
   }

@@ -22,9 +22,12 @@ const SPILL_BYTES_MAX = 10 * 1024 * 1024 * 1024;
  */
 export class QueryEngine {
   readonly #instance: DuckDBInstance;
+  readonly #memoryBytesMax: number;
+  #trimming: Promise<unknown> | undefined;
 
-  private constructor(instance: DuckDBInstance) {
+  private constructor(instance: DuckDBInstance, memoryBytesMax: number) {
     this.#instance = instance;
+    this.#memoryBytesMax = memoryBytesMax;
   }
 
   static async open(settings: EngineSettings): Promise<QueryEngine> {
@@ -40,7 +43,7 @@ export class QueryEngine {
       // As in the original: nulls come first when descending.
       default_null_order: "nulls_last_on_asc_first_on_desc",
     });
-    const engine = new QueryEngine(instance);
+    const engine = new QueryEngine(instance, settings.memoryBytesMax);
     const connection = await engine.connect();
     for (const statement of lockdown(settings)) await connection.run(statement);
     connection.close();
@@ -48,7 +51,30 @@ export class QueryEngine {
   }
 
   async connect(): Promise<EngineConnection> {
-    return new EngineConnection(await this.#instance.connect());
+    return new EngineConnection(await this.#instance.connect(), () => this.#trimming);
+  }
+
+  /**
+   * Gives back the memory beyond so many bytes, as far as files have its contents or can take them.
+   * The engine does that only for a lower limit, so statements that come meanwhile wait. Call it
+   * while none runs.
+   */
+  async trim(bytesMax: number): Promise<void> {
+    this.#trimming ??= this.#lowerLimit(bytesMax).finally(() => {
+      this.#trimming = undefined;
+    });
+    await this.#trimming;
+  }
+
+  async #lowerLimit(bytesMax: number): Promise<void> {
+    const connection = await this.#instance.connect();
+    try {
+      // It fails if more than that has to stay, and has then given back the rest.
+      await connection.run(`SET memory_limit = '${bytesMax}B'`).catch(() => undefined);
+      await connection.run(`SET memory_limit = '${this.#memoryBytesMax}B'`);
+    } finally {
+      connection.closeSync();
+    }
   }
 
   /** Detaches a database once no query uses it any more. */
@@ -72,6 +98,8 @@ function lockdown({ spillFolder, databasePaths }: EngineSettings): readonly stri
     ...(spillFolder === undefined ? [] : [`SET max_temp_directory_size = '${SPILL_BYTES_MAX}B'`]),
     `SET allowed_paths = [${allowed.join(", ")}]`,
     "SET enable_external_access = false",
+    // For `trim`. Statements of users are queries, and set nothing.
+    "SET allowed_configs = ['memory_limit', 'max_memory']",
     "SET lock_configuration = true",
   ];
 }

@@ -36,6 +36,8 @@ const NEEDED_VARIABLES =
   /^(?:(?:DY)?LD_\w+|NIX_LD\w*|GLIBC_TUNABLES|MALLOC_\w+|NODE_ICU_DATA|TMPDIR|TE?MP)$/;
 /** JavaScript heap of the process, in MiB; when it is full, the process ends. */
 const HEAP_MIB_MAX = 512;
+/** Each half of the young generation. V8 would take 64 MiB, which gains the index nothing. */
+const YOUNG_MIB = 8;
 /** One for each statement and list that may run at a time, and some for the index. */
 const POOL_THREADS = 16;
 /** Of 19: each thread gets a third of what the node gets where there is not enough for both. */
@@ -54,7 +56,11 @@ export class QueryProcess {
   #isOver = false;
 
   constructor({ url, settings, environment, onMessage, onEnd }: QueryProcessOptions) {
-    const flags = [`--max-old-space-size=${HEAP_MIB_MAX}`, "--disable-sigusr1"];
+    const flags = [
+      `--max-old-space-size=${HEAP_MIB_MAX}`,
+      `--max-semi-space-size=${YOUNG_MIB}`,
+      "--disable-sigusr1",
+    ];
     const words = [...flags, fileURLToPath(url), JSON.stringify(settings)];
     const child = spawn(process.execPath, words, {
       env: variablesFor(environment),

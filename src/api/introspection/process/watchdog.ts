@@ -3,8 +3,6 @@ import { writeSync } from "node:fs";
 import process from "node:process";
 import { Worker } from "node:worker_threads";
 
-/** What the process may take beside the memory of the engine: code, heap, pages and answers. */
-const OVERHEAD_BYTES_MAX = 512 * 1024 * 1024;
 /** More than a process can grow between two looks. */
 const MARGIN_BYTES = 64 * 1024 * 1024;
 const LOOK_MS = 10;
@@ -42,10 +40,15 @@ export class Watchdog {
   readonly #shared = new Int32Array(new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT));
   #beatTimer: NodeJS.Timeout | undefined;
 
-  constructor(engineBytesMax: number) {
-    const bytesMax = engineBytesMax + OVERHEAD_BYTES_MAX - MARGIN_BYTES;
+  constructor(processBytesMax: number) {
+    const bytesMax = processBytesMax - MARGIN_BYTES;
     const workerData = { shared: this.#shared, bytesMax, nodeId: process.ppid };
     new Worker(THREAD, { eval: true, workerData, name: "watchdog" }).unref();
+  }
+
+  /** True while a request runs that does not only wait for the index. */
+  get isWatching(): boolean {
+    return Atomics.load(this.#shared, WATCHED) > 0;
   }
 
   /** Watches while a request runs. What the index needs by itself is bounded by the engine. */

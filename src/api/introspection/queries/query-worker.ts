@@ -25,7 +25,7 @@ const SOCKET_DESCRIPTOR = 3;
 // The node starts this process with exactly these settings.
 const settings = JSON.parse(process.argv[2] ?? "") as WorkerSettings;
 const { folder, serverVersion, isSecret, memoryBytesMax } = settings;
-const watchdog = new Watchdog(memoryBytesMax);
+const watchdog = new Watchdog(settings.processBytesMax);
 const sessions = new Map<number, QuerySession>();
 const questions = new Map<number, AbortController>();
 const databases = new QueryDatabases(openEngine);
@@ -48,6 +48,8 @@ const sqlIndex =
         paths,
         facts: { serverVersion },
         memoryRowsMax: isSecret ? settings.memoryRowsMax : undefined,
+        bytesMax: settings.indexBytesMax,
+        isQuerying: () => watchdog.isWatching,
         keepsPayloads: notSearched === undefined,
         send,
         // The next process goes on with the file, which an index that has failed would delete.

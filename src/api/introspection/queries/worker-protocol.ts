@@ -3,6 +3,7 @@ import type { Question } from "#core/filter-words/index";
 import type { TokenRestrictions } from "#security/permissions/limits";
 import type { View } from "#security/permissions/view";
 import type { CallTargets } from "../call-targets.ts";
+import type { MemoryBudget } from "../process/memory-budget.ts";
 import type { Indexed } from "../process/refusals.ts";
 import type { QueryFailure } from "../query-error.ts";
 import type { FromSqlIndex, ToSqlIndex } from "../sql-index/index-protocol.ts";
@@ -96,16 +97,12 @@ export type FromRequest =
   | { readonly kind: "failed"; readonly queryId: number; readonly failure: QueryFailure };
 
 /** Facts that the query process is started with. */
-export interface WorkerSettings {
+export interface WorkerSettings extends MemoryBudget {
   readonly serverVersion: string;
-  /** Memory of the engine, in bytes. */
-  readonly memoryBytesMax: number;
   /** Folder for what does not fit into memory, and for the index; undefined: there is neither. */
   readonly folder: string | undefined;
   /** Contents of users are encrypted on the disk: what does not fit into memory is refused. */
   readonly isSecret: boolean;
-  /** Rows of an index in memory, which it is then. */
-  readonly memoryRowsMax: number;
   /** False if an operator wants no inputs and results in the index. */
   readonly searchesPayloads: boolean;
   /** Whether an index in the folder may be used. */

@@ -150,7 +150,8 @@ export class ColumnBuffer {
     for (let i = 0; i < repeatedCount; i++) {
       const to = (repeatedRows[i] as number) * HANDLE_WORDS;
       const from = (sameRows[i] as number) * HANDLE_WORDS;
-      for (let word = 0; word < HANDLE_WORDS; word++) words[to + word] = words[from + word] as number;
+      for (let word = 0; word < HANDLE_WORDS; word++)
+        words[to + word] = words[from + word] as number;
     }
     duckdb.copy_data_to_vector(vector, 0, this.#bytes.buffer, 0, byteCount);
   }

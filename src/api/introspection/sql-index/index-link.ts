@@ -1,12 +1,15 @@
+import { sleep } from "#async/sleep";
+import { backgroundScheduler } from "#async/timers";
 import { errorMessage } from "#base/error-message";
 import type { Logger } from "#base/logger";
 import type { InvocationFeed } from "#runtime/partition/index";
 import type { KeySecrets } from "#security/encryption/index";
-import type {
-  FromSqlIndex,
-  SqlIndexAnswer,
-  SqlIndexRequest,
-  ToSqlIndex,
+import {
+  type FromSqlIndex,
+  type SqlIndexAnswer,
+  type SqlIndexRequest,
+  STRETCH_MS,
+  type ToSqlIndex,
 } from "./index-protocol.ts";
 
 /** What connects the index with the partitions. */
@@ -15,11 +18,16 @@ export interface SqlIndexLinkOptions {
   readonly logger: Logger;
   /** What the keys of encrypted contents follow from. */
   readonly keys?: (() => KeySecrets | undefined) | undefined;
+  /** How much of the time the event loop is at work. */
+  readonly busyShare?: (() => number) | undefined;
   post(message: ToSqlIndex): void;
 }
 
 /** Changes that wait in the query process; beyond, the index is given up, and built again. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
+/** Beside a busier node, building rests after each stretch of work, three times as long. */
+const BUSY_SHARE = 0.7;
+const REST_MS = 3 * STRETCH_MS;
 /** An index ends after that long without queries. */
 const UNUSED_MS = 7 * 24 * 3_600_000;
 
@@ -101,7 +109,7 @@ export class SqlIndexLink {
   }
 
   async #carryOut(request: SqlIndexRequest): Promise<SqlIndexAnswer> {
-    const { feed } = this.#options;
+    const { feed, busyShare = () => 0 } = this.#options;
     let isWhole = true;
     if (request.ask === "begin") {
       this.#waitingBytes = 0;
@@ -114,6 +122,8 @@ export class SqlIndexLink {
       this.keep();
       isWhole = await feed.catchUp();
     } else if (request.ask === "tell-all") await feed.tellAll(request.partitionId);
+    else if (request.ask === "rest" && busyShare() > BUSY_SHARE)
+      await sleep(backgroundScheduler, REST_MS);
     const rows = request.ask === "in-flight" ? await feed.readInFlight() : undefined;
     const { directory, storedIds, partitionIds } = feed;
     const keys = request.ask === "begin" ? this.#options.keys?.() : undefined;

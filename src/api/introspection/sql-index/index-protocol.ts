@@ -2,6 +2,9 @@
 
 import type { KeySecrets } from "#security/encryption/index";
 
+/** While it reads rows, the index works so long before it asks whether to rest. */
+export const STRETCH_MS = 50;
+
 /** What the index asks for; each is answered by `SqlIndexAnswer`. */
 export type SqlIndexRequest =
   /** Begin to tell changes; resumed, what an earlier process has saved is there. */
@@ -10,6 +13,8 @@ export type SqlIndexRequest =
   | { readonly ask: "catch-up" }
   /** Tell all rows of a partition that is in no store here. */
   | { readonly ask: "tell-all"; readonly partitionId: number }
+  /** Answer when calls can spare the processor for more rows. */
+  | { readonly ask: "rest" }
   /** Answer with the rows of what runs here, beside all changes. */
   | { readonly ask: "in-flight" };
 

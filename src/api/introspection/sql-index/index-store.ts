@@ -49,6 +49,9 @@ const PARTITION_KEY_BYTES = 8;
 /** Rows that were created further apart are removed by different statements. */
 const GROUP_SPAN_MS = 10 * 60_000;
 const GROUPS_MAX = 8;
+/** What a row, and a character of a payload with its signature, take before they are packed. */
+const ROW_BYTES = 600;
+const CHARACTER_BYTES = 1.25;
 const keyView = new DataView(new ArrayBuffer(8));
 
 /** The tables of the index, and what changes them; one call at a time. */
@@ -60,6 +63,8 @@ export class SqlIndexStore {
   readonly marks = new StateMarks();
   /** The last batch of payloads before partitions were read; undefined while none are. */
   #beforeReading: number | undefined;
+  /** Rows that were added or removed since the file was written. */
+  #unwrittenRows = 0;
 
   /** @param connection for this store alone; the database is attached */
   constructor(connection: EngineConnection, facts: TableFacts, keepsPayloads: boolean) {
@@ -67,6 +72,11 @@ export class SqlIndexStore {
     this.#connection = connection;
     this.#facts = facts;
     this.payloads = new PayloadTable(connection);
+  }
+
+  /** About what the engine has to keep in memory until the next `checkpoint`. */
+  get unwrittenBytes(): number {
+    return this.#unwrittenRows * ROW_BYTES + this.payloads.characterCount * CHARACTER_BYTES;
   }
 
   /** Creates the tables of an empty database. */
@@ -139,14 +149,16 @@ export class SqlIndexStore {
   }
 
   /** Takes rows as they are found; they count when `endReading` is done. */
-  async openFound(): Promise<{ add(change: RowChange): void; close(): void }> {
+  async openFound(): Promise<{ add(change: RowChange): void; flush(): void; close(): void }> {
     const appender = await this.#openAppender("found");
     const payloads = await this.#openPayloads();
     return {
       add: (change) => {
         const { key, result } = addRow(appender, change, this.#facts);
         payloads?.add(key, inputIn(change.status), result);
+        this.#unwrittenRows++;
       },
+      flush: () => appender.flush(),
       close: () => {
         appender.close();
         payloads?.close();
@@ -224,6 +236,8 @@ export class SqlIndexStore {
    * @returns how far that is, by partition
    */
   async checkpoint(): Promise<ReadonlyMap<number, number>> {
+    this.#unwrittenRows = 0;
+    this.payloads.characterCount = 0;
     const read = `SELECT id, max(place) FROM ${STATES} GROUP BY id`;
     const rows = await this.#connection.read(read);
     const places = new Map(rows.map(([id, at]) => [Number(id), Number(at)]));
@@ -307,6 +321,7 @@ export class SqlIndexStore {
     const appender = await this.#openAppender(table);
     const payloads = await this.#openPayloads();
     const dropped: bigint[] = [];
+    this.#unwrittenRows += rows.length;
     for (const { change, beforeMs, withInput } of rows) {
       const added = change.kind === "removed" ? undefined : addRow(appender, change, this.#facts);
       if (added !== undefined) this.marks.noteAdded(added.state);

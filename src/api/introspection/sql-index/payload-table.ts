@@ -113,9 +113,9 @@ export class PayloadTable {
         rows.endRow();
         block.add(input, result);
         if (block.isFull) {
- signed ??= signatureRows(signatures);
- block.seal(signed);
-}
+          signed ??= signatureRows(signatures);
+          block.seal(signed);
+        }
         this.characterCount += length;
         unflushed += length;
         if (unflushed < UNFLUSHED_CHARACTERS_MAX) return;
@@ -126,7 +126,7 @@ export class PayloadTable {
       close: () => {
         rows.close();
         if (signed === undefined) signatures.closeSync();
- else signed.close();
+        else signed.close();
       },
     };
   }

@@ -12,11 +12,12 @@ import { type QueryEngine, quote } from "../engine/query-engine.ts";
 import { isMemoryFull } from "../process/refusals.ts";
 import type { TableFacts } from "../table.ts";
 import { removeDatabase, SQL_INDEX } from "./index-paths.ts";
-import type {
-  FromSqlIndex,
-  SqlIndexAnswer,
-  SqlIndexRequest,
-  ToSqlIndex,
+import {
+  type FromSqlIndex,
+  type SqlIndexAnswer,
+  type SqlIndexRequest,
+  STRETCH_MS,
+  type ToSqlIndex,
 } from "./index-protocol.ts";
 import { SqlIndexStore } from "./index-store.ts";
 import type { PayloadPlace } from "./payload-table.ts";
@@ -35,6 +36,10 @@ export interface SqlIndexOptions {
    * rows it is a file, and leaves them out.
    */
   readonly memoryRowsMax?: number | undefined;
+  /** Memory that the engine keeps while no statement runs; the rest is in the file. */
+  readonly bytesMax: number;
+  /** True while a statement or a list may need more. */
+  isQuerying(): boolean;
   /** Whether it has inputs and results; never where contents are encrypted. */
   readonly keepsPayloads: boolean;
   send(message: FromSqlIndex): void;
@@ -59,6 +64,8 @@ interface SavedCopy {
 
 /** What reading partitions brings besides rows. */
 interface ReadResult {
+  /** All partitions that are read. */
+  readonly partitionIds: ReadonlySet<number>;
   /** Partitions that were read in part, since the index had the rest. */
   readonly keptIds: Set<number>;
   /** What the index has of each partition then. */
@@ -68,13 +75,13 @@ interface ReadResult {
 type FoundRows = Awaited<ReturnType<SqlIndexStore["openFound"]>>;
 
 /** Changed rows that wait at most. */
-const WAITING_ROWS_MAX = 50_000;
+const WAITING_ROWS_MAX = 25_000;
 /** Their bytes: the event loop gives the index up at four times as many. */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
-/** Texts of payloads after which the file is written: until then they are in memory. */
-const CHECKPOINT_CHARACTERS = 128 * 1024 * 1024;
-/** Changed rows after which the file is written, at the latest. */
-const CHECKPOINT_ROWS = 500_000;
+/** What waits in memory for the file, whatever the budget: a crash loses it. */
+const UNWRITTEN_BYTES_MAX = 256 * 1024 * 1024;
+/** Between a use of the index and giving back the memory beyond its budget. */
+const TRIM_MS = 1_000;
 /** The file is written when nothing was merged for that long. */
 const IDLE_MS = 30_000;
 const REST_MS = 30_000;
@@ -103,6 +110,7 @@ export class SqlIndex {
   #pending = new PendingChanges();
   #store: SqlIndexStore | undefined;
   #found: FoundRows | undefined;
+  #foundCount = 0;
   /** What the index had of each partition when an earlier process saved it. */
   #saved = NO_STATES;
   /** Partitions whose rows are all there. */
@@ -116,7 +124,9 @@ export class SqlIndex {
   #openError: ((failure: Failure) => Failure) | undefined;
   /** After a beginning that has failed, as on a full disk. */
   #restsUntilMs = 0;
-  #changedRows = 0;
+  /** When the last rest of the reading of rows ended. */
+  #restedAtMs = 0;
+  #trimTimer: NodeJS.Timeout | undefined;
   #idleTimer: NodeJS.Timeout | undefined;
   progress: SqlIndexProgress = { state: "off", part: 0, rows: 0 };
 
@@ -222,7 +232,6 @@ export class SqlIndex {
     this.progress = { state: "building", part: 0, rows: 0 };
     this.#pending = new PendingChanges();
     this.#complete = new Set();
-    this.#changedRows = 0;
     const connection = await (await engine()).connect();
     const saved = await this.#openSaved(connection);
     const store = saved?.store ?? (await this.#create(connection));
@@ -289,18 +298,19 @@ export class SqlIndex {
     if (this.#complete.size === 0) this.progress = { state: "building", part: 0, rows: 0 };
     await store.beginReading();
     this.#found = await store.openFound();
+    this.#foundCount = 0;
+    this.#restedAtMs = performance.now();
     const wanted = { withInputs: this.#options.keepsPayloads };
     const stored =
       directory === undefined ? undefined : await openStoredInvocations(directory, wanted);
-    const result: ReadResult = { keptIds: new Set(), states: new Map() };
+    const result: ReadResult = { partitionIds, keptIds: new Set(), states: new Map() };
     try {
       for (const [index, partitionId] of [...partitionIds].entries()) {
         this.progress = { ...this.progress, part: index / partitionIds.size };
         const isStored = stored !== undefined && storedIds.includes(partitionId);
         if (isStored) await this.#readPartition(store, { stored, partitionId }, result);
         else await this.#ask({ ask: "tell-all", partitionId });
-        const isMuch = this.#isMuchWaiting || store.payloads.characterCount > CHECKPOINT_CHARACTERS;
-        if (isMuch || !isStored) reach(result, await this.#merge(store, partitionIds));
+        if (!isStored || this.#isFull(store)) await this.#mergeWhileReading(store, result);
       }
       // What was new while rows were read may be among them: all of it has to be there first.
       await this.#ask({ ask: "catch-up" });
@@ -309,11 +319,15 @@ export class SqlIndex {
       this.#found = undefined;
       await stored?.close();
     }
-    reach(result, await this.#merge(store, partitionIds));
+    await this.#mergeWhileReading(store, result);
     this.#saved = NO_STATES;
     await store.endReading([...partitionIds], result);
     for (const partitionId of partitionIds) this.#complete.add(partitionId);
     await this.#checkpoint(store);
+  }
+
+  async #mergeWhileReading(store: SqlIndexStore, result: ReadResult): Promise<void> {
+    reach(result, await this.#merge(store, result.partitionIds));
   }
 
   /** Reads all rows, or those that have changed since the index was saved. */
@@ -324,7 +338,13 @@ export class SqlIndex {
   ): Promise<void> {
     const saved = this.#saved.get(partitionId);
     const changed = saved && (await stored.changedSince(partitionId, saved));
-    if (changed === undefined) await this.#readStored(stored.of(partitionId), partitionId);
+    const read = async (pages: AsyncIterable<readonly StoredRow[]>): Promise<void> => {
+      for await (const page of pages) {
+        await this.#addFound(page, partitionId);
+        if (this.#isFull(store)) await this.#mergeWhileReading(store, result);
+      }
+    };
+    if (changed === undefined) await read(stored.of(partitionId));
     else {
       const invoked = await store.idsInvoked(partitionId);
       const ids = unique([
@@ -332,21 +352,18 @@ export class SqlIndex {
         ...invoked.map((id) => invocationIdToBytes(id as InvocationId)),
       ]);
       await store.addStale(ids);
-      await this.#readStored(stored.some(partitionId, ids), partitionId);
+      await read(stored.some(partitionId, ids));
       result.keptIds.add(partitionId);
     }
     const state = await stored.stateOf(partitionId);
     if (state !== undefined) reach(result, new Map([[partitionId, state]]));
   }
 
-  async #readStored(pages: AsyncIterable<readonly StoredRow[]>, partitionId: number) {
-    let count = 0;
-    for await (const page of pages) {
-      for (const { id, status, awaits } of page) {
-        const kind = "found";
-        this.#found?.add({ kind, id, status, awaits, partitionId, beforeMs: 0, attempt: EMPTY });
-        if (++count % TURN_ROWS === 0) await this.#endTurn();
-      }
+  async #addFound(page: readonly StoredRow[], partitionId: number): Promise<void> {
+    for (const { id, status, awaits } of page) {
+      const kind = "found";
+      this.#found?.add({ kind, id, status, awaits, partitionId, beforeMs: 0, attempt: EMPTY });
+      if (++this.#foundCount % TURN_ROWS === 0) await this.#endTurn();
     }
   }
 
@@ -355,6 +372,9 @@ export class SqlIndex {
     this.#requireMemoryFor(this.progress.rows);
     await new Promise<void>((resolve) => setImmediate(resolve));
     await this.#others;
+    if (performance.now() - this.#restedAtMs < STRETCH_MS) return;
+    await this.#ask({ ask: "rest" });
+    this.#restedAtMs = performance.now();
   }
 
   /**
@@ -369,24 +389,54 @@ export class SqlIndex {
     await store.mergeRecent(recent.rows);
     await store.merge(changes);
     this.#options.send({ kind: "index-merged", byteCount });
-    this.#changedRows += changes.rows.length;
-    const hasMuchText = store.payloads.characterCount > CHECKPOINT_CHARACTERS;
-    if (this.#changedRows >= CHECKPOINT_ROWS || hasMuchText) await this.#checkpoint(store);
+    if (this.#isCheckpointDue(store)) await this.#checkpoint(store);
+    this.#trimSoon();
     this.#idleTimer ??= setTimeout(() => this.#checkpointIdle(store), IDLE_MS).unref();
     this.#idleTimer.refresh();
     return recent.reached;
   }
 
   #checkpointIdle(store: SqlIndexStore): void {
-    if (this.#changedRows === 0 || this.#store !== store) return;
+    if (store.unwrittenBytes === 0 || this.#store !== store) return;
     this.#guarded(() => this.#checkpoint(store)).catch(() => undefined);
   }
 
   async #checkpoint(store: SqlIndexStore): Promise<void> {
-    this.#changedRows = 0;
-    store.payloads.characterCount = 0;
+    this.#found?.flush();
     this.#options.send({ kind: "index-saved", places: await store.checkpoint() });
     if (!this.#isFile) this.#requireMemoryFor(await store.countRows());
+    // While rows are read, the timer gets no turn.
+    await this.#trim();
+  }
+
+  #trimSoon(): void {
+    const trim = async (): Promise<void> => {
+      this.#trimTimer = undefined;
+      await this.#trim();
+    };
+    this.#trimTimer ??= setTimeout(
+      () => this.#guarded(trim).catch(() => undefined),
+      TRIM_MS,
+    ).unref();
+  }
+
+  /** Within a turn, so that nothing of the index needs memory meanwhile. */
+  async #trim(): Promise<void> {
+    const { engine, bytesMax, isQuerying } = this.#options;
+    if (!this.#isFile) return;
+    const opened = await engine();
+    if (isQuerying()) this.#trimSoon();
+    else await opened.trim(bytesMax);
+  }
+
+  #isCheckpointDue({ unwrittenBytes }: SqlIndexStore): boolean {
+    // An index in memory needs its budget for the rows that are packed.
+    const bytesMax = this.#options.bytesMax * (this.#isFile ? 3 / 4 : 1 / 4);
+    return unwrittenBytes > Math.min(bytesMax, UNWRITTEN_BYTES_MAX);
+  }
+
+  #isFull(store: SqlIndexStore): boolean {
+    return this.#isMuchWaiting || this.#isCheckpointDue(store);
   }
 
   #requireMemoryFor(rowCount: number): void {

@@ -10,7 +10,7 @@ type Listener = Parameters<InvocationFeed["begin"]>[0];
 
 const MEBIBYTE = 1024 * 1024;
 
-async function begin() {
+async function begin(busyShare?: () => number) {
   const posted: ToSqlIndex[] = [];
   let listener: Listener | undefined;
   const feed = {
@@ -33,6 +33,7 @@ async function begin() {
     // What the link uses of it.
     feed: feed as unknown as InvocationFeed,
     logger: { warn } as unknown as Logger,
+    busyShare,
     post: (message) => posted.push(message),
   });
   link.accept({
@@ -72,5 +73,18 @@ test("what is merged makes room for more", async () => {
   }
 
   expect(link.isFollowing).toBe(true);
+  link.close();
+});
+
+test("building rests only while the node is busy", async () => {
+  let busyShare = 0.9;
+  const { link, posted } = await begin(() => busyShare);
+  const answered = () => posted.flatMap((each) => ("requestId" in each ? [each.requestId] : []));
+
+  link.accept({ kind: "index-request", requestId: 2, request: { ask: "rest" } });
+  busyShare = 0.3;
+  link.accept({ kind: "index-request", requestId: 3, request: { ask: "rest" } });
+
+  await eventually(() => expect(answered()).toEqual([1, 3, 2]));
   link.close();
 });
