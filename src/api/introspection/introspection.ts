@@ -1,5 +1,4 @@
 import { existsSync } from "node:fs";
-import process from "node:process";
 import { sleep, withTimeout } from "#async/sleep";
 import { backgroundScheduler } from "#async/timers";
 import type { Logger } from "#base/logger";
@@ -203,13 +202,7 @@ class WorkerIntrospection implements Introspection {
   #supervise(): Supervisor {
     const { serverVersion, logger, sqlIndex, isSecret = false } = this.#options;
     const { memoryBytesMax: engineBytes, idleTimeoutMs = IDLE_TIMEOUT_MS } = this.#options;
-    const containerBytes = process.constrainedMemory();
-    const budget = budgetOf({
-      engineBytes,
-      indexBytes: sqlIndex?.bytesMax,
-      containerBytes,
-      isSecret,
-    });
+    const budget = budgetOf({ engineBytes, indexBytes: sqlIndex?.bytesMax, isSecret });
     const { memoryBytesMax } = budget;
     const settings = {
       serverVersion,

@@ -55,8 +55,7 @@ export const adminSection = z
           .describe(
             "Memory for all SQL queries, lists and searches together. A query that needs more " +
               "fails; raise it for joins over many invocations. The process that runs them " +
-              "takes up to 512 MiB on top of it, and is restarted if it exceeds that. In a " +
-              "container that is too small for both, the node lowers them.",
+              "takes up to 512 MiB on top of it, and is restarted if it exceeds that.",
           ),
         "index-memory-size": byteSize({ min: 16 * 1024 * 1024 })
           .optional()

@@ -53,9 +53,7 @@ minutes has to wait before its next query, or gets status 429.
 
 Between queries, the index keeps no more than
 [its own budget](configuration.md#adminquery-engineindex-memory-size) in memory, and the rest on
-disk. Building it ends with a sort, which may take all the memory for queries. In a container with a
-memory limit, the node keeps a third of the limit for itself, at most 1 GiB, and lowers the bounds
-of the query process to fit into the rest.
+disk. Building it ends with a sort, which may take all the memory for queries.
 
 The dialect is that of Restate, which is Apache DataFusion's, with the same functions, types and
 column names. Stet refuses features that it lacks, such as structures and maps, and names them. Days
