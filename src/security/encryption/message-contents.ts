@@ -1,4 +1,5 @@
 /** Where the messages of the service protocol have contents of users, and how to exchange them. */
+import { BRIEF_BYTES_MAX, briefBytes } from "#base/brief-bytes";
 import { ByteReader } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
 import {
@@ -77,10 +78,18 @@ export function changeContents(
   }
   if (copiedTo === 0) return { body, value: undefined, failure: undefined };
   writer.writeRaw(body.subarray(copiedTo));
-  const changed = writer.finish();
+  const changed = finish();
   return {
     body: changed,
     value: value && changed.subarray(value.end - value.length, value.end),
     failure,
   };
+}
+
+/** A short message shares its memory: a view of an array that has its own is slow to make. */
+function finish(): Uint8Array {
+  if (writer.length > BRIEF_BYTES_MAX) return writer.finish();
+  const bytes = briefBytes(writer.length);
+  bytes.set(writer.written);
+  return bytes;
 }
