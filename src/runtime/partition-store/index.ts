@@ -12,7 +12,7 @@ export { encodeEndedRow, entriesIn, hasEntries } from "./ended-rows.ts";
 export type { Cut } from "./facts.ts";
 export { CacheBudget } from "./generational-cache.ts";
 export { BLOCKS, type Block, blockOf, readBlocks } from "./image-blocks.ts";
-export { entriesOfRun, runOf, type StoredRun } from "./journal-runs.ts";
+export { entriesOfRun, RunPageSizes, runOf, type StoredRun } from "./journal-runs.ts";
 export { instancePartitionKey, partitionRange, splitInstance } from "./keys.ts";
 export { preparePartition, wipePartition } from "./marker.ts";
 export { partitionDigest } from "./partition-digest.ts";

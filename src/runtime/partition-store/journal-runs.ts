@@ -13,7 +13,7 @@ import {
   TABLES,
   tablePrefix,
 } from "./keys.ts";
-import { readRange } from "./large-rows.ts";
+import { PageSize, readRange } from "./large-rows.ts";
 
 /** Consecutive entries of a journal. */
 export interface StoredRun {
@@ -28,6 +28,12 @@ export interface StoredRun {
 
 const PAGE_ROWS_MAX = 1_000;
 
+/** What a scan has learned about the sizes of rows. Partitions are alike, so one serves all. */
+export class RunPageSizes {
+  readonly journals = new PageSize(PAGE_ROWS_MAX);
+  readonly statuses = new PageSize(PAGE_ROWS_MAX);
+}
+
 export function entriesOfRun({ chunk }: StoredRun): readonly JournalEntry[] {
   return decode(journalChunkCodec, chunk).entries;
 }
@@ -40,7 +46,7 @@ export function runOf(id: Uint8Array, first: number, entries: readonly JournalEn
 export async function* readStoredRuns(
   reader: KeyValueReader,
   partitionId: number,
-  id: InvocationId | undefined,
+  { id, sizes }: { readonly id: InvocationId | undefined; readonly sizes: RunPageSizes },
 ): AsyncIterable<readonly StoredRun[]> {
   const statuses = tablePrefix(partitionId, TABLES.invocation);
   let start = tablePrefix(partitionId, TABLES.journal);
@@ -51,13 +57,13 @@ export async function* readStoredRuns(
     if (inside.length > 0) return yield inside;
     start = invocationKey(start, id);
   }
-  const paging = { rowsMax: PAGE_ROWS_MAX, isUneven: true };
+  const paging = { size: sizes.journals, isUneven: true };
   for await (const rows of readRange(reader, { start, end: prefixEnd(start) }, paging)) {
     yield rows.map(({ key, value }) => runIn(key, numberOfKey(key), value));
   }
   if (id !== undefined) return;
   const range = { start: statuses, end: prefixEnd(statuses) };
-  for await (const rows of readRange(reader, range, { rowsMax: PAGE_ROWS_MAX })) {
+  for await (const rows of readRange(reader, range, { size: sizes.statuses })) {
     yield runsBehindStatuses(rows);
   }
 }

@@ -11,9 +11,9 @@ import { utf8Length, writeUtf8 } from "#base/utf8";
 import {
   type InvocationId,
   invocationIdFromBytes,
-  writeInvocationId,
   keyedPartitionKey,
   scopePartitionKey,
+  writeInvocationId,
 } from "#core/model/index";
 
 /** Tables by number; numbers are never reused. */

@@ -9,8 +9,24 @@ const GROWTH = 8;
 const FIRST_KEYS = 2;
 const FIRST_ROWS = 8;
 
+/** How many rows to read next. Ranges with similar rows share one, and so begin with full pages. */
+export class PageSize {
+  rows = FIRST_ROWS;
+  readonly #rowsMax: number;
+
+  constructor(rowsMax: number) {
+    this.#rowsMax = rowsMax;
+  }
+
+  /** Takes note of a page. The last one of a range may be short, which is no reason to read less. */
+  note(count: number, bytes: number): void {
+    const wanted = Math.min(Math.max(this.rows, count * GROWTH), this.#rowsMax);
+    this.rows = fitting(wanted, count, bytes);
+  }
+}
+
 export interface RangePaging {
-  readonly rowsMax: number;
+  readonly size: PageSize;
   /** Many large rows may follow small ones, so the engine has to end a page by its bytes. */
   readonly isUneven?: boolean;
 }
@@ -19,18 +35,19 @@ export interface RangePaging {
 export async function* readRange(
   reader: KeyValueReader,
   { start: from, end }: KeyRange,
-  { rowsMax, isUneven = false }: RangePaging,
+  { size, isUneven = false }: RangePaging,
 ): AsyncIterable<readonly KeyValueRow[]> {
   const bytesMax = isUneven ? 2 * PAGE_BYTES : Number.POSITIVE_INFINITY;
-  for (let start = from, limit = FIRST_ROWS; ; ) {
+  for (let start = from; ; ) {
+    const limit = size.rows;
     const rows = await reader.scan({ start, end }, isUneven ? { limit, bytesMax } : { limit });
     const last = rows.at(-1);
     if (last === undefined) return;
     yield rows;
     const bytes = bytesOf(rows);
+    size.note(rows.length, bytes);
     if (rows.length < limit && bytes < bytesMax) return;
     start = keyAfter(last.key);
-    limit = Math.min(nextCount(rows.length, bytes), rowsMax);
   }
 }
 
@@ -49,7 +66,7 @@ export async function* readEach(
     });
     yield rows;
     start += count;
-    count = nextCount(count, bytesOf(rows));
+    count = fitting(count * GROWTH, count, bytesOf(rows));
   }
 }
 
@@ -57,7 +74,7 @@ function bytesOf(rows: readonly { readonly value: Uint8Array }[]): number {
   return rows.reduce((sum, { value }) => sum + value.length, 0);
 }
 
-/** Rows of the page after one with so many rows and bytes. */
-function nextCount(count: number, bytes: number): number {
-  return Math.max(1, Math.min(count * GROWTH, Math.floor((PAGE_BYTES * count) / bytes)));
+/** How many of the wanted rows a page holds, after one with so many rows and bytes. */
+function fitting(wanted: number, count: number, bytes: number): number {
+  return Math.max(1, Math.min(wanted, Math.floor((PAGE_BYTES * count) / bytes)));
 }

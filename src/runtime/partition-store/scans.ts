@@ -32,7 +32,13 @@ import { type NotedState, readChangedIds, readNotedState } from "./change-notes.
 import { readJournals, statusIn } from "./ended-rows.ts";
 import { readFacts } from "./facts.ts";
 import { decodeInstance } from "./formats.ts";
-import { entriesOfRun, readStoredRuns, runOf, type StoredRun } from "./journal-runs.ts";
+import {
+  entriesOfRun,
+  RunPageSizes,
+  readStoredRuns,
+  runOf,
+  type StoredRun,
+} from "./journal-runs.ts";
 import {
   concat,
   instancePrefix,
@@ -48,7 +54,7 @@ import {
   TABLES,
   tablePrefix,
 } from "./keys.ts";
-import { readRange } from "./large-rows.ts";
+import { PageSize, readRange } from "./large-rows.ts";
 import { OUTBOX } from "./outbox-rows.ts";
 import { readFirstEntries, readPayloads, type StoredPayloads } from "./payload-rows.ts";
 import { encodedRows, prefixOf, type RowLayout } from "./row-layout.ts";
@@ -192,13 +198,17 @@ export class PartitionTables {
     end: Uint8Array,
     rowsMax = SCAN_LIMIT_MAX,
   ): AsyncIterable<KeyValueRow> {
-    for await (const rows of readRange(this.#reader, { start, end }, { rowsMax })) yield* rows;
+    const size = new PageSize(rowsMax);
+    for await (const rows of readRange(this.#reader, { start, end }, { size })) yield* rows;
   }
 
   /** Like `journal`, for large reads: pages of encoded entries, with journals in any order. */
-  async *journalRuns(id?: InvocationId): AsyncIterable<readonly StoredRun[]> {
+  async *journalRuns(
+    id?: InvocationId,
+    sizes = new RunPageSizes(),
+  ): AsyncIterable<readonly StoredRun[]> {
     const contents = this.#contents;
-    for await (const runs of readStoredRuns(this.#reader, this.#partitionId, id)) {
+    for await (const runs of readStoredRuns(this.#reader, this.#partitionId, { id, sizes })) {
       if (contents === undefined) yield runs;
       else yield* openedRuns(runs, contents);
     }

@@ -1,10 +1,10 @@
 import type { AnyTimer, TimerTable } from "#core/state-machine/index";
 import type { WriteBatch } from "#engine";
-import type { UndoLog } from "./undo-log.ts";
 import { TABLES, tablePrefix } from "./keys.ts";
 import { rowAssertion } from "./row-assertion.ts";
 import type { StoredTable, TableContext } from "./table-registry.ts";
 import { tableOfTimer, timerKey, timerName } from "./timer-keys.ts";
+import type { UndoLog } from "./undo-log.ts";
 import { emptyValue, WriteOnlyTable } from "./write-only-table.ts";
 
 /** Timers and expiries. Their rows have only keys, which the leader scans in order of time. */
@@ -15,7 +15,9 @@ export class TimerRows implements TimerTable {
 
   constructor({ partitionId, undo, tables }: TableContext) {
     // A handler may ask for the same sleep twice, and only some replicas have written the first.
-    const timers = new WriteOnlyTable(undo, rowAssertion(partitionId, "timer"), { mayRepeat: true });
+    const timers = new WriteOnlyTable(undo, rowAssertion(partitionId, "timer"), {
+      mayRepeat: true,
+    });
     this.#timers = tables.add(timers);
     this.#timerPrefix = tablePrefix(partitionId, TABLES.timer);
     this.#expiries = tables.add(new ExpiryRows(tablePrefix(partitionId, TABLES.expiry), undo));

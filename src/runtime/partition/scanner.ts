@@ -4,6 +4,7 @@ import type { JournalEvent } from "#core/state-machine/index";
 import {
   instancePartitionKey,
   type PartitionTables,
+  RunPageSizes,
   type StoredRun,
   splitInstance,
 } from "#runtime/partition-store/index";
@@ -142,8 +143,9 @@ async function* journalPages(
   filter: ScanFilter,
 ): AsyncIterable<readonly StoredRun[]> {
   await host.flush();
+  const sizes = new RunPageSizes();
   for (const partitionId of partitionsOf(host, filter)) {
-    yield* tablesFor(host, partitionId, filter).journalRuns(filter.invocationId);
+    yield* tablesFor(host, partitionId, filter).journalRuns(filter.invocationId, sizes);
   }
 }
 

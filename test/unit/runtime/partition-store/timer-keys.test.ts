@@ -3,7 +3,12 @@ import { expect, test } from "vitest";
 import { invocationIdFromBytes } from "#core/model/index";
 import type { AnyTimer } from "#core/state-machine/index";
 import { tablePrefixes } from "#runtime/partition-store/keys";
-import { compareTimers, readTimerKey, tableOfTimer, timerKey } from "#runtime/partition-store/timer-keys";
+import {
+  compareTimers,
+  readTimerKey,
+  tableOfTimer,
+  timerKey,
+} from "#runtime/partition-store/timer-keys";
 
 const id = invocationIdFromBytes(new Uint8Array(24).fill(0xaa));
 const at = { timeMs: 2 ** 40 + 5, invocationId: id };
