@@ -65,12 +65,12 @@ export {
   INVOCATION_ID_BYTES,
   invocationIdFromBytes,
   invocationIdToBytes,
-  writeInvocationId,
   parseInvocationId,
   partitionKeyHigh32,
   partitionKeyLow32,
   partitionKeyOf,
   withUuid,
+  writeInvocationId,
 } from "./invocation-id.ts";
 export { deriveInvocationId, mintInvocationId } from "./invocation-id-derivation.ts";
 export type {

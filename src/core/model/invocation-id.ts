@@ -1,4 +1,10 @@
-import { type Base62Field, decodeBase62, encodeBase62, lowWordOfBase62, writeBase62 } from "./base62.ts";
+import {
+  type Base62Field,
+  decodeBase62,
+  encodeBase62,
+  lowWordOfBase62,
+  writeBase62,
+} from "./base62.ts";
 import type { InvocationId } from "./ids.ts";
 import { checkIdPrefix, idError, type ParsedId } from "./resource-id.ts";
 

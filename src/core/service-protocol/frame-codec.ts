@@ -1,8 +1,9 @@
 /**
  * Frames of the service protocol: type, flags and length in eight bytes, then the body.
  */
-import { copyBytes } from "#base/copy-bytes";
+
 import { briefBytes } from "#base/brief-bytes";
+import { copyBytes } from "#base/copy-bytes";
 import type { JournalEntry } from "#core/model/index";
 
 /** Bytes before the body. */

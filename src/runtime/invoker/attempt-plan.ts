@@ -2,11 +2,11 @@
 import {
   type AttemptFailure,
   COMMAND_TYPES,
-  type InvocationId,
-  writeInvocationId,
   INVOCATION_ID_BYTES,
+  type InvocationId,
   isNotificationType,
   randomSeedOf,
+  writeInvocationId,
 } from "#core/model/index";
 import {
   chooseVersion,

@@ -1,9 +1,5 @@
 import { originalStatusOf, stateOf } from "#core/journal/index";
-import type {
-  InvocationId,
-  InvocationMetadata,
-  InvocationStatus,
-} from "#core/model/index";
+import type { InvocationId, InvocationMetadata, InvocationStatus } from "#core/model/index";
 import type { InvokerStatus } from "#runtime/invoker/index";
 import type { InvocationRow } from "./client.ts";
 
