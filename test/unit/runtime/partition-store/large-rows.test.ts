@@ -14,8 +14,9 @@ async function pagesOf(...ranges: readonly [count: number, bytes: number][]): Pr
     for (let row = 0; row < count; row++) batch.put(Uint8Array.of(first, row >> 8, row), value);
     await engine.write(batch);
     const range = { start: Uint8Array.of(first), end: Uint8Array.of(first + 1) };
-    const read = await Array.fromAsync(readRange(engine, range, { size }));
-    pages.push(read.map((rows) => rows.length));
+    const counts: number[] = [];
+    for await (const rows of readRange(engine, range, { size })) counts.push(rows.length);
+    pages.push(counts);
   }
   return pages;
 }
