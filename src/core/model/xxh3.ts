@@ -24,7 +24,7 @@ const STRIPE_BYTES = 64;
 const STRIPES_PER_BLOCK = (SECRET_BYTES - STRIPE_BYTES) / 8;
 const BLOCK_BYTES = STRIPE_BYTES * STRIPES_PER_BLOCK;
 
-/** V8 changes a field that holds a fraction in place, but allocates for each value of a variable. */
+/** V8 changes a field with a fraction in place, but allocates for each value of a variable. */
 const r = { high: 0.5, low: 0.5, sumHigh: 0.5, sumLow: 0.5 };
 
 /** Hashes `input[start, end)` and writes the result big-endian at `offset` of `output`. */

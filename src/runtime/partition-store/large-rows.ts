@@ -18,7 +18,7 @@ export class PageSize {
     this.#rowsMax = rowsMax;
   }
 
-  /** Takes note of a page. The last one of a range may be short, which is no reason to read less. */
+  /** Takes note of a page. A short last page of a range is no reason to read less. */
   note(count: number, bytes: number): void {
     const wanted = Math.min(Math.max(this.rows, count * GROWTH), this.#rowsMax);
     this.rows = fitting(wanted, count, bytes);

@@ -228,7 +228,7 @@ const ADMIN: readonly Limit[] = [
   ["memory of all queries", "admin.query-engine.memory-size", "QUERY_FAILED"],
   [
     "what the query process takes on top of that",
-    ["src/api/introspection/process/watchdog.ts", "OVERHEAD_BYTES_MAX"],
+    ["src/api/introspection/process/memory-budget.ts", "OVERHEAD_BYTES_MAX"],
     "QUERY_FAILED",
   ],
   ["time of a query, list or search", "admin.query-engine.timeout", "QUERY_FAILED"],

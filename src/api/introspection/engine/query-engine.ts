@@ -36,7 +36,7 @@ export class QueryEngine {
       memory_limit: `${settings.memoryBytesMax}B`,
       // Memory that a query has freed would otherwise count against the next one.
       allocator_background_threads: "true",
-      // The SQL index decides when its file is written: each time, the newest rows are packed again.
+      // The SQL index decides when its file is written, since that packs the newest rows again.
       checkpoint_threshold: "1TB",
       autoinstall_known_extensions: "false",
       autoload_known_extensions: "false",

@@ -1,6 +1,6 @@
 const MIB = 1024 * 1024;
 /** What the process may take beside the memory of the engine: code, heap, pages and answers. */
-const OVERHEAD_BYTES = 512 * MIB;
+const OVERHEAD_BYTES_MAX = 512 * 1024 * 1024;
 const ENGINE_BYTES = 1024 * MIB;
 const INDEX_BYTES = 96 * MIB;
 /** An invocation takes about so much in an SQL index that is in memory. */
@@ -34,7 +34,7 @@ export function budgetOf(settings: MemorySettings): MemoryBudget {
   const { indexBytes = isSecret ? INDEX_IN_MEMORY_BYTES : INDEX_BYTES } = settings;
   const indexBytesMax = Math.min(indexBytes, Math.floor(engineBytes / 2));
   return {
-    processBytesMax: engineBytes + OVERHEAD_BYTES,
+    processBytesMax: engineBytes + OVERHEAD_BYTES_MAX,
     memoryBytesMax: engineBytes,
     indexBytesMax,
     memoryRowsMax: Math.floor(indexBytesMax / ROW_BYTES),
