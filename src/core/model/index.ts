@@ -96,6 +96,7 @@ export {
   decodeEagerState,
   decodeEagerStateKeys,
   decodeInput,
+  decodeInputPayload,
   decodeOutput,
   encodeInput,
   nameOfCommand,

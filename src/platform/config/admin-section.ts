@@ -59,6 +59,13 @@ export const adminSection = z
               "container, queries get at most its memory limit less 1 GiB, or a quarter of the " +
               "limit if that is more.",
           ),
+        "index-memory-size": byteSize({ min: 16 * 1024 * 1024 })
+          .optional()
+          .describe(
+            "The part of memory-size that the SQL index keeps between queries, at most half of " +
+              "it; the rest of the index is on disk. By default 96 MiB. Where contents are " +
+              "encrypted, it is 300 MB, and the index stays in memory as long as it fits.",
+          ),
         timeout: duration({ min: 1, max: 86_400_000 })
           .default(60_000)
           .describe(

@@ -1,7 +1,7 @@
 /** What clients are told of requests that have reached a bound. */
 import { operatingSystem } from "#async/operating-system";
 import { QueryError, sqlError } from "../query-error.ts";
-import { engineBytesWithin } from "./memory-bounds.ts";
+import { engineBytesWithin } from "./memory-budget.ts";
 
 /** How far the index is. */
 export interface Indexed {

@@ -2,8 +2,6 @@
 import { writeSync } from "node:fs";
 import process from "node:process";
 import { Worker } from "node:worker_threads";
-import { operatingSystem } from "#async/operating-system";
-import { processBytesMax } from "./memory-bounds.ts";
 
 const LOOK_MS = 10;
 /** Between two looks whether the node is still there, while nothing runs. */
@@ -40,10 +38,14 @@ export class Watchdog {
   readonly #shared = new Int32Array(new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT));
   #beatTimer: NodeJS.Timeout | undefined;
 
-  constructor(engineBytesMax: number) {
-    const bytesMax = processBytesMax(engineBytesMax, operatingSystem.memoryLimitBytes());
+  constructor(bytesMax: number) {
     const workerData = { shared: this.#shared, bytesMax, nodeId: process.ppid };
     new Worker(THREAD, { eval: true, workerData, name: "watchdog" }).unref();
+  }
+
+  /** True while a request runs that does not only wait for the index. */
+  get isWatching(): boolean {
+    return Atomics.load(this.#shared, WATCHED) > 0;
   }
 
   /** Watches while a request runs. What the index needs by itself is bounded by the engine. */
