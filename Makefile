@@ -148,6 +148,9 @@ grpc: setup test/compat/grpc/run.ts ## gRPC clients of others call handlers; nee
 h2spec: node_modules/.stet-setup test/compat/http2/run.ts ## h2spec against the HTTP/2 server of the ingress; needs it (H2SPEC=path) or Go
 tracing: setup $(ORACLE) test/compat/tracing/run.ts ## a trace over three SDKs in the OpenTelemetry Collector, beside the original
 
+keycloak: setup ## people and programs sign in at a real Keycloak; needs Java with Maven
+	@$(VITEST) --project keycloak
+
 kafka: setup $(ORACLE) ## a real broker: clients, subscriptions, and a million records under faults; needs Java with Maven
 	@$(VITEST) --project kafka
 	@$(NODE) test/faults/everything/run.ts --mode kafka $(ARGS)

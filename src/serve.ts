@@ -183,12 +183,25 @@ async function joinProtectedCluster(
 
 /** Reads the certificate of this node, if it has one; rejects with what is wrong with the files. */
 async function openCertificates(
-  { tls }: StetConfiguration,
+  { tls, node }: StetConfiguration,
   environment: Pick<CertificatesOptions, "logger" | "conditions">,
 ): Promise<Certificates | undefined> {
   if (tls.mode === "off") return undefined;
   const { Certificates } = await import("#security/tls/certificates");
-  return new Certificates({ ...environment, ...tls, files: tls });
+  const certificates = new Certificates({ ...environment, ...tls, files: tls });
+  // The cluster's own authority issues only certificates that its nodes accept.
+  if (tls.certFile === new AccessFolder(tls.accessFolder).pathOf("certificate"))
+    return certificates;
+  const { checkOutsideCertificate } = await import("#security/tls/self-check");
+  const { advertisedAddress, advertisedHost } = node.listener;
+  const host = URL.parse(advertisedAddress ?? "")?.hostname || advertisedHost;
+  await checkOutsideCertificate(certificates, {
+    ...environment,
+    ...tls,
+    host,
+    variables: process.env,
+  });
+  return certificates;
 }
 
 /** Sends a request to the node itself, as a command would. */

@@ -101,6 +101,15 @@ export default defineConfig({
           hookTimeout: 300_000,
         },
       },
+      {
+        extends: true,
+        test: {
+          ...integration,
+          name: "keycloak",
+          include: ["test/compat/keycloak/*.test.ts"],
+          hookTimeout: 600_000,
+        },
+      },
       ...(isInParts ? integrationInParts : [integration]).map((test) => ({
         extends: true as const,
         test,

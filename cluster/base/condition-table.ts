@@ -257,12 +257,21 @@ export const CONDITION_KINDS = {
   CERTIFICATE_EXPIRES: {
     component: "cluster",
     severity: "warning",
-    meaning: "The certificate of this node expires within two weeks, or has expired",
+    meaning: "The certificate of this node, or of an authority, expires soon or has expired",
     action:
-      "Put a new one into the files that tls.cert-file and tls.key-file name. A " +
+      "Put a new one into the files that tls.cert-file, tls.key-file and tls.ca-files name. A " +
       "certificate of the cluster's own (stet access) is renewed while the node with ca.key " +
       "runs; else start this node with a new join token",
     alertAfter: "1h",
+  },
+  CERTIFICATE_NOT_ACCEPTED: {
+    component: "cluster",
+    severity: "warning",
+    meaning: "Other nodes with the same settings will not accept the certificate of this node",
+    action:
+      "Correct the certificate, whose files the node reads again by itself, or the settings in " +
+      '[tls]. If only clients use TLS with this node, set tls.mode = "allow"',
+    alertAfter: "5m",
   },
   CERTIFICATE_UNREADABLE: {
     component: "cluster",

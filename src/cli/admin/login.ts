@@ -37,9 +37,8 @@ export function loginCommand(): Command {
     const { client, options, environment } = run;
     const provider = await chooseProvider(run);
     const begun = options.browser === true ? undefined : await beginOnDevice(run, provider.name);
-    const signedIn = begun
-      ? await finishOnDevice(run, provider, begun)
-      : await signInHere(run, provider);
+    const onDevice = begun && (await finishOnDevice(run, provider, begun));
+    const signedIn = onDevice ?? (await signInHere(run, provider));
     const { token, ...facts } = signedIn;
     if (options.print === true) {
       run.report(signedIn, token);
@@ -88,25 +87,28 @@ async function chooseProvider({ client, options }: Run<LoginOptions>): Promise<P
   return first;
 }
 
-/** Undefined if the provider does not offer it to the cluster. */
+/** Undefined if the provider gives the cluster no code, for whatever reason. */
 async function beginOnDevice(
-  { client }: Run,
+  { client, note }: Run,
   provider: string,
 ): Promise<BegunOnDevice | undefined> {
   try {
     const body = { provider };
     return await client.call<BegunOnDevice>("/stet/access/device", { method: "POST", body });
   } catch (error) {
-    if ((error as OperatorError).code === "NOT_SUPPORTED") return undefined;
-    throw error;
+    const { code, message } = error as OperatorError;
+    if (code !== "NOT_SUPPORTED" && code !== "SIGN_IN_FAILED") throw error;
+    note(message);
+    return undefined;
   }
 }
 
+/** Undefined if the provider has given a code, but does not let the cluster use it. */
 async function finishOnDevice(
   { client, note, environment }: Run,
   { name: provider, title }: Provider,
   begun: BegunOnDevice,
-): Promise<SignedIn> {
+): Promise<SignedIn | undefined> {
   const { user_code: code, address, whole_address: whole, interval_ms, lifetime_ms } = begun;
   const steps = whole === undefined ? `${address} and enter` : `${whole} and confirm`;
   note(`Sign in with ${title}: on any device, open ${steps} the code ${code}`);
@@ -117,8 +119,12 @@ async function finishOnDevice(
   while (environment.monotonicMs() < endsAtMs) {
     await environment.pause(pauseMs);
     const path = "/stet/access/device/session";
-    const answer = await client.call<DeviceSession>(path, request);
-    if ("token" in answer) return answer;
+    const answer = await client.call<DeviceSession>(path, request).catch((error: OperatorError) => {
+      if (error.code !== "NOT_SUPPORTED") throw error;
+      note(error.message);
+      return undefined;
+    });
+    if (answer === undefined || "token" in answer) return answer;
     // The provider says so until it is asked less often.
     if (answer.reason === "slow_down") pauseMs += SLOWER_MS;
   }

@@ -8,13 +8,11 @@ import type { Variables } from "./admin-address.ts";
  * @throws Error that names the file and what is wrong with it
  */
 export async function ownCertificate(variables: Variables): Promise<SecureContextOptions> {
-  const [{ readToolCredentials }, { getCACertificates }] = await Promise.all([
+  const [{ readToolCredentials }, { tlsOptionsOf }, { getCACertificates }] = await Promise.all([
     import("#security/tls/tool-credentials"),
+    import("#security/tls/credentials"),
     import("node:tls"),
   ]);
-  const { cert, key, ca } = readToolCredentials(variables);
-  return {
-    ...(cert === undefined || key === undefined ? {} : { cert, key }),
-    ...(ca === undefined ? {} : { ca: [...getCACertificates("default"), ...ca] }),
-  };
+  const own = tlsOptionsOf(readToolCredentials(variables));
+  return own.ca === undefined ? own : { ...own, ca: [...getCACertificates("default"), ...own.ca] };
 }

@@ -56,7 +56,8 @@ export const ACCESS_ERRORS = defineErrors({
   },
   TOKEN_INVALID: {
     status: 401,
-    meaning: "The token was not signed by the identity provider that it names, or is damaged",
+    meaning:
+      "The token was not signed by the identity provider that it names, is damaged, or is of another kind",
     advice: "Get a new token from the provider, and send it whole",
   },
   TOKEN_EXPIRED: {

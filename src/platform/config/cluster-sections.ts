@@ -55,16 +55,17 @@ export const tlsSection = z
     "cert-file": text()
       .optional()
       .describe(
-        "Certificate of this node (PEM), followed by intermediate certificates. It has to " +
+        "Certificate of this node and its intermediate certificates (PEM or DER). It has to " +
           "contain the host name under which other nodes reach this one. The node notices a new " +
           "file. Unset: the one that the cluster has given it (stet access), if there is one.",
       ),
-    "key-file": text().optional().describe("Private key of that certificate (PEM)."),
+    "key-file": text().optional().describe("Private key of that certificate (PEM or DER)."),
     "ca-files": texts("files")
       .default([])
       .describe(
         "Certificates of the authorities that issue the certificates of nodes and operators " +
-          "(PEM). When unset, the node trusts those of the system.",
+          "(PEM or DER): roots, or issuing authorities without their root. When unset, the node " +
+          "trusts those of the system.",
       ),
     "require-client-auth": toggle()
       .optional()

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { isLoopback } from "#base/loopback";
-import { duration, leaf, text, texts } from "./leaf.ts";
+import { choice, duration, leaf, text, texts } from "./leaf.ts";
 import { roleRules } from "./role-rules-leaf.ts";
 import { secret } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
@@ -13,6 +13,22 @@ function issuerAddress(): ReturnType<typeof leaf<string>> {
     const isSafe = protocol === "https:" || (protocol === "http:" && isLoopback(hostname ?? ""));
     if (typeof value === "string" && isSafe) return value;
     throw new ValueError(accepted, value);
+  });
+}
+
+/** Unlike names of headers, those of claims differ by their capitals. */
+function valuesByClaim(): ReturnType<typeof leaf<Readonly<Record<string, readonly string[]>>>> {
+  const accepted = "a table of claims, each with a value or a list of values";
+  const isValue = (value: unknown) => ["string", "number", "boolean"].includes(typeof value);
+  return leaf(accepted, (table) => {
+    const isTable = typeof table === "object" && table !== null && !Array.isArray(table);
+    const claims = Object.entries(isTable ? table : {}).map(
+      ([name, value]) => [name, [value].flat()] as const,
+    );
+    if (!isTable || !claims.every(([, values]) => values.length > 0 && values.every(isValue))) {
+      throw new ValueError(accepted, table);
+    }
+    return Object.fromEntries(claims.map(([name, values]) => [name, values.map(String)]));
   });
 }
 
@@ -34,6 +50,18 @@ const identityProvider = z
         "For whom the tokens of programs have to be issued: one of these names has to be in aud. " +
           "When unset, it is client-id.",
       ),
+    "audience-claim": text()
+      .optional()
+      .describe(
+        "The claim that has one of the audiences in tokens without aud, such as client_id for " +
+          "Amazon Cognito. When unset, such tokens are refused. A token with aud is always judged by aud.",
+      ),
+    "required-claims": valuesByClaim()
+      .optional()
+      .describe(
+        'What people and programs need to get any role, such as { hd = "example.com" } for ' +
+          "Google. Each claim needs its value, or one of a list of values.",
+      ),
     "client-id": text()
       .optional()
       .describe("What the provider calls this cluster; people can sign in when it is set."),
@@ -41,11 +69,17 @@ const identityProvider = z
       .optional()
       .describe("Secret of the cluster at the provider; best set as a variable."),
     "client-secret-file": text().optional().describe("File that contains this secret, instead."),
+    "client-auth-method": choice(["basic", "post"])
+      .optional()
+      .describe(
+        "How the cluster sends this secret: in a header (basic), or in the body (post). When " +
+          "unset, it is basic if the provider offers that.",
+      ),
     scopes: texts("names")
       .optional()
       .describe(
         "What the cluster asks the provider for when people sign in: openid, profile and email " +
-          "when unset. Some providers tell groups only with a scope of their own.",
+          "when unset, and always openid. Some providers tell groups only with a scope of their own.",
       ),
     "session-lifetime": duration({ min: 60_000, max: 30 * 86_400_000 })
       .optional()
@@ -55,14 +89,15 @@ const identityProvider = z
     "name-claim": text()
       .optional()
       .describe(
-        "The claim that names people and programs in the log: email when unset, and sub if the " +
-          "token lacks it.",
+        "The claim that names people and programs in the log: email when unset. If the token " +
+          "lacks it, sub counts, and then the id of the client.",
       ),
     "role-claim": text()
       .optional()
       .describe(
         "The claim that decides about the role: groups when unset; with dots for one inside of " +
-          "another, such as realm_access.roles.",
+          "another, such as realm_access.roles. It may hold one value, a list, or an object with " +
+          "the values as its keys.",
       ),
     roles: roleRules()
       .optional()

@@ -3,6 +3,8 @@ import type { AuthorizationServer } from "oauth4webapi";
 import type { Clock } from "#base/clock";
 import type { Conditions } from "#base/conditions";
 import { ServerError } from "#core/errors/index";
+import { type Addressee, forOthers, isFor, spellingsOf, withoutSlash } from "./addressee.ts";
+import { describeClaim, quote } from "./claims.ts";
 import type { ProviderFetch } from "./provider-fetch.ts";
 import type { ProviderSettings } from "./provider-settings.ts";
 
@@ -37,6 +39,8 @@ export const SKEW_SECONDS = 60;
 const UNREADABLE = "IDENTITY_PROVIDER_SILENT";
 /** These do not prove that the provider has signed. */
 const SHARED = /^(none$|HS)/;
+/** What `typ` says in the header of ID tokens and access tokens (RFC 7515, 7519 and 9068). */
+const TYPES = /^(application\/)?((at\+)?jwt|jose|jws)$/i;
 
 /** Follows the keys of an identity provider, and verifies what they have signed. */
 export class IdentityProvider {
@@ -73,53 +77,62 @@ export class IdentityProvider {
    *
    * @throws ServerError `PROVIDER_UNAVAILABLE`, or one of `TOKEN_…`
    */
-  async verify(token: string, audiences = this.settings.audiences): Promise<JWTPayload> {
+  async verify(token: string, addressee: Addressee = this.settings): Promise<JWTPayload> {
     try {
-      return await this.#verifyWith(await this.facts(), token, audiences);
+      return await this.#verifyWith(await this.facts(), token, addressee);
     } catch (error) {
-      if (!(error instanceof errors.JWKSNoMatchingKey)) throw this.#refusal(error, audiences);
+      if (!(error instanceof errors.JWKSNoMatchingKey)) throw this.#refusal(error, addressee);
     }
     await this.#lookAgain();
     if (this.#failure !== undefined) throw this.#unavailable();
     try {
-      return await this.#verifyWith(await this.facts(), token, audiences);
+      return await this.#verifyWith(await this.facts(), token, addressee);
     } catch (error) {
-      throw this.#refusal(error, audiences);
+      throw this.#refusal(error, addressee);
     }
   }
 
   async #verifyWith(
     { server, keys }: ProviderFacts,
     token: string,
-    audiences: readonly string[],
+    addressee: Addressee,
   ): Promise<JWTPayload> {
     const { payload, protectedHeader } = await jwtVerify(token, keys.find, {
-      issuer: server.issuer,
-      audience: [...audiences],
+      issuer: spellingsOf(server.issuer),
       algorithms: [...keys.algorithms],
-      requiredClaims: ["sub", "exp"],
+      requiredClaims: ["exp"],
       clockTolerance: SKEW_SECONDS,
       currentDate: new Date(this.#options.clock.nowMs()),
     });
+    if (!isFor(payload, addressee)) throw forOthers(payload, addressee, this.settings.title);
     // What tells of a sign-out has the same issuer and audience.
-    if (payload["events"] !== undefined || !/^(at\+)?jwt$/i.test(protectedHeader.typ ?? "JWT")) {
-      throw new errors.JWTInvalid("it is of another kind");
+    if (payload["events"] !== undefined) {
+      throw new errors.JWTInvalid("it has the claim events, so it only tells of an event");
+    }
+    const { typ = "JWT" } = protectedHeader;
+    if (!TYPES.test(typ)) {
+      throw new errors.JWTInvalid(`its header has typ: ${quote(typ)}, and not JWT or at+jwt`);
     }
     return payload;
   }
 
-  #refusal(error: unknown, audiences: readonly string[]): ServerError {
+  #refusal(error: unknown, addressee: Addressee): ServerError {
     if (error instanceof ServerError) return error;
     const { title } = this.settings;
     const options = { cause: error };
     if (error instanceof errors.JWTExpired) {
+      // A new token of the same kind would not help.
+      if (!isFor(error.payload, addressee)) return forOthers(error.payload, addressee, title);
       const endedAt = new Date(Number(error.payload.exp) * 1_000).toISOString();
       return new ServerError("TOKEN_EXPIRED", `This token of ${title} expired at ${endedAt}`);
     }
-    if (error instanceof errors.JWTClaimValidationFailed && error.claim === "aud") {
-      const given = [error.payload.aud ?? "nobody"].flat().join(", ");
-      const text = `This token of ${title} is for ${given}, and not for ${audiences.join(" or ")}`;
-      return new ServerError("TOKEN_FOR_OTHERS", text, options);
+    if (error instanceof errors.JWTClaimValidationFailed) {
+      const { claim, payload, reason } = error;
+      const seconds = Math.round(Number(payload.nbf) - this.#options.clock.nowMs() / 1_000);
+      const isEarly = claim === "nbf" && reason === "check_failed";
+      const why = isEarly ? `that is in ${seconds} s, so check the clocks` : error.message;
+      const text = `This token is not valid. ${title} says ${describeClaim(payload, claim)}: ${why}`;
+      return new ServerError("TOKEN_INVALID", text, options);
     }
     const reason = error instanceof errors.JOSEError ? error.message : "it cannot be read";
     return new ServerError("TOKEN_INVALID", `This is no token of ${title}: ${reason}`, options);
@@ -176,7 +189,10 @@ export class IdentityProvider {
     const about = await this.#readText(`${issuer}/.well-known/openid-configuration`);
     const server = JSON.parse(about) as AuthorizationServer;
     if (withoutSlash(String(server.issuer)) !== issuer) {
-      throw new Error(`it calls itself ${server.issuer}: set issuer to that`);
+      // Entra ID answers so for `common` and `organizations`, where every company signs in.
+      const isShared = String(server.issuer).includes("{tenantid}");
+      const advice = isShared ? "that, with the id of your tenant in it" : "that";
+      throw new Error(`it calls itself ${server.issuer}: set issuer to ${advice}`);
     }
     const text = await this.#readText(String(server.jwks_uri));
     const supported = server["id_token_signing_alg_values_supported"] as readonly string[];
@@ -188,9 +204,4 @@ export class IdentityProvider {
         : { text, find: createLocalJWKSet(JSON.parse(text)), algorithms };
     return { server, keys, readAtMs: clock.monotonicMs() };
   }
-}
-
-/** Providers differ in whether their address ends with one, and people do not see it. */
-export function withoutSlash(issuer: string): string {
-  return issuer.replace(/\/$/, "");
 }

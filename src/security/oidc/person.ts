@@ -1,73 +1,124 @@
 import { ServerError } from "#core/errors/index";
 import { allRoles, matchRights, type Rights } from "#security/permissions/grants";
+import { type Claims, describeClaim, quote, valuesOf } from "./claims.ts";
 import type { ProviderSettings } from "./provider-settings.ts";
-
-/** What a provider says of a person or program. */
-export type Claims = Readonly<Record<string, unknown>>;
 
 export interface Person extends Rights {
   readonly name: string;
 }
 
-type PersonSettings = Pick<ProviderSettings, "nameClaim" | "roleClaim" | "roles" | "title">;
+type PersonSettings = Pick<
+  ProviderSettings,
+  "nameClaim" | "roleClaim" | "roles" | "requiredClaims" | "title"
+> &
+  Partial<Pick<ProviderSettings, "audiences" | "clientId">>;
 
 const NAME_LENGTH_MAX = 200;
-const SHOWN_MAX = 10;
 /** Each is checked for each row that the person sees. */
 const GRANTS_MAX = 100;
-/** Claims whose text is a list, with spaces between its values (RFC 8693, section 4.2). */
-const SPACED = new Set(["scope", "scp"]);
+/** Where providers name the program that has asked for a token. */
+const CLIENT_CLAIMS = ["client_id", "azp", "appid", "cid"];
+/** Has the roles in the project of that program, which may ask for any audience. */
+const ZITADEL_ROLES = "urn:zitadel:iam:org:project:roles";
 
 /**
  * Who the claims are about, and which roles they have.
  *
- * @throws ServerError `ROLE_MISSING`
+ * @throws ServerError `ROLE_MISSING`, or `TOKEN_INVALID` if they name nobody
  */
 export function personOf(claims: Claims, settings: PersonSettings): Person {
   const { roleClaim, title } = settings;
-  const name = nameOf(claims, settings.nameClaim);
-  const values = valuesOf(claims, roleClaim);
-  const rights = matchRights(settings.roles, values);
+  const name = nameOf(claims, settings);
+  const refusal = (said: string) =>
+    new ServerError("ROLE_MISSING", `${name} has no role here. ${title} says ${said}`);
+  const unmet = findUnmet(claims, settings);
+  if (unmet !== undefined) throw refusal(unmet);
+  const rights = matchRights(settings.roles, trustedValues(claims, roleClaim, settings));
   const { length: count } = rights.grants ?? [];
   if (count > GRANTS_MAX) {
     const text = `${name} has ${count} roles with limits; a person can have ${GRANTS_MAX}`;
     throw new ServerError("ROLE_MISSING", `${text}. Give them one role with wider limits`);
   }
   if (allRoles(rights).length > 0) return { name, ...rights };
-  const shown = values.slice(0, SHOWN_MAX).map((value) => JSON.stringify(value));
-  if (values.length > SHOWN_MAX) shown.push(`${values.length - SHOWN_MAX} others`);
-  const said = shown.length === 0 ? `nothing about ${roleClaim}` : `${roleClaim}: ${shown.join()}`;
-  const text = `${name} has no role here. ${title} says ${said}`;
-  throw new ServerError("ROLE_MISSING", text);
+  if (isLeftOut(claims, roleClaim)) {
+    throw refusal(
+      `that it has left ${roleClaim} out of the token, as providers do when there are too many. ` +
+        "Let it send only the groups that are assigned to this application, or assign roles of " +
+        'the application and set role-claim = "roles"',
+    );
+  }
+  const doubt = findDoubt(claims, roleClaim, settings);
+  throw refusal(describeClaim(claims, roleClaim) + (doubt === undefined ? "" : `, but ${doubt}`));
 }
 
 /** Whether the claims give any role. */
-export function hasRole(claims: Claims, { roles, roleClaim }: PersonSettings): boolean {
-  return allRoles(matchRights(roles, valuesOf(claims, roleClaim))).length > 0;
+export function hasRole(claims: Claims, settings: PersonSettings): boolean {
+  if (findUnmet(claims, settings) !== undefined) return false;
+  const values = trustedValues(claims, settings.roleClaim, settings);
+  return allRoles(matchRights(settings.roles, values)).length > 0;
 }
 
-/** Whether the claims say anything about roles. */
-export function hasRoleClaim(claims: Claims, { roleClaim }: PersonSettings): boolean {
-  return valuesOf(claims, roleClaim).length > 0;
+/** A claim that decides about roles, and of which the claims say nothing. */
+export function findLacking(claims: Claims, settings: PersonSettings): string | undefined {
+  const paths = [settings.roleClaim, ...Object.keys(settings.requiredClaims ?? {})];
+  return paths.find((path) => valuesOf(claims, path).length === 0 && !isLeftOut(claims, path));
 }
 
-/** `sub` is what nobody else can have. */
-function nameOf(claims: Claims, nameClaim: string): string {
-  const [name = String(claims["sub"])] = valuesOf(claims, nameClaim);
-  return name.replaceAll(/\p{C}/gu, "").slice(0, NAME_LENGTH_MAX);
+/** `sub` is what nobody else can have. Some tokens of programs have only the id of their client. */
+function nameOf(claims: Claims, settings: PersonSettings): string {
+  const paths = [...new Set([settings.nameClaim, "sub", ...CLIENT_CLAIMS])];
+  const name = paths
+    .flatMap((path) => trustedValues(claims, path, settings))
+    .map((value) => value.replaceAll(/\p{C}/gu, ""))
+    .find((value) => value !== "");
+  if (name !== undefined) return name.slice(0, NAME_LENGTH_MAX);
+  const text = `This token of ${settings.title} names nobody in ${paths.join(", ")}`;
+  throw new ServerError("TOKEN_INVALID", `${text}. Set name-claim to a claim that it has`);
 }
 
-/** The values of a claim; `realm_access.roles` is a name, or a way into an object. */
-function valuesOf(claims: Claims, path: string): readonly string[] {
+/** What the provider says in place of a value that `required-claims` asks for. */
+function findUnmet(claims: Claims, settings: PersonSettings): string | undefined {
+  for (const [path, allowed] of Object.entries(settings.requiredClaims ?? {})) {
+    if (trustedValues(claims, path, settings).some((value) => allowed.includes(value))) continue;
+    const doubt = findDoubt(claims, path, settings);
+    const reason = doubt ?? `required-claims asks for ${allowed.map(quote).join(" or ")}`;
+    return `${describeClaim(claims, path)}, but ${reason}`;
+  }
+  return undefined;
+}
+
+function trustedValues(claims: Claims, path: string, settings: PersonSettings): readonly string[] {
+  return findDoubt(claims, path, settings) === undefined ? valuesOf(claims, path) : [];
+}
+
+/** Why the values of a claim do not count. */
+function findDoubt(claims: Claims, path: string, settings: PersonSettings): string | undefined {
   // Anyone can write any address into some accounts. Some providers write a text for false.
-  if (path === "email" && String(claims["email_verified"]) === "false") return [];
-  const found = memberOf(claims, path) ?? path.split(".").reduce(memberOf, claims) ?? [];
-  const values = [found].flat().filter((value): value is string => typeof value === "string");
-  const isSpaced = SPACED.has(path.split(".").at(-1) ?? "");
-  return isSpaced ? values.flatMap((value) => value.match(/\S+/g) ?? []) : values;
+  if (path === "email" && String(claims["email_verified"]) === "false") {
+    return "email_verified is false";
+  }
+  if (path !== ZITADEL_ROLES || isOfOwnClient(claims, settings)) return undefined;
+  return (
+    "these may be roles in another project. Set role-claim to " +
+    "urn:zitadel:iam:org:project:<project id>:roles, or list your clients as client_id in required-claims"
+  );
 }
 
-function memberOf(value: unknown, name: string): unknown {
-  const isOwn = typeof value === "object" && value !== null && Object.hasOwn(value, name);
-  return isOwn ? (value as Claims)[name] : undefined;
+/** Whether the settings name the program that has asked for the token, or all that it is for. */
+function isOfOwnClient(claims: Claims, settings: PersonSettings): boolean {
+  if (CLIENT_CLAIMS.some((name) => settings.requiredClaims?.[name] !== undefined)) return true;
+  const { audiences = [], clientId } = settings;
+  const isOwn = (name: string) => name === clientId || audiences.includes(name);
+  const areOwn = (names: readonly string[]) => names.length > 0 && names.every(isOwn);
+  return (
+    areOwn(CLIENT_CLAIMS.flatMap((name) => valuesOf(claims, name))) ||
+    areOwn(valuesOf(claims, "aud"))
+  );
+}
+
+/** Entra ID does so beyond 200 groups (OpenID Connect Core, section 5.6.2). */
+function isLeftOut(claims: Claims, path: string): boolean {
+  if (valuesOf(claims, path).length > 0) return false;
+  const isElsewhere = valuesOf(claims, `_claim_names.${path}`).length > 0;
+  return isElsewhere || (path === "groups" && valuesOf(claims, "hasgroups").includes("true"));
 }

@@ -3,7 +3,8 @@ import type { Clock } from "#base/clock";
 import { Secret } from "#base/secret";
 import { ServerError } from "#core/errors/index";
 import type { Authenticator, Proven } from "#security/auth/identity";
-import { type IdentityProvider, withoutSlash } from "./identity-provider.ts";
+import { isFor, isFrom } from "./addressee.ts";
+import type { IdentityProvider } from "./identity-provider.ts";
 import { hasRole, personOf } from "./person.ts";
 import type { ProviderSettings } from "./provider-settings.ts";
 
@@ -77,29 +78,20 @@ export function findProviderToken(
   }
   const isOwn = providers.some(
     (settings) =>
-      isIssuer(settings, claims.iss) &&
-      isAudience(settings, claims.aud) &&
-      hasRole(claims, settings),
+      isFrom(claims, settings.issuer) && isFor(claims, settings) && hasRole(claims, settings),
   );
   return isOwn ? token : undefined;
 }
 
-function isIssuer({ issuer }: ProviderSettings, iss: unknown): boolean {
-  return typeof iss === "string" && withoutSlash(issuer) === withoutSlash(iss);
-}
-
-function isAudience({ audiences }: ProviderSettings, aud: string | string[] | undefined): boolean {
-  return [aud ?? []].flat().some((each) => audiences.includes(each));
-}
-
 /** Several may have one issuer, such as one for people and one for programs. */
 function findProvider(providers: readonly IdentityProvider[], token: string): IdentityProvider {
-  const { iss, aud } = claimsOf(token);
-  const named = providers.filter(({ settings }) => isIssuer(settings, iss));
-  const found = named.find(({ settings }) => isAudience(settings, aud)) ?? named[0];
+  const claims = claimsOf(token);
+  const named = providers.filter(({ settings }) => isFrom(claims, settings.issuer));
+  const meant = named.filter(({ settings }) => isFor(claims, settings));
+  const found = meant.find(({ settings }) => hasRole(claims, settings)) ?? meant[0] ?? named[0];
   if (found !== undefined) return found;
   const known = providers.map(({ settings }) => settings.issuer).join(" and ");
-  const text = `This token is from ${iss ?? "nobody"}; this node knows ${known}`;
+  const text = `This token is from ${claims.iss ?? "nobody"} (claim iss); this node knows ${known}`;
   throw new ServerError("ISSUER_UNKNOWN", text);
 }
 

@@ -5,8 +5,6 @@ import {
   authorizationCodeGrantRequest,
   type Client,
   type ClientAuth,
-  ClientSecretBasic,
-  ClientSecretPost,
   calculatePKCECodeChallenge,
   clockTolerance,
   customFetch,
@@ -31,8 +29,9 @@ import { decodeText } from "#base/decode-text";
 import type { Logger } from "#base/logger";
 import { OccasionalLog } from "#base/occasional-log";
 import { ServerError } from "#core/errors/index";
+import { proofWith, standardDeviceAnswer } from "./dialects.ts";
 import { type IdentityProvider, SKEW_SECONDS } from "./identity-provider.ts";
-import { hasRoleClaim, personOf } from "./person.ts";
+import { findLacking, personOf } from "./person.ts";
 import type { ProviderFetch } from "./provider-fetch.ts";
 import type { Session, SessionRegistry } from "./session-registry.ts";
 
@@ -90,6 +89,8 @@ const CALLBACK = "stet/access/callback";
 const AT_ONCE_MAX = 20;
 /** What has to wait for the user; after `slow_down`, it has to ask less often. */
 const PENDING = ["authorization_pending", "slow_down"] as const;
+/** What refuses the cluster, and not the user. */
+const NO_DEVICES = ["invalid_client", "unauthorized_client", "unsupported_grant_type"];
 
 /** Lets people sign in; a sign-in may begin on one node and end on another. */
 export class SignInService {
@@ -175,11 +176,11 @@ export class SignInService {
       const parameters = { scope: provider.settings.scopes.join(" ") };
       const way = this.#wayTo(provider);
       const response = await deviceAuthorizationRequest(server, client, proof, parameters, way);
-      const answer = await processDeviceAuthorizationResponse(server, client, response).catch(
+      const standard = await standardDeviceAnswer(response);
+      const answer = await processDeviceAuthorizationResponse(server, client, standard).catch(
         (error: unknown) => {
-          // Providers have different words for a client that may not do this.
-          const isRefused = error instanceof ResponseBodyError && error.error !== "invalid_client";
-          throw isRefused ? noDevices(provider) : error;
+          // Providers have different words for a client that may not do this, even `invalid_client`.
+          throw error instanceof ResponseBodyError ? noDevices(provider, reasonOf(error)) : error;
         },
       );
       return {
@@ -209,6 +210,9 @@ export class SignInService {
         return await this.#welcome(provider, tokens);
       } catch (error) {
         const said = error instanceof ResponseBodyError ? error.error : undefined;
+        // Entra ID gives a code to any client, and only then refuses those that may not use one.
+        if (NO_DEVICES.some((each) => each === said))
+          throw noDevices(provider, reasonOf(error as Error));
         const pending = PENDING.find((each) => each === said);
         if (pending === undefined) throw error;
         return pending;
@@ -244,10 +248,13 @@ export class SignInService {
     tokens: TokenEndpointResponse,
   ): Promise<FinishedSignIn> {
     const { settings } = provider;
-    const signed = await provider.verify(tokens.id_token ?? "", [settings.clientId ?? ""]);
+    const signed = await provider.verify(tokens.id_token ?? "", {
+      audiences: [settings.clientId ?? ""],
+    });
     // Many providers keep the token short, and tell the groups only when they are asked.
-    const isAsked = !hasRoleClaim(signed, settings);
-    const told = isAsked ? await this.#askAbout(provider, tokens, String(signed.sub)) : {};
+    const lacking = findLacking(signed, settings);
+    const about = { subject: String(signed.sub), lacking };
+    const told = lacking === undefined ? {} : await this.#askAbout(provider, tokens, about);
     const person = personOf({ ...told, ...signed }, settings);
     const { name, sessionMs: lifetimeMs } = settings;
     const { sessions, logger } = this.#options;
@@ -259,12 +266,18 @@ export class SignInService {
   async #askAbout(
     provider: IdentityProvider,
     { access_token: token }: TokenEndpointResponse,
-    subject: string,
+    { subject, lacking }: { readonly subject: string; readonly lacking: string | undefined },
   ): Promise<object> {
     const { server } = await provider.facts();
     if (server.userinfo_endpoint === undefined) return {};
     const client = clientOf(provider);
     const response = await userInfoRequest(server, client, token, this.#wayTo(provider));
+    if (response.status !== 200) {
+      const lack = `its ID token says nothing about ${lacking}`;
+      throw new Error(
+        `${lack}, and ${server.userinfo_endpoint} answers with the status ${response.status}`,
+      );
+    }
     return processUserInfoResponse(server, client, subject, response);
   }
 
@@ -275,14 +288,12 @@ export class SignInService {
 
   /** How the cluster shows the provider that it is the client. */
   async #proofOf(provider: IdentityProvider): Promise<ClientAuth> {
-    const { clientSecret, clientSecretFile } = provider.settings;
+    const { clientSecret, clientSecretFile, clientAuthMethod } = provider.settings;
     const kept = clientSecretFile && decodeText(await readFile(clientSecretFile)).trim();
     const secret = clientSecret?.reveal() ?? kept;
     if (secret === undefined) return None();
     const { server } = await provider.facts();
-    const methods = server.token_endpoint_auth_methods_supported ?? ["client_secret_basic"];
-    const isBasic = methods.includes("client_secret_basic");
-    return isBasic ? ClientSecretBasic(secret) : ClientSecretPost(secret);
+    return proofWith(secret, server, clientAuthMethod);
   }
 }
 
@@ -304,18 +315,25 @@ function clientOf({ settings }: IdentityProvider): Client {
   return { client_id: settings.clientId ?? "", [clockTolerance]: SKEW_SECONDS };
 }
 
-function noDevices({ settings }: IdentityProvider): ServerError {
+function noDevices({ settings }: IdentityProvider, reason?: string): ServerError {
   const text = `${settings.title} does not let people sign in here with another device`;
-  return new ServerError("NOT_SUPPORTED", text);
+  return new ServerError("NOT_SUPPORTED", reason === undefined ? text : `${text}: ${reason}`);
 }
 
 function explain(error: Error, { settings }: IdentityProvider): ServerError {
   if (error instanceof ServerError) return error;
+  const text = `${settings.title} has not let you sign in: ${reasonOf(error)}`;
+  return new ServerError("SIGN_IN_FAILED", text, { cause: error });
+}
+
+function reasonOf(error: Error): string {
+  if (error.cause instanceof Response && !error.cause.ok) {
+    return `it answers with the status ${error.cause.status}`;
+  }
   const isRefusal =
     error instanceof AuthorizationResponseError || error instanceof ResponseBodyError;
-  const reason = isRefusal
-    ? [error.error, error.error_description].filter((part) => part !== undefined).join(": ")
-    : [error.message, (error.cause as Error | undefined)?.message].filter(Boolean).join(": ");
-  const text = `${settings.title} has not let you sign in: ${reason}`;
-  return new ServerError("SIGN_IN_FAILED", text, { cause: error });
+  const parts = isRefusal
+    ? [error.error, error.error_description]
+    : [error.message, (error.cause as Error | undefined)?.message];
+  return parts.filter(Boolean).join(": ");
 }

@@ -2,7 +2,8 @@ import { isIP, type Socket } from "node:net";
 import { checkServerIdentity, connect, TLSSocket } from "node:tls";
 import { isLoopback } from "#base/loopback";
 import type { LinkSecurity } from "#cluster";
-import { type Certificates, tlsOptionsOf } from "./certificates.ts";
+import type { Certificates } from "./certificates.ts";
+import { tlsOptionsOf } from "./credentials.ts";
 import { createFindHolder, findRoleRefusal, type ToolRolesOptions } from "./tool-roles.ts";
 import { createTrust } from "./trust.ts";
 

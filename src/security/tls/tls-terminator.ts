@@ -2,7 +2,8 @@ import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { unread } from "#platform/listener/http2-connection";
 import type { PortTls } from "#platform/listener/listener";
-import { type Certificates, tlsOptionsOf } from "./certificates.ts";
+import type { Certificates } from "./certificates.ts";
+import { tlsOptionsOf } from "./credentials.ts";
 import type { Revocations } from "./revocations.ts";
 
 const HANDSHAKE_MS_MAX = 10_000;

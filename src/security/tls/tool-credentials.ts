@@ -1,4 +1,4 @@
-import { type Credentials, readCredentials } from "./certificates.ts";
+import { type Credentials, readCredentials } from "./credentials.ts";
 
 /**
  * The certificate of whoever calls a command, and the authorities that they trust, as the variables

@@ -1,4 +1,5 @@
 import type { LinkSecurity } from "#cluster";
+import { trustSystemCertificates } from "#platform/outbound/index";
 import { createLinkSecurity } from "./link-security.ts";
 import { readToolCredentials } from "./tool-credentials.ts";
 
@@ -12,10 +13,18 @@ export function toolSecurity(
   environment: Readonly<Record<string, string | undefined>>,
 ): LinkSecurity {
   const current = readToolCredentials(environment);
-  return createLinkSecurity({
+  const security = createLinkSecurity({
     certificates: { current },
     isRequired: current.cert !== undefined,
     requiresCertificate: false,
     allowedNames: { nodes: [], tools: [] },
   });
+  return {
+    ...security,
+    protect(address) {
+      const secure = security.protect(address);
+      if (secure !== undefined && current.ca === undefined) trustSystemCertificates(environment);
+      return secure;
+    },
+  };
 }

@@ -93,7 +93,7 @@ test("tokens with unknown keys do not make the node ask the provider again and a
 test("a refusal says what is wrong with a token", async () => {
   await expect(identify(await provider.issueToken("https://other.example"))).rejects.toMatchObject({
     code: "TOKEN_FOR_OTHERS",
-    message: `This token of Example is for https://other.example, and not for ${AUDIENCE}`,
+    message: `This token is not for ${AUDIENCE}. Example says aud: "https://other.example"`,
   });
 
   const token = await provider.issueToken();
@@ -110,7 +110,7 @@ test("a refusal says what is wrong with a token", async () => {
   const stranger = await startIdentityProvider();
   await expect(identify(await stranger.issueToken())).rejects.toMatchObject({
     code: "ISSUER_UNKNOWN",
-    message: `This token is from ${stranger.issuer}; this node knows ${provider.issuer}/`,
+    message: `This token is from ${stranger.issuer} (claim iss); this node knows ${provider.issuer}/`,
   });
   await stranger.close();
 });

@@ -1,9 +1,11 @@
 import { UNHEARD_CONDITIONS } from "#base/conditions";
 import { Secret } from "#base/secret";
 import { CLIENT, type LocalIdentityProvider } from "#fixtures/identity-provider";
+import { loadConfiguration } from "#platform/config/index";
 import { ProxyRules } from "#platform/outbound/index";
+import { openOidc } from "#security/oidc/oidc";
 import type { ProviderSettings } from "#security/oidc/provider-settings";
-import { SILENT_LOGGER } from "../admin/admin-harness.ts";
+import { SILENT_LOGGER, startAdmin } from "../admin/admin-harness.ts";
 
 export const DIRECT = { proxies: new ProxyRules({}), trustSystem: () => undefined };
 /** What tests of a sign-in have in common. */
@@ -30,4 +32,19 @@ export function settingsOf({ issuer }: LocalIdentityProvider): ProviderSettings 
     roleClaim: "groups",
     roles: { ops: "operator" },
   };
+}
+
+/** An admin API with a provider for each of the settings, which are written as in a file. */
+export function startAdminWith(issuer: string, ...settings: readonly string[]) {
+  const sections = settings.map(
+    (each, index) =>
+      `[identity-providers.p${index}]\ntitle = "Example"\nissuer = "${issuer}"\n${each}`,
+  );
+  const readFile = () => sections.join("\n");
+  const sources = { configFile: "stet.toml", environment: {}, hostName: "host", readFile };
+  const providers = loadConfiguration(sources).configuration.identityProviders;
+  const clock = { nowMs: () => Date.now(), monotonicMs: () => performance.now() };
+  return startAdmin({
+    openOidc: (documents) => openOidc({ providers, documents, clock, ...QUIETLY }),
+  });
 }

@@ -17,7 +17,7 @@ import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 import { startGreeter } from "#fixtures/sample/greeter";
 import { registerSample } from "#fixtures/sample/registration";
-import { readCredentials } from "#security/tls/certificates";
+import { readCredentials } from "#security/tls/credentials";
 import { createLinkSecurity } from "#security/tls/link-security";
 import { GrpcNodeTransport } from "#transport";
 import { NodesClient } from "../../faults/upgrade/nodes-client.ts";

@@ -152,7 +152,7 @@ const finishOnDevice = route({
   summary: "Get the token of someone who has signed in on another device",
   body: z.object({ provider: name, device_code: z.string().max(10_000) }),
   replies: { 200: "The token, and whose it is", 202: "Not yet; slow_down: ask less often" },
-  errors: [401, 403, 404, 429, 503],
+  errors: [401, 403, 404, 429, 501, 503],
   records: "identity",
 
   async handle({ body }, services) {

@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { UNHEARD_CONDITIONS } from "#base/conditions";
 import type { Logger } from "#base/logger";
-import { Certificates, readCredentials } from "#security/tls/certificates";
+import { Certificates } from "#security/tls/certificates";
+import { readCredentials } from "#security/tls/credentials";
 
 const FIXTURES = join(import.meta.dirname, "../../../fixtures/certificates");
 const quiet = () => undefined;

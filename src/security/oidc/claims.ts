@@ -1,0 +1,78 @@
+/** Reads claims in the shapes that providers give them. */
+
+/** What a provider says of a person or program. */
+export type Claims = Readonly<Record<string, unknown>>;
+
+const SHOWN_MAX = 10;
+/** The console gets a refusal in a cookie, which has 4 kB. */
+const SHOWN_LENGTH_MAX = 100;
+/** Claims whose text is a list, with spaces between its values (RFC 8693, section 4.2). */
+const SPACED = new Set(["scope", "scp"]);
+
+/** The values of a claim, as texts; `realm_access.roles` is a name, or a path into an object. */
+export function valuesOf(claims: Claims, path: string): readonly string[] {
+  const values = find(claims, path).flatMap(textsOf);
+  const isSpaced = SPACED.has(path.split(".").at(-1) ?? "");
+  return isSpaced ? values.flatMap((value) => value.match(/\S+/g) ?? []) : values;
+}
+
+/** What a claim holds, for a refusal that goes on after "The provider says". */
+export function describeClaim(claims: Claims, path: string): string {
+  const values = valuesOf(claims, path);
+  const held = values.length > 0 ? values : find(claims, path);
+  if (held.length === 0) return `nothing about ${path}`;
+  const shown = held.slice(0, SHOWN_MAX).map(quote);
+  if (held.length > SHOWN_MAX) shown.push(`${held.length - SHOWN_MAX} others`);
+  return `${path}: ${shown.join()}`;
+}
+
+export function quote(value: unknown): string {
+  const text = JSON.stringify(value) ?? "nothing";
+  return text.length > SHOWN_LENGTH_MAX
+    ? `${text.slice(0, SHOWN_LENGTH_MAX).toWellFormed()}…`
+    : text;
+}
+
+function find(claims: Claims, path: string): readonly unknown[] {
+  const whole = memberOf(claims, path);
+  return whole === undefined ? follow(claims, path.split(".")) : [whole];
+}
+
+/** Any name on a path may have dots itself, as Keycloak's clients do; the shortest one counts. */
+function follow(value: unknown, parts: readonly string[]): readonly unknown[] {
+  if (value === undefined) return [];
+  if (parts.length === 0) return [value];
+  const items: readonly unknown[] =
+    Array.isArray(value) && !/^\d+$/.test(parts[0] ?? "") ? value : [value];
+  return items.flatMap((item) => {
+    for (let count = 1; count <= parts.length; count++) {
+      const found = follow(memberOf(item, parts.slice(0, count).join(".")), parts.slice(count));
+      if (found.length > 0) return found;
+    }
+    return [];
+  });
+}
+
+function memberOf(value: unknown, name: string): unknown {
+  const isOwn = typeof value === "object" && value !== null && Object.hasOwn(value, name);
+  return isOwn ? ((value as Claims)[name] ?? undefined) : undefined;
+}
+
+function textsOf(claim: unknown): readonly string[] {
+  return [claim].flat().flatMap((value) => {
+    if (typeof value === "string") return [value];
+    // A larger number has lost digits, and may have become the id of another group.
+    if (typeof value === "boolean" || Number.isSafeInteger(value)) return [String(value)];
+    if (typeof value !== "object" || value === null || Array.isArray(value)) return [];
+    const members = Object.entries(value);
+    // `{ name: "staff", admin: true }` describes one group, and is no set of roles.
+    if (!members.every(([, each]) => typeof each === "boolean" || typeof each === "object"))
+      return [];
+    return members.filter(([, each]) => isGranted(each)).map(([key]) => key);
+  });
+}
+
+/** Zitadel lists the organizations under each role. `{ admin: false }` grants nothing. */
+function isGranted(value: unknown): boolean {
+  return value === true || (typeof value === "object" && Object.keys(value ?? {}).length > 0);
+}

@@ -1,0 +1,32 @@
+/** Where providers differ from the standards while people sign in. */
+import { type AuthorizationServer, type ClientAuth, ClientSecretPost } from "oauth4webapi";
+import type { ProviderSettings } from "./provider-settings.ts";
+
+/** How the cluster shows its secret to a provider. */
+export function proofWith(
+  secret: string,
+  server: AuthorizationServer,
+  method: ProviderSettings["clientAuthMethod"],
+): ClientAuth {
+  const isOffered = server.token_endpoint_auth_methods_supported?.includes("client_secret_basic");
+  if (method === "post" || (method === undefined && isOffered === false)) {
+    return ClientSecretPost(secret);
+  }
+  // The library also escapes dots and dashes, which Google does not undo. Other providers read both.
+  return (_server, { client_id: id }, _body, headers) => {
+    const pair = `${encodeURIComponent(id)}:${encodeURIComponent(secret)}`;
+    headers.set("authorization", `Basic ${btoa(pair)}`);
+  };
+}
+
+/** A device code as RFC 8628 has it: Google says `verification_url`, and some send numbers as text. */
+export async function standardDeviceAnswer(response: Response): Promise<Response> {
+  if (response.status !== 200) return response;
+  const given = (await response.json()) as Readonly<Record<string, unknown>>;
+  return Response.json({
+    ...given,
+    verification_uri: given["verification_uri"] ?? given["verification_url"],
+    verification_uri_complete: given["verification_uri_complete"] || undefined,
+    interval: Number(given["interval"]) || undefined,
+  });
+}

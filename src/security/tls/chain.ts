@@ -1,0 +1,67 @@
+/** Who has issued what, and when it ends. */
+import type { X509Certificate } from "node:crypto";
+import { hasIssued } from "#security/ca/authorities";
+
+/** Certificates of some issuers are valid for 90 days, and are renewed after 60. */
+const WARNING_MS_MAX = 14 * 86_400_000;
+/** cert-manager and the cluster's own authority renew when a third of the lifetime is left. */
+const WARNING_SHARE = 1 / 5;
+
+/** A certificate and its issuers, as far as they are known. Trusted ones count first, as in TLS. */
+export function chainOf(
+  own: X509Certificate,
+  intermediates: readonly X509Certificate[],
+  authorities: readonly X509Certificate[] = [],
+): readonly X509Certificate[] {
+  const chain = [own];
+  for (let last = own; !hasIssued(last, last); ) {
+    const issuerAmong = (candidates: readonly X509Certificate[]) =>
+      candidates
+        .filter((each) => !chain.includes(each) && hasIssued(each, last))
+        .sort((a, b) => endOf(b) - endOf(a))[0];
+    const isTrusted = authorities.includes(last);
+    const issuer = issuerAmong(authorities) ?? (isTrusted ? undefined : issuerAmong(intermediates));
+    if (issuer === undefined) break;
+    chain.push(issuer);
+    last = issuer;
+  }
+  return chain;
+}
+
+/**
+ * The certificate that ends first, of those whose end is near: in the chain of this node, and among
+ * the authorities of others. The end of these does not count once it is past, or they are renewed.
+ *
+ * @param certificates that of this node first
+ */
+export function findEnding(
+  [own, ...intermediates]: readonly X509Certificate[],
+  authorities: readonly X509Certificate[],
+  nowMs: number,
+): X509Certificate | undefined {
+  if (own === undefined) return undefined;
+  const isNear = (each: X509Certificate) => {
+    const lifetimeMs = Math.max(lifetimeOf(own), lifetimeOf(each));
+    return endOf(each) - nowMs < Math.min(WARNING_MS_MAX, lifetimeMs * WARNING_SHARE);
+  };
+  const isRenewed = (old: X509Certificate) =>
+    authorities.some(
+      (each) =>
+        each.subject === old.subject &&
+        endOf(each) > endOf(old) &&
+        each.publicKey.equals(old.publicKey),
+    );
+  const others = authorities.filter(
+    (each) => endOf(each) > nowMs && isNear(each) && !isRenewed(each),
+  );
+  const ending = [...chainOf(own, intermediates, authorities).filter(isNear), ...others];
+  return ending.sort((a, b) => endOf(a) - endOf(b))[0];
+}
+
+function endOf({ validToDate }: X509Certificate): number {
+  return validToDate.getTime();
+}
+
+function lifetimeOf(certificate: X509Certificate): number {
+  return endOf(certificate) - certificate.validFromDate.getTime();
+}

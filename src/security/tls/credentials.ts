@@ -1,0 +1,99 @@
+import type { X509Certificate } from "node:crypto";
+import { createSecureContext } from "node:tls";
+import { hasIssued } from "#security/ca/authorities";
+import { readCertificates, readKey } from "./certificate-files.ts";
+import { chainOf } from "./chain.ts";
+
+/** Where the certificate of this node is, and whose signature counts on those of others. */
+export interface CertificateFiles {
+  /** Empty for none. */
+  readonly certFile: string;
+  readonly keyFile: string;
+  readonly caFiles: readonly string[];
+}
+
+/** What the files hold, as PEM. */
+export interface Credentials {
+  /** Undefined for commands without a certificate; so is the key. */
+  readonly cert: string | undefined;
+  readonly key: string | undefined;
+  /** Undefined for those that the system trusts. */
+  readonly ca: readonly string[] | undefined;
+  /** The same for OpenSSL. They change when an issuing authority expires. */
+  readonly anchors?: readonly string[];
+}
+
+/** The purposes that OpenSSL can trust an authority for, each with its encoding (DER). */
+const PURPOSES = [
+  { id: "1.3.6.1.5.5.7.3.1", encoded: "06082b06010505070301" },
+  { id: "1.3.6.1.5.5.7.3.2", encoded: "06082b06010505070302" },
+];
+const SEQUENCE = 0x30;
+
+/**
+ * Reads the files, and makes sure that they fit together.
+ *
+ * @param warn is told of certificates in the files that do not count
+ * @throws Error that names the file and what is wrong with it
+ */
+export function readCredentials(
+  { certFile, keyFile, caFiles }: CertificateFiles,
+  warn?: (text: string) => void,
+): Credentials {
+  const issuers = caFiles.map((file) => readCertificates("tls.ca-files", file, warn));
+  const ca = issuers.length === 0 ? undefined : issuers.map((each) => each.join(""));
+  const trusted = ca === undefined ? { ca } : { ca, anchors: anchorsOf(issuers.flat(), new Date()) };
+  if (certFile === "") return { cert: undefined, key: undefined, ...trusted };
+  const certificates = readCertificates("tls.cert-file", certFile, warn);
+  const privateKey = readKey("tls.key-file", keyFile);
+  // Authorities hand out chains in any order, and TLS needs the node's own certificate first.
+  const own = certificates.find((each) => each.checkPrivateKey(privateKey));
+  if (own === undefined) {
+    throw new Error(`The key in "${keyFile}" is not that of the certificate in "${certFile}"`);
+  }
+  const cert = [...new Set([...chainOf(own, certificates), ...certificates])].join("");
+  const key = privateKey.export({ type: "pkcs8", format: "pem" }) as string;
+  try {
+    createSecureContext({ cert, key });
+  } catch (cause) {
+    const { reason, message } = cause as Error & { readonly reason?: string };
+    throw new Error(`TLS refuses the certificate in "${certFile}": ${reason ?? message}`, {
+      cause,
+    });
+  }
+  return { cert, key, ...trusted };
+}
+
+/** The same for `node:tls`, which takes no undefined values. */
+export function tlsOptionsOf({ cert, key, ca, anchors = ca }: Credentials) {
+  return {
+    ...(cert === undefined || key === undefined ? {} : { cert, key }),
+    ...(anchors === undefined ? {} : { ca: [...anchors] }),
+  };
+}
+
+/**
+ * OpenSSL trusts an issuing authority without its root only if it is marked as trusted. Servers of
+ * Node ignore `allowPartialTrustChain`, which would do the same. An authority whose issuer is listed
+ * too stays unmarked, so that the limits of that issuer hold.
+ */
+function anchorsOf(authorities: readonly X509Certificate[], now: Date): readonly string[] {
+  return authorities.map((each) => {
+    const isTop =
+      each.ca && !each.checkIssued(each) && !authorities.some((issuer) => hasIssued(issuer, each));
+    // OpenSSL does not look at the dates of a marked one.
+    const isValid = each.validFromDate <= now && now < each.validToDate;
+    return isTop && isValid ? markTrusted(each) : each.toString();
+  });
+}
+
+/** As `openssl x509 -addtrust` does. The mark replaces the authority's own list of purposes. */
+function markTrusted(authority: X509Certificate): string {
+  const allowed = PURPOSES.filter(({ id }) => authority.keyUsage?.includes(id) ?? true);
+  if (allowed.length === 0) return authority.toString();
+  const list = Buffer.from(allowed.map(({ encoded }) => encoded).join(""), "hex");
+  const heads = Buffer.from([SEQUENCE, list.length + 2, SEQUENCE, list.length]);
+  const body = Buffer.concat([authority.raw, heads, list]).toString("base64");
+  const lines = body.match(/.{1,64}/g)?.join("\n");
+  return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}\n-----END TRUSTED CERTIFICATE-----\n`;
+}

@@ -1,0 +1,105 @@
+/** Tells operators when other nodes will not accept the certificate of this one. */
+import { isIPv6, type Socket } from "node:net";
+import { duplexPair } from "node:stream";
+import { createServer, type TLSSocket } from "node:tls";
+import type { Conditions } from "#base/conditions";
+import type { Logger } from "#base/logger";
+import { trustSystemCertificates } from "#platform/outbound/index";
+import type { Certificates } from "./certificates.ts";
+import { type Credentials, tlsOptionsOf } from "./credentials.ts";
+import { createLinkSecurity, type LinkSecurityOptions } from "./link-security.ts";
+
+/** What other nodes ask of a certificate, if they have the settings of this one. */
+export interface Demands extends Pick<LinkSecurityOptions, "requiresCertificate" | "allowedNames"> {
+  /** The name under which they reach this node; undefined if the settings do not say. */
+  readonly host: string | undefined;
+}
+
+export interface SelfCheckOptions extends Demands {
+  readonly refreshIntervalMs: number;
+  /** `tls.mode`. */
+  readonly mode: string;
+  /** Of the process: they say which authorities the system trusts. */
+  readonly variables: Readonly<Record<string, string | undefined>>;
+  readonly logger: Logger;
+  readonly conditions: Conditions;
+}
+
+/** What to do about OpenSSL's most frequent reasons. */
+const ADVICE: readonly (readonly [RegExp, string])[] = [
+  [
+    /ISSUER_CERT|LEAF_SIGNATURE|SELF_SIGNED/,
+    "Its chain leads to no trusted authority: add the intermediate certificates to tls.cert-file, " +
+      "or the authority to tls.ca-files",
+  ],
+  [
+    /INVALID_PURPOSE|CERT_REJECTED/,
+    "Nodes are servers, and with tls.require-client-auth also clients: the certificate and its " +
+      "issuers have to allow that (extendedKeyUsage=serverAuth,clientAuth)",
+  ],
+];
+
+/** Checks now, after each change of the files, and again as long as the check fails. */
+export async function checkOutsideCertificate(
+  certificates: Pick<Certificates, "current" | "follow">,
+  options: SelfCheckOptions,
+): Promise<void> {
+  const { mode, requiresCertificate, logger, conditions } = options;
+  if (certificates.current.ca === undefined) trustSystemCertificates(options.variables);
+  let again: NodeJS.Timeout | undefined;
+  let checked = Promise.resolve();
+  const check = (): void => {
+    checked = checked.then(async () => {
+      clearTimeout(again);
+      const refusal = await findRefusal(certificates.current, options);
+      // Other nodes use no TLS with it yet, and the certificate may be meant for clients alone.
+      if (mode === "allow" && !requiresCertificate) {
+        const text = 'With tls.mode = "prefer", other nodes would not accept this certificate';
+        if (refusal !== undefined) logger.warn(text, { reason: refusal });
+        return;
+      }
+      conditions.replace(
+        "CERTIFICATE_NOT_ACCEPTED",
+        refusal === undefined ? [] : [{ detail: refusal }],
+      );
+      // A certificate may not be valid yet.
+      if (refusal !== undefined) again = setTimeout(check, options.refreshIntervalMs).unref();
+    });
+  };
+  certificates.follow(check);
+  await checked;
+}
+
+/** Lets the node connect to itself in memory, so that the code of real connections judges. */
+export async function findRefusal(
+  current: Credentials,
+  { host = "localhost", ...demands }: Demands,
+): Promise<string | undefined> {
+  const security = createLinkSecurity({ ...demands, certificates: { current }, isRequired: true });
+  const [near, far] = duplexPair();
+  try {
+    const connect = security.protect(isIPv6(host) ? `[${host}]` : host);
+    const asks = { requestCert: true, rejectUnauthorized: false };
+    const server = createServer({ ...tlsOptionsOf(current), ...asks });
+    const accept = () =>
+      new Promise<TLSSocket>((resolve, reject) => {
+        server.on("secureConnection", (socket) => resolve(socket.on("error", reject)));
+        server.on("tlsClientError", reject).emit("connection", far);
+      });
+    const [, connection] = await Promise.all([connect?.(near as Socket), accept()]);
+    const trust = security.trust(connection);
+    if (trust === "node") return undefined;
+    return withAdvice(trust === "tool" ? "its certificate is for tools" : trust.refusal);
+  } catch (error) {
+    const { message, code } = error as NodeJS.ErrnoException;
+    return withAdvice(code === undefined ? message : `${message} (${code})`);
+  } finally {
+    near.destroy();
+    far.destroy();
+  }
+}
+
+function withAdvice(reason: string): string {
+  const advice = ADVICE.find(([pattern]) => pattern.test(reason))?.[1];
+  return advice === undefined ? reason : `${reason}. ${advice}`;
+}
