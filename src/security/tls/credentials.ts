@@ -42,7 +42,8 @@ export function readCredentials(
 ): Credentials {
   const issuers = caFiles.map((file) => readCertificates("tls.ca-files", file, warn));
   const ca = issuers.length === 0 ? undefined : issuers.map((each) => each.join(""));
-  const trusted = ca === undefined ? { ca } : { ca, anchors: anchorsOf(issuers.flat(), new Date()) };
+  const trusted =
+    ca === undefined ? { ca } : { ca, anchors: anchorsOf(issuers.flat(), new Date()) };
   if (certFile === "") return { cert: undefined, key: undefined, ...trusted };
   const certificates = readCertificates("tls.cert-file", certFile, warn);
   const privateKey = readKey("tls.key-file", keyFile);

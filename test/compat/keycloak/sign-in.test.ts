@@ -54,7 +54,11 @@ const REALM = {
   enabled: true,
   groups: [{ name: "platform" }, { name: "visitors" }],
   roles: { client: { [STET]: [{ name: "deploy" }], shop: [{ name: "deploy" }] } },
-  clients: [forPeople(STET, DEVICES), forPeople("no-codes"), ...["ci", "shop", "shop-ci"].map(program)],
+  clients: [
+    forPeople(STET, DEVICES),
+    forPeople("no-codes"),
+    ...["ci", "shop", "shop-ci"].map(program),
+  ],
   users: [
     person("ada", "/platform"),
     person("eve", "/visitors"),
@@ -73,7 +77,10 @@ beforeAll(async () => {
   const section = (name: string, ...lines: string[]) =>
     [`[identity-providers.${name}]`, `issuer = "${keycloak.issuer}"`, ...lines].join("\n");
   const people = [`client-secret = "${SECRET}"`, 'roles = { "/platform" = "admin" }'];
-  const programs = [`role-claim = "resource_access.${STET}.roles"`, 'roles = { deploy = "deployer" }'];
+  const programs = [
+    `role-claim = "resource_access.${STET}.roles"`,
+    'roles = { deploy = "deployer" }',
+  ];
   const sections = [
     section("basic", `client-id = "${STET}"`, ...people),
     section("post", `client-id = "${STET}"`, 'client-auth-method = "post"', ...people),
@@ -107,12 +114,12 @@ async function login(name: string, words: string): Promise<string> {
   return outputOf(command);
 }
 
-async function whoIs(client: string): Promise<string> {
+async function tokenOf(client: string): Promise<string> {
   const form = { grant_type: "client_credentials", client_id: client, client_secret: SECRET };
   const request = { method: "POST", body: new URLSearchParams(form) };
   const answer = await fetch(`${keycloak.issuer}/protocol/openid-connect/token`, request);
   const { access_token: token } = (await answer.json()) as { access_token: string };
-  return outputOf(stet("whoami", "--auth-token", token));
+  return `--auth-token=${token}`;
 }
 
 test.each([
@@ -133,6 +140,9 @@ test("a person without a role is told their groups", async () => {
 });
 
 test("a program gets the role that it has at this client, and not that at another", async () => {
-  expect(await whoIs("ci")).toMatch(/signed in as +ci\b.*deployer/s);
-  expect(await whoIs("shop-ci")).toContain('says aud: "shop"');
+  const [own, other] = await Promise.all([tokenOf("ci"), tokenOf("shop-ci")]);
+
+  expect(await stet("deployments", "list", own).whenEnded()).toBe(0);
+  expect(await stet("audit", "list", own).whenEnded()).toBe(6);
+  expect(await outputOf(stet("deployments", "list", other))).toContain('says aud: "shop"');
 });

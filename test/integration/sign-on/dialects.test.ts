@@ -19,7 +19,7 @@ const IN_BROWSER = "in a browser on this machine";
 
 async function login(dialect: Partial<Dialect>, settings = "") {
   const provider = await startMockProvider({ clientId: CLIENT_ID, claims: ADA, ...dialect });
-  const admin = await startAdminWith(provider.issuer, `${SETTINGS}\n${settings}`);
+  const { admin } = await startAdminWith(provider.issuer, `${SETTINGS}\n${settings}`);
   const variables = { RESTATE_ADMIN_URL: `http://127.0.0.1:${admin.port}` };
   const onNote = async (text: string) => {
     const address = text.split("\n").find((line) => line.startsWith(provider.issuer));

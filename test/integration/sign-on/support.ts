@@ -3,7 +3,7 @@ import { Secret } from "#base/secret";
 import { CLIENT, type LocalIdentityProvider } from "#fixtures/identity-provider";
 import { loadConfiguration } from "#platform/config/index";
 import { ProxyRules } from "#platform/outbound/index";
-import { openOidc } from "#security/oidc/oidc";
+import { type Oidc, openOidc } from "#security/oidc/oidc";
 import type { ProviderSettings } from "#security/oidc/provider-settings";
 import { SILENT_LOGGER, startAdmin } from "../admin/admin-harness.ts";
 
@@ -35,7 +35,7 @@ export function settingsOf({ issuer }: LocalIdentityProvider): ProviderSettings 
 }
 
 /** An admin API with a provider for each of the settings, which are written as in a file. */
-export function startAdminWith(issuer: string, ...settings: readonly string[]) {
+export async function startAdminWith(issuer: string, ...settings: readonly string[]) {
   const sections = settings.map(
     (each, index) =>
       `[identity-providers.p${index}]\ntitle = "Example"\nissuer = "${issuer}"\n${each}`,
@@ -44,7 +44,12 @@ export function startAdminWith(issuer: string, ...settings: readonly string[]) {
   const sources = { configFile: "stet.toml", environment: {}, hostName: "host", readFile };
   const providers = loadConfiguration(sources).configuration.identityProviders;
   const clock = { nowMs: () => Date.now(), monotonicMs: () => performance.now() };
-  return startAdmin({
-    openOidc: (documents) => openOidc({ providers, documents, clock, ...QUIETLY }),
+  let oidc: Oidc | undefined;
+  const admin = await startAdmin({
+    async openOidc(documents) {
+      oidc = await openOidc({ providers, documents, clock, ...QUIETLY });
+      return oidc;
+    },
   });
+  return { admin, tokens: oidc?.authenticators.at(-1) };
 }

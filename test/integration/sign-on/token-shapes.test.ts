@@ -24,15 +24,15 @@ const PROGRAM = { sub: "stet", client_id: "stet", token_use: "access", scope: "s
 
 /** Name and roles that the admin API gives the token, or its refusal. */
 async function ask(settings: string | readonly string[], claims: object, header?: object) {
-  const admin = await startAdminWith(provider.issuer, ...[settings].flat());
+  const { admin, tokens } = await startAdminWith(provider.issuer, ...[settings].flat());
   try {
     const headers = { authorization: `Bearer ${await provider.sign(claims, header)}` };
     const answer = await fetch(`http://127.0.0.1:${admin.port}/services`, { headers });
     const { message } = (await answer.json()) as { message?: string };
     if (!answer.ok) return `${answer.headers.get("stet-error")}: ${message}`;
-    const own = await fetch(`http://127.0.0.1:${admin.port}/stet/access/session`, { headers });
-    const { name, roles } = (await own.json()) as { name: string; roles: string[] };
-    return `${name} is ${roles.join()}`;
+    const connection = { port: "admin", localPort: admin.port, remoteAddress: "10.0.0.1" } as const;
+    const identity = await tokens?.identify({ headers, connection });
+    return `${identity?.name} is ${identity?.roles.join()}`;
   } finally {
     await admin.close();
   }

@@ -39,6 +39,23 @@ test("a secret comes from the environment, and is in no dump", () => {
   ]);
 });
 
+test("required claims keep their capitals, also after a dump", () => {
+  const { values } = load(`${FILE}required-claims = { "cognito:Org" = ["a", 1], verified = true }`);
+
+  const [provider] = load(dumpConfiguration(values)).configuration.identityProviders;
+  expect(provider?.requiredClaims).toEqual({ "cognito:Org": ["a", "1"], verified: ["true"] });
+  for (const wrong of ['"hd"', "{ hd = [] }", "{ a = { b = 1 } }"]) {
+    expect(() => load(`${FILE}required-claims = ${wrong}`)).toThrow("a table of claims");
+  }
+});
+
+test("required claims may come from the environment", () => {
+  const variables = { STET_IDENTITY_PROVIDERS__COMPANY__REQUIRED_CLAIMS__HD: "example.com" };
+
+  const [provider] = load(FILE, variables).configuration.identityProviders;
+  expect(provider?.requiredClaims).toEqual({ hd: ["example.com"] });
+});
+
 test("a role has limits, also after a dump", () => {
   const rule = '{ role = "operator", scopes = ["{1}"], keys = [""] }';
   const { values } = load(FILE.replace('"deployer"', `${rule}, all = { role = "admin" }`));
