@@ -57,7 +57,7 @@ export const ACCESS_ERRORS = defineErrors({
   TOKEN_INVALID: {
     status: 401,
     meaning:
-      "The token was not signed by the identity provider that it names, is damaged, or is of another kind",
+      "The token was not signed by the provider that it names, is damaged, or is of another kind",
     advice: "Get a new token from the provider, and send it whole",
   },
   TOKEN_EXPIRED: {

@@ -54,7 +54,8 @@ const identityProvider = z
       .optional()
       .describe(
         "The claim that has one of the audiences in tokens without aud, such as client_id for " +
-          "Amazon Cognito. When unset, such tokens are refused. A token with aud is always judged by aud.",
+          "Amazon Cognito. When unset, such tokens are refused. A token with aud is " +
+          "always judged by aud.",
       ),
     "required-claims": valuesByClaim()
       .optional()
@@ -79,7 +80,8 @@ const identityProvider = z
       .optional()
       .describe(
         "What the cluster asks the provider for when people sign in: openid, profile and email " +
-          "when unset, and always openid. Some providers tell groups only with a scope of their own.",
+          "when unset, and always openid. Some providers tell groups only with a scope of " +
+          "their own.",
       ),
     "session-lifetime": duration({ min: 60_000, max: 30 * 86_400_000 })
       .optional()

@@ -32,7 +32,7 @@ export function forOthers(claims: Claims, addressee: Addressee, title: string): 
   const text = `This token is not for ${addressee.audiences.join(" or ")}`;
   const advice =
     path === "aud" && claims["aud"] === undefined
-      ? ". If its tokens name the application in another claim, such as client_id, set audience-claim"
+      ? ". If another claim names the application, such as client_id, set audience-claim"
       : "";
   const said = describeClaim(claims, path);
   return new ServerError("TOKEN_FOR_OTHERS", `${text}. ${title} says ${said}${advice}`);

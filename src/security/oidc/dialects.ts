@@ -12,14 +12,14 @@ export function proofWith(
   if (method === "post" || (method === undefined && isOffered === false)) {
     return ClientSecretPost(secret);
   }
-  // The library also escapes dots and dashes, which Google does not undo. Other providers read both.
+  // The library also escapes dots and dashes, which Google does not undo. Others read both.
   return (_server, { client_id: id }, _body, headers) => {
     const pair = `${encodeURIComponent(id)}:${encodeURIComponent(secret)}`;
     headers.set("authorization", `Basic ${btoa(pair)}`);
   };
 }
 
-/** A device code as RFC 8628 has it: Google says `verification_url`, and some send numbers as text. */
+/** A device code as RFC 8628 has it: Google says `verification_url`, some send numbers as text. */
 export async function standardDeviceAnswer(response: Response): Promise<Response> {
   if (response.status !== 200) return response;
   const given = (await response.json()) as Readonly<Record<string, unknown>>;

@@ -131,7 +131,8 @@ export class IdentityProvider {
       const seconds = Math.round(Number(payload.nbf) - this.#options.clock.nowMs() / 1_000);
       const isEarly = claim === "nbf" && reason === "check_failed";
       const why = isEarly ? `that is in ${seconds} s, so check the clocks` : error.message;
-      const text = `This token is not valid. ${title} says ${describeClaim(payload, claim)}: ${why}`;
+      const said = describeClaim(payload, claim);
+      const text = `This token is not valid. ${title} says ${said}: ${why}`;
       return new ServerError("TOKEN_INVALID", text, options);
     }
     const reason = error instanceof errors.JOSEError ? error.message : "it cannot be read";

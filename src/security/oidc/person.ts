@@ -100,7 +100,8 @@ function findDoubt(claims: Claims, path: string, settings: PersonSettings): stri
   if (path !== ZITADEL_ROLES || isOfOwnClient(claims, settings)) return undefined;
   return (
     "these may be roles in another project. Set role-claim to " +
-    "urn:zitadel:iam:org:project:<project id>:roles, or list your clients as client_id in required-claims"
+    "urn:zitadel:iam:org:project:<project id>:roles, or list your clients as client_id in " +
+    "required-claims"
   );
 }
 

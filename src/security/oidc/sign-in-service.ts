@@ -179,7 +179,7 @@ export class SignInService {
       const standard = await standardDeviceAnswer(response);
       const answer = await processDeviceAuthorizationResponse(server, client, standard).catch(
         (error: unknown) => {
-          // Providers have different words for a client that may not do this, even `invalid_client`.
+          // Providers have many words for a client that may not do this, even `invalid_client`.
           throw error instanceof ResponseBodyError ? noDevices(provider, reasonOf(error)) : error;
         },
       );

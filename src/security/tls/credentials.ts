@@ -75,8 +75,8 @@ export function tlsOptionsOf({ cert, key, ca, anchors = ca }: Credentials) {
 
 /**
  * OpenSSL trusts an issuing authority without its root only if it is marked as trusted. Servers of
- * Node ignore `allowPartialTrustChain`, which would do the same. An authority whose issuer is listed
- * too stays unmarked, so that the limits of that issuer hold.
+ * Node ignore `allowPartialTrustChain`, which would do the same. An authority whose issuer is
+ * listed too stays unmarked, so that the limits of that issuer hold.
  */
 function anchorsOf(authorities: readonly X509Certificate[], now: Date): readonly string[] {
   return authorities.map((each) => {

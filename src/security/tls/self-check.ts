@@ -29,8 +29,8 @@ export interface SelfCheckOptions extends Demands {
 const ADVICE: readonly (readonly [RegExp, string])[] = [
   [
     /ISSUER_CERT|LEAF_SIGNATURE|SELF_SIGNED/,
-    "Its chain leads to no trusted authority: add the intermediate certificates to tls.cert-file, " +
-      "or the authority to tls.ca-files",
+    "Its chain leads to no trusted authority: add the intermediate certificates to " +
+      "tls.cert-file, or the authority to tls.ca-files",
   ],
   [
     /INVALID_PURPOSE|CERT_REJECTED/,

@@ -1,4 +1,4 @@
-// Tokens in the shapes that providers give them, with the settings of the manual. A mock signs them.
+// Tokens in the shapes that providers give them. A mock signs them.
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type MockProvider, startMockProvider } from "#fixtures/mock-provider";
 import { startAdminWith } from "./support.ts";
@@ -130,7 +130,7 @@ test.each<[string, string, object, string]>([
     "no aud, unless the settings say so",
     by("scope", "stet/ops"),
     PROGRAM,
-    "nothing about aud. If its tokens name the application in another claim, such as client_id, set audience-claim",
+    "nothing about aud. If another claim names the application, such as client_id, set audience-claim",
   ],
   ["another client", COGNITO, { ...PROGRAM, client_id: "shop" }, 'client_id: "shop"'],
   ["no client", COGNITO, { ...PROGRAM, client_id: undefined }, "nothing about client_id"],

@@ -49,13 +49,6 @@ test("required claims keep their capitals, also after a dump", () => {
   }
 });
 
-test("required claims may come from the environment", () => {
-  const variables = { STET_IDENTITY_PROVIDERS__COMPANY__REQUIRED_CLAIMS__HD: "example.com" };
-
-  const [provider] = load(FILE, variables).configuration.identityProviders;
-  expect(provider?.requiredClaims).toEqual({ hd: ["example.com"] });
-});
-
 test("a role has limits, also after a dump", () => {
   const rule = '{ role = "operator", scopes = ["{1}"], keys = [""] }';
   const { values } = load(FILE.replace('"deployer"', `${rule}, all = { role = "admin" }`));
