@@ -175,8 +175,15 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.node_name }}: The certificate of this node expires within two weeks, or has expired"
-          description: "Put a new one into the files that tls.cert-file and tls.key-file name. A certificate of the cluster's own (stet access) is renewed while the node with ca.key runs; else start this node with a new join token"
+          summary: "{{ $labels.node_name }}: The certificate of this node, or of an authority, expires soon or has expired"
+          description: "Put a new one into the files that tls.cert-file, tls.key-file and tls.ca-files name. A certificate of the cluster's own (stet access) is renewed while the node with ca.key runs; else start this node with a new join token"
+      - alert: StetCertificateNotAccepted
+        expr: max by (cluster_name, node_name) (stet_condition{code="CERTIFICATE_NOT_ACCEPTED"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: Other nodes with the same settings will not accept the certificate of this node"
+          description: 'Correct the certificate, whose files the node reads again by itself, or the settings in [tls]. If only clients use TLS with this node, set tls.mode = "allow"'
       - alert: StetCertificateUnreadable
         expr: max by (cluster_name, node_name) (stet_condition{code="CERTIFICATE_UNREADABLE"}) > 0
         for: 5m
