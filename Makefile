@@ -164,6 +164,9 @@ stores: setup $(EMULATORS)/.bin/fake-gcs-server ## backups in Azurite and fake-g
 	@unshare --net $$([ $$(id -u) = 0 ] || echo --map-root-user) \
 	  sh -c 'ip link set lo up && exec $(VITEST) --project stores $(ARGS)'
 
+keycloak: setup ## people and programs sign in at a real Keycloak; needs Java with Maven
+	@$(VITEST) --project keycloak
+
 kafka: setup $(ORACLE) ## a real broker: clients, subscriptions, and a million records under faults; needs Java with Maven
 	@$(VITEST) --project kafka
 	@$(NODE) test/faults/everything/run.ts --mode kafka $(ARGS)

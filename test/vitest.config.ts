@@ -107,6 +107,15 @@ export default defineConfig({
         extends: true,
         test: { ...integration, name: "stores", include: ["test/compat/stores/*.test.ts"] },
       },
+      {
+        extends: true,
+        test: {
+          ...integration,
+          name: "keycloak",
+          include: ["test/compat/keycloak/*.test.ts"],
+          hookTimeout: 600_000,
+        },
+      },
       ...(isInParts ? integrationInParts : [integration]).map((test) => ({
         extends: true as const,
         test,
