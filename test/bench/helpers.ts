@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ForkedProcess } from "#fixtures/forked-process";
 import type { Arrivals, DeploymentReport, DeploymentRequest } from "./deployment/services.ts";
-import type { CheckJob, CheckResult, GeneratorReport, Job, JobResult } from "./load/jobs.ts";
+import type { AnyJob, AnyResult, MixedJob, MixedResult, CheckJob, CheckResult, GeneratorReport, Job, JobResult } from "./load/jobs.ts";
 
 const ARRIVAL_TIMEOUT_MS = 60_000;
 const POLL_MS = 25;
@@ -39,11 +39,20 @@ export class Generator {
     return this.#ask<CheckResult>({ kind: "check", ...job });
   }
 
+  /** Opens the connections of a mixed job, which `runMixed` then runs. */
+  prepareMixed(job: Omit<MixedJob, "kind">): Promise<undefined> {
+    return this.#ask<undefined>({ kind: "mixed", ...job });
+  }
+
+  runMixed(): Promise<MixedResult> {
+    return this.#ask<MixedResult>({ kind: "start" });
+  }
+
   stop(): void {
     void this.#child.kill();
   }
 
-  async #ask<Result extends JobResult | CheckResult>(job: Job | CheckJob): Promise<Result> {
+  async #ask<Result extends AnyResult>(job: AnyJob): Promise<Result> {
     const report = await this.#child.ask(job);
     if (report.kind === "result") return report.result as Result;
     throw new Error(report.kind === "failed" ? report.message : "The generator started again");

@@ -15,7 +15,7 @@ import { WORKLOADS, type Workload } from "./workloads.ts";
 
 const REPOSITORY = join(import.meta.dirname, "..", "..");
 /** The defaults of both. */
-const PARTITION_COUNTS = { stet: 12, oracle: 24 };
+export const PARTITION_COUNTS = { stet: 12, oracle: 24 };
 const DEPLOYMENT_PORT_OFFSET = 8;
 const WARMUP_MS = 500;
 /**
@@ -223,6 +223,6 @@ function labelOf({ server, cluster }: Contender): string {
   return `${cluster.nodes.length} x ${server}`;
 }
 
-function portOf(address: string): number {
+export function portOf(address: string): number {
   return Number(address.slice(address.lastIndexOf(":") + 1));
 }

@@ -13,6 +13,7 @@ const SCALE_PARTS = [
   "schedules",
   "operations",
   "outage",
+  "overload",
 ] as const;
 const CONSOLE_PARTS = ["index", "requests", "pages", "consoles", "calls"] as const;
 const WORKLOAD_NAMES = [...WORKLOADS.map(({ name }) => name), TIMERS];
@@ -31,6 +32,7 @@ Options:
   --clients N,…        clients of the closed loops (default: 1,32,128)
   --rounds N           rounds per row; medians are printed (default: 3)
   --seconds N          measured time per round and server (default: 1.5)
+                       with --scale: how long the overload lasts (default: 300)
   --port-base N        first of ten ports on the loopback interface (default: 20600)
   --nodes N            one node beside a cluster of N on this machine, load on all of its ingresses
                        (defaults: stet, light, counter, 128 clients, 4 rounds of 3 seconds); with
@@ -117,7 +119,7 @@ const PROFILE_DEFAULTS = { deployment: "light", clients: "32", rounds: "1", seco
 const NODES_DEFAULTS = { deployment: "light", clients: "128", rounds: "4", seconds: "3" };
 const DEFAULTS = {
   compare: COMPARE_DEFAULTS,
-  scale: COMPARE_DEFAULTS,
+  scale: { ...COMPARE_DEFAULTS, seconds: "300" },
   sql: COMPARE_DEFAULTS,
   journals: COMPARE_DEFAULTS,
   profile: PROFILE_DEFAULTS,

@@ -6,6 +6,7 @@ import { Deployment, Generator } from "./helpers.ts";
 import type { JobResult, Requests } from "./load/jobs.ts";
 import { measureOperations } from "./operations.ts";
 import type { Options } from "./options.ts";
+import { measureOverload } from "./overload.ts";
 import { directoryBytes } from "./process-usage.ts";
 import { align, writeResults } from "./report.ts";
 import { measureSchedules } from "./schedules.ts";
@@ -57,6 +58,7 @@ export async function runScale(options: Options, directory: string): Promise<str
         else if (part === "completed") await scale.completed();
         else if (part === "schedules") await scale.schedules();
         else if (part === "outage") await scale.outage();
+        else if (part === "overload") await scale.overload();
         else await scale.operations();
       } catch (error) {
         errors.push(`${target}, ${part}: ${error instanceof Error ? error.message : error}`);
@@ -190,6 +192,13 @@ class Scale {
         again.stop();
       }
     });
+  }
+
+  /** Three nodes get twice what they can take. */
+  async overload(): Promise<void> {
+    const report = (what: string, value: string) => this.#report(what, value);
+    const errors = await measureOverload(this.#target, this.#options, report);
+    this.#errors.push(...errors.map((error) => `${this.#target}, overload: ${error}`));
   }
 
   /** Sends that are due tomorrow. */

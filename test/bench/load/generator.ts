@@ -4,8 +4,9 @@ import process from "node:process";
 import { SERVICES } from "../deployment/services.ts";
 import { totalCpuMs } from "../process-usage.ts";
 import { LoadConnection, serialize } from "./http-client.ts";
-import type { CheckJob, CheckResult, GeneratorReport, Job, JobResult, Requests } from "./jobs.ts";
+import type { AnyJob, AnyResult, CheckJob, CheckResult, GeneratorReport, Job, JobResult, Requests } from "./jobs.ts";
 import { COUNTER_KEYS } from "./jobs.ts";
+import { MixedLoad } from "./mixed-load.ts";
 
 const SAMPLES_MAX = 2_000_000;
 const CHECKED_KEYS = 100;
@@ -197,16 +198,26 @@ function report(message: GeneratorReport): void {
   process.send?.(message);
 }
 
-async function execute(job: Job | CheckJob): Promise<void> {
+let mixed: MixedLoad | undefined;
+
+async function resultOf(job: AnyJob): Promise<AnyResult> {
+  if (job.kind === "job") return new Run(job).execute();
+  if (job.kind === "check") return check(job);
+  if (job.kind === "start") return mixed?.execute();
+  mixed = new MixedLoad(job);
+  await mixed.connect();
+  return undefined;
+}
+
+async function execute(job: AnyJob): Promise<void> {
   try {
-    const result = job.kind === "job" ? await new Run(job).execute() : await check(job);
-    report({ kind: "result", result });
+    report({ kind: "result", result: await resultOf(job) });
   } catch (error) {
     report({ kind: "failed", message: String(error) });
   }
 }
 
-process.on("message", (job: Job | CheckJob) => {
+process.on("message", (job: AnyJob) => {
   execute(job).catch((error: unknown) => report({ kind: "failed", message: String(error) }));
 });
 process.on("disconnect", () => process.exit(0));

@@ -15,8 +15,8 @@ export function serialize(path: string, body: string): Buffer {
   );
 }
 
-/** Called with the status and the body; the body is valid during the call only. */
-export type OnAnswer = (status: number, body: Buffer) => void;
+/** Called with the status, the body, valid during the call only, and the head in lower case. */
+export type OnAnswer = (status: number, body: Buffer, head: string) => void;
 
 /** One keep-alive connection. */
 export class LoadConnection {
@@ -75,7 +75,7 @@ export class LoadConnection {
     this.#rest = undefined;
     const onAnswer = this.#onAnswer;
     this.#onAnswer = undefined;
-    onAnswer?.(Number(head.slice(9, 12)), source.subarray(bodyStart, bodyEnd));
+    onAnswer?.(Number(head.slice(9, 12)), source.subarray(bodyStart, bodyEnd), head);
   }
 }
 

@@ -37,6 +37,41 @@ export interface CheckJob {
   readonly ledger: string;
 }
 
+/** Opens the connections for calls and sends to one handler, over HTTP/1.1 and HTTP/2. */
+export interface MixedJob {
+  readonly kind: "mixed";
+  readonly ports: readonly number[];
+  readonly path: string;
+  /** A closed loop, or an open one. */
+  readonly pace: { readonly clients: number } | { readonly perSecond: number };
+  readonly durationMs: number;
+}
+
+/** Runs the mixed job whose connections are open. */
+export interface StartJob {
+  readonly kind: "start";
+}
+
+export type AnyJob = Job | CheckJob | MixedJob | StartJob;
+
+interface Answers {
+  readonly count: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+}
+
+export interface MixedResult {
+  readonly accepted: Answers;
+  /** With status 429. */
+  readonly refused: Answers;
+  /** Those of them without `Retry-After`. */
+  readonly refusedWithoutAdvice: number;
+  /** Requests that were due while all connections waited for answers. */
+  readonly unsent: number;
+  readonly errors: number;
+  readonly firstError: string | undefined;
+}
+
 /** Result of a job: what was answered while it measured. */
 export interface JobResult {
   readonly answers: number;
@@ -53,8 +88,10 @@ export interface CheckResult {
   readonly differences: readonly string[];
 }
 
+export type AnyResult = JobResult | CheckResult | MixedResult | undefined;
+
 /** Told by the generator to whoever started it. */
 export type GeneratorReport =
   | { readonly kind: "ready" }
-  | { readonly kind: "result"; readonly result: JobResult | CheckResult }
+  | { readonly kind: "result"; readonly result: AnyResult }
   | { readonly kind: "failed"; readonly message: string };

@@ -26,6 +26,15 @@ export function findLeaders(cluster: TestCluster): Promise<ReadonlyMap<number, n
   return cluster.target === "stet" ? stetLeaders(cluster) : oracleLeaders(cluster);
 }
 
+/** A number that grows by one or more whenever a partition gets a leader. */
+export async function countElections(cluster: TestCluster): Promise<number> {
+  if (cluster.target === "stet") {
+    return (await readStatus(cluster)).partitions.reduce((sum, { term = 0 }) => sum + term, 0);
+  }
+  const logs = cluster.nodes.map(({ process }) => process.log).join("");
+  return logs.split("became Leader of epoch").length - 1;
+}
+
 /** Why a cluster is not at full strength; `undefined` when it is. */
 export function isSettled(cluster: TestCluster): Promise<string | undefined> {
   return cluster.target === "stet" ? isStetSettled(cluster) : isOracleSettled(cluster);
