@@ -38,7 +38,7 @@ export type {
   SnapshotSource,
   StateMachine,
 } from "./multiraft/state-machine.ts";
-export { systemClock, systemRandom } from "./node/runtime.ts";
+export { deferTurn, systemClock, systemRandom } from "./node/runtime.ts";
 export { startCluster } from "./node/start-cluster.ts";
 export type {
   ConfigReply,

@@ -42,6 +42,9 @@ export class FrameQueue {
   #passed: SealedBatch[] = [];
   /** Small frames have gone before the first of those: it is next. */
   #isPassedDue = false;
+  /** Frames that leave at the front of the next message. */
+  readonly #urgent = new ByteWriter(BUFFER_BYTES_MIN);
+  #urgentFrames = 0;
   #sealedBytes = 0;
   /** Frames that are whole, and their bytes; the writer may hold the beginning of another one. */
   #openFrames = 0;
@@ -63,7 +66,7 @@ export class FrameQueue {
 
   /** Bytes that have not been given to the stream. */
   get queuedBytes(): number {
-    return this.#sealedBytes + this.#openBytes;
+    return this.#sealedBytes + this.#openBytes + this.#urgent.length;
   }
 
   /** True if so many bytes may join what waits; one frame above the limit goes alone. */
@@ -104,6 +107,17 @@ export class FrameQueue {
     this.#flushLater();
   }
 
+  /** As `added`, for a small frame that passes the messages that wait for the stream. */
+  addedUrgent(frameCount = 1): void {
+    // A stream that takes nothing keeps no more of them than of other frames.
+    if (this.#sealed.length === 0 || this.#urgent.length >= BUFFER_BYTES_MAX) {
+      this.added(frameCount);
+      return;
+    }
+    this.#urgent.writeRaw(this.#writer.written.subarray(this.#openBytes));
+    this.#urgentFrames += frameCount;
+  }
+
   #flushLater(): void {
     if (this.#isFlushDeferred || this.#isBusy || this.#sink === undefined) return;
     this.#isFlushDeferred = true;
@@ -123,15 +137,23 @@ export class FrameQueue {
     if (batch === undefined) return;
     this.#isPassedDue = !isPassedNext && this.#passed.length > 0;
     this.#sealedBytes -= batch.bytes.length;
-    this.#sentFrames += batch.frameCount;
+    this.#sentFrames += batch.frameCount + this.#urgentFrames;
     this.#sentBatches++;
     this.#isBusy = true;
-    sink.write(batch.bytes, () => {
+    sink.write(this.#behindUrgent(batch.bytes), () => {
       // An answer of a stream that was replaced says nothing about the present one.
       if (this.#sink !== sink) return;
       this.#isBusy = false;
       this.flush();
     });
+  }
+
+  /** One message for both: a busy node may send only one in a turn. */
+  #behindUrgent(bytes: Uint8Array): Uint8Array {
+    if (this.#urgent.length === 0) return bytes;
+    this.#urgentFrames = 0;
+    this.#urgent.writeRaw(bytes);
+    return this.#urgent.detach(BUFFER_BYTES_MIN);
   }
 
   /** Connects the queue with a stream; what has gathered leaves at once. */
@@ -152,6 +174,9 @@ export class FrameQueue {
     this.#seal();
     const dropped = [...this.#sealed, ...this.#passed];
     for (const { frameCount } of dropped) this.#droppedFrames += frameCount;
+    this.#droppedFrames += this.#urgentFrames;
+    this.#urgent.cutTo(0);
+    this.#urgentFrames = 0;
     this.#sealed = [];
     this.#passed = [];
     this.#sealedBytes = 0;

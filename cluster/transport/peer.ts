@@ -22,6 +22,16 @@ const PROMPT_SHARE = 0.5;
 /** Nodes of one machine start together and keep each other waiting for so long. */
 const CROWDED_START_MS = 10_000;
 
+/** Messages that keep or elect a leader. They pass the entries that wait, as pings do. */
+const URGENT: ReadonlySet<Message["type"]> = new Set([
+  "heartbeat",
+  "heartbeat-response",
+  "pre-vote",
+  "pre-vote-response",
+  "vote",
+  "vote-response",
+]);
+
 /** A stream that the peer has opened to this node. */
 export interface PeerInbound {
   close(): void;
@@ -180,7 +190,8 @@ export class Peer {
     this.noteUse();
     if (this.#isUnused) this.start();
     writeRaftMessage(this.#raft.writer, group, message);
-    this.#raft.added();
+    if (URGENT.has(message.type)) this.#raft.addedUrgent();
+    else this.#raft.added();
   }
 
   flush(): void {
@@ -472,7 +483,7 @@ export class Peer {
       silentNode: news?.kind === "silent" ? news.nodeId : 0,
       lostNode: news?.kind === "lost" ? news.nodeId : 0,
     });
-    this.#raft.added(0);
+    this.#raft.addedUrgent(0);
     this.#raft.flush();
   }
 

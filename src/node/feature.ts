@@ -2,7 +2,7 @@
 import type { Cluster, Metadata } from "#cluster";
 import type { DocumentCopies } from "#platform/documents/document-copies";
 import type { SecretKeeper } from "#platform/documents/secret-keeper";
-import type { Inspector, PartitionHost } from "#runtime/partition/index";
+import type { Admission, Inspector, PartitionHost } from "#runtime/partition/index";
 import type { LostWaits } from "#runtime/partition/lost-waits/lost-waits";
 import type { SchemaRegistry } from "#runtime/schema/index";
 import type { CertificateService } from "#security/ca/certificate-service";
@@ -17,6 +17,8 @@ export interface NodeParts extends CachingOptions {
   /** The metadata of the cluster, with metrics for reads and writes. */
   readonly documents: Metadata;
   readonly host: PartitionHost;
+  /** Paces new invocations. */
+  readonly admission: Admission;
   readonly registry: SchemaRegistry;
   readonly deployments: Deployments;
   /** Undefined if the node has no master key. */

@@ -1,9 +1,9 @@
 import { ClusterPause } from "#backup/restore/pause";
 import { assertPresent } from "#base/assert";
-import type { Cluster, ClusterOptions, StartedParts } from "#cluster";
+import { type Cluster, type ClusterOptions, deferTurn, type StartedParts } from "#cluster";
 import { SecretKeeper } from "#platform/documents/secret-keeper";
 import type { NodeInvoker } from "#runtime/invoker/index";
-import { PartitionHost } from "#runtime/partition/index";
+import { Admission, PartitionHost } from "#runtime/partition/index";
 import { SchemaRegistry, type SchemaSnapshot } from "#runtime/schema/index";
 import type { ClusterKeys } from "#security/encryption/index";
 import { readKeys } from "./features/keys.ts";
@@ -28,6 +28,7 @@ export interface NodePartitionsOptions {
 export class NodePartitions {
   readonly #node: CachingOptions;
   readonly #options: NodePartitionsOptions;
+  readonly #admission: Admission;
   #host: PartitionHost | undefined;
   #opening: Promise<SchemaRegistry> | undefined;
   #registry: SchemaRegistry | undefined;
@@ -44,6 +45,19 @@ export class NodePartitions {
   constructor(node: CachingOptions, options: NodePartitionsOptions) {
     this.#node = node;
     this.#options = options;
+    const { world, metrics, conditions } = node;
+    const refusals = metrics.ingress.overloadRefusals.with();
+    this.#admission = new Admission({
+      clock: world.clock,
+      scheduler: world.scheduler,
+      defer: world.cluster.platform?.defer ?? deferTurn,
+      unappliedCount: () => this.#host?.unappliedCount ?? 0,
+      onRefused: () => {
+        refusals.add();
+        conditions.report("OVERLOADED");
+      },
+    });
+    metrics.ingress.waiting.fromValue(() => this.#admission.waitingCount);
   }
 
   /** Undefined until the cluster is there, or a partition. */
@@ -86,7 +100,8 @@ export class NodePartitions {
     this.#cluster = cluster;
     const registry = await this.#openRegistry(cluster);
     const keys = await this.#openKeys(cluster);
-    return { host: this.#hostOf(cluster), registry, keys, secrets: this.#secrets };
+    const host = this.#hostOf(cluster);
+    return { host, admission: this.#admission, registry, keys, secrets: this.#secrets };
   }
 
   /** Closes the registry, the keys and the pause. Close the partitions first. */
@@ -175,6 +190,7 @@ export class NodePartitions {
           own: world.cluster.busyShare?.() ?? 0,
           others: this.#busySharesOfOthers(),
         }),
+        admission: this.#admission,
         observer: routingObserver(metrics),
       },
       rebuildReplica: async (partitionId) => this.#cluster?.rebuildReplica(partitionId),

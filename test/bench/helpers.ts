@@ -3,7 +3,17 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ForkedProcess } from "#fixtures/forked-process";
 import type { Arrivals, DeploymentReport, DeploymentRequest } from "./deployment/services.ts";
-import type { AnyJob, AnyResult, MixedJob, MixedResult, CheckJob, CheckResult, GeneratorReport, Job, JobResult } from "./load/jobs.ts";
+import type {
+  AnyJob,
+  AnyResult,
+  CheckJob,
+  CheckResult,
+  GeneratorReport,
+  Job,
+  JobResult,
+  MixedJob,
+  MixedResult,
+} from "./load/jobs.ts";
 
 const ARRIVAL_TIMEOUT_MS = 60_000;
 const POLL_MS = 25;

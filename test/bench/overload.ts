@@ -81,18 +81,26 @@ async function overload(
   const shares = list((part) => (part.perSecond / peak.perSecond).toFixed(2));
   report("overload: of the peak, in each fifth", shares);
   report("overload: CPU per call", `${list(({ cpuUs }) => cpuUs.toFixed(0))} µs`);
-  report("overload: largest node", `${list((part) => (part.residentBytes / 2 ** 20).toFixed(0))} MB`);
+  report(
+    "overload: largest node",
+    `${list((part) => (part.residentBytes / 2 ** 20).toFixed(0))} MB`,
+  );
   report("overload: accepted", describe(accepted));
   report("overload: refused with 429", describe(refused));
   report("overload: of these without Retry-After", `${result.refusedWithoutAdvice}`);
   report("overload: not sent, as all connections waited", `${result.unsent}`);
-  report("overload: new leaders", `${(await countElections(cluster)) - elections}`);
+  const newLeaders = (await countElections(cluster)) - elections;
+  report("overload: new leaders", `${newLeaders}`);
   if (cluster.target === "stet") {
     report("overload: nodes taken for down", `${logs.split("A node is down").length - 1}`);
   }
   report("overload: handlers that ran, less accepted requests", `${ran - accepted.count}`);
   const errors = result.errors > 0 ? [`${result.errors} errors, first: ${result.firstError}`] : [];
   if (ran < accepted.count) errors.push(`${accepted.count - ran} accepted requests did not run`);
+  // After a change of leader, a handler may run again.
+  if (cluster.target === "stet" && newLeaders === 0 && ran > accepted.count + result.errors) {
+    errors.push(`${ran - accepted.count} handlers ran for requests that were not accepted`);
+  }
   return errors;
 }
 

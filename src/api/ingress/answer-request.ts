@@ -51,5 +51,5 @@ export function refuseRequest(
   const format = grpcFormatOf(findHeader(headers, "content-type"));
   const isHeard = format !== undefined && (httpVersion === 2 || format.isWeb);
   if (!isHeard) return ingressErrorResponse(error);
-  return refusalOf(format, error, { headers: error.code === "RATE_LIMITED" ? error.headers : [] });
+  return refusalOf(format, error, { headers: error.status === 429 ? error.headers : [] });
 }

@@ -17,7 +17,7 @@ import type { ExchangeHandler } from "#platform/listener/server-exchange";
 import type { CallTracer } from "#runtime/calls/call-tracer";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import { ALL_FLOW_FEATURES, type FlowFeatures } from "#runtime/calls/scope-checks";
-import type { PartitionClient } from "#runtime/partition/index";
+import type { Admission, PartitionClient } from "#runtime/partition/index";
 import type { SchemaView } from "#runtime/schema/index";
 import { shuttingDown } from "#runtime/submit/routing-failure";
 import type { Audit } from "#security/audit/no-audit";
@@ -59,6 +59,8 @@ export interface IngressOptions {
   /** The registry as it is now; called for every request. */
   readonly schema: () => SchemaView;
   readonly partitions: PartitionClient;
+  /** Paces new calls; without it, all start at once. */
+  readonly admission?: Admission | undefined;
   readonly random: Random;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -261,6 +263,7 @@ function requestHandlerOf(
     environment: {
       handlers: new HandlerCache(schema),
       partitions,
+      admission: options.admission,
       random,
       clock,
       features: { ...ALL_FLOW_FEATURES, ...features },

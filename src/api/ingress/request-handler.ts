@@ -71,7 +71,7 @@ export class RequestHandler {
       exchange.respond(allowCrossOrigin(refuseRequest(exchange, shuttingDown()), headers));
     } else if (this.#isFull(isOfCaller) && exchange.target !== HEALTH_PATH) {
       metrics.onRequestRateLimited();
-      exchange.respond(allowCrossOrigin(tryLater(exchange), headers));
+      exchange.respond(allowCrossOrigin(refuseRequest(exchange, overloaded()), headers));
     } else if (!this.#isInRate(exchange)) {
       metrics.onRequestRateLimited();
     } else {
@@ -200,12 +200,6 @@ function tooLong(exchange: ServerExchange, bytesMax: number): IngressResponse {
   // gRPC says what is wrong behind the answer, whose status is 200.
   const isHttp = refusal.status !== 200;
   return allowCrossOrigin(isHttp ? LENGTH_LIMIT_EXCEEDED : refusal, exchange.headers);
-}
-
-/** Nothing was read of the request, so that it can be sent again. */
-function tryLater(exchange: ServerExchange): IngressResponse {
-  const refusal = refuseRequest(exchange, overloaded());
-  return { ...refusal, headers: [...refusal.headers, "retry-after", "1"] };
 }
 
 interface Admission {

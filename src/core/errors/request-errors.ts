@@ -93,8 +93,10 @@ export const REQUEST_ERRORS = defineErrors({
   },
   TOO_MANY_REQUESTS: {
     status: 429,
-    meaning: "The node already handles as many requests as it may, or as this client may send",
-    advice: "Try again after a moment; spread the load over the nodes, or add some",
+    meaning:
+      "The node already handles as many requests as it can or may, or as this client may send",
+    advice:
+      "Try again after a moment; nothing was accepted. Spread the load over the nodes, or add some",
   },
   NOT_SUPPORTED: {
     status: 501,

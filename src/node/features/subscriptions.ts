@@ -102,7 +102,7 @@ function kindFinder(kinds: SourceKinds): ServiceOptions["kindOf"] {
   };
 }
 
-function partitionsOf({ cluster, host }: NodeParts): Partitions {
+function partitionsOf({ cluster, host, admission }: NodeParts): Partitions {
   return {
     ids: () => host.allPartitionIds,
     ledIds: () => [...host.leaderStatistics().keys()],
@@ -110,7 +110,9 @@ function partitionsOf({ cluster, host }: NodeParts): Partitions {
     partitionOf: (id) => host.partitionOf(id),
     request(partitionId, request) {
       const { keys } = assertPresent(cluster.table.find(partitionId), "the partition exists");
-      return host.requestByPartitionKey(keys.start, request);
+      const send = () => host.requestByPartitionKey(keys.start, request);
+      const count = request.kind === "ingest" ? request.calls.length : 0;
+      return (count > 0 ? admission.enterRecords(count)?.then(send) : undefined) ?? send();
     },
   };
 }

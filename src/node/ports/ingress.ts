@@ -16,6 +16,7 @@ export function openIngress(parts: OpenNode): Ingress {
     takesIngestion: ingress.takesIngestion,
     schema: () => registry.view(),
     partitions: host,
+    admission: parts.admission,
     random: world.random,
     clock: world.clock,
     logger: logger.child({ component: "ingress" }),

@@ -6,6 +6,7 @@
 
 export { findPause, type PartitionState } from "#core/state-machine/index";
 export { splitInstance } from "#runtime/partition-store/index";
+export { Admission } from "./admission.ts";
 export { type AuditStore, openAuditStore } from "./audit-store.ts";
 export { type Caller, callerOf } from "./caller.ts";
 export type { ClusterChanges } from "./changes/cluster-changes.ts";

@@ -313,6 +313,11 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     return processors.flatMap(({ leader }) => [...(leader?.scheduleTroubles ?? [])]);
   }
 
+  /** Records that the leaders of this node have proposed and not applied yet. */
+  get unappliedCount(): number {
+    return this.#processors.values().reduce((sum, each) => sum + each.unappliedCount, 0);
+  }
+
   /** Rows that wait to be written. */
   get unwrittenCount(): number {
     return this.#flusher.dirtyCount;

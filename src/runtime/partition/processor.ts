@@ -133,6 +133,11 @@ export class PartitionProcessor implements StateMachine {
     return this.#leader !== undefined;
   }
 
+  /** Records that this leader has proposed and not applied yet. */
+  get unappliedCount(): number {
+    return this.#proposed.length;
+  }
+
   /** This replica differs from the others; see `quarantine`. */
   get isQuarantined(): boolean {
     return this.#isQuarantined;

@@ -51,5 +51,6 @@ export function shuttingDown(): IngressError {
 export function overloaded(
   code: "TOO_MANY_REQUESTS" | "PARTITION_OVERLOADED" = "TOO_MANY_REQUESTS",
 ): IngressError {
-  return new IngressError(code, "too many requests, the ingress is overloaded. Retry later.");
+  const text = "too many requests, the ingress is overloaded. Retry later.";
+  return new IngressError(code, text, ["retry-after", "1"]);
 }

@@ -4,7 +4,16 @@ import process from "node:process";
 import { SERVICES } from "../deployment/services.ts";
 import { totalCpuMs } from "../process-usage.ts";
 import { LoadConnection, serialize } from "./http-client.ts";
-import type { AnyJob, AnyResult, CheckJob, CheckResult, GeneratorReport, Job, JobResult, Requests } from "./jobs.ts";
+import type {
+  AnyJob,
+  AnyResult,
+  CheckJob,
+  CheckResult,
+  GeneratorReport,
+  Job,
+  JobResult,
+  Requests,
+} from "./jobs.ts";
 import { COUNTER_KEYS } from "./jobs.ts";
 import { MixedLoad } from "./mixed-load.ts";
 

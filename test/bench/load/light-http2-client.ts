@@ -22,7 +22,11 @@ export function encodeHead(path: string): Buffer {
   const fields = { ":method": "POST", ":scheme": "http", ":authority": "bench", ":path": path };
   const literal = (text: string) => Buffer.concat([Buffer.of(text.length), Buffer.from(text)]);
   return Buffer.concat(
-    Object.entries(fields).flatMap(([name, value]) => [Buffer.of(0), literal(name), literal(value)]),
+    Object.entries(fields).flatMap(([name, value]) => [
+      Buffer.of(0),
+      literal(name),
+      literal(value),
+    ]),
   );
 }
 

@@ -6,7 +6,7 @@ import type { MixedJob, MixedResult } from "./jobs.ts";
 import { encodeHead, LightHttp2Client, type OnStatus } from "./light-http2-client.ts";
 
 /** What an open loop can have under way at each ingress. */
-const OPEN_LOOP = { http1Connections: 1_000, http2Connections: 40, streams: 200 };
+const OPEN_LOOP = { http1Connections: 1_000, http2Connections: 200, streams: 200 };
 const CLOSED_HTTP2_CONNECTIONS = 4;
 const HEALTH = Buffer.from("GET /restate/health HTTP/1.1\r\nhost: bench\r\n\r\n");
 const TICK_MS = 2;
@@ -129,7 +129,9 @@ export class MixedLoad {
     let offered = 0;
     for (let passedMs = 0; passedMs < durationMs; passedMs = performance.now() - startMs) {
       for (; offered < (passedMs * perSecond) / 1_000; offered++) {
-        const pool = pools[offered % pools.length] as Carrier[];
+        const at = offered % pools.length;
+        // Without a free connection of HTTP/1.1, the request takes a stream to the same ingress.
+        const pool = pools[pools[at]?.length === 0 ? at | 1 : at] as Carrier[];
         const isSend = Math.floor(offered / pools.length) % 2 === 0;
         const carrier = pool.pop();
         if (carrier === undefined) this.#unsent++;

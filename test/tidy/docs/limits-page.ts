@@ -42,6 +42,26 @@ const CALLS: readonly Limit[] = [
     "they wait",
   ],
   [
+    "calls that wait to start on one node, in a burst; [fewer if it lasts](sizing.md#overload)",
+    ["src/runtime/partition/admission.ts", "WAITING_MAX"],
+    "TOO_MANY_REQUESTS",
+  ],
+  [
+    "their bodies",
+    ["src/runtime/partition/admission.ts", "WAITING_BYTES_MAX"],
+    "TOO_MANY_REQUESTS",
+  ],
+  [
+    "calls on one node that wait for partitions to get a leader",
+    ["src/runtime/partition/routing/leader-waits.ts", "NODE_BYTES_MAX"],
+    "PARTITION_UNAVAILABLE",
+  ],
+  [
+    "those for one partition, once they have waited for 3 s",
+    ["src/runtime/partition/routing/leader-waits.ts", "PARTITION_BYTES_MAX"],
+    "PARTITION_UNAVAILABLE",
+  ],
+  [
     "scope, and each part of a limit key, in characters",
     ["src/core/model/scope-name.ts", "VALUE_BYTES_MAX"],
     "INVALID_ARGUMENT",

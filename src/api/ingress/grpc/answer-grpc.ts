@@ -107,7 +107,7 @@ function refuse({ request, format }: GrpcCall, error: unknown): IngressResponse 
     (error.code === "SERVICE_NOT_FOUND" || error.code === "HANDLER_NOT_FOUND") &&
     !BUILT_IN_SERVICES.includes(request.segments[0] ?? "");
   return refusalOf(format, error, {
-    headers: encodingHeaders(request),
+    headers: [...encodingHeaders(request), ...(error.status === 429 ? error.headers : [])],
     status: isPathUnknown ? UNIMPLEMENTED : undefined,
   });
 }

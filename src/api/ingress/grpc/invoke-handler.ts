@@ -10,6 +10,7 @@ import {
 import type { RecordedCall } from "#runtime/submit/enter-record";
 import { findTraceParent, recordHeaders } from "#runtime/submit/header-fields";
 import { invalidArgument } from "#runtime/submit/ingress-error";
+import { overloaded } from "#runtime/submit/routing-failure";
 import { parseExecutionTime, parseTime } from "../http/delay.ts";
 import type { RouteEnvironment } from "../http/environment.ts";
 import { credentialsIn, type IngressRequest } from "../http/ingress-request.ts";
@@ -37,7 +38,10 @@ export async function invokeHandler(
   call: HandlerCall,
   environment: RouteEnvironment,
 ): Promise<CallReply> {
-  return prepareHandler(request, call, environment)();
+  const { admission } = environment;
+  if (admission?.refuses("client")) throw overloaded();
+  const submit = prepareHandler(request, call, environment);
+  return admission?.enterCall(call.payload.length)?.then(submit) ?? submit();
 }
 
 /**
@@ -87,7 +91,8 @@ export function recordedCall(
   call: HandlerCall,
   { request, environment }: RecordSource,
 ): RecordedCall {
-  const submit = prepareHandler({ ...request, call: undefined }, call, environment);
+  const send = prepareHandler({ ...request, call: undefined }, call, environment);
+  const submit = () => environment.admission?.enterRecords(1)?.then(send) ?? send();
   return { address: call, byteCount: call.payload.length, submit };
 }
 

@@ -10,7 +10,7 @@ import type { StreamedResponse } from "#platform/listener/streamed-response";
 import type { CallTracer } from "#runtime/calls/call-tracer";
 import type { HandlerCache } from "#runtime/calls/handler-cache";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
-import type { PartitionClient } from "#runtime/partition/index";
+import type { Admission, PartitionClient } from "#runtime/partition/index";
 import type { Audit } from "#security/audit/no-audit";
 import type { Authorizer } from "#security/auth/authorizer";
 import type { FindProviderToken } from "#security/auth/without-credentials";
@@ -51,6 +51,8 @@ export type ContractSource = Pick<ContractRegistry, "find" | "all">;
 export interface RouteEnvironment {
   readonly handlers: HandlerCache;
   readonly partitions: PartitionClient;
+  /** Paces new calls; without it, all start at once. */
+  readonly admission?: Admission | undefined;
   readonly random: Random;
   readonly clock: Clock;
   readonly features: FlowFeatures;

@@ -16,11 +16,12 @@ import {
   recordHeaders,
 } from "#runtime/submit/header-fields";
 import { handlerNotFound, methodNotAllowed } from "#runtime/submit/ingress-error";
+import { overloaded } from "#runtime/submit/routing-failure";
 import { parseExecutionTime } from "./delay.ts";
 import type { RouteAnswer, RouteEnvironment } from "./environment.ts";
 import { credentialsIn, type IngressRequest, withBody } from "./ingress-request.ts";
 import { findQueryParameter } from "./query-parameters.ts";
-import { resultResponse, submissionResponse } from "./responses.ts";
+import { ingressErrorResponse, resultResponse, submissionResponse } from "./responses.ts";
 
 /** What a path says about a call or send. */
 export interface InvokePath {
@@ -32,6 +33,9 @@ export interface InvokePath {
   readonly scope: string | undefined;
   readonly mode: "call" | "send";
 }
+
+/** Made once: under overload, half of all requests may get it. */
+const OVERLOADED = ingressErrorResponse(overloaded());
 
 /** Invokes a handler: waits for its result, or only for the durable accept. */
 export function invoke(
@@ -49,6 +53,7 @@ export function invoke(
   const admitted = admitCall({ entry, key, scope, idempotencyKey }, environment);
   // Not HEAD: its senders do not expect that something runs.
   if (method !== "POST" && method !== "GET") throw methodNotAllowed("GET, POST");
+  if (environment.admission?.refuses("client")) return OVERLOADED;
   return withBody(request, (payload) => submit(request, { admitted, mode, payload }, environment));
 }
 
@@ -79,7 +84,8 @@ function submit(
     },
     environment,
   );
-  return send().then((reply) => answerOf(reply, admitted.entry));
+  const turn = environment.admission?.enterCall(payload.length);
+  return (turn?.then(send) ?? send()).then((reply) => answerOf(reply, admitted.entry));
 }
 
 function startOf({ query }: IngressRequest, clock: Clock): number | undefined {

@@ -35,6 +35,14 @@ export function ingressFamilies(registry: Registry) {
       ["port"],
     ),
     inflight: registry.gauge("ingress_inflight_requests", "Requests being answered."),
+    waiting: registry.gauge(
+      "stet_ingress_waiting_calls",
+      "New calls that wait until the node has time to start them.",
+    ),
+    overloadRefusals: registry.counter(
+      "stet_ingress_overload_refusals_total",
+      "Calls of clients or other nodes that were refused with 429 because too many waited.",
+    ),
     /** Labels: partition; status = completed, routing_error, and others. */
     partitionRequests: registry.counter(
       "invocation_client_requests_total",

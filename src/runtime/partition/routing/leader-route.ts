@@ -8,6 +8,7 @@ import { aborted } from "../leadership/refusals.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import { decodeAnswer } from "./call-codec.ts";
 import type { LeaderDirectory } from "./leader-directory.ts";
+import { LeaderWaits } from "./leader-waits.ts";
 import type { RoutingObserver } from "./routing-observer.ts";
 
 /** Something that only the leader of a partition can do. */
@@ -30,6 +31,8 @@ export interface LeaderTask<T> {
   readonly signal?: AbortSignal | undefined;
   /** The same, once a leader has taken it. */
   readonly caller?: Caller | undefined;
+  /** Size of the payload if it is a new call: only those are given up when too much waits. */
+  readonly callBytes?: number | undefined;
 }
 
 export interface LeaderRouteOptions {
@@ -68,9 +71,11 @@ const NO_OPTIONS = {};
  */
 export class LeaderRoute {
   readonly #options: LeaderRouteOptions;
+  readonly #waits: LeaderWaits;
 
   constructor(options: LeaderRouteOptions) {
     this.#options = options;
+    this.#waits = new LeaderWaits(options.clock);
   }
 
   /**
@@ -94,7 +99,7 @@ export class LeaderRoute {
         }
         observer.onRerouted("no_leader");
         lostAtMs ??= clock.monotonicMs();
-        await directory.wait(partitionId, delayMs);
+        await this.#awaitLeader(task, delayMs);
         const hearsNews = directory.hasReplica(partitionId);
         delayMs = Math.min(2 * delayMs, hearsNews ? RETRY_DELAY_MAX_MS : POLL_DELAY_MAX_MS);
         tried.clear();
@@ -129,6 +134,16 @@ export class LeaderRoute {
       delayMs = RETRY_DELAY_MS;
       tried.clear();
     }
+  }
+
+  /** @throws ServerError `PARTITION_UNAVAILABLE` if a call finds too many others waiting */
+  #awaitLeader<T>(task: LeaderTask<T>, delayMs: number): Promise<void> {
+    const { partitionId, callBytes } = task;
+    const { directory } = this.#options;
+    if (callBytes === undefined) return directory.wait(partitionId, delayMs);
+    // One that has waited before keeps its place.
+    if (delayMs === RETRY_DELAY_MS && !this.#waits.hasRoom(partitionId)) throw unavailable(task);
+    return this.#waits.hold(partitionId, callBytes, directory.wait(partitionId, delayMs));
   }
 
   #tryNode<T>(task: LeaderTask<T>, node: number): Promise<T | Missed> {

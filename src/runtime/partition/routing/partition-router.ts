@@ -5,6 +5,7 @@ import type { ContentCaches } from "#core/model/index";
 import { partitionReplyCodec } from "#core/records/reply-codec";
 import type { CommandOf } from "#core/state-machine/index";
 import type { ContentReader, PartitionTables } from "#runtime/partition-store/index";
+import type { Admission } from "../admission.ts";
 import type { Caller } from "../caller.ts";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
 import type { Patience } from "../inspection/inspectors.ts";
@@ -39,6 +40,8 @@ export interface PartitionPeers {
   /** Nodes that hold a replica of a partition, by the partition table as it is now. */
   nodesOf(partitionId: number): readonly number[];
   load?(): NodeLoads;
+  /** Paces the invocations that other nodes forward; without it, all start at once. */
+  readonly admission?: Admission;
   readonly observer: RoutingObserver;
 }
 
@@ -96,6 +99,7 @@ export class PartitionRouter {
       nodeId,
       build: () => options.peers.build,
       caches: peers.caches,
+      admission: peers.admission,
       directory,
       observer,
     });
@@ -157,6 +161,7 @@ export class PartitionRouter {
       },
       isRepeated,
       caller,
+      callBytes: request.kind === "append-invocation" ? request.request.payload.length : undefined,
     });
   }
 

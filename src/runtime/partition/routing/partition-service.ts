@@ -4,10 +4,12 @@ import type { NodeCalls } from "#cluster";
 import { ServerError } from "#core/errors/index";
 import { type ContentCaches, deriveInvocationId } from "#core/model/index";
 import { partitionReplyCodec } from "#core/records/reply-codec";
+import type { Admission } from "../admission.ts";
 import type { Caller } from "../caller.ts";
 import type { PartitionRequest } from "../client.ts";
 import type { AskedNode } from "../inspection/leader-question.ts";
 import { LEADER_QUESTIONS } from "../inspection/leader-questions.ts";
+import { refusalOf } from "../leadership/refusals.ts";
 import { type PartitionMetrics, requestStatusOf } from "../partition-metrics.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import {
@@ -19,6 +21,7 @@ import {
   encodeAnswer,
   encodeNotLeader,
   encodeRefusal,
+  type ForwardedRequest,
   forwardedRequestCodec,
   isRefusal,
   SERVICES,
@@ -39,6 +42,7 @@ export interface PartitionServiceOptions {
   readonly metrics: PartitionMetrics;
   readonly node: AskedNode;
   readonly caches?: ContentCaches | undefined;
+  readonly admission?: Admission | undefined;
   processor(partitionId: number): PartitionProcessor | undefined;
   /** An answer waits for room on its way to another node, until the returned function is called. */
   holdAnswer(bytes: number): () => void;
@@ -62,7 +66,7 @@ export class PartitionService {
   register(calls: NodeCalls): void {
     calls.register(SERVICES.request, (payload, _node, call) => {
       call.whileWaiting?.((bytes) => this.#options.holdAnswer(bytes));
-      return this.#request(payload, call);
+      return this.#admit(decode(forwardedRequestCodec, payload), call);
     });
     calls.register(SERVICES.deliver, (payload) => this.#deliver(payload));
     for (const question of LEADER_QUESTIONS) {
@@ -80,10 +84,37 @@ export class PartitionService {
     calls.register(SERVICES.quarantine, (payload) => this.#quarantine(payload));
   }
 
-  #request(payload: Uint8Array, caller: Caller): Promise<Uint8Array> {
-    const forwarded = decode(forwardedRequestCodec, payload);
+  /** New invocations wait for their turn; all other requests pass them. */
+  #admit(forwarded: ForwardedRequest, caller: Caller): Promise<Uint8Array> {
+    const { partitionId, request } = forwarded;
+    checkRequest(request);
+    const { admission, processor, metrics } = this.#options;
+    const leader = processor(partitionId)?.leader;
+    if (admission === undefined || leader === undefined) return this.#request(forwarded, caller);
+    let turn: Promise<void> | undefined;
+    if (request.kind === "append-invocation") {
+      if (admission.refuses("node")) {
+        metrics.onRequest(partitionId, "overloaded_error");
+        const refusal = refusalOf("overloaded", { partitionId, isAlone: false });
+        return Promise.resolve(encodeRefusal(refusal));
+      }
+      turn = admission.enterCall(request.request.payload.length);
+    } else if (request.kind === "ingest" && request.calls.length > 0) {
+      turn = admission.enterRecords(request.calls.length);
+    }
+    if (turn === undefined) return this.#request(forwarded, caller);
+    return turn.then(() => {
+      // Another leader may have taken a repetition of it meanwhile.
+      const isSame = processor(partitionId)?.leader === leader;
+      return this.#request(
+        isSame ? forwarded : { ...forwarded, request: notFresh(request) },
+        caller,
+      );
+    });
+  }
+
+  #request(forwarded: ForwardedRequest, caller: Caller): Promise<Uint8Array> {
     const { partitionId, request: asked } = forwarded;
-    checkRequest(asked);
     // The id of a plain call tells it, and may come again.
     const plain = asked.kind === "append-invocation" ? "" : undefined;
     const { deduplicationId = plain } = forwarded;

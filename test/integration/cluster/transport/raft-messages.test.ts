@@ -2,6 +2,7 @@
 // much is sent at once, and what happens to the connections. Not covered: packet loss.
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
+import { createMessage } from "#raft";
 import { appendOf, nextTurn, TestNode } from "./transport-harness.ts";
 
 let nodes: TestNode[];
@@ -43,6 +44,16 @@ describe("Raft messages", () => {
     const last = second.received.items.filter(({ fromNode }) => fromNode === 1).at(-1);
     expect(last?.group).toBe(7);
     expect(last?.message).toEqual(appendOf(300, Buffer.from("entry 300")));
+  });
+
+  test("that keep or elect a leader pass the entries that wait", async () => {
+    const entry = Buffer.alloc(300 * 1024);
+    for (const index of [1, 2, 3]) first.transport.send(2, 7, appendOf(index, entry));
+    first.transport.send(2, 8, createMessage("heartbeat", 2));
+    first.transport.send(2, 9, createMessage("vote-response", 2));
+    await second.received.until((items) => items.length === 5);
+
+    expect(second.received.items.map(({ group }) => group)).toEqual([8, 9, 7, 7, 7]);
   });
 
   test("of one turn leave in one message of the stream per peer", async () => {

@@ -16,6 +16,7 @@ import type { IngressResponse, ServerExchange } from "#platform/listener/server-
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type {
+  Admission,
   Caller,
   InvocationProgress,
   PartitionClient,
@@ -211,6 +212,7 @@ export interface HarnessOptions {
   readonly route?: Route;
   readonly concurrentRequestsMax?: number;
   readonly metrics?: IngressMetrics;
+  readonly admission?: Admission;
 }
 
 /** A request handler with everything around it faked. */
@@ -229,6 +231,7 @@ export class Harness {
       environment: {
         handlers: new HandlerCache(() => this.schema),
         partitions: this.partitions,
+        admission: options.admission,
         random: new FakeRandom(),
         clock: FAKE_CLOCK,
         audit: undefined,

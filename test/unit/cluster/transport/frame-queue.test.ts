@@ -56,6 +56,35 @@ describe("frames", () => {
     expect([queue.sentFrames, queue.sentBatches, queue.queuedBytes]).toEqual([3, 1, 0]);
   });
 
+  test("that are urgent leave with the next message, before all that waits", () => {
+    const queue = createQueue();
+    queue.attach(sink);
+    for (const letter of "abc") add(queue, large(letter));
+    add(queue, "d");
+    endTurn();
+
+    queue.writer.writeRaw(Buffer.from("!"));
+    queue.addedUrgent();
+    add(queue, "e");
+    for (let i = 0; i < 4; i++) sink.answer();
+
+    expect(sink.messages).toEqual([large("a"), `!${large("b")}`, large("c"), "de"]);
+    expect([queue.sentFrames, queue.queuedBytes]).toEqual([6, 0]);
+  });
+
+  test("that are urgent are dropped with the others", () => {
+    const queue = createQueue();
+    add(queue, large("a"));
+    queue.writer.writeRaw(Buffer.from("!"));
+    queue.addedUrgent();
+
+    queue.clear();
+    add(queue, "b");
+    queue.attach(sink);
+
+    expect([sink.messages, queue.droppedFrames]).toEqual([["b"], 2]);
+  });
+
   test("that need no order pass large ones, which have their turn after each message", () => {
     const queue = new FrameQueue({
       bytesMax: Number.POSITIVE_INFINITY,

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { ServerError } from "#core/errors/index";
 import { failureOf, type InvocationId } from "#core/model/index";
 import { BodyError } from "#platform/listener/server-exchange";
+import { Admission } from "#runtime/partition/index";
 import { Harness, handlerOf, JSON_TYPE, NOW_MS } from "../support.ts";
 
 const DAY_MS = 86_400_000;
@@ -360,7 +361,31 @@ describe("failures on the way", () => {
     const answer = await harness.send("POST", "/Echo/echo");
 
     expect(answer.status).toBe(429);
+    expect(answer.headers.get("retry-after")).toBe("1");
     expect(answer.message).toBe("too many requests, the ingress is overloaded. Retry later.");
+  });
+
+  test("a node without time refuses calls over HTTP and gRPC, and submits none", async () => {
+    const admission = new Admission({
+      clock: { nowMs: () => 0, monotonicMs: () => 0 },
+      scheduler: { after: () => ({ cancel: () => undefined }) },
+      defer: () => undefined,
+      unappliedCount: () => 0,
+      onRefused: () => undefined,
+    });
+    while (!admission.refuses("client")) void admission.enterCall(2 ** 20);
+    const harness = new Harness({ admission });
+
+    const http = await harness.send("POST", "/Echo/echo/send");
+    const grpc = await harness.send("POST", "/Echo/echo", {
+      headers: ["content-type", "application/grpc-web+json"],
+      body: Buffer.of(0, 0, 0, 0, 0),
+    });
+
+    expect(http.status).toBe(429);
+    expect(grpc.text).toMatch(/grpc-status: ?8\r\n/);
+    expect([http, grpc].map(({ headers }) => headers.get("retry-after"))).toEqual(["1", "1"]);
+    expect(harness.partitions.requests).toEqual([]);
   });
 
   test("a full disk is a 503 that says so, and that a retry is safe", async () => {

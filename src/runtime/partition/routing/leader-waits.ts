@@ -1,0 +1,57 @@
+import type { Clock } from "#base/clock";
+
+/** An election takes less than this. */
+const ELECTION_MS = 3_000;
+/** What waits for one partition after that time, and what waits for all of them at any time. */
+const PARTITION_BYTES_MAX = 16 * 1024 * 1024;
+const NODE_BYTES_MAX = 256 * 1024 * 1024;
+/** Memory that a waiting call takes besides its payload, roughly. */
+const CALL_BYTES = 4 * 1024;
+
+interface Waiting {
+  bytes: number;
+  /** When the first and the latest wait began. Calls wait in short steps, and try in between. */
+  readonly firstAtMs: number;
+  lastAtMs: number;
+}
+
+/** Bounds the memory of the calls that wait for partitions to get a leader. */
+export class LeaderWaits {
+  readonly #clock: Clock;
+  readonly #byPartition = new Map<number, Waiting>();
+  #bytes = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** True if a further call may begin to wait. */
+  hasRoom(partitionId: number): boolean {
+    const { bytes, firstAtMs, lastAtMs } = this.#waitingFor(partitionId);
+    const isFull = lastAtMs - firstAtMs > ELECTION_MS && bytes >= PARTITION_BYTES_MAX;
+    return !isFull && this.#bytes < NODE_BYTES_MAX;
+  }
+
+  /** Counts a call during one step of its wait. */
+  async hold(partitionId: number, payloadBytes: number, step: Promise<void>): Promise<void> {
+    const waiting = this.#waitingFor(partitionId);
+    const bytes = CALL_BYTES + payloadBytes;
+    waiting.bytes += bytes;
+    this.#bytes += bytes;
+    await step;
+    waiting.bytes -= bytes;
+    this.#bytes -= bytes;
+  }
+
+  #waitingFor(partitionId: number): Waiting {
+    const nowMs = this.#clock.monotonicMs();
+    let waiting = this.#byPartition.get(partitionId);
+    // If no call has waited for a while, the partition has had a leader since.
+    if (waiting === undefined || (waiting.bytes === 0 && nowMs - waiting.lastAtMs > ELECTION_MS)) {
+      waiting = { bytes: 0, firstAtMs: nowMs, lastAtMs: nowMs };
+      this.#byPartition.set(partitionId, waiting);
+    }
+    waiting.lastAtMs = nowMs;
+    return waiting;
+  }
+}

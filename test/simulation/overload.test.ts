@@ -1,0 +1,91 @@
+// Method: whole nodes under virtual time, of which one has long turns and so starts few calls in a
+// second. `unit/runtime/partition/admission.test.ts` has the pace itself.
+import { expect, test } from "vitest";
+import { assertPresent } from "#base/assert";
+import { leaderOf } from "./nodes/node-checks.ts";
+import type { HttpAnswer } from "./nodes/sim-ports.ts";
+import type { SimServer } from "./nodes/sim-server.ts";
+import { SubscribedCluster } from "./nodes/subscribed-cluster.ts";
+
+const SEND = { port: "ingress", method: "POST", path: "/Account/k/add/send?delay=1d" } as const;
+const SLOW_TURN_MS = 200;
+
+async function start(): Promise<{ run: SubscribedCluster; leader: SimServer; other: SimServer }> {
+  const settings = { partitionCount: 1, nodeCopies: 2, digestIntervalMs: 0 };
+  const groupLimits = { messageBytesMax: 2 ** 20, applyingBytesMax: 2 ** 20 };
+  const run = await SubscribedCluster.start({
+    seed: 1,
+    machines: 3,
+    settings: { ...settings, groupLimits, compactionBytes: 2 ** 30, segmentBytes: 2 ** 20 },
+  });
+  await run.world.runFor(10_000);
+  const { servers } = run.cluster;
+  const leader = assertPresent(leaderOf(servers, 0), "the partition is led");
+  const other = servers.find((server) => server !== leader) as SimServer;
+  return { run, leader, other };
+}
+
+/** Counts answers by status, code and advice. */
+function tally(answers: readonly (HttpAnswer | undefined)[]): Record<string, number> {
+  const counts: Record<string, number> = {};
+  for (const answer of answers) {
+    const { status, headers } = assertPresent(answer, "the node answers");
+    const name = [status, headers.get("stet-error"), headers.get("retry-after")].join(" ").trim();
+    counts[name] = (counts[name] ?? 0) + 1;
+  }
+  return counts;
+}
+
+async function countScheduled({ host }: SimServer): Promise<number> {
+  await host?.flush();
+  let count = 0;
+  for await (const [, { kind }] of host?.tables(0).invocations() ?? []) {
+    if (kind === "scheduled") count++;
+  }
+  return count;
+}
+
+test("an overloaded leader refuses only what it has not taken, and loses no record", async () => {
+  const { run, leader, other } = await start();
+  const { world, cluster } = run;
+  await run.subscribe();
+  const { process } = assertPresent(leader.run, "it runs");
+  const { defer } = process;
+  process.defer = (next) => void process.after(SLOW_TURN_MS, next);
+  const { leadershipCount } = cluster;
+
+  const answers: Promise<HttpAnswer | undefined>[] = [];
+  for (let step = 0; step < 40; step++) {
+    for (let i = 0; i < 100; i++) answers.push(leader.ask(SEND), other.ask(SEND));
+    run.write(1);
+    await world.runFor(100);
+  }
+  process.defer = defer;
+  const counts = tally(await world.settle(Promise.all(answers)));
+
+  expect(counts).toEqual({
+    "202": await world.settle(countScheduled(leader)),
+    "429 TOO_MANY_REQUESTS 1": expect.any(Number),
+    "429 PARTITION_OVERLOADED 1": expect.any(Number),
+  });
+  expect(cluster.leadershipCount).toBe(leadershipCount);
+  await run.check();
+});
+
+test("calls for a partition without a leader wait within a bound, and go on with one", async () => {
+  const { run, other } = await start();
+  const { world, cluster } = run;
+  for (const server of cluster.servers) if (server !== other) server.crash();
+  const answers = [other.ask(SEND)];
+  await world.runFor(5_000);
+
+  const large = { ...SEND, json: "x".repeat(2 ** 20) };
+  for (let i = 0; i < 20; i++) answers.push(other.ask(large));
+  await world.runFor(1_000);
+  cluster.startAll();
+
+  expect(tally(await world.settle(Promise.all(answers)))).toEqual({
+    "202": 17,
+    "503 PARTITION_UNAVAILABLE": 4,
+  });
+});
