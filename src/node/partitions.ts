@@ -46,14 +46,13 @@ export class NodePartitions {
     this.#node = node;
     this.#options = options;
     const { world, metrics, conditions } = node;
-    const refusals = metrics.ingress.overloadRefusals.with();
     this.#admission = new Admission({
       clock: world.clock,
       scheduler: world.scheduler,
       defer: world.cluster.platform?.defer ?? deferTurn,
       unappliedCount: () => this.#host?.unappliedCount ?? 0,
       onRefused: () => {
-        refusals.add();
+        metrics.ingress.overloadRefusals.add();
         conditions.report("OVERLOADED");
       },
     });

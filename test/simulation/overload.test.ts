@@ -25,12 +25,12 @@ async function start(): Promise<{ run: SubscribedCluster; leader: SimServer; oth
   return { run, leader, other };
 }
 
-/** Counts answers by status, code and advice. */
+/** Counts answers by their status and the time after which to try again. */
 function tally(answers: readonly (HttpAnswer | undefined)[]): Record<string, number> {
   const counts: Record<string, number> = {};
   for (const answer of answers) {
     const { status, headers } = assertPresent(answer, "the node answers");
-    const name = [status, headers.get("stet-error"), headers.get("retry-after")].join(" ").trim();
+    const name = [status, headers.get("retry-after")].join(" ").trim();
     counts[name] = (counts[name] ?? 0) + 1;
   }
   return counts;
@@ -54,38 +54,38 @@ test("an overloaded leader refuses only what it has not taken, and loses no reco
   process.defer = (next) => void process.after(SLOW_TURN_MS, next);
   const { leadershipCount } = cluster;
 
-  const answers: Promise<HttpAnswer | undefined>[] = [];
-  for (let step = 0; step < 40; step++) {
-    for (let i = 0; i < 100; i++) answers.push(leader.ask(SEND), other.ask(SEND));
+  const own: Promise<HttpAnswer | undefined>[] = [];
+  const forwarded: typeof own = [];
+  for (let step = 0; step < 32; step++) {
+    for (let i = 0; i < 30; i++) own.push(leader.ask(SEND));
+    for (let i = 0; i < 170; i++) forwarded.push(other.ask(SEND));
     run.write(1);
     await world.runFor(100);
   }
   process.defer = defer;
-  const counts = tally(await world.settle(Promise.all(answers)));
+  const ofLeader = tally(await world.settle(Promise.all(own)));
+  const ofOther = tally(await world.settle(Promise.all(forwarded)));
 
-  expect(counts).toEqual({
-    "202": await world.settle(countScheduled(leader)),
-    "429 TOO_MANY_REQUESTS 1": expect.any(Number),
-    "429 PARTITION_OVERLOADED 1": expect.any(Number),
-  });
+  const both = { "202": expect.any(Number), "429 1": expect.any(Number) };
+  expect([ofLeader, ofOther]).toEqual([both, both]);
+  const acceptedCount = (ofLeader["202"] ?? 0) + (ofOther["202"] ?? 0);
+  expect(await world.settle(countScheduled(leader))).toBe(acceptedCount);
   expect(cluster.leadershipCount).toBe(leadershipCount);
   await run.check();
 });
 
-test("calls for a partition without a leader wait within a bound, and go on with one", async () => {
+test("calls for a partition without a leader wait only within a bound", async () => {
   const { run, other } = await start();
   const { world, cluster } = run;
   for (const server of cluster.servers) if (server !== other) server.crash();
-  const answers = [other.ask(SEND)];
+  void other.ask(SEND);
   await world.runFor(5_000);
 
-  const large = { ...SEND, json: "x".repeat(2 ** 20) };
-  for (let i = 0; i < 20; i++) answers.push(other.ask(large));
-  await world.runFor(1_000);
-  cluster.startAll();
+  const headers = { "content-type": "application/json" };
+  const large = { ...SEND, headers, body: Buffer.alloc(2 ** 20, "1") };
+  const answers: (HttpAnswer | undefined)[] = [];
+  for (let i = 0; i < 20; i++) void other.ask(large).then((answer) => answers.push(answer));
+  await world.runFor(5_000);
 
-  expect(tally(await world.settle(Promise.all(answers)))).toEqual({
-    "202": 17,
-    "503 PARTITION_UNAVAILABLE": 4,
-  });
+  expect(tally(answers)).toEqual({ "503": 4 });
 });

@@ -105,6 +105,8 @@ export class Admission {
   readonly #overload = new OverloadDetector();
   #quota = QUOTA.first;
   #isTurnAwaited = false;
+  /** The log is behind, and not the event loop, which may sleep until more can start. */
+  #isTrickling = false;
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
@@ -149,14 +151,13 @@ export class Admission {
     return new Promise((start) => line.waiters.push({ count, bytes, start }));
   }
 
-  /** @param isIdle the event loop may sleep meanwhile */
-  #awaitTurn(isIdle = false): void {
+  #awaitTurn(): void {
     if (this.#isTurnAwaited) return;
     this.#isTurnAwaited = true;
     const { clock, scheduler, defer } = this.#options;
     const sinceMs = clock.monotonicMs();
     const end = () => this.#endTurn(clock.monotonicMs() - sinceMs);
-    if (isIdle) scheduler.after(TRICKLE.everyMs, end);
+    if (this.#isTrickling) scheduler.after(TRICKLE.everyMs, end);
     else defer(end);
   }
 
@@ -175,6 +176,7 @@ export class Admission {
     const started = this.#calls.advance(credit);
     this.#overload.noteTurn(durationMs, started, this.waitingCount);
     this.#records.advance(credit);
-    if (this.#isAnyWaiting) this.#awaitTurn(room < QUOTA.min);
+    this.#isTrickling = room < QUOTA.min;
+    if (this.#isAnyWaiting) this.#awaitTurn();
   }
 }

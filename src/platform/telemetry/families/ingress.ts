@@ -35,7 +35,7 @@ export function ingressFamilies(registry: Registry) {
       ["port"],
     ),
     inflight: registry.gauge("ingress_inflight_requests", "Requests being answered."),
-    waiting: registry.gauge(
+    waiting: registry.readGauge(
       "stet_ingress_waiting_calls",
       "New calls that wait until the node has time to start them.",
     ),
