@@ -11,11 +11,14 @@ export interface AdmissionOptions {
 }
 
 /** Turns are kept shorter: a message between nodes takes several, and 1.2 s count as silence. */
-const TURN_MS = 60;
+const TURN_MS = 120;
 /** Invocations that start in one turn. The least is for nodes whose turns are long anyway. */
-const QUOTA = { first: 256, min: 64, max: 2_048, shrink: 0.8, grow: 1.1 };
-/** While so many records wait for disks or followers, invocations start only in a trickle. */
-const UNAPPLIED_MAX = 8_192;
+const QUOTA = { first: 256, min: 32, max: 1_024, shrinkMax: 0.5, grow: 1.2 };
+/**
+ * While so many quotas of records wait for disks or followers, invocations start only in a trickle:
+ * all of them may be committed at once, and then make one turn on each replica.
+ */
+const WINDOW_QUOTAS = 16;
 /** It lets calls of other partitions pass one that is stuck, and bounds the time of each wait. */
 const TRICKLE = { count: 4, everyMs: 10 };
 /** Time between two looks at the line of calls. A longer turn is a stall, and counts as this. */
@@ -44,18 +47,20 @@ class Line {
   readonly waiters: Waiter[] = [];
   bytes = 0;
 
-  /** Adds the credit of a turn, and starts those that it pays for; returns their number. */
+  /** Adds the credit of a turn, and starts those that it pays for; returns their invocations. */
   advance(credit: number): number {
     this.credit = Math.min(this.credit, 0) + credit;
     let started = 0;
+    let passed = 0;
     for (const { count, bytes, start } of this.waiters) {
       if (this.credit <= 0) break;
       this.credit -= count;
       this.bytes -= bytes;
-      started++;
+      started += count;
+      passed++;
       start();
     }
-    this.waiters.splice(0, started);
+    this.waiters.splice(0, passed);
     return started;
   }
 }
@@ -104,6 +109,8 @@ export class Admission {
   readonly #records = new Line();
   readonly #overload = new OverloadDetector();
   #quota = QUOTA.first;
+  /** Invocations that had to wait and have started, since the quota last changed. */
+  #startedCount = 0;
   #isTurnAwaited = false;
   /** The log is behind, and not the event loop, which may sleep until more can start. */
   #isTrickling = false;
@@ -167,16 +174,22 @@ export class Admission {
 
   #endTurn(durationMs: number): void {
     this.#isTurnAwaited = false;
-    const room = UNAPPLIED_MAX - this.#options.unappliedCount();
-    if (durationMs > TURN_MS) this.#quota = Math.max(this.#quota * QUOTA.shrink, QUOTA.min);
-    else if (this.#isAnyWaiting && room >= this.#quota) {
-      this.#quota = Math.min(this.#quota * QUOTA.grow, QUOTA.max);
-    }
-    const credit = Math.max(Math.min(Math.floor(this.#quota), room), TRICKLE.count);
+    this.#adaptQuota(durationMs);
+    const room = this.#quota * WINDOW_QUOTAS - this.#options.unappliedCount();
+    const credit = Math.max(Math.min(this.#quota, room), TRICKLE.count);
     const started = this.#calls.advance(credit);
     this.#overload.noteTurn(durationMs, started, this.waitingCount);
-    this.#records.advance(credit);
+    this.#startedCount += started + this.#records.advance(credit);
     this.#isTrickling = room < QUOTA.min;
     if (this.#isAnyWaiting) this.#awaitTurn();
+  }
+
+  /** Most work of an invocation comes turns after its start, so the quota grows only after that. */
+  #adaptQuota(durationMs: number): void {
+    const isLong = durationMs > TURN_MS;
+    if (!isLong && 2 * this.#startedCount < this.#quota * WINDOW_QUOTAS) return;
+    const factor = isLong ? Math.max(TURN_MS / durationMs, QUOTA.shrinkMax) : QUOTA.grow;
+    this.#quota = Math.min(Math.max(Math.floor(this.#quota * factor), QUOTA.min), QUOTA.max);
+    this.#startedCount = 0;
   }
 }

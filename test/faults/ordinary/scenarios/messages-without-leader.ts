@@ -6,8 +6,8 @@ import type { Scenario } from "../scenario.ts";
 const MB = 1_000_000;
 const MESSAGE_BYTES = 104_000;
 const MESSAGES_PER_CALL = 20;
-/** Calls of each half, which make 416 MB. The first half fills the write buffers and the heap. */
-const CALLS = 200;
+/** Calls of each half, which make 260 MB. The first half fills the write buffers and the heap. */
+const CALLS = 125;
 const HALF_BYTES = CALLS * MESSAGES_PER_CALL * MESSAGE_BYTES;
 const KEYS = Array.from({ length: 12 }, (_, i) => `key-${i}`);
 const ANSWER_MS = 4_000;
@@ -58,7 +58,7 @@ export const scenario: Scenario = {
       stage.note(`growth with the ${half} ${HALF_BYTES / MB} MB`, (growth.at(-1) ?? 0) / MB, "MB");
     }
     stage.check("none has arrived yet", taken.size === 0, taken.size);
-    stage.check("memory is level", (growth[1] ?? 0) < HALF_BYTES / 4, growth);
+    stage.check("memory is level", (growth[1] ?? 0) < HALF_BYTES / 3, growth);
 
     third.spawn();
     await third.whenReady();

@@ -81,7 +81,7 @@ test("under twice its load, a node keeps its pace, short turns and a level line"
   const perSecond = await loop.run(2 * CAPACITY, 30_000);
 
   expect(perSecond).toBeGreaterThan(0.9 * CAPACITY);
-  expect(loop.longestTurnMs).toBeLessThan(100);
+  expect(loop.longestTurnMs).toBeLessThan(200);
   expect(loop.longestLine).toBeLessThanOrEqual(CAPACITY);
   expect(loop.refused).toBeGreaterThan(30 * CAPACITY);
 });
@@ -160,6 +160,19 @@ test("while the log is stuck, calls start in a trickle and the event loop sleeps
   expect(loop.refused).toBeGreaterThan(0);
 });
 
+test("a node with long turns lets fewer records wait for its log", async () => {
+  const loop = new Loop();
+  loop.unapplied = 1_000;
+  expect(await loop.run(CAPACITY / 2, 1_000)).toBeGreaterThan(1_900);
+
+  for (let i = 0; i < 10; i++) {
+    await loop.run(CAPACITY / 2, 1);
+    loop.nowMs += 300;
+  }
+
+  expect(await loop.run(CAPACITY / 2, 5_000)).toBeLessThan(450);
+});
+
 test("a backlog of records starts in order and in short turns, and has no call refused", async () => {
   const loop = new Loop();
   const order: number[] = [];
@@ -172,6 +185,6 @@ test("a backlog of records starts in order and in short turns, and has no call r
   await loop.run(CAPACITY / 4, 20_000);
 
   expect(order).toEqual(Array.from({ length: 200 }, (_, batch) => batch));
-  expect(loop.longestTurnMs).toBeLessThan(200);
+  expect(loop.longestTurnMs).toBeLessThan(300);
   expect(loop.refused).toBe(0);
 });
