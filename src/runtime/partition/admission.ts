@@ -109,7 +109,7 @@ export class Admission {
   readonly #records = new Line();
   readonly #overload = new OverloadDetector();
   #quota = QUOTA.first;
-  /** Invocations that had to wait and have started, since the quota last changed. */
+  /** Invocations that have left a line since the quota last changed, except in a trickle. */
   #startedCount = 0;
   #isTurnAwaited = false;
   /** The log is behind, and not the event loop, which may sleep until more can start. */
@@ -179,7 +179,8 @@ export class Admission {
     const credit = Math.max(Math.min(this.#quota, room), TRICKLE.count);
     const started = this.#calls.advance(credit);
     this.#overload.noteTurn(durationMs, started, this.waitingCount);
-    this.#startedCount += started + this.#records.advance(credit);
+    const startedRecords = this.#records.advance(credit);
+    if (room > 0) this.#startedCount += started + startedRecords;
     this.#isTrickling = room < QUOTA.min;
     if (this.#isAnyWaiting) this.#awaitTurn();
   }
