@@ -266,8 +266,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "the answer to one caller is given to the next ones of the same handler",
     file: "src/api/ingress/http/invoke.ts",
-    from: "  return send().then((reply) => answerOf(reply, admitted.entry));",
-    to: `  return send().then((reply) => {
+    from: ".then((reply) => answerOf(reply, admitted.entry));",
+    to: `.then((reply) => {
     const { entry } = admitted;
     if (reply.kind !== "result") return answerOf(reply, entry);
     const kept = (entry as { kept?: typeof reply }).kept ?? reply;
