@@ -32,7 +32,7 @@ export async function countElections(cluster: TestCluster): Promise<number> {
     return (await readStatus(cluster)).partitions.reduce((sum, { term = 0 }) => sum + term, 0);
   }
   const logs = cluster.nodes.map(({ process }) => process.log).join("");
-  return logs.split("became Leader of epoch").length - 1;
+  return logs.split("became leader of epoch").length - 1;
 }
 
 /** Why a cluster is not at full strength; `undefined` when it is. */
@@ -172,7 +172,7 @@ async function oracleLeaders(cluster: TestCluster): Promise<ReadonlyMap<number, 
   const best = new Map<number, { readonly epoch: number; readonly index: number }>();
   for (const { index, process } of cluster.nodes) {
     for (const line of process.log.split("\n")) {
-      if (!line.includes("became Leader of epoch")) continue;
+      if (!line.includes("became leader of epoch")) continue;
       const epoch = Number(/epoch e(\d+)/.exec(line)?.[1]);
       const partition = Number(/"partition_id":"(\d+)"/.exec(line)?.[1]);
       if (epoch > (best.get(partition)?.epoch ?? 0)) best.set(partition, { epoch, index });
