@@ -137,8 +137,9 @@ describe("three nodes", () => {
     const transferred = await stet("partitions leadership transfer 1 --node n3");
     expect(transferred).toMatchObject({ exitCode: 0 });
 
-    const shown = await stet("part lead show 0-1");
-    expect(shown.stdout).toMatch(/^ 0 +N\d +\d+ +N\d +no +N1,N2,N3$/m);
+    await expect
+      .poll(async () => (await stet("part lead show 0-1")).stdout, { interval: LOOK_MS })
+      .toMatch(/^ 0 +N\d +\d+ +N\d +no +N1,N2,N3$/m);
     expect(await stet("part lead unpin 0")).toMatchObject({ exitCode: 0 });
     expect(await stet("part lead freeze 0")).toMatchObject({ exitCode: 0 });
     const frozen = await cluster.json<{ partitions: object[] }>("part lead show 0");

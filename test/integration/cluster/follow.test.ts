@@ -3,6 +3,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, credentials } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
+import { assertPresent } from "#base/assert";
+import { eventually } from "#fixtures/eventually";
 import { TestCluster } from "../../faults/failover/cluster.ts";
 import { DeploymentProcess } from "../../faults/failover/deployment-process.ts";
 import { createNetwork } from "../../faults/failover/network.ts";
@@ -30,11 +32,14 @@ test("who follows an invocation sees each event once, whoever is killed", {
     });
     const { invocationId } = (await sent.json()) as { readonly invocationId: string };
     const seen: Fields[] = [];
-    const first = (await cluster.leaders()).get(0) ?? 0;
+    // There is none while the leadership is handed over.
+    const findLeader = () =>
+      eventually(async () => assertPresent((await cluster.leaders()).get(0), "it has a leader"));
+    const first = await findLeader();
     const following = followToTheEnd(invocationId, { addresses, first }, seen);
     for (let kill = 1; kill <= KILLS; kill++) {
       while (seen.length < (kill * STEPS) / KILLS) await sleep(20);
-      const leader = (await cluster.leaders()).get(0) ?? 0;
+      const leader = await findLeader();
       cluster.signal(leader, "SIGKILL");
       await cluster.exited(leader);
       cluster.startNode(leader);

@@ -279,12 +279,17 @@ test("an export shows a changed byte and a removed entry", async () => {
 });
 
 /** Index of the node that leads the partition with the audit log. */
-async function findLeader(): Promise<number> {
-  const answer = await ask(0, "POST", "/stet/cluster/partitions.list", { body: {} });
-  const { partitions } = (await answer.json()) as {
-    readonly partitions: readonly { readonly leaderNode?: number }[];
-  };
-  return (partitions[0]?.leaderNode ?? 1) - 1;
+function findLeader(): Promise<number> {
+  // There is none while the leadership is handed over.
+  return eventually(async () => {
+    const answer = await ask(0, "POST", "/stet/cluster/partitions.list", { body: {} });
+    const { partitions } = (await answer.json()) as {
+      readonly partitions: readonly { readonly leaderNode?: number }[];
+    };
+    const leaderNode = partitions[0]?.leaderNode;
+    if (leaderNode === undefined) throw new Error("The partition of the audit log has no leader");
+    return leaderNode - 1;
+  });
 }
 
 test(

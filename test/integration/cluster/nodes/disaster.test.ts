@@ -39,7 +39,7 @@ test("a partition that lost its majority goes on from a survivor, and grows agai
   await harness.settled(3);
   await harness.write(0, "kept");
   await harness.replicated(0, ["kept"]);
-  const holders = harness.membersOf(0) as number[];
+  const holders = await until(() => harness.membersOf(0));
   const [survivor, ...lost] = harness.nodes.filter(({ nodeId }) => holders.includes(nodeId)) as [
     TestNode,
     ...TestNode[],
@@ -67,8 +67,8 @@ test("a partition that lost its majority goes on from a survivor, and grows agai
   // Its term is beyond all elections that it may have missed: by that, backups know what is new.
   expect(survivor.machines.get(0)?.log.term).toBeGreaterThan(1_000_000);
   await harness.write(0, "after");
-  await until(() => harness.membersOf(0)?.length === 3);
-  expect(harness.membersOf(0)?.some((nodeId) => lostIds.includes(nodeId))).toBe(false);
+  const members = await until(() => harness.membersOf(0)?.length === 3 && harness.membersOf(0));
+  expect(members.some((nodeId) => lostIds.includes(nodeId))).toBe(false);
   await harness.replicated(0, ["kept", "after"]);
   expect(await survivor.ask("metadata.list", { prefix: "unsafe" })).toEqual({
     names: ["unsafe_recoveries"],
@@ -88,7 +88,7 @@ test("an old majority that comes back cannot overrule the survivor", async () =>
   await harness.settled(3);
   await harness.write(0, "kept");
   await harness.replicated(0, ["kept"]);
-  const holders = harness.membersOf(0) as number[];
+  const holders = await until(() => harness.membersOf(0));
   const [survivor, ...lost] = harness.nodes.filter(({ nodeId }) => holders.includes(nodeId)) as [
     TestNode,
     ...TestNode[],
@@ -120,7 +120,9 @@ test("an old majority that comes back cannot overrule the survivor", async () =>
       return leader() === next;
     });
   }
-  lost.at(-1)?.machines.get(0)?.propose("of another history");
+  await until(() =>
+    lost.some((node) => node.machines.get(0)?.propose("of another history") === "accepted"),
+  );
   await until(() => lost.every((node) => node.machines.get(0)?.records.length === 2));
   const before = arrived;
   await until(() => arrived > before + 2);

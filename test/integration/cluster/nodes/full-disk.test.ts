@@ -44,12 +44,19 @@ test("a leader whose disk is full hands over, and leads again when there is spac
   // Restarted: the founder, which leads the metadata at first.
   const [victim] = await harness.startThree();
   const disk = await restartOnFaultyDisk(victim);
-  await until(() => ledBy(victim).length > 0, "a leader on the node");
-  const [partitionId = 0] = ledBy(victim);
-  await harness.write(partitionId, "before");
+  for (const id of PARTITIONS) await harness.write(id, "before");
 
-  disk.writeError = "ENOSPC";
-  victim.machines.get(partitionId)?.propose("while it gets full");
+  // Leaders are still being spread, so the node gets the record in the turn in which it leads.
+  const { partitionId } = await until(() => {
+    const [id] = ledBy(victim);
+    if (id === undefined) return undefined;
+    disk.writeError = "ENOSPC";
+    if (victim.machines.get(id)?.propose("while it gets full") === "accepted") {
+      return { partitionId: id };
+    }
+    disk.writeError = undefined;
+    return undefined;
+  }, "a leader on the node");
   await until(() => PARTITIONS.every((id) => harness.leaderOf(id) !== undefined));
   await until(() => ledBy(victim).length === 0, "other leaders");
   for (const id of PARTITIONS) await harness.write(id, "meanwhile");
@@ -58,7 +65,7 @@ test("a leader whose disk is full hands over, and leads again when there is spac
   disk.writeError = undefined;
   await until(() => ledBy(victim).length > 0, "a leader on the node again");
   await harness.write(partitionId, "after");
-  const records = harness.leaderOf(partitionId)?.machines.get(partitionId)?.records ?? [];
+  const { records } = await harness.leadingMachine(partitionId);
   await harness.replicated(partitionId, records);
   expect(records).toEqual(["before", "while it gets full", "meanwhile", "after"]);
 });

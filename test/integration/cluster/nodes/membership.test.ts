@@ -212,7 +212,7 @@ describe("a directory", () => {
     await until(() => first.running.membership.nodes().every(({ nodeId }) => nodeId !== lostId));
     await harness.settled(3);
     for (let p = 0; p < 4; p++) {
-      expect(harness.membersOf(p)).not.toContain(lostId);
+      expect(await until(() => harness.membersOf(p))).not.toContain(lostId);
       await harness.replicated(p, ["kept"]);
     }
     const replicas = first.running.table.find(0)?.replicas;

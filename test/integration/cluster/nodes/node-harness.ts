@@ -222,12 +222,20 @@ export class NodeHarness {
     return this.nodes.filter(({ cluster }) => cluster !== undefined);
   }
 
-  /** Node that leads a partition and has told its state machine so. */
+  /**
+   * Node that leads a partition now and has told its state machine so. Leadership moves by itself,
+   * and there is no leader in between: read this within `until`.
+   */
   leaderOf(partitionId: number): TestNode | undefined {
     return this.running().find((node) => {
       const machine = node.machines.get(partitionId);
       return machine?.leadership.isLeader === true && machine.log.isLeader;
     });
+  }
+
+  /** Waits for a leader of a partition; resolves with its state machine. */
+  leadingMachine(partitionId: number): Promise<CountingMachine> {
+    return until(() => this.leaderOf(partitionId)?.machines.get(partitionId), "a leader");
   }
 
   /** Voters' node ids per partition, as leaders have them; undefined without a leader. */
@@ -256,11 +264,10 @@ export class NodeHarness {
   /** Proposes at the leader, again when leadership was lost, until the record is applied there. */
   async write(partitionId: number, record: string): Promise<void> {
     for (;;) {
-      await until(() => this.leaderOf(partitionId));
-      const machine = this.leaderOf(partitionId)?.machines.get(partitionId);
+      const machine = await this.leadingMachine(partitionId);
       // What the leader before has accepted may have been committed after all.
-      if (machine?.records.includes(record) === true) return;
-      if (machine?.propose(record) !== "accepted") {
+      if (machine.records.includes(record)) return;
+      if (machine.propose(record) !== "accepted") {
         await sleep(LOOK_MS);
         continue;
       }
@@ -289,10 +296,15 @@ export class NodeHarness {
 const LOOK_MS = 10;
 const GIVE_UP_MS = 50_000;
 
-/** Resolves when something holds; there is no event for everything that nodes do on their own. */
-export async function until(isMet: () => unknown, what = "it"): Promise<void> {
+/**
+ * Resolves with the first truthy result of a look, which a second look might not find any more.
+ * There is no event for everything that nodes do on their own.
+ */
+export async function until<T>(look: () => T | false | undefined, what = "it"): Promise<T> {
   const startMs = Date.now();
-  while (!isMet()) {
+  for (;;) {
+    const found = look();
+    if (found) return found;
     if (Date.now() - startMs > GIVE_UP_MS) throw new Error(`Waited in vain for ${what}`);
     await sleep(LOOK_MS);
   }

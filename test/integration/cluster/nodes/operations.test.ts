@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { systemClock } from "#cluster";
+import { eventually } from "#fixtures/eventually";
 import { NodeHarness, retried, type TestNode, until } from "./node-harness.ts";
 
 let harness: NodeHarness;
@@ -63,7 +64,7 @@ describe("metadata", () => {
   test("goes on when its leader is lost, and no write is lost or done twice", async () => {
     await harness.startThree();
     await metadataVotersAre(3);
-    const leader = metadataLeader() as TestNode;
+    const leader = await until(metadataLeader);
     const writer = harness.nodes.find((node) => node !== leader) as TestNode;
     const { metadata } = writer.running;
     let version = 0;
@@ -103,12 +104,10 @@ describe("leaders", () => {
     );
     await second.running.drainLeadership(5_000);
     expect(ledBy(second)).toBe(0);
-    await until(() => [0, 1, 2, 3, 4, 5].every((p) => harness.leaderOf(p)));
     for (const [partitionId, term] of terms) {
+      const { log } = await harness.leadingMachine(partitionId);
       // One election each at most: the successor was told to begin.
-      expect(
-        harness.leaderOf(partitionId)?.machines.get(partitionId)?.log.term,
-      ).toBeLessThanOrEqual(term + 1);
+      expect(log.term).toBeLessThanOrEqual(term + 1);
     }
     expect(metadataLeader()).not.toBe(second);
   });
@@ -232,8 +231,7 @@ describe("a node", () => {
   test("that is cut off neither leads nor keeps others from leading", async () => {
     const nodes = await harness.startThree();
     await harness.write(0, "before");
-    await until(() => harness.leaderOf(0));
-    const cut = harness.leaderOf(0) as TestNode;
+    const cut = await until(() => harness.leaderOf(0));
     harness.network?.cut(cut.nodeId);
     const others = nodes.filter((node) => node !== cut);
     await until(() => others.some((node) => node.machines.get(0)?.leadership.isLeader === true));
@@ -249,7 +247,8 @@ describe("a replica", () => {
     const nodes = await harness.startThree();
     await harness.write(0, "kept");
     await harness.replicated(0, ["kept"]);
-    const victim = nodes.find((node) => node !== harness.leaderOf(0)) as TestNode;
+    const leader = await until(() => harness.leaderOf(0));
+    const victim = nodes.find((node) => node !== leader) as TestNode;
     const spoilt = victim.machines.get(0);
     if (spoilt !== undefined) spoilt.records = ["spoilt"];
     await victim.running.rebuildReplica(0);
@@ -283,8 +282,8 @@ describe("a replica", () => {
       attempts++;
       return attempts <= 2;
     };
-    await until(() => harness.leaderOf(2));
-    if (harness.leaderOf(2) === second) await second.running.drainLeadership(5_000);
+    const leader = await until(() => harness.leaderOf(2));
+    if (leader === second) await second.running.drainLeadership(5_000);
     await until(() => harness.leaderOf(2) && harness.leaderOf(2) !== second);
     await second.running.rebuildReplica(2);
     await until(() => attempts === 3);
@@ -315,18 +314,21 @@ describe("a cluster that has lost its majority", () => {
 describe("operators see", () => {
   test("nodes, partitions and documents, from any node", async () => {
     const [, second] = await harness.startThree({ partitionCount: 2 });
-    const status = await second.ask<{
-      nodes: { nodeId: number; isAlive: boolean; report: { replicas: unknown[] } }[];
-      partitions: { leaderNode: number; hasQuorum: boolean; isUnderReplicated: boolean }[];
-      metadata: { leaderNode: number };
-    }>("cluster.status");
-    expect(status.nodes.map(({ isAlive }) => isAlive)).toEqual([true, true, true]);
-    expect(status.nodes.every(({ report }) => report.replicas.length === 3)).toBe(true);
-    expect(status.partitions).toHaveLength(2);
-    for (const partition of status.partitions) {
-      expect(partition).toMatchObject({ hasQuorum: true, isUnderReplicated: false });
-    }
-    expect(status.metadata.leaderNode).toBe(metadataLeader()?.nodeId);
+    // Leaders are still being spread, and a partition has none while it is handed over.
+    await eventually(async () => {
+      const status = await second.ask<{
+        nodes: { nodeId: number; isAlive: boolean; report: { replicas: unknown[] } }[];
+        partitions: { leaderNode: number; hasQuorum: boolean; isUnderReplicated: boolean }[];
+        metadata: { leaderNode: number };
+      }>("cluster.status");
+      expect(status.nodes.map(({ isAlive }) => isAlive)).toEqual([true, true, true]);
+      expect(status.nodes.every(({ report }) => report.replicas.length === 3)).toBe(true);
+      expect(status.partitions).toHaveLength(2);
+      for (const partition of status.partitions) {
+        expect(partition).toMatchObject({ hasQuorum: true, isUnderReplicated: false });
+      }
+      expect(status.metadata.leaderNode).toBe(metadataLeader()?.nodeId);
+    });
     const { nodes } = await second.ask<{ nodes: { replicas: number }[] }>("nodes.list");
     expect(nodes.map(({ replicas }) => replicas)).toEqual([2, 2, 2]);
     expect(await second.ask("metadata.list")).toEqual({ names: ["nodes", "partition_table"] });

@@ -162,9 +162,8 @@ test("nodes that are all to start from the same seed make one cluster of it", as
     nodes.map((node) => node.start({ autoProvision: undefined, seed: from(seed) })),
   );
 
-  await until(() => harness.leaderOf(0) !== undefined);
   await harness.write(0, "new");
-  expect(harness.leaderOf(0)?.machines.get(0)?.records).toEqual(["seeded 0", "new"]);
+  expect((await harness.leadingMachine(0)).records).toEqual(["seeded 0", "new"]);
   expect(new Set(nodes.map((node) => node.running.membership.clusterFingerprint)).size).toBe(1);
   expect(nodes.map(({ nodeId }) => nodeId).sort()).toEqual([1, 2, 3]);
 });
