@@ -112,13 +112,15 @@ async function refusedTo(clusterName: string): Promise<readonly string[]> {
   const address = node.addresses.node;
   // No handler can read this, so that those who are asked do nothing.
   const unreadable = new TextEncoder().encode("{");
-  for (const service of registered) {
-    const call = transport.callAddress({ address, service }, unreadable, { timeoutMs: 10_000 });
-    const code = await call.then(
+  const ask = (service: string) =>
+    transport.callAddress({ address, service }, unreadable, { timeoutMs: 10_000 }).then(
       () => "answered",
       (error: { readonly code?: string }) => error.code,
     );
-    if (code === "CALLER_REFUSED") refused.push(service);
+  // On a slow machine, the first attempt to connect may time out.
+  await expect.poll(() => ask("metadata.write")).toBe("CALLER_REFUSED");
+  for (const service of registered) {
+    if ((await ask(service)) === "CALLER_REFUSED") refused.push(service);
   }
   await transport.close();
   return refused;
