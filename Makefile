@@ -127,13 +127,13 @@ replay-record: setup ## let this build write the replay fixture of a release: ma
 ##@ Integration: real sockets, disks and processes
 
 integration: setup ## real sockets, real RocksDB, real processes
-	@INTEGRATION=in-parts $(VITEST) --project 'integration-*'
+	@INTEGRATION=core $(VITEST) --project 'integration*'
 
 connectors: setup ## the same with other systems: Lambda, PostgreSQL, the SQL engine, object stores, sign-on, webhooks, traces
-	@INTEGRATION=in-parts $(VITEST) --project connectors
+	@INTEGRATION=connectors $(VITEST) --project 'integration*'
 
 integration-all: setup ## integration and connectors in one run, which takes less time than both
-	@INTEGRATION=in-parts $(VITEST) --project 'integration-*' --project connectors
+	@INTEGRATION=all $(VITEST) --project 'integration*'
 
 ##@ Compatibility: the original server, SDKs and standards
 

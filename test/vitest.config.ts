@@ -1,8 +1,10 @@
+import { globSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 import { LongFirst } from "./long-first.ts";
+import { SHARED_WORKERS } from "./shared-workers.ts";
 import { SummaryReporter } from "./summary-reporter.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
@@ -28,6 +30,15 @@ const ALONE = [
  * once (`Check failed: jit_page.has_value()`): so they are never replaced.
  */
 const NO_NEW_WRAPPERS = `--wasm-wrapper-tiering-budget=${2 ** 31 - 1}`;
+/**
+ * A worker holds all sources, and V8 would mark them again whenever a test has used some large
+ * buffers or the worker has waited for a while. With these flags it waits until the heap has grown.
+ */
+const FEW_COLLECTIONS = [
+  "--initial-old-space-size=384",
+  "--no-memory-reducer",
+  "--external-memory-accounted-in-global-limit",
+];
 /** Bounds for hangs, not for speed. `expect.poll` has that of `fixtures/eventually.ts`. */
 const timeouts = {
   testTimeout: 120_000,
@@ -35,26 +46,65 @@ const timeouts = {
   expect: { poll: { timeout: 50_000 } },
 };
 
-/** Real processes, disks and ports: one file at a time. */
-const integration = { name: "integration", include: ALL, fileParallelism: false, ...timeouts };
+/** Node loads the modules itself. Vite would make each use of an import call a getter. */
+const withoutVite = { experimental: { viteModuleRunner: false, nodeLoader: false } };
+
+/** Marks a file that replaces modules, or that changes or measures its whole process. */
+const NEEDS_OWN_PROCESS =
+  /vi\.mock\(|syncBuiltinESMExports|setDefaultCACertificates|setFlagsFromString|memoryUsage|getActiveResourcesInfo/;
+
+function find(patterns: string[], exclude: string[] = []): string[] {
+  return globSync(patterns, { cwd: root, exclude });
+}
+
 /**
- * The Makefile runs the same files in less time. Nodes wait more than they work, so four files run
- * at once. Projects with the same `groupOrder` share their workers, and groups run in turn.
+ * The projects of `integration/`. The Makefile names its choice of files in `INTEGRATION`. Nodes
+ * wait more than they work, so four of those run at once; without a choice, one runs at a time.
  */
-const beside = { maxWorkers: 4, sequence: { groupOrder: 1 } };
-const integrationInParts = [
-  {
-    name: "integration-beside",
-    include: ALL,
-    exclude: [...CONNECTORS, ...ALONE],
+function integrationProjects(choice: string | undefined) {
+  const chosen = find(
+    choice === "connectors" ? CONNECTORS : ALL,
+    choice === "core" ? CONNECTORS : [],
+  );
+  const alone = find(ALONE).filter((file) => chosen.includes(file));
+  const others = chosen.filter((file) => !alone.includes(file));
+  const apart = others.filter((file) => NEEDS_OWN_PROCESS.test(readFileSync(root + file, "utf8")));
+  // Projects with the same `groupOrder` run together, and groups run in turn.
+  const beside = {
+    maxWorkers: choice === undefined ? 1 : 4,
     // Each concurrent test starts a node, and the files beside it need the processor too.
     maxConcurrency: 3,
-    ...beside,
-  },
-  { name: "connectors", include: CONNECTORS, ...beside },
-  { name: "integration-alone", include: ALONE, maxWorkers: 1, sequence: { groupOrder: 2 } },
-].map((part) => ({ ...part, ...timeouts }));
-const isInParts = process.env["INTEGRATION"] === "in-parts";
+    sequence: { groupOrder: 1 },
+  };
+  return [
+    {
+      name: "integration",
+      include: others.filter((file) => !apart.includes(file)),
+      ...beside,
+      ...withoutVite,
+      pool: SHARED_WORKERS,
+      // A single worker would get all files at once, whatever they leave running.
+      isolate: choice === undefined,
+    },
+    {
+      name: "integration-apart",
+      include: apart,
+      ...beside,
+      // `vi.mock` needs this loader.
+      experimental: { viteModuleRunner: false, nodeLoader: true },
+    },
+    {
+      name: "integration-alone",
+      include: alone,
+      ...withoutVite,
+      maxWorkers: 1,
+      sequence: { groupOrder: 2 },
+    },
+  ].map((project) => ({
+    extends: true as const,
+    test: { ...project, ...timeouts, setupFiles: ["test/integration/setup.ts"] },
+  }));
+}
 
 export default defineConfig({
   root,
@@ -70,7 +120,7 @@ export default defineConfig({
       // Workers, and the threads and programs that tests start, strip and compile a file once.
       NODE_COMPILE_CACHE: `${root}node_modules/.cache/compiled`,
     },
-    execArgv: [NO_NEW_WRAPPERS],
+    execArgv: [NO_NEW_WRAPPERS, ...FEW_COLLECTIONS],
     projects: [
       {
         extends: true,
@@ -81,30 +131,35 @@ export default defineConfig({
           // Some simulations compute for half a minute, and machines are shared.
           testTimeout: 180_000,
           setupFiles: ["test/unit/setup.ts"],
-          // Node loads the modules itself. Vite would make each use of an import call a getter.
-          // The price is that `vi.mock` does not work here.
-          experimental: { viteModuleRunner: false, nodeLoader: false },
+          ...withoutVite,
           // No I/O and no shared state, so files share a process: half of the run time.
           isolate: false,
           maxWorkers: WORKERS,
         },
       },
-      { extends: true, test: { name: "tidy", include: ["test/tidy/**/*.test.ts"], ...timeouts } },
+      {
+        extends: true,
+        test: {
+          name: "tidy",
+          include: ["test/tidy/**/*.test.ts"],
+          ...timeouts,
+          ...withoutVite,
+          isolate: false,
+        },
+      },
       // Need Java, and start a broker each.
       {
         extends: true,
         test: {
-          ...integration,
+          ...timeouts,
+          fileParallelism: false,
           name: "kafka",
           include: ["test/compat/kafka/*.test.ts"],
           testTimeout: 180_000,
           hookTimeout: 300_000,
         },
       },
-      ...(isInParts ? integrationInParts : [integration]).map((test) => ({
-        extends: true as const,
-        test,
-      })),
+      ...integrationProjects(process.env["INTEGRATION"]),
     ],
   },
 });

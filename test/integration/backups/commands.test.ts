@@ -74,10 +74,12 @@ async function whenArchived(): Promise<string> {
   return await until();
 }
 
+let stopGreeter: () => void;
+
 beforeAll(async () => {
   mkdirSync(temporary);
   const [port = 0] = await findFreePorts(1);
-  await startGreeter(port, () => {});
+  stopGreeter = await startGreeter(port, () => {});
   production = await NodeProcess.start({
     settings: {
       DEFAULT_NUM_PARTITIONS: "2",
@@ -106,6 +108,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await Promise.all(started.map((command) => command.end("SIGKILL")));
   await production?.dispose();
+  stopGreeter();
   rmSync(folder, { recursive: true });
 });
 

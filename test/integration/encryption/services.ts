@@ -64,6 +64,9 @@ export interface Deployment {
 }
 
 export async function serveServices(): Promise<Deployment> {
+  // Another test file may have run in this process.
+  waiting.length = 0;
+  stumbled.clear();
   const [port = 0] = await findFreePorts(1);
   const services = [vault, echo, flow];
   const server: Http2Server = createServer(

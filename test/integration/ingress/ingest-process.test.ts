@@ -1,5 +1,5 @@
 // A producer goes on while the server is killed. Needs the built server.
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 import { startGreeter } from "#fixtures/sample/greeter";
@@ -26,7 +26,7 @@ test("records take effect once, though the server is killed and they are sent ag
   // The sample says what it does, for each of them.
   vi.spyOn(console, "log").mockReturnValue();
   const [port = 0] = await findFreePorts(1);
-  await startGreeter(port);
+  onTestFinished(await startGreeter(port));
   const node = await NodeProcess.start();
   try {
     expect(await registerSample(node.admin, port)).toBeUndefined();

@@ -1,0 +1,25 @@
+// Vitest runs this before each file. It tells `../shared-workers.ts` if the worker may run another.
+import process from "node:process";
+import { setTimeout as sleep } from "node:timers/promises";
+import { afterAll, vi } from "vitest";
+import "./built-query-process.ts";
+
+/** Sockets and processes that a file has just closed get so many looks to disappear. */
+const LOOKS = 10;
+const LOOK_MS = 20;
+/** The worker's channel to vitest, and its standard input, output and error. */
+const OWN_PIPES = 4;
+
+/** Whether no server, socket, child process, timer or request keeps this process alive. */
+function isAtRest(): boolean {
+  const active = process.getActiveResourcesInfo();
+  return active.length <= OWN_PIPES && active.every((kind) => kind === "PipeWrap");
+}
+
+// Hooks run in reverse order, so this one follows those of the file.
+afterAll(async () => {
+  vi.useRealTimers().unstubAllEnvs().unstubAllGlobals();
+  for (let look = 0; look < LOOKS && !isAtRest(); look++) await sleep(LOOK_MS);
+  if (isAtRest()) process.send?.({ said: "left nothing" });
+});
+
