@@ -7,12 +7,14 @@ import type { OperatorReplies } from "#cluster";
 import { findFreePorts } from "#fixtures/free-ports";
 import { nodePids, signalProcess } from "#fixtures/machine-nodes";
 import { NodeProcess } from "#fixtures/node-process";
+import { Pace } from "#fixtures/pace";
 import { DeploymentProcess } from "../../faults/failover/deployment-process.ts";
 
 const CLIENTS = 8;
 /** A bound for hangs, not for speed. */
 const TIMEOUT_MS = 180_000;
 
+const pace = new Pace();
 let machine: NodeProcess;
 let deployment: DeploymentProcess;
 
@@ -41,16 +43,18 @@ async function count(client: number, load: { isOver: boolean }): Promise<number>
     const answer = await fetch(url, { method: "POST", headers }).catch(() => undefined);
     if (answer?.ok !== true) {
       await sleep(20);
+      await pace.pause();
       continue;
     }
     calls++;
     expect(await answer.json()).toBe(calls);
+    await pace.pause();
   }
   return calls;
 }
 
 async function restart(threads: number, until: string): Promise<void> {
-  await machine.end();
+  await pace.during(() => machine.end());
   machine.spawn({ WORKER__THREADS: `${threads}` });
   await machine.whenSaid(until);
 }
@@ -84,8 +88,10 @@ test("the number of nodes changes while calls go on", { timeout: TIMEOUT_MS }, a
   await expect.poll(metrics).toMatch(/^restate_.*node_name="node-1\.2"/m);
 
   const before = nodePids(machine);
-  signalProcess(before[1] ?? 0, "SIGKILL");
-  await machine.whenSaid("A node of this machine has ended and is started again");
+  await pace.during(async () => {
+    signalProcess(before[1] ?? 0, "SIGKILL");
+    await machine.whenSaid("A node of this machine has ended and is started again");
+  });
   await expect.poll(() => nodePids(machine).length, { timeout: TIMEOUT_MS }).toBe(before.length);
   await machine.whenReady();
 

@@ -15,6 +15,7 @@ import { systemScheduler } from "#async/timers";
 import { systemClock, systemRandom } from "#cluster";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
+import { Pace } from "#fixtures/pace";
 import { startGreeter } from "#fixtures/sample/greeter";
 import { registerSample } from "#fixtures/sample/registration";
 import { readCredentials } from "#security/tls/certificates";
@@ -34,6 +35,8 @@ const CLIENTS = 4;
 const [CERTIFY = "", ...RENEWAL] = commandsFor("test/integration/tls/change-over.test.ts");
 
 const nodes: NodeProcess[] = [];
+const pace = new Pace();
+let stopGreeter: () => void;
 let folder: string;
 let variables: Record<string, string>;
 
@@ -52,13 +55,14 @@ beforeAll(async () => {
   });
   nodes.push(...(await Promise.all(started)));
   const sample = ports[9] ?? 0;
-  await startGreeter(sample, () => {});
+  stopGreeter = await startGreeter(sample, () => {});
   expect(await registerSample(first().admin, sample)).toBeUndefined();
   variables = { PATH: process.env["PATH"] ?? "", RESTATE_ADMIN_URL: first().admin };
 }, TIMEOUT_MS);
 
 afterAll(async () => {
   await Promise.all(nodes.map((node) => node.dispose()));
+  stopGreeter();
   rmSync(folder, { recursive: true, force: true });
 });
 
@@ -77,7 +81,7 @@ async function stet(...words: string[]): Promise<string> {
 }
 
 async function restart(node: NodeProcess, settings: Record<string, string>, ...flags: string[]) {
-  await node.end();
+  await pace.during(() => node.end());
   expect(node.exitCode).toBe(0);
   node.spawn(settings, flags);
   await node.whenListening();
@@ -90,6 +94,7 @@ async function callUntil(over: AbortSignal, client: NodesClient, key: string): P
     const path = `/Counter/${key}/add`;
     const { status, text } = await client.ask({ method: "POST", path, body: 1 });
     expect([status, text]).toEqual([200, String(++calls)]);
+    await pace.pause();
   }
   return calls;
 }
@@ -105,7 +110,9 @@ test("clients see no error while all nodes change over", { timeout: TIMEOUT_MS }
   writeFileSync(join(folder, "revoked.json"), JSON.stringify({ version: 1, revoked }));
   const put = "metadata put access/revoked-certificates --version 0 --file revoked.json --yes";
   expect(await stet(...put.split(" "))).toContain("version 1");
-  const { token, ca } = JSON.parse(await stet("access", "init", "--yes", "--json"));
+  const { token, ca } = JSON.parse(
+    await pace.during(() => stet("access", "init", "--yes", "--json")),
+  );
   Object.assign(variables, { RESTATE_AUTH_TOKEN: token, NODE_EXTRA_CA_CERTS: ca });
   await restart(first(), {});
   for (const node of nodes.slice(1)) {
@@ -269,12 +276,16 @@ test("clients see no error while the authority is renewed, with a node down in b
   const over = new AbortController();
   const calls = callUntil(over.signal, client, "renewal");
 
-  await last.end();
-  expect(await type(renew)).toMatch(/Not all nodes have taken this step: "node-3"/);
+  await pace.during(() => last.end());
+  expect(await pace.during(() => type(renew))).toMatch(
+    /Not all nodes have taken this step: "node-3"/,
+  );
   expect(await type(change)).toMatch(/Not all nodes trust the new authority: "node-3"/);
   last.spawn({}, ["--production"]);
   await expect.poll(() => type(status), POLL).toMatch(/(?:up to date.*){3}/s);
-  expect(await type(change)).toMatch(/authority 2 +issues.*old certificates: board, prometheus/s);
+  expect(await pace.during(() => type(change))).toMatch(
+    /authority 2 +issues.*old certificates: board, prometheus/s,
+  );
   expect(await ask(last, "/metrics", "prometheus")).toBe(200);
 
   await stet("access", "certificate", "scraper", "--role", "metrics");
@@ -285,8 +296,10 @@ test("clients see no error while the authority is renewed, with a node down in b
   const open = connect({ host: "127.0.0.1", port: Number(new URL(last.node).port), ...old });
   await once(open.resume(), "session");
   const ended = new Promise((resolve) => open.on("error", () => undefined).on("close", resolve));
-  expect(await type(`${retire} --force`)).toMatch(/(?:up to date.*){3}/s);
-  await ended;
+  await pace.during(async () => {
+    expect(await type(`${retire} --force`)).toMatch(/(?:up to date.*){3}/s);
+    await ended;
+  });
 
   over.abort();
   expect(await calls).toBeGreaterThan(10);
