@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Browser, chromium, type Page } from "playwright-core";
-import { findChromium } from "#fixtures/chromium";
+import { FRUGAL_FLAGS, findChromium } from "#fixtures/chromium";
 import type { Deed } from "./deeds.ts";
 import { findFlaws, type Search, tryPlantedFlaws } from "./flaws.ts";
 import type { Question } from "./questions.ts";
@@ -36,7 +36,8 @@ export class Visitor {
 
   /** @throws Error with the code ENOENT if there is no browser */
   static async start(admin: string): Promise<Visitor> {
-    return new Visitor(await chromium.launch({ executablePath: findChromium() }), admin);
+    const browser = await chromium.launch({ executablePath: findChromium(), args: FRUGAL_FLAGS });
+    return new Visitor(browser, admin);
   }
 
   close(): Promise<void> {
