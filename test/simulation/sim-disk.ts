@@ -214,8 +214,12 @@ class SimFileContents {
 
   grow(length: number): void {
     if (length <= this.bytes.length) return;
-    const grown = new Uint8Array(length);
-    grown.set(this.bytes);
-    this.bytes = grown;
+    if (length > this.bytes.buffer.byteLength) {
+      // With room to spare, so that a file is not copied for each write at its end.
+      const grown = new Uint8Array(Math.max(length, 2 * this.bytes.length));
+      grown.set(this.bytes);
+      this.bytes = grown;
+    }
+    this.bytes = new Uint8Array(this.bytes.buffer, 0, length);
   }
 }

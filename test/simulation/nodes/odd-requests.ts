@@ -1,5 +1,6 @@
 /** Requests as users write them, right and wrong: made from what a node says of its own API. */
 import fc from "fast-check";
+import { ANY_CHARACTER } from "#fixtures/any-character";
 import type { HttpRequest } from "./sim-ports.ts";
 
 /** A part of an OpenAPI document. */
@@ -29,7 +30,7 @@ const ODD_TEXTS = [
   ...["keep", "latest", "http://", "http://[", "ftp://a", "grpc://a", "unfinished", "error:'"],
 ];
 /** This is made once, since fast-check builds a table of all code points for it. */
-const ANY_TEXT = fc.string({ unit: "binary", maxLength: 12 });
+const ANY_TEXT = fc.string({ unit: ANY_CHARACTER, maxLength: 12 });
 const ODD_HEADERS = {
   accept: ["*/*", "application/json", "text/event-stream", "x", ""],
   "accept-encoding": ["gzip", "gzip;q=0", "br"],

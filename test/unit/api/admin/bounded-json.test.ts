@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseBounded, parseLongStrings } from "#api/admin/bounded-json";
+import { ANY_CHARACTER } from "#fixtures/any-character";
 
 function piecesOf(text: string, length: number): string[] {
   const count = Math.ceil(text.length / length);
@@ -18,7 +19,7 @@ async function outcomeOf(parse: () => unknown): Promise<string> {
 test("JSON in pieces is read like JSON as a whole, and so is what is almost JSON", async () => {
   const parts = ['"', "\\", "\\u00e9", "\\u1", "\\n", "\n", "😀", "[", "]", ",", "1", '{"1":', "}"];
   const texts = fc.oneof(
-    fc.json({ maxDepth: 2, stringUnit: "binary" }).filter(({ length }) => length < 200),
+    fc.json({ maxDepth: 2, stringUnit: ANY_CHARACTER }).filter(({ length }) => length < 200),
     fc.string({ unit: fc.constantFrom(...parts), maxLength: 6 }).map((text) => `["${text}"]`),
     fc.constant('{"b":1,"__proto__":{"a":"x"},"2":"y","b":"z"}'),
   );

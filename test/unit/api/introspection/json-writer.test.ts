@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { JsonWriter } from "#api/introspection/results/json-writer";
+import { ANY_CHARACTER } from "#fixtures/any-character";
 
 /** With a buffer so small that it grows all the time. */
 function written(write: (writer: JsonWriter) => JsonWriter): string {
@@ -9,7 +10,7 @@ function written(write: (writer: JsonWriter) => JsonWriter): string {
 
 const texts = fc.oneof(
   fc.string({ unit: "binary-ascii" }),
-  fc.string({ unit: "binary", maxLength: 300, size: "max" }),
+  fc.string({ unit: ANY_CHARACTER, maxLength: 300, size: "max" }),
 );
 
 test("values are written as JSON.stringify writes them", () => {

@@ -31,7 +31,7 @@ export class SafetyModel {
   /** Election safety: a term has at most one leader. */
   noteLeader(term: number, id: number): void {
     const known = this.#leaders.get(term) ?? id;
-    expect(known, `leader of term ${term}`).toBe(id);
+    expectSame(known, id, `leader of term ${term}`);
     this.#leaders.set(term, id);
   }
 
@@ -39,7 +39,7 @@ export class SafetyModel {
   checkLeaderLog(firstIndex: number, termAt: (index: number) => unknown): void {
     for (let index = firstIndex; index <= this.#lastApplied; index += 1) {
       const applied = this.#applied.get(index);
-      if (applied !== undefined) expect(termAt(index), `leader's ${index}`).toBe(applied.term);
+      if (applied !== undefined) expectSame(termAt(index), applied.term, `leader's ${index}`);
     }
   }
 
@@ -55,19 +55,20 @@ export class SafetyModel {
       this.#written.set(key, { previousTerm, data });
       return;
     }
-    expect(data, `entry ${key}`).toBe(known.data);
+    expectSame(data, known.data, `entry ${key}`);
     if (previousTerm === undefined) return;
     known.previousTerm ??= previousTerm;
-    expect(previousTerm, `entry before ${key}`).toBe(known.previousTerm);
+    expectSame(previousTerm, known.previousTerm, `entry before ${key}`);
   }
 
   /** State machine safety: all replicas apply the same entry at an index. */
   noteApplied(entry: Entry): void {
     const { term, index } = entry;
     const data = text(entry);
-    const known = this.#applied.get(index);
-    if (known !== undefined) expect({ term, data }, `applied ${index}`).toEqual(known);
-    else this.#applied.set(index, { term, data });
+    const known = this.#applied.get(index) ?? { term, data };
+    expectSame(term, known.term, `term of applied ${index}`);
+    expectSame(data, known.data, `applied ${index}`);
+    this.#applied.set(index, known);
     this.#lastApplied = Math.max(this.#lastApplied, index);
   }
 
@@ -87,6 +88,11 @@ export class SafetyModel {
     this.#answered += 1;
     expect(index, `read ${id}`).toBeGreaterThanOrEqual(this.#readFloors.get(id) ?? 0);
   }
+}
+
+/** Compares as `toBe` does. A run compares after every step, and `expect` is slow even to agree. */
+export function expectSame(actual: unknown, expected: unknown, what: string): void {
+  if (!Object.is(actual, expected)) expect(actual, what).toBe(expected);
 }
 
 function text(entry: Entry): string {

@@ -1,4 +1,3 @@
-import { expect } from "vitest";
 import { MemoryStorage } from "#fixtures/memory-storage";
 import {
   APPEND_THREAD,
@@ -17,7 +16,7 @@ import {
   type Snapshot,
 } from "#raft";
 import { bytes } from "./raft-group.ts";
-import type { SafetyModel } from "./safety-model.ts";
+import { expectSame, type SafetyModel } from "./safety-model.ts";
 
 interface MachineState {
   readonly applied: number;
@@ -216,8 +215,8 @@ export class SimulatedNode {
     for (const entry of entries) {
       // A snapshot that was installed meanwhile stands for these.
       if (entry.index <= this.#machine.applied) continue;
-      expect(entry.index, "entries are applied without a gap").toBe(this.#machine.applied + 1);
-      expect(entry.index).toBeLessThanOrEqual(this.storage.lastIndex());
+      expectSame(entry.index, this.#machine.applied + 1, "entries are applied without a gap");
+      expectSame(entry.index <= this.storage.lastIndex(), true, "an applied entry is stored");
       this.#model.noteApplied(entry);
       const change = decodeConfChange(entry);
       const confState =

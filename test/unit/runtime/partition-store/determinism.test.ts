@@ -3,7 +3,7 @@
 // caches hold nothing, and to one that crashes on the way; all must end up the same to the byte.
 import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
-import { describe, expect, test } from "vitest";
+import { afterAll, describe, expect, test } from "vitest";
 import { NEWEST_FORMAT } from "#core/records/formats";
 import type { KeyRange, KeyValueRow, ScanOptions } from "#engine";
 import { MemoryEngine } from "#engine";
@@ -14,6 +14,8 @@ import type { Action } from "#fixtures/partition-scenario";
 import { actionsArbitrary, Scenario } from "#fixtures/partition-scenario";
 
 const RUNS = Number(process.env["PARTITION_RUNS"] ?? 300);
+/** Long runs keep no more than this in memory. */
+const LIVES_MAX = 300;
 /** A bound for hangs, not for speed. */
 const TIMEOUT_MS = 600_000 + RUNS * 100;
 
@@ -22,7 +24,28 @@ function expectEqual(actual: unknown, expected: unknown): void {
   if (!isDeepStrictEqual(actual, expected)) expect(actual).toEqual(expected);
 }
 
-async function live(actions: readonly Action[]): Promise<TestPartition> {
+/** What a roomy partition has applied, and what it has stored in the end. */
+interface Life {
+  readonly records: readonly AppliedRecord[];
+  readonly rows: readonly string[];
+}
+
+/** With one seed, all properties draw the same actions, so each list is played only once. */
+const lives = new Map<string, Life>();
+
+afterAll(() => lives.clear());
+
+async function live(actions: readonly Action[]): Promise<Life> {
+  const key = JSON.stringify(actions);
+  const known = lives.get(key);
+  if (known !== undefined) return known;
+  const partition = await play(actions);
+  const life = { records: partition.records, rows: await partition.dump() };
+  if (lives.size < LIVES_MAX) lives.set(key, life);
+  return life;
+}
+
+async function play(actions: readonly Action[]): Promise<TestPartition> {
   const partition = await TestPartition.open();
   const scenario = new Scenario(partition);
   for (const action of actions) await scenario.play(action);
@@ -119,7 +142,7 @@ describe("a partition", { timeout: TIMEOUT_MS }, () => {
         const cramped = await TestPartition.open(CRAMPED);
         await replay(cramped, roomy.records, flushEvery);
         misses += cramped.misses;
-        expectEqual(await cramped.dump(), await roomy.dump());
+        expectEqual(await cramped.dump(), roomy.rows);
       },
     );
     await fc.assert(property, { numRuns: RUNS });
@@ -131,7 +154,7 @@ describe("a partition", { timeout: TIMEOUT_MS }, () => {
       actionsArbitrary,
       fc.nat({ max: 200 }),
       async (actions, at) => {
-        const released = await live(actions);
+        const released = await play(actions);
         const formats = { ...UNRELEASED };
         const other = await TestPartition.open(ROOMY, undefined, undefined, formats);
         await replay(other, released.records.slice(0, at), 3);
@@ -162,7 +185,7 @@ describe("a partition", { timeout: TIMEOUT_MS }, () => {
           finishFlush = undefined;
         }
         await finishFlush?.();
-        expectEqual(await cramped.dump(), await roomy.dump());
+        expectEqual(await cramped.dump(), roomy.rows);
       },
     );
     await fc.assert(property, { numRuns: RUNS });
@@ -183,7 +206,7 @@ describe("a partition", { timeout: TIMEOUT_MS }, () => {
           if (index % flushEvery === 0) await cramped.flush();
         }
         await Promise.all(reads);
-        expectEqual(await cramped.dump(), await roomy.dump());
+        expectEqual(await cramped.dump(), roomy.rows);
         await assertPartitionInvariants(cramped);
       },
     );
@@ -200,7 +223,7 @@ describe("a partition", { timeout: TIMEOUT_MS }, () => {
         const first = await TestPartition.open();
         await replay(first, roomy.records.slice(0, crashAt), flushEvery);
         const second = await replay(await first.crash(CRAMPED), roomy.records, flushEvery);
-        expectEqual(await second.dump(), await roomy.dump());
+        expectEqual(await second.dump(), roomy.rows);
         await assertPartitionInvariants(second);
       },
     );
