@@ -90,7 +90,7 @@ function integrationProjects(choice: string | undefined) {
       name: "integration-apart",
       include: apart,
       ...beside,
-      // `vi.mock` needs this loader.
+      // `vi.mock` needs this loader, which takes the name of a module only as a string.
       experimental: { viteModuleRunner: false, nodeLoader: true },
     },
     {

@@ -21,8 +21,8 @@ const files = globSync("*.ts", { cwd: FOLDER }).filter((file) => !PARTS.includes
 
 /** What each example would serve, when it is imported instead of started. */
 const served = vi.hoisted((): TestServerOptions[] => []);
-vi.mock(import("@restatedev/restate-sdk"), async (original) => ({
-  ...(await original()),
+vi.mock("@restatedev/restate-sdk", async (original) => ({
+  ...(await original<object>()),
   serve: async (options: TestServerOptions) => served.push(options),
 }));
 
