@@ -3,6 +3,7 @@ import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, vi } from "vitest";
 import "./built-query-process.ts";
+import { cancelNodeTimers } from "./node-timers.ts";
 
 /** Sockets and processes that a file has just closed get so many looks to disappear. */
 const LOOKS = 10;
@@ -19,6 +20,7 @@ function isAtRest(): boolean {
 // Hooks run in reverse order, so this one follows those of the file.
 afterAll(async () => {
   vi.useRealTimers().unstubAllEnvs().unstubAllGlobals();
+  cancelNodeTimers();
   for (let look = 0; look < LOOKS && !isAtRest(); look++) await sleep(LOOK_MS);
   if (isAtRest()) process.send?.({ said: "left nothing" });
 });

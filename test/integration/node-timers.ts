@@ -1,0 +1,28 @@
+// A closed node leaves some timers behind, since its process would end. A worker goes on instead.
+import { backgroundScheduler, systemScheduler } from "#async/timers";
+import type { ScheduledCall } from "#base/clock";
+
+const pending = new Set<ScheduledCall>();
+
+for (const scheduler of [systemScheduler, backgroundScheduler]) {
+  const { after } = scheduler;
+  scheduler.after = (delayMs, run) => {
+    const call = after(delayMs, () => {
+      pending.delete(call);
+      run();
+    });
+    pending.add(call);
+    return {
+      cancel: () => {
+        pending.delete(call);
+        call.cancel();
+      },
+    };
+  };
+}
+
+/** Cancels the timers of all nodes that have run in this process. */
+export function cancelNodeTimers(): void {
+  for (const call of pending) call.cancel();
+  pending.clear();
+}
