@@ -23,14 +23,15 @@ export function findMarks(bytes: Buffer, marks: readonly string[]): string[] {
 
 function* decoded(bytes: Buffer): Generator<Buffer> {
   const text = bytes.toString("latin1");
+  const runsOf = (pattern: RegExp) => new Set(text.match(pattern));
   // A run may begin with other characters, so each alignment is tried.
-  for (const [run] of text.matchAll(/[\w+/-]{16,}/g)) {
+  for (const run of runsOf(/[\w+/-]{16,}/g)) {
     for (const skip of [0, 1, 2, 3]) yield Buffer.from(run.slice(skip), "base64");
   }
-  for (const [run] of text.matchAll(/[\da-f]{24,}/gi)) {
+  for (const run of runsOf(/[\da-f]{24,}/gi)) {
     for (const skip of [0, 1]) yield Buffer.from(run.slice(skip), "hex");
   }
-  for (const [run] of text.matchAll(/\d{1,3}(?:, ?\d{1,3}){11,}/g)) {
+  for (const run of runsOf(/\d{1,3}(?:, ?\d{1,3}){11,}/g)) {
     yield Buffer.from(run.split(",").map(Number));
   }
 }

@@ -59,7 +59,7 @@ function stateOf({ "alive.json": _, ...rest }: Contents): Contents {
 /** Lets a cluster work that was restored paused. */
 async function release(node: TestNode): Promise<void> {
   await ask(node, "cluster.release");
-  while (node.conditions.list().length > 0) await new Promise((resolve) => setImmediate(resolve));
+  await expect.poll(() => node.conditions.list()).toEqual([]);
 }
 
 const restore = (mode: string) => ({ WORKER__SNAPSHOTS__RESTORE: mode });
