@@ -50,8 +50,15 @@ const timeouts = {
 const withoutVite = { experimental: { viteModuleRunner: false, nodeLoader: false } };
 
 /** Marks a file that replaces modules, or that changes or measures its whole process. */
-const NEEDS_OWN_PROCESS =
-  /vi\.mock\(|syncBuiltinESMExports|setDefaultCACertificates|setFlagsFromString|memoryUsage|getActiveResourcesInfo/;
+const NEEDS_OWN_PROCESS = [
+  ...["vi.mock(", "syncBuiltinESMExports", "setDefaultCACertificates", "setFlagsFromString"],
+  ...["memoryUsage", "getActiveResourcesInfo"],
+];
+
+function needsOwnProcess(file: string): boolean {
+  const text = readFileSync(root + file, "utf8");
+  return NEEDS_OWN_PROCESS.some((mark) => text.includes(mark));
+}
 
 function find(patterns: string[], exclude: string[] = []): string[] {
   return globSync(patterns, { cwd: root, exclude });
@@ -68,7 +75,7 @@ function integrationProjects(choice: string | undefined) {
   );
   const alone = find(ALONE).filter((file) => chosen.includes(file));
   const others = chosen.filter((file) => !alone.includes(file));
-  const apart = others.filter((file) => NEEDS_OWN_PROCESS.test(readFileSync(root + file, "utf8")));
+  const apart = others.filter(needsOwnProcess);
   // Projects with the same `groupOrder` run together, and groups run in turn.
   const beside = {
     maxWorkers: choice === undefined ? 1 : 4,

@@ -24,4 +24,3 @@ afterAll(async () => {
   for (let look = 0; look < LOOKS && !isAtRest(); look++) await sleep(LOOK_MS);
   if (isAtRest()) process.send?.({ said: "left nothing" });
 });
-
