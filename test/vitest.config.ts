@@ -52,7 +52,7 @@ const withoutVite = { experimental: { viteModuleRunner: false, nodeLoader: false
 /** Marks a file that replaces modules, or that changes or measures its whole process. */
 const NEEDS_OWN_PROCESS = [
   ...["vi.mock(", "syncBuiltinESMExports", "setDefaultCACertificates", "setFlagsFromString"],
-  ...["memoryUsage", "getActiveResourcesInfo"],
+  ...["memoryUsage", "queryObjects", "getActiveResourcesInfo"],
 ];
 
 function needsOwnProcess(file: string): boolean {
@@ -93,12 +93,11 @@ function integrationProjects(choice: string | undefined) {
       // A single worker would get all files at once, whatever they leave running.
       isolate: choice === undefined,
     },
+    // With Vite, which `vi.mock` needs.
     {
       name: "integration-apart",
       include: apart,
       ...beside,
-      // `vi.mock` needs this loader, which takes the name of a module only as a string.
-      experimental: { viteModuleRunner: false, nodeLoader: true },
     },
     {
       name: "integration-alone",

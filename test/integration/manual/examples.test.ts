@@ -21,8 +21,8 @@ const files = globSync("*.ts", { cwd: FOLDER }).filter((file) => !PARTS.includes
 
 /** What each example would serve, when it is imported instead of started. */
 const served = vi.hoisted((): TestServerOptions[] => []);
-vi.mock("@restatedev/restate-sdk", async (original) => ({
-  ...(await original<object>()),
+vi.mock(import("@restatedev/restate-sdk"), async (original) => ({
+  ...(await original()),
   serve: async (options: TestServerOptions) => served.push(options),
 }));
 
