@@ -33,7 +33,8 @@ export interface TestServerOptions extends Omit<EndpointOptions, "services"> {
   readonly fates?: Fates;
   /**
    * A handler that is silent for this long, in real time, counts as hanging, and time passes
-   * without it. By default that is 2 s if it or its caller has a timeout, and otherwise never.
+   * without it. By default that is 2 s if it or its caller has a timeout and the process waits for
+   * no timer or connection, and otherwise never.
    */
   readonly hangsAfter?: Span;
   readonly settings?: TestSettings;

@@ -4,6 +4,7 @@ import { AnswerGate, withGate } from "./answer-gate.ts";
 import type { Fate, Fates, HandlerMessage, TestServerOptions } from "./api.ts";
 import { Crash, type Moment } from "./crash.ts";
 import { describeMismatch, type Mismatch } from "./describe-mismatch.ts";
+import { stayAwake } from "./stay-awake.ts";
 import { TestServer } from "./test-server.ts";
 
 /** What a test does with a server: it calls handlers, and checks what comes of it. */
@@ -127,9 +128,9 @@ async function run(
   const { promise: isLate, reject } = Promise.withResolvers<never>();
   const timer = setTimeout(() => {
     reject(new Error(`The scenario has not ended after ${SCENARIO_MS_MAX / 1_000} s`));
-  }, SCENARIO_MS_MAX);
+  }, SCENARIO_MS_MAX).unref();
   try {
-    await Promise.race([scenario(server), isLate]);
+    await stayAwake(() => Promise.race([scenario(server), isLate]));
     await server.time.settle();
     if (mismatch !== undefined) throw new Error("The handler did not do the same again");
   } catch (cause) {

@@ -5,28 +5,42 @@ import { createScanner, type PartitionScanner } from "#runtime/partition/index";
 import { entriesOfRun } from "#runtime/partition-store/index";
 import type { Span } from "./api.ts";
 import { toMs } from "./span.ts";
+import { hasPendingWork } from "./stay-awake.ts";
 
 /** Real time after which a silent handler is slow, or hangs. */
 export const SLOW_MS = 2_000;
+/**
+ * How long handlers are silent before they are asked whether they only wait. One that is asked on
+ * its way into a step can no longer be told of that step's timeout.
+ */
+const ASK_AFTER = { ms: 3, looks: 5 };
 /** Callers, one above the other, in which a timeout is looked for. */
 const CALLERS_MAX = 20;
+/** Handlers that read the clock this often without sending a message wait for it to move. */
+const READINGS_MAX = 100;
 
 interface Silence {
   readonly id: InvocationId;
   /** How long the test has waited for the handler since its last message. */
   silentMs: number;
+  looks: number;
   hasTimeout?: boolean;
+  /** It has a timeout, and the process has had nothing left that could end its step. */
+  isStuck?: boolean;
 }
 
 /**
- * Tells handlers that hang from those that work. Both are silent, so only the real time that the
- * test has waited for them can tell.
+ * Tells handlers that hang from those that work. Both are silent, so this goes by the real time
+ * that the test has waited for them, and by whether the process still waits for anything.
  */
 export class Hangs {
   /** What the test has asked for. */
   readonly afterMs: number | undefined;
+  /** These hear that a handler watches the clock. It may do so in a loop that never yields. */
+  readonly onWatched = new Set<() => void>();
   readonly #note: (text: string) => void;
   #silences = new Map<InvocationId, Silence>();
+  #readings = 0;
 
   constructor(after: Span | undefined, note: (text: string) => void) {
     this.afterMs = after === undefined ? undefined : toMs(after);
@@ -35,49 +49,66 @@ export class Hangs {
 
   noteTraffic(id: InvocationId): void {
     this.#silences.delete(id);
+    this.#readings = 0;
+  }
+
+  noteReading(): void {
+    if (++this.#readings > READINGS_MAX) for (const hear of this.onWatched) hear();
   }
 
   /**
    * Of the invocations that are at work and do not hang, the one that is silent for longest.
+   * When all are silent, it asks them to suspend if all they do is to wait.
    *
    * @param lookMs real time since the last look
-   * @param asks asks handlers to suspend if all they do is to wait
    */
-  async findBusy(
-    node: RunningNode,
-    { lookMs, asks }: { readonly lookMs: number; readonly asks: boolean },
-  ): Promise<Readonly<Silence> | undefined> {
+  async findBusy(node: RunningNode, lookMs: number): Promise<Readonly<Silence> | undefined> {
     const before = this.#silences;
     this.#silences = new Map();
     let busy: Silence | undefined;
+    let asks = true;
     const unjudged: Silence[] = [];
-    for (const attempt of node.invoker.atWork(asks)) {
+    for (const attempt of node.invoker.atWork(false)) {
       const id = attempt.invocationId;
-      const silence = before.get(id) ?? { id, silentMs: -lookMs };
+      const silence = before.get(id) ?? { id, silentMs: -lookMs, looks: 0 };
       silence.silentMs += lookMs;
+      silence.looks++;
+      asks &&= silence.silentMs > ASK_AFTER.ms && silence.looks > ASK_AFTER.looks;
       this.#silences.set(id, silence);
       const hangs = this.#hangs(attempt, silence);
       if (hangs === undefined) unjudged.push(silence);
       if (hangs !== true && silence.silentMs >= (busy?.silentMs ?? 0)) busy = silence;
     }
-    for (const silence of unjudged) await this.#judge(silence, createScanner(node.partitions));
+    if (asks) node.invoker.atWork(true);
+    for (const silence of unjudged) await this.#judge(silence, node);
     return busy;
   }
 
-  /** @returns undefined if that depends on whether there is a timeout, which is not known yet */
-  #hangs(attempt: KnownAttempt, { silentMs, hasTimeout }: Silence): boolean | undefined {
+  /** @returns undefined if it is slow, and has to be judged */
+  #hangs(attempt: KnownAttempt, silence: Silence): boolean | undefined {
+    const { silentMs, hasTimeout, isStuck } = silence;
     if (silentMs <= (this.afterMs ?? SLOW_MS)) return false;
     // One that is ready waits for a slot, or for an abandoned handler, and time frees both.
     if (this.afterMs !== undefined || attempt.status().phase === "ready") return true;
-    return hasTimeout;
+    return hasTimeout === false ? false : isStuck;
   }
 
-  async #judge(silence: Silence, scanner: PartitionScanner): Promise<void> {
-    silence.hasTimeout = await hasTimeout(scanner, silence.id);
-    if (!silence.hasTimeout) return;
+  async #judge(silence: Silence, node: RunningNode): Promise<void> {
+    const mayEnd = hasPendingWork();
+    const isNew = silence.hasTimeout === undefined;
+    silence.hasTimeout ??= await hasTimeout(createScanner(node.partitions), silence.id);
+    if (!silence.hasTimeout || (mayEnd && !isNew)) return;
+    const facts = `${silence.id}: it has a timeout, and has been silent for ${SLOW_MS / 1_000} s`;
+    if (mayEnd) {
+      this.#note(
+        `Time waits for ${facts}, but a timer or a connection may still end its step. ` +
+          "If it is meant to hang, start the server with `hangsAfter`.",
+      );
+      return;
+    }
+    silence.isStuck = true;
     this.#note(
-      `Time passes without ${silence.id}: it has a timeout, and has been silent for ` +
-        `${SLOW_MS / 1_000} s. The option \`hangsAfter\` of the test server changes this wait.`,
+      `Time passes without ${facts}. The option \`hangsAfter\` of the test server changes this wait.`,
     );
   }
 }

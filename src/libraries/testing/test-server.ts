@@ -24,7 +24,7 @@ import { RestateContainer } from "./restate-container.ts";
 import { CLIENTS, findClients, findSdks } from "./sdk-copies.ts";
 import { shiftTimes } from "./shifted-times.ts";
 import { ServerState } from "./state-proxy.ts";
-import { stayAwake } from "./stay-awake.ts";
+import { noteOwnAddresses, stayAwake } from "./stay-awake.ts";
 import { TestMachine } from "./test-machine.ts";
 import { TestTime } from "./test-time.ts";
 import { ServerTime } from "./time-control.ts";
@@ -84,7 +84,12 @@ export class TestServer {
       if (copies.length > 0) {
         replaceDate();
         closers.push(restoreDate);
-        const own = connectTo(copies, options, { clock: time, create: connect });
+        const nowMs = (): number => {
+          hangs.noteReading();
+          return time.nowMs();
+        };
+        const clock = { nowMs, monotonicMs: () => time.monotonicMs() };
+        const own = connectTo(copies, options, { clock, create: connect });
         connect = own.connect;
         uris.push(...own.uris);
       }
@@ -97,6 +102,7 @@ export class TestServer {
       closers.push(() => machine.close());
       await machine.start();
       const { addresses } = machine.node;
+      closers.push(noteOwnAddresses([addresses.ingress, addresses.admin]));
       for (const uri of uris) await register(addresses.admin, uri);
       const ingress = (await findClients(copies))?.connect({ url: addresses.ingress });
       const control = new ServerTime({ time, machine, hangs, onWait: () => gate?.noteRequest() });

@@ -7,8 +7,6 @@ import type { TestTime } from "./test-time.ts";
 
 /** Turns of the event loop without any work after which nothing goes on. */
 const QUIET_TURNS = 5;
-/** How long a handler may do something before it is asked whether it only waits. */
-const ASK_AFTER_MS = 3;
 /** From here on, the process rests between two looks. */
 const REST_AFTER_MS = 50;
 /** One look counts for this long at most: while the machine stalls, a handler cannot work. */
@@ -64,7 +62,9 @@ export class ServerTime implements TimeControl {
     const spanMs = span === "next-timer" ? undefined : toMs(span);
     // The work of handlers takes no time, or the second of two sleeps of a day would miss two days.
     const reason = {};
+    const letRun = () => this.#time.run(reason);
     this.#time.stop(reason);
+    this.#hangs.onWatched.add(letRun);
     try {
       await this.#settleStopped(reason);
       let leftMs = spanMs ?? this.#nextTimerMs() - this.#time.nowMs();
@@ -77,7 +77,8 @@ export class ServerTime implements TimeControl {
       }
       return this.now();
     } finally {
-      this.#time.run(reason);
+      this.#hangs.onWatched.delete(letRun);
+      letRun();
     }
   }
 
@@ -90,18 +91,17 @@ export class ServerTime implements TimeControl {
   async #settle(onSlow?: () => void): Promise<void> {
     let lookedAtMs = performance.now();
     let waitedMs = 0;
-    let busyMs = 0;
     for (let quietTurns = 0; quietTurns < QUIET_TURNS; ) {
       const rests = quietTurns === 0 && waitedMs > REST_AFTER_MS;
-      await new Promise((resolve) => (rests ? setTimeout(resolve, 1) : setImmediate(resolve)));
+      await new Promise((resolve) =>
+        rests ? setTimeout(resolve, 1).unref() : setImmediate(resolve),
+      );
       const lookMs = Math.min(performance.now() - lookedAtMs, LOOK_MS_MAX);
       lookedAtMs = performance.now();
       waitedMs += lookMs;
-      const asks = busyMs > ASK_AFTER_MS;
-      const busy = await this.#hangs.findBusy(this.#machine.node, { lookMs, asks });
+      const busy = await this.#hangs.findBusy(this.#machine.node, lookMs);
       const isQuiet = busy === undefined && this.#isServerQuiet();
       quietTurns = isQuiet ? quietTurns + 1 : 0;
-      busyMs = isQuiet || asks ? 0 : busyMs + lookMs;
       if (busy !== undefined && busy.silentMs > SLOW_MS) onSlow?.();
       if (waitedMs > PATIENCE_MS + (this.#hangs.afterMs ?? 0)) throw stillAtWork(busy?.id);
     }

@@ -37,6 +37,24 @@ const quotes = restate.object({
       };
       context.set("quote", await context.run("ask", watchClock));
     },
+    afterOthers: async (context: restate.ObjectContext) => {
+      for (let step = 0; step < 20; step++) await context.run("quick", () => step);
+      context.set("quote", await orLate(context.run("ask", never).orTimeout({ seconds: 30 })));
+    },
+    afterPause: async (context: restate.ObjectContext) => {
+      const step = context.run("ask", () => pause(3_000, "slow"));
+      context.set("quote", await orLate(step.orTimeout({ seconds: 30 })));
+    },
+    spinning: async (context: restate.ObjectContext) => {
+      const spin = (): string => {
+        const endMs = Date.now() + 5;
+        // A bound, so that a clock that stands still fails the test instead of freezing it.
+        for (let turns = 0; turns < 20_000_000; turns++) if (Date.now() >= endMs) return "spun";
+        return "the clock stands";
+      };
+      await context.sleep({ seconds: 1 });
+      context.set("quote", await context.run("ask", spin));
+    },
     atOnce: async (context: restate.ObjectContext) => context.set("quote", "quick"),
   },
 });
@@ -60,6 +78,16 @@ test.concurrent("a step that hangs meets its timeout, and not a moment earlier",
     null,
     "late",
   ]);
+});
+
+test.concurrent("steps that hang after other steps meet their timeouts too", async () => {
+  await using shop = await start();
+  const keys = ["a", "b", "c", "d"];
+  for (const key of keys) await shop.server.ingress.objectSendClient(quotes, key).afterOthers();
+
+  await shop.server.time.advance("30s");
+
+  for (const key of keys) expect(await shop.server.stateOf(quotes, key).get("quote")).toBe("late");
 });
 
 test.concurrent("a step that hangs is aborted in time, and tried again", async () => {
@@ -100,6 +128,32 @@ test.concurrent("by default, a step without a timeout is waited for, also if it 
   await shop.send.slowly();
 
   expect(await shop.quoteAfter("1ms")).toBe("slow");
+});
+
+test.concurrent("by default, a step that waits for a real timer is waited for, though it has a timeout", async () => {
+  await using shop = await start({});
+  await shop.send.afterPause();
+
+  expect(await shop.quoteAfter("1m")).toBe("slow");
+});
+
+test.concurrent("a call that the test waits for does not keep time waiting for its step", async () => {
+  await using shop = await start({});
+  const call = shop.server.ingress.objectClient(quotes, "a").within(30);
+
+  // The call may not have arrived yet, and `expect.poll` has a timer that time would wait for.
+  let quote: unknown = null;
+  while (quote === null) quote = await shop.quoteAfter("30s");
+
+  await call;
+  expect(quote).toBe("late");
+});
+
+test("the clock moves for a step that watches it without ever yielding", async () => {
+  await using shop = await start({});
+  await shop.send.spinning();
+
+  expect(await shop.quoteAfter("1m")).toBe("spun");
 });
 
 test("what is no length of time is refused", async () => {
