@@ -147,9 +147,11 @@ function azureProtocol({ endpoint, bucket, credentials }: BucketOptions & AzureA
       path: search === "" ? path : `${path}?${search}`,
       headers,
       explain(reply) {
-        if (reply.status === 401 && token !== undefined) tokens?.forget(token);
+        const isStale = reply.status === 401 && token !== undefined;
+        if (isStale) tokens?.forget(token);
         const isFar = Math.abs(Date.parse(reply.headers.date ?? "") - sentMs) > SKEW_MS_MAX;
-        return { ...failureOf(reply), isSkewed: isFar && codeOf(reply) === "AuthenticationFailed" };
+        const isSkewed = isFar && codeOf(reply) === "AuthenticationFailed";
+        return { ...failureOf(reply), isSkewed, isStale };
       },
     };
   };

@@ -127,9 +127,10 @@ function googleProtocol({ endpoint, bucket, tokens }: BucketOptions & GoogleAcce
       headers: { ...headers, ...(token && { authorization: `Bearer ${token.value}` }) },
       explain(reply) {
         const { status } = reply;
-        if (status === 401 && token !== undefined) tokens?.forget(token);
+        const isStale = status === 401 && token !== undefined;
+        if (isStale) tokens?.forget(token);
         const reason = reasonOf(`${status} ${messageOf(reply)}`, ADVICE[status]);
-        return { reason, isRetryable: RETRYABLE_STATUSES.has(status) };
+        return { reason, isRetryable: RETRYABLE_STATUSES.has(status), isStale };
       },
     };
   };

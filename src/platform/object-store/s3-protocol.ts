@@ -51,8 +51,9 @@ export function s3Protocol(access: S3Access): Protocol {
         { credentials, service: "s3", region, nowMs: nowMs() },
       ),
       explain(reply) {
-        if (codeOf(reply) === "ExpiredToken") provider.forget(credentials);
-        return failureOf(reply, adviceFor(request, reply, access.section));
+        const isStale = codeOf(reply) === "ExpiredToken";
+        if (isStale) provider.forget(credentials);
+        return { ...failureOf(reply, adviceFor(request, reply, access.section)), isStale };
       },
     };
   };

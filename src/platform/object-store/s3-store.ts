@@ -65,6 +65,10 @@ export class S3Store extends BucketStore {
         ? await write(replaces === undefined ? {} : { "if-none-match": "*" })
         : await this.#replace(key, replaces.version, (tag) => write({ "if-match": tag }));
     if (!isSuccess(reply)) throw objectChanged(key);
+    // A store that leaves out the ETag has always been accepted, but none answers with a page.
+    if (reply.headers.etag === undefined && /<html/i.test(textOf(reply))) {
+      throw this.strangeReply({ method: "PUT", key: this.prefix + key }, "ETag");
+    }
     return reply.headers.etag ?? "";
   }
 
@@ -113,6 +117,8 @@ export class S3Store extends BucketStore {
       replyBytesMax: PAGE_BYTES_MAX,
     };
     const xml = textOf(await this.client.send(request));
+    if (!/<(\w+:)?(ListBucket|IsTruncated|Contents)/.test(xml))
+      throw this.strangeReply(request, "list of objects");
     const isCut = textOfElement(xml, "IsTruncated") === "true";
     const next = isCut ? textOfElement(xml, "NextContinuationToken") : undefined;
     if (isCut && !next) throw this.strangeReply(request, "token for its next page");

@@ -50,6 +50,8 @@ export interface Failure {
   readonly isRetryable: boolean;
   /** The service has refused the time of the signature. */
   readonly isSkewed?: boolean;
+  /** The service has refused credentials that are now forgotten: new ones get one attempt. */
+  readonly isStale?: boolean;
 }
 
 /** One attempt of a request, in the words of a service and with credentials. */
@@ -110,11 +112,14 @@ export class StoreClient {
    */
   async send(request: StoreRequest): Promise<StoreReply> {
     const { retryPolicy, random, logger } = this.#options;
+    let hasRenewed = false;
     for (let attempt = 1; ; attempt++) {
       const outcome = await this.#attempt(request);
       if ("status" in outcome) return outcome;
       const isLast = attempt >= retryPolicy.attemptsMax || this.#isClosed;
-      if (!outcome.isRetryable || isLast) throw this.errorOf(request, outcome);
+      const renews: boolean = outcome.isStale === true && !hasRenewed;
+      hasRenewed ||= renews;
+      if (!(outcome.isRetryable || renews) || isLast) throw this.errorOf(request, outcome);
       logger.debug("A request to the object store is repeated", {
         key: request.key,
         attempt,

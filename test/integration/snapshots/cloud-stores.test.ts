@@ -296,6 +296,15 @@ describe("Azure", () => {
   });
 });
 
+test("the page of another server is no empty listing of S3, and no write", async () => {
+  const keys = { AWS_ACCESS_KEY_ID: "a", AWS_SECRET_ACCESS_KEY: "b", AWS_REGION: "r" };
+  const store = open("s3://b/p", { ...keys, AWS_ENDPOINT_URL: mock, AWS_ALLOW_HTTP: "true" });
+  answers.store.push([200, "<html>"], [200, "<html>"]);
+
+  await expect(store.list("")).rejects.toMatchObject(refused("Check the endpoint"));
+  await expect(store.put("k", bytes("1"))).rejects.toMatchObject(refused("Check the endpoint"));
+});
+
 describe.each([
   { name: "Google", openStore: google, endpoint: "GOOGLE_BASE_URL", allows: "GOOGLE_ALLOW_HTTP" },
   {
@@ -316,6 +325,21 @@ describe.each([
     await read(store, "k");
 
     expect(shown()).toEqual(["Bearer token-1", "Bearer token-1", "Bearer token-2"]);
+  });
+
+  test("gets a new token when it refuses one, for the same request", async () => {
+    const store = openStore(MACHINE);
+    await read(store, "k");
+    vi.useFakeTimers({ toFake: ["Date", "performance"] });
+    onTestFinished(() => void vi.useRealTimers());
+    vi.advanceTimersByTime(60_000);
+    answers.store.push([401]);
+
+    expect(await read(store, "k")).toBe("kept");
+
+    expect(shown()).toEqual(["Bearer token-1", "Bearer token-1", "Bearer token-2"]);
+    answers.store.push([401], [401]);
+    await expect(read(store, "k")).rejects.toMatchObject(refused("401"));
   });
 
   test("is asked again after errors that pass, up to the last attempt", async () => {
