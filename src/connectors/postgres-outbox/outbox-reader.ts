@@ -53,6 +53,8 @@ export class OutboxReader implements RunningSource {
   #slowMs = 0;
   /** The last offset that was deleted. */
   #removedOffset = 0;
+  /** The first offset that could not be read in the last batch. */
+  #unreadableOffset: number | undefined;
   #status: StreamStatus = { stream: STREAM, offset: undefined, lag: undefined };
   /** The highest offset that a partition may know; undefined until they were asked. */
   #highestOffset: number | undefined;
@@ -148,6 +150,10 @@ export class OutboxReader implements RunningSource {
     await table.claim(this.#highestOffset);
     const { rows, unreadable, isFull } = await table.read(this.#options.rowBytesMax);
     await this.#refuse(table, unreadable);
+    if (unreadable.length > 0 && unreadable[0]?.offset === this.#unreadableOffset) {
+      throw new Error("a bad row stays in the table unmarked after UPDATE. Check its triggers");
+    }
+    this.#unreadableOffset = unreadable[0]?.offset;
     const lastOffset = Number(rows.at(-1)?.offset ?? 0);
     this.#highestOffset = Math.max(this.#highestOffset, lastOffset);
     await this.#handOver(table, rows);

@@ -51,12 +51,13 @@ function startReader(source: string) {
     rests.push(delayMs);
     return systemScheduler.after(Math.min(delayMs, 100), run);
   };
+  const problems: string[] = [];
   const stopping = new AbortController();
   const intake = {
     signal: stopping.signal,
     standing: async () => ({}),
     deliver: async (_stream: string, more: StreamRecord[]) => void records.push(...more),
-    trouble: () => undefined,
+    trouble: (_stream: string, problem?: string) => problem && problems.push(problem),
     skipped: () => undefined,
   };
   const kind = outboxKind({ network, scheduler, clock: systemClock, rowBytesMax: 1_000 });
@@ -66,7 +67,7 @@ function startReader(source: string) {
     return reader.stop();
   });
   const payloads = () => records.map(({ payload }) => Buffer.from(payload).toString());
-  return { reader, records, rests, payloads };
+  return { reader, records, rests, problems, payloads };
 }
 
 test.each([
@@ -156,6 +157,22 @@ test.each([
   const error = expect.stringMatching(`cannot be read as UTF-8: .*0${byte.slice(1)}`);
   const { rows } = await client.query("SELECT id, error FROM bytes WHERE error > '' ORDER BY id");
   expect(rows).toEqual(["2", "4", "5"].map((id) => ({ id, error })));
+});
+
+test("a bad row that a trigger keeps from being marked is a problem, and no endless loop", async () => {
+  await postgres.query("CREATE DATABASE guarded ENCODING 'SQL_ASCII' TEMPLATE template0");
+  const place = { host: "127.0.0.1", port: postgres.port, user: "app", database: "guarded" };
+  const client = new pg.Client(place);
+  await client.connect();
+  onTestFinished(() => client.end());
+  await client.query(`${defineTable("bytes")}
+    CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+    CREATE TRIGGER keep BEFORE UPDATE OF error ON bytes FOR EACH ROW EXECUTE FUNCTION keep();
+    INSERT INTO bytes (target, key) VALUES ('A/b', E'\\xfc')`);
+
+  const { problems } = startReader(postgres.url("bytes").replace("/postgres?", "/guarded?"));
+
+  await expect.poll(() => problems.join(), PATIENT).toContain("Check its triggers");
 });
 
 test("while an old transaction keeps deleted rows, the reader looks less often and says why", async () => {
