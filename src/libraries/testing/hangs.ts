@@ -108,7 +108,8 @@ export class Hangs {
     }
     silence.isStuck = true;
     this.#note(
-      `Time passes without ${facts}. The option \`hangsAfter\` of the test server changes this wait.`,
+      `Time passes without ${facts}. ` +
+        "The option `hangsAfter` of the test server changes this wait.",
     );
   }
 }
