@@ -36,6 +36,7 @@ const WITHOUT_EFFECT = new Set(
   sslNegotiation`.split(/\s+/),
 );
 
+const ONE_SCHEMA = "the source may name only one schema. Give table=<schema>.<table>";
 const NO_FILES = "Stet reads no files for a subscription";
 const NO_REVOCATION = "Stet checks no lists of revoked certificates";
 
@@ -96,11 +97,15 @@ export function sortParameters(parameters: Options, isJdbc: boolean): SortedPara
     if (mode !== undefined) modes.push(mode);
     else if (OPTIONS.includes(name) || name === "schema") options[name] = value;
     else if (WITHOUT_EFFECT.has(name) || harmless.includes(value)) withoutEffect.push(written);
-    else throw invalidSubscription(reason ? `cannot use ${written}: ${reason}` : unknown(written));
+    else
+      throw invalidSubscription(
+        reason ? `cannot use ${written}: ${reason}` : unknown(written, value),
+      );
   }
   const { schema, sslmode: given, ...rest } = options;
   const table = rest["table"] ?? DEFAULT_TABLE;
   if (schema && table.includes(".")) withoutEffect.push("schema");
+  else if (schema?.includes(",")) throw invalidSubscription(ONE_SCHEMA);
   else if (schema) rest["table"] = `${schema}.${table}`;
   const sslmode = chooseMode(given === "no-verify" ? "require" : given, modes);
   return { options: { ...rest, ...(sslmode !== undefined && { sslmode }) }, withoutEffect };
@@ -116,11 +121,13 @@ function chooseMode(given: string | undefined, others: readonly string[]): strin
   return all.toSorted((left, right) => order.indexOf(left) - order.indexOf(right))[0];
 }
 
-function unknown(name: string): string {
+function unknown(name: string, value: string): string {
   if (["ssl", "requiressl", "sslaccept"].includes(name)) {
     return `cannot use this value of ${name}. Give sslmode instead`;
   }
   // Anything else may be the end of a password that is not percent-encoded.
-  const shown = /^[\w.-]+$/.test(name) ? `option '${name}'` : "such option";
-  return `an outbox has no ${shown}, only ${OPTIONS.join(", ")}`;
+  const isName = /^[\w.-]+$/.test(name) && /^[^@]+$/.test(value);
+  const known = `only ${OPTIONS.join(", ")}`;
+  if (isName) return `an outbox has no option '${name}', ${known}`;
+  return `an outbox has no such option, ${known}. Percent-encode special characters in a password`;
 }

@@ -34,13 +34,18 @@ export function parseSource(source: string, options: Options): SourceUrl {
   const [, login = "", hosts = "", path = "", query = ""] = PARTS.exec(source.trim()) ?? [];
   // An unescaped "/" in a password moves the rest of it to other parts.
   if (/[/@#]/.test(path)) throw malformed();
+  // Without its "?", a parameter would count as the name of the database, which errors repeat.
+  if (/password=/i.test(path)) throw malformed();
   const [name = "", ...rest] = login.split(":");
   const password = decode(rest.join(":"));
   // A plus sign is a space only for Java.
   const search = source.startsWith("jdbc:") ? query : query.replaceAll("+", "%2B");
+  const written = [...new URLSearchParams(search)];
+  // Such as the "%ab" in a password: it stands for no character.
+  if (written.some(([, value]) => value.includes("\uFFFD"))) throw malformed();
   const { user, dbname, host, port, ...parameters }: Options = {
     ...(password && { password }),
-    ...Object.fromEntries(new URLSearchParams(search)),
+    ...Object.fromEntries(written),
     ...options,
   };
   const servers = readServers(hosts, host, port);

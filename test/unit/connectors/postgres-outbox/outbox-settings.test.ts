@@ -91,6 +91,12 @@ test.each([
   ["postgres://pg.test/books", "name a user"],
   ["postgres://ann:1/hunter2@pg.test", "percent-encoded"],
   ["postgres://ann:a@b/c?hunter2@pg.test/books", "no such option"],
+  ["postgres://ann:a@b?hunter2=c@pg.test/books", "no such option"],
+  ["postgres://pg.test/books?user=ann&password=a&hunter2", "no such option"],
+  ["postgres://ann@pg.test/books&password=hunter2", "must have the form"],
+  ["postgres://ann@pg.test/books;password=hunter2", "must have the form"],
+  ["postgres://ann@pg.test/books?password=hunter2%ab", "percent-encoded"],
+  [`${BASE}?currentSchema=sales,public`, "one schema"],
   ["postgres://ann:hunter2%@pg.test/books", "percent-encoded"],
 ])("%s is refused without its password: %s", (source, reason) => {
   expect(() => read(source)).toThrow(reason);
