@@ -14,7 +14,12 @@ import type { Logger } from "#base/logger";
 import { systemClock, systemRandom } from "#cluster";
 import type { BackupStatus, RestoredBackup } from "#core/api-types/backups";
 import { ServerError } from "#core/errors/index";
-import type { LoadedConfiguration } from "#platform/config/index";
+import {
+  ConfigurationError,
+  type LoadedConfiguration,
+  loadConfiguration,
+  maskDestination,
+} from "#platform/config/index";
 import { openStore } from "#platform/object-store/configured-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import type { Run } from "../command.ts";
@@ -36,7 +41,6 @@ export async function readConfiguration(
   { options, environment }: Run<SourceOptions>,
   settings: Partial<NodeSettings> = { omits: (key) => OF_TLS.test(key) },
 ): Promise<LoadedConfiguration> {
-  const { ConfigurationError, loadConfiguration } = await import("#platform/config/index");
   try {
     return loadConfiguration({
       ...settings,
@@ -69,8 +73,8 @@ function urlOf(place: string): string {
   if (/^((s3|gs|az):\/\/[^/]|file:\/\/\/.)/.test(place)) return place;
   if (place !== "" && !/^\w+:\//.test(place)) return pathToFileURL(place).href;
   throw usageError(
-    `"${place}" is no place for backups: expected s3://bucket/prefix, gs://bucket/prefix, ` +
-      "az://container/prefix, or a folder",
+    `"${maskDestination(place)}" is no place for backups: expected s3://bucket/prefix, ` +
+      "gs://bucket/prefix, az://container/prefix, or a folder",
   );
 }
 

@@ -15,5 +15,5 @@ export type { ConfigurationSources, LoadedConfiguration } from "./load.ts";
 export { loadConfiguration } from "./load.ts";
 export { OPEN_PEERS_FILE } from "./own-certificate.ts";
 export { formerRanksOf } from "./presets.ts";
-export { STORE_URLS } from "./snapshots-section.ts";
+export { maskDestination, STORE_URLS } from "./snapshots-section.ts";
 export { suggestKey } from "./suggestion.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { maskAddress } from "#base/secret";
+import { HIDDEN, maskAddress } from "#base/secret";
 import { choice, decimal, duration, integer, leaf, text, toggle } from "./leaf.ts";
 import { secret } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
@@ -7,6 +7,13 @@ import { ValueError } from "./value-error.ts";
 /** The forms of a destination, for messages. */
 export const STORE_URLS =
   "s3://bucket/prefix, gs://bucket/prefix, az://container/prefix or file:///path";
+
+/** Hides credentials, also in a connection string of Azure. Its containers only look like users. */
+export function maskDestination(text: string): string {
+  const [container = ""] = /^az:\/\/[\w-]+@(?=[^/@]+\.core\.windows\.net)/.exec(text) ?? [];
+  const rest = maskAddress(text.slice(container.length));
+  return container + rest.replace(/(AccountKey|SharedAccessSignature)=.*/is, `$1=${HIDDEN}`);
+}
 
 const retryPolicy = z.strictObject({
   type: choice(["exponential", "fixed-delay", "none"])
@@ -158,10 +165,13 @@ export function destination() {
       const isBucket = url !== null && /^(s3|gs|az):$/.test(url.protocol) && url.hostname !== "";
       const isFolder = url?.protocol === "file:" && url.hostname === "" && url.pathname.length > 1;
       if (typeof value !== "string" || !(isBucket || isFolder)) {
-        throw new ValueError(STORE_URLS, value);
+        throw new ValueError(
+          STORE_URLS,
+          typeof value === "string" ? maskDestination(value) : value,
+        );
       }
       return value;
     },
-    maskAddress,
+    maskDestination,
   );
 }

@@ -54,16 +54,25 @@ const NONE =
  */
 export function findAzureAccess(host: AwsHost, named?: string): AzureAccess {
   const given = named ?? variable(host, "AZURE_STORAGE_ACCOUNT_NAME", "AZURE_STORAGE_ACCOUNT");
-  const isEmulator = isOn(host, "AZURE_STORAGE_USE_EMULATOR");
-  const connection: Connection = isEmulator ? EMULATOR : readConnection(host, given);
+  const isForced = isOn(host, "AZURE_STORAGE_USE_EMULATOR");
+  const connection: Connection = isForced ? EMULATOR : readConnection(host, given);
+  const replacement = variable(host, "AZURE_STORAGE_ENDPOINT", "AZURE_ENDPOINT");
+  const isEmulator = isForced || (connection === EMULATOR && replacement === undefined);
   const account = given ?? connection["accountname"];
   const emulator = variable(host, "AZURITE_BLOB_STORAGE_URL") ?? "http://127.0.0.1:10000";
   const address = isEmulator
     ? `${emulator.replace(/\/$/, "")}/${account}`
-    : (variable(host, "AZURE_STORAGE_ENDPOINT", "AZURE_ENDPOINT") ??
+    : (replacement ??
       connection["blobendpoint"] ??
       `https://${checked(account)}.blob.${connection["endpointsuffix"] ?? "core.windows.net"}`);
   const endpoint = serviceUrl(address, "The endpoint of the storage account");
+  const reached = accountAt(endpoint.href) ?? named;
+  if (named !== undefined && reached !== named) {
+    throw new CredentialsError(
+      `The destination names the account ${named}, but the endpoint is that of the account ` +
+        `${reached}. Unset or correct AZURE_STORAGE_ENDPOINT`,
+    );
+  }
   if (!isEmulator) requireTls(endpoint, ALLOW_HTTP, host);
   return { endpoint, credentials: findCredentials(host, account, connection) };
 }
@@ -88,9 +97,18 @@ function readConnection(host: AwsHost, account: string | undefined): Connection 
     name.toLowerCase(),
     value,
   ]);
-  const connection: Connection = Object.fromEntries(pairs);
-  const { accountname = account } = connection;
+  const written: Connection = Object.fromEntries(pairs);
+  const connection: Connection = /^true/i.test(written["usedevelopmentstorage"] ?? "")
+    ? EMULATOR
+    : written;
+  // With a SAS token, only the endpoint names the account.
+  const { blobendpoint = "", accountname = accountAt(blobendpoint) ?? account } = connection;
   return account === undefined || accountname === account ? connection : {};
+}
+
+/** The account in one of Azure's own addresses, also in a private or a zonal one. */
+function accountAt(address: string): string | undefined {
+  return /^https?:\/\/([a-z\d]+)(?:\.\w+)?\.blob\.(?:core|storage\.azure)\./.exec(address)?.[1];
 }
 
 function checked(account: string | undefined): string {

@@ -43,6 +43,10 @@ const ADVICE: ReadonlyMap<string, string> = new Map([
     "Writing needs the role Storage Blob Data Contributor, and reading Storage Blob Data Reader; " +
       "a SAS token needs the permissions rwdl",
   ],
+  [
+    "AuthenticationFailed",
+    "Check that the key or SAS token is whole, belongs to this account, and has not expired",
+  ],
   ["AuthorizationFailure", "Check the credentials, and the network rules of the storage account"],
 ]);
 

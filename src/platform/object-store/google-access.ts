@@ -97,19 +97,31 @@ function chooseSource(host: AwsHost): TokenSource {
 
 function findKeyFile(host: AwsHost): KeyFile | undefined {
   const inline = variable(host, "GOOGLE_SERVICE_ACCOUNT_KEY");
-  if (inline !== undefined) return { fields: fieldsOf(inline), name: "GOOGLE_SERVICE_ACCOUNT_KEY" };
+  if (inline !== undefined) return keyFileOf(inline, "GOOGLE_SERVICE_ACCOUNT_KEY");
   const name = FILE_VARIABLES.find((each) => variable(host, each));
   if (name !== undefined) {
     const text = host.readFile(variable(host, name) ?? "");
+    if (text !== undefined) return keyFileOf(text, `the file of ${name}`);
     // The value is not quoted: people put the key itself there.
-    if (text === undefined) throw new CredentialsError(`Cannot read the file that ${name} names`);
-    return { fields: fieldsOf(text), name: `the file of ${name}` };
+    throw new CredentialsError(
+      `Cannot read the file that ${name} names. Check its path and permissions; the JSON ` +
+        "itself belongs in GOOGLE_SERVICE_ACCOUNT_KEY",
+    );
   }
   const home = variable(host, "HOME");
   const folder = variable(host, "CLOUDSDK_CONFIG") ?? (home && join(home, ".config", "gcloud"));
   const path = folder && join(folder, "application_default_credentials.json");
   const text = path && host.readFile(path);
-  return path && text ? { fields: fieldsOf(text), name: path } : undefined;
+  return path && text !== undefined ? keyFileOf(text, path) : undefined;
+}
+
+function keyFileOf(text: string, name: string): KeyFile {
+  const fields = fieldsOf(text);
+  if (Object.keys(fields).length > 0) return { fields, name };
+  throw new CredentialsError(
+    `Cannot use ${name}: it is empty, or not valid JSON. Give the key as Google wrote it, ` +
+      "not in Base64",
+  );
 }
 
 function sourceOf(file: KeyFile, host: AwsHost): TokenSource {

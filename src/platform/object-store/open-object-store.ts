@@ -1,6 +1,5 @@
 import type { Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
-import { maskAddress } from "#base/secret";
 import { ServerError } from "#core/errors/index";
 import {
   type AwsHost,
@@ -10,7 +9,7 @@ import {
   findCredentials,
   findRegion,
 } from "#platform/aws/index";
-import { STORE_URLS } from "#platform/config/index";
+import { maskDestination, STORE_URLS } from "#platform/config/index";
 import { findAzureAccess } from "./azure-access.ts";
 import { AzureStore } from "./azure-store.ts";
 import type { BucketOptions } from "./bucket-store.ts";
@@ -67,7 +66,7 @@ export function openObjectStore(settings: ObjectStoreSettings, host: ObjectStore
     if (store !== undefined) return store;
   } catch (cause) {
     if (!(cause instanceof CredentialsError)) throw cause;
-    const details = { location: maskAddress(settings.destination), key: "" };
+    const details = { location: maskDestination(settings.destination), key: "" };
     throw new ServerError("OBJECT_STORE_REFUSED", cause.message, { details });
   }
   throw unusable(keyOf(settings, "destination"), STORE_URLS);
@@ -85,15 +84,22 @@ function openBucket(
     retryPolicy: settings.retryPolicy,
     root: `${url.protocol}//${url.hostname}`,
     bucket: url.hostname,
-    prefix: pathOf(url).replace(/^\/+|\/+$/g, ""),
+    prefix: pathOf(url, settings).replace(/^\/+|\/+$/g, ""),
   };
   if (url.protocol === "s3:") return openS3(place, settings, host);
+  if (url.protocol !== "gs:" && url.protocol !== "az:") return undefined;
+  if (url.search + url.hash !== "") {
+    const advice = url.protocol === "az:" ? ". A SAS token belongs in AZURE_STORAGE_SAS_TOKEN" : "";
+    throw unusable(keyOf(settings, "destination"), `a URL without "?" and "#"${advice}`);
+  }
   if (url.protocol === "gs:") return new GoogleStore({ ...place, ...findGoogleAccess(host) });
-  if (url.protocol !== "az:") return undefined;
-  if (url.username === "") return new AzureStore({ ...place, ...findAzureAccess(host) });
+  // The name of a container has no dots.
+  if (url.username === "" && !url.host.includes(".")) {
+    return new AzureStore({ ...place, ...findAzureAccess(host) });
+  }
   // No other host: whoever names a destination must not choose who gets the node's token.
   const account = /^([a-z\d]+)\.(?:blob|dfs)\.core\.windows\.net$/.exec(url.host)?.[1];
-  if (account === undefined || url.password !== "") {
+  if (account === undefined || url.username === "" || url.password !== "") {
     const expected = "az://container/prefix or az://container@account.blob.core.windows.net/prefix";
     throw unusable(keyOf(settings, "destination"), expected);
   }
@@ -102,12 +108,16 @@ function openBucket(
 }
 
 /** A percent sign that begins no escape stands for itself. */
-function pathOf({ pathname }: URL): string {
-  return decodeURIComponent(pathname.replace(/%(?![\da-f]{2})/gi, "%25"));
+function pathOf({ pathname }: URL, settings: ObjectStoreSettings): string {
+  try {
+    return decodeURIComponent(pathname.replace(/%(?![\da-f]{2})/gi, "%25"));
+  } catch {
+    throw unusable(keyOf(settings, "destination"), "a URL with %25 for each percent sign");
+  }
 }
 
 function folderOf(url: URL, settings: ObjectStoreSettings): string {
-  const path = pathOf(url).replace(/\/+$/, "");
+  const path = pathOf(url, settings).replace(/\/+$/, "");
   if (url.hostname === "" && path !== "") return path;
   throw unusable(keyOf(settings, "destination"), "file:// with an absolute path");
 }

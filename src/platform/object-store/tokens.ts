@@ -111,6 +111,8 @@ export function asLastResort(source: TokenSource, none: string): TokenSource {
 /** Reads a token that the platform renews in its file. @throws CredentialsError */
 export function readTokenFile(path: string, host: AwsHost): string {
   const text = host.readFile(path)?.trim();
-  if (!text) throw new CredentialsError(`Cannot read the token of the workload identity, ${path}`);
-  return text;
+  if (text) return text;
+  // Every JWT begins like that.
+  const rest = path.startsWith("eyJ") ? ". Name its file, not the token itself" : `, ${path}`;
+  throw new CredentialsError(`Cannot read the token of the workload identity${rest}`);
 }

@@ -172,13 +172,22 @@ describe("Google", () => {
   });
 
   test.each([
-    [{}, "expected JSON with the type"],
+    [{ installed: {} }, "expected JSON with the type"],
     [{ ...user, universe_domain: "cloud.test" }, "its universe_domain is not"],
     [{ ...user, client_id: 1 }, "it has no client_id"],
     [{ client_email: "a", private_key: "hush" }, "its private_key is no key in PEM"],
     [{ ...federation, credential_source: { executable: {} } }, "has to be a file or a URL"],
   ])("is not opened with the key file %#", (fields, words) => {
     expect(() => withKeyFile(fields)).toThrow(expect.objectContaining(refused(words)));
+  });
+
+  test("says what is wrong with a key that is damaged, or in the wrong variable", () => {
+    const withFile = (path: string) => () => google({ GOOGLE_APPLICATION_CREDENTIALS: path });
+    file("application_default_credentials.json", "");
+
+    expect(withFile(file("key.json", '{"type":"service_account",}'))).toThrow("not valid JSON");
+    expect(withFile(JSON.stringify(user))).toThrow("belongs in GOOGLE_SERVICE_ACCOUNT_KEY");
+    expect(() => google({ ...MACHINE, CLOUDSDK_CONFIG: folder })).toThrow("not valid JSON");
   });
 
   test("has its refusals told from conflicts and from missing objects", async () => {
@@ -255,10 +264,31 @@ describe("Azure", () => {
     expect(() => azure(variables)).toThrow(expect.objectContaining(refused(words)));
   });
 
-  test("is not looked for at a host that the destination chooses", () => {
+  test.each([
+    ["az://c@objects.test/p", "it is az://container/prefix"],
+    ["az://abc.blob.core.windows.net/c", "it is az://container/prefix"],
+    ["az://c/p?sv=1&sig=2", "AZURE_STORAGE_SAS_TOKEN"],
+    ["az://c/p#1", 'without "?" and "#"'],
+    ["az://c/50%ff", "%25"],
+  ])("is not looked for at %s", (destination, words) => {
     const variables = { ...MACHINE, AZURE_STORAGE_ENDPOINT: mock, AZURE_ALLOW_HTTP: "true" };
 
-    expect(() => open("az://c@objects.test/p", variables)).toThrow("it is az://container/prefix");
+    expect(() => open(destination, variables)).toThrow(words);
+  });
+
+  test("does not repeat a token that stands in place of its file", async () => {
+    const reading = read(azure({ ...application, AZURE_FEDERATED_TOKEN_FILE: "eyJa.hush.c" }), "k");
+
+    await expect(reading).rejects.toMatchObject(refused("Name its file, not the token itself"));
+    await expect(reading).rejects.not.toThrow("hush");
+  });
+
+  test("says what to check when it refuses a signature", async () => {
+    answers.store.push([403, "", { "x-ms-error-code": "AuthenticationFailed" }]);
+
+    const reading = read(azure({ AZURE_STORAGE_SAS_TOKEN: "?sv=1&sig=2" }), "k");
+
+    await expect(reading).rejects.toMatchObject(refused("has not expired"));
   });
 
   test("has its refusals told from conflicts, and its clock followed", async () => {

@@ -143,6 +143,12 @@ test.each([
   expect(await runCommand(words)).toMatchObject({ exitCode: 2, calls: [] });
 });
 
+test("a URL with a SAS token is refused without that token", async () => {
+  const { noted } = await runCommand("backup list --from https://abc.test/c?sv=1&sig=hush");
+
+  expect(noted).toContain('"https://abc.test/c?***" is no place for backups');
+});
+
 test("the status of a cluster has its backups, and what it was restored from", async () => {
   const ago = (minutes: number) => new Date(Date.now() - minutes * 60_000).toISOString();
   const backups: BackupStatus = {

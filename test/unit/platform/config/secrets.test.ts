@@ -64,6 +64,12 @@ test("a dump that is used as the file gets a warning for each secret that it lac
   expect(JSON.stringify(notices)).not.toContain("***");
 });
 
+test("a dump keeps the container at Azure, which stands where other URLs have a user", () => {
+  const line = 'destination = "az://backups@abc.blob.core.windows.net/p"';
+
+  expect(dumpConfiguration(load(`[backup]\n${line}`).values)).toContain(line);
+});
+
 test("every setting whose name suggests a secret is tested above", () => {
   const suspects = [...KNOWN_KEYS.values()].filter(
     ({ key, accepted }) =>
@@ -81,6 +87,8 @@ test.each([
   ['tracing-headers = { a = ["hush"] }', "tracing-headers"],
   ['join-token = ["hush"]', "join-token"],
   ['[backup]\ndestination = "ftp://me:hush@bucket"', "ftp://***@bucket"],
+  ['[backup]\ndestination = "AccountName=abc;AccountKey=hush"', "AccountKey=***"],
+  ['[backup]\ndestination = "BlobEndpoint=https://a;SharedAccessSignature=sig=hush"', "https://a"],
   ['join-token = "hush"\nnode-name = \nlocation = "a"', "line 2"],
 ])("the refusal of %j quotes no secret", (file, hint) => {
   expect(() => load(file)).toThrow(hint);

@@ -33,10 +33,27 @@ test.each([
     "https://other.blob.core.windows.net/",
   ],
   [{ AZURE_STORAGE_USE_EMULATOR: "true" }, "http://127.0.0.1:10000/devstoreaccount1"],
+  [
+    { AZURE_STORAGE_CONNECTION_STRING: "UseDevelopmentStorage=true" },
+    "http://127.0.0.1:10000/devstoreaccount1",
+  ],
 ])("with %j, Azure is at %s", (variables, expected) => {
   const host = hostOf({ AZURE_STORAGE_TOKEN: "t", ...variables });
 
   expect(findAzureAccess(host).endpoint.href).toBe(expected);
+});
+
+test("a destination that names its account is never looked for in another one", () => {
+  const other = "https://other.blob.core.windows.net/";
+  // As the portal prints it for a SAS token: only the endpoint names the account.
+  const AZURE_STORAGE_CONNECTION_STRING = `BlobEndpoint=${other};SharedAccessSignature=sv=1&sig=2`;
+  const find = (variables: AwsHost["environment"], account: string) =>
+    findAzureAccess(hostOf({ AZURE_STORAGE_TOKEN: "t", ...variables }), account).endpoint.href;
+
+  expect(find({ AZURE_STORAGE_CONNECTION_STRING }, "other")).toBe(other);
+  expect(find({ AZURE_STORAGE_CONNECTION_STRING }, "abc")).toBe(other.replace("other", "abc"));
+  expect(find({ AZURE_STORAGE_ENDPOINT: other }, "other")).toBe(other);
+  expect(() => find({ AZURE_STORAGE_ENDPOINT: other }, "abc")).toThrow("the account other");
 });
 
 const OPEN_KEY = '{"gcs_base_url":"http://127.0.0.1:4443","disable_oauth":true}';
