@@ -92,6 +92,7 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
     ...noticesOfFiles(sources),
     ...[inFile, variables].flatMap((layer) => noticesOfSpellings(layer, sorted.used)),
     ...noticesOfCuts(parsed.data),
+    ...noticesOfRoles(values),
     ...noticesOfHidden(sorted.used),
     ...noticesWithoutEffect(sorted.used, values, sources),
   ];
@@ -109,6 +110,16 @@ function noticesOfFiles({ configFile, environment }: ConfigurationSources): Conf
   if (configFile !== undefined || used === undefined || (other ?? used) === used) return [];
   const message = "RESTATE_CONFIG and STET_CONFIG name different files: the node reads STET_CONFIG";
   return [{ level: "warn", key: "", message }];
+}
+
+/** With its local log, Restate needed no role log-server. */
+function noticesOfRoles({ roles, "metadata-client": client }: FileValues): ConfigurationNotice[] {
+  const isAlone = client.addresses.length === 0;
+  if (!isAlone || !roles.includes("worker") || roles.includes("log-server")) return [];
+  const message =
+    '"roles" lacks log-server, so this node keeps no data, and a new cluster waits for a node ' +
+    'that does. To run alone, add log-server or remove "roles"';
+  return [{ level: "warn", key: "roles", message }];
 }
 
 /** Reports keys that one layer sets twice, to different values. Values may be secret. */

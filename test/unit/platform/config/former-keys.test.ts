@@ -86,3 +86,12 @@ test("the local log, which was the default until 1.3, is accepted", () => {
     expect.stringContaining("one kind of log"),
   ]);
 });
+
+test("a single node with the roles for the local log hears why it will wait", () => {
+  const roles = "roles = ['worker', 'admin', 'metadata-store']";
+
+  expect(warningsOf(roles)).toContainEqual(expect.stringContaining("add log-server"));
+  expect(warningsOf(`${roles}\nmetadata-client.addresses = ['a']`).join()).not.toContain(
+    "log-server",
+  );
+});
