@@ -11,15 +11,11 @@ import {
 } from "#backup/backups/index";
 import { decodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
+import { maskAddress } from "#base/secret";
 import { systemClock, systemRandom } from "#cluster";
 import type { BackupStatus, RestoredBackup } from "#core/api-types/backups";
 import { ServerError } from "#core/errors/index";
-import {
-  ConfigurationError,
-  type LoadedConfiguration,
-  loadConfiguration,
-  maskDestination,
-} from "#platform/config/index";
+import type { LoadedConfiguration } from "#platform/config/index";
 import { openStore } from "#platform/object-store/configured-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import type { Run } from "../command.ts";
@@ -41,6 +37,7 @@ export async function readConfiguration(
   { options, environment }: Run<SourceOptions>,
   settings: Partial<NodeSettings> = { omits: (key) => OF_TLS.test(key) },
 ): Promise<LoadedConfiguration> {
+  const { ConfigurationError, loadConfiguration } = await import("#platform/config/index");
   try {
     return loadConfiguration({
       ...settings,
@@ -73,7 +70,7 @@ function urlOf(place: string): string {
   if (/^((s3|gs|az):\/\/[^/]|file:\/\/\/.)/.test(place)) return place;
   if (place !== "" && !/^\w+:\//.test(place)) return pathToFileURL(place).href;
   throw usageError(
-    `"${maskDestination(place)}" is no place for backups: expected s3://bucket/prefix, ` +
+    `"${maskAddress(place)}" is no place for backups: expected s3://bucket/prefix, ` +
       "gs://bucket/prefix, az://container/prefix, or a folder",
   );
 }

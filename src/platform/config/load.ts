@@ -92,8 +92,8 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
     ...noticesOfFiles(sources),
     ...[inFile, variables].flatMap((layer) => noticesOfSpellings(layer, sorted.used)),
     ...noticesOfCuts(parsed.data),
-    ...noticesOfRoles(values),
     ...noticesOfHidden(sorted.used),
+    ...noticesOfRoles(values),
     ...noticesWithoutEffect(sorted.used, values, sources),
   ];
   return { configuration: toConfiguration(values, sources.autoThreads), values, notices, omitted };
