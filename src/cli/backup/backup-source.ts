@@ -11,6 +11,7 @@ import {
 } from "#backup/backups/index";
 import { decodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
+import { maskAddress } from "#base/secret";
 import { systemClock, systemRandom } from "#cluster";
 import type { BackupStatus, RestoredBackup } from "#core/api-types/backups";
 import { ServerError } from "#core/errors/index";
@@ -69,8 +70,8 @@ function urlOf(place: string): string {
   if (/^((s3|gs|az):\/\/[^/]|file:\/\/\/.)/.test(place)) return place;
   if (place !== "" && !/^\w+:\//.test(place)) return pathToFileURL(place).href;
   throw usageError(
-    `"${place}" is no place for backups: expected s3://bucket/prefix, gs://bucket/prefix, ` +
-      "az://container/prefix, or a folder",
+    `"${maskAddress(place)}" is no place for backups: expected s3://bucket/prefix, ` +
+      "gs://bucket/prefix, az://container/prefix, or a folder",
   );
 }
 
