@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 /** One part of a PEM file. */
 interface Block {
   readonly label: string;
-  /** Undefined if its end is missing, or it has other characters than those of Base64. */
+  /** Undefined if it is cut off; empty if it has other characters than those of Base64. */
   readonly bytes: Buffer | undefined;
   readonly isEncrypted: boolean;
 }
@@ -112,7 +112,8 @@ function blocksOf(text: string): readonly Block[] {
   const active = found.filter(([, , body = ""]) => !COMMENTED_OUT.test(body));
   return active.map(([, label = "", body = "", end]) => ({
     label,
-    bytes: end === undefined ? undefined : decodeBase64(body),
+    // Dashes are what is left of a marker.
+    bytes: end && /^[^-]+$/.test(body) ? (decodeBase64(body) ?? Buffer.alloc(0)) : undefined,
     isEncrypted: label.startsWith("ENCRYPTED") || body.includes("4,ENCRYPTED"),
   }));
 }

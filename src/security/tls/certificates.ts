@@ -4,7 +4,12 @@ import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import { splitCertificates } from "#security/ca/authorities";
 import { findEnding } from "./chain.ts";
-import { type CertificateFiles, type Credentials, readCredentials } from "./credentials.ts";
+import {
+  type CertificateFiles,
+  type Credentials,
+  readCredentials,
+  withPresentAnchors,
+} from "./credentials.ts";
 import { Revocations } from "./revocations.ts";
 import { SeenTools } from "./seen-tools.ts";
 import { isForClientsOnly } from "./trust.ts";
@@ -26,12 +31,14 @@ export class Certificates {
   readonly revocations = new Revocations();
   readonly tools: SeenTools;
   #credentials: Credentials;
+  /** What the log has said about the files as they are. */
+  #warnings: readonly string[] = [];
 
   /** @throws Error that names the file and what is wrong with it */
   constructor(options: CertificatesOptions) {
     this.#options = options;
     this.tools = new SeenTools(this.revocations, options.conditions);
-    this.#credentials = readCredentials(options.files, (text) => options.logger.warn(text));
+    this.#credentials = this.#read();
     this.#noteExpiry();
     this.#timer = setInterval(() => this.refresh(), options.refreshIntervalMs).unref();
   }
@@ -54,20 +61,34 @@ export class Certificates {
   refresh(): void {
     const { files, logger, conditions } = this.#options;
     try {
-      const next = readCredentials(files);
+      const isNew = this.#use(this.#read());
       conditions.clear("CERTIFICATE_UNREADABLE");
-      if (JSON.stringify(next) !== JSON.stringify(this.#credentials)) {
-        this.#endDistrusted(this.#credentials, next);
-        this.#credentials = next;
-        for (const listener of this.#listeners) listener(next);
-        logger.info("Uses the new certificate", { file: files.certFile });
-      }
+      if (isNew) logger.info("Uses the new certificate", { file: files.certFile });
     } catch (error) {
       // It may be half written: the one before is valid still.
       conditions.report("CERTIFICATE_UNREADABLE", { detail: (error as Error).message });
+      this.#use(withPresentAnchors(this.#credentials));
     }
     this.#noteExpiry();
     this.tools.review();
+  }
+
+  #read(): Credentials {
+    const { files, logger } = this.#options;
+    const warnings: string[] = [];
+    const credentials = readCredentials(files, (text) => warnings.push(text));
+    for (const text of warnings) if (!this.#warnings.includes(text)) logger.warn(text);
+    this.#warnings = warnings;
+    return credentials;
+  }
+
+  /** @returns whether they differ from those before */
+  #use(next: Credentials): boolean {
+    if (JSON.stringify(next) === JSON.stringify(this.#credentials)) return false;
+    this.#endDistrusted(this.#credentials, next);
+    this.#credentials = next;
+    for (const listener of this.#listeners) listener(next);
+    return true;
   }
 
   /**

@@ -1,6 +1,6 @@
 import type { X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
-import { hasIssued } from "#security/ca/authorities";
+import { hasIssued, splitCertificates } from "#security/ca/authorities";
 import { readCertificates, readKey } from "./certificate-files.ts";
 import { chainOf } from "./chain.ts";
 
@@ -63,6 +63,13 @@ export function readCredentials(
     });
   }
   return { cert, key, ...trusted };
+}
+
+/** The same credentials, without trust in an issuing authority that has expired since. */
+export function withPresentAnchors(credentials: Credentials): Credentials {
+  const { ca } = credentials;
+  if (ca === undefined) return credentials;
+  return { ...credentials, anchors: anchorsOf(splitCertificates(ca.join("")), new Date()) };
 }
 
 /** The same for `node:tls`, which takes no undefined values. */

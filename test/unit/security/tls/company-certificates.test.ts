@@ -48,6 +48,9 @@ async function start(files: ReturnType<typeof save>, changes: Partial<SelfCheckO
     replace: (code, [finding]) => {
       found[code] = finding?.detail;
     },
+    report: (code, finding) => {
+      found[code] = finding?.detail;
+    },
   };
   const warnings: string[] = [];
   const quiet = () => undefined;
@@ -115,6 +118,27 @@ describe("files", () => {
 
     expect(certificates.current.ca).toEqual([issuing.cert]);
     expect(warnings).toEqual([expect.stringMatching(`only 1 of the 2 .*ca.crt.*${reason}`)]);
+  });
+
+  test("that are cut off while the node runs are named in its log, once", async () => {
+    const { certificates, warnings } = await start(save(node, { ca: issuing.cert + sibling.cert }));
+
+    save(node, { ca: issuing.cert + sibling.cert.slice(0, 200) });
+    certificates.refresh();
+    certificates.refresh();
+
+    expect(warnings).toEqual([expect.stringMatching("only 1 of the 2 .*ca.crt.*cut off")]);
+  });
+
+  test("that are damaged while the node runs cost it no authority", async () => {
+    const ca = issuing.cert + sibling.cert;
+    const { certificates, found } = await start(save(node, { ca }));
+
+    save(node, { ca: issuing.cert + sibling.cert.replace(/\n./, "\n!") });
+    certificates.refresh();
+
+    expect(certificates.current.ca).toEqual([ca]);
+    expect(found["CERTIFICATE_UNREADABLE"]).toMatch(/Certificate 2 of "tls.ca-files" is damaged/);
   });
 });
 
@@ -185,11 +209,16 @@ describe("a node says that others will refuse it", () => {
     expect(await refusalOf(save(own))).toContain(reason);
   });
 
-  test("once the issuing authority that it trusts expires while it runs", async () => {
+  test.each([
+    ["as they were", {}],
+    ["unreadable", { key: "" }],
+  ])("once the issuing authority that it trusts expires, with files %s", async (_, contents) => {
     const ending = await authority("Ending", { by: root, days: [-1, 2] });
-    const { certificates, found } = await start(save(await nodeOf(ending), { ca: ending.cert }));
+    const own = await nodeOf(ending);
+    const { certificates, found } = await start(save(own, { ca: ending.cert }));
     expect(found["CERTIFICATE_NOT_ACCEPTED"]).toBeUndefined();
 
+    save(own, { ca: ending.cert, ...contents });
     vi.setSystemTime(Date.now() + 3 * 86_400_000);
     try {
       certificates.refresh();
