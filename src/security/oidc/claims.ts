@@ -27,10 +27,12 @@ export function describeClaim(claims: Claims, path: string): string {
 }
 
 export function quote(value: unknown): string {
-  const text = JSON.stringify(value) ?? "nothing";
-  return text.length > SHOWN_LENGTH_MAX
-    ? `${text.slice(0, SHOWN_LENGTH_MAX).toWellFormed()}…`
-    : text;
+  return shorten(JSON.stringify(value) ?? "nothing", SHOWN_LENGTH_MAX);
+}
+
+/** The start of a text of others, for a refusal and the log. */
+export function shorten(text: string, lengthMax: number): string {
+  return text.length > lengthMax ? `${text.slice(0, lengthMax).toWellFormed()}…` : text;
 }
 
 function find(claims: Claims, path: string): readonly unknown[] {

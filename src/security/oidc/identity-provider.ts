@@ -109,7 +109,7 @@ export class IdentityProvider {
     if (payload["events"] !== undefined) {
       throw new errors.JWTInvalid("it has the claim events, so it only tells of an event");
     }
-    const { typ = "JWT" } = protectedHeader;
+    const typ = protectedHeader.typ ?? "JWT";
     if (!TYPES.test(typ)) {
       throw new errors.JWTInvalid(`its header has typ: ${quote(typ)}, and not JWT or at+jwt`);
     }

@@ -61,7 +61,7 @@ export function hasRole(claims: Claims, settings: PersonSettings): boolean {
 /** A claim that decides about roles, and of which the claims say nothing. */
 export function findLacking(claims: Claims, settings: PersonSettings): string | undefined {
   const paths = [settings.roleClaim, ...Object.keys(settings.requiredClaims ?? {})];
-  return paths.find((path) => valuesOf(claims, path).length === 0 && !isLeftOut(claims, path));
+  return paths.find((path) => valuesOf(claims, path).length === 0);
 }
 
 /** `sub` is what nobody else can have. Some tokens of programs have only the id of their client. */
@@ -94,7 +94,7 @@ function trustedValues(claims: Claims, path: string, settings: PersonSettings): 
 /** Why the values of a claim do not count. */
 function findDoubt(claims: Claims, path: string, settings: PersonSettings): string | undefined {
   // Anyone can write any address into some accounts. Some providers write a text for false.
-  if (path === "email" && String(claims["email_verified"]) === "false") {
+  if (path === "email" && valuesOf(claims, "email_verified").includes("false")) {
     return "email_verified is false";
   }
   if (path !== ZITADEL_ROLES || isOfOwnClient(claims, settings)) return undefined;
@@ -118,7 +118,7 @@ function isOfOwnClient(claims: Claims, settings: PersonSettings): boolean {
 }
 
 /** Entra ID does so beyond 200 groups (OpenID Connect Core, section 5.6.2). */
-function isLeftOut(claims: Claims, path: string): boolean {
+export function isLeftOut(claims: Claims, path: string): boolean {
   if (valuesOf(claims, path).length > 0) return false;
   const isElsewhere = valuesOf(claims, `_claim_names.${path}`).length > 0;
   return isElsewhere || (path === "groups" && valuesOf(claims, "hasgroups").includes("true"));

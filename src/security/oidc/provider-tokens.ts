@@ -4,6 +4,7 @@ import { Secret } from "#base/secret";
 import { ServerError } from "#core/errors/index";
 import type { Authenticator, Proven } from "#security/auth/identity";
 import { isFor, isFrom } from "./addressee.ts";
+import { shorten } from "./claims.ts";
 import type { IdentityProvider } from "./identity-provider.ts";
 import { hasRole, personOf } from "./person.ts";
 import type { ProviderSettings } from "./provider-settings.ts";
@@ -19,6 +20,7 @@ interface Verified {
 /** Each takes as much memory as the token. */
 const VERIFIED_MAX = 5_000;
 const KEPT_LENGTH_MAX = 8_192;
+const ISSUER_LENGTH_MAX = 200;
 const JWT = /^Bearer +([\w-]+\.[\w-]+\.[\w-]+) *$/i;
 
 /**
@@ -91,7 +93,8 @@ function findProvider(providers: readonly IdentityProvider[], token: string): Id
   const found = meant.find(({ settings }) => hasRole(claims, settings)) ?? meant[0] ?? named[0];
   if (found !== undefined) return found;
   const known = providers.map(({ settings }) => settings.issuer).join(" and ");
-  const text = `This token is from ${claims.iss ?? "nobody"} (claim iss); this node knows ${known}`;
+  const issuer = typeof claims.iss === "string" ? shorten(claims.iss, ISSUER_LENGTH_MAX) : "nobody";
+  const text = `This token is from ${issuer} (claim iss); this node knows ${known}`;
   throw new ServerError("ISSUER_UNKNOWN", text);
 }
 

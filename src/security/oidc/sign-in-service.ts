@@ -29,9 +29,10 @@ import { decodeText } from "#base/decode-text";
 import type { Logger } from "#base/logger";
 import { OccasionalLog } from "#base/occasional-log";
 import { ServerError } from "#core/errors/index";
+import { shorten } from "./claims.ts";
 import { proofWith, standardDeviceAnswer } from "./dialects.ts";
 import { type IdentityProvider, SKEW_SECONDS } from "./identity-provider.ts";
-import { findLacking, personOf } from "./person.ts";
+import { findLacking, isLeftOut, personOf } from "./person.ts";
 import type { ProviderFetch } from "./provider-fetch.ts";
 import type { Session, SessionRegistry } from "./session-registry.ts";
 
@@ -91,6 +92,7 @@ const AT_ONCE_MAX = 20;
 const PENDING = ["authorization_pending", "slow_down"] as const;
 /** What refuses the cluster, and not the user. */
 const NO_DEVICES = ["invalid_client", "unauthorized_client", "unsupported_grant_type"];
+const REASON_LENGTH_MAX = 600;
 
 /** Lets people sign in; a sign-in may begin on one node and end on another. */
 export class SignInService {
@@ -253,8 +255,15 @@ export class SignInService {
     });
     // Many providers keep the token short, and tell the groups only when they are asked.
     const lacking = findLacking(signed, settings);
-    const about = { subject: String(signed.sub), lacking };
-    const told = lacking === undefined ? {} : await this.#askAbout(provider, tokens, about);
+    let told = {};
+    if (lacking !== undefined) {
+      const about = { subject: String(signed.sub), lacking };
+      told = await this.#askAbout(provider, tokens, about).catch((error: unknown) => {
+        // The refusal that follows says what to do about too many groups.
+        if (isLeftOut(signed, lacking)) return {};
+        throw error;
+      });
+    }
     const person = personOf({ ...told, ...signed }, settings);
     const { name, sessionMs: lifetimeMs } = settings;
     const { sessions, logger } = this.#options;
@@ -266,7 +275,7 @@ export class SignInService {
   async #askAbout(
     provider: IdentityProvider,
     { access_token: token }: TokenEndpointResponse,
-    { subject, lacking }: { readonly subject: string; readonly lacking: string | undefined },
+    { subject, lacking }: { readonly subject: string; readonly lacking: string },
   ): Promise<object> {
     const { server } = await provider.facts();
     if (server.userinfo_endpoint === undefined) return {};
@@ -335,5 +344,5 @@ function reasonOf(error: Error): string {
   const parts = isRefusal
     ? [error.error, error.error_description]
     : [error.message, (error.cause as Error | undefined)?.message];
-  return parts.filter(Boolean).join(": ");
+  return shorten(parts.filter(Boolean).join(": "), REASON_LENGTH_MAX);
 }

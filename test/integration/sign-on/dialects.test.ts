@@ -96,6 +96,20 @@ test("the node asks for claims that the ID token lacks", async () => {
   expect((await login({}, required)).noted).toMatch(/nothing about org, and .* the status 403/);
 });
 
+test("the node also asks for groups that the ID token says it has left out", async () => {
+  const claims = { sub: "u1", _claim_names: { groups: "src1" } };
+
+  expect((await login({ claims, userInfo: ADA })).isSignedIn).toBe(true);
+  expect((await login({ claims })).noted).toContain("has left groups out of the token");
+});
+
+test("a refusal has only the start of a provider's long description", async () => {
+  const refusal = { error: "access_denied", error_description: "x".repeat(100_000) };
+  const { noted } = await login({ device: GIVES_CODE, refuseTokens: () => [400, refusal] });
+
+  expect(noted).toMatch(/access_denied: x{1,1000}…/);
+});
+
 test("an ID token for another client signs nobody in, whatever audience-claim says", async () => {
   for (const aud of ["shop", undefined]) {
     const claims = { ...ADA, aud, client_id: CLIENT_ID };

@@ -106,9 +106,12 @@ test("the issuer may lack its scheme, as in some tokens of Google", async () => 
   expect(await ask(GROUPS, { ...OPS, iss: `${provider.issuer}/other` })).toMatch(/^ISSUER_UNKNOWN/);
 });
 
-test.each(["at+jwt", "application/at+jwt", "JOSE"])("a token may have the type %s", async (typ) => {
-  expect(await ask(GROUPS, OPS, { typ })).toBe("u1 is operator");
-});
+test.each(["at+jwt", "application/at+jwt", "JOSE", null])(
+  "a token may have the type %s",
+  async (typ) => {
+    expect(await ask(GROUPS, OPS, { typ })).toBe("u1 is operator");
+  },
+);
 
 test.each(["logout+jwt", "secevent+jwt", "token-introspection+jwt"])(
   "the type %s is refused",
@@ -193,6 +196,14 @@ test.each<[string, string, object, RegExp]>([
     GROUPS,
     { ...OPS, sub: undefined },
     /^TOKEN_INVALID.*names nobody in email, sub, client_id/,
+  ],
+  ["a long issuer", GROUPS, { ...OPS, iss: "x".repeat(5_000) }, /^ISSUER_UNKNOWN.* x{200}… /],
+  ["an issuer that is no text", GROUPS, { ...OPS, iss: { toString: 1 } }, /^ISSUER_UNKNOWN/],
+  [
+    "an odd email_verified",
+    GROUPS,
+    { ...ADA, email_verified: { toString: 1 } },
+    /^ROLE_MISSING.*nothing about groups/,
   ],
   ["no end", GROUPS, { ...OPS, exp: undefined }, /^TOKEN_INVALID.*says nothing about exp/],
   [
