@@ -42,7 +42,7 @@ export class FrameQueue {
   #passed: SealedBatch[] = [];
   /** Small frames have gone before the first of those: it is next. */
   #isPassedDue = false;
-  /** Frames that leave at the front of the next message. */
+  /** Frames that leave with the next message. */
   readonly #urgent = new ByteWriter(BUFFER_BYTES_MIN);
   #urgentFrames = 0;
   #sealedBytes = 0;
@@ -140,7 +140,7 @@ export class FrameQueue {
     this.#sentFrames += batch.frameCount + this.#urgentFrames;
     this.#sentBatches++;
     this.#isBusy = true;
-    sink.write(this.#behindUrgent(batch.bytes), () => {
+    sink.write(this.#withUrgent(batch.bytes), () => {
       // An answer of a stream that was replaced says nothing about the present one.
       if (this.#sink !== sink) return;
       this.#isBusy = false;
@@ -148,12 +148,18 @@ export class FrameQueue {
     });
   }
 
-  /** One message for both: a busy node may send only one in a turn. */
-  #behindUrgent(bytes: Uint8Array): Uint8Array {
-    if (this.#urgent.length === 0) return bytes;
+  /**
+   * One message for both: a busy node may send only one in a turn. Urgent frames go last, since the
+   * batch may have earlier ones from the time when nothing waited.
+   */
+  #withUrgent(batch: Uint8Array): Uint8Array {
+    if (this.#urgent.length === 0) return batch;
+    const bytes = new Uint8Array(batch.length + this.#urgent.length);
+    bytes.set(batch);
+    bytes.set(this.#urgent.written, batch.length);
+    this.#urgent.cutTo(0);
     this.#urgentFrames = 0;
-    this.#urgent.writeRaw(bytes);
-    return this.#urgent.detach(BUFFER_BYTES_MIN);
+    return bytes;
   }
 
   /** Connects the queue with a stream; what has gathered leaves at once. */

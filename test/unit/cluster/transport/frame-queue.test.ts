@@ -56,7 +56,7 @@ describe("frames", () => {
     expect([queue.sentFrames, queue.sentBatches, queue.queuedBytes]).toEqual([3, 1, 0]);
   });
 
-  test("that are urgent leave with the next message, before all that waits", () => {
+  test("that are urgent leave with the next message, and pass the others", () => {
     const queue = createQueue();
     queue.attach(sink);
     for (const letter of "abc") add(queue, large(letter));
@@ -68,8 +68,21 @@ describe("frames", () => {
     add(queue, "e");
     for (let i = 0; i < 4; i++) sink.answer();
 
-    expect(sink.messages).toEqual([large("a"), `!${large("b")}`, large("c"), "de"]);
+    expect(sink.messages).toEqual([large("a"), `${large("b")}!`, large("c"), "de"]);
     expect([queue.sentFrames, queue.queuedBytes]).toEqual([6, 0]);
+  });
+
+  test("that are urgent keep their order among themselves", () => {
+    const queue = createQueue();
+    for (const mark of "12") {
+      queue.writer.writeRaw(Buffer.from(mark));
+      queue.addedUrgent();
+      add(queue, large("a"));
+    }
+
+    queue.attach(sink);
+
+    expect(sink.messages.map((message) => message.replaceAll("a", ""))).toEqual(["12"]);
   });
 
   test("that are urgent are dropped with the others", () => {
