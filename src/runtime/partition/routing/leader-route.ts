@@ -90,6 +90,8 @@ export class LeaderRoute {
     let giveUpAtMs = clock.monotonicMs() + patienceMs;
     let delayMs = RETRY_DELAY_MS;
     let isDoubtful = task.isRepeated === true;
+    // A leader with a full disk sends every new call this way, and still leads.
+    let isNew = !isDoubtful || this.#options.processor(partitionId)?.isLeader === true;
     for (;;) {
       if (task.signal?.aborted === true) throw aborted();
       const node = directory.candidate(partitionId, tried);
@@ -99,7 +101,8 @@ export class LeaderRoute {
         }
         observer.onRerouted("no_leader");
         lostAtMs ??= clock.monotonicMs();
-        await this.#awaitLeader(task, delayMs);
+        await this.#awaitLeader(task, delayMs, isNew);
+        isNew = false;
         const hearsNews = directory.hasReplica(partitionId);
         delayMs = Math.min(2 * delayMs, hearsNews ? RETRY_DELAY_MAX_MS : POLL_DELAY_MAX_MS);
         tried.clear();
@@ -130,19 +133,22 @@ export class LeaderRoute {
       observer.onRerouted("not_leader");
       lostAtMs ??= clock.monotonicMs();
       if (clock.monotonicMs() - startedAtMs < TAKEN_MS) continue;
+      isNew = false;
       giveUpAtMs = clock.monotonicMs() + patienceMs;
       delayMs = RETRY_DELAY_MS;
       tried.clear();
     }
   }
 
-  /** @throws ServerError `PARTITION_UNAVAILABLE` if a call finds too many others waiting */
-  #awaitLeader<T>(task: LeaderTask<T>, delayMs: number): Promise<void> {
+  /**
+   * @param isNew it has not waited before, and no leader has worked on it
+   * @throws ServerError `PARTITION_UNAVAILABLE` if a new call finds too many others waiting
+   */
+  #awaitLeader<T>(task: LeaderTask<T>, delayMs: number, isNew: boolean): Promise<void> {
     const { partitionId, callBytes } = task;
     const { directory } = this.#options;
     if (callBytes === undefined) return directory.wait(partitionId, delayMs);
-    // One that has waited before keeps its place.
-    if (delayMs === RETRY_DELAY_MS && !this.#waits.hasRoom(partitionId)) throw unavailable(task);
+    if (isNew && !this.#waits.hasRoom(partitionId)) throw unavailable(task);
     return this.#waits.hold(partitionId, callBytes, directory.wait(partitionId, delayMs));
   }
 
