@@ -50,7 +50,8 @@ export class NodePartitions {
       clock: world.clock,
       scheduler: world.scheduler,
       defer: world.cluster.platform?.defer ?? deferTurn,
-      unappliedCount: () => this.#host?.unappliedCount ?? 0,
+      unappliedCount: () => this.#host?.backlog.count ?? 0,
+      onLogBehind: () => this.#host?.backlog.findStuck(),
       onRefused: () => {
         metrics.ingress.overloadRefusals.add();
         conditions.report("OVERLOADED");

@@ -2,6 +2,7 @@
 // second. `unit/runtime/partition/admission.test.ts` has the pace itself.
 import { expect, test } from "vitest";
 import { assertPresent } from "#base/assert";
+import { keyedPartitionKey } from "#core/model/index";
 import { leaderOf } from "./nodes/node-checks.ts";
 import type { HttpAnswer } from "./nodes/sim-ports.ts";
 import type { SimServer } from "./nodes/sim-server.ts";
@@ -10,12 +11,12 @@ import { SubscribedCluster } from "./nodes/subscribed-cluster.ts";
 const SEND = { port: "ingress", method: "POST", path: "/Account/k/add/send?delay=1d" } as const;
 const SLOW_TURN_MS = 200;
 
-async function start(): Promise<{ run: SubscribedCluster; leader: SimServer; other: SimServer }> {
-  const settings = { partitionCount: 1, nodeCopies: 2, digestIntervalMs: 0 };
+async function start({ partitionCount = 1, machines = 3 } = {}) {
+  const settings = { partitionCount, nodeCopies: 2, digestIntervalMs: 0 };
   const groupLimits = { messageBytesMax: 2 ** 20, applyingBytesMax: 2 ** 20 };
   const run = await SubscribedCluster.start({
     seed: 1,
-    machines: 3,
+    machines,
     settings: { ...settings, groupLimits, compactionBytes: 2 ** 30, segmentBytes: 2 ** 20 },
   });
   await run.world.runFor(10_000);
@@ -72,6 +73,48 @@ test("an overloaded leader refuses only what it has not taken, and loses no reco
   expect(await world.settle(countScheduled(leader))).toBe(acceptedCount);
   expect(cluster.leadershipCount).toBe(leadershipCount);
   await run.check();
+});
+
+test("a partition whose log is stuck does not hold up the calls of others", async () => {
+  const { run, leader } = await start({ partitionCount: 5, machines: 5 });
+  const { world, cluster } = run;
+  const holds = (server: SimServer, id: number) => server.host?.partitionIds.includes(id);
+  const followers = cluster.servers.filter((each) => each !== leader && holds(each, 0));
+  const wellId = cluster.partitionIds.find(
+    (id) =>
+      !followers.every((each) => holds(each, id)) &&
+      !followers.some((each) => each === leaderOf(cluster.servers, id)),
+  );
+  const sendTo = (id: number) => {
+    const key = [..."abcdefghijklmnopqrstuvwxyz"].find(
+      (each) => leader.cluster?.table.partitionIdOf(keyedPartitionKey(each)) === id,
+    );
+    return { ...SEND, path: SEND.path.replace("/k/", `/${assertPresent(key, "a key fits")}/`) };
+  };
+  const [stuck, well] = [sendTo(0), sendTo(assertPresent(wellId, "a partition is well"))];
+  const { latencyMs } = leader.log.faults;
+  for (const { log } of followers) log.faults.latencyMs = [20_000, 20_000];
+  // After long turns, few records fill the window.
+  const { process } = assertPresent(leader.run, "it runs");
+  const { defer } = process;
+  process.defer = (next) => void process.after(SLOW_TURN_MS, next);
+  const taken = Array.from({ length: 800 }, () => leader.ask(stuck));
+  await world.runFor(2_000);
+  process.defer = defer;
+  for (let step = 0; step < 50; step++) {
+    for (let i = 0; i < 5; i++) void leader.ask(well);
+    await world.runFor(100);
+  }
+
+  const answers: (HttpAnswer | undefined)[] = [];
+  for (let i = 0; i < 200; i++) void leader.ask(well).then((answer) => answers.push(answer));
+  void leader.ask(stuck).then((answer) => answers.push(answer));
+  await world.runFor(200);
+
+  expect(tally(answers)).toEqual({ "202": 200, "429 1": 1 });
+  for (const { log } of followers) log.faults.latencyMs = latencyMs;
+  expect(tally(await world.settle(Promise.all(taken)))).toEqual({ "202": 800 });
+  expect((await world.settle(leader.ask(stuck)))?.status).toBe(202);
 });
 
 test("calls for a partition without a leader wait only within a bound", async () => {

@@ -7,6 +7,8 @@ export interface AdmissionOptions {
   defer(run: () => void): void;
   /** Records that the leaders of this node have proposed and not applied yet. */
   unappliedCount(): number;
+  /** Called in each turn in which those records hold up new invocations. */
+  onLogBehind?(): void;
   onRefused(): void;
 }
 
@@ -19,7 +21,7 @@ const QUOTA = { first: 256, min: 32, max: 1_024, shrinkMax: 0.5, grow: 1.2 };
  * all of them may be committed at once, and then make one turn on each replica.
  */
 const WINDOW_QUOTAS = 16;
-/** It lets calls of other partitions pass one that is stuck, and bounds the time of each wait. */
+/** It shows which partitions still work, and bounds the time of each wait. */
 const TRICKLE = { count: 4, everyMs: 10 };
 /** Time between two looks at the line of calls. A longer turn is a stall, and counts as this. */
 const LOOK_MS = 500;
@@ -182,6 +184,7 @@ export class Admission {
     const startedRecords = this.#records.advance(credit);
     if (room > 0) this.#startedCount += started + startedRecords;
     this.#isTrickling = room < QUOTA.min;
+    if (this.#isTrickling) this.#options.onLogBehind?.();
     if (this.#isAnyWaiting) this.#awaitTurn();
   }
 

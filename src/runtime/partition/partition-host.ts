@@ -51,6 +51,7 @@ import { KnownRules } from "./leadership/known-rules.ts";
 import type { LeaderServices } from "./leadership/leader-services.ts";
 import type { LeaderStatistics } from "./leadership/leader-statistics.ts";
 import { leaderBudgets } from "./leadership/waiting-budget.ts";
+import { LogBacklog } from "./log-backlog.ts";
 import { LogCompaction } from "./log-compaction.ts";
 import { type PartitionMetrics, requestStatusOf } from "./partition-metrics.ts";
 import { type PartitionImages, PartitionProcessor } from "./processor.ts";
@@ -144,6 +145,8 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   /** Reports changed invocations of the whole cluster. */
   readonly clusterChanges: ClusterChanges;
   readonly #inspectors = new Map<string, Inspector>();
+  /** Records that the leaders of this node have proposed and not applied yet. */
+  readonly backlog: LogBacklog;
   readonly rules = new KnownRules();
   #isClosed = false;
 
@@ -161,6 +164,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
       writeDuration: metrics.storeWriteDuration,
       onFatal,
     });
+    this.backlog = new LogBacklog(clock, () => this.#processors.values());
     this.#digester = new Digester(options);
     this.#retained = new RetainedCounter(options);
     this.#compaction = new LogCompaction({
@@ -311,11 +315,6 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   scheduleTroubles(): readonly (readonly [name: string, trouble: ScheduleTrouble])[] {
     const processors = [...this.#processors.values()];
     return processors.flatMap(({ leader }) => [...(leader?.scheduleTroubles ?? [])]);
-  }
-
-  /** Records that the leaders of this node have proposed and not applied yet. */
-  get unappliedCount(): number {
-    return this.#processors.values().reduce((sum, each) => sum + each.unappliedCount, 0);
   }
 
   /** Rows that wait to be written. */

@@ -23,6 +23,7 @@ import type { LeaderServices } from "./leadership/leader-services.ts";
 import type { DeliveryOutcome } from "./leadership/outbox-shuffle.ts";
 import { PartitionLeader } from "./leadership/partition-leader.ts";
 import { LARGE_BYTES } from "./leadership/proposal-backlog.ts";
+import { refusalOf } from "./leadership/refusals.ts";
 import { loadNamedRows } from "./named-rows.ts";
 import type { RecordTrace } from "./partition-tracer.ts";
 import { readAhead } from "./read-ahead.ts";
@@ -97,6 +98,8 @@ export class PartitionProcessor implements StateMachine {
   readonly digests = new DigestBook();
   /** Gets the records from now on, until this replica stops leading. */
   tap: LogTap | undefined;
+  /** Its log commits nothing, so it refuses new calls; see `LogBacklog`. */
+  isStuck = false;
   readonly #trace: RecordTrace | undefined;
   /** In the order in which they are committed. */
   #proposed: Proposed[] = [];
@@ -149,6 +152,7 @@ export class PartitionProcessor implements StateMachine {
     for (const { data } of entries) bytes += data.length;
     const start = { from: 0, loads: 0, end: { lastIndex, bytes } };
     this.tap?.push(entries);
+    this.isStuck = false;
     const loading = loadNamedRows(records, this.#store);
     if (loading === undefined) return this.#applyFrom(records, start);
     return loading.then(() => this.#applyFrom(records, start));
@@ -158,6 +162,7 @@ export class PartitionProcessor implements StateMachine {
     this.#leader?.close();
     this.#leader = undefined;
     this.tap = undefined;
+    this.isStuck = false;
     this.#loseProposed();
     // A node that stops may still be elected; it leads no more.
     if (change.isLeader && !this.#isClosed) this.#lead(change.term);
@@ -212,6 +217,10 @@ export class PartitionProcessor implements StateMachine {
     caller?: Caller,
   ): Promise<PartitionReply> {
     if (this.#leader === undefined) return Promise.reject(this.#notLeader());
+    if (this.isStuck && request.kind === "append-invocation") {
+      const { partitionId } = this;
+      return Promise.reject(refusalOf("overloaded", { partitionId, isAlone: false }));
+    }
     return this.#leader.submit(request, deduplicationId, caller);
   }
 
