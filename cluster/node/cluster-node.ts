@@ -281,7 +281,8 @@ export class ClusterNode implements Cluster {
           .peers()
           .filter(({ nodeId }) => !this.transport.isAlive(nodeId));
         const addresses = nodes.map(({ address }) => address);
-        const detail = `for the metadata of the cluster; no connection to ${addresses.join(", ")}`;
+        const silent = addresses.length === 0 ? "" : `; no connection to ${addresses.join(", ")}`;
+        const detail = `for the metadata of the cluster${silent}`;
         conditions?.report("START_WAITS", { detail });
         logger.warn("Still waiting for the metadata of the cluster", { unreachable: addresses });
         wait();

@@ -236,7 +236,13 @@ describe("the archive", () => {
     await bank.operate("backups.create", { name: "resumed" });
     bank.cluster.servers[0]?.crash();
     bank.storeFaults.delayMsMax = 5;
+    // The backup resumes before the node has found the end of the archive.
+    bank.store.onGet = (key) => {
+      if (key.includes("/log/")) throw unavailable();
+    };
     bank.cluster.startAll();
+    await bank.world.runFor(3_000);
+    bank.store.onGet = undefined;
     await bank.world.runFor(10_000);
     await bank.transfer(3);
     await bank.world.runFor(3_000);

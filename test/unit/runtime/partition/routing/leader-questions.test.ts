@@ -38,7 +38,7 @@ const SENT: Readonly<Record<string, readonly [object, string, object, string]>> 
   "partition.inspection": [
     { partitionId: 3, name: "console.invocation", request: { id: ID } },
     `c780800008031212636f6e736f6c652e696e766f636174696f6e1a2f7b226964223a22${ID_HEX}227d`,
-    { answer: Buffer.from("{}") },
+    { answer: new TextEncoder().encode("{}") },
     "848080000a027b7d",
   ],
   "partition.watch": [
