@@ -52,7 +52,7 @@ const withoutVite = { experimental: { viteModuleRunner: false, nodeLoader: false
 /** Marks a file that replaces modules, or that changes or measures its whole process. */
 const NEEDS_OWN_PROCESS = [
   ...["vi.mock(", "syncBuiltinESMExports", "setDefaultCACertificates", "setFlagsFromString"],
-  ...["memoryUsage", "queryObjects", "getActiveResourcesInfo"],
+  ...["memoryUsage", "queryObjects", "getActiveResourcesInfo", "SERVICE_SETTINGS as"],
 ];
 
 function needsOwnProcess(file: string): boolean {

@@ -19,7 +19,7 @@ function isAtRest(): boolean {
 
 // Hooks run in reverse order, so this one follows those of the file.
 afterAll(async () => {
-  vi.useRealTimers().unstubAllEnvs().unstubAllGlobals();
+  vi.useRealTimers().unstubAllEnvs().unstubAllGlobals().restoreAllMocks();
   cancelNodeTimers();
   for (let look = 0; look < LOOKS && !isAtRest(); look++) await sleep(LOOK_MS);
   if (isAtRest()) process.send?.({ said: "left nothing" });
