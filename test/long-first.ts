@@ -27,6 +27,7 @@ const LONG_FILES: readonly string[] = [
   "introspection/sql-index-secret",
   "change-feed/failover",
   "faults/crash",
+  "node/call-budgets",
   "testing/mistakes",
   "machine/several-nodes",
   "replay/changes",

@@ -53,7 +53,8 @@ describe("Raft messages", () => {
     first.transport.send(2, 9, createMessage("vote-response", 2));
     await second.received.until((items) => items.length === 5);
 
-    expect(second.received.items.map(({ group }) => group)).toEqual([8, 9, 7, 7, 7]);
+    // They leave at the end of the next message, which has the first entry.
+    expect(second.received.items.map(({ group }) => group)).toEqual([7, 8, 9, 7, 7]);
   });
 
   test("of one turn leave in one message of the stream per peer", async () => {
