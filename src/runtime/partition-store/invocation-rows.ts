@@ -26,7 +26,10 @@ export class InvocationRows implements InvocationTable {
     const format = invocationFormat(partitionId, rooms, { follower, takeJournal });
     // A flush must collect the statuses first, since they take short journals into their own rows.
     this.#statuses = tables.add(new RowTable(format, reader, undo));
-    this.journals = new JournalRows(context, observers);
+    this.journals = new JournalRows(context, observers, (id) => {
+      const status = this.getIfStored(id);
+      return status?.kind === "invoked" && status.journal.length === 1;
+    });
     this.#facts = context.facts;
     this.#observers = observers;
   }

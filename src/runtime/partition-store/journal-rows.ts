@@ -12,12 +12,17 @@ export class JournalRows extends JournalTable implements JournalTables {
   readonly #events: EventTable;
   readonly #observers: RecordObservers;
 
-  constructor(context: TableContext, observers: RecordObservers) {
+  constructor(
+    context: TableContext,
+    observers: RecordObservers,
+    hasInputAlone: (id: InvocationId) => boolean,
+  ) {
     const { partitionId, reader, rooms, undo, tables } = context;
     super(tablePrefixes(partitionId), {
       reader,
       undo,
       assert: rowAssertion(partitionId, "journal"),
+      hasInputAlone,
       room: rooms.journals,
       entriesRoom: rooms.entries,
     });

@@ -73,6 +73,7 @@ export class JournalTable {
   readonly #reader: KeyValueReader;
   readonly #undo: UndoLog;
   readonly #assert: RowAssertion;
+  readonly #hasInputAlone: (id: InvocationId) => boolean;
   readonly #cache: WriteBehindCache<Journal>;
   readonly #earlier: GenerationalCache<EarlierEntries>;
   /**
@@ -95,6 +96,7 @@ export class JournalTable {
     this.#reader = reader;
     this.#undo = undo;
     this.#assert = assert;
+    this.#hasInputAlone = options.hasInputAlone;
     this.#cache = new WriteBehindCache(room, assert);
     this.#earlier = new GenerationalCache(entriesRoom, ({ weight }) => weight);
   }
@@ -238,6 +240,12 @@ export class JournalTable {
   }
 
   async #readStored(id: InvocationId): Promise<StoredJournal> {
+    // A backlog consists of such journals, and a lookup costs a fraction of a scan.
+    if (this.#hasInputAlone(id)) {
+      const row = await this.#reader.get(numberedKey(this.#prefix, id, 0));
+      const entries = row === undefined ? [] : decode(journalChunkCodec, row).entries;
+      if (entries.length === 1) return { entries, rows: [0], isWhole: true };
+    }
     const start = invocationKey(this.#prefix, id);
     const end = prefixEnd(start);
     const entries: JournalEntry[] = [];
@@ -419,6 +427,8 @@ export interface JournalTableOptions {
   readonly reader: KeyValueReader;
   readonly undo: UndoLog;
   readonly assert: RowAssertion;
+  /** True if the status of an invocation is in memory, and says that its journal has one entry. */
+  readonly hasInputAlone: (id: InvocationId) => boolean;
   /** For what it takes to append to journals. */
   readonly room: CacheBudget;
   /** For entries that are written. */

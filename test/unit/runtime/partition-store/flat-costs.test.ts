@@ -166,6 +166,22 @@ describe("a journal", () => {
   });
 });
 
+test("a call that has waited in the store gets its input without a scan", async () => {
+  const engine = new CountingEngine();
+  const partition = await TestPartition.open(CRAMPED, engine);
+  await partition.apply(invoke(id));
+  const entries = await partition.entries(id);
+  await forget(partition);
+  const { scans, rowsRead } = engine;
+
+  const read = await partition.read((state) => {
+    return state.invocations.get(id) && state.journals.view(id).entries;
+  });
+
+  expect(read).toEqual(entries);
+  expect([engine.scans - scans, engine.rowsRead - rowsRead]).toEqual([0, 2]);
+});
+
 // A budget may be lowered, but never raised.
 test.each<[string, boolean, AttemptEvent[], number]>([
   ["a plain call", false, [], 2],
