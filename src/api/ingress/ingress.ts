@@ -228,7 +228,7 @@ export class Ingress {
     for (const server of this.#servers) server.drain();
     // A client that has just connected is about to send a request.
     await withTimeout(systemScheduler, SILENT_MS, drained);
-    for (const listener of this.#listeners) listener.dropSilent();
+    await Promise.all(this.#listeners.map((listener) => listener.dropSilent()));
     await withTimeout(systemScheduler, drainMs, drained);
     const refusal = allowCrossOrigin(ingressErrorResponse(shuttingDown()), []);
     for (const server of this.#servers) server.abandon(refusal);

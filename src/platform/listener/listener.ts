@@ -33,6 +33,8 @@ const TOO_MANY =
   "Too many connections from this address.\n";
 const KEEP_ALIVE_PROBE_MS = 60_000;
 const BACKLOG = 1_024;
+const SHORT_TURN_MS = 1;
+const SHORT_TURN_WAIT_MS = 500;
 const SEARCH_PAUSE_MS = 250;
 /** Clients far away have finished the handshake of TLS by then. */
 const HANDSHAKE_MS = 1_000;
@@ -150,22 +152,29 @@ export class Listener {
    * Stops accepting; connections stay. Resolves when it is done.
    *
    * The kernel resets connections that wait to be accepted, and the event loop accepts one of them
-   * in each turn. So this waits for a turn that brought none, and closes right behind it.
+   * in each turn. So this waits for a turn that brought none, and closes right behind it. More
+   * may have arrived during a long turn, so a busy node first waits a while for a short one.
    */
   async stopAccepting(): Promise<void> {
     if (this.#accepting.length === 0) return;
     // The rest of the turn in which this was called.
     await nextTurn();
+    const patientUntilMs = performance.now() + SHORT_TURN_WAIT_MS;
     for (let turn = 0; turn < BACKLOG; turn++) {
-      const openedBefore = this.#openedCount;
+      const [openedBefore, beganMs] = [this.#openedCount, performance.now()];
       await nextTurn();
-      if (this.#openedCount === openedBefore) break;
+      const nowMs = performance.now();
+      const isShort = nowMs - beganMs < SHORT_TURN_MS || nowMs > patientUntilMs;
+      if (this.#openedCount === openedBefore && isShort) break;
     }
     for (const server of this.#accepting.splice(0)) server.close();
   }
 
   /** Drops connections that have not shown their protocol, unless they have just begun to speak. */
-  dropSilent(): void {
+  async dropSilent(): Promise<void> {
+    // After a stall, a request may have arrived that was not read yet.
+    await nextTurn();
+    await nextTurn();
     const nowMs = performance.now();
     for (const [socket, sinceMs] of this.#silent) {
       const isBeginning = socket.bytesRead > 0 && nowMs - sinceMs < HANDSHAKE_MS;

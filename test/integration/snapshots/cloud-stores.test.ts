@@ -49,6 +49,14 @@ afterAll(() => {
   rmSync(folder, { recursive: true });
 });
 
+function letPass(durationMs: number): void {
+  // The fake of the monotonic clock begins at zero.
+  const passedMs = Math.ceil(performance.now());
+  vi.useFakeTimers({ toFake: ["Date", "performance"], now: Date.now() - passedMs });
+  onTestFinished(() => void vi.useRealTimers());
+  vi.advanceTimersByTime(passedMs + durationMs);
+}
+
 function file(name: string, contents: string | object): string {
   const path = join(folder, name);
   writeFileSync(path, typeof contents === "string" ? contents : JSON.stringify(contents));
@@ -348,9 +356,7 @@ describe.each([
     const store = openStore(MACHINE);
     await read(store, "k");
     await read(store, "k");
-    vi.useFakeTimers({ toFake: ["Date", "performance"] });
-    onTestFinished(() => void vi.useRealTimers());
-    vi.advanceTimersByTime(3_600_000);
+    letPass(3_600_000);
 
     await read(store, "k");
 
@@ -360,9 +366,7 @@ describe.each([
   test("gets a new token when it refuses one, for the same request", async () => {
     const store = openStore(MACHINE);
     await read(store, "k");
-    vi.useFakeTimers({ toFake: ["Date", "performance"] });
-    onTestFinished(() => void vi.useRealTimers());
-    vi.advanceTimersByTime(60_000);
+    letPass(60_000);
     answers.store.push([401]);
 
     expect(await read(store, "k")).toBe("kept");
