@@ -1,4 +1,5 @@
 import type { InvocationResult } from "./failure.ts";
+import type { CallFlow, Units } from "./flow.ts";
 import type { InvocationId } from "./ids.ts";
 import type { HandlerType, InvocationTarget } from "./invocation-target.ts";
 import type { Header } from "./journal-entry.ts";
@@ -38,6 +39,7 @@ export interface InvocationRequest {
   readonly traceParent: string | undefined;
   /** Set by the state machine; see `core/state-machine/lineage.ts`. */
   readonly lineage?: string | undefined;
+  readonly flow?: CallFlow | undefined;
 }
 
 /** A callee that the proposer resolved against the latest schema. */
@@ -51,6 +53,7 @@ export interface ResolvedCall {
   readonly retention: Retention;
   /** Trace context of the attempt that calls; undefined: the callee gets that of its caller. */
   readonly traceParent?: string | undefined;
+  readonly flow?: CallFlow | undefined;
 }
 
 /** Id of a signal: an index (1 is cancel) or a name. */
@@ -69,7 +72,12 @@ export type NotificationResult =
  */
 export type JournalCommand =
   | { readonly kind: "record-only" }
-  | { readonly kind: "output"; readonly result: InvocationResult }
+  | {
+      readonly kind: "output";
+      readonly result: InvocationResult;
+      /** What the result says that the invocation has used, which settles its cost. */
+      readonly used?: Units | undefined;
+    }
   | { readonly kind: "get-lazy-state"; readonly key: string; readonly completionId: number }
   | { readonly kind: "get-lazy-state-keys"; readonly completionId: number }
   | { readonly kind: "set-state"; readonly key: string; readonly value: Uint8Array }
@@ -112,7 +120,29 @@ export type JournalCommand =
       readonly kind: "get-invocation-output";
       readonly targetId: InvocationId;
       readonly completionId: number;
+    }
+  | {
+      /** A call of the built-in service for permits, which starts no invocation. */
+      readonly kind: "permit";
+      readonly request: PermitRequest;
+      /** A fresh id, which the handler is told as that of its callee. */
+      readonly calleeId: InvocationId;
+      readonly invocationIdCompletionId: number;
+      /** Undefined for a one-way call. */
+      readonly completionId: number | undefined;
     };
+
+/** What a handler asks of the built-in service for permits. */
+export type PermitRequest =
+  | {
+      readonly kind: "acquire";
+      readonly limit: string;
+      readonly cost: Units;
+      readonly priority: number | undefined;
+    }
+  | { readonly kind: "release"; readonly permit: string; readonly used: Units }
+  /** The call fails with 400. The problem is stored in the clear, so it quotes no value. */
+  | { readonly kind: "invalid"; readonly problem: string };
 
 /** Handler kinds that may write state. */
 export function canWriteState(handlerType: HandlerType): boolean {

@@ -15,6 +15,7 @@ export type {
   InvokedBy,
   JournalCommand,
   NotificationResult,
+  PermitRequest,
   ResolvedCall,
   Retention,
   SignalId,
@@ -56,6 +57,19 @@ export {
   writeStringPair,
   writeValue,
 } from "./failure-codec.ts";
+export {
+  ANY_CONCURRENCY,
+  type Budget,
+  CALLS,
+  type CallFlow,
+  type FlowLimits,
+  LIMITS_SERVICE,
+  PRIORITIES,
+  type Rate,
+  RETRY_AFTER,
+  type Units,
+  type ZoneOffset,
+} from "./flow.ts";
 export { formatTime } from "./format-time.ts";
 export type { Combinator, Future } from "./future.ts";
 export { futureJson } from "./future-json.ts";

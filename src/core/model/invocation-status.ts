@@ -1,5 +1,6 @@
 import type { InvokedBy, Retention } from "./command.ts";
 import type { InvocationResult } from "./failure.ts";
+import type { CallFlow } from "./flow.ts";
 import type { Future } from "./future.ts";
 import type { DeploymentId, InvocationId } from "./ids.ts";
 import type { InvocationTarget } from "./invocation-target.ts";
@@ -58,6 +59,9 @@ export interface InvocationMetadata {
   readonly lineage?: string | undefined;
   /** Of an event: the scope of the invocation that has sent it, whose key encrypts it. */
   readonly senderScope?: string | undefined;
+  readonly flow?: CallFlow | undefined;
+  /** It has met a limit, and has a row of claims until it ends. Set at any time, never cleared. */
+  readonly hasClaims?: boolean | undefined;
 }
 
 /** Someone who waits for the result. */

@@ -1,5 +1,6 @@
 import type { Retention } from "./command.ts";
 import { type DueTime, encryptedKindOf, withDueTime } from "./encrypted-form.ts";
+import type { CallFlow } from "./flow.ts";
 import { formatTime } from "./format-time.ts";
 import type { InvocationId } from "./ids.ts";
 import { invocationIdFromParts } from "./invocation-id.ts";
@@ -134,6 +135,7 @@ export interface SchedulePause {
 export interface ResolvedCallee {
   readonly target: InvocationTarget;
   readonly retention: Retention;
+  readonly flow?: CallFlow | undefined;
 }
 
 /** What the server knows of a schedule. */

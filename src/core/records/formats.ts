@@ -77,6 +77,8 @@ const FIRST_FORMATS = {
   "certificate-roles": 5,
   /** The access folder may have two authorities and their keys, and nodes follow a renewal. */
   "authority-renewal": 5,
+  /** Limits have fair turns, rates and budgets, and calls may name a limit, a cost or a group. */
+  "flow-control": 5,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

@@ -1,4 +1,5 @@
 /** Stored form of what a journal command asks for. Numbers are never reused. */
+
 import {
   bytes,
   type Codec,
@@ -11,12 +12,14 @@ import {
   union,
   variant,
 } from "#base/wire-codec";
-import type { JournalCommand, ResolvedCall } from "#core/model/index";
+import type { JournalCommand, PermitRequest, ResolvedCall } from "#core/model/index";
+import { callFlowCodec, unitCodec } from "./flow-codec.ts";
 import {
   headerCodec,
   invocationIdCodec,
   invocationResultCodec,
   notificationResultCodec,
+  optionalList,
   retentionCodec,
   signalIdCodec,
   targetCodec,
@@ -31,13 +34,24 @@ const resolvedCallCodec: Codec<ResolvedCall> = message<ResolvedCall>({
   limitKey: optional(6, string),
   retention: field(7, retentionCodec),
   traceParent: optional(8, string),
+  flow: optional(9, callFlowCodec),
+});
+
+const permitRequestCodec = union<PermitRequest>({
+  acquire: variant(1, {
+    limit: field(1, string),
+    cost: repeated(2, unitCodec),
+    priority: optional(3, uint),
+  }),
+  release: variant(2, { permit: field(1, string), used: repeated(2, unitCodec) }),
+  invalid: variant(3, { problem: field(1, string) }),
 });
 
 const completionId = field(15, uint);
 
 export const journalCommandCodec: Codec<JournalCommand> = union<JournalCommand>({
   "record-only": variant(1, {}),
-  output: variant(2, { result: field(1, invocationResultCodec) }),
+  output: variant(2, { result: field(1, invocationResultCodec), used: optionalList(2, unitCodec) }),
   "get-lazy-state": variant(3, { key: field(1, string), completionId }),
   "get-lazy-state-keys": variant(4, { completionId }),
   "set-state": variant(5, { key: field(1, string), value: field(2, bytes) }),
@@ -68,6 +82,12 @@ export const journalCommandCodec: Codec<JournalCommand> = union<JournalCommand>(
   }),
   "attach-invocation": variant(15, { targetId: field(1, invocationIdCodec), completionId }),
   "get-invocation-output": variant(16, { targetId: field(1, invocationIdCodec), completionId }),
+  permit: variant(17, {
+    request: field(1, permitRequestCodec),
+    calleeId: field(2, invocationIdCodec),
+    invocationIdCompletionId: field(3, uint),
+    completionId: optional(15, uint),
+  }),
 });
 
 /** The value that a command carries. */

@@ -1,4 +1,5 @@
 /** Stored form of domain values. Field and case numbers are never reused; see the README. */
+
 import {
   bytes,
   type Codec,
@@ -33,6 +34,7 @@ import type {
   Retention,
   SignalId,
 } from "#core/model/index";
+import { callFlowCodec } from "./flow-codec.ts";
 
 /** Invocation ids, in their textual form. */
 export const invocationIdCodec: Codec<InvocationId> = text<InvocationId>();
@@ -104,6 +106,7 @@ export const invocationRequestCodec: Codec<InvocationRequest> = message<Invocati
   invokedBy: field(9, invokedByCodec),
   traceParent: optional(10, string),
   lineage: optional(11, string),
+  flow: optional(12, callFlowCodec),
 });
 
 type InvocationSink = Extract<ResponseSink, { readonly kind: "invocation" }>;

@@ -1,4 +1,5 @@
 /** Stored form of table rows. Field and case numbers are never reused; see the README. */
+
 import {
   bool,
   bytes,
@@ -41,6 +42,7 @@ import {
   type StoredEvent,
   type WorkflowInstance,
 } from "#core/state-machine/index";
+import { callFlowCodec, flowLimitsCodec } from "./flow-codec.ts";
 import {
   added,
   attemptFailureCodec,
@@ -80,6 +82,8 @@ const metadataCodec: Codec<InvocationMetadata> = message<InvocationMetadata>({
   lineage: optional(13, string),
   senderScope: optional(14, string),
   checkedCommands: optional(15, uint),
+  flow: optional(16, callFlowCodec),
+  hasClaims: optional(17, bool),
 });
 
 const journalPositionCodec: Codec<JournalPosition> = message<JournalPosition>({
@@ -307,6 +311,7 @@ const storedRuleCodec = message<StoredRule>({
   concurrency: field(2, uint),
   event: optional(9, eventRuleCodec),
   keepsLineages: optional(10, bool),
+  flow: optional(11, flowLimitsCodec),
 });
 
 /** Every build reads a limit: a pause is stored as one of zero, for what no scope can be. */

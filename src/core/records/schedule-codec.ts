@@ -1,4 +1,5 @@
 /** Stored form of schedules. Field and case numbers are never reused; see the README. */
+
 import {
   bool,
   bytes,
@@ -30,6 +31,7 @@ import type {
   ScheduleTiming,
 } from "#core/model/index";
 import type { ScheduleChange, ScheduleTurn } from "#core/state-machine/index";
+import { callFlowCodec } from "./flow-codec.ts";
 import { headerCodec, invocationIdCodec, retentionCodec, targetCodec } from "./model-codec.ts";
 
 const timingCodec: Codec<ScheduleTiming> = union<ScheduleTiming>({
@@ -116,6 +118,7 @@ const pauseCodec: Codec<SchedulePause> = lasting<SchedulePause>({
 export const resolvedCodec: Codec<ResolvedCallee> = lasting<ResolvedCallee>({
   target: field(1, targetCodec),
   retention: field(2, retentionCodec),
+  flow: optional(3, callFlowCodec),
 });
 
 export const scheduleCodec: Codec<ScheduleStatus> = lasting<ScheduleStatus>({

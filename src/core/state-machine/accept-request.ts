@@ -90,6 +90,8 @@ function metadataOf(
     submission,
     lineage: lineageOfRequest(turn, request),
     senderScope: senderScopeOf(turn, request),
+    flow: request.flow,
+    hasClaims: undefined,
   };
 }
 

@@ -1,6 +1,7 @@
 import type {
   AttemptEvent,
   DeploymentId,
+  FlowLimits,
   InvocationId,
   InvocationRequest,
   InvocationResult,
@@ -72,6 +73,11 @@ export interface LimitRule extends RuleLimits {
   readonly kind: "limit";
   /** `scope`, `scope/l1` or `scope/l1/l2`; each component literal or `*`. */
   readonly pattern: string;
+  /**
+   * Every rule has this once the format allows `flow-control`. Calls under a rule without it wait
+   * in order of arrival, as in earlier builds.
+   */
+  readonly flow?: FlowLimits | undefined;
 }
 
 /** A paused queue: none of its invocations starts. */

@@ -133,6 +133,7 @@ function start(
       limitKey: definition.call.limitKey,
       executionTimeMs: undefined,
       retention: callee.retention,
+      flow: callee.flow,
       invokedBy: { kind: "ingress" },
       traceParent: undefined,
       lineage: lineageOfFiring(turn, status, firing, { id: call.id, retention: callee.retention }),

@@ -77,6 +77,7 @@ const ENTRIES: Every<JournalCommand["kind"]> = {
   "send-signal": true,
   "attach-invocation": true,
   "get-invocation-output": true,
+  permit: true,
 };
 const MESSAGES: Every<OutboxMessage["kind"]> = {
   invoke: true,

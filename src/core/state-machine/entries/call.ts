@@ -1,4 +1,4 @@
-import type { InvocationId, InvocationRequest, ResolvedCall } from "#core/model/index";
+import type { CallFlow, InvocationId, InvocationRequest, ResolvedCall } from "#core/model/index";
 import { isEventService, NOTIFICATION_TYPES } from "#core/model/index";
 import { eventIdOf } from "../event-rules.ts";
 import { keepsLineages, lineageOf, lineageOfCallee } from "../lineage.ts";
@@ -52,7 +52,7 @@ function requestOf(
   call: ResolvedCall,
   executionTimeMs: number | undefined,
 ): InvocationRequest {
-  const { target, traceParent } = status.metadata;
+  const { target, traceParent, flow } = status.metadata;
   const place = keepsLineages(turn.state)
     ? `${lineageOf(id, status.metadata)}/${draft.position().commandCount}`
     : undefined;
@@ -69,5 +69,15 @@ function requestOf(
     invokedBy: { kind: "service", invocationId: id, target },
     traceParent: call.traceParent ?? traceParent,
     lineage: place === undefined || isEvent ? undefined : lineageOfCallee(place),
+    flow: withPriority(call.flow, flow?.priority),
   };
+}
+
+/** A callee without a priority of its own gets that of its caller. */
+function withPriority(
+  flow: CallFlow | undefined,
+  priority: number | undefined,
+): CallFlow | undefined {
+  if (priority === undefined || flow?.priority !== undefined) return flow;
+  return { cost: [], ...flow, priority };
 }

@@ -35,6 +35,7 @@ const APPLIERS: {
   "send-signal": applySendSignal,
   "attach-invocation": applyAttach,
   "get-invocation-output": applyGetOutput,
+  permit: undefined,
 };
 
 /** Carries out what a journal command asks for, besides being recorded. */

@@ -12,6 +12,7 @@ import type {
   InvocationTarget,
   InvokedBy,
   JournalCommand,
+  PermitRequest,
   NotificationResult,
   ResolvedCall,
   Retention,
@@ -134,10 +135,11 @@ const { future } = fc.letrec<{ future: Future }>((tie) => ({
   }),
 }));
 
+const units = list(fc.tuple(text, uint));
 const numbered = { key: text, completionId: uint };
 const journalCommand = union<JournalCommand>({
   "record-only": {},
-  output: { result },
+  output: { result, used: optional(units) },
   "get-lazy-state": numbered,
   "get-lazy-state-keys": { completionId: uint },
   "set-state": { key: text, value: payload },
@@ -152,6 +154,16 @@ const journalCommand = union<JournalCommand>({
   "send-signal": { targetId: invocationId, signal, result: notification },
   "attach-invocation": { targetId: invocationId, completionId: uint },
   "get-invocation-output": { targetId: invocationId, completionId: uint },
+  permit: {
+    request: union<PermitRequest>({
+      acquire: { limit: text, cost: units, priority: optional(uint) },
+      release: { permit: text, used: units },
+      invalid: { problem: text },
+    }),
+    calleeId: invocationId,
+    invocationIdCompletionId: uint,
+    completionId: optional(uint),
+  },
 });
 const cause: fc.Arbitrary<AttemptFailure> = fc.record({
   failure,

@@ -1,0 +1,76 @@
+/** What rules and calls say about flow control; `state-machine/flow-control/` enforces it. */
+
+/** The unit that every start costs once. It never appears in `Units`. */
+export const CALLS = "calls";
+
+/** Whole amounts of units that users name, such as tokens. Each unit appears once. */
+export type Units = readonly (readonly [unit: string, count: number])[];
+
+/** From urgent to least urgent. */
+export const PRIORITIES = { min: 1, usual: 3, max: 5 } as const;
+
+/** The concurrency of a rule that does not limit it. Users can set up to 2^32 - 1. */
+export const ANY_CONCURRENCY = 2 ** 32;
+
+/** No span of `periodMs` contains starts that cost more than `count`. */
+export interface Rate {
+  readonly unit: string;
+  readonly count: number;
+  readonly periodMs: number;
+  /** How much may start at once; undefined is a tenth of `count`. */
+  readonly burst?: number | undefined;
+}
+
+/** From `fromMs` on, local time is UTC plus `minutes`. */
+export interface ZoneOffset {
+  readonly fromMs: number;
+  readonly minutes: number;
+}
+
+/** The starts of a calendar hour, day or month cost at most `count`. */
+export interface Budget {
+  readonly unit: string;
+  readonly count: number;
+  readonly per: "hour" | "day" | "month";
+  /**
+   * The time zone, in order of time; empty for UTC. The first also holds before its time. Replicas
+   * may have different zone data, so the rule carries its own.
+   */
+  readonly offsets: readonly ZoneOffset[];
+}
+
+/** What a rule sets besides its concurrency. */
+export interface FlowLimits {
+  /** At most one for each unit and period. */
+  readonly rates: readonly Rate[];
+  /** At most one for each unit and period. */
+  readonly budgets: readonly Budget[];
+  /** Its share of turns among its siblings, a whole number; undefined is 1. */
+  readonly weight?: number | undefined;
+  readonly maxWaiting?: number | undefined;
+  /** Beyond `maxWaiting`, the oldest call is refused instead of the new one. */
+  readonly dropsOldest?: boolean | undefined;
+  readonly maxWaitMs?: number | undefined;
+  /** When a budget is spent, calls are refused instead of waiting for the next period. */
+  readonly refusesWhenSpent?: boolean | undefined;
+  /** An invocation keeps its slot from its first start to its end. */
+  readonly holdsUntilEnd?: boolean | undefined;
+  /** A failed attempt whose message has one of these words closes the level for a while. */
+  readonly backOffOn: readonly string[];
+}
+
+/** What the node that prepared a call has found out for flow control. */
+export interface CallFlow {
+  /** The path of the limit that it counts against, of one to three components. */
+  readonly limit?: string | undefined;
+  /** What each start reserves besides one call, of its limit and of its scope. */
+  readonly cost: Units;
+  /** Undefined: that of the calling invocation, or the usual one. */
+  readonly priority?: number | undefined;
+}
+
+/** Name of the metadata of a refusal that says after how many seconds to try again. */
+export const RETRY_AFTER = "retry-after";
+
+/** The built-in service whose handlers `acquire` and `release` permits. */
+export const LIMITS_SERVICE = "stet.limits";

@@ -1,0 +1,63 @@
+/** Stored form of what rules and calls say about flow control. Numbers are never reused. */
+import {
+  bool,
+  type Codec,
+  field,
+  message,
+  optional,
+  pair,
+  repeated,
+  string,
+  uint,
+  word,
+} from "#base/wire-codec";
+import type { Budget, CallFlow, FlowLimits, Rate, ZoneOffset } from "#core/model/index";
+
+/** One item of `Units`. */
+export const unitCodec = pair(string, uint);
+
+/** A small integer with a sign, which takes the lowest bit. */
+const signed: Codec<number> = {
+  wireType: 0,
+  write: (writer, value) => writer.writeVarint(value < 0 ? -2 * value - 1 : 2 * value),
+  read: (reader) => {
+    const stored = reader.readVarint();
+    return stored % 2 === 0 ? stored / 2 : -(stored + 1) / 2;
+  },
+};
+
+const rateCodec = message<Rate>({
+  unit: field(1, string),
+  count: field(2, uint),
+  periodMs: field(3, uint),
+  burst: optional(4, uint),
+});
+
+const offsetCodec = message<ZoneOffset>({ fromMs: field(1, uint), minutes: field(2, signed) });
+
+export const calendarPeriodCodec = word("hour", "day", "month");
+
+const budgetCodec = message<Budget>({
+  unit: field(1, string),
+  count: field(2, uint),
+  per: field(3, calendarPeriodCodec),
+  offsets: repeated(4, offsetCodec),
+});
+
+export const flowLimitsCodec = message<FlowLimits>({
+  rates: repeated(1, rateCodec),
+  budgets: repeated(2, budgetCodec),
+  weight: optional(3, uint),
+  maxWaiting: optional(4, uint),
+  dropsOldest: optional(5, bool),
+  maxWaitMs: optional(6, uint),
+  refusesWhenSpent: optional(7, bool),
+  holdsUntilEnd: optional(8, bool),
+  backOffOn: repeated(9, string),
+});
+
+export const callFlowCodec = message<CallFlow>({
+  limit: optional(1, string),
+  cost: repeated(2, unitCodec),
+  priority: optional(3, uint),
+});
