@@ -146,6 +146,12 @@ connectors: setup ## the same with other systems: Lambda, PostgreSQL, the SQL en
 integration-all: setup ## integration and connectors in one run, which takes less time than both
 	@INTEGRATION=all $(VITEST) --project 'integration*'
 
+integration-idle: setup ## the files of integration-all that mostly wait; CI runs them beside other targets
+	@INTEGRATION=idle $(VITEST) --project 'integration*'
+
+integration-busy: setup ## the other files of integration-all
+	@INTEGRATION=busy $(VITEST) --project 'integration*'
+
 ##@ Compatibility: the original server, SDKs and standards
 
 conformance: setup $(ORACLE) test/compat/conformance/run.ts ## the same suite against the original server and against Stet
@@ -201,10 +207,14 @@ bench: setup $(ORACLE) test/bench/run.ts ## the original server and Stet in alte
 
 ##@ Tidy: format, types and layout
 
-check: node_modules/.stet-setup ## format, types (root and pure folders), lint, generated code fresh, tidy
+check: lint tidy ## both of the following
+
+lint: node_modules/.stet-setup ## format, lint, types (root and pure folders), generated code fresh
 	@$(BIOME) ci --diagnostic-level=warn .
 	@$(TSC) -p tsconfig.json
 	@for folder in $(PURE); do $(TSC) -p $$folder/tsconfig.json || exit 1; done
 	@$(MAKE) -s generate OUT=.build/proto && diff -r .build/proto proto/gen \
 	  || { echo "proto/gen is stale: run make proto"; exit 1; }
+
+tidy: node_modules/.stet-setup ## the rules of the layout, and generated pages fresh
 	@$(VITEST) --project tidy

@@ -38,6 +38,12 @@ const LONG_FILES: readonly string[] = [
   "security/audit",
   "manual/docs",
   "deployments/dial-in",
+  "admin/console",
+  "security/access",
+  "cluster/outbox",
+  "events/webhooks",
+  "snapshots/restore",
+  "encryption/scope-keys",
 ].map((name) => `test/integration/${name}.test.ts`);
 
 /** The files of `make test` that take five seconds or more, the longest first. */

@@ -18,6 +18,19 @@ const CONNECTORS = [
   "test/integration/{backups,encryption,marks,sign-on,snapshots}/*.test.ts",
   "test/integration/{cluster/outbox,manual/examples}.test.ts",
 ];
+/** These wait for real timers and use a quarter of a core at most, for `make integration-idle`. */
+const IDLE = [
+  "test/integration/cluster/nodes/{formation,machines,membership,operations,seed}.test.ts",
+  "test/integration/{cluster/transport/peers,listener/waiting-room,testing/mistakes}.test.ts",
+  "test/integration/{change-feed/one-node,snapshots/{beside-original,store-troubles}}.test.ts",
+];
+/** The files that each value of `INTEGRATION` takes, and those of them that it leaves out. */
+const CHOICES: Readonly<Record<string, readonly [include: string[], exclude: string[]]>> = {
+  core: [ALL, CONNECTORS],
+  connectors: [CONNECTORS, []],
+  idle: [IDLE, []],
+  busy: [ALL, IDLE],
+};
 /** Much load, full disks, or nodes that act on their load: these need the whole machine. */
 const ALONE = [
   "test/integration/{deploy,hardening}/*.test.ts",
@@ -78,10 +91,8 @@ function find(patterns: string[], exclude: string[] = []): string[] {
  * wait more than they work, so four of those run at once; without a choice, one runs at a time.
  */
 function integrationProjects(choice: string | undefined) {
-  const chosen = find(
-    choice === "connectors" ? CONNECTORS : ALL,
-    choice === "core" ? CONNECTORS : [],
-  );
+  const [include, exclude] = CHOICES[choice ?? "all"] ?? [ALL, []];
+  const chosen = find(include, exclude);
   const alone = find(ALONE).filter((file) => chosen.includes(file));
   const others = chosen.filter((file) => !alone.includes(file));
   const apart = others.filter(needsOwnProcess);
