@@ -52,15 +52,6 @@ const FEW_COLLECTIONS = [
   "--no-memory-reducer",
   "--external-memory-accounted-in-global-limit",
 ];
-/**
- * V8 spends spare cores to finish sooner, and a run has none: it collects on several threads, and
- * optimizes much code that the next file does not use. These flags make it do less work in all.
- */
-const NO_SPARE_CORES = [
-  "--single-threaded-gc",
-  "--min-semi-space-size=64",
-  "--invocation-count-for-turbofan=30000",
-];
 /** Bounds for hangs, not for speed. `expect.poll` has that of `fixtures/eventually.ts`. */
 const timeouts = {
   testTimeout: 120_000,
@@ -161,7 +152,6 @@ export default defineConfig({
           ...withoutVite,
           // No I/O and no shared state, so files share a process: half of the run time.
           isolate: false,
-          execArgv: NO_SPARE_CORES,
           maxWorkers: WORKERS,
         },
       },
