@@ -23,6 +23,8 @@ import { type Held, WriteBehindCache } from "./write-behind-cache.ts";
 const JOURNAL_WEIGHT = 400;
 const NOTIFICATION_WEIGHT = 100;
 const ENTRY_WEIGHT = 160;
+/** Earlier entries keep their journal alive, and the first of them has memory of its own. */
+const EARLIER_WEIGHT = JOURNAL_WEIGHT + 400;
 const PAGE_ROWS = 256;
 /** Entries of one stored row: bounds its size for small entries. */
 const CHUNK_ENTRIES_MAX = 256;
@@ -269,7 +271,7 @@ export class JournalTable {
   }
 
   #startEarlier(journal: Journal): EarlierEntries {
-    const earlier = { journal, entries: [], weight: ENTRY_WEIGHT };
+    const earlier = { journal, entries: [], weight: EARLIER_WEIGHT };
     this.#earlier.set(journal.name, earlier);
     return earlier;
   }
