@@ -124,9 +124,10 @@ export class ServerTime implements TimeControl {
   #nextTimerMs(): number {
     const { invoker } = this.#machine.node;
     if (invoker.atWork(false).length > 0) return this.#nextDueMs();
-    const retryMs = invoker
-      .attempts()
-      .reduce((first, attempt) => Math.min(first, attempt.status().nextRetryAtMs ?? NEVER), NEVER);
+    const retryMs = Iterator.from(invoker.attempts()).reduce(
+      (first, attempt) => Math.min(first, attempt.status().nextRetryAtMs ?? NEVER),
+      NEVER,
+    );
     // The deadline of a retry may be a millisecond later than the time that it shows.
     return Math.min(this.#nextStoredMs(), Math.max(retryMs, this.#nextDeadlineMs()));
   }

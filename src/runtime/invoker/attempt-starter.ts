@@ -14,8 +14,8 @@ import {
 } from "./attempt-plan.ts";
 import { type AttemptOwner, AttemptStream, type StreamEnvironment } from "./attempt-stream.ts";
 import type { DeploymentCalls } from "./deployment-call.ts";
-import type { InvokerOptions } from "./invoker.ts";
 import type { AttemptInput, EagerState } from "./invoker-contract.ts";
+import type { InvokerOptions } from "./invoker-options.ts";
 import type { SlotRelief } from "./slot-relief.ts";
 
 export interface StarterParts {

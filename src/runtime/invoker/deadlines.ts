@@ -14,18 +14,6 @@ export interface Deadline {
 /** `heapIndex` of a deadline that is not scheduled. */
 export const NOT_SCHEDULED = NO_PLACE;
 
-/** `heapIndex` of a deadline that waits in a batch. */
-const IN_BATCH = -2;
-/** Rough deadlines are rounded up to a multiple of this, if it adds at most a tenth to them. */
-const ROUGH_MS = 50;
-/** Fewer deadlines than this cost little, so all of them are exact. */
-const MANY = 1_000;
-
-/** Rough deadlines with the same time, which take one place in the heap together. */
-interface Batch extends Deadline {
-  readonly items: Set<Deadline>;
-}
-
 class DeadlineHeap extends Heap<Deadline> {
   protected override isBefore(left: Deadline, right: Deadline): boolean {
     return left.dueMs < right.dueMs;
@@ -46,8 +34,6 @@ export class Deadlines {
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
   readonly #heap = new DeadlineHeap();
-  readonly #batches = new Map<number, Batch>();
-  #batchedCount = 0;
   #armed: { readonly dueMs: number; readonly call: ScheduledCall } | undefined;
 
   constructor(clock: Clock, scheduler: Scheduler) {
@@ -56,7 +42,7 @@ export class Deadlines {
   }
 
   get size(): number {
-    return this.#heap.size - this.#batches.size + this.#batchedCount;
+    return this.#heap.size;
   }
 
   get nextMs(): number | undefined {
@@ -65,60 +51,20 @@ export class Deadlines {
 
   /** Sets or moves a deadline. */
   schedule(item: Deadline, delayMs: number): void {
-    if (item.heapIndex === IN_BATCH) this.cancel(item);
     item.dueMs = this.#clock.monotonicMs() + delayMs;
     if (item.heapIndex === NOT_SCHEDULED) this.#heap.add(item);
     else this.#heap.settle(item.heapIndex);
     this.#arm();
   }
 
-  /** Sets a deadline that may fire a little late. Many of these cost much less than exact ones. */
-  scheduleRoughly(item: Deadline, delayMs: number): void {
-    if (delayMs < 10 * ROUGH_MS || this.size < MANY) {
-      this.schedule(item, delayMs);
-      return;
-    }
-    this.cancel(item);
-    item.dueMs = Math.ceil((this.#clock.monotonicMs() + delayMs) / ROUGH_MS) * ROUGH_MS;
-    item.heapIndex = IN_BATCH;
-    this.#batchedCount++;
-    (this.#batches.get(item.dueMs) ?? this.#addBatch(item.dueMs)).items.add(item);
-  }
-
-  #addBatch(dueMs: number): Batch {
-    const items = new Set<Deadline>();
-    const fire = () => {
-      for (const item of items) {
-        this.cancel(item);
-        item.fire();
-      }
-    };
-    const batch = { dueMs, heapIndex: NOT_SCHEDULED, items, fire };
-    this.#batches.set(dueMs, batch);
-    this.#heap.add(batch);
-    this.#arm();
-    return batch;
-  }
-
   cancel(item: Deadline): void {
-    if (item.heapIndex === NOT_SCHEDULED) return;
-    if (item.heapIndex !== IN_BATCH) {
-      this.#heap.removeAt(item.heapIndex);
-      return;
-    }
-    item.heapIndex = NOT_SCHEDULED;
-    this.#batchedCount--;
-    const batch = this.#batches.get(item.dueMs);
-    if (batch?.items.delete(item) !== true || batch.items.size > 0) return;
-    this.#batches.delete(item.dueMs);
-    this.cancel(batch);
+    if (item.heapIndex !== NOT_SCHEDULED) this.#heap.removeAt(item.heapIndex);
   }
 
   /** Stops the timer of the platform; nothing fires any more. */
   close(): void {
     this.#armed?.call.cancel();
     this.#armed = undefined;
-    for (const { items } of this.#batches.values()) for (const item of items) this.cancel(item);
     this.#heap.clear();
   }
 

@@ -13,7 +13,6 @@ export type { KnownNode, KnownNodes } from "./dial-in/known-nodes.ts";
 export { knownNodesMessage } from "./dial-in/known-nodes.ts";
 export type { Part, PartHead } from "./dial-in/part.ts";
 export { fromHeaders, partMessage, REQUEST_BYTES_MAX, toHeaders } from "./dial-in/part.ts";
-export type { InvokerOptions } from "./invoker.ts";
 export { createInvoker } from "./invoker.ts";
 export type {
   AttemptInput,
@@ -31,6 +30,7 @@ export type {
   FinishedAttempt,
   InvokerObserver,
 } from "./invoker-observer.ts";
+export type { InvokerOptions } from "./invoker-options.ts";
 export type { InvokerLimits } from "./limits.ts";
 export { FRAMING_BYTES, INVOKER_LIMITS } from "./limits.ts";
 export type { InvokerStatistics, KnownAttempt, NodeInvoker } from "./node-invoker.ts";

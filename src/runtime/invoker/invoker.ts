@@ -1,8 +1,4 @@
-import { sleep } from "#async/sleep";
 import { ChurningMap } from "#base/churning-map";
-import type { Clock, Scheduler } from "#base/clock";
-import type { Logger } from "#base/logger";
-import type { Random } from "#base/random";
 import type {
   AttemptEvent,
   AttemptFailure,
@@ -10,15 +6,12 @@ import type {
   IsDestroyed,
   JournalEntry,
 } from "#core/model/index";
-import type { Home } from "#runtime/calls/resolve-call";
-import { ALL_FLOW_FEATURES, type FlowFeatures } from "#runtime/calls/scope-checks";
-import type { ResolvedDeployment, SchemaView } from "#runtime/schema/index";
+import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
 import { ActiveInvocation, type ActiveInvocationDriver } from "./active-invocation.ts";
 import type { AttemptOutcome } from "./attempt/attempt.ts";
 import { causeOf } from "./attempt/failure-cause.ts";
 import { AttemptStarter } from "./attempt-starter.ts";
 import type { AttemptStream, StreamEnvironment } from "./attempt-stream.ts";
-import type { AttemptTracer } from "./attempt-tracer.ts";
 import { CallResolver } from "./call-resolver.ts";
 import { Deadlines } from "./deadlines.ts";
 import { Departures } from "./departures.ts";
@@ -26,6 +19,7 @@ import { DeploymentCalls } from "./deployment-call.ts";
 import { FailureLog } from "./failure-log.ts";
 import type { AttemptToken, Handover, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
 import type { AttemptResult, InvokerObserver } from "./invoker-observer.ts";
+import type { InvokerOptions } from "./invoker-options.ts";
 import { eventOf, exhaustedEvent, guiltOf, resultOf } from "./last-events.ts";
 import { LastReports } from "./last-reports.ts";
 import { INVOKER_LIMITS, type InvokerLimits } from "./limits.ts";
@@ -35,49 +29,15 @@ import type { InvokerStatistics, KnownAttempt, NodeInvoker } from "./node-invoke
 import { Outages } from "./outages.ts";
 import { Quota } from "./quota.ts";
 import { RepeatedSuspensions } from "./repeated-suspensions.ts";
-import type { RequestIdentity } from "./request-identity.ts";
 import { decideRetry } from "./retry-policy.ts";
 import { SlotRelief } from "./slot-relief.ts";
-import type { Suspects } from "./suspects.ts";
-import type { Transport } from "./transport/transport.ts";
-
-export interface InvokerOptions {
-  /** The registry as it is now; asked at each attempt and each call of a handler. */
-  readonly schema: () => SchemaView;
-  /** The transport of a deployment; the caller keeps and closes it. */
-  readonly transports: (deployment: ResolvedDeployment) => Transport;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly clusterName: string;
-  /** Signs requests; undefined sends no identity headers. */
-  readonly identity?: RequestIdentity | undefined;
-  readonly limits?: Partial<InvokerLimits>;
-  /** Attempts of a service that may run at a time, if it has a limit of its own. */
-  readonly slotsMaxOf?: (service: string) => number | undefined;
-  /** Newest protocol version for invocations that are not pinned yet. */
-  readonly protocolVersionMax?: number;
-  /** All on unless switched off. */
-  readonly features?: FlowFeatures;
-  /** Where calls of handlers go; anywhere if left out. */
-  readonly partitions?: Home;
-  /** The owner calls `reportApplied` for every report: reading is held back for slow partitions. */
-  readonly countsAppliedReports?: boolean;
-  readonly observer?: InvokerObserver;
-  readonly tracer?: AttemptTracer | undefined;
-  /** Remembers whose message was read when the process ended; nothing does if undefined. */
-  readonly suspects?: Suspects | undefined;
-}
+import { windDown } from "./wind-down.ts";
 
 /** What one answer names of the handlers at work; the others are not waited for. */
 const BUSY_HANDLERS_MAX = 10_000;
 
 /** Pause between two looks at whether a suspect can be tried by itself. */
 const SUSPECT_LOOK_MS = 500;
-
-/** Pause between two looks at handlers that were asked to suspend before a stop. */
-const WIND_DOWN_LOOK_MS = 10;
 
 export function createInvoker(options: InvokerOptions): NodeInvoker {
   return new AttemptRunner(options);
@@ -108,7 +68,14 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     const deadlines = new Deadlines(options.clock, options.scheduler);
     this.#quota = quota;
     this.#deadlines = deadlines;
-    this.#outages = new Outages(options, (stay) => this.#retry(stay));
+    this.#outages = new Outages({
+      options,
+      deadlines,
+      driver: this,
+      stays: this.#stays,
+      unparkedMax: this.#limits.unparkedMax,
+      retry: (stay) => this.#retry(stay),
+    });
     this.#failures = new FailureLog(options.logger, options.clock, options.scheduler);
     const { schema, clock, random, features = ALL_FLOW_FEATURES, suspects } = options;
     const { partitions } = options;
@@ -156,7 +123,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
 
   invoke(host: InvokerHost, handover: Handover): void {
     const { invocationId, token } = handover;
-    const previous = this.#stays.get(invocationId);
+    const previous = this.#wake(invocationId);
     if (previous !== undefined) {
       if (previous.host === host && previous.token >= token) return;
       this.#endStay(previous);
@@ -230,6 +197,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     }
     stay.unappliedReports--;
     stay.stream?.onReportApplied();
+    if (stay.phase === "backing-off") this.#outages.offerToPark(stay);
   }
 
   holdReports(bytes: number): void {
@@ -247,6 +215,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     if (stay.unreachableAtMs !== undefined) this.#outages.add(stay, stay.unreachableAtMs);
     const dueMs = stay.nextRetryAtMs ?? 0;
     this.#deadlines.schedule(stay, Math.max(0, dueMs - this.#options.clock.nowMs()));
+    this.#outages.offerToPark(stay);
   }
 
   isInStep(invocationId: InvocationId): boolean {
@@ -254,9 +223,9 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   }
 
   endAfterStep(invocationId: InvocationId, token: AttemptToken): void {
-    const stay = this.#find(invocationId, token);
+    const stay = this.#wake(invocationId);
     // If there is none, its last report is on its way.
-    if (stay === undefined) return;
+    if (stay?.token !== token) return;
     if (stay.stream !== undefined) {
       stay.stream.askToSuspend();
       return;
@@ -268,7 +237,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
 
   abort(invocationId: InvocationId): void {
     this.#repeated.forget(invocationId);
-    const stay = this.#stays.get(invocationId);
+    const stay = this.#wake(invocationId);
     if (stay !== undefined) this.#endStay(stay);
   }
 
@@ -276,11 +245,12 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     for (const stay of this.#stays.values()) {
       if (stay.host === host) this.#endStay(stay);
     }
+    for (const id of this.#outages.parked.idsOf((each) => each === host)) this.abort(id);
     this.#lastReports.forgetAll(host);
   }
 
   retryNow(invocationId: InvocationId): boolean {
-    const stay = this.#stays.get(invocationId);
+    const stay = this.#wake(invocationId);
     if (stay?.phase === "recording") {
       // The retry still waits until the failure is stored, but no longer.
       stay.nextRetryAtMs = this.#options.clock.nowMs();
@@ -294,14 +264,17 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   }
 
   status(invocationId: InvocationId): InvokerStatus | undefined {
-    return (this.#stays.get(invocationId) ?? this.#lastReports.stayOf(invocationId))?.status();
+    const stay = this.#stays.get(invocationId) ?? this.#lastReports.stayOf(invocationId);
+    return (stay ?? this.#outages.parked.copyOf(invocationId))?.status();
   }
 
-  attempts(): readonly KnownAttempt[] {
-    return this.#stays.values().concat(this.#lastReports.stays());
+  attempts(partitionId?: number): Iterable<KnownAttempt> {
+    const stays = this.#stays.values().concat(this.#lastReports.stays());
+    return this.#outages.listWithParked(stays, partitionId);
   }
 
   forgetContents(isDestroyed: IsDestroyed): void {
+    for (const id of this.#outages.parked.idsOfDestroyed(isDestroyed)) this.#wake(id);
     for (const stay of this.#stays.values().concat(this.#lastReports.stays())) {
       if (!isDestroyed(stay.owner.scope)) continue;
       stay.forgetContents();
@@ -338,20 +311,16 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   }
 
   repeatAttempt(invocationId: InvocationId): void {
-    const stay = this.#stays.get(invocationId);
-    if (stay !== undefined && this.retryNow(invocationId)) stay.budgetUsed--;
+    const stay = this.#wake(invocationId);
+    if (stay?.phase !== "recording" && stay?.phase !== "backing-off") return;
+    // The retry may start at once, and tells the handler how many attempts have failed.
+    stay.budgetUsed--;
+    stay.failuresSinceEntry = Math.max(0, stay.failuresSinceEntry - 1);
+    this.retryNow(invocationId);
   }
 
-  async windDown(): Promise<void> {
-    const { clock, scheduler } = this.#options;
-    const giveUpAtMs = clock.monotonicMs() + this.#limits.drainTimeoutMs;
-    let busy = this.#busyStays().map((stay) => ({ stay, stream: stay.stream }));
-    for (const { stream } of busy) stream?.askToSuspend();
-    for (;;) {
-      busy = busy.filter(({ stay, stream }) => stay.stream === stream);
-      if (busy.length === 0 || clock.monotonicMs() >= giveUpAtMs) return;
-      await sleep(scheduler, WIND_DOWN_LOOK_MS);
-    }
+  windDown(): Promise<void> {
+    return windDown(this.#busyStays(), this.#limits.drainTimeoutMs, this.#options);
   }
 
   /** Those whose handlers do something, for all that is known. */
@@ -361,7 +330,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
 
   statistics(): InvokerStatistics {
     return {
-      invocations: this.#stays.size,
+      invocations: this.#stays.size + this.#outages.parked.size,
       waiting: this.#quota.waitingCount,
       concurrentAttemptsMax: this.#limits.concurrentAttemptsMax,
       heldBytes: this.#environment.memory.heldBytes,
@@ -372,15 +341,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   /** Called by a stay whose retry is due. */
   onRetryDue(stay: ActiveInvocation): void {
     // An invocation that was due before it may have started or ended this one.
-    if (stay.phase !== "backing-off") return;
-    const delayMs = this.#outages.shareFailure(stay);
-    if (delayMs === undefined) {
-      this.#outages.remove(stay);
-      this.#retry(stay);
-      return;
-    }
-    this.#deadlines.scheduleRoughly(stay, delayMs);
-    this.#observer.onFailureShared?.(stay.host.partitionId);
+    if (stay.phase === "backing-off") this.#outages.onRetryDue(stay);
   }
 
   #retry(stay: ActiveInvocation): void {
@@ -542,6 +503,11 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   #releaseSlot({ service }: ActiveInvocation): void {
     this.#observer.onSlotReleased?.();
     this.#quota.release(service);
+  }
+
+  /** The stay of an invocation, for one who acts on it: it is no longer parked then. */
+  #wake(invocationId: InvocationId): ActiveInvocation | undefined {
+    return this.#stays.get(invocationId) ?? this.#outages.wake(invocationId);
   }
 
   #find(invocationId: InvocationId, token: AttemptToken): ActiveInvocation | undefined {

@@ -20,6 +20,8 @@ export interface InvokerLimits {
    * run on; then the stream is reset, and another attempt may start.
    */
   readonly drainTimeoutMs: number;
+  /** Invocations that wait for one unreachable deployment as objects; further ones are parked. */
+  readonly unparkedMax: number;
 }
 
 const MEBIBYTE = 1024 * 1024;
@@ -37,4 +39,5 @@ export const INVOKER_LIMITS: InvokerLimits = {
   unappliedBytesMax: 2 * MEBIBYTE,
   memoryBytesMax: 1536 * MEBIBYTE,
   drainTimeoutMs: 5000,
+  unparkedMax: 1000,
 };

@@ -27,10 +27,13 @@ export interface NodeInvoker extends Invoker {
   atWork(asksToSuspend: boolean): readonly KnownAttempt[];
   /** When the next retry or timeout of an attempt is due, in monotonic time. */
   nextDeadlineMs(): number | undefined;
-  /** Retries an attempt that has just failed at once, without using up one of its policy. */
+  /** Retries an attempt that has just failed at once, and counts it for no retry policy. */
   repeatAttempt(invocationId: InvocationId): void;
-  /** All stays, and those that are over while their last report is not applied. */
-  attempts(): readonly KnownAttempt[];
+  /**
+   * All stays, or those of one partition, and those that are over while their last report is not
+   * applied. There may be millions, so the caller reads them bit by bit, and only once.
+   */
+  attempts(partitionId?: number): Iterable<KnownAttempt>;
   /** Forgets the failures of destroyed scopes, and has their invocations end without a backoff. */
   forgetContents(isDestroyed: IsDestroyed): void;
   /** What runs and what waits, now. */

@@ -1,7 +1,12 @@
-import type { DeploymentId } from "#core/model/index";
-import type { ActiveInvocation } from "./active-invocation.ts";
-import type { InvokerOptions } from "./invoker.ts";
+import type { ChurningMap } from "#base/churning-map";
+import type { DeploymentId, InvocationId } from "#core/model/index";
+import type { ActiveInvocation, ActiveInvocationDriver } from "./active-invocation.ts";
+import { LATE_MS_MAX } from "./backlog.ts";
+import type { Deadlines } from "./deadlines.ts";
+import type { InvokerOptions } from "./invoker-options.ts";
 import { Line } from "./line.ts";
+import type { KnownAttempt } from "./node-invoker.ts";
+import { ParkedStays, type Retries } from "./parked-stays.ts";
 import type { Waiting } from "./quota.ts";
 import { decideRetry } from "./retry-policy.ts";
 
@@ -15,7 +20,7 @@ const PROBE_MS = 100;
 const STARTED_MAX = 128;
 
 interface Outage {
-  /** The invocations that back off. None of them is in a line of the quota. */
+  /** The invocations that back off and are not parked. None of them is in a line of the quota. */
   readonly waiting: Line<Waiting>;
   /** When a connection last failed, in monotonic time. */
   failedAtMs: number;
@@ -27,24 +32,42 @@ interface Outage {
   isLarge: boolean;
 }
 
+export interface OutageParts {
+  readonly options: InvokerOptions;
+  readonly deadlines: Deadlines;
+  readonly driver: ActiveInvocationDriver;
+  /** The stays of the invoker, which do not include the parked ones. */
+  readonly stays: ChurningMap<InvocationId, ActiveInvocation>;
+  readonly unparkedMax: number;
+  retry(stay: ActiveInvocation): void;
+}
+
 /**
  * Treats a deployment that takes no connections as one fault, however many invocations wait for it.
  *
  * A retry that is due just after another one has failed counts as failed too, without a request or
  * a record. When the deployment answers again, each answer starts further invocations early.
+ * Beyond a bound, the waiting invocations are parked.
  */
 export class Outages {
-  readonly #options: Pick<InvokerOptions, "clock" | "random" | "schema">;
-  readonly #retryNow: (stay: ActiveInvocation) => void;
+  readonly parked: ParkedStays;
+  readonly #parts: OutageParts;
   readonly #outages = new Map<DeploymentId | undefined, Outage>();
   readonly #started = new Set<ActiveInvocation>();
 
-  constructor(
-    options: Pick<InvokerOptions, "clock" | "random" | "schema">,
-    retryNow: (stay: ActiveInvocation) => void,
-  ) {
-    this.#options = options;
-    this.#retryNow = retryNow;
+  constructor(parts: OutageParts) {
+    this.#parts = parts;
+    this.parked = new ParkedStays({
+      driver: parts.driver,
+      clock: parts.options.clock,
+      deadlines: parts.deadlines,
+      shareFailure: (retries) => this.#shareFailure(retries),
+      onUnparked: (stay) => {
+        parts.stays.set(stay.invocationId, stay);
+        this.#outages.get(stay.lastDeploymentId)?.waiting.join(stay);
+      },
+      retry: (stay) => this.#retryDue(stay),
+    });
   }
 
   /** An invocation begins to back off, since its attempt could not connect. */
@@ -61,7 +84,46 @@ export class Outages {
     if (known === undefined) this.#outages.set(stay.lastDeploymentId, outage);
     outage.waiting.join(stay);
     outage.failedAtMs = Math.max(outage.failedAtMs, failedAtMs);
-    outage.isLarge ||= outage.waiting.count >= MANY;
+    outage.isLarge ||= outage.waiting.count >= Math.min(MANY, this.#parts.unparkedMax);
+  }
+
+  /** Parks a stay that backs off, if enough others wait for its deployment. */
+  offerToPark(stay: ActiveInvocation): void {
+    const { options, deadlines, stays, unparkedMax } = this.#parts;
+    const waiting = this.#outages.get(stay.lastDeploymentId)?.waiting;
+    if (waiting === undefined || stay.line !== waiting || waiting.count <= unparkedMax) return;
+    // A row does not count reports; the stay is offered again when they are applied.
+    if (options.countsAppliedReports === true && stay.unappliedReports > 0) return;
+    this.parked.park(stay, Math.max(0, stay.dueMs - options.clock.monotonicMs()));
+    waiting.remove(stay);
+    deadlines.cancel(stay);
+    stays.delete(stay.invocationId);
+    // Its row carries on. A deadline that is already due must not start this object.
+    stay.end();
+  }
+
+  /** Makes a stay of an invocation that is parked; undefined if it is not. */
+  wake(id: InvocationId): ActiveInvocation | undefined {
+    const stay = this.parked.unpark(id);
+    if (stay === undefined) return undefined;
+    const { deadlines, options } = this.#parts;
+    deadlines.schedule(stay, Math.max(0, (stay.nextRetryAtMs ?? 0) - options.clock.nowMs()));
+    return stay;
+  }
+
+  /** These stays and those that are parked now, of one partition or of all. */
+  listWithParked(stays: ActiveInvocation[], partitionId?: number): Iterable<KnownAttempt> {
+    const selects = (each: { readonly partitionId: number }) =>
+      partitionId === undefined || each.partitionId === partitionId;
+    return this.#list(stays.filter(selects), this.parked.idsOf(selects));
+  }
+
+  *#list(stays: ActiveInvocation[], parkedIds: Iterable<InvocationId>): Iterable<KnownAttempt> {
+    yield* stays;
+    for (const id of parkedIds) {
+      const attempt = this.#parts.stays.get(id) ?? this.parked.copyOf(id);
+      if (attempt !== undefined) yield attempt;
+    }
   }
 
   /** An invocation no longer backs off, or its attempt is over. */
@@ -71,7 +133,27 @@ export class Outages {
     const waiting = this.#outages.get(stay.lastDeploymentId)?.waiting;
     if (waiting === undefined || stay.line !== waiting) return;
     waiting.remove(stay);
-    if (waiting.count === 0) this.#outages.delete(stay.lastDeploymentId);
+    if (waiting.count > 0 || this.parked.hasAny(stay.lastDeploymentId)) return;
+    this.#outages.delete(stay.lastDeploymentId);
+  }
+
+  /** Makes the retry of a stay that backs off, or counts it as failed. */
+  onRetryDue(stay: ActiveInvocation): void {
+    const waits = stay.line !== undefined;
+    const delayMs = waits ? this.#shareFailure(stay) : undefined;
+    if (delayMs === undefined) {
+      this.#retryDue(stay);
+      return;
+    }
+    this.#parts.deadlines.schedule(stay, delayMs);
+    this.offerToPark(stay);
+  }
+
+  #retryDue(stay: ActiveInvocation): void {
+    const outage = this.#outages.get(stay.lastDeploymentId);
+    if (outage !== undefined && outage.probe === undefined) outage.probe = stay;
+    this.remove(stay);
+    this.#parts.retry(stay);
   }
 
   /**
@@ -80,10 +162,10 @@ export class Outages {
    *
    * @returns the delay of the next retry, or undefined if this one has to be made
    */
-  shareFailure(stay: ActiveInvocation): number | undefined {
-    const { clock, random, schema } = this.#options;
+  #shareFailure(stay: Retries): number | undefined {
+    const { clock, random, schema, observer } = this.#parts.options;
     const outage = this.#outages.get(stay.lastDeploymentId);
-    if (outage?.isLarge !== true || stay.line !== outage.waiting) return undefined;
+    if (outage?.isLarge !== true) return undefined;
     // Its handler may work for a long time before it sends a message.
     if (outage.probe?.stream?.hasHead === true) this.noteReached(outage.probe);
     if (outage.reachedAtMs >= outage.failedAtMs) return undefined;
@@ -93,7 +175,8 @@ export class Outages {
       return undefined;
     }
     if (nowMs - outage.probedAtMs >= PROBE_MS) {
-      outage.probe = stay;
+      // The retry that follows takes its place.
+      outage.probe = undefined;
       outage.probedAtMs = nowMs;
       return undefined;
     }
@@ -104,10 +187,14 @@ export class Outages {
     stay.attemptCount = attemptCount;
     stay.budgetUsed++;
     stay.failuresSinceEntry++;
-    stay.startedAtMs = nowMs;
-    stay.lastStartAtMs = clock.nowMs();
-    stay.nextRetryAtMs = stay.lastStartAtMs + Math.ceil(decision.delayMs);
-    return Math.ceil(decision.delayMs);
+    const delayMs = Math.ceil(decision.delayMs);
+    // It counts as made when it was due, or the delays of timers would add up.
+    const overdueMs = Math.max(0, clock.nowMs() - (stay.nextRetryAtMs ?? 0));
+    const lateMs = Math.floor(Math.min(overdueMs, LATE_MS_MAX, delayMs / 8));
+    stay.lastStartAtMs = clock.nowMs() - lateMs;
+    stay.nextRetryAtMs = stay.lastStartAtMs + delayMs;
+    observer?.onFailureShared?.(stay.partitionId);
+    return delayMs - lateMs;
   }
 
   /** An attempt of this invocation got a response, so earlier failures no longer count. */
@@ -120,19 +207,28 @@ export class Outages {
   noteAnswer(stay: ActiveInvocation): void {
     this.remove(stay);
     if (this.#outages.size === 0) return;
-    const outage = this.#outages.get(stay.lastDeploymentId);
+    const deploymentId = stay.lastDeploymentId;
+    const outage = this.#outages.get(deploymentId);
     // A deployment that is stopping still answers on the connections that it has.
     if (outage?.isLarge !== true || stay.startedAtMs < outage.failedAtMs) return;
     this.noteReached(stay);
-    while (this.#started.size < STARTED_MAX && outage.waiting.first !== undefined) {
-      const next = outage.waiting.first as ActiveInvocation;
-      this.remove(next);
-      this.#started.add(next);
-      // An early attempt is an extra one: the retries of the policy keep their times.
-      next.skippedRetryAtMs = next.nextRetryAtMs;
-      next.budgetUsed--;
-      next.failuresSinceEntry--;
-      this.#retryNow(next);
+    while (this.#started.size < STARTED_MAX) {
+      const first = outage.waiting.first as ActiveInvocation | undefined;
+      const next = first ? { stay: first, isDue: false } : this.parked.unparkNext(deploymentId);
+      if (next === undefined) return;
+      this.#start(next.stay, next.isDue);
     }
+  }
+
+  #start(stay: ActiveInvocation, isDue: boolean): void {
+    this.remove(stay);
+    this.#started.add(stay);
+    if (!isDue) {
+      // An early attempt is an extra one: the retries of the policy keep their times.
+      stay.skippedRetryAtMs = stay.nextRetryAtMs;
+      stay.budgetUsed--;
+      stay.failuresSinceEntry--;
+    }
+    this.#parts.retry(stay);
   }
 }

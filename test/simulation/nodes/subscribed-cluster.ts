@@ -36,11 +36,12 @@ export class SubscribedCluster {
   readonly world: SimWorld;
   readonly cluster: SimCluster;
   readonly kafka: SimKafka;
+  readonly deployment: SimDeployment;
   /** By key: the numbers that have to be called, once each and in this order. */
   readonly expected = new Map<string, number[]>();
   /** The one that producers write to. */
   broker: SimBroker;
-  readonly #caller: SimCaller;
+  readonly caller: SimCaller;
   readonly #random: SimRandom;
   #count = 0;
 
@@ -49,7 +50,7 @@ export class SubscribedCluster {
     const started = new SubscribedCluster(options);
     const { world, cluster, broker } = started;
     await cluster.start(options.machines);
-    await world.settle(started.#caller.register("handlers"), ANSWER_MS);
+    await world.settle(started.caller.register("handlers"), ANSWER_MS);
     await world.settle(cluster.offer("Account"), ANSWER_MS);
     const properties = { "bootstrap.servers": broker.host };
     await started.ask("POST /kafka-clusters", { name: "c", properties });
@@ -65,11 +66,12 @@ export class SubscribedCluster {
     const deployment = new SimDeployment(world, manifest, (itself) => (connection) => {
       return new SimAttempt(itself, connection, { ledger, handlers });
     });
+    this.deployment = deployment;
     const kafka = new SimKafka(world);
     const parts = { world, random: world.random.fork(), ledger, deployment, kafka, onLine };
     this.cluster = new SimCluster({ ...parts, settings: { partitionCount: 3, ...settings } });
     const servers = () => this.cluster.servers;
-    this.#caller = new SimCaller({ world, ledger, servers }, world.random.fork());
+    this.caller = new SimCaller({ world, ledger, servers }, world.random.fork());
     [this.world, this.kafka, this.#random] = [world, kafka, world.random.fork()];
     this.broker = kafka.addBroker("kafka-1");
     this.broker.createTopic(TOPIC, 2);
@@ -81,7 +83,7 @@ export class SubscribedCluster {
   }
 
   ask<Answer>(line: string, body?: object): Promise<Answer> {
-    return this.world.settle(this.#caller.administer<Answer>(line, body), ANSWER_MS);
+    return this.world.settle(this.caller.administer<Answer>(line, body), ANSWER_MS);
   }
 
   async subscribe(more: Readonly<Record<string, string>> = {}): Promise<void> {
@@ -160,7 +162,7 @@ export class SubscribedCluster {
     const called = new Map<string, number[]>();
     for (const key of this.expected.keys()) {
       const call = { name: "Account/add", key, idempotencyKey: `${this.world.eventCount}` };
-      const { result } = await this.world.settle(this.#caller.invoke(call, "call"), ANSWER_MS);
+      const { result } = await this.world.settle(this.caller.invoke(call, "call"), ANSWER_MS);
       called.set(key, result?.kind === "success" ? (decodeValue(result.value) as number[]) : []);
     }
     return called;

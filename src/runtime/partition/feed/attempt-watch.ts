@@ -10,7 +10,8 @@ export interface AttemptChange {
 
 /** A source of known attempts. */
 export interface AttemptSource {
-  attempts(): readonly KnownAttempt[];
+  /** Those of one partition, or all. */
+  attempts(partitionId?: number): Iterable<KnownAttempt>;
 }
 
 /** Attempts that are looked at before the event loop serves others. */
@@ -44,9 +45,8 @@ export class AttemptWatch {
     const forgotten = this.#forgotten;
     this.#known = new Map();
     this.#forgotten = new Set();
-    const attempts = this.#source.attempts();
-    for (let start = 0; start < attempts.length; start += ATTEMPTS_AT_ONCE) {
-      const page = attempts.slice(start, start + ATTEMPTS_AT_ONCE).map(withStatus);
+    const attempts = this.#source.attempts()[Symbol.iterator]();
+    for (let page = nextPage(attempts); page.length > 0; page = nextPage(attempts)) {
       for (const attempt of page) this.#known.set(attempt.invocationId, attempt);
       yield page.filter(({ invocationId: id, status }) => {
         const before = known.get(id);
@@ -60,7 +60,16 @@ export class AttemptWatch {
   }
 }
 
-function withStatus(attempt: KnownAttempt): AttemptChange {
+/** The next attempts, as they are now. */
+function nextPage(attempts: Iterator<KnownAttempt>): AttemptChange[] {
+  const page: AttemptChange[] = [];
+  for (let next = attempts.next(); next.done !== true; next = attempts.next()) {
+    if (page.push(withStatus(next.value)) === ATTEMPTS_AT_ONCE) break;
+  }
+  return page;
+}
+
+export function withStatus(attempt: KnownAttempt): AttemptChange {
   const { invocationId, partitionId } = attempt;
   return { invocationId, partitionId, status: attempt.status() };
 }

@@ -11,6 +11,7 @@ import type {
 } from "#runtime/partition-store/index";
 import type { PartitionProcessor } from "../processor.ts";
 import type { AttemptSource } from "./attempt-watch.ts";
+import { withStatus } from "./attempt-watch.ts";
 import { type AskLeader, type LeaderNews, LeaderWatch } from "./leader-watch.ts";
 import { RowTeller } from "./row-teller.ts";
 import { readStoredRows } from "./stored-rows.ts";
@@ -203,8 +204,8 @@ export class InvocationFeed implements InvocationFollower {
   /** Invocations that are with the invoker, the first thousands of them. */
   async readInFlight(): Promise<Uint8Array<ArrayBuffer>> {
     const teller = this.#newTeller(() => undefined);
-    const attempts = this.#options.invoker.attempts().slice(0, IN_FLIGHT_MAX);
-    await teller.addAttempts(attempts.map((attempt) => ({ ...attempt, status: attempt.status() })));
+    const attempts = Iterator.from(this.#options.invoker.attempts()).take(IN_FLIGHT_MAX);
+    await teller.addAttempts(attempts.map(withStatus).toArray());
     return teller.writer.take();
   }
 
@@ -253,7 +254,11 @@ export class InvocationFeed implements InvocationFollower {
 
   #newTeller(onAdded = () => this.#handOverLarge()): RowTeller {
     const { invoker, processor, tables } = this.#options;
-    const attempts = () => [...invoker.attempts(), ...this.#leaders.attempts()];
+    const leaders = this.#leaders;
+    function* attempts() {
+      yield* invoker.attempts();
+      yield* leaders.attempts();
+    }
     return new RowTeller({ attempts: { attempts }, processor, tables, onAdded });
   }
 

@@ -87,8 +87,7 @@ export class WatchService implements RowFollower<InvocationStatus> {
   }
 
   #begin(partitionId: number, wantsRows: boolean): Session {
-    const attempts = () =>
-      this.#options.invoker.attempts().filter((each) => each.partitionId === partitionId);
+    const attempts = () => this.#options.invoker.attempts(partitionId);
     const { processor, tables } = this.#options;
     const onAdded = (): void => undefined;
     const rows = new RowTeller({ attempts: { attempts }, processor, tables, onAdded });

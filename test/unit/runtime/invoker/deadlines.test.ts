@@ -102,29 +102,3 @@ test("a callback may cancel, or move, another deadline of the same moment", () =
 
   expect(fired).toEqual(["first", "second"]);
 });
-
-test("many rough deadlines fire once, never early, and wake the process rarely", () => {
-  const time = new FakeTime();
-  const deadlines = new Deadlines(time.clock, time.scheduler);
-  for (let i = 0; i < 1_000; i++)
-    deadlines.schedule(
-      item(() => undefined),
-      60_000,
-    );
-  const firedAtMs = Array.from({ length: 900 }, (): number[] => []);
-  const items = firedAtMs.map((times) => item(() => times.push(time.nowMs)));
-  for (const [i, each] of items.entries()) deadlines.scheduleRoughly(each, 501 + i);
-  const [cancelled, moved, soon] = items as [Deadline, Deadline, Deadline];
-  deadlines.cancel(cancelled);
-  deadlines.schedule(moved, 1_999);
-  deadlines.scheduleRoughly(soon, 7);
-  expect(deadlines.size).toBe(1_899);
-
-  time.advanceTo(2_000);
-
-  expect(firedAtMs.slice(0, 3)).toEqual([[], [1_999], [7]]);
-  const rounded = firedAtMs.map((_, i) => [Math.ceil((501 + i) / 50) * 50]);
-  expect(firedAtMs.slice(3)).toEqual(rounded.slice(3));
-  expect(time.armedCount).toBeLessThan(25);
-  expect(deadlines.size).toBe(1_000);
-});

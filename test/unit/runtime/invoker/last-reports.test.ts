@@ -10,7 +10,7 @@ function running() {
   const node = new FakeNode({ countsAppliedReports: true });
   const id = node.invoke(SERVICE);
   node.stream.head();
-  const shown = () => node.invoker.attempts().map((attempt) => attempt.status());
+  const shown = () => [...node.invoker.attempts()].map((attempt) => attempt.status());
   return { node, id, shown };
 }
 

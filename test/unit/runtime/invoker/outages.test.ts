@@ -1,65 +1,9 @@
 /** Many invocations wait for one deployment that takes no connections. */
 import { expect, test } from "vitest";
-import { FakeNode, type FakeStream } from "./fake-node.ts";
-import { END, output } from "./messages.ts";
+import type { InvocationId } from "#core/model/index";
+import type { FakeStream } from "./fake-node.ts";
+import { answer, Outage } from "./outage.ts";
 import { kindsOf, startOf } from "./observations.ts";
-
-/** Invocations arrive a millisecond apart, and retry every second. */
-class Outage {
-  readonly node = new FakeNode();
-  readonly ids;
-  #streamCount = 0;
-  #reportCount = 0;
-
-  constructor(count: number, maxAttempts = 10) {
-    const { node } = this;
-    const retryPolicy = {
-      ...node.schema.options.retryPolicy,
-      maxAttempts,
-      initialIntervalMs: 1000,
-    };
-    node.schema.options = { ...node.schema.options, retryPolicy };
-    this.ids = Array.from({ length: count }, () => {
-      const id = node.invoke();
-      this.stayDown(1);
-      return id;
-    });
-  }
-
-  /** The streams that were opened since the last call. */
-  take(): FakeStream[] {
-    const streams = this.node.streams.slice(this.#streamCount);
-    this.#streamCount += streams.length;
-    return streams;
-  }
-
-  /** Refuses every connection for a while, and returns how many were tried. */
-  stayDown(durationMs: number): number {
-    const { node } = this;
-    const before = this.#streamCount;
-    for (let passedMs = 0; passedMs < durationMs; passedMs++) {
-      for (const stream of this.take()) stream.fail("CONNECT_FAILED");
-      for (const { id, token } of node.reports.slice(this.#reportCount)) {
-        node.invoker.attemptFailureRecorded(id, token);
-      }
-      this.#reportCount = node.reports.length;
-      node.pass(1);
-    }
-    return this.#streamCount - before;
-  }
-
-  /** A new call succeeds. */
-  comeBack(): void {
-    this.node.invoke();
-    for (const stream of this.take()) answer(stream);
-  }
-}
-
-function answer(stream: FakeStream): void {
-  stream.head();
-  stream.send(output("done"), END);
-  stream.end();
-}
 
 test("a few retries try to connect, and all show the attempt, the error and the next retry", () => {
   const outage = new Outage(500);
@@ -195,4 +139,13 @@ test("a retry that an operator asks for is made", () => {
   for (const id of outage.ids) outage.node.invoker.retryNow(id);
 
   expect(outage.take()).toHaveLength(200);
+});
+
+test("an attempt that is repeated is not among the retries that a step counts", () => {
+  const outage = new Outage(1);
+
+  outage.node.invoker.repeatAttempt(outage.ids[0] as InvocationId);
+
+  expect(outage.take()).toHaveLength(1);
+  expect(startOf(outage.node).retryCountSinceLastStoredEntry).toBe(0);
 });

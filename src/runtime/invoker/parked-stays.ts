@@ -1,0 +1,233 @@
+import type { Clock } from "#base/clock";
+import type {
+  AttemptFailure,
+  DeploymentId,
+  InvocationId,
+  InvocationTarget,
+  IsDestroyed,
+} from "#core/model/index";
+import type { RetryPolicy } from "#runtime/schema/index";
+import { ActiveInvocation, type ActiveInvocationDriver } from "./active-invocation.ts";
+import { Backlog } from "./backlog.ts";
+import type { Deadlines } from "./deadlines.ts";
+import type { InvokerHost } from "./invoker-contract.ts";
+import { INTEGER, NUMBER, ParkedRows, type Row } from "./parked-rows.ts";
+
+/** Kinds that a backlog remembers; beyond, it begins anew. */
+const KINDS_MAX = 1_024;
+
+/** What a retry that counts as failed changes. */
+type Counts = Pick<
+  ActiveInvocation,
+  "attemptCount" | "budgetUsed" | "failuresSinceEntry" | "lastStartAtMs" | "nextRetryAtMs"
+>;
+
+/** What the retries of a stay depend on, whether it is parked or not. */
+export type Retries = Counts &
+  Pick<ActiveInvocation, "partitionId" | "lastDeploymentId" | "retryPolicy" | "schemaVersion">;
+
+/** What many parked stays have in common. */
+interface Kind {
+  readonly host: InvokerHost;
+  readonly target: InvocationTarget;
+  readonly lastDeploymentId: DeploymentId | undefined;
+  readonly lastServer: string | undefined;
+  readonly lastFailure: AttemptFailure | undefined;
+  readonly retryPolicy: RetryPolicy;
+  readonly schemaVersion: number;
+}
+
+/** The value of a row. Stays without a key and a scope share one. */
+interface Particulars {
+  readonly kind: Kind;
+  readonly key: string | undefined;
+  readonly scope: string | undefined;
+  readonly ownerScope: string | undefined;
+}
+
+interface Service {
+  readonly backlog: Backlog;
+  readonly kinds: Map<string, Particulars>;
+}
+
+export interface ParkingParts {
+  readonly driver: ActiveInvocationDriver;
+  readonly clock: Clock;
+  readonly deadlines: Deadlines;
+  /** Counts a due retry as failed and gives the delay of the next; undefined if it must be made. */
+  shareFailure(retries: Retries): number | undefined;
+  /** A stay has left the table. It backs off, but has no deadline. */
+  onUnparked(stay: ActiveInvocation): void;
+  /** Makes the retry of a stay that has just left the table. */
+  retry(stay: ActiveInvocation): void;
+}
+
+/**
+ * Stays that back off from an unreachable deployment, as rows instead of objects with timers. A
+ * row holds all that such a stay knows, and becomes a stay again when anything is to be done to it.
+ */
+export class ParkedStays {
+  readonly #parts: ParkingParts;
+  readonly #rows = new ParkedRows<Particulars>();
+  readonly #deployments = new Map<DeploymentId | undefined, Map<string, Service>>();
+
+  constructor(parts: ParkingParts) {
+    this.#parts = parts;
+  }
+
+  get size(): number {
+    return this.#rows.size;
+  }
+
+  hasAny(deploymentId: DeploymentId | undefined): boolean {
+    return this.#deployments.has(deploymentId);
+  }
+
+  /** Takes the place of a stay whose retry is due after this delay. */
+  park(stay: ActiveInvocation, delayMs: number): void {
+    const { backlog, kinds } = this.#serviceOf(stay);
+    const particulars = particularsOf(stay, kinds);
+    const row = this.#rows.add(backlog.listAfter(delayMs), stay.invocationId, particulars);
+    backlog.count++;
+    this.#rows.setNumber(row, NUMBER.token, stay.token);
+    this.#rows.setNumber(row, NUMBER.failingSinceMs, stay.failingSinceMs ?? 0);
+    this.#writeCounts(row, stay);
+  }
+
+  unpark(id: InvocationId): ActiveInvocation | undefined {
+    const row = this.#rows.find(id);
+    return row === undefined ? undefined : this.#unpark(row, id);
+  }
+
+  /** Unparks one that waits for a deployment: if possible, one whose retry is due. */
+  unparkNext(
+    deploymentId: DeploymentId | undefined,
+  ): { readonly stay: ActiveInvocation; readonly isDue: boolean } | undefined {
+    const services = this.#deployments.get(deploymentId);
+    const [first] = services ?? [];
+    if (first === undefined) return undefined;
+    const [name, service] = first;
+    // Services take turns.
+    services?.delete(name);
+    services?.set(name, service);
+    const { firstDue } = service.backlog;
+    const row = firstDue ?? (service.backlog.firstEarly as Row);
+    return { stay: this.#unpark(row), isDue: firstDue !== undefined };
+  }
+
+  /** A stay to look at, which nothing else knows; the invocation stays parked. */
+  copyOf(id: InvocationId): ActiveInvocation | undefined {
+    const row = this.#rows.find(id);
+    return row === undefined ? undefined : this.#stayAt(row, id);
+  }
+
+  idsOf(selects: (host: InvokerHost) => boolean): Iterable<InvocationId> {
+    return this.#rows.ids(({ kind }) => selects(kind.host));
+  }
+
+  idsOfDestroyed(isDestroyed: IsDestroyed): Iterable<InvocationId> {
+    return this.#rows.ids(({ ownerScope }) => isDestroyed(ownerScope));
+  }
+
+  #serviceOf({ lastDeploymentId, service: name }: ActiveInvocation): Service {
+    const services = this.#deployments.get(lastDeploymentId) ?? new Map<string, Service>();
+    const known = services.get(name);
+    if (known !== undefined) return known;
+    const backlog = new Backlog({
+      rows: this.#rows,
+      clock: this.#parts.clock,
+      deadlines: this.#parts.deadlines,
+      shareFailure: (row) => this.#shareFailure(row),
+      retry: (row) => {
+        const stay = this.#unpark(row);
+        this.#parts.retry(stay);
+        return stay;
+      },
+    });
+    const service = { backlog, kinds: new Map() };
+    this.#deployments.set(lastDeploymentId, services.set(name, service));
+    return service;
+  }
+
+  #shareFailure(row: Row): number | undefined {
+    const retries = this.#retriesAt(row);
+    const delayMs = this.#parts.shareFailure(retries);
+    if (delayMs !== undefined) this.#writeCounts(row, retries);
+    return delayMs;
+  }
+
+  #unpark(row: Row, id = this.#rows.idOf(row)): ActiveInvocation {
+    const stay = this.#stayAt(row, id);
+    const { backlog } = this.#serviceOf(stay);
+    this.#rows.remove(row);
+    if (--backlog.count === 0) {
+      backlog.close();
+      const services = this.#deployments.get(stay.lastDeploymentId);
+      services?.delete(stay.service);
+      if (services?.size === 0) this.#deployments.delete(stay.lastDeploymentId);
+    }
+    this.#parts.onUnparked(stay);
+    return stay;
+  }
+
+  #stayAt(row: Row, invocationId: InvocationId): ActiveInvocation {
+    const { kind, key, scope, ownerScope } = this.#rows.valueAt(row);
+    const token = this.#rows.number(row, NUMBER.token);
+    const handover = { invocationId, token, target: { ...kind.target, key, scope } };
+    const stay = new ActiveInvocation(this.#parts.driver, kind.host, handover);
+    const { partitionId: _, ...retries } = this.#retriesAt(row);
+    Object.assign(stay, retries);
+    // The next attempt reads the rest of the owner again.
+    if (ownerScope !== scope) stay.owner = { scope: ownerScope };
+    stay.phase = "backing-off";
+    stay.isFailing = true;
+    stay.failingSinceMs = this.#rows.number(row, NUMBER.failingSinceMs);
+    stay.lastServer = kind.lastServer;
+    stay.lastFailure = kind.lastFailure;
+    return stay;
+  }
+
+  #retriesAt(row: Row): Retries {
+    const rows = this.#rows;
+    const { host, lastDeploymentId, retryPolicy, schemaVersion } = rows.valueAt(row).kind;
+    return {
+      partitionId: host.partitionId,
+      lastDeploymentId,
+      retryPolicy,
+      schemaVersion,
+      attemptCount: rows.integer(row, INTEGER.attemptCount),
+      budgetUsed: rows.integer(row, INTEGER.budgetUsed),
+      failuresSinceEntry: rows.integer(row, INTEGER.failuresSinceEntry),
+      lastStartAtMs: rows.number(row, NUMBER.lastStartAtMs),
+      nextRetryAtMs: rows.number(row, NUMBER.nextRetryAtMs),
+    };
+  }
+
+  #writeCounts(row: Row, counts: Counts): void {
+    const rows = this.#rows;
+    rows.setInteger(row, INTEGER.attemptCount, counts.attemptCount);
+    rows.setInteger(row, INTEGER.budgetUsed, counts.budgetUsed);
+    rows.setInteger(row, INTEGER.failuresSinceEntry, counts.failuresSinceEntry);
+    rows.setNumber(row, NUMBER.lastStartAtMs, counts.lastStartAtMs ?? 0);
+    rows.setNumber(row, NUMBER.nextRetryAtMs, counts.nextRetryAtMs ?? 0);
+  }
+}
+
+function particularsOf(stay: ActiveInvocation, kinds: Map<string, Particulars>): Particulars {
+  const { target, host, lastDeploymentId, lastServer, lastFailure, retryPolicy } = stay;
+  const { schemaVersion } = stay;
+  const handler = `${target.serviceType} ${target.handlerType} ${target.handler}`;
+  const name = `${host.partitionId} ${schemaVersion} ${handler} ${lastFailure?.failure.message}`;
+  let shared = kinds.get(name);
+  if (shared?.kind.host !== host || shared.kind.retryPolicy !== retryPolicy) {
+    const failed = { lastDeploymentId, lastServer, lastFailure };
+    const kind = { host, target, retryPolicy, schemaVersion, ...failed };
+    shared = { kind, key: undefined, scope: undefined, ownerScope: undefined };
+    if (kinds.size >= KINDS_MAX) kinds.clear();
+    kinds.set(name, shared);
+  }
+  const { key, scope } = target;
+  const ownerScope = stay.owner.scope;
+  if (key === undefined && scope === undefined && ownerScope === undefined) return shared;
+  return { kind: shared.kind, key, scope, ownerScope };
+}

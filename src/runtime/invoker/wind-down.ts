@@ -1,0 +1,22 @@
+import { sleep } from "#async/sleep";
+import type { ActiveInvocation } from "./active-invocation.ts";
+import type { InvokerOptions } from "./invoker-options.ts";
+
+/** Pause between two looks at handlers that were asked to suspend before a stop. */
+const LOOK_MS = 10;
+
+/** Asks handlers to suspend, and resolves when they have, or when the time is over. */
+export async function windDown(
+  stays: readonly ActiveInvocation[],
+  timeoutMs: number,
+  { clock, scheduler }: Pick<InvokerOptions, "clock" | "scheduler">,
+): Promise<void> {
+  const giveUpAtMs = clock.monotonicMs() + timeoutMs;
+  let busy = stays.map((stay) => ({ stay, stream: stay.stream }));
+  for (const { stream } of busy) stream?.askToSuspend();
+  for (;;) {
+    busy = busy.filter(({ stay, stream }) => stay.stream === stream);
+    if (busy.length === 0 || clock.monotonicMs() >= giveUpAtMs) return;
+    await sleep(scheduler, LOOK_MS);
+  }
+}

@@ -1,0 +1,51 @@
+// Method: whole nodes under virtual time, which park all but a few of the invocations that wait
+// for a deployment. `unit/runtime/invoker/parked-stays.test.ts` has the times and the pace.
+import { expect, onTestFinished, test } from "vitest";
+import { assertPresent } from "#base/assert";
+import type { InvocationId } from "#core/model/index";
+import { INVOKER_LIMITS } from "#runtime/invoker/index";
+import { leaderOf } from "./nodes/node-checks.ts";
+import { SubscribedCluster } from "./nodes/subscribed-cluster.ts";
+
+const CALLS = 60;
+
+test.for([1, 2])("parked calls run once, whoever leads (seed %i)", async (seed) => {
+  const { unparkedMax } = INVOKER_LIMITS;
+  onTestFinished(() => void Object.assign(INVOKER_LIMITS, { unparkedMax }));
+  Object.assign(INVOKER_LIMITS, { unparkedMax: 2 });
+  const settings = { nodeCopies: 3, digestIntervalMs: 0 };
+  const run = await SubscribedCluster.start({ seed, machines: 3, settings });
+  const { world, cluster, deployment, caller } = run;
+  const changeLeader = async (partitionId: number): Promise<void> => {
+    assertPresent(leaderOf(cluster.servers, partitionId), "the partition is led").crash();
+    await world.runFor(5_000);
+    await cluster.recover();
+  };
+  await cluster.recover();
+
+  deployment.faults.isDown = true;
+  const ids: InvocationId[] = [];
+  for (let number = 0; number < CALLS; number++) {
+    const call = { name: "Account/add", key: `k${number}`, idempotencyKey: "i", input: number };
+    ids.push((await world.settle(caller.invoke(call, "send"))).id);
+    run.expected.set(call.key, number < CALLS - 10 ? [number] : []);
+  }
+  await changeLeader(0);
+  await world.runFor(3_000);
+  const operate = async (some: InvocationId[], operation: string): Promise<void> => {
+    for (const id of some) await world.settle(caller.operate(id, operation));
+  };
+  await operate(ids.slice(-10), "kill");
+  await operate(ids.slice(-20, -10), "pause");
+  await operate(ids.slice(-30, -10), "resume");
+  await world.runFor(3_000);
+
+  const triedCount = deployment.attemptCount;
+  deployment.faults.isDown = false;
+  const isRecovering = () => deployment.attemptCount > triedCount + 10;
+  await world.runUntil(isRecovering, 10_000, "the first attempts");
+  await changeLeader(1);
+
+  expect(await run.called()).toEqual(run.expected);
+  await cluster.converge();
+});
