@@ -21,6 +21,16 @@ test.for([1, 2])("parked calls run once, whoever leads (seed %i)", async (seed) 
     await world.runFor(5_000);
     await cluster.recover();
   };
+  /** Waits until the invokers have so many invocations, parked or not. */
+  const untilHeld = (count: number): Promise<void> => {
+    const held = () =>
+      cluster.servers.flatMap((server) => [...(server.run?.node.invoker.attempts() ?? [])]).length;
+    return cluster.until(
+      () => held() === count,
+      1_000,
+      () => `${held()} are held, not ${count}`,
+    );
+  };
   await cluster.recover();
 
   deployment.faults.isDown = true;
@@ -32,12 +42,15 @@ test.for([1, 2])("parked calls run once, whoever leads (seed %i)", async (seed) 
   }
   await changeLeader(0);
   await world.runFor(3_000);
+  await untilHeld(CALLS);
   const operate = async (some: InvocationId[], operation: string): Promise<void> => {
     for (const id of some) await world.settle(caller.operate(id, operation));
   };
   await operate(ids.slice(-10), "kill");
   await operate(ids.slice(-20, -10), "pause");
+  await untilHeld(CALLS - 20);
   await operate(ids.slice(-30, -10), "resume");
+  await untilHeld(CALLS - 10);
   await world.runFor(3_000);
 
   const triedCount = deployment.attemptCount;
@@ -47,5 +60,6 @@ test.for([1, 2])("parked calls run once, whoever leads (seed %i)", async (seed) 
   await changeLeader(1);
 
   expect(await run.called()).toEqual(run.expected);
+  await untilHeld(0);
   await cluster.converge();
 });

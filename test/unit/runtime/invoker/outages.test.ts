@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import type { InvocationId } from "#core/model/index";
 import type { FakeStream } from "./fake-node.ts";
-import { answer, Outage } from "./outage.ts";
 import { kindsOf, startOf } from "./observations.ts";
+import { answer, Outage } from "./outage.ts";
 
 test("a few retries try to connect, and all show the attempt, the error and the next retry", () => {
   const outage = new Outage(500);

@@ -23,7 +23,8 @@ test("rows are found and keep their order, through growth, removals and an empty
     rows.moveAll(second, first);
     const taken: InvocationId[] = [];
     for (let row = rows.firstOf(first); row !== undefined; row = rows.firstOf(first)) {
-      if (rows.number(row, NUMBER.token) === 2 ** 40 + rows.valueAt(row)) taken.push(rows.idOf(row));
+      if (rows.number(row, NUMBER.token) === 2 ** 40 + rows.valueAt(row))
+        taken.push(rows.idOf(row));
       rows.remove(row);
     }
     expect(taken).toEqual(kept);

@@ -72,7 +72,12 @@ test("all start as fast as the deployment answers, each once, and none that has 
 
   const ended = node.reports.filter(({ events }) => kindsOf(events).includes("end"));
   const left = [...outage.ids.slice(0, 100), ...outage.ids.slice(150)];
-  expect(ended.map(({ id }) => id).slice(1).sort()).toEqual(left.sort());
+  expect(
+    ended
+      .map(({ id }) => id)
+      .slice(1)
+      .sort(),
+  ).toEqual(left.sort());
   expect(outage.stayDown(2_000)).toBe(0);
   expect(node.invoker.statistics().invocations).toBe(0);
 });
@@ -110,7 +115,10 @@ test("retries wait in the table for a slot, and do not hold up another service",
 
   node.pass(5_000);
 
-  expect(outage.take().map(({ request }) => request.path.split("/").at(-2))).toEqual(["Svc", "Obj"]);
+  expect(outage.take().map(({ request }) => request.path.split("/").at(-2))).toEqual([
+    "Svc",
+    "Obj",
+  ]);
   expect(countObjects(node)).toBeLessThanOrEqual(512 + UNPARKED_MAX + 2);
 });
 
@@ -193,5 +201,7 @@ test("a list that is read slowly names each once, whatever is parked or woken me
   outage.stayDown(1_100);
   node.invoker.retryNow(last);
 
-  expect([...attempts].map(({ invocationId }) => invocationId).sort()).toEqual(outage.ids.toSorted());
+  expect([...attempts].map(({ invocationId }) => invocationId).sort()).toEqual(
+    outage.ids.toSorted(),
+  );
 });
