@@ -24,7 +24,7 @@ test.for([1, 2])("parked calls run once, whoever leads (seed %i)", async (seed) 
   /** Waits until the invokers have so many invocations, parked or not. */
   const untilHeld = (count: number): Promise<void> => {
     const held = () =>
-      cluster.servers.flatMap((server) => [...(server.run?.node.invoker.attempts() ?? [])]).length;
+      cluster.servers.flatMap((server) => [...(server.run?.node?.invoker.attempts() ?? [])]).length;
     return cluster.until(
       () => held() === count,
       1_000,
