@@ -34,7 +34,7 @@ export interface ActiveInvocationDriver {
  * | `backing-off` | waits for the time of the retry, or is held back   | `following`             |
  * | `over`        | its last report is made, or it was aborted         |                         |
  *
- * `ParkedStays` may replace one that backs off by a row, which has to hold what outlasts an attempt.
+ * `ParkedStays` may replace one that backs off by a row, which must hold what outlasts an attempt.
  */
 export class ActiveInvocation implements Deadline, Waiting {
   readonly #driver: ActiveInvocationDriver;

@@ -3,7 +3,7 @@ import type { ActiveInvocation } from "./active-invocation.ts";
 import { type Deadline, type Deadlines, NOT_SCHEDULED } from "./deadlines.ts";
 import type { ParkedRows, Row } from "./parked-rows.ts";
 
-/** A retry is rounded up to share its timer: by a 16th of its delay at most, and by this at most. */
+/** A retry is rounded up to share its timer: by at most a 16th of its delay, or this. */
 export const LATE_MS_MAX = 64;
 /** Retries that were made when due, and that the deployment has not taken yet. */
 const UNTAKEN_MAX = 512;
