@@ -2,10 +2,9 @@
 
 import type { ClusterTiming } from "#cluster";
 import { PROTOCOL_VERSION_MAX } from "#core/service-protocol/index";
-import { type PartitionRule, pauseOf } from "#core/state-machine/index";
 import type { FeatureConfiguration, StetConfiguration } from "#platform/config/index";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
-import type { RuleBook, SchemaDefaults } from "#runtime/schema/index";
+import type { SchemaDefaults } from "#runtime/schema/index";
 
 /** What services get that say nothing themselves. */
 export function schemaDefaults({ invocation }: StetConfiguration): SchemaDefaults {
@@ -44,14 +43,6 @@ export function flowFeatures({ features }: StetConfiguration): FlowFeatures {
 /** The newest version of the service protocol that new invocations may use. */
 export function protocolVersionMax({ features }: StetConfiguration): number {
   return features.protocolV7 ? PROTOCOL_VERSION_MAX : PROTOCOL_VERSION_MAX - 1;
-}
-
-/** What partitions follow of the rule book. */
-export function partitionRules({ rules, pausedQueues }: RuleBook): readonly PartitionRule[] {
-  const limits = rules.flatMap(({ pattern, concurrency, disabled }) =>
-    disabled || concurrency === undefined ? [] : [{ kind: "limit" as const, pattern, concurrency }],
-  );
-  return [...limits, ...pausedQueues.map(pauseOf).filter((rule) => rule !== undefined)];
 }
 
 /** Times of the cluster, as configured. */

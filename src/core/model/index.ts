@@ -70,6 +70,14 @@ export {
   type Units,
   type ZoneOffset,
 } from "./flow.ts";
+export type { FlowChanges, FlowField, FlowSettings } from "./flow-settings.ts";
+export {
+  changeFlowSettings,
+  checkFlowSettings,
+  FLOW_FIELDS,
+  FlowSettingError,
+  readFlowSettings,
+} from "./flow-settings.ts";
 export { formatTime } from "./format-time.ts";
 export type { Combinator, Future } from "./future.ts";
 export { futureJson } from "./future-json.ts";
@@ -167,6 +175,7 @@ export {
 } from "./queue-id.ts";
 export type { Uint64Halves } from "./random-seed.ts";
 export { randomSeedOf } from "./random-seed.ts";
+export { parseRate, printRate } from "./rate-text.ts";
 export {
   deploymentIdFromUlid,
   formatResourceId,

@@ -7,7 +7,7 @@ import { ServerError } from "#core/errors/index";
 import { allows } from "#core/records/formats";
 import { type EventRule, LINEAGE_RULE } from "#core/state-machine/index";
 import type { NodeParts } from "../feature.ts";
-import { partitionRules } from "../settings.ts";
+import { partitionRules } from "../partition-rules.ts";
 import type { NodeKafka } from "./kafka.ts";
 import { type NodeRules, RULES_INSPECTOR } from "./rules.ts";
 
@@ -32,7 +32,8 @@ class NodeEvents {
   #opening: Promise<EventService> | undefined;
   #rules: readonly EventRule[] = [];
   #hasDestinations = false;
-  #keepsLineages = false;
+  /** The format for which partitions were last given their rules. */
+  #toldFormat: number | undefined;
   #isClosed = false;
   readonly #unwatchers: (() => void)[] = [];
 
@@ -55,7 +56,7 @@ class NodeEvents {
     this.#tellPartitions();
     // The document of the nodes also has the format that the cluster has released.
     const unwatchFormat = cluster.membership.watch(() => {
-      if (this.#needsLineages() !== this.#keepsLineages) this.#tellPartitions();
+      if (cluster.format !== this.#toldFormat) this.#tellPartitions();
     });
     this.#unwatchers.push(unwatchFormat);
   }
@@ -124,10 +125,12 @@ class NodeEvents {
   }
 
   #tellPartitions(): void {
-    const { host, rules } = this.#parts;
-    this.#keepsLineages = this.#needsLineages();
-    const last = this.#keepsLineages ? [LINEAGE_RULE] : [];
-    host.updateRules([...partitionRules(rules.registry.view()), ...this.#rules, ...last]);
+    const { host, rules, cluster, world } = this.#parts;
+    const { format } = cluster;
+    this.#toldFormat = format;
+    const limits = partitionRules(rules.registry.view(), { format, nowMs: world.clock.nowMs() });
+    const last = this.#needsLineages() ? [LINEAGE_RULE] : [];
+    host.updateRules([...limits, ...this.#rules, ...last]);
   }
 
   #needsLineages(): boolean {

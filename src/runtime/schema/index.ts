@@ -35,3 +35,4 @@ export type {
   RetryPolicy,
   SchemaView,
 } from "./types.ts";
+export { zoneOffsets } from "./zone-offsets.ts";

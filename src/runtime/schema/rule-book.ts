@@ -1,8 +1,17 @@
+import { isDeepStrictEqual } from "node:util";
 import { assert } from "#base/assert";
 import { decodeJson } from "#base/json-bytes";
 import { ServerError } from "#core/errors/index";
-import type { SetLimits } from "#core/model/index";
+import {
+  changeFlowSettings,
+  checkFlowSettings,
+  type FlowChanges,
+  FlowSettingError,
+  type FlowSettings,
+  type SetLimits,
+} from "#core/model/index";
 import { findValueProblem } from "#core/model/scope-name";
+import { zoneOffsets } from "./zone-offsets.ts";
 
 export const RULE_BOOK_DOCUMENT_NAME = "schema/rules";
 export const RULE_BOOK_BYTES_MAX = 8 * 1024 * 1024;
@@ -10,13 +19,17 @@ export const RULE_BOOK_BYTES_MAX = 8 * 1024 * 1024;
 export const RULES_MAX = 10_000;
 /** Queues that can be paused at a time. */
 export const PAUSED_QUEUES_MAX = 1_000;
+/** Budgets that have a time zone: each carries the offsets of its zone to every partition. */
+export const ZONED_BUDGETS_MAX = 2_000;
 const COMPONENTS_MAX = 3;
 const FORMAT_VERSION = 1;
 
-/** A flow-control rule: how many invocations of a scope or limit key may run at a time. */
+/** A flow-control rule: how many invocations of a scope or limit key may run, and when. */
 export interface Rule extends Partial<SetLimits> {
   /** `scope`, `scope/l1` or `scope/l1/l2`; each part a literal or `*`. */
   readonly pattern: string;
+  /** Only in a cluster whose format allows `flow-control`; never empty. */
+  readonly flow?: FlowSettings | undefined;
   readonly description?: string | undefined;
   /** Kept, but not applied. */
   readonly disabled: boolean;
@@ -36,7 +49,9 @@ export interface RuleBook {
 /** What the author of a rule says. */
 type RuleContent = Required<Omit<Rule, "version" | "lastModifiedMs">>;
 
-export interface RuleWrite extends RuleContent {
+export interface RuleWrite extends Omit<RuleContent, "flow"> {
+  /** Clients that know only of concurrency leave the rest as it is. */
+  readonly flow?: FlowChanges | undefined;
   readonly precondition: RulePrecondition;
 }
 
@@ -68,7 +83,7 @@ export function findPatternProblem(pattern: string): string | undefined {
 /**
  * Adds or replaces rules, all or none, and returns them in the order of the writes.
  *
- * @throws ServerError `RULE_PRECONDITION_FAILED`, `RULE_BOOK_FULL`
+ * @throws ServerError `INVALID_ARGUMENT`, `RULE_PRECONDITION_FAILED`, `RULE_BOOK_FULL`
  */
 export function putRules(
   book: RuleBook,
@@ -88,6 +103,14 @@ export function putRules(
   if (rules.size > RULES_MAX) {
     throw new ServerError("RULE_BOOK_FULL", `rule book is full (${RULES_MAX} rules)`);
   }
+  let zonedBudgets = 0;
+  for (const { flow } of rules.values()) {
+    if (flow?.time_zone !== undefined) zonedBudgets += flow.budgets?.length ?? 0;
+  }
+  if (zonedBudgets > ZONED_BUDGETS_MAX) {
+    const text = `rule book is full (${ZONED_BUDGETS_MAX} budgets with a time zone)`;
+    throw new ServerError("RULE_BOOK_FULL", text);
+  }
   return {
     book: isChanged ? { ...book, version: book.version + 1, rules: [...rules.values()] } : book,
     rules: writes.map(({ pattern }) => {
@@ -99,18 +122,41 @@ export function putRules(
 }
 
 function ruleAfter(
-  { precondition: _, ...content }: RuleWrite,
+  write: RuleWrite,
   present: Rule | undefined,
   { bookVersion, nowMs }: { readonly bookVersion: number; readonly nowMs: number },
 ): Rule {
+  const { precondition: _, ...written } = write;
+  const content: RuleContent = { ...written, flow: flowAfter(write, present, nowMs) };
   if (present === undefined) return { ...content, version: bookVersion, lastModifiedMs: nowMs };
   const names = Object.keys(content) as (keyof RuleContent)[];
-  const changed = names.filter((name) => content[name] !== present[name]);
+  const changed = names.filter((name) => !isDeepStrictEqual(content[name], present[name]));
   if (changed.length === 0) return present;
   const rule = { ...present, ...content };
   // A description changes nothing that is enforced, so the version that callers compare stays.
   if (changed.every((name) => name === "description")) return rule;
   return { ...rule, version: present.version + 1, lastModifiedMs: nowMs };
+}
+
+/** Checks the rule as it will be, since what a write leaves alone may depend on what it changes. */
+function flowAfter(
+  write: RuleWrite,
+  present: Rule | undefined,
+  nowMs: number,
+): FlowSettings | undefined {
+  const settings = changeFlowSettings(present?.flow, write.flow ?? {});
+  if (settings === undefined) return undefined;
+  try {
+    const zone = settings.time_zone;
+    if (zone !== undefined && zoneOffsets(zone, nowMs) === undefined) {
+      throw new FlowSettingError("time_zone", "it is not a time zone such as Europe/Berlin or UTC");
+    }
+    return checkFlowSettings(settings, write);
+  } catch (error) {
+    if (!(error instanceof FlowSettingError)) throw error;
+    const field = `The field 'limits.${error.field}' of the rule '${write.pattern}'`;
+    throw new ServerError("INVALID_ARGUMENT", `${field} is invalid. Reason: ${error.message}`);
+  }
 }
 
 /**

@@ -1,6 +1,7 @@
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import { ServerError } from "#core/errors/index";
+import { changeFlowSettings } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import {
@@ -71,9 +72,10 @@ export class RuleRegistry {
   /**
    * Adds or replaces rules, all or none.
    *
-   * @throws ServerError `RULE_PRECONDITION_FAILED`, `RULE_BOOK_FULL`
+   * @throws ServerError `UPGRADE_UNFINISHED`, and what `putRules` throws
    */
-  put(writes: readonly RuleWrite[]): Promise<readonly Rule[]> {
+  async put(writes: readonly RuleWrite[]): Promise<readonly Rule[]> {
+    this.#checkFormat(writes);
     const nowMs = this.#clock.nowMs();
     return this.#document.change((present) => {
       const { book, rules } = putRules(present, writes, nowMs);
@@ -106,6 +108,16 @@ export class RuleRegistry {
     await this.#document.change((present) => {
       return { content: withQueue(present, queueId, isPaused), result: undefined };
     });
+  }
+
+  #checkFormat(writes: readonly RuleWrite[]): void {
+    if (allows(this.#format(), "flow-control")) return;
+    for (const { flow = {} } of writes) {
+      const [field] = Object.keys(changeFlowSettings(undefined, flow) ?? {});
+      if (field === undefined) continue;
+      const text = `A rule can have '${field}' after "stet cluster finish-upgrade"`;
+      throw new ServerError("UPGRADE_UNFINISHED", text);
+    }
   }
 
   close(): void {

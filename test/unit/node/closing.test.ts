@@ -40,7 +40,7 @@ test("events close although their service has failed to load", async () => {
     },
   };
   const events = await openEvents({
-    world: {},
+    world: { clock: { nowMs: () => 0 } },
     logger,
     cluster: { metadata: { watch }, membership: { watch } },
     host: { rules: {}, updateRules: () => undefined },

@@ -33,9 +33,39 @@ const preconditionSchema = z
   ])
   .default({ type: "none" });
 
+const texts = (meaning: string) => z.array(z.string()).nullish().describe(meaning);
+
+/** The rule book checks the values, since it knows the fields that a request leaves out. */
+const limitsSchema = z
+  .object({
+    concurrency: concurrencySchema.nullish(),
+    rates: texts("Starts in any span of time, such as 500/1m or 200000tokens/1m"),
+    burst: texts("How much of a rate may start at once, such as 50 or 20000tokens"),
+    budgets: texts("Use in a calendar hour, day or month, such as 5000000tokens/1d"),
+    time_zone: z.string().nullish().describe("Time zone of the budgets; UTC by default"),
+    weight: z.number().nullish().describe("Share of turns among sibling keys; 1 by default"),
+    max_waiting: z.number().nullish().describe("Calls that may wait"),
+    drop: z
+      .enum(["newest", "oldest"])
+      .nullish()
+      .describe("Which call is refused beyond max_waiting"),
+    max_wait: z.string().nullish().describe("How long a call may wait, such as 30s"),
+    when_spent: z
+      .enum(["wait", "refuse"])
+      .nullish()
+      .describe("What calls do when a budget is spent"),
+    hold: z.enum(["running", "until-end"]).nullish().describe("How long a call keeps its slot"),
+    back_off_on: texts(
+      "Words in the error of an attempt that make all calls back off, such as 429",
+    ),
+  })
+  .describe(
+    "Without concurrency, any number may run. Other fields stay unless given; null removes one",
+  );
+
 const ruleSchema = z.object({
   pattern: patternSchema,
-  limits: z.object({ concurrency: concurrencySchema.nullish() }).default({}),
+  limits: limitsSchema.default({}),
   description: z.string().nullish(),
   disabled: z.boolean().default(false),
   precondition: preconditionSchema,
@@ -50,23 +80,26 @@ const putRules = route({
   summary: "Add or replace flow-control rules, all or none",
   body: z.array(ruleSchema),
   replies: { 200: "The rules as they are now, in the order of the request" },
-  errors: [409, 422],
+  errors: [400, 409, 422, 503],
   bodySize: "lists",
   records: ({ body }) => ({ target: [body.map(({ pattern }) => pattern)] }),
 
   async handle({ body }, { rules }) {
-    const writes = body.map(({ pattern, limits, description, disabled, precondition }) => ({
-      pattern,
-      concurrency: limits.concurrency ?? undefined,
-      description: description ?? undefined,
-      disabled,
-      precondition:
-        precondition.type === "does_not_exist"
-          ? ({ kind: "does-not-exist" } as const)
-          : precondition.type === "matches"
-            ? ({ kind: "matches", version: precondition.version } as const)
-            : ({ kind: "none" } as const),
-    }));
+    const writes = body.map(
+      ({ pattern, limits: { concurrency, ...flow }, description, disabled, precondition }) => ({
+        pattern,
+        concurrency: concurrency ?? undefined,
+        flow,
+        description: description ?? undefined,
+        disabled,
+        precondition:
+          precondition.type === "does_not_exist"
+            ? ({ kind: "does-not-exist" } as const)
+            : precondition.type === "matches"
+              ? ({ kind: "matches", version: precondition.version } as const)
+              : ({ kind: "none" } as const),
+      }),
+    );
     return { status: 200, json: (await rules.put(writes)).map(ruleBody) };
   },
 });
@@ -74,7 +107,7 @@ const putRules = route({
 function ruleBody(rule: Rule): Readonly<Record<string, unknown>> {
   return {
     pattern: rule.pattern,
-    limits: { concurrency: rule.concurrency } satisfies SetLimits,
+    limits: { concurrency: rule.concurrency, ...rule.flow } satisfies SetLimits,
     description: rule.description,
     disabled: rule.disabled,
     version: rule.version,

@@ -1,0 +1,95 @@
+/** Rates, bursts and budgets as people write them. A parser returns a string to say what is wrong. */
+import { formatDuration, parseDurationMs } from "#base/duration";
+import { DurationError } from "#base/duration-error";
+import { type Budget, CALLS, type Rate } from "./flow.ts";
+
+export const FLOW_COUNT_MAX = 1_000_000_000_000_000;
+export const RATE_PERIOD_MS_MIN = 100;
+export const RATE_PERIOD_MS_MAX = 31 * 24 * 60 * 60 * 1_000;
+
+const UNIT_NAME = /^[a-z][a-z0-9_-]{0,31}$/;
+/** Whoever writes `5k` or `1e6` means a number, not 5 of the unit "k". */
+const NUMBER_SUFFIX = /^(?:[kmb]|e\d.*)$/;
+/** The first spelling of each is printed. */
+const CALENDAR_PERIODS = {
+  hour: ["1h", "h", "hour", "1hour"],
+  day: ["1d", "d", "day", "1day"],
+  month: ["1mo", "mo", "month", "1month"],
+} as const satisfies Record<Budget["per"], readonly string[]>;
+
+/** So many calls, or so many of a unit. */
+export type Amount = Pick<Rate, "unit" | "count">;
+
+/** Reads `50` or `20000tokens`. */
+export function parseAmount(text: string): Amount | string {
+  const [, digits, name = ""] = /^(\d+) ?(\p{L}.*)?$/u.exec(text.trim()) ?? [];
+  if (digits === undefined) return "the count must be a whole number, as in 50 or 20000tokens";
+  const count = Number(digits);
+  if (count === 0) return "a count of 0 would never let a call go";
+  if (count > FLOW_COUNT_MAX) return "the count may be at most 10^15";
+  if (name === "") return { unit: CALLS, count };
+  if (NUMBER_SUFFIX.test(name)) return "write the count with all its digits, as in 5000";
+  if (UNIT_NAME.test(name)) return { unit: name, count };
+  return 'a unit has up to 32 lowercase letters, digits, "_" and "-", and starts with a letter';
+}
+
+export function printAmount({ unit, count }: Amount): string {
+  return unit === CALLS ? String(count) : `${count}${unit}`;
+}
+
+/** Reads `500/1m`, `10/s` or `200000tokens/1m`. */
+export function parseRate(text: string): Rate | string {
+  const parts = splitAtSlash(text);
+  if (parts === undefined) return "a rate is a count and a period, as in 500/1m or 200000tokens/1m";
+  const amount = parseAmount(parts.amount);
+  if (typeof amount === "string") return amount;
+  const periodMs = parseWholeMs(/^[a-z]/.test(parts.period) ? `1${parts.period}` : parts.period);
+  if (periodMs === undefined) return "the period must be a duration such as 1s, 1m or 1h";
+  if (periodMs < RATE_PERIOD_MS_MIN || periodMs > RATE_PERIOD_MS_MAX) {
+    return "the period must be from 100ms to 31d";
+  }
+  return { ...amount, periodMs };
+}
+
+/** Leaves out the burst, which is written on its own. */
+export function printRate(rate: Rate): string {
+  return `${printAmount(rate)}/${printSpan(rate.periodMs)}`;
+}
+
+/** Reads `1000/1h`, `5000000tokens/1d` or `200dollars/1mo`. */
+export function parseBudget(text: string): Omit<Budget, "offsets"> | string {
+  const parts = splitAtSlash(text);
+  if (parts === undefined) return "a budget is a count and a period, as in 5000000tokens/1d";
+  const amount = parseAmount(parts.amount);
+  if (typeof amount === "string") return amount;
+  const per = (["hour", "day", "month"] as const).find((name) =>
+    CALENDAR_PERIODS[name].some((spelling) => spelling === parts.period),
+  );
+  if (per !== undefined) return { ...amount, per };
+  return "a budget covers a calendar hour (1h), day (1d) or month (1mo); use a rate for other periods";
+}
+
+export function printBudget(budget: Omit<Budget, "offsets">): string {
+  return `${printAmount(budget)}/${CALENDAR_PERIODS[budget.per][0]}`;
+}
+
+/** Undefined unless the text is a duration of whole milliseconds. */
+export function parseWholeMs(text: string): number | undefined {
+  try {
+    const ms = parseDurationMs(text);
+    return Number.isInteger(ms) ? ms : undefined;
+  } catch (error) {
+    if (error instanceof DurationError) return undefined;
+    throw error;
+  }
+}
+
+/** Prints a duration as one word, so that a shell does not split it. */
+export function printSpan(ms: number): string {
+  return formatDuration(ms).replaceAll(" ", "");
+}
+
+function splitAtSlash(text: string): { amount: string; period: string } | undefined {
+  const [amount = "", period, ...rest] = text.split("/");
+  return period === undefined || rest.length > 0 ? undefined : { amount, period: period.trim() };
+}

@@ -1,0 +1,33 @@
+/** What partitions follow of the rule book. */
+import { ANY_CONCURRENCY, readFlowSettings } from "#core/model/index";
+import { allows } from "#core/records/formats";
+import { type LimitRule, type PartitionRule, pauseOf } from "#core/state-machine/index";
+import { type Rule, type RuleBook, zoneOffsets } from "#runtime/schema/index";
+
+interface Present {
+  /** Format that the cluster has released. */
+  readonly format: number;
+  readonly nowMs: number;
+}
+
+export function partitionRules(book: RuleBook, present: Present): readonly PartitionRule[] {
+  const limits = book.rules.map((rule) => limitOf(rule, present));
+  return [...limits, ...book.pausedQueues.map(pauseOf)].filter((rule) => rule !== undefined);
+}
+
+/** Undefined for a rule that is switched off or sets nothing. */
+function limitOf(rule: Rule, { format, nowMs }: Present): LimitRule | undefined {
+  const { pattern, concurrency, flow, disabled } = rule;
+  if (disabled || (concurrency === undefined && flow === undefined)) return undefined;
+  // A node may hear of a rule before it hears of the format that allowed the rule.
+  if (flow === undefined && concurrency !== undefined && !allows(format, "flow-control")) {
+    return { kind: "limit", pattern, concurrency };
+  }
+  const offsets = flow?.time_zone === undefined ? [] : zoneOffsets(flow.time_zone, nowMs);
+  return {
+    kind: "limit",
+    pattern,
+    concurrency: concurrency ?? ANY_CONCURRENCY,
+    flow: readFlowSettings(flow ?? {}, offsets),
+  };
+}
