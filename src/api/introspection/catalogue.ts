@@ -11,7 +11,7 @@ import { sysJournal } from "./tables/sys-journal.ts";
 import { sysJournalEvents } from "./tables/sys-journal-events.ts";
 import { sysKeyedServiceStatus } from "./tables/sys-keyed-service-status.ts";
 import { sysPromise } from "./tables/sys-promise.ts";
-import { sysRules } from "./tables/sys-rules.ts";
+import { sysRuleLimits, sysRules } from "./tables/sys-rules.ts";
 import { sysSchedule } from "./tables/sys-schedule.ts";
 import { sysService } from "./tables/sys-service.ts";
 import { sysStep } from "./tables/sys-step.ts";
@@ -30,6 +30,7 @@ export const TABLES: ReadonlyMap<string, AnyTable> = new Map(
     sysService,
     sysDeployment,
     sysRules,
+    sysRuleLimits,
     sysSchedule,
     sysAudit,
     sysInbox,

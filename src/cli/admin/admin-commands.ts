@@ -12,7 +12,7 @@ import { tailCommand } from "./invocations/tail-command.ts";
 import { kafkaClusterCommands } from "./kafka-clusters.ts";
 import { loginCommand, logoutCommand } from "./login.ts";
 import { replayCommand } from "./replay-command.ts";
-import { rulesCommands } from "./rules.ts";
+import { rulesCommands } from "./rules/rules-commands.ts";
 import { schedulesCommands } from "./schedules/schedules-commands.ts";
 import { searchCommand } from "./search.ts";
 import { servicesCommands } from "./services/services-commands.ts";

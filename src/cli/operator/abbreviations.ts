@@ -75,6 +75,7 @@ const KEPT: ReadonlyMap<string, string> = new Map([
   ["stet r", "rules"],
   ["stet v", "vqueues"],
   ["stet k", "kafka-clusters"],
+  ["rules e", "enable"],
   ["subscriptions c", "create"],
   ["subscriptions r", "delete"],
 ]);

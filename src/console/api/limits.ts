@@ -1,9 +1,10 @@
 /** Rules of flow control, how much of them is used, and the queues in which calls wait. */
 
+import type { FlowChanges, FlowSettings } from "#core/api-types/rules";
 import type { PausedQueues } from "#core/api-types/server";
 import { Refusal, request, runSql } from "./client.ts";
 
-export interface Rule {
+export interface Rule extends FlowSettings {
   readonly pattern: string;
   /** Any number if it is missing. */
   readonly concurrency?: number | undefined;
@@ -48,8 +49,7 @@ export interface Limits {
 export const QUEUES_SHOWN = 50;
 const USAGES_SHOWN = 8;
 const FORBIDDEN = 403;
-const RULES =
-  "SELECT pattern, concurrency, description, disabled, version FROM sys_rules ORDER BY 1";
+const RULES = "SELECT * FROM sys_rule_limits ORDER BY pattern";
 const USAGES = `WITH used AS (
   SELECT rule_pattern AS pattern, concat_ws('/', scope, l1, l2) AS name, usage AS running,
     num_waiters AS waiting,
@@ -94,10 +94,13 @@ async function listPaused(signal: AbortSignal): Promise<readonly string[]> {
   }
 }
 
-/** Refused if a colleague has changed the rule since it was read. */
-export function putRule({ concurrency, version, ...rule }: Rule): Promise<unknown> {
+/** Refused if a colleague has changed the rule since it was read. Other limits stay. */
+export function putRule(rule: Rule, changes: FlowChanges = {}): Promise<unknown> {
+  const { pattern, concurrency, description, disabled, version } = rule;
   const precondition = { type: version === undefined ? "does_not_exist" : "matches", version };
-  const json = [{ ...rule, limits: { concurrency }, precondition }];
+  const json = [
+    { pattern, description, disabled, limits: { concurrency, ...changes }, precondition },
+  ];
   return request(["limits", "rules"], { method: "PUT", json });
 }
 

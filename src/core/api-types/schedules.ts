@@ -65,14 +65,14 @@ export interface JointChange {
 }
 
 /** What applying a set of schedules does to one of them. */
-export interface ScheduleChange {
+export interface SetChange {
   readonly name: string;
   readonly change: "created" | "changed" | "unchanged" | "deleted";
-  /** The fields that differ, if the schedule is changed. */
+  /** The fields that differ, if it is changed. */
   readonly fields?: readonly string[];
 }
 
 /** The last line of the reply to applying a set. */
 export type AppliedSet =
-  | { readonly changes: readonly ScheduleChange[] }
+  | { readonly changes: readonly SetChange[] }
   | { readonly error: { readonly code: string; readonly message: string } };

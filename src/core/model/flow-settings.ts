@@ -13,8 +13,8 @@ import {
 import { shortenText } from "./shorten-text.ts";
 
 /** Rates, bursts, budgets or words for backing off that one rule can have. */
-export const FLOW_LIST_MAX = 8;
-export const WEIGHT_MAX = 1_000;
+const FLOW_LIST_MAX = 8;
+const WEIGHT_MAX = 1_000;
 const WAITING_MAX = 4_294_967_295;
 const WAIT_MS_MAX = 365 * 24 * 60 * 60 * 1_000;
 const BACK_OFF_WORD = /^[^\p{C}\s,](?:[^\p{C},]{0,62}[^\p{C}\s,])?$/u;
@@ -78,7 +78,7 @@ export function changeFlowSettings(
 }
 
 /**
- * Checks settings, except for their time zone, and gives each text its usual spelling.
+ * Checks settings, and gives each text its usual spelling.
  *
  * @throws FlowSettingError
  */
@@ -102,6 +102,8 @@ export function checkFlowSettings(
   need(areWords, "back_off_on", "each has 1 to 64 characters, no comma, and no space at its ends");
   checkRange("weight", settings.weight, 1, WEIGHT_MAX);
   checkRange("max_waiting", settings.max_waiting, 0, WAITING_MAX);
+  const isZoned = settings.time_zone === undefined || isTimeZone(settings.time_zone);
+  need(isZoned, "time_zone", "it is not a time zone such as Europe/Berlin or UTC");
   checkCompanions(settings, rule);
   const spelled = changeFlowSettings(settings, {
     rates: rates.map(printRate),
@@ -160,6 +162,14 @@ function checkCompanions(
   need(hasOldest, "drop", "with a max_waiting of 0, there is no older call to drop");
   const hasSiblings = settings.weight === undefined || pattern.includes("/");
   need(hasSiblings, "weight", `only limit keys take turns; use a pattern such as ${pattern}/KEY`);
+}
+
+function isTimeZone(timeZone: string): boolean {
+  try {
+    return new Intl.DateTimeFormat("en", { timeZone }) !== undefined;
+  } catch {
+    return false;
+  }
 }
 
 function readMaxWait(text: string): number {

@@ -3,9 +3,9 @@ import { formatDuration, parseDurationMs } from "#base/duration";
 import { DurationError } from "#base/duration-error";
 import { type Budget, CALLS, type Rate } from "./flow.ts";
 
-export const FLOW_COUNT_MAX = 1_000_000_000_000_000;
-export const RATE_PERIOD_MS_MIN = 100;
-export const RATE_PERIOD_MS_MAX = 31 * 24 * 60 * 60 * 1_000;
+const FLOW_COUNT_MAX = 1_000_000_000_000_000;
+const RATE_PERIOD_MS_MIN = 100;
+const RATE_PERIOD_MS_MAX = 31 * 24 * 60 * 60 * 1_000;
 
 const UNIT_NAME = /^[a-z][a-z0-9_-]{0,31}$/;
 /** Whoever writes `5k` or `1e6` means a number, not 5 of the unit "k". */
@@ -18,7 +18,7 @@ const CALENDAR_PERIODS = {
 } as const satisfies Record<Budget["per"], readonly string[]>;
 
 /** So many calls, or so many of a unit. */
-export type Amount = Pick<Rate, "unit" | "count">;
+type Amount = Pick<Rate, "unit" | "count">;
 
 /** Reads `50` or `20000tokens`. */
 export function parseAmount(text: string): Amount | string {

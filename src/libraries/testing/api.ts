@@ -20,6 +20,27 @@ export interface ContainerSetup {
   readonly log: { write(line: string): unknown } | undefined;
 }
 
+/** The limits of a rule, with the names that they have in a file of rules. */
+export interface TestRule {
+  readonly concurrency?: number;
+  /** Such as `500/1m` or `200000tokens/1m`. */
+  readonly rates?: readonly string[];
+  readonly burst?: readonly string[];
+  /** Such as `5000000tokens/1d`. */
+  readonly budgets?: readonly string[];
+  readonly time_zone?: string;
+  readonly weight?: number;
+  readonly max_waiting?: number;
+  readonly drop?: "newest" | "oldest";
+  readonly max_wait?: string;
+  readonly when_spent?: "wait" | "refuse";
+  readonly hold?: "running" | "until-end";
+  readonly back_off_on?: readonly string[];
+}
+
+/** Rules by their patterns, such as `{ "openai/*": { rates: ["500/1m"] } }`. */
+export type TestRules = Readonly<Record<string, TestRule>>;
+
 export interface TestServerOptions extends Omit<EndpointOptions, "services"> {
   /** Services, objects and workflows of the SDK, which run in this process. */
   readonly services?: EndpointOptions["services"];
@@ -37,6 +58,8 @@ export interface TestServerOptions extends Omit<EndpointOptions, "services"> {
    * no timer or connection, and otherwise never.
    */
   readonly hangsAfter?: Span;
+  /** Rules of flow control that hold from the start. */
+  readonly rules?: TestRules;
   readonly settings?: TestSettings;
   readonly ports?: TestPortNumbers;
   /** Settings in the way of suites that were written for a container. */

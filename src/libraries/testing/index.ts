@@ -8,6 +8,8 @@ export type {
   Span,
   StateProxy,
   TestPortNumbers,
+  TestRule,
+  TestRules,
   TestServerOptions,
   TestServerOptions as TestEnvironmentOptions,
   TestSettings,

@@ -11,6 +11,7 @@ import { gateOf } from "./answer-gate.ts";
 import type {
   ContainerSetup,
   StateProxy,
+  TestRules,
   TestServerOptions,
   TimeControl,
   UntypedState,
@@ -104,6 +105,7 @@ export class TestServer {
       const { addresses } = machine.node;
       closers.push(noteOwnAddresses([addresses.ingress, addresses.admin]));
       for (const uri of uris) await register(addresses.admin, uri);
+      if (options.rules !== undefined) await applyRules(addresses.admin, options.rules);
       const ingress = (await findClients(copies))?.connect({ url: addresses.ingress });
       const control = new ServerTime({ time, machine, hangs, onWait: () => gate?.noteRequest() });
       return new TestServer(machine, { time: control, ingress, close });
@@ -148,6 +150,11 @@ export class TestServer {
     return state as StateProxy<TState>;
   }
 
+  /** Replaces the rules that the test has set so far; they hold when this resolves. */
+  setRules(rules: TestRules): Promise<void> {
+    return applyRules(this.#machine.node.addresses.admin, rules);
+  }
+
   /** Ends the server, and starts it again: running handlers are interrupted, and continue. */
   restart(): Promise<void> {
     return stayAwake(() => this.#machine.restart());
@@ -173,6 +180,17 @@ async function register(adminUrl: string, uri: string): Promise<void> {
   });
   const text = await response.text();
   if (!response.ok) throw new Error(`Services at ${uri} cannot be registered: ${text}`);
+}
+
+async function applyRules(adminUrl: string, rules: TestRules): Promise<void> {
+  const declared = Object.entries(rules).map(([pattern, limits]) => ({ ...limits, pattern }));
+  const response = await fetch(new URL("stet/rule-sets/test?replace=true", adminUrl), {
+    method: "PUT",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ rules: declared }),
+  });
+  const text = await response.text();
+  if (!response.ok) throw new Error(`The rules cannot be set: ${text}`);
 }
 
 function withoutSlash(url: string): string {

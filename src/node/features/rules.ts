@@ -1,26 +1,87 @@
-import { eventRulesOf } from "#core/state-machine/index";
+import { createHash } from "node:crypto";
+import { sleep } from "#async/sleep";
+import { decodeJson } from "#base/json-bytes";
+import { encode } from "#base/wire-codec";
+import { ServerError } from "#core/errors/index";
+import { allows } from "#core/records/formats";
+import { rulesCodec } from "#core/records/row-codec";
+import { eventRulesOf, type PartitionRule } from "#core/state-machine/index";
 import type { Inspector } from "#runtime/partition/index";
 import { RuleRegistry } from "#runtime/schema/index";
 import type { NodeParts } from "../feature.ts";
 
 /** Asks a partition which rules of events it follows. */
 export const RULES_INSPECTOR = "events.rules";
+/** Asks a partition for the digest of the limits that it follows. */
+const LIMITS_INSPECTOR = "limits.digest";
+const LOOK_MS = 20;
 
 export type NodeRules = Awaited<ReturnType<typeof openRules>>;
 
 /** Follows the rules of flow control. `events.ts` passes them on to the partitions. */
-export async function openRules({ world, logger, documents, cluster }: NodeParts) {
+export async function openRules(parts: NodeParts) {
+  const { world, logger, documents, cluster } = parts;
   const registry = await RuleRegistry.open({
     documents,
     clock: world.clock,
     logger: logger.child({ component: "schema" }),
     format: () => cluster.format,
   });
-  const inspect: Inspector = ({ read }) => read((state) => eventRulesOf(state.rules()));
+  const inspectors: Record<string, Inspector> = {
+    [RULES_INSPECTOR]: ({ read }) => read((state) => eventRulesOf(state.rules())),
+    [LIMITS_INSPECTOR]: ({ read }) => read((state) => digestOf(state.rules())),
+  };
   return {
     registry,
-    routeServices: { rules: registry },
-    inspectors: { [RULES_INSPECTOR]: inspect },
+    routeServices: {
+      rules: registry,
+      awaitLimits: (patienceMs: number) => awaitLimits(parts, patienceMs),
+    },
+    inspectors,
     close: () => registry.close(),
   };
+}
+
+/** Waits until partitions follow the limits that this node knows; returns those that do not. */
+async function awaitLimits(
+  { host, world, cluster }: NodeParts,
+  patienceMs: number,
+): Promise<readonly number[]> {
+  // Leaders of the build before cannot answer.
+  if (!allows(cluster.format, "flow-control")) return [];
+  const giveUpAtMs = world.clock.monotonicMs() + patienceMs;
+  const leftMs = (): number => giveUpAtMs - world.clock.monotonicMs();
+  const follows = async (partitionId: number): Promise<boolean> => {
+    try {
+      const question = { partitionId, name: LIMITS_INSPECTOR, request: null };
+      const answer = await host.inspect({ ...question, patienceMs: Math.max(LOOK_MS, leftMs()) });
+      // Compared with the newest limits, since another write may have overtaken this one.
+      return answer !== undefined && decodeJson(answer) === digestOf(host.rules.known ?? []);
+    } catch (error) {
+      if (error instanceof ServerError) return false;
+      throw error;
+    }
+  };
+  for (let behind = host.allPartitionIds; ; await sleep(world.scheduler, LOOK_MS)) {
+    const answers = await Promise.all(behind.map(follows));
+    behind = behind.filter((_id, index) => !answers[index]);
+    if (behind.length === 0 || leftMs() <= 0) return behind;
+  }
+}
+
+const digests = new WeakMap<readonly PartitionRule[], string>();
+
+/** Leaves out the offsets of time zones, which differ between nodes around New Year. */
+function digestOf(all: readonly PartitionRule[]): string {
+  const known = digests.get(all);
+  if (known !== undefined) return known;
+  const rules = all
+    .filter((rule) => rule.kind === "limit")
+    .map(({ flow, ...rule }) => ({
+      ...rule,
+      flow: flow && { ...flow, budgets: flow.budgets.map((one) => ({ ...one, offsets: [] })) },
+    }));
+  const digest = createHash("sha256").update(encode(rulesCodec, { rules })).digest("base64");
+  digests.set(all, digest);
+  return digest;
 }

@@ -11,7 +11,6 @@ import {
   type SetLimits,
 } from "#core/model/index";
 import { findValueProblem } from "#core/model/scope-name";
-import { zoneOffsets } from "./zone-offsets.ts";
 
 export const RULE_BOOK_DOCUMENT_NAME = "schema/rules";
 export const RULE_BOOK_BYTES_MAX = 8 * 1024 * 1024;
@@ -30,6 +29,8 @@ export interface Rule extends Partial<SetLimits> {
   readonly pattern: string;
   /** Only in a cluster whose format allows `flow-control`; never empty. */
   readonly flow?: FlowSettings | undefined;
+  /** The set whose file declares it. */
+  readonly set?: string | undefined;
   readonly description?: string | undefined;
   /** Kept, but not applied. */
   readonly disabled: boolean;
@@ -49,7 +50,9 @@ export interface RuleBook {
 /** What the author of a rule says. */
 type RuleContent = Required<Omit<Rule, "version" | "lastModifiedMs">>;
 
-export interface RuleWrite extends Omit<RuleContent, "flow"> {
+export interface RuleWrite extends Omit<RuleContent, "flow" | "set"> {
+  /** Without it, the rule stays in its set. */
+  readonly set?: string | undefined;
   /** Clients that know only of concurrency leave the rest as it is. */
   readonly flow?: FlowChanges | undefined;
   readonly precondition: RulePrecondition;
@@ -127,30 +130,26 @@ function ruleAfter(
   { bookVersion, nowMs }: { readonly bookVersion: number; readonly nowMs: number },
 ): Rule {
   const { precondition: _, ...written } = write;
-  const content: RuleContent = { ...written, flow: flowAfter(write, present, nowMs) };
+  const content: RuleContent = {
+    ...written,
+    flow: flowAfter(write, present),
+    set: write.set ?? present?.set,
+  };
   if (present === undefined) return { ...content, version: bookVersion, lastModifiedMs: nowMs };
   const names = Object.keys(content) as (keyof RuleContent)[];
   const changed = names.filter((name) => !isDeepStrictEqual(content[name], present[name]));
   if (changed.length === 0) return present;
   const rule = { ...present, ...content };
-  // A description changes nothing that is enforced, so the version that callers compare stays.
-  if (changed.every((name) => name === "description")) return rule;
+  // A description or a set changes nothing that is enforced, so the version that callers compare stays.
+  if (changed.every((name) => name === "description" || name === "set")) return rule;
   return { ...rule, version: present.version + 1, lastModifiedMs: nowMs };
 }
 
 /** Checks the rule as it will be, since what a write leaves alone may depend on what it changes. */
-function flowAfter(
-  write: RuleWrite,
-  present: Rule | undefined,
-  nowMs: number,
-): FlowSettings | undefined {
+function flowAfter(write: RuleWrite, present: Rule | undefined): FlowSettings | undefined {
   const settings = changeFlowSettings(present?.flow, write.flow ?? {});
   if (settings === undefined) return undefined;
   try {
-    const zone = settings.time_zone;
-    if (zone !== undefined && zoneOffsets(zone, nowMs) === undefined) {
-      throw new FlowSettingError("time_zone", "it is not a time zone such as Europe/Berlin or UTC");
-    }
     return checkFlowSettings(settings, write);
   } catch (error) {
     if (!(error instanceof FlowSettingError)) throw error;

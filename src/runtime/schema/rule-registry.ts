@@ -1,5 +1,6 @@
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
+import type { SetChange } from "#core/api-types/schedules";
 import { ServerError } from "#core/errors/index";
 import { changeFlowSettings } from "#core/model/index";
 import { allows } from "#core/records/formats";
@@ -18,6 +19,7 @@ import {
   type RuleWrite,
   withQueue,
 } from "./rule-book.ts";
+import { applyRuleSet, type RuleSet } from "./rule-sets.ts";
 
 /** The flow-control rules of the cluster: one document, changed by compare-and-set. */
 export class RuleRegistry {
@@ -80,6 +82,26 @@ export class RuleRegistry {
     return this.#document.change((present) => {
       const { book, rules } = putRules(present, writes, nowMs);
       return { content: book, result: rules };
+    });
+  }
+
+  /**
+   * Makes the rules of a set as declared, all or none. A dry run only says what would change.
+   *
+   * @throws ServerError `UPGRADE_UNFINISHED`, and what `applyRuleSet` throws
+   */
+  async apply(
+    set: RuleSet,
+    { isDryRun }: { readonly isDryRun: boolean },
+  ): Promise<readonly SetChange[]> {
+    if (!allows(this.#format(), "flow-control")) {
+      const text = 'Rules can be applied from a file after "stet cluster finish-upgrade"';
+      throw new ServerError("UPGRADE_UNFINISHED", text);
+    }
+    const nowMs = this.#clock.nowMs();
+    return this.#document.change((present) => {
+      const { book, changes } = applyRuleSet(present, set, nowMs);
+      return { content: isDryRun ? present : book, result: changes };
     });
   }
 

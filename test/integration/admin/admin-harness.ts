@@ -248,6 +248,7 @@ export async function startAdmin(
     ...(options.audit && { audit: options.audit }),
     auditStore: { segments: async () => [], lines: async function* () {} },
     rules,
+    awaitLimits: async () => [],
     documents,
     format: () => 4,
     events: () => Promise.reject(new Error("No events are sent here")),

@@ -299,6 +299,11 @@ const ADMIN: readonly Limit[] = [
     "REGISTRY_FULL",
   ],
   [
+    "budgets with a time zone",
+    ["src/runtime/schema/rule-book.ts", "ZONED_BUDGETS_MAX"],
+    "RULE_BOOK_FULL",
+  ],
+  [
     "queues that are paused",
     ["src/runtime/schema/rule-book.ts", "PAUSED_QUEUES_MAX"],
     "RULE_BOOK_FULL",

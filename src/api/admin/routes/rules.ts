@@ -1,11 +1,26 @@
 import { z } from "zod";
 import type { PausedQueues } from "#core/api-types/server";
+import { ServerError } from "#core/errors/index";
 import { queueNumberIn, type SetLimits } from "#core/model/index";
-import { findPatternProblem, type Rule } from "#runtime/schema/index";
+import { findPatternProblem, type Rule, type RuleRegistry } from "#runtime/schema/index";
 import { invalidField } from "../admin-error.ts";
-import { route } from "../route.ts";
+import { queryBoolean } from "../request-body.ts";
+import { routeWith } from "../route.ts";
 import { describeValue, wrongType } from "../shape-problem.ts";
 
+export interface RuleServices {
+  readonly rules: RuleRegistry;
+  /** Waits until the partitions follow the rules; returns those that do not when patience ends. */
+  readonly awaitLimits: (patienceMs: number) => Promise<readonly number[]>;
+}
+
+const route = routeWith<RuleServices>();
+
+/** How long a write waits for the partitions; less than commands wait for an answer. */
+const FOLLOW_WAIT_MS = 8_000;
+/** The same for requests that succeed anyway: their clients expect that of a stored rule. */
+const BRIEF_FOLLOW_WAIT_MS = 2_000;
+const SET_NAME = /^[^\p{C}]{1,200}$/u;
 const CONCURRENCY_MAX = 4_294_967_295;
 const QUEUE_ID_LENGTH = "vq_1".length + 11 + 22;
 const about = { subject: "rules", tag: "limits" } as const;
@@ -84,7 +99,7 @@ const putRules = route({
   bodySize: "lists",
   records: ({ body }) => ({ target: [body.map(({ pattern }) => pattern)] }),
 
-  async handle({ body }, { rules }) {
+  async handle({ body }, { rules, awaitLimits }) {
     const writes = body.map(
       ({ pattern, limits: { concurrency, ...flow }, description, disabled, precondition }) => ({
         pattern,
@@ -100,9 +115,69 @@ const putRules = route({
               : ({ kind: "none" } as const),
       }),
     );
-    return { status: 200, json: (await rules.put(writes)).map(ruleBody) };
+    const written = await rules.put(writes);
+    const namesFlow = writes.some(({ flow }) => Object.keys(flow).length > 0);
+    await (namesFlow ? requireFollowed(awaitLimits) : awaitLimits(BRIEF_FOLLOW_WAIT_MS));
+    return { status: 200, json: written.map(ruleBody) };
   },
 });
+
+const putRuleSet = route({
+  ...about,
+  method: "PUT",
+  path: "/stet/rule-sets/{set}",
+  operationId: "put_rule_set",
+  access: "change",
+  summary: "Create and change the rules of a set as declared, and delete the others of the set",
+  refusesBodyIn: "json",
+  query: z.object({
+    dry_run: queryBoolean().describe("Only tell what would change"),
+    replace: queryBoolean().describe(
+      "Also take rules from other sets, and delete all of this one if none is declared",
+    ),
+  }),
+  body: z.strictObject({
+    rules: z.array(
+      z.strictObject({
+        ...ruleSchema.pick({ pattern: true, description: true, disabled: true }).shape,
+        ...limitsSchema.shape,
+      }),
+    ),
+  }),
+  replies: { 200: "What was done to each rule, or would be" },
+  errors: [400, 409, 422, 503],
+  bodySize: "lists",
+  dryRun: { in: "query", as: "dry_run" },
+  records: ({ body, query }) => ({
+    target: [body.rules.map(({ pattern }) => pattern)],
+    replace: query.replace,
+  }),
+
+  async handle({ params, query, body }, { rules, awaitLimits }) {
+    const { set: name = "" } = params;
+    if (!SET_NAME.test(name)) throw invalidField("set", "a name has 1 to 200 printable characters");
+    const declared = body.rules.map(({ pattern, concurrency, description, disabled, ...flow }) => ({
+      pattern,
+      concurrency: concurrency ?? undefined,
+      flow,
+      description: description ?? undefined,
+      disabled,
+    }));
+    const isDryRun = query.dry_run === true;
+    const set = { name, rules: declared, isReplacing: query.replace === true };
+    const changes = await rules.apply(set, { isDryRun });
+    if (!isDryRun) await requireFollowed(awaitLimits);
+    return { status: 200, json: { changes } };
+  },
+});
+
+/** @throws ServerError `PARTITION_UNAVAILABLE` */
+async function requireFollowed(awaitLimits: RuleServices["awaitLimits"]): Promise<void> {
+  const [partitionId] = await awaitLimits(FOLLOW_WAIT_MS);
+  if (partitionId === undefined) return;
+  const text = `The change is stored, but partition ${partitionId} does not follow it yet`;
+  throw new ServerError("PARTITION_UNAVAILABLE", text);
+}
 
 function ruleBody(rule: Rule): Readonly<Record<string, unknown>> {
   return {
@@ -128,12 +203,14 @@ const deleteRules = route({
   bodySize: "lists",
   records: ({ body }) => ({ target: [body.map(({ pattern }) => pattern)] }),
 
-  async handle({ body }, { rules }) {
+  async handle({ body }, { rules, awaitLimits }) {
     const deletions = body.map(({ pattern, expected_version: version }) => ({
       pattern,
       expectedVersion: version ?? undefined,
     }));
-    return { status: 200, json: await rules.delete(deletions) };
+    const deleted = await rules.delete(deletions);
+    await awaitLimits(BRIEF_FOLLOW_WAIT_MS);
+    return { status: 200, json: deleted };
   },
 });
 
@@ -178,4 +255,4 @@ const changeQueue = (["pause", "resume"] as const).map((verb) =>
   }),
 );
 
-export const ruleRoutes = [putRules, deleteRules, ...changeQueue, listPausedQueues];
+export const ruleRoutes = [putRules, putRuleSet, deleteRules, ...changeQueue, listPausedQueues];

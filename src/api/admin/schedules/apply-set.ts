@@ -1,5 +1,5 @@
 import { layOutJson, printJson } from "#base/json-text";
-import type { ScheduleChange } from "#core/api-types/schedules";
+import type { SetChange } from "#core/api-types/schedules";
 import type { ScheduleDefinition } from "#core/model/index";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
@@ -22,7 +22,7 @@ export interface DeclaredSet {
 
 /** What makes the schedules of a set as they are declared. */
 export interface SetPlan {
-  readonly changes: readonly ScheduleChange[];
+  readonly changes: readonly SetChange[];
   /** What has to be written, by name; undefined: deleted. */
   readonly writes: ReadonlyMap<string, ScheduleDefinition | undefined>;
 }
@@ -133,7 +133,7 @@ function refuseForeign(
 function compare(
   definition: ScheduleDefinition,
   stored: ScheduleDefinition | undefined,
-): ScheduleChange {
+): SetChange {
   const { name } = definition;
   if (stored === undefined) return { name, change: "created" };
   const [before, after] = [printDefinition(stored), printDefinition(definition)];

@@ -15,7 +15,7 @@ const SAME_MS = 5_000;
 const DESCRIBED: readonly (readonly [Change["kind"], RegExp])[] = [
   ["deployment", /^(create|delete)_deployment/],
   ["settings", /^modify_service$/],
-  ["rule", /^upsert_rules$/],
+  ["rule", /^(upsert_rules|put_rule_set)$/],
   ["schedule", /^(create|pause)_schedule/],
   ["operation", /^start_operation$/],
 ];
@@ -65,8 +65,11 @@ export function changesOfSettings(before: Document, after: Document, atMs: numbe
 }
 
 export function changesOfRules({ rules }: RuleBook): readonly Change[] {
-  return rules.map(({ pattern, concurrency, disabled, lastModifiedMs }) => {
-    const limit = concurrency === undefined ? "changed" : `set to ${concurrency} at a time`;
+  return rules.map(({ pattern, concurrency, flow, disabled, lastModifiedMs }) => {
+    const limit =
+      concurrency === undefined || flow !== undefined
+        ? "changed"
+        : `set to ${concurrency} at a time`;
     return change("rule", lastModifiedMs, `Limit ${pattern} was ${disabled ? "disabled" : limit}`);
   });
 }

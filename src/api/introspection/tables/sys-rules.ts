@@ -1,9 +1,10 @@
 import type { Rule } from "#runtime/schema/index";
-import { columnsOf, table } from "../table.ts";
+import { type Column, columnsOf, table } from "../table.ts";
 
 export const sysRules = table<Rule>({
   name: "sys_rules",
-  description: "Rules for how many calls run at a time",
+  description:
+    "Rules for how many calls run at a time; `sys_rule_limits` also has their other limits",
   columns: columnsOf([
     ["text pattern", "Scopes and limit keys to which it applies", "pattern"],
     ["uint32 concurrency", "Calls that may run at a time; null for any number", "concurrency"],
@@ -12,6 +13,43 @@ export const sysRules = table<Rule>({
     ["uint32 version", "Grows with each change that matters", "version"],
     ["timestamp last_modified", "When it was changed", "lastModifiedMs"],
   ]),
+  pushed: {},
+  scan: ({ rules }) => [rules().rules],
+});
+
+/** A table of its own, since tools of the original expect `sys_rules` to have only its columns. */
+export const sysRuleLimits = table<Rule>({
+  name: "sys_rule_limits",
+  description: "One row for each rule, with everything that it sets; null where it sets nothing",
+  columns: [
+    ...(sysRules.columns as readonly Column<Rule>[]),
+    ...columnsOf<Rule>([
+      ["text-list rates", "Starts in any period, such as 500/1m", ({ flow }) => flow?.rates],
+      ["text-list burst", "How much of a rate may start at once", ({ flow }) => flow?.burst],
+      ["text-list budgets", "Use in a calendar hour, day or month", ({ flow }) => flow?.budgets],
+      ["text time_zone", "Time zone of the budgets", ({ flow }) => flow?.time_zone],
+      ["uint32 weight", "Share of turns among sibling keys", ({ flow }) => flow?.weight],
+      ["uint32 max_waiting", "Calls that may wait", ({ flow }) => flow?.max_waiting],
+      [
+        "text drop",
+        "Which call is refused beyond that: newest or oldest",
+        ({ flow }) => flow?.drop,
+      ],
+      ["text max_wait", "How long a call may wait, such as 30s", ({ flow }) => flow?.max_wait],
+      ["text when_spent", "When a budget is spent: wait or refuse", ({ flow }) => flow?.when_spent],
+      [
+        "text hold",
+        "How long a call keeps its slot: running or until-end",
+        ({ flow }) => flow?.hold,
+      ],
+      [
+        "text-list back_off_on",
+        "Words in an error that make all calls back off",
+        ({ flow }) => flow?.back_off_on,
+      ],
+      ["text set", "Set with which it is declared", "set"],
+    ]),
+  ],
   pushed: {},
   scan: ({ rules }) => [rules().rules],
 });

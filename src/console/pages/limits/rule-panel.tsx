@@ -5,6 +5,7 @@ import { formatCount } from "../../model/format.ts";
 import { Deed } from "../../parts/deed.tsx";
 import { Form } from "../../parts/form.tsx";
 import { Meter } from "../../parts/table.tsx";
+import { FlowFields, readFlowFields } from "./flow-fields.tsx";
 
 interface RulePanelProps {
   /** Undefined for a new one. */
@@ -19,7 +20,10 @@ export function RulePanel({ rule, usages, onChange }: RulePanelProps) {
     const pattern = rule?.pattern ?? text("pattern").trim();
     const concurrency = text("limit") === "" ? undefined : Number(text("limit"));
     const description = text("about") || undefined;
-    await putRule({ disabled: false, ...rule, pattern, concurrency, description });
+    await putRule(
+      { disabled: false, ...rule, pattern, concurrency, description },
+      readFlowFields(text),
+    );
     show({ rule: pattern, new: undefined });
     onChange();
   };
@@ -67,6 +71,7 @@ export function RulePanel({ rule, usages, onChange }: RulePanelProps) {
             defaultValue={rule?.concurrency}
           />
         </label>
+        <FlowFields rule={rule} />
         <label>
           What it is for
           <input name="about" defaultValue={rule?.description} autocomplete="off" />
@@ -93,12 +98,13 @@ function Changes({ rule, onChange }: { readonly rule: Rule; readonly onChange: (
   );
 }
 
-function effectOf({ pattern, concurrency, disabled }: Rule): string {
+function effectOf({ pattern, concurrency, disabled, rates = [], budgets = [] }: Rule): string {
   if (disabled) return "This rule is disabled, and limits nothing.";
   const kind = pattern.includes("/") ? "limit key" : "scope";
   const whose = pattern.includes("*") ? `Each matching ${kind}` : `This ${kind}`;
   const many = concurrency === undefined ? "any number" : formatCount(concurrency);
-  return `${whose} may run ${many} at a time.`;
+  const amounts = [...rates, ...budgets].join(" and ");
+  return `${whose} may run ${many} at a time${amounts === "" ? "" : `, within ${amounts}`}.`;
 }
 
 interface UsageProps extends Pick<Usage, "running" | "waiting"> {
@@ -107,7 +113,7 @@ interface UsageProps extends Pick<Usage, "running" | "waiting"> {
 
 export function UsageMeter({ rule: { concurrency, disabled }, running, waiting }: UsageProps) {
   if (disabled || concurrency === undefined) {
-    return <span class="soft">{disabled ? "disabled" : "no limit"}</span>;
+    return <span class="soft">{disabled ? "disabled" : "any number"}</span>;
   }
   return (
     <Meter value={running} of={concurrency} state={waiting > 0 ? "failing" : "running"}>

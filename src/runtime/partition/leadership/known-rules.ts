@@ -17,6 +17,11 @@ export class KnownRules {
   /** Their partitions may have a newer book than this node. */
   readonly #waiting = new Set<Leader>();
 
+  /** Undefined until the node has read the book. */
+  get known(): readonly PartitionRule[] | undefined {
+    return this.#rules;
+  }
+
   set(rules: readonly PartitionRule[], replicas: Iterable<Replica>): void {
     this.#rules = rules;
     for (const { leader } of replicas) {

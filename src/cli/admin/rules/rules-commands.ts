@@ -1,61 +1,56 @@
 import type { Command } from "commander";
-import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../command.ts";
-import { notFound, usageError } from "../operator/operator-error.ts";
-import { parseCount } from "../operator/operator-values.ts";
-import type { AdminClient } from "./admin-client.ts";
-import { literal } from "./sql-text.ts";
+import {
+  changeFlowSettings,
+  checkFlowSettings,
+  type FlowChanges,
+  FlowSettingError,
+} from "#core/model/flow-settings";
+import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../../command.ts";
+import { notFound, OperatorError, usageError } from "../../operator/operator-error.ts";
+import { parseCount } from "../../operator/operator-values.ts";
+import type { Cell } from "../../operator/table.ts";
+import { describeFlow, flagOf, readFlowFlags, withFlowFlags } from "./flow-flags.ts";
+import { flowOf, type RuleRow, readRules, type WantedRule } from "./read-rules.ts";
+import { applyCommand, exportCommand } from "./rule-files.ts";
 
-interface RuleRow {
-  readonly pattern: string;
-  readonly concurrency?: number;
-  readonly description?: string;
-  readonly disabled: boolean;
-  readonly version: number;
-  readonly last_modified: string;
-}
-
-/** What users decide of a rule. */
-interface WantedRule {
-  readonly pattern: string;
-  /** Any number if undefined. */
-  readonly concurrency?: number | undefined;
-  readonly description?: string | undefined;
-  readonly disabled: boolean;
-}
-
-const COLUMNS = "pattern, concurrency, description, disabled, version, last_modified";
 const PATTERN = "which calls: *, scope/*, or scope/limit-key";
 
 export function rulesCommands(): Command {
-  return commandGroup("rules", "limits for the calls of a scope that run at a time", [
+  return commandGroup("rules", "limits on the concurrency, rate and budget of calls", [
     listCommand(),
     setCommand(),
     switchCommand("enable", "enable a disabled rule"),
     switchCommand("disable", "disable a rule without deleting it"),
     deleteCommand(),
+    applyCommand(),
+    exportCommand(),
   ]).alias("rule");
 }
 
 function listCommand(): Command {
   const command = watchedCommand("list", "list the rules")
     .alias("ls")
-    .option("-x, --extra", "also description, version and last change");
+    .option("-x, --extra", "also description, version, set and last change");
   return runs<{ readonly extra?: true }>(command, async (run) => {
-    const rules = await run.client.rows<RuleRow>(
-      `SELECT ${COLUMNS} FROM sys_rules ORDER BY pattern`,
-    );
-    const extra = run.options.extra === true ? ["DESCRIPTION", "VERSION", "LAST MODIFIED"] : [];
+    const { rules } = await readRules(run.client);
+    const isExtra = run.options.extra === true;
+    const hasFlow = rules.some((rule) => describeFlow(rule) !== "");
+    const hasSets = rules.some(({ set }) => set !== undefined);
+    const columns: readonly (readonly [string, boolean, (rule: RuleRow) => Cell])[] = [
+      ["PATTERN", true, (rule) => rule.pattern],
+      ["CONCURRENCY", true, limitOf],
+      ["DISABLED", true, (rule) => rule.disabled],
+      ["DESCRIPTION", isExtra, (rule) => rule.description],
+      ["VERSION", isExtra, (rule) => rule.version],
+      ["LAST MODIFIED", isExtra, (rule) => run.times.at(rule.last_modified)],
+      ["SET", isExtra && hasSets, (rule) => rule.set],
+      ["OTHER LIMITS", hasFlow, (rule) => describeFlow(rule) || undefined],
+    ];
+    const shown = columns.filter(([, isShown]) => isShown);
     run.report({ rules }, () =>
       run.table(
-        ["PATTERN", "CONCURRENCY", "DISABLED", ...extra],
-        rules.map((rule) => [
-          rule.pattern,
-          limitOf(rule),
-          rule.disabled,
-          rule.description,
-          rule.version,
-          run.times.at(rule.last_modified),
-        ]),
+        shown.map(([header]) => header),
+        rules.map((rule) => shown.map(([, , cellOf]) => cellOf(rule))),
       ),
     );
     if (rules.length === 0) run.note("There are none: any number of calls may run at a time");
@@ -67,6 +62,7 @@ interface SetOptions {
   readonly unlimited?: true;
   readonly description?: string;
   readonly disabled?: true;
+  readonly unset?: readonly string[];
 }
 
 function setCommand(): Command {
@@ -76,13 +72,19 @@ function setCommand(): Command {
     .option("--unlimited", "let any number run")
     .option("--description <text>", "what it is for")
     .option("--disabled", "create the rule disabled");
-  return runs<SetOptions>(command, async (run) => {
+  return runs<SetOptions>(withFlowFlags(command), async (run) => {
     const { concurrency, unlimited, description, disabled } = run.options;
     const [pattern = ""] = run.parameters;
     if (concurrency !== undefined && unlimited === true) {
       throw usageError("--concurrency and --unlimited exclude each other");
     }
-    const old = await findRule(run.client, pattern);
+    const changes = readFlowFlags(run.options);
+    const { rules, isOldServer } = await readRules(run.client, pattern);
+    const [old] = rules;
+    if (isOldServer && changeFlowSettings(undefined, changes) !== undefined) {
+      const text = "This server is of an earlier release, whose rules have only a concurrency";
+      throw new OperatorError("UPGRADE_UNFINISHED", text);
+    }
     if (old !== undefined && disabled === true) {
       throw usageError(`${pattern} is a rule already: \`stet rules disable\` switches it off`);
     }
@@ -90,12 +92,13 @@ function setCommand(): Command {
       concurrency === undefined
         ? old?.concurrency
         : parseCount(concurrency, { min: 1, name: "number of calls" });
-    return put(run, old, {
+    const rule = {
       pattern,
       concurrency: unlimited === true ? undefined : limit,
       description: description ?? old?.description,
       disabled: disabled ?? old?.disabled ?? false,
-    });
+    };
+    return put(run, old, withChanges(rule, old, changes), changes);
   });
 }
 
@@ -125,7 +128,12 @@ function deleteCommand(): Command {
   });
 }
 
-async function put(run: Run, old: RuleRow | undefined, rule: WantedRule): Promise<0> {
+async function put(
+  run: Run,
+  old: RuleRow | undefined,
+  rule: WantedRule,
+  changes: FlowChanges = {},
+): Promise<0> {
   if (run.options.dryRun === true) {
     run.report({ rule, dry_run: true }, `Would be: ${sentenceOf(rule)}`);
     return 0;
@@ -135,22 +143,26 @@ async function put(run: Run, old: RuleRow | undefined, rule: WantedRule): Promis
     old === undefined ? { type: "does_not_exist" } : { type: "matches", version: old.version };
   const [written] = await run.client.call<readonly unknown[]>("/limits/rules", {
     method: "PUT",
-    body: [{ pattern, limits: { concurrency }, description, disabled, precondition }],
+    body: [{ pattern, limits: { concurrency, ...changes }, description, disabled, precondition }],
   });
   run.report(written, sentenceOf(rule));
   return 0;
 }
 
-async function findRule(client: AdminClient, pattern: string): Promise<RuleRow | undefined> {
-  const [rule] = await client.rows<RuleRow>(
-    `SELECT ${COLUMNS} FROM sys_rules WHERE pattern = ${literal(pattern)}`,
-  );
-  return rule;
+/** The rule with its changes, checked as the server would, so that a dry run refuses the same. */
+function withChanges(rule: WantedRule, old: RuleRow | undefined, changes: FlowChanges): WantedRule {
+  try {
+    const settings = changeFlowSettings(flowOf(old ?? {}), changes) ?? {};
+    return { ...rule, ...checkFlowSettings(settings, rule) };
+  } catch (error) {
+    if (!(error instanceof FlowSettingError)) throw error;
+    throw usageError(`${flagOf(error.field)}: ${error.message}`);
+  }
 }
 
 async function requireRule({ client, parameters }: Run): Promise<RuleRow> {
   const [pattern = ""] = parameters;
-  const rule = await findRule(client, pattern);
+  const [rule] = (await readRules(client, pattern)).rules;
   if (rule !== undefined) return rule;
   const advice = "`stet rules list` shows all; `stet rules set` makes one";
   throw notFound(`There is no rule ${pattern}`, advice);
@@ -161,7 +173,9 @@ function limitOf({ concurrency }: WantedRule): string {
 }
 
 function sentenceOf(rule: WantedRule): string {
-  const many =
-    rule.concurrency === undefined ? "any number of calls" : `${rule.concurrency} at a time`;
-  return `${rule.pattern}: ${many}${rule.disabled ? ", switched off" : ""}`;
+  const flow = describeFlow(rule);
+  const unlimited = flow === "" ? "any number of calls" : "";
+  const many = rule.concurrency === undefined ? unlimited : `${rule.concurrency} at a time`;
+  const parts = [many, flow, rule.disabled ? "switched off" : ""];
+  return `${rule.pattern}: ${parts.filter((part) => part !== "").join(", ")}`;
 }

@@ -1,0 +1,49 @@
+import { FLOW_FIELDS, type FlowSettings } from "#core/model/flow-settings";
+import { OperatorError } from "../../operator/operator-error.ts";
+import type { AdminClient } from "../admin-client.ts";
+import { literal } from "../sql-text.ts";
+
+/** What users decide of a rule. */
+export interface WantedRule extends FlowSettings {
+  readonly pattern: string;
+  /** Any number if undefined. */
+  readonly concurrency?: number | undefined;
+  readonly description?: string | undefined;
+  readonly disabled: boolean;
+}
+
+export interface RuleRow extends WantedRule {
+  readonly set?: string;
+  readonly version: number;
+  readonly last_modified: string;
+}
+
+const COLUMNS = "pattern, concurrency, description, disabled, version, last_modified";
+const FLOW_COLUMNS = [...FLOW_FIELDS, "set"].map((name) => `"${name}"`).join(", ");
+
+/**
+ * All rules, or the one with a pattern.
+ *
+ * @returns also whether the server is of an earlier release, which ignores all but a concurrency
+ */
+export async function readRules(
+  client: AdminClient,
+  pattern?: string,
+): Promise<{ readonly rules: readonly RuleRow[]; readonly isOldServer: boolean }> {
+  const which = pattern === undefined ? "ORDER BY pattern" : `WHERE pattern = ${literal(pattern)}`;
+  try {
+    const sql = `SELECT ${COLUMNS}, ${FLOW_COLUMNS} FROM sys_rule_limits ${which}`;
+    return { rules: await client.rows<RuleRow>(sql), isOldServer: false };
+  } catch (error) {
+    if (!(error instanceof OperatorError && /sys_rule_limits' not found/.test(error.message)))
+      throw error;
+    const rules = await client.rows<RuleRow>(`SELECT ${COLUMNS} FROM sys_rules ${which}`);
+    return { rules, isOldServer: true };
+  }
+}
+
+/** The fields of a rule that limit calls, besides its concurrency. */
+export function flowOf(rule: FlowSettings): FlowSettings {
+  const fields = FLOW_FIELDS.filter((field) => rule[field] !== undefined);
+  return Object.fromEntries(fields.map((field) => [field, rule[field]]));
+}

@@ -1,0 +1,52 @@
+/** `stet rules apply` and `stet rules export`: rules that are kept in a file. */
+import type { Command } from "commander";
+import { stringify as printToml } from "smol-toml";
+import { urlPath } from "#base/url-path";
+import type { SetChange } from "#core/api-types/schedules";
+import { adminCommand, runs } from "../../command.ts";
+import { notFound } from "../../operator/operator-error.ts";
+import { type ApplyOptions, applyFile, applyingCommand, type SetKind } from "../declared-sets.ts";
+import { flowOf, type RuleRow, readRules } from "./read-rules.ts";
+
+const RULES: SetKind = { noun: "rule", key: "pattern" };
+
+export function applyCommand(): Command {
+  return runs<ApplyOptions>(applyingCommand(RULES), (run) =>
+    applyFile(run, RULES, async (set, body) => {
+      const query = { dry_run: run.options.dryRun, replace: run.options.replace };
+      const { changes } = await run.client.call<{ readonly changes: readonly SetChange[] }>(
+        urlPath`/stet/rule-sets/${set}`,
+        { method: "PUT", query, body },
+      );
+      return changes;
+    }),
+  );
+}
+
+export function exportCommand(): Command {
+  const command = adminCommand("export", "print the rules as a file for `stet rules apply`").option(
+    "--set <name>",
+    "only the rules of this set",
+  );
+  return runs<{ readonly set?: string }>(command, async (run) => {
+    const { set } = run.options;
+    const all = (await readRules(run.client)).rules;
+    const rules = all.filter((rule) => set === undefined || rule.set === set);
+    if (set !== undefined && rules.length === 0) {
+      throw notFound(
+        `No rule belongs to the set ${set}`,
+        "`stet rules list --extra` shows the sets",
+      );
+    }
+    const sets = [...new Set(rules.flatMap((rule) => rule.set ?? []))];
+    const file = { set: sets.length === 1 ? sets[0] : undefined, rules: rules.map(declarationOf) };
+    run.report(file, () => printToml(file).trimEnd());
+    if (sets.length > 1)
+      run.note(`These rules are of several sets: ${sets.join(", ")}. --set exports one`);
+  });
+}
+
+function declarationOf(rule: RuleRow): object {
+  const { pattern, description, concurrency, disabled } = rule;
+  return { pattern, description, concurrency, ...flowOf(rule), disabled: disabled || undefined };
+}

@@ -1,0 +1,71 @@
+/** Makes the rules of a set equal to those that a file declares. */
+import { isDeepStrictEqual } from "node:util";
+import type { SetChange } from "#core/api-types/schedules";
+import { ServerError } from "#core/errors/index";
+import { FLOW_FIELDS } from "#core/model/index";
+import { deleteRules, putRules, type Rule, type RuleBook, type RuleWrite } from "./rule-book.ts";
+
+export interface RuleSet {
+  readonly name: string;
+  /** Each is whole: a field that it leaves out is removed. */
+  readonly rules: readonly Omit<RuleWrite, "precondition" | "set">[];
+  /** It may take rules from other sets, and may be empty. */
+  readonly isReplacing: boolean;
+}
+
+const NO_FLOW = Object.fromEntries(FLOW_FIELDS.map((field) => [field, null]));
+
+/**
+ * Writes the declared rules and deletes the others of the set, all or none. A declared rule that
+ * belongs to no set joins this one.
+ *
+ * @throws ServerError what `putRules` throws
+ */
+export function applyRuleSet(
+  book: RuleBook,
+  set: RuleSet,
+  nowMs: number,
+): { readonly book: RuleBook; readonly changes: readonly SetChange[] } {
+  const before = new Map(book.rules.map((rule) => [rule.pattern, rule]));
+  const declared = new Set<string>();
+  for (const { pattern } of set.rules) {
+    if (declared.has(pattern)) refuse(`The rule '${pattern}' is declared twice`);
+    declared.add(pattern);
+    const owner = before.get(pattern)?.set ?? set.name;
+    if (owner !== set.name && !set.isReplacing) {
+      refuse(`The rule '${pattern}' belongs to the set '${owner}'. Use replace to take it over`);
+    }
+  }
+  const gone = book.rules.filter((rule) => rule.set === set.name && !declared.has(rule.pattern));
+  if (declared.size === 0 && gone.length > 0 && !set.isReplacing) {
+    refuse(`No rule is declared. Use replace to delete all rules of the set '${set.name}'`);
+  }
+  const deletions = gone.map(({ pattern }) => ({ pattern, expectedVersion: undefined }));
+  const writes = set.rules.map((rule): RuleWrite => {
+    const flow = { ...NO_FLOW, ...rule.flow };
+    return { ...rule, flow, set: set.name, precondition: { kind: "none" } };
+  });
+  const after = putRules(deleteRules(book, deletions).book, writes, nowMs);
+  const changes = [
+    ...after.rules.map((rule) => compare(before.get(rule.pattern), rule)),
+    ...gone.map(({ pattern }) => ({ name: pattern, change: "deleted" }) as const),
+  ];
+  return { book: after.book, changes };
+}
+
+function compare(before: Rule | undefined, after: Rule): SetChange {
+  const name = after.pattern;
+  if (before === undefined) return { name, change: "created" };
+  const [old, now] = [
+    { ...before, ...before.flow },
+    { ...after, ...after.flow },
+  ];
+  const fields = (
+    ["concurrency", ...FLOW_FIELDS, "description", "disabled", "set"] as const
+  ).filter((field) => !isDeepStrictEqual(old[field], now[field]));
+  return fields.length === 0 ? { name, change: "unchanged" } : { name, change: "changed", fields };
+}
+
+function refuse(text: string): never {
+  throw new ServerError("INVALID_ARGUMENT", text);
+}
