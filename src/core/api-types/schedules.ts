@@ -64,7 +64,7 @@ export interface JointChange {
   readonly left_paused: readonly string[];
 }
 
-/** What applying a set of schedules does to one of them. */
+/** What applying a set of schedules or rules does to one of them. */
 export interface SetChange {
   readonly name: string;
   readonly change: "created" | "changed" | "unchanged" | "deleted";

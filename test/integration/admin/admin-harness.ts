@@ -186,6 +186,8 @@ export async function startAdmin(
   options: {
     readonly defaults?: SchemaDefaults;
     readonly introspection?: QueryRunner;
+    /** The format for rules, and the partitions that do not follow them. */
+    readonly rules?: { readonly format: number; readonly behind: readonly number[] };
     readonly discoverError?: () => Error | undefined;
     readonly concurrentRequestsMax?: number;
     readonly audit?: Audit;
@@ -210,7 +212,8 @@ export async function startAdmin(
     random,
     logger,
   });
-  const rules = await RuleRegistry.open({ documents, clock, logger, format: () => 3 });
+  const format = () => options.rules?.format ?? 3;
+  const rules = await RuleRegistry.open({ documents, clock, logger, format });
   const contracts = new ContractService({
     contracts: await ContractRegistry.open({ documents, logger }),
     schema: () => registry.view(),
@@ -248,7 +251,7 @@ export async function startAdmin(
     ...(options.audit && { audit: options.audit }),
     auditStore: { segments: async () => [], lines: async function* () {} },
     rules,
-    awaitLimits: async () => [],
+    awaitLimits: async () => options.rules?.behind ?? [],
     documents,
     format: () => 4,
     events: () => Promise.reject(new Error("No events are sent here")),

@@ -1,5 +1,5 @@
 /** Statuses and bodies are those that the original answered to the same requests. */
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import type { ServiceSetting } from "#core/api-types/views";
 import { keyedPartitionKey, scopePartitionKey } from "#core/model/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
@@ -344,6 +344,31 @@ describe("rules", () => {
       { pattern: "b/*" },
     ]);
     expect(deleted.json).toEqual(["a", "b/*"]);
+  });
+
+  test("have only a concurrency until the upgrade is finished", async () => {
+    const put = (limits: object) => admin.call("PUT", "/limits/rules", [{ pattern: "a", limits }]);
+    const refused = await put({ rates: ["5/1s"] });
+    const applied = await admin.call("PUT", "/stet/rule-sets/a", { rules: [{ pattern: "a" }] });
+    expect(refused.json.message).toContain("'rates' after \"stet cluster finish-upgrade");
+    expect(applied.json.message).toContain("finish-upgrade");
+    expect(admin.rules.view().rules).toEqual([]);
+    expect((await put({ concurrency: 1, rates: null })).json[0].limits).toEqual({ concurrency: 1 });
+  });
+
+  test("that a partition does not follow yet fail only clients that name new limits", async () => {
+    const other = await startAdmin({ rules: { format: 5, behind: [7] } });
+    onTestFinished(() => other.close());
+    const put = (limits: object) => other.call("PUT", "/limits/rules", [{ pattern: "a", limits }]);
+    const { status, json } = await put({ rates: ["5/1s"] });
+    expect([status, json.message]).toEqual([
+      503,
+      expect.stringContaining("stored, but partition 7"),
+    ]);
+    expect((await put({ concurrency: 1 })).json[0].limits).toEqual({
+      concurrency: 1,
+      rates: ["5/1s"],
+    });
   });
 
   test.each([

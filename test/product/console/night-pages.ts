@@ -48,6 +48,17 @@ export const NIGHT_DEEDS: readonly Deed<Night>[] = [
       await page.getByLabel("Calls at a time").fill("2");
       await press(page, "Create");
       await says(page, "Each matching limit key may run 2 at a time");
+      await page.getByLabel("Rates").fill("5/60s, 9tokens/1h");
+      await page.getByText("More limits").click();
+      await page.getByLabel("Calls that may wait").fill("4");
+      await page.getByLabel("Beyond that, refuse").selectOption("oldest");
+      await press(page, "Save");
+      await says(page, "within 5/1m and 9tokens/1h");
+      await press(page, "Disable");
+      await press(page, "Enable");
+      await says(page, "within 5/1m and 9tokens/1h");
+      const dropped = await page.getByLabel("Beyond that, refuse").inputValue();
+      if (dropped !== "oldest") throw new Error(`The rule drops "${dropped}"`);
       await press(page, "Delete…");
       await press(page, "Delete");
       await page.getByRole("link", { name: "search/*" }).waitFor({ state: "detached" });

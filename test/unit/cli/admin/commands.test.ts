@@ -228,6 +228,22 @@ test("a rule keeps what is not given, and expects its version", async () => {
   ]);
 });
 
+test("a server that would ignore a rate is not sent one, and `rules e` still enables", async () => {
+  const old = { pattern: "a", disabled: true, version: 3 };
+  const missing = new Refusal(400, "table 'restate.public.sys_rule_limits' not found");
+  const { run, asked } = await serve({
+    "SELECT pattern": ({ query }: { query: string }) =>
+      query.includes("limits") ? missing : [old],
+    "PUT /limits/rules": {},
+  });
+
+  expect((await run("rules set a --rate 5/1s")).noted).toContain("earlier release");
+  await run("rules e a");
+
+  const writes = asked.filter(({ line }) => line.startsWith("PUT"));
+  expect(writes).toMatchObject([{ body: [{ disabled: false }] }]);
+});
+
 test("settings that are not given stay as they are", async () => {
   const { run, asked } = await serve({ "GET /services": SERVICE, "PATCH /services": SERVICE });
 
