@@ -17,6 +17,7 @@ const DRY_RUNS = new Map([
   ["update_deployment_deprecated", "body dry_run"],
   ["start_operation", "body dry_run"],
   ["put_contract", "query dry_run"],
+  ["put_rule_set", "query dry_run"],
   ["put_schedule_set", "query dry_run"],
   ["config.set", "body isDryRun"],
   ["metadata.put", "body isDryRun"],

@@ -35,7 +35,7 @@ test("commands change what they name, and an export applies without a change", a
   expect((await stet(`apply ${file}`)).printed).toContain("2 rules are as declared");
 
   writeFileSync(file, 'set = "test"\n[[rules]]\npattern = "new"\nrates = ["1/1s"]');
-  expect((await stet(`apply ${file} --dry-run`)).printed).toMatch(/new +created\s+ai +deleted/);
+  expect((await stet(`apply ${file} --dry-run`)).printed).toMatch(/new +created +-\s+ai +deleted/);
   expect((await stet("export")).printed).toBe(exported);
   writeFileSync(file, '[[rules]]\npattern = "new"\nrate = "1/1s"');
   expect((await stet(`apply ${file}`)).noted).toMatch(/Rule 'new': .*"rate"/);
