@@ -43,10 +43,13 @@ const RULES: Readonly<Record<keyof typeof TABLES, TableRule>> = {
   schedule: byKey,
   timer: byTimer,
   expiry: byTimer,
-  slots: ({ key }) => {
-    const [scope = ""] = readTextKey(key.subarray(TABLE_PREFIX_BYTES)).split("/");
-    return scopePartitionKey(scope);
-  },
+  slots: byLimit,
+  claims: byKey,
+  ticket: byLimit,
+  queuedTicket: byLimit,
+  meter: byLimit,
+  turnNode: byLimit,
+  block: byLimit,
   sinkPage: "with-owner",
   auditEntry: firstKey,
   auditSegment: firstKey,
@@ -66,6 +69,12 @@ const RULES: Readonly<Record<keyof typeof TABLES, TableRule>> = {
 
 function byKey({ key }: KeyValueRow): bigint {
   return new DataView(key.buffer, key.byteOffset).getBigUint64(TABLE_PREFIX_BYTES);
+}
+
+/** The home of a limit is the partition of the scope with its name. */
+function byLimit({ key }: KeyValueRow): bigint {
+  const [name = ""] = readTextKey(key.subarray(TABLE_PREFIX_BYTES)).split("/");
+  return scopePartitionKey(name);
 }
 
 function byTimer({ key }: KeyValueRow): bigint {

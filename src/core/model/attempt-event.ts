@@ -1,5 +1,6 @@
 import type { JournalCommand } from "./command.ts";
 import type { Failure, InvocationResult } from "./failure.ts";
+import type { FailureNote } from "./flow.ts";
 import type { Future } from "./future.ts";
 import type { DeploymentId } from "./ids.ts";
 
@@ -50,7 +51,13 @@ export type AttemptEvent =
       readonly cause: AttemptFailure;
       /** Journal it even if it repeats the one before; earlier builds cannot. */
       readonly isOwnEvent?: boolean | undefined;
+      /** Only for an invocation under a limit. */
+      readonly limits?: FailureNote | undefined;
     }
+  /** The deployment has begun what limits have granted in the records up to this index. */
+  | { readonly kind: "started"; readonly upTo: number }
+  /** A retry is due, and waits until the limits of the invocation grant it. */
+  | { readonly kind: "ask-limits"; readonly number: number }
   | {
       readonly kind: "pause";
       readonly cause: AttemptFailure | undefined;

@@ -74,3 +74,27 @@ export const RETRY_AFTER = "retry-after";
 
 /** The built-in service whose handlers `acquire` and `release` permits. */
 export const LIMITS_SERVICE = "stet.limits";
+
+/** What the invoker learns when limits let an invocation go on. */
+export interface LimitGrant {
+  /** Index of the record that has granted it. */
+  readonly index: number;
+  /** Of the request for a retry that this answers. */
+  readonly askNumber: number | undefined;
+  /** A rate or budget waits to hear that the deployment has begun. */
+  readonly owesReport: boolean;
+  /** The words of errors on which its limits back off. */
+  readonly backOffOn: readonly string[];
+}
+
+/** What limits are told of a failed attempt, whose error may be encrypted. */
+export interface FailureNote {
+  /** The retry is so far away that others may have its slots. */
+  readonly freesSlots: boolean;
+  /** The attempt did not reach its deployment. */
+  readonly neverStarted: boolean;
+  /** The word of its error on which a limit backs off. */
+  readonly word?: string | undefined;
+  /** For how long, if the error says that. */
+  readonly delayMs?: number | undefined;
+}

@@ -62,8 +62,10 @@ export {
   type Budget,
   CALLS,
   type CallFlow,
+  type FailureNote,
   type FlowLimits,
   LIMITS_SERVICE,
+  type LimitGrant,
   PRIORITIES,
   type Rate,
   RETRY_AFTER,
@@ -78,6 +80,7 @@ export type { DeploymentId, InvocationId } from "./ids.ts";
 export {
   INVOCATION_ID_BYTES,
   invocationIdFromBytes,
+  invocationIdFromParts,
   invocationIdToBytes,
   parseInvocationId,
   partitionKeyHigh32,
@@ -155,6 +158,7 @@ export {
   scopePartitionKey,
   serviceBucketOf,
   servicePartitionKey,
+  writeKeyPartition,
 } from "./partition-key.ts";
 export { searchedText } from "./payload-text.ts";
 export type { Queued } from "./queue-id.ts";

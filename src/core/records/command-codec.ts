@@ -1,4 +1,5 @@
 /** Stored form of log records. Field and case numbers are never reused; see the README. */
+
 import { ByteWriter } from "#base/byte-writer";
 import {
   bool,
@@ -43,13 +44,13 @@ import {
   invocationRequestCodec,
   invocationResultCodec,
   notificationResultCodec,
+  requestIdCodec,
   retentionCodec,
   signalIdCodec,
 } from "./model-codec.ts";
 import { ingestBatchFields, producerListFields } from "./producer-codec.ts";
 import {
   outboxMessageCodec,
-  requestIdCodec,
   ruleCodec,
   stateMutationCodec,
   workflowInstanceCodec,
@@ -61,6 +62,7 @@ import {
   scheduleDefinitionCodec,
   scheduleTurnCodec,
 } from "./schedule-codec.ts";
+import { failureNoteCodec } from "./ticket-codec.ts";
 
 const commandEvent = {
   type: field(1, uint),
@@ -87,7 +89,10 @@ const storedEventCodec = union<AttemptEvent | LeanEvent>({
   "fail-attempt": variant(6, {
     cause: field(1, attemptFailureCodec),
     isOwnEvent: optional(2, bool),
+    limits: optional(3, failureNoteCodec),
   }),
+  started: variant(10, { upTo: field(1, uint) }),
+  "ask-limits": variant(11, { number: field(1, uint) }),
   pause: variant(7, { cause: optional(1, attemptFailureCodec), isAskedFor: optional(2, bool) }),
   fail: variant(8, { failure: field(1, failureCodec), notesCancel: optional(2, bool) }),
 });
@@ -207,6 +212,7 @@ const commandCodec: Codec<Command> = union<Command>({
     deduplicationId: optional(15, string),
   }),
   "update-rules": variant(17, { rules: repeated(1, ruleCodec) }),
+  "wake-limits": variant(30, { idle: repeated(1, string) }),
   "check-digest": variant(18, {}),
   "fire-schedules": variant(19, { turns: repeated(1, scheduleTurnCodec) }),
   "put-schedule": variant(20, {

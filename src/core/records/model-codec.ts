@@ -34,6 +34,7 @@ import type {
   Retention,
   SignalId,
 } from "#core/model/index";
+import type { RequestId } from "#core/state-machine/index";
 import { callFlowCodec } from "./flow-codec.ts";
 
 /** Invocation ids, in their textual form. */
@@ -122,6 +123,11 @@ export const sinkCodec: Codec<ResponseSink> = union<ResponseSink>({
   request: variant(1, { epoch: field(1, uint), sequence: field(2, uint) }),
   invocation: invocationSinkVariant,
   page: variant(3, { page: field(1, uint) }),
+});
+
+export const requestIdCodec: Codec<RequestId> = message<RequestId>({
+  epoch: field(1, uint),
+  sequence: field(2, uint),
 });
 
 export const pinCodec: Codec<Pin> = message<Pin>({

@@ -37,7 +37,6 @@ import {
   type PromiseListener,
   type PromiseStatus,
   QUEUE_MARK,
-  type RequestId,
   type StateMutation,
   type StoredEvent,
   type WorkflowInstance,
@@ -54,12 +53,14 @@ import {
   invokedByCodec,
   notificationResultCodec,
   pinCodec,
+  requestIdCodec,
   retentionCodec,
   signalIdCodec,
   sinkCodec,
   stateEntryCodec,
   targetCodec,
 } from "./model-codec.ts";
+import { ticketMessageVariants } from "./ticket-codec.ts";
 
 const randomSeedCodec: Codec<Uint64Halves> = message<Uint64Halves>({
   high: field(1, uint),
@@ -187,11 +188,6 @@ export const storedEventCodec: Codec<StoredEvent> = message<StoredEvent>({
   event: field(3, journalEventCodec),
 });
 
-export const requestIdCodec: Codec<RequestId> = message<RequestId>({
-  epoch: field(1, uint),
-  sequence: field(2, uint),
-});
-
 export const stateMutationCodec: Codec<StateMutation> = message<StateMutation>({
   serviceType: field(1, word("virtual-object", "workflow")),
   service: field(2, string),
@@ -288,6 +284,7 @@ export const outboxMessageCodec: Codec<OutboxMessage> = union<OutboxMessage>({
     instance: field(2, string),
   }),
   "start-waiters": variant(6, { targetId: field(1, invocationIdCodec) }),
+  ...ticketMessageVariants,
 });
 
 type StoredRule = Omit<LimitRule, "kind"> & {

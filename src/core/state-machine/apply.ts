@@ -24,6 +24,7 @@ import { applyResumeInvocation } from "./commands/resume-invocation.ts";
 import { applyUpdateRules } from "./commands/update-rules.ts";
 import type { Effect } from "./effect.ts";
 import { eventIdsIn } from "./event-rules.ts";
+import { applyWakeLimits } from "./flow-control/home/limit-home.ts";
 import { keepsLineages } from "./lineage.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { PartitionState } from "./partition-state.ts";
@@ -55,12 +56,14 @@ export function apply(
   const turn: Turn = { state, nowMs: record.timeMs, logIndex, epoch, effects, loopback };
   const { command } = record;
   if (isAnsweredBefore(turn, command)) return;
+  const limitsDue = state.limits.order.firstDue;
   const firstEffect = effects.length;
   if (command.kind !== "check-digest") applyCommand(turn, command);
   rememberAnswer(turn, command, firstEffect);
   if (loopback.length > 1 && keepsLineages(state)) state.invocations.expect(eventIdsIn(loopback));
   // Messages may cause messages; each chain ends, since calls start nothing before an attempt runs.
   for (let i = 0; i < loopback.length; i++) applyMessage(turn, loopback[i] as OutboxMessage);
+  if (state.limits.order.firstDue !== limitsDue) effects.push({ kind: "limits-due" });
 }
 
 function applyCommand(turn: Turn, command: Exclude<Command, CommandOf<"check-digest">>): void {
@@ -146,7 +149,8 @@ type OwnTablesKind =
   | "fire-schedules"
   | "put-schedule"
   | "change-schedule"
-  | "append-audit";
+  | "append-audit"
+  | "wake-limits";
 
 /** Commands of the features that have tables of their own beside those of invocations. */
 function applyOwnTablesCommand(turn: Turn, command: CommandOf<OwnTablesKind>): void {
@@ -165,6 +169,9 @@ function applyOwnTablesCommand(turn: Turn, command: CommandOf<OwnTablesKind>): v
       return;
     case "change-schedule":
       applyChangeSchedule(turn, command);
+      return;
+    case "wake-limits":
+      applyWakeLimits(turn, command);
       return;
     case "append-audit":
       applyAppendAudit(turn, command);

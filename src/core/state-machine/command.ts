@@ -208,6 +208,8 @@ export type Command =
       readonly result: InvocationResult;
     })
   | { readonly kind: "update-rules"; readonly rules: readonly PartitionRule[] }
+  /** Something is due at a limit. `idle` names meters that may count nothing any more. */
+  | { readonly kind: "wake-limits"; readonly idle: readonly string[] }
   | { readonly kind: "fire-schedules"; readonly turns: readonly ScheduleTurn[] }
   | (ScheduleOperation<"put-schedule"> & {
       readonly definition: ScheduleDefinition;

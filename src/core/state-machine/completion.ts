@@ -51,7 +51,9 @@ export function complete(turn: Turn, ending: Ending): void {
   if (metadata.retention.completionMs > 0) retain(turn, ending);
   else forget(turn, ending);
 
-  if (status.kind === "invoked") releaseLimits(turn, metadata);
+  if (status.kind === "invoked" || metadata.hasClaims === true) {
+    releaseLimits(turn, id, metadata, result.kind);
+  }
   if (isExclusive(metadata.target)) releaseLock(turn, instanceOf(metadata.target));
 }
 
@@ -127,6 +129,7 @@ function leaveQueue(
     return;
   }
   leaveLimitQueue(turn, id, status);
+  if (status.metadata.hasClaims === true) releaseLimits(turn, id, status.metadata, "failure");
   if (isExclusive(target) && turn.state.objects.lock(instanceOf(target)) === id) {
     turn.state.invocations.delete(id, result);
     releaseLock(turn, instanceOf(target));

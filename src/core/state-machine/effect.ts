@@ -3,6 +3,7 @@ import type {
   InvocationId,
   InvocationTarget,
   JournalEntry,
+  LimitGrant,
   ScheduleTrouble,
 } from "#core/model/index";
 import type { RequestId, Timer } from "./command.ts";
@@ -20,7 +21,18 @@ export type Effect =
       readonly invocationId: InvocationId;
       readonly token: number;
       readonly target: InvocationTarget;
+      /** Only for an invocation under a limit. */
+      readonly grant?: LimitGrant;
     }
+  /** Limits have granted a retry or a permit. */
+  | {
+      readonly kind: "limits-granted";
+      readonly invocationId: InvocationId;
+      readonly token: number;
+      readonly grant: LimitGrant;
+    }
+  /** The time at which something is due at a limit has changed. */
+  | { readonly kind: "limits-due" }
   /** Push a notification on the live attempt. */
   | {
       readonly kind: "notify";

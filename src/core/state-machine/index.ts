@@ -51,7 +51,7 @@ export { compareCodePoints } from "./entries/state.ts";
 export type { EventRule } from "./event-rules.ts";
 export { eventRulesOf, sendsResultOf } from "./event-rules.ts";
 export { LimitQueue } from "./flow-control/limit-queue.ts";
-export { limitPaths, matchingRule } from "./flow-control/limits.ts";
+export { isScopeLimited, limitPaths, matchingRule } from "./flow-control/limits.ts";
 export { findPause, pauseOf, QUEUE_MARK } from "./flow-control/paused-queues.ts";
 export { headersForNewInput } from "./given-results.ts";
 export { keepsLineages, LINEAGE_RULE, lineageOf } from "./lineage.ts";

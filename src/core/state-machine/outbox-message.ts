@@ -8,6 +8,7 @@ import type {
   SignalId,
 } from "#core/model/index";
 import type { RequestId } from "./command.ts";
+import type { TicketMessage } from "./flow-control/tickets.ts";
 
 /** A sink that is an entry of another invocation. */
 export type InvocationSink = Extract<ResponseSink, { readonly kind: "invocation" }>;
@@ -70,7 +71,8 @@ export type OutboxMessage =
   /** To itself: continues to pass a key to its next waiter; `targetId` held it and has ended. */
   | { readonly kind: "release-lock"; readonly targetId: InvocationId; readonly instance: string }
   /** To itself: starts more waiters of limits, including the receiver. */
-  | { readonly kind: "start-waiters"; readonly targetId: InvocationId };
+  | { readonly kind: "start-waiters"; readonly targetId: InvocationId }
+  | TicketMessage;
 
 /** Invocation whose partition the message goes to. */
 export function receiverOf(message: OutboxMessage): InvocationId {

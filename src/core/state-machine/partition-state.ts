@@ -11,6 +11,7 @@ import type { AuditTable } from "./audit.ts";
 import type { ChangeTable } from "./change-log.ts";
 import type { AnyTimer, PartitionRule, StateMutation } from "./command.ts";
 import type { JournalEvent } from "./effect.ts";
+import type { LimitTables } from "./flow-control/limit-tables.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { PartitionReply } from "./partition-reply.ts";
 import type { ProducerTable } from "./producers.ts";
@@ -207,7 +208,10 @@ export interface ReplyTable {
   add(logIndex: number, remembered: RememberedReply): void;
 }
 
-/** The slots of concurrency limits, and the invocations that wait for one. */
+/**
+ * The slots of concurrency limits, and the invocations that wait in order of arrival: in paused
+ * queues, and for limits while the format does not allow `flow-control`.
+ */
 export interface FlowTables {
   /** How many invocations hold a slot of `scope`, `scope/l1` or `scope/l1/l2`. */
   slotsInUse(path: string): number;
@@ -246,6 +250,7 @@ export interface PartitionState {
   readonly deliveries: DeliveryTable;
   readonly producers: ProducerTable;
   readonly flow: FlowTables;
+  readonly limits: LimitTables;
   readonly replies: ReplyTable;
   readonly endedRequests: EndedRequestTable;
   readonly audit: AuditTable;

@@ -25,6 +25,8 @@ const ACTIONS: Record<Effect["kind"], string> = {
   abort: "AbortInvocation",
   "end-after-step": "EndAfterStep",
   "retry-now": "RetryNow",
+  "limits-granted": "LimitsGranted",
+  "limits-due": "LimitsDue",
   reply: "IngressResponse",
   "set-timer": "RegisterTimer",
   "schedule-stopped": "ScheduleStopped",

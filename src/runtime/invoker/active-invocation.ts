@@ -12,6 +12,7 @@ import type { AttemptStream } from "./attempt-stream.ts";
 import type { AttemptTrace } from "./attempt-tracer.ts";
 import { type Deadline, NOT_SCHEDULED } from "./deadlines.ts";
 import type { AttemptToken, Handover, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
+import type { StayLimits } from "./limited-stays.ts";
 import type { Line } from "./line.ts";
 import type { Waiting } from "./quota.ts";
 import { DEFAULT_RETRY_POLICY } from "./retry-policy.ts";
@@ -68,6 +69,9 @@ export class ActiveInvocation implements Deadline, Waiting {
   unreachableAtMs: number | undefined;
   /** When the retry was due before which the current attempt was started early. */
   skippedRetryAtMs: number | undefined;
+
+  /** Undefined unless it is under a limit. */
+  limits: StayLimits | undefined;
 
   /** Entries that the current attempt began with. */
   journalLength = 0;
@@ -171,6 +175,8 @@ export class ActiveInvocation implements Deadline, Waiting {
 
   #printedPhase(): InvokerStatus["phase"] {
     if (this.holdsSlot) return "running";
+    // A new leader has seen no failure of it.
+    if (this.limits?.isAsking === true && this.lastFailure === undefined) return "ready";
     return this.phase === "ready" || this.phase === "following" ? "ready" : "backing-off";
   }
 }

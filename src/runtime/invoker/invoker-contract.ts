@@ -8,6 +8,7 @@ import type {
   InvocationTarget,
   InvokedBy,
   JournalEntry,
+  LimitGrant,
   Uint64Halves,
 } from "#core/model/index";
 
@@ -19,6 +20,10 @@ export interface Handover {
   readonly invocationId: InvocationId;
   readonly token: AttemptToken;
   readonly target: InvocationTarget;
+  /** Its limits have let it go. */
+  readonly grant?: LimitGrant;
+  /** It is under a limit, and ran under an earlier leader: its next attempt counts as a retry. */
+  readonly mustAsk?: boolean;
 }
 
 /** What an attempt needs from the partition when it starts. */
@@ -75,6 +80,8 @@ export interface InvokerHost {
     events: readonly AttemptEvent[],
     owner?: ContentOwner,
   ): void;
+  /** Whether a rule may limit the calls of a scope, so that their retries have to ask first. */
+  isLimited(scope: string): boolean;
   /** A handler waits: `status` says for what, and no event does. */
   onAwaiting(invocationId: InvocationId): void;
 }
@@ -104,6 +111,8 @@ export interface Invoker {
   ): void;
   /** All events up to a `fail-attempt` are applied: the retry may be scheduled. */
   attemptFailureRecorded(invocationId: InvocationId, token: AttemptToken): void;
+  /** Limits have granted a retry or a permit. */
+  grantLimits(invocationId: InvocationId, token: AttemptToken, grant: LimitGrant): void;
   /** True while a step of the handler may be running. */
   isInStep(invocationId: InvocationId): boolean;
   /**

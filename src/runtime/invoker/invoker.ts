@@ -5,6 +5,7 @@ import type {
   InvocationId,
   IsDestroyed,
   JournalEntry,
+  LimitGrant,
 } from "#core/model/index";
 import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
 import { ActiveInvocation, type ActiveInvocationDriver } from "./active-invocation.ts";
@@ -22,6 +23,7 @@ import type { AttemptResult, InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
 import { eventOf, exhaustedEvent, guiltOf, resultOf } from "./last-events.ts";
 import { LastReports } from "./last-reports.ts";
+import { failureNoteOf, StayLimits } from "./limited-stays.ts";
 import { INVOKER_LIMITS, type InvokerLimits } from "./limits.ts";
 import { Line } from "./line.ts";
 import { MemoryBudget } from "./memory-budget.ts";
@@ -132,9 +134,32 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     const stay = new ActiveInvocation(this, host, handover);
     this.#stays.set(invocationId, stay);
     this.#observer.onEnqueued?.(host.partitionId);
+    if (handover.grant !== undefined) this.#limitsOf(stay).take(handover.grant);
     const delayMs = this.#repeated.delayMs(invocationId, this.#options.clock.monotonicMs());
-    if (delayMs === 0) this.#makeReady(stay);
+    if (handover.mustAsk === true) this.#askLimits(stay);
+    else if (delayMs === 0) this.#makeReady(stay);
     else this.#holdBack(stay, delayMs);
+  }
+
+  grantLimits(invocationId: InvocationId, token: AttemptToken, grant: LimitGrant): void {
+    const stay = this.#find(invocationId, token);
+    if (stay !== undefined && this.#limitsOf(stay).take(grant)) this.#makeReady(stay);
+  }
+
+  #limitsOf(stay: ActiveInvocation): StayLimits {
+    stay.limits ??= new StayLimits(stay, this.#deadlines);
+    return stay.limits;
+  }
+
+  /** A rule may have come since the stay began. */
+  #isLimited({ limits, host, target: { scope } }: ActiveInvocation): boolean {
+    return limits !== undefined || (scope !== undefined && host.isLimited(scope));
+  }
+
+  #askLimits(stay: ActiveInvocation): void {
+    stay.phase = "backing-off";
+    const limits = this.#limitsOf(stay);
+    if (!limits.isAsking) limits.ask(this.#options.random);
   }
 
   /** Lets a stay have a slot, as soon as nothing is left that it would run beside. */
@@ -347,9 +372,12 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   #retry(stay: ActiveInvocation): void {
     this.#deadlines.cancel(stay);
     stay.unreachableAtMs = undefined;
+    // One that was held back has its grant, and has not used it.
+    const mustAsk = !stay.isHeldBack && this.#isLimited(stay);
     stay.isHeldBack = false;
     stay.nextRetryAtMs = undefined;
-    this.#makeReady(stay);
+    if (mustAsk) this.#askLimits(stay);
+    else this.#makeReady(stay);
   }
 
   /** Called by a stay that got its slot. */
@@ -420,11 +448,14 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     stay.lastFailure = cause;
     if (!stay.isFailing) stay.failingSinceMs = stay.lastStartAtMs;
     stay.isFailing = true;
+    // A limit that backs off decides when the retry comes, and no policy counts the attempt.
+    const rejection = stay.limits?.findRejection(cause, failed.retryDelayMs);
+    if (rejection !== undefined) stay.failuresSinceEntry = Math.max(0, stay.failuresSinceEntry - 1);
     const decision = decideRetry(
       stay.retryPolicy,
       {
         budgetUsed: stay.budgetUsed,
-        requestedDelayMs: failed.retryDelayMs,
+        requestedDelayMs: rejection === undefined ? failed.retryDelayMs : (rejection.delayMs ?? 0),
         attemptCount: stay.attemptCount,
       },
       this.#options.random,
@@ -451,7 +482,9 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     const skippedMs = decision.usesBudget ? stay.skippedRetryAtMs : undefined;
     stay.skippedRetryAtMs = undefined;
     stay.nextRetryAtMs = skippedMs ?? this.#options.clock.nowMs() + Math.ceil(decision.delayMs);
-    events.push({ kind: "fail-attempt", cause });
+    const waitMs = stay.nextRetryAtMs - this.#options.clock.nowMs();
+    const limits = this.#isLimited(stay) && failureNoteOf(stay, waitMs, rejection);
+    events.push({ kind: "fail-attempt", cause, ...(limits && { limits }) });
     this.#report(stay, events, "recording");
   }
 
@@ -462,6 +495,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     phase: "recording" | "over",
   ): void {
     stay.pendingCalls.length = 0;
+    stay.limits?.endAttempt();
     this.#outages.remove(stay);
     if (phase === "over") {
       stay.end();
@@ -482,6 +516,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     const { holdsSlot, phase } = stay;
     stay.end();
     stay.endTrace("abandoned");
+    stay.limits?.endAttempt();
     this.#forget(stay);
     this.#outages.remove(stay);
     this.#deadlines.cancel(stay);

@@ -11,6 +11,7 @@ import { ActiveInvocation, type ActiveInvocationDriver } from "./active-invocati
 import { Backlog } from "./backlog.ts";
 import type { Deadlines } from "./deadlines.ts";
 import type { InvokerHost } from "./invoker-contract.ts";
+import { StayLimits } from "./limited-stays.ts";
 import { INTEGER, NUMBER, ParkedRows, type Row } from "./parked-rows.ts";
 
 /** Kinds that a backlog remembers; beyond, it begins anew. */
@@ -35,6 +36,7 @@ interface Kind {
   readonly lastFailure: AttemptFailure | undefined;
   readonly retryPolicy: RetryPolicy;
   readonly schemaVersion: number;
+  readonly isLimited: boolean;
 }
 
 /** The value of a row. Stays without a key and a scope share one. */
@@ -182,6 +184,7 @@ export class ParkedStays {
     stay.phase = "backing-off";
     stay.isFailing = true;
     stay.failingSinceMs = this.#rows.number(row, NUMBER.failingSinceMs);
+    if (kind.isLimited) stay.limits = new StayLimits(stay, this.#parts.deadlines);
     stay.lastServer = kind.lastServer;
     stay.lastFailure = kind.lastFailure;
     return stay;
@@ -216,12 +219,13 @@ export class ParkedStays {
 function particularsOf(stay: ActiveInvocation, kinds: Map<string, Particulars>): Particulars {
   const { target, host, lastDeploymentId, lastServer, lastFailure, retryPolicy } = stay;
   const { schemaVersion } = stay;
-  const handler = `${target.serviceType} ${target.handlerType} ${target.handler}`;
+  const isLimited = stay.limits !== undefined;
+  const handler = `${target.serviceType} ${target.handlerType} ${target.handler} ${isLimited}`;
   const name = `${host.partitionId} ${schemaVersion} ${handler} ${lastFailure?.failure.message}`;
   let shared = kinds.get(name);
   if (shared?.kind.host !== host || shared.kind.retryPolicy !== retryPolicy) {
     const failed = { lastDeploymentId, lastServer, lastFailure };
-    const kind = { host, target, retryPolicy, schemaVersion, ...failed };
+    const kind = { host, target, retryPolicy, schemaVersion, isLimited, ...failed };
     shared = { kind, key: undefined, scope: undefined, ownerScope: undefined };
     if (kinds.size >= KINDS_MAX) kinds.clear();
     kinds.set(name, shared);

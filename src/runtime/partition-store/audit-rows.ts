@@ -43,7 +43,9 @@ export class AuditRows implements AuditTable {
     this.#entryPrefix = tablePrefix(partitionId, TABLES.auditEntry);
     this.#undo = undo;
     this.#entries = tables.add(new WriteOnlyTable(undo, rowAssertion(partitionId, "auditEntry")));
-    this.#segments = tables.add(new ResidentTable(AUDIT_SEGMENTS, context, noteNewest));
+    this.#segments = tables.add(
+      new ResidentTable(AUDIT_SEGMENTS, context, { onLoaded: noteNewest }),
+    );
     this.#sources = tables.add(new ResidentTable(AUDIT_SOURCES, context));
   }
 

@@ -25,9 +25,12 @@ export class FlowRows implements FlowTables {
   readonly #facts: CurrentFacts;
 
   constructor(context: TableContext) {
-    const enqueue = (name: string, waiter: LimitWaiter) => this.#queue.add(scopeOf(name), waiter);
+    const enqueue = (name: string, waiter?: LimitWaiter, before?: LimitWaiter): void => {
+      if (before !== undefined) this.#queue.delete(scopeOf(name), before);
+      if (waiter !== undefined) this.#queue.add(scopeOf(name), waiter);
+    };
     this.#slots = context.tables.add(new ResidentTable(SLOTS, context));
-    this.#waiters = context.tables.add(new ResidentTable(WAITERS, context, enqueue));
+    this.#waiters = context.tables.add(new ResidentTable(WAITERS, context, { onSet: enqueue }));
     this.#undo = context.undo;
     this.#facts = context.facts;
   }
@@ -68,17 +71,12 @@ export class FlowRows implements FlowTables {
   addWaiter(scope: string, waiter: LimitWaiter): void {
     this.#facts.assertNewest(waiter.sequence);
     this.#waiters.set(`${scope}/${waiter.sequence}`, waiter);
-    this.#queue.add(scope, waiter);
-    this.#undo.push(() => this.#queue.delete(scope, waiter));
   }
 
   removeWaiter(scope: string, sequence: number): boolean {
     const name = `${scope}/${sequence}`;
-    const waiter = this.#waiters.get(name);
-    if (waiter === undefined) return false;
+    if (this.#waiters.get(name) === undefined) return false;
     this.#waiters.set(name, undefined);
-    this.#queue.delete(scope, waiter);
-    this.#undo.push(() => this.#queue.add(scope, waiter));
     return true;
   }
 }

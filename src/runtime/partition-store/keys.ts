@@ -44,6 +44,12 @@ export const TABLES = {
   producer: 24,
   change: 26,
   changeHead: 27,
+  claims: 28,
+  ticket: 29,
+  queuedTicket: 30,
+  meter: 31,
+  turnNode: 32,
+  block: 33,
 } as const;
 
 /**

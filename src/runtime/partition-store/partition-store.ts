@@ -11,6 +11,7 @@ import { FlowRows } from "./flow-rows.ts";
 import { InvocationRows } from "./invocation-rows.ts";
 import type { JournalRows } from "./journal-rows.ts";
 import { tablePrefixes } from "./keys.ts";
+import { LimitRows } from "./limit-rows.ts";
 import { type Missing, MissSignal } from "./miss.ts";
 import { ObjectRows } from "./object-rows.ts";
 import { OutboxRows } from "./outbox-rows.ts";
@@ -46,6 +47,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
   readonly deliveries: DeliveryRows;
   readonly producers: PartitionState["producers"];
   readonly flow: FlowRows;
+  readonly limits: LimitRows;
   readonly replies: ReplyRows;
   readonly endedRequests: EndedRequests;
   readonly audit: AuditRows;
@@ -102,6 +104,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.deliveries = new DeliveryRows(context);
     this.producers = producerRows(context);
     this.flow = new FlowRows(context);
+    this.limits = new LimitRows(context, this.invocations, (id) => this.isLocal(id));
     this.replies = new ReplyRows(context);
     this.endedRequests = new EndedRequests(context);
     this.audit = new AuditRows(context);

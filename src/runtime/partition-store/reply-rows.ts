@@ -38,7 +38,7 @@ export class ReplyRows implements ReplyTable {
   constructor(context: TableContext) {
     const index = (logIndex: number, { deduplicationId }: RememberedReply) =>
       this.#append(logIndex, deduplicationId);
-    this.#rows = context.tables.add(new ResidentTable(REPLIES, context, index));
+    this.#rows = context.tables.add(new ResidentTable(REPLIES, context, { onLoaded: index }));
     this.#undo = context.undo;
     this.#assert = rowAssertion(context.partitionId, "request");
   }

@@ -3,6 +3,14 @@ import { encodedRows, prefixOf, type RowLayout } from "./row-layout.ts";
 import type { StoredTable, TableContext } from "./table-registry.ts";
 import type { UndoLog } from "./undo-log.ts";
 
+/** Two ways to keep an index in memory. */
+interface Listeners<K, V> {
+  /** Hears of each stored row, in key order. */
+  readonly onLoaded?: (key: K, value: V) => void;
+  /** Hears of loaded rows, changes and rollbacks. */
+  readonly onSet?: (key: K, value: V | undefined, before: V | undefined) => void;
+}
+
 /**
  * A small table that is loaded when the partition opens, and stays in memory. Use it only for rows
  * whose number depends on current work, and does not grow with history.
@@ -13,20 +21,19 @@ export class ResidentTable<K, V> implements StoredTable {
   readonly #partitionId: number;
   readonly #prefix: Uint8Array;
   readonly #undo: UndoLog;
-  readonly #onLoaded: ((key: K, value: V) => void) | undefined;
+  readonly #listeners: Listeners<K, V>;
   #dirty = new Set<K>();
 
-  /** @param onLoaded is called for each stored row, in key order, to build an index in memory */
   constructor(
     layout: RowLayout<K, V>,
     { partitionId, undo }: TableContext,
-    onLoaded?: (key: K, value: V) => void,
+    listeners: Listeners<K, V> = {},
   ) {
     this.#layout = layout;
     this.#partitionId = partitionId;
     this.#prefix = prefixOf(layout, partitionId);
     this.#undo = undo;
-    this.#onLoaded = onLoaded;
+    this.#listeners = listeners;
   }
 
   get rows(): ReadonlyMap<K, V> {
@@ -38,8 +45,8 @@ export class ResidentTable<K, V> implements StoredTable {
     for await (const row of encodedRows(reader, layout, this.#partitionId)) {
       const key = layout.readKey(row.key);
       const value = layout.decode(row.value);
-      this.#rows.set(key, value);
-      this.#onLoaded?.(key, value);
+      this.#assign(key, value);
+      this.#listeners.onLoaded?.(key, value);
     }
   }
 
@@ -66,6 +73,7 @@ export class ResidentTable<K, V> implements StoredTable {
   }
 
   #assign(key: K, value: V | undefined): void {
+    this.#listeners.onSet?.(key, value, this.#rows.get(key));
     if (value === undefined) this.#rows.delete(key);
     else this.#rows.set(key, value);
   }

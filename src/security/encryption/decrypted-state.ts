@@ -77,6 +77,7 @@ function decryptorsOf(state: PartitionState, decryptor: ContentDecryptor): Decry
     deliveries: "no contents",
     producers: "no contents",
     flow: "no contents",
+    limits: "no contents",
     audit: "no contents",
     changes: "no contents",
   };

@@ -103,6 +103,10 @@ export class MemoryPartition implements InvokerHost {
 
   onAwaiting(): void {}
 
+  isLimited(): boolean {
+    return false;
+  }
+
   #apply(
     invocation: RunningInvocation,
     token: AttemptToken,

@@ -41,6 +41,7 @@ const COMMANDS: Every<Command["kind"]> = {
   "purge-expired": true,
   "patch-state": true,
   "update-rules": true,
+  "wake-limits": true,
   "check-digest": true,
   "fire-schedules": true,
   "put-schedule": true,
@@ -57,6 +58,8 @@ const EVENTS: Every<AttemptEvent["kind"]> = {
   suspend: true,
   end: true,
   "fail-attempt": true,
+  started: true,
+  "ask-limits": true,
   pause: true,
   fail: true,
 };
@@ -89,6 +92,11 @@ const MESSAGES: Every<OutboxMessage["kind"]> = {
   "continue-kill": true,
   "release-lock": true,
   "start-waiters": true,
+  "ask-ticket": true,
+  "report-ticket": true,
+  "grant-ticket": true,
+  "queue-ticket": true,
+  "refuse-ticket": true,
 };
 const PIN_CHANGES: Every<PinChange["kind"]> = { keep: true, unpin: true, move: true };
 const RULES: Every<PartitionRule["kind"]> = {

@@ -11,6 +11,8 @@ import type { CommandOf } from "../command.ts";
 import { complete } from "../completion.ts";
 import { applyJournalCommand } from "../entries/journal-command.ts";
 import { releaseLimits } from "../flow-control/admission.ts";
+import { applyAskLimits, applyFailure } from "../flow-control/attempts.ts";
+import { reportStarts } from "../flow-control/returns.ts";
 import { JournalDraft } from "../journal-draft.ts";
 import { resume } from "../notifications.ts";
 import { completeWithOutput, endedByCancel } from "../output.ts";
@@ -21,7 +23,7 @@ import { enterPaused } from "./pause-invocation.ts";
 /** An invoked invocation while the events of one record are applied to it. */
 interface Progress {
   readonly id: InvocationId;
-  readonly status: InvokedStatus;
+  status: InvokedStatus;
   readonly draft: JournalDraft;
   pin: Pin | undefined;
 }
@@ -40,7 +42,7 @@ export function applyAttemptEvent(turn: Turn, command: CommandOf<"attempt-event"
   for (const event of events) {
     if (applyEvent(turn, progress, event) === "stay-ended") return;
   }
-  const { metadata, sinks, inboxedAtMs, runningAtMs } = status;
+  const { metadata, sinks, inboxedAtMs, runningAtMs } = progress.status;
   turn.state.invocations.put(id, {
     kind: "invoked",
     metadata,
@@ -85,24 +87,23 @@ function applyEvent(turn: Turn, progress: Progress, event: AttemptEvent): "goes-
     }
     case "fail-attempt": {
       draft.appendErrorEvent(event.cause, event.isOwnEvent === true);
+      if (event.limits !== undefined) applyFailure(turn, progress, event.limits);
       const { token } = progress.status;
       turn.effects.push({ kind: "attempt-failure-recorded", invocationId: id, token });
       return "goes-on";
     }
+    case "started":
+      if (progress.status.metadata.hasClaims === true) reportStarts(turn, id, event.upTo);
+      return "goes-on";
+    case "ask-limits":
+      applyAskLimits(turn, progress, event.number);
+      return "goes-on";
     case "suspend":
       suspend(turn, progress, event);
       return "stay-ended";
-    case "pause": {
-      const status = current(progress);
-      if (event.isAskedFor === true) {
-        // It has been resumed or cancelled since.
-        releaseLimits(turn, status.metadata);
-        resume(turn, id, status);
-      } else {
-        enterPaused(turn, { status, draft, cause: event.cause });
-      }
+    case "pause":
+      pause(turn, progress, event);
       return "stay-ended";
-    }
     case "end":
       completeWithOutput(turn, { id, status: current(progress) }, event);
       return "stay-ended";
@@ -118,10 +119,28 @@ function applyEvent(turn: Turn, progress: Progress, event: AttemptEvent): "goes-
   }
 }
 
-type LastEvent = Exclude<AttemptEvent, { readonly kind: "pin" | "command" | "run-completion" }>;
+function pause(
+  turn: Turn,
+  progress: Progress,
+  event: AttemptEvent & { readonly kind: "pause" },
+): void {
+  const { id, draft } = progress;
+  const status = current(progress);
+  if (event.isAskedFor !== true) {
+    enterPaused(turn, { status, draft, cause: event.cause });
+    return;
+  }
+  // It has been resumed or cancelled since.
+  releaseLimits(turn, id, status.metadata, "halted");
+  resume(turn, id, status);
+}
+
+const LAST_EVENTS = ["fail-attempt", "suspend", "pause", "end", "fail"] as const;
+
+type LastEvent = Extract<AttemptEvent, { readonly kind: (typeof LAST_EVENTS)[number] }>;
 
 function endsAttempt(event: AttemptEvent): event is LastEvent {
-  return event.kind !== "pin" && event.kind !== "command" && event.kind !== "run-completion";
+  return LAST_EVENTS.some((kind) => kind === event.kind);
 }
 
 /**
@@ -164,7 +183,7 @@ function suspend(
   const { metadata, sinks } = progress.status;
   if (isResolved(awaiting, turn.state.journals.index(id).notifications)) {
     // What it waits for is already here: it never was suspended.
-    releaseLimits(turn, metadata);
+    releaseLimits(turn, id, metadata, "suspended");
     resume(turn, id, current(progress));
     return;
   }
@@ -181,5 +200,5 @@ function suspend(
     runningAtMs,
     awaiting,
   });
-  releaseLimits(turn, metadata);
+  releaseLimits(turn, id, metadata, "suspended");
 }

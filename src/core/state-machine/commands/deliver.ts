@@ -1,4 +1,3 @@
-import { assertNever } from "#base/assert";
 import {
   CANCEL_SIGNAL,
   type InvocationId,
@@ -12,6 +11,7 @@ import {
 import { acceptRequest, attach } from "../accept-request.ts";
 import type { CommandOf } from "../command.ts";
 import { releaseLock, startWaiters } from "../flow-control/admission.ts";
+import { applyTicketMessage, expectTicketRows } from "../flow-control/answers.ts";
 import { answer, send } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
 import type { OutboxMessage } from "../outbox-message.ts";
@@ -25,6 +25,7 @@ import { continueKill, kill } from "./kill-invocation.ts";
 export function applyDeliver(turn: Turn, command: CommandOf<"deliver">): void {
   const { producer, items } = command;
   let last = turn.state.deliveries.lastSequence(producer);
+  expectTicketRows(turn, items);
   for (const { sequence, message } of items) {
     if (sequence <= last) continue;
     applyMessage(turn, message);
@@ -79,7 +80,7 @@ export function applyMessage(turn: Turn, message: OutboxMessage): void {
       startWaiters(turn);
       return;
     default:
-      assertNever(message);
+      applyTicketMessage(turn, message);
   }
 }
 

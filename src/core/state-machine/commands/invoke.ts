@@ -1,5 +1,6 @@
 import { acceptRequest } from "../accept-request.ts";
 import type { CommandOf } from "../command.ts";
+import { awaitDecision } from "../flow-control/answers.ts";
 import { reply } from "../messages.ts";
 import { isEnded } from "../repeated-request.ts";
 import type { Turn } from "../turn.ts";
@@ -15,6 +16,8 @@ export function applyInvoke(turn: Turn, command: CommandOf<"invoke">): void {
   const { status, executionTimeMs } = acceptRequest(turn, request, { sink, submission });
   if (mode === "send") {
     const invocationId = request.id;
+    if (requestId !== undefined && awaitDecision(turn, invocationId, { ...requestId, status }))
+      return;
     reply(turn, requestId, { kind: "submitted", invocationId, executionTimeMs, status });
   }
 }

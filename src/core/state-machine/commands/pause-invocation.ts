@@ -87,5 +87,6 @@ export function halt(turn: Turn, id: InvocationId, status: StartedStatus, hasEnd
     runningAtMs,
     hasEnded: hasEnded || undefined,
   });
-  if (status.kind === "invoked") releaseLimits(turn, metadata);
+  if (status.kind === "invoked" || metadata.hasClaims === true)
+    releaseLimits(turn, id, metadata, "halted");
 }

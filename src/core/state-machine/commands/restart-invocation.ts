@@ -111,6 +111,7 @@ function restartedMetadata(
     randomSeed: from > 0 ? seedOf(invocationId, old) : undefined,
     executionTimeMs: undefined,
     submission: undefined,
+    hasClaims: undefined,
   };
 }
 

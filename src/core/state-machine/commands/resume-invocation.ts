@@ -91,7 +91,7 @@ function resumeWithResult(
   if (!isRecorded) return { kind: "refused", reason: { kind: "index-out-of-range" } };
   if (status.kind === "invoked") {
     turn.effects.push({ kind: "abort", invocationId: id });
-    releaseLimits(turn, status.metadata);
+    releaseLimits(turn, id, status.metadata, "halted");
   }
   resume(turn, id, { ...status, journal: draft.position() });
   return { kind: "done" };

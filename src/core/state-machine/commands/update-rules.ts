@@ -1,5 +1,6 @@
 import type { CommandOf } from "../command.ts";
 import { startWaiters } from "../flow-control/admission.ts";
+import { reviewQueues } from "../flow-control/home/limit-home.ts";
 import type { Turn } from "../turn.ts";
 
 /**
@@ -8,5 +9,6 @@ import type { Turn } from "../turn.ts";
  */
 export function applyUpdateRules(turn: Turn, command: CommandOf<"update-rules">): void {
   turn.state.setRules(command.rules);
+  reviewQueues(turn);
   startWaiters(turn);
 }

@@ -1,4 +1,5 @@
 import type { JournalCommand } from "#core/model/index";
+import { applyOutput, applyPermit } from "../flow-control/attempts.ts";
 import type { Turn } from "../turn.ts";
 import { applyCall, applyOneWayCall } from "./call.ts";
 import type { Issuer, JournalCommandOf } from "./issuer.ts";
@@ -20,7 +21,7 @@ const APPLIERS: {
     | undefined;
 } = {
   "record-only": undefined,
-  output: undefined,
+  output: applyOutput,
   "get-lazy-state": applyGetLazyState,
   "get-lazy-state-keys": applyGetLazyStateKeys,
   "set-state": applySetState,
@@ -35,7 +36,7 @@ const APPLIERS: {
   "send-signal": applySendSignal,
   "attach-invocation": applyAttach,
   "get-invocation-output": applyGetOutput,
-  permit: undefined,
+  permit: applyPermit,
 };
 
 /** Carries out what a journal command asks for, besides being recorded. */

@@ -6,6 +6,7 @@ import {
   instanceOf,
   isExclusive,
   type JournalPosition,
+  type LimitGrant,
   type ResponseSink,
   type StartedFacts,
 } from "#core/model/index";
@@ -13,8 +14,19 @@ import { sendLater } from "../messages.ts";
 import type { LimitWaiter, QueuedItem } from "../partition-state.ts";
 import { replaceState } from "../replace-state.ts";
 import type { Turn } from "../turn.ts";
-import { acquireSlots, hasCapacity, nextWaiter, releaseSlots } from "./limits.ts";
+import {
+  answerSenders,
+  changeClaims,
+  claim,
+  claimsOf,
+  letGo,
+  needsTickets,
+  withClaims,
+} from "./claims.ts";
+import { reopen } from "./home/limit-home.ts";
+import { acquireSlots, hasCapacity, limitPaths, nextWaiter, releaseSlots } from "./limits.ts";
 import { findPause, pausePathOf } from "./paused-queues.ts";
+import { returnOnEnd, returnOnPause, returnOnSuspension } from "./returns.ts";
 
 /** Position of a journal that holds only its Input. */
 const INITIAL_JOURNAL: JournalPosition = {
@@ -65,6 +77,8 @@ export function startOrWait(turn: Turn, candidate: Candidate): void {
   const pause = findPause(turn.state, id, metadata);
   if (pause !== undefined) {
     wait(turn, pause, candidate);
+  } else if (needsTickets(turn.state, metadata)) {
+    waitForTickets(turn, candidate);
   } else if (scope === undefined || maySkipQueue(turn, scope, metadata)) {
     acquireSlots(turn, metadata);
     start(turn, candidate);
@@ -73,9 +87,42 @@ export function startOrWait(turn: Turn, candidate: Candidate): void {
   }
 }
 
+/** The place of an invocation whose tickets wait for it; those of other queues begin at 1. */
+const WITH_TICKETS = 0;
+
+function waitForTickets(turn: Turn, before: Candidate): void {
+  const { resumed } = before;
+  const isFirst = resumed === undefined || resumed.runningAtMs === 0;
+  const candidate = { ...before, metadata: withClaims(turn, before, { owesStart: isFirst }) };
+  if (claim(turn, candidate, isFirst)) start(turn, candidate, letGo(turn, candidate));
+  else putWaiting(turn, candidate, WITH_TICKETS);
+}
+
+/** Starts an invocation that has all its tickets, unless its queue has been paused meanwhile. */
+export function startGranted(turn: Turn, id: InvocationId, status: InboxedStatus): void {
+  const { metadata, sinks, resumed } = status;
+  // One whose limits had room at once has not waited.
+  const hasWaited = status.inboxedAtMs < turn.nowMs;
+  const candidate = {
+    id,
+    metadata,
+    sinks,
+    resumed,
+    inboxedAtMs: hasWaited ? status.inboxedAtMs : undefined,
+  };
+  const pause = findPause(turn.state, id, metadata);
+  if (pause === undefined) {
+    start(turn, candidate, letGo(turn, candidate));
+    return;
+  }
+  answerSenders(turn, candidate);
+  returnOnPause(turn, id);
+  wait(turn, pause, candidate);
+}
+
 /** @param place a scope, or the path of a pause */
 function wait(turn: Turn, place: string, candidate: Candidate): void {
-  const { id, metadata, sinks, resumed } = candidate;
+  const { id, metadata } = candidate;
   const sequence = turn.state.nextSequence();
   turn.state.flow.addWaiter(place, {
     sequence,
@@ -85,6 +132,11 @@ function wait(turn: Turn, place: string, candidate: Candidate): void {
     readySinceMs: metadata.executionTimeMs ?? metadata.createdAtMs,
     incarnation: metadata.incarnation,
   });
+  putWaiting(turn, candidate, sequence);
+}
+
+function putWaiting(turn: Turn, candidate: Candidate, sequence: number): void {
+  const { id, metadata, sinks, resumed } = candidate;
   turn.state.invocations.put(id, {
     kind: "inboxed",
     metadata,
@@ -96,12 +148,13 @@ function wait(turn: Turn, place: string, candidate: Candidate): void {
   });
 }
 
-/** Takes an invocation from where it waits for its limits, or for the end of a pause. */
+/** Takes an invocation from its place in order of arrival. `releaseLimits` withdraws tickets. */
 export function leaveLimitQueue(
   turn: Turn,
   id: InvocationId,
   { metadata, queue }: InboxedStatus,
 ): "limit" | "pause" {
+  if (queue.sequence === WITH_TICKETS) return "limit";
   const { scope } = metadata.target;
   const isLimited = scope !== undefined && turn.state.flow.removeWaiter(scope, queue.sequence);
   if (isLimited) return "limit";
@@ -115,7 +168,7 @@ function maySkipQueue(turn: Turn, scope: string, metadata: InvocationMetadata): 
 }
 
 /** Hands over to the invoker; lock and slots are held. */
-function start(turn: Turn, candidate: Candidate): void {
+function start(turn: Turn, candidate: Candidate, grant?: LimitGrant): void {
   const { id, metadata, sinks, resumed } = candidate;
   const token = turn.logIndex;
   turn.state.invocations.put(id, {
@@ -130,7 +183,8 @@ function start(turn: Turn, candidate: Candidate): void {
     token,
     isPausing: undefined,
   });
-  turn.effects.push({ kind: "invoke", invocationId: id, token, target: metadata.target });
+  const effect = { kind: "invoke", invocationId: id, token, target: metadata.target } as const;
+  turn.effects.push(grant === undefined ? effect : { ...effect, grant });
 }
 
 function joinInbox(turn: Turn, instance: string, candidate: Candidate): void {
@@ -157,11 +211,38 @@ export function hasRun(status: InboxedStatus): status is ResumedStatus {
   return queue.kind === "limit" && resumed !== undefined && resumed.runningAtMs > 0;
 }
 
-/** Releases the slots of a scope and starts an invocation that waited for them. */
-export function releaseLimits(turn: Turn, metadata: InvocationMetadata): void {
+/**
+ * Gives back what an invocation holds of limits, and lets others go.
+ *
+ * @param why `halted` ends its attempt from outside, and the kinds of results end the invocation
+ */
+export function releaseLimits(
+  turn: Turn,
+  id: InvocationId,
+  metadata: InvocationMetadata,
+  why: "suspended" | "halted" | "success" | "failure",
+): void {
+  releaseDirectSlots(turn, id, metadata);
+  if (metadata.hasClaims !== true) return;
+  if (why === "suspended") returnOnSuspension(turn, id);
+  else if (why === "halted") returnOnPause(turn, id);
+  else returnOnEnd(turn, { id, metadata }, why === "success");
+}
+
+/** Releases the slots of its scope that an invocation has taken without a ticket. */
+export function releaseDirectSlots(
+  turn: Turn,
+  id: InvocationId,
+  metadata: InvocationMetadata,
+): void {
   const { scope } = metadata.target;
   if (scope === undefined) return;
+  if (metadata.hasClaims === true) {
+    if (!claimsOf(turn.state, id).holdsSlots) return;
+    changeClaims(turn, id, { holdsSlots: false });
+  }
   releaseSlots(turn, metadata);
+  if (turn.state.limits.blocks.rows.size > 0) reopen(turn, limitPaths(metadata).at(-1) as string);
   // Slots of one invocation let at most one other start: the levels are nested, and the one that
   // starts takes a slot of the topmost one that was full.
   offerSlots(turn, scope, 1);
@@ -195,7 +276,8 @@ function startWaiter(turn: Turn, { invocationId: id }: LimitWaiter): boolean {
   const { metadata, sinks, resumed, inboxedAtMs } = status;
   const candidate = { id, metadata, sinks, resumed, inboxedAtMs };
   const left = leaveLimitQueue(turn, id, status);
-  if (left === "pause" || findPause(turn.state, id, metadata) !== undefined) {
+  const isPaused = left === "pause" || findPause(turn.state, id, metadata) !== undefined;
+  if (isPaused || needsTickets(turn.state, metadata)) {
     startOrWait(turn, candidate);
     return turn.state.invocations.get(id)?.kind === "invoked";
   }

@@ -4,6 +4,7 @@ import type { LimitRule, PartitionRule } from "../command.ts";
 import type { LimitWaiter } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
 import { pausedPaths } from "./paused-queues.ts";
+import { rootOf } from "./tickets.ts";
 
 /** What decides the slots that an invocation holds while it runs. */
 export interface Limited {
@@ -33,6 +34,8 @@ function hasFreeSlot(turn: Turn, path: string): boolean {
   const rules = turn.state.rules();
   if (pausedPaths(rules).has(path)) return false;
   const rule = matchingRule(rules, path);
+  // Those that waited before a rule had turns leave their place for a ticket.
+  if (rule?.flow !== undefined) return true;
   return rule === undefined || turn.state.flow.slotsInUse(path) < rule.concurrency;
 }
 
@@ -57,10 +60,22 @@ export function nextWaiter(turn: Turn, scope?: string): LimitWaiter | undefined 
   return turn.state.flow.firstWaiter((path) => hasFreeSlot(turn, path), scope);
 }
 
+/** Whether rules have fair turns, which all or none of them have. */
+export function takesTurns(rules: readonly PartitionRule[]): boolean {
+  return rules.length > 0 && indexOf(rules).takesTurns;
+}
+
+/** Whether a rule with fair turns may apply to a scope or to one of its limit keys. */
+export function isScopeLimited(rules: readonly PartitionRule[], scope: string): boolean {
+  if (!takesTurns(rules)) return false;
+  const { roots } = indexOf(rules);
+  return roots.has(scope) || roots.has("*");
+}
+
 /** Most specific rule for a path: literals beat `*`, the leftmost component weighs most. */
 export function matchingRule(rules: readonly PartitionRule[], path: string): LimitRule | undefined {
   const components = path.split("/");
-  const byPattern = indexOf(rules)[components.length];
+  const byPattern = indexOf(rules).byLevel[components.length];
   if (byPattern === undefined) return undefined;
   // Bit by bit, from all literals down to all wildcards: the larger number is more specific.
   for (let literals = 2 ** components.length - 1; literals >= 0; literals--) {
@@ -79,8 +94,13 @@ function patternOf(components: readonly string[], literals: number): string {
   return pattern;
 }
 
-/** Rules by pattern, by the number of their components. */
-type RuleIndex = readonly (ReadonlyMap<string, LimitRule> | undefined)[];
+interface RuleIndex {
+  /** Rules by pattern, by the number of their components. */
+  readonly byLevel: readonly (ReadonlyMap<string, LimitRule> | undefined)[];
+  /** The first components of all patterns. */
+  readonly roots: ReadonlySet<string>;
+  readonly takesTurns: boolean;
+}
 
 /** A rule book is read for every request of a scope, and changes rarely. */
 const indexes = new WeakMap<readonly PartitionRule[], RuleIndex>();
@@ -88,13 +108,15 @@ const indexes = new WeakMap<readonly PartitionRule[], RuleIndex>();
 function indexOf(rules: readonly PartitionRule[]): RuleIndex {
   const known = indexes.get(rules);
   if (known !== undefined) return known;
-  const index: Map<string, LimitRule>[] = [];
-  for (const rule of rules) {
-    if (rule.kind !== "limit") continue;
+  const limits = rules.filter((rule) => rule.kind === "limit");
+  const byLevel: Map<string, LimitRule>[] = [];
+  for (const rule of limits) {
     const level = rule.pattern.split("/").length;
-    index[level] ??= new Map();
-    index[level].set(rule.pattern, rule);
+    byLevel[level] ??= new Map();
+    byLevel[level].set(rule.pattern, rule);
   }
+  const roots = new Set(limits.map(({ pattern }) => rootOf(pattern)));
+  const index = { byLevel, roots, takesTurns: limits.some(({ flow }) => flow !== undefined) };
   indexes.set(rules, index);
   return index;
 }

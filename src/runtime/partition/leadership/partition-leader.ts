@@ -19,6 +19,7 @@ import type {
   PartitionRule,
   RequestId,
 } from "#core/state-machine/index";
+import { isScopeLimited } from "#core/state-machine/index";
 import type {
   AttemptInput,
   AttemptToken,
@@ -49,6 +50,7 @@ import { aborted, refusalOf } from "./refusals.ts";
 import { selectState } from "./select-state.ts";
 import { cleanerTask } from "./tasks/cleaner-task.ts";
 import { digestTask } from "./tasks/digest-task.ts";
+import { LimitTask } from "./tasks/limit-task.ts";
 import { outboxTask } from "./tasks/outbox-task.ts";
 import { type ScheduleTask, scheduleTask } from "./tasks/schedule-task.ts";
 import { TimerTask } from "./tasks/timer-task.ts";
@@ -88,6 +90,7 @@ export class PartitionLeader implements InvokerHost {
   readonly #tasks: readonly LeaderTask[];
   readonly #taskOfEffect = new Map<Effect["kind"], LeaderTask>();
   readonly #timers: TimerTask;
+  readonly #limits: LimitTask;
   readonly #schedules: ScheduleTask;
   readonly #outbox: OutboxShuffle;
   readonly #digestCheck: DigestCheck;
@@ -116,7 +119,9 @@ export class PartitionLeader implements InvokerHost {
     this.#digestCheck = digestTask(context);
     this.#schedules = scheduleTask(context);
     this.#timers = new TimerTask(context, this.#schedules.runner);
-    this.#tasks = [outbox, this.#digestCheck, this.#timers, cleanerTask(context), this.#schedules];
+    this.#limits = new LimitTask(context);
+    const cleaner = cleanerTask(context);
+    this.#tasks = [outbox, this.#digestCheck, this.#timers, cleaner, this.#schedules, this.#limits];
     for (const task of this.#tasks) {
       for (const kind of task.effectKinds ?? []) this.#taskOfEffect.set(kind, task);
     }
@@ -127,10 +132,13 @@ export class PartitionLeader implements InvokerHost {
   }
 
   statistics(): LeaderStatistics {
+    const dueTimes = [this.#timers.queue.nextMs, this.#limits.nextMs].filter(
+      (ms) => ms !== undefined,
+    );
     return {
       requestsPending: this.#replies.count,
       timersLoaded: this.#timers.queue.loadedCount,
-      nextTimerMs: this.#timers.queue.nextMs,
+      nextTimerMs: dueTimes.length === 0 ? undefined : Math.min(...dueTimes),
       outboxInFlight: this.#outbox.inFlightCount,
       outboxWaiting: this.#outbox.waitingCount,
       retained: this.#options.store.invocations.retained.value,
@@ -300,6 +308,10 @@ export class PartitionLeader implements InvokerHost {
       events,
     } as const;
     this.#propose(command, () => services.invoker.abort(id));
+  }
+
+  isLimited(scope: string): boolean {
+    return isScopeLimited(this.#options.store.rules(), scope);
   }
 
   onAwaiting(invocationId: InvocationId): void {

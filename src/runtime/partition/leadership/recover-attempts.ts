@@ -63,5 +63,8 @@ async function recoverAttempt(recovery: AttemptRecovery, id: InvocationId): Prom
     leader.report(id, token, [pause], metadata.target);
     return;
   }
-  services.invoker.invoke(leader, { invocationId: id, token, target: metadata.target });
+  const { target, hasClaims } = metadata;
+  const mustAsk =
+    hasClaims === true || (target.scope !== undefined && leader.isLimited(target.scope));
+  services.invoker.invoke(leader, { invocationId: id, token, target, ...(mustAsk && { mustAsk }) });
 }

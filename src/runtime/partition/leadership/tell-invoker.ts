@@ -16,6 +16,9 @@ export function tellInvoker(
     case "invoke":
       invoker.invoke(leader, effect);
       return;
+    case "limits-granted":
+      invoker.grantLimits(id, effect.token, effect.grant);
+      return;
     case "notify":
       invoker.notify(id, effect.token, effect.entryIndex, effect.entry);
       return;

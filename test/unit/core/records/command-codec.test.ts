@@ -1,4 +1,5 @@
 // What is written into the log is what is read from it, for every command.
+
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type {
@@ -12,8 +13,8 @@ import type {
   InvocationTarget,
   InvokedBy,
   JournalCommand,
-  PermitRequest,
   NotificationResult,
+  PermitRequest,
   ResolvedCall,
   Retention,
   ScheduleDefinition,
@@ -22,6 +23,7 @@ import type {
 } from "#core/model/index";
 import { deploymentIdFromUlid, invocationIdFromBytes } from "#core/model/index";
 import { decodeRecord, encodeRecord } from "#core/records/command-codec";
+import type { TicketOutcome } from "#core/state-machine/flow-control/tickets";
 import type {
   Command,
   Expiry,
@@ -183,7 +185,19 @@ const attemptEvent = union<AttemptEvent>({
   "run-completion": { completionId: uint, result, ackOnly: fc.boolean() },
   suspend: { future, recordEvent: fc.boolean() },
   end: {},
-  "fail-attempt": { cause },
+  "fail-attempt": {
+    cause,
+    limits: optional(
+      fc.record({
+        freesSlots: fc.boolean(),
+        neverStarted: fc.boolean(),
+        word: optional(text),
+        delayMs: optional(uint),
+      }),
+    ),
+  },
+  started: { upTo: uint },
+  "ask-limits": { number: uint },
   pause: { cause: optional(cause), isAskedFor: optional(fc.boolean()) },
   fail: { failure },
 });
@@ -205,6 +219,7 @@ const sink: fc.Arbitrary<InvocationSink> = fc.record({
   notificationType: fc.nat({ max: 0xffff }),
   incarnation: uint,
 });
+const ofTicket = { targetId: invocationId, number: uint };
 const message = union<OutboxMessage>({
   invoke: { request, sink: optional(sink) },
   complete: {
@@ -231,6 +246,44 @@ const message = union<OutboxMessage>({
   },
   "release-lock": { targetId: invocationId, instance: text },
   "start-waiters": { targetId: invocationId },
+  "ask-ticket": {
+    targetId: invocationId,
+    ticket: fc.record({
+      invocationId,
+      number: uint,
+      path: text,
+      priority: uint,
+      slotLevels: uint,
+      charge: units,
+      kind: fc.constantFrom("new", "patient", "again"),
+    }),
+    isForced: fc.boolean(),
+    wantsReceipt: fc.boolean(),
+    isRepeated: fc.boolean(),
+  },
+  "report-ticket": {
+    ...ofTicket,
+    invocationId,
+    path: text,
+    hasStarted: fc.boolean(),
+    ends: fc.boolean(),
+    outcome: optional(
+      union<TicketOutcome>({
+        passed: {},
+        failed: {},
+        rejected: { word: text, delayMs: optional(uint) },
+      }),
+    ),
+    settlements: list(fc.record({ grantedMs: uint, reserved: units, used: units })),
+  },
+  "grant-ticket": { ...ofTicket, path: text, grantedMs: uint },
+  "queue-ticket": ofTicket,
+  "refuse-ticket": {
+    ...ofTicket,
+    cause: fc.constantFrom("max-waiting", "dropped", "max-wait", "budget", "cost"),
+    message: text,
+    retryAfterMs: uint,
+  },
 });
 const requestId: fc.Arbitrary<RequestId> = fc.record({ epoch: uint, sequence: uint });
 const deduplicationId = optional(text);
@@ -383,6 +436,7 @@ const commands: Cases<Command> = {
   "purge-expired": { expiries: list(expiry) },
   "patch-state": { mutation, requestId: optional(requestId), deduplicationId },
   "update-rules": { rules: list(rule) },
+  "wake-limits": { idle: list(text) },
   "check-digest": {},
   "mark-cut": { cut: uint },
   "fire-schedules": { turns: list(scheduleTurn) },

@@ -380,6 +380,10 @@ export class FakeNode implements InvokerHost {
     this.reports.push({ id, token, events });
   }
 
+  isLimited(): boolean {
+    return false;
+  }
+
   onAwaiting(id: InvocationId): void {
     this.awaiting.push(id);
   }

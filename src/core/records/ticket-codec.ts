@@ -1,0 +1,238 @@
+/** Stored form of tickets, and of the rows of limits. Numbers are never reused. */
+import {
+  bool,
+  bytes,
+  type Codec,
+  field,
+  message,
+  optional,
+  pair,
+  repeated,
+  string,
+  uint,
+  union,
+  variant,
+  word,
+} from "#base/wire-codec";
+import type { FailureNote } from "#core/model/index";
+import type { BackOff } from "#core/state-machine/flow-control/home/back-off";
+import type { BudgetUse, Meter, RateUse } from "#core/state-machine/flow-control/home/meter";
+import type {
+  Block,
+  HomeTicket,
+  Lane,
+  QueuedTicket,
+  QueuePlace,
+  TurnNode,
+} from "#core/state-machine/flow-control/limit-tables";
+import type {
+  Claims,
+  HeldTicket,
+  Permit,
+  Reservation,
+  Sender,
+  Settlement,
+  Ticket,
+  TicketMessageOf,
+  TicketOutcome,
+  WantedTicket,
+} from "#core/state-machine/flow-control/tickets";
+import { calendarPeriodCodec, unitCodec } from "./flow-codec.ts";
+import { invocationIdCodec, optionalList } from "./model-codec.ts";
+
+const scratch = new Uint8Array(8);
+const view = new DataView(scratch.buffer);
+
+/** Any number, as its eight bytes. */
+const double: Codec<number> = {
+  wireType: 2,
+  write: (writer, value) => {
+    view.setFloat64(0, value);
+    bytes.write(writer, scratch);
+  },
+  read: (reader) => {
+    scratch.set(bytes.read(reader));
+    return view.getFloat64(0);
+  },
+};
+
+export const failureNoteCodec = message<FailureNote>({
+  freesSlots: field(1, bool),
+  neverStarted: field(2, bool),
+  word: optional(3, string),
+  delayMs: optional(4, uint),
+});
+
+const ticketCodec = message<Ticket>({
+  invocationId: field(1, invocationIdCodec),
+  number: field(2, uint),
+  path: field(3, string),
+  priority: field(4, uint),
+  slotLevels: field(5, uint),
+  charge: repeated(6, unitCodec),
+  kind: field(7, word("new", "patient", "again")),
+});
+
+const outcomeCodec = union<TicketOutcome>({
+  passed: variant(1, {}),
+  failed: variant(2, {}),
+  rejected: variant(3, { word: field(1, string), delayMs: optional(2, uint) }),
+});
+
+const settlementCodec = message<Settlement>({
+  grantedMs: field(1, uint),
+  reserved: repeated(2, unitCodec),
+  used: repeated(3, unitCodec),
+});
+
+const addressed = { targetId: field(1, invocationIdCodec), number: field(2, uint) };
+
+/** Cases of the messages of an outbox. */
+export const ticketMessageVariants = {
+  "ask-ticket": variant<TicketMessageOf<"ask-ticket">>(10, {
+    targetId: field(1, invocationIdCodec),
+    ticket: field(2, ticketCodec),
+    isForced: field(3, bool),
+    wantsReceipt: field(4, bool),
+    isRepeated: field(5, bool),
+  }),
+  "report-ticket": variant<TicketMessageOf<"report-ticket">>(11, {
+    ...addressed,
+    invocationId: field(3, invocationIdCodec),
+    path: field(4, string),
+    hasStarted: field(5, bool),
+    ends: field(6, bool),
+    outcome: optional(7, outcomeCodec),
+    settlements: repeated(8, settlementCodec),
+  }),
+  "grant-ticket": variant<TicketMessageOf<"grant-ticket">>(12, {
+    ...addressed,
+    path: field(3, string),
+    grantedMs: field(4, uint),
+  }),
+  "queue-ticket": variant<TicketMessageOf<"queue-ticket">>(13, addressed),
+  "refuse-ticket": variant<TicketMessageOf<"refuse-ticket">>(14, {
+    ...addressed,
+    cause: field(3, word("max-waiting", "dropped", "max-wait", "budget", "cost")),
+    message: field(4, string),
+    retryAfterMs: field(5, uint),
+  }),
+};
+
+const wanted = {
+  ticket: field(1, ticketCodec),
+  purpose: field(2, word("run", "kept", "permit", "charge")),
+  permit: optional(3, string),
+};
+
+const heldCodec = message<HeldTicket>({
+  ...wanted,
+  state: field(4, word("asked", "granted", "started")),
+  grantedIndex: field(5, uint),
+});
+
+const reservationCodec = message<Reservation>({
+  number: field(1, uint),
+  path: field(2, string),
+  permit: optional(3, string),
+  grantedMs: field(4, uint),
+  reserved: repeated(5, unitCodec),
+});
+
+export const permitCodec = message<Permit>({
+  name: field(1, string),
+  path: field(2, string),
+  cost: repeated(3, unitCodec),
+  priority: field(4, uint),
+  completionId: optional(5, uint),
+});
+
+const senderCodec = message<Sender>({
+  epoch: field(1, uint),
+  sequence: field(2, uint),
+  status: field(3, word("accepted", "previously-accepted")),
+});
+
+export const claimsCodec = message<Claims>({
+  tickets: repeated(1, heldCodec),
+  wanted: repeated(2, message<WantedTicket>(wanted)),
+  reservations: repeated(3, reservationCodec),
+  permits: repeated(4, permitCodec),
+  awaited: optional(5, uint),
+  owesStart: field(6, bool),
+  holdsSlots: field(7, bool),
+  goIndex: field(8, uint),
+  askNumber: optional(9, uint),
+  senders: optionalList(10, senderCodec),
+  used: repeated(11, unitCodec),
+});
+
+export const homeTicketCodec = message<HomeTicket>({
+  ticket: field(1, ticketCodec),
+  place: optional(2, message<QueuePlace>({ lane: field(1, string), number: field(2, uint) })),
+  sinceMs: field(3, uint),
+  pendingLevels: field(4, uint),
+  probeLevels: field(5, uint),
+});
+
+export const queuedTicketCodec = message<QueuedTicket>({
+  ticket: field(1, ticketCodec),
+  sinceMs: field(2, uint),
+  before: field(3, uint),
+  after: field(4, uint),
+});
+
+const laneCodec = message<Lane>({
+  first: field(1, uint),
+  last: field(2, uint),
+  sinceMs: field(3, uint),
+  dueMs: optional(4, uint),
+});
+
+export const turnNodeCodec = message<TurnNode>({
+  waiting: field(1, uint),
+  turn: field(2, double),
+  present: field(3, double),
+  sequence: field(4, uint),
+  lane: optional(5, laneCodec),
+});
+
+export const blockCodec = message<Block>({
+  path: field(1, string),
+  cause: field(2, word("concurrency", "rate", "budget", "back-off", "work")),
+  unit: optional(3, string),
+  untilMs: optional(4, uint),
+});
+
+const rateUseCodec = message<RateUse>({
+  unit: field(1, string),
+  periodMs: field(2, uint),
+  fromMs: field(3, uint),
+  paceMs: field(4, double),
+  slices: repeated(5, pair(uint, uint)),
+});
+
+const budgetUseCodec = message<BudgetUse>({
+  unit: field(1, string),
+  per: field(2, calendarPeriodCodec),
+  fromMs: field(3, uint),
+  untilMs: field(4, uint),
+  spent: field(5, uint),
+});
+
+const backOffCodec = message<BackOff>({
+  sinceMs: field(1, uint),
+  closedAtMs: field(2, uint),
+  closedUntilMs: field(3, uint),
+  delayMs: field(4, uint),
+  width: field(5, uint),
+  allowance: field(6, uint),
+  lastGrantMs: field(7, uint),
+});
+
+export const meterCodec = message<Meter>({
+  pending: repeated(1, unitCodec),
+  rates: repeated(2, rateUseCodec),
+  budgets: repeated(3, budgetUseCodec),
+  backOff: optional(4, backOffCodec),
+});

@@ -1,0 +1,195 @@
+/** What an invocation does when the home of a limit answers its ticket. */
+import { assert } from "#base/assert";
+import {
+  type Failure,
+  type InvocationId,
+  type InvocationResult,
+  type InvocationStatus,
+  NOTIFICATION_TYPES,
+  RETRY_AFTER,
+} from "#core/model/index";
+import { completeUnstarted } from "../completion.ts";
+import { reply, send } from "../messages.ts";
+import { appendNotification } from "../notifications.ts";
+import type { OutboxMessage } from "../outbox-message.ts";
+import type { Turn } from "../turn.ts";
+import { startGranted } from "./admission.ts";
+import {
+  answerSenders,
+  askNext,
+  changeClaims,
+  chargeOf,
+  claimsOf,
+  grantOf,
+  letGo,
+} from "./claims.ts";
+import { applyAskTicket, applyReportTicket } from "./home/limit-home.ts";
+import { ticketName } from "./limit-tables.ts";
+import {
+  type Claims,
+  type HeldTicket,
+  homeOf,
+  type Reservation,
+  type Sender,
+  type TicketMessage,
+  type TicketMessageOf,
+} from "./tickets.ts";
+
+/** A ticket with the invocation that has it. */
+interface Found {
+  readonly id: InvocationId;
+  readonly status: InvocationStatus;
+  readonly claims: Claims;
+  readonly held: HeldTicket;
+}
+
+/** Sends of one invocation that wait for a decision; the repeats of one request are few. */
+const SENDERS_MAX = 64;
+
+export function applyTicketMessage(turn: Turn, message: TicketMessage): void {
+  if (message.kind === "ask-ticket") applyAskTicket(turn, message);
+  else if (message.kind === "report-ticket") applyReportTicket(turn, message);
+  else applyAnswer(turn, message);
+}
+
+/** Announces the rows that messages will read, since each miss applies the whole record again. */
+export function expectTicketRows(
+  turn: Turn,
+  messages: readonly { readonly message: OutboxMessage }[],
+): void {
+  const ids: string[] = [];
+  const names: string[] = [];
+  for (const { message } of messages) {
+    if (message.kind === "report-ticket") names.push(ticketName(message));
+    if (message.kind === "grant-ticket" || message.kind === "refuse-ticket")
+      ids.push(message.targetId);
+  }
+  turn.state.limits.claims.expect(ids);
+  turn.state.limits.tickets.expect(names);
+}
+
+function applyAnswer(
+  turn: Turn,
+  message: TicketMessageOf<"grant-ticket" | "queue-ticket" | "refuse-ticket">,
+): void {
+  const { targetId: id, number } = message;
+  const status = turn.state.invocations.get(id);
+  const claims = status?.metadata.hasClaims ? turn.state.limits.claims.get(id) : undefined;
+  const held = claims?.tickets.find(({ ticket }) => ticket.number === number);
+  if (status === undefined || claims === undefined || held === undefined) {
+    if (message.kind === "grant-ticket") returnUnknown(turn, message);
+    return;
+  }
+  if (held.state !== "asked") return;
+  const found = { id, status, claims, held };
+  if (message.kind === "grant-ticket") takeGrant(turn, found, message.grantedMs);
+  else if (message.kind === "refuse-ticket") takeRefusal(turn, found, failureOfRefusal(message));
+  else answerSenders(turn, { id, metadata: status.metadata });
+}
+
+/** Mostly the home has heard of its end by now. After a restore from snapshots it may not. */
+function returnUnknown(
+  turn: Turn,
+  { targetId, number, path }: TicketMessageOf<"grant-ticket">,
+): void {
+  const about = { targetId: homeOf(path), invocationId: targetId, number, path };
+  const end = { hasStarted: false, ends: true, outcome: undefined, settlements: [] };
+  send(turn, { kind: "report-ticket", ...about, ...end });
+}
+
+function takeGrant(turn: Turn, found: Found, grantedMs: number): void {
+  const { id, status, claims, held } = found;
+  const granted = { ...held, state: "granted", grantedIndex: turn.logIndex } as const;
+  changeClaims(turn, id, {
+    tickets: claims.tickets.map((each) => (each === held ? granted : each)),
+    reservations: [...claims.reservations, ...reservationsOf(found, grantedMs)],
+  });
+  if (held.ticket.number !== claims.awaited) {
+    handOverPermit(turn, found);
+    return;
+  }
+  if (!askNext(turn, id)) return;
+  if (status.kind === "inboxed") {
+    startGranted(turn, id, status);
+    return;
+  }
+  assert(status.kind === "invoked", "only a start or a retry waits for tickets");
+  const grant = letGo(turn, { id, metadata: status.metadata });
+  turn.effects.push({ kind: "limits-granted", invocationId: id, token: status.token, grant });
+}
+
+function reservationsOf({ claims, held }: Found, grantedMs: number): readonly Reservation[] {
+  const { number, path, charge } = held.ticket;
+  if (charge.length === 0) return [];
+  const granted = { number, path, grantedMs };
+  if (held.purpose !== "charge") return [{ ...granted, permit: held.permit, reserved: charge }];
+  const isPaid = (name: string) => claims.reservations.some(({ permit }) => permit === name);
+  return claims.permits
+    .filter((each) => each.path === path && each.completionId === undefined && !isPaid(each.name))
+    .map(({ name, cost }) => ({ ...granted, permit: name, reserved: chargeOf(cost) }));
+}
+
+function handOverPermit(turn: Turn, found: Found): void {
+  const { id, status, claims, held } = found;
+  const permits = claims.permits.map((each) =>
+    each.name === held.permit ? { ...each, completionId: undefined } : each,
+  );
+  changeClaims(turn, id, { permits });
+  // The name has only letters, digits, and a dot.
+  const value = Uint8Array.from(`"${held.permit}"`, (character) => character.charCodeAt(0));
+  answerHandler(turn, found, { kind: "success", value });
+  if (status.kind !== "invoked") return;
+  const grant = grantOf(turn, id, undefined);
+  turn.effects.push({ kind: "limits-granted", invocationId: id, token: status.token, grant });
+}
+
+function answerHandler(turn: Turn, { id, claims, held }: Found, result: InvocationResult): void {
+  const completionId = claims.permits.find(({ name }) => name === held.permit)?.completionId;
+  assert(completionId !== undefined, "a handler waits for the permit");
+  const type = NOTIFICATION_TYPES.call;
+  appendNotification(turn, id, { kind: "completion", type, completionId, result, incarnation: 0 });
+}
+
+function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
+  const { id, status, claims, held } = found;
+  const result = { kind: "failure", failure } as const;
+  const tickets = claims.tickets.filter((each) => each !== held);
+  if (held.purpose === "permit") {
+    const permits = claims.permits.filter(({ name }) => name !== held.permit);
+    changeClaims(turn, id, { tickets, permits });
+    answerHandler(turn, found, result);
+    return;
+  }
+  assert(status.kind === "inboxed", "only what has never run is refused");
+  const { target } = status.metadata;
+  for (const sender of claims.senders ?? []) {
+    reply(turn, sender, {
+      kind: "result",
+      invocationId: id,
+      target,
+      result,
+      expiresAtMs: undefined,
+    });
+  }
+  changeClaims(turn, id, { tickets, senders: undefined });
+  // Nothing remembers its request, so a repeat of that is a new try.
+  const metadata = { ...status.metadata, submission: undefined };
+  completeUnstarted(turn, id, { ...status, metadata }, result);
+}
+
+function failureOfRefusal(refusal: TicketMessageOf<"refuse-ticket">): Failure {
+  const { cause, message, retryAfterMs } = refusal;
+  if (cause === "cost") return { code: 400, message, metadata: undefined, stacktrace: undefined };
+  const seconds = `${Math.ceil(retryAfterMs / 1_000)}`;
+  return { code: 429, message, metadata: [[RETRY_AFTER, seconds]], stacktrace: undefined };
+}
+
+/** Lets a send wait until a limit has taken or refused its invocation; false if that is decided. */
+export function awaitDecision(turn: Turn, id: InvocationId, sender: Sender): boolean {
+  const status = turn.state.invocations.get(id);
+  if (status?.kind !== "inboxed" || status.metadata.hasClaims !== true) return false;
+  const senders = claimsOf(turn.state, id).senders?.filter(({ epoch }) => epoch === turn.epoch);
+  if (senders === undefined || senders.length >= SENDERS_MAX) return false;
+  changeClaims(turn, id, { senders: [...senders, sender] });
+  return true;
+}

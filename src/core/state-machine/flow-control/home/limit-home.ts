@@ -1,0 +1,181 @@
+/** The partition that decides for a limit: it queues, grants and refuses tickets. */
+import type { InvocationId } from "#core/model/index";
+import type { CommandOf } from "../../command.ts";
+import { send } from "../../messages.ts";
+import type { Turn } from "../../turn.ts";
+import { type Level, ruledLevels } from "../levels.ts";
+import { type Block, blockName, lackOf, type QueuePlace, ticketName } from "../limit-tables.ts";
+import { levelsOf, rootOf, type Ticket, type TicketMessageOf } from "../tickets.ts";
+import { pathOfNode } from "./lane-names.ts";
+import { isIdle } from "./meter.ts";
+import { capRefusal, findRefusal, type Refusal, sendRefusal } from "./refusals.ts";
+import { findBlock, returnRoom, takeRoom } from "./room.ts";
+import { dequeue, dueMsOf, enqueue, headOf, strictestWait } from "./turns.ts";
+
+/** Tickets or blocks that are looked at in one go; a later record looks at the others. */
+const MOVES_MAX = 256;
+
+export function applyAskTicket(turn: Turn, asked: TicketMessageOf<"ask-ticket">): void {
+  const { ticket, isForced } = asked;
+  const { tickets, order } = turn.state.limits;
+  const name = ticketName(ticket);
+  const known = asked.isRepeated ? tickets.get(name) : undefined;
+  if (known !== undefined) {
+    if (known.place === undefined) sendGrant(turn, ticket, known.sinceMs);
+    return;
+  }
+  const levels = ruledLevels(turn.state.rules(), ticket.path);
+  const refusal = findRefusal(turn, ticket, levels);
+  if (refusal !== undefined) {
+    sendRefusal(turn, ticket, refusal);
+    return;
+  }
+  const root = rootOf(ticket.path);
+  if (isForced || (order.waitingAt(root) === 0 && findBlock(turn, ticket, levels) === undefined)) {
+    tickets.set(name, takeRoom(turn, ticket, levels));
+    sendGrant(turn, ticket, turn.nowMs);
+    return;
+  }
+  const place = enqueue(turn, ticket);
+  tickets.set(name, { ticket, place, sinceMs: turn.nowMs, pendingLevels: 0, probeLevels: 0 });
+  grantWaiting(turn, root);
+  if (ticket.kind !== "new") return;
+  const waits = (): boolean => tickets.get(name)?.place !== undefined;
+  for (const level of levels.toReversed())
+    if (waits()) enforceCap(turn, level, { ticket, ...place });
+  if (asked.wantsReceipt && waits()) {
+    send(turn, { kind: "queue-ticket", targetId: ticket.invocationId, number: ticket.number });
+  }
+}
+
+type Placed = QueuePlace & { readonly ticket: Ticket };
+
+/** Refuses one ticket if too many wait at a level. */
+function enforceCap(turn: Turn, level: Level, newest: Placed): void {
+  const { order } = turn.state.limits;
+  const { maxWaiting, dropsOldest } = level.limits;
+  if (maxWaiting === undefined || order.waitingAt(level.path) <= maxWaiting) return;
+  const lane = dropsOldest === true ? order.oldestLane(level.path) : undefined;
+  const refused = lane === undefined ? newest : headOf(turn.state, lane);
+  const isNewest = refused.lane === newest.lane && refused.number === newest.number;
+  refuseWaiting(turn, refused, capRefusal(isNewest ? "max-waiting" : "dropped", level));
+  reopen(turn, refused.ticket.path);
+}
+
+export function applyReportTicket(turn: Turn, report: TicketMessageOf<"report-ticket">): void {
+  const { tickets } = turn.state.limits;
+  const name = ticketName(report);
+  const row = tickets.get(name);
+  if (row?.place !== undefined && report.ends) {
+    dequeue(turn, row.place, "removed");
+    tickets.set(name, undefined);
+  }
+  returnRoom(turn, report, row?.place === undefined ? row : undefined);
+  reopen(turn, report.path);
+}
+
+/** Something has changed on the levels of a path: the tickets that wait there may go now. */
+export function reopen(turn: Turn, path: string): void {
+  const { blocks } = turn.state.limits;
+  // No ticket waits anywhere in this partition without a block.
+  if (blocks.rows.size === 0) return;
+  for (const level of levelsOf(path)) {
+    for (const name of [blockName(level, "slots"), blockName(level, "units")]) {
+      if (blocks.get(name) !== undefined) blocks.set(name, undefined);
+    }
+  }
+  grantWaiting(turn, rootOf(path));
+}
+
+/** Grants tickets in their turns until blocks pass over all that wait; returns how many it saw. */
+function grantWaiting(turn: Turn, root: string): number {
+  const { state } = turn;
+  const { order, tickets, claims } = state.limits;
+  const local: InvocationId[] = [];
+  let moves = 0;
+  for (let lane = order.nextLane(root); lane !== undefined; lane = order.nextLane(root)) {
+    if (moves++ === MOVES_MAX) {
+      setBlock(turn, { path: root, cause: "work", unit: undefined, untilMs: turn.nowMs });
+      break;
+    }
+    const head = headOf(state, lane);
+    const { ticket } = head;
+    const levels = ruledLevels(state.rules(), ticket.path);
+    const refusal = findRefusal(turn, ticket, levels);
+    const block = refusal === undefined ? findBlock(turn, ticket, levels) : undefined;
+    if (block !== undefined) {
+      setBlock(turn, block);
+      continue;
+    }
+    if (state.isLocal(ticket.invocationId)) local.push(ticket.invocationId);
+    if (refusal !== undefined) {
+      refuseWaiting(turn, head, refusal);
+      continue;
+    }
+    dequeue(turn, head, "served");
+    tickets.set(ticketName(ticket), takeRoom(turn, ticket, levels));
+    sendGrant(turn, ticket, turn.nowMs);
+  }
+  state.invocations.expect(local);
+  claims.expect(local);
+  return moves;
+}
+
+function setBlock(turn: Turn, block: Block): void {
+  turn.state.limits.blocks.set(blockName(block.path, lackOf(block)), block);
+}
+
+function refuseWaiting(turn: Turn, placed: Placed, refusal: Refusal): void {
+  dequeue(turn, placed, "removed");
+  turn.state.limits.tickets.set(ticketName(placed.ticket), undefined);
+  sendRefusal(turn, placed.ticket, refusal);
+}
+
+function sendGrant(turn: Turn, { invocationId, number, path }: Ticket, grantedMs: number): void {
+  send(turn, { kind: "grant-ticket", targetId: invocationId, number, path, grantedMs });
+}
+
+/** Ends the blocks and waits that are due, and removes meters that count nothing any more. */
+export function applyWakeLimits(turn: Turn, { idle }: CommandOf<"wake-limits">): void {
+  const { order, blocks, meters } = turn.state.limits;
+  // All due blocks end before any ticket goes, so that their keys take turns.
+  const roots = new Set<string>();
+  const expired = new Set<string>();
+  for (let moves = 0; moves < MOVES_MAX; moves++) {
+    const due = order.firstDue;
+    if (due === undefined || due.dueMs > turn.nowMs) break;
+    roots.add(rootOf(due.name));
+    if (blocks.get(due.name) === undefined) expired.add(expireHead(turn, due.name));
+    else blocks.set(due.name, undefined);
+  }
+  for (const path of expired) reopen(turn, path);
+  let moves = 0;
+  for (const path of roots) {
+    if (moves < MOVES_MAX) moves += grantWaiting(turn, path);
+    else setBlock(turn, { path, cause: "work", unit: undefined, untilMs: turn.nowMs });
+  }
+  meters.expect(idle);
+  for (const path of idle) {
+    const meter = meters.get(path);
+    if (meter !== undefined && isIdle(meter, turn.nowMs)) meters.set(path, undefined);
+  }
+}
+
+/** Refuses the first ticket of a lane, and returns its path. */
+function expireHead(turn: Turn, lane: string): string {
+  const path = pathOfNode(lane);
+  const level = strictestWait(ruledLevels(turn.state.rules(), path)) as Level;
+  refuseWaiting(turn, headOf(turn.state, lane), capRefusal("max-wait", level));
+  return path;
+}
+
+/** New rules apply to all that waits: the next record that wakes limits looks at every block. */
+export function reviewQueues(turn: Turn): void {
+  const { blocks, nodes } = turn.state.limits;
+  for (const [name, block] of blocks.rows) blocks.set(name, { ...block, untilMs: turn.nowMs });
+  for (const [name, node] of nodes.rows) {
+    if (node.lane === undefined) continue;
+    const dueMs = dueMsOf(turn, name, node.lane.sinceMs);
+    if (dueMs !== node.lane.dueMs) nodes.set(name, { ...node, lane: { ...node.lane, dueMs } });
+  }
+}

@@ -1,0 +1,235 @@
+/** What a level has used of its rates and budgets. All functions return new values. */
+import { type Budget, CALLS, type FlowLimits, type Rate, type Units } from "#core/model/index";
+import type { Block } from "../limit-tables.ts";
+import type { Settlement } from "../tickets.ts";
+import { addUnits, bounded, countOf } from "../units.ts";
+import { afterGrant, type BackOff, isOver, opensAtMs } from "./back-off.ts";
+import { periodEndMs } from "./calendar.ts";
+
+export interface Meter {
+  /** Granted, and not reported as started: it counts against each rate until then. */
+  readonly pending: Units;
+  readonly rates: readonly RateUse[];
+  readonly budgets: readonly BudgetUse[];
+  readonly backOff: BackOff | undefined;
+}
+
+export interface RateUse {
+  readonly unit: string;
+  readonly periodMs: number;
+  /** It has counted the grants from this time on. */
+  readonly fromMs: number;
+  /** When all that was granted would have started, if starts were evenly spaced. */
+  readonly paceMs: number;
+  /** What has started, by the time at which it returns, earliest first. */
+  readonly slices: readonly (readonly [returnsAtMs: number, count: number])[];
+}
+
+export interface BudgetUse {
+  readonly unit: string;
+  readonly per: Budget["per"];
+  /** It has counted the grants from this time on. */
+  readonly fromMs: number;
+  readonly untilMs: number;
+  readonly spent: number;
+}
+
+/** A meter with the limits that it counts for, at one time. */
+export interface Reading {
+  readonly meter: Meter;
+  readonly limits: FlowLimits;
+  readonly nowMs: number;
+}
+
+/** What a level lacks for a charge. */
+export type Shortage = Omit<Block, "path">;
+
+export const EMPTY_METER: Meter = { pending: [], rates: [], budgets: [], backOff: undefined };
+
+const SLICES = 100;
+const BURST_SHARE = 10;
+
+/** Undefined if the charge fits now. Of several shortages, the one that ends last. */
+export function findShortage(reading: Reading, charge: Units): Shortage | undefined {
+  const { limits, nowMs } = reading;
+  const spent = findSpentBudget(reading, charge);
+  let worst: Shortage | undefined = spent && {
+    cause: "budget",
+    unit: spent.unit,
+    untilMs: useOfBudget(reading, spent).untilMs,
+  };
+  const note = (cause: Shortage["cause"], unit: string | undefined, untilMs: number): void => {
+    if (untilMs > (worst === undefined ? nowMs : (worst.untilMs ?? Number.POSITIVE_INFINITY))) {
+      worst = { cause, unit, untilMs: Number.isFinite(untilMs) ? Math.ceil(untilMs) : undefined };
+    }
+  };
+  for (const rate of limits.rates) note("rate", rate.unit, fitsAtMs(reading, rate, charge));
+  const backOff = backOffOf(reading);
+  if (backOff !== undefined) note("back-off", undefined, opensAtMs(backOff));
+  return worst;
+}
+
+/** The first budget that has no room for a charge in this period. */
+export function findSpentBudget(reading: Reading, charge: Units): Budget | undefined {
+  return reading.limits.budgets.find(
+    (budget) => useOfBudget(reading, budget).spent + neededOf(charge, budget) > budget.count,
+  );
+}
+
+/**
+ * A call that reserves nothing still needs some room, since it may report its use later. One that
+ * can neither fit nor be refused needs all of it, and goes into debt.
+ */
+function neededOf(charge: Units, { unit, count }: Rate | Budget): number {
+  return Math.min(Math.max(1, countOf(charge, unit)), count);
+}
+
+/** Infinite if the charge fits only after further starts have been reported. */
+function fitsAtMs(reading: Reading, rate: Rate, charge: Units): number {
+  const { slices, paceMs } = useOfRate(reading, rate);
+  const needed = neededOf(charge, rate);
+  const burst = rate.burst ?? Math.max(1, Math.floor(rate.count / BURST_SHARE));
+  const pacedMs = paceMs - (Math.max(0, burst - needed) * rate.periodMs) / rate.count;
+  let excess = usedOfRate(reading, rate) + needed - rate.count;
+  if (excess <= 0) return pacedMs;
+  for (const [returnsAtMs, count] of slices) {
+    excess -= count;
+    if (excess <= 0) return Math.max(pacedMs, returnsAtMs);
+  }
+  return Number.POSITIVE_INFINITY;
+}
+
+/** How much of a rate is taken now. */
+export function usedOfRate(reading: Reading, rate: Rate): number {
+  let used = countOf(reading.meter.pending, rate.unit);
+  for (const [, count] of useOfRate(reading, rate).slices) used += count;
+  return used;
+}
+
+function useOfRate({ meter, nowMs }: Reading, { unit, periodMs }: Rate): RateUse {
+  const use = meter.rates.find((each) => each.unit === unit && each.periodMs === periodMs);
+  if (use === undefined) return { unit, periodMs, fromMs: nowMs, paceMs: 0, slices: [] };
+  if ((use.slices[0]?.[0] ?? Number.POSITIVE_INFINITY) > nowMs) return use;
+  return { ...use, slices: use.slices.filter(([returnsAtMs]) => returnsAtMs > nowMs) };
+}
+
+/** The present period of a budget. */
+export function useOfBudget({ meter, nowMs }: Reading, budget: Budget): BudgetUse {
+  const { unit, per } = budget;
+  const use = meter.budgets.find((each) => each.unit === unit && each.per === per);
+  if (use !== undefined && nowMs < use.untilMs) return use;
+  return { unit, per, fromMs: nowMs, untilMs: periodEndMs(budget, nowMs), spent: 0 };
+}
+
+/** Undefined unless the level is backing off. */
+export function backOffOf({ meter: { backOff }, limits, nowMs }: Reading): BackOff | undefined {
+  if (backOff === undefined || limits.backOffOn.length === 0) return undefined;
+  return isOver(backOff, nowMs) ? undefined : backOff;
+}
+
+export function withGrant(reading: Reading, charge: Units): Meter {
+  const { meter, limits, nowMs } = reading;
+  const backOff = backOffOf(reading);
+  return {
+    pending: addUnits(meter.pending, charge),
+    rates: limits.rates.map((rate) =>
+      paced(useOfRate(reading, rate), rate, { count: countOf(charge, rate.unit), nowMs }),
+    ),
+    budgets: limits.budgets.map((budget) => {
+      const use = useOfBudget(reading, budget);
+      return { ...use, spent: bounded(use.spent + countOf(charge, budget.unit)) };
+    }),
+    backOff: backOff && afterGrant(backOff, nowMs),
+  };
+}
+
+/** Moves the pace by a count, which may be negative. It is never more than a period ahead. */
+function paced(use: RateUse, rate: Rate, { count, nowMs }: Amount): RateUse {
+  const paceMs = Math.max(use.paceMs, nowMs) + (count * rate.periodMs) / rate.count;
+  return { ...use, paceMs: Math.min(paceMs, nowMs + rate.periodMs) };
+}
+
+interface Amount {
+  readonly count: number;
+  readonly nowMs: number;
+}
+
+/** A granted charge has started, and returns one period from now. */
+export function withStart(reading: Reading, charge: Units): Meter {
+  const { meter, limits, nowMs } = reading;
+  const rates = limits.rates.map((rate) =>
+    taken(useOfRate(reading, rate), { count: countOf(charge, rate.unit), nowMs }),
+  );
+  return { ...meter, pending: addUnits(meter.pending, charge, -1), rates };
+}
+
+function taken(use: RateUse, { count, nowMs }: Amount): RateUse {
+  if (count === 0) return use;
+  const sliceMs = Math.ceil(use.periodMs / SLICES);
+  const returnsAtMs = (Math.floor((nowMs + use.periodMs) / sliceMs) + 1) * sliceMs;
+  const last = use.slices.at(-1);
+  // The clock of a new leader may be behind.
+  const slices =
+    last !== undefined && last[0] >= returnsAtMs
+      ? use.slices.with(-1, [last[0], bounded(last[1] + count)])
+      : [...use.slices, [returnsAtMs, count] as const];
+  return { ...use, slices };
+}
+
+/** A granted charge has never started, and returns at once. */
+export function withoutGrant(reading: Reading, charge: Units, grantedMs: number): Meter {
+  const used = charge.map(([unit]) => [unit, 0] as const);
+  const budgets = settledBudgets(reading, { grantedMs, reserved: charge, used });
+  return { ...reading.meter, pending: addUnits(reading.meter.pending, charge, -1), budgets };
+}
+
+export function withSettlement(reading: Reading, settlement: Settlement): Meter {
+  const { meter, limits, nowMs } = reading;
+  const rates = limits.rates.map((rate) => {
+    const use = useOfRate(reading, rate);
+    // A start stays a start, however it was answered.
+    const count = rate.unit === CALLS ? 0 : differenceOf(settlement, rate.unit);
+    if (count > 0) return paced(taken(use, { count, nowMs }), rate, { count, nowMs });
+    const earliestMs = settlement.grantedMs + rate.periodMs;
+    if (count === 0 || settlement.grantedMs < use.fromMs || earliestMs <= nowMs) return use;
+    return paced(returned(use, -count, earliestMs), rate, { count, nowMs });
+  });
+  return { ...meter, rates, budgets: settledBudgets(reading, settlement) };
+}
+
+/**
+ * Takes a count from the first slices that its start can be in. One before the right slice returns
+ * earlier than that, so the level is never counted as emptier than it is.
+ */
+function returned(use: RateUse, count: number, earliestMs: number): RateUse {
+  let left = count;
+  const slices = use.slices.map(([returnsAtMs, present]) => {
+    const part = returnsAtMs < earliestMs ? 0 : Math.min(left, present);
+    left -= part;
+    return [returnsAtMs, present - part] as const;
+  });
+  return { ...use, slices: slices.filter(([, present]) => present > 0) };
+}
+
+/** Only the period of the grant changes. */
+function settledBudgets({ meter }: Reading, settlement: Settlement): readonly BudgetUse[] {
+  return meter.budgets.map((use) =>
+    settlement.grantedMs < use.fromMs
+      ? use
+      : { ...use, spent: bounded(use.spent + differenceOf(settlement, use.unit)) },
+  );
+}
+
+function differenceOf({ reserved, used }: Settlement, unit: string): number {
+  return used.some(([name]) => name === unit) ? countOf(used, unit) - countOf(reserved, unit) : 0;
+}
+
+/** True if a meter counts nothing any more, so that its row can go. */
+export function isIdle({ pending, rates, budgets, backOff }: Meter, nowMs: number): boolean {
+  return (
+    pending.length === 0 &&
+    rates.every(({ paceMs, slices }) => Math.max(paceMs, slices.at(-1)?.[0] ?? 0) <= nowMs) &&
+    budgets.every(({ untilMs }) => untilMs <= nowMs) &&
+    (backOff === undefined || isOver(backOff, nowMs))
+  );
+}

@@ -1,0 +1,82 @@
+/** When a home refuses a ticket, and in which words. */
+import { CALLS } from "#core/model/index";
+import { send, sendLater } from "../../messages.ts";
+import type { Turn } from "../../turn.ts";
+import type { Level } from "../levels.ts";
+import type { RefusalCause, Ticket } from "../tickets.ts";
+import { countOf } from "../units.ts";
+import { findSpentBudget, useOfBudget } from "./meter.ts";
+import { readingOf } from "./room.ts";
+
+export interface Refusal {
+  readonly cause: RefusalCause;
+  readonly message: string;
+  readonly retryAfterMs: number;
+}
+
+const RETRY_AFTER_MS_MIN = 1_000;
+/** A refusal may let the next call of its key ask, and so on: one record does not follow that. */
+const CHAIN_MAX = 256;
+
+/** Why a ticket is refused instead of waiting; undefined if it is not. */
+export function findRefusal(
+  turn: Turn,
+  ticket: Ticket,
+  levels: readonly Level[],
+): Refusal | undefined {
+  if (ticket.kind !== "new" || ticket.charge.length === 0) return undefined;
+  for (const level of levels) {
+    if (!level.isMetered) continue;
+    const refusal = findExcess(ticket, level) ?? findSpent(turn, ticket, level);
+    if (refusal !== undefined) return refusal;
+  }
+  return undefined;
+}
+
+function findExcess({ charge }: Ticket, level: Level): Refusal | undefined {
+  const { rates, budgets } = level.limits;
+  const small = [...rates, ...budgets].find(({ unit, count }) => countOf(charge, unit) > count);
+  if (small === undefined) return undefined;
+  const { unit, count } = small;
+  const what = "per" in small ? `budget of ${count} per ${small.per}` : `rate of ${count}`;
+  const cost = `${countOf(charge, unit)} ${unit}`;
+  const message = `The cost of ${cost} can never fit: ${nameOf(level)} has a ${what}`;
+  return { cause: "cost", message, retryAfterMs: 0 };
+}
+
+function findSpent(turn: Turn, { charge }: Ticket, level: Level): Refusal | undefined {
+  if (level.limits.refusesWhenSpent !== true) return undefined;
+  const reading = readingOf(turn, level);
+  const budget = findSpentBudget(reading, charge);
+  if (budget === undefined) return undefined;
+  const { count, unit, per } = budget;
+  const message = `The budget of ${nameOf(level)} is spent: ${count} ${unit} per ${per}`;
+  const retryAfterMs = useOfBudget(reading, budget).untilMs - turn.nowMs;
+  return { cause: "budget", message, retryAfterMs };
+}
+
+/** A refusal because too many wait at a level, or one has waited for too long. */
+export function capRefusal(cause: "max-waiting" | "dropped" | "max-wait", level: Level): Refusal {
+  const { maxWaiting, maxWaitMs, rates } = level.limits;
+  const messages = {
+    "max-waiting": `${maxWaiting} calls already wait for ${nameOf(level)}`,
+    dropped: `The call was the oldest of more than ${maxWaiting} that waited for ${nameOf(level)}`,
+    "max-wait": `The call has waited ${maxWaitMs} ms for ${nameOf(level)}, which allows no more`,
+  };
+  const rate = rates.find(({ unit }) => unit === CALLS);
+  const intervalMs = rate === undefined ? 0 : Math.ceil(rate.periodMs / rate.count);
+  return {
+    cause,
+    message: messages[cause],
+    retryAfterMs: Math.max(intervalMs, RETRY_AFTER_MS_MIN),
+  };
+}
+
+function nameOf({ path, rule }: Level): string {
+  return `the limit "${path}" (rule "${rule?.pattern}")`;
+}
+
+export function sendRefusal(turn: Turn, { invocationId, number }: Ticket, refusal: Refusal): void {
+  const deliver = turn.loopback.length < CHAIN_MAX ? send : sendLater;
+  deliver(turn, { kind: "refuse-ticket", targetId: invocationId, number, ...refusal });
+}

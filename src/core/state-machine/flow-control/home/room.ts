@@ -1,0 +1,118 @@
+/** The slots and units of the levels of a ticket: whether it fits, and taking and returning them. */
+import type { Turn } from "../../turn.ts";
+import { type Level, ruledLevels } from "../levels.ts";
+import { type Block, type HomeTicket, ticketName } from "../limit-tables.ts";
+import { hasLevel, type Ticket, type TicketMessageOf } from "../tickets.ts";
+import { afterProbe, afterRejection } from "./back-off.ts";
+import {
+  backOffOf,
+  EMPTY_METER,
+  findShortage,
+  isIdle,
+  type Meter,
+  type Reading,
+  withGrant,
+  withoutGrant,
+  withSettlement,
+  withStart,
+} from "./meter.ts";
+
+type Report = TicketMessageOf<"report-ticket">;
+
+/** Blocks end at multiples of this, so that one record wakes many of them. */
+const WAKE_MS = 10;
+
+export function readingOf(
+  { state, nowMs }: Pick<Turn, "state" | "nowMs">,
+  { path, limits }: Level,
+): Reading {
+  return { meter: state.limits.meters.get(path) ?? EMPTY_METER, limits, nowMs };
+}
+
+/** The deepest level that has no room for a ticket; undefined if it fits. */
+export function findBlock(
+  turn: Pick<Turn, "state" | "nowMs">,
+  { slotLevels, charge }: Ticket,
+  levels: readonly Level[],
+): Block | undefined {
+  for (const level of levels.toReversed()) {
+    const { path, depth, rule } = level;
+    const isCharged = level.isMetered && charge.length > 0;
+    const shortage = isCharged ? findShortage(readingOf(turn, level), charge) : undefined;
+    if (shortage !== undefined) {
+      const untilMs = shortage.untilMs && Math.ceil(shortage.untilMs / WAKE_MS) * WAKE_MS;
+      return { ...shortage, path, untilMs };
+    }
+    const isFull = rule !== undefined && turn.state.flow.slotsInUse(path) >= rule.concurrency;
+    if (isFull && hasLevel(slotLevels, depth)) {
+      return { path, cause: "concurrency", unit: undefined, untilMs: undefined };
+    }
+  }
+  return undefined;
+}
+
+/** Takes what a ticket needs, and returns its row. */
+export function takeRoom(turn: Turn, ticket: Ticket, levels: readonly Level[]): HomeTicket {
+  const { flow, limits } = turn.state;
+  let pendingLevels = 0;
+  let probeLevels = 0;
+  for (const level of levels) {
+    const { path, depth } = level;
+    if (hasLevel(ticket.slotLevels, depth)) flow.setSlotsInUse(path, flow.slotsInUse(path) + 1);
+    if (!level.isMetered || ticket.charge.length === 0) continue;
+    const meter = withGrant(readingOf(turn, level), ticket.charge);
+    limits.meters.set(path, meter);
+    pendingLevels |= 1 << depth;
+    if (meter.backOff !== undefined) probeLevels |= 1 << depth;
+  }
+  return { ticket, place: undefined, sinceMs: turn.nowMs, pendingLevels, probeLevels };
+}
+
+/**
+ * Counts what a report says, and returns the slots of a ticket that ends.
+ *
+ * @param granted undefined if the ticket has ended before, or was never granted
+ */
+export function returnRoom(turn: Turn, report: Report, granted: HomeTicket | undefined): void {
+  const { flow, limits } = turn.state;
+  for (const level of ruledLevels(turn.state.rules(), report.path)) {
+    const { path, depth } = level;
+    if (report.ends && hasLevel(granted?.ticket.slotLevels ?? 0, depth)) {
+      flow.setSlotsInUse(path, flow.slotsInUse(path) - 1);
+    }
+    if (!level.isMetered && !hasLevel(granted?.pendingLevels ?? 0, depth)) continue;
+    const before = readingOf(turn, level);
+    let meter = granted === undefined ? before.meter : afterStart(before, report, granted, depth);
+    for (const settlement of report.settlements) {
+      meter = withSettlement({ ...before, meter }, settlement);
+    }
+    if (granted !== undefined) meter = afterOutcome({ ...before, meter }, report, granted, depth);
+    if (meter !== before.meter)
+      limits.meters.set(path, isIdle(meter, turn.nowMs) ? undefined : meter);
+  }
+  if (granted === undefined) return;
+  const probeLevels = report.outcome === undefined ? granted.probeLevels : 0;
+  const row = report.ends ? undefined : { ...granted, pendingLevels: 0, probeLevels };
+  limits.tickets.set(ticketName(report), row);
+}
+
+function afterStart(reading: Reading, report: Report, granted: HomeTicket, depth: number): Meter {
+  if (!hasLevel(granted.pendingLevels, depth)) return reading.meter;
+  const { charge } = granted.ticket;
+  return report.hasStarted
+    ? withStart(reading, charge)
+    : withoutGrant(reading, charge, granted.sinceMs);
+}
+
+function afterOutcome(reading: Reading, report: Report, granted: HomeTicket, depth: number): Meter {
+  const { meter, limits, nowMs } = reading;
+  const { outcome, ends } = report;
+  const backOff = backOffOf(reading);
+  const grantedMs = granted.sinceMs;
+  if (outcome?.kind === "rejected" && limits.backOffOn.includes(outcome.word)) {
+    return { ...meter, backOff: afterRejection(backOff, { ...outcome, grantedMs }, nowMs) };
+  }
+  const isProbeOver = hasLevel(granted.probeLevels, depth) && (ends || outcome !== undefined);
+  if (backOff === undefined || !isProbeOver) return meter;
+  return { ...meter, backOff: afterProbe(backOff, { grantedMs, kind: outcome?.kind ?? "failed" }) };
+}

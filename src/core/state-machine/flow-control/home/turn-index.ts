@@ -1,0 +1,189 @@
+import { IndexedHeap } from "#base/heap";
+import { type Block, blockName, lackOf, type TurnNode, type TurnOrder } from "../limit-tables.ts";
+import { hasLevel, levelsOf } from "../tickets.ts";
+import { isNewLane, OWN, pathOfNode, readClass } from "./lane-names.ts";
+
+interface Entry {
+  readonly name: string;
+  readonly above: Entry | undefined;
+  /** The level that it stands for in its class; undefined for the top and below the keys. */
+  readonly path: string | undefined;
+  /** The names of the blocks that pass over it. */
+  readonly blockNames: readonly string[];
+  /** Undefined while only nodes below it have a row. */
+  row: TurnNode | undefined;
+  childCount: number;
+  /** The children that have a ticket to offer. */
+  open: IndexedHeap<Entry> | undefined;
+  isOpen: boolean;
+}
+
+interface Due {
+  readonly name: string;
+  readonly dueMs: number;
+}
+
+/**
+ * The rows of nodes and blocks as heaps, so that the next ticket is found in O(log keys). It has an
+ * entry for each node, and none for tickets. Rows may be set in any order.
+ */
+export class TurnIndex implements TurnOrder {
+  readonly #entries = new Map<string, Entry>();
+  /** The entries of a level, one for each class. */
+  readonly #byPath = new Map<string, Entry[]>();
+  /** The lanes of new tickets at or below a level, oldest first. */
+  readonly #byAge = new Map<string, IndexedHeap<Entry>>();
+  readonly #blocked = new Set<string>();
+  readonly #dues = new Map<string, Due>();
+  readonly #byDue = new IndexedHeap<Due>((left, right) =>
+    left.dueMs === right.dueMs ? left.name < right.name : left.dueMs < right.dueMs,
+  );
+
+  get firstDue(): Due | undefined {
+    return this.#byDue.first;
+  }
+
+  nextLane(root: string): string | undefined {
+    let entry = this.#entries.get(root);
+    while (entry !== undefined && entry.row?.lane === undefined) entry = entry.open?.first;
+    return entry?.name;
+  }
+
+  /** The lanes that are likely to have the next turns, for reading ahead. */
+  comingLanes(root: string, countMax: number): readonly string[] {
+    const lanes: string[] = [];
+    const visit = (entry: Entry): void => {
+      if (entry.row?.lane !== undefined) lanes.push(entry.name);
+      const open = entry.open?.items.toSorted((left, right) => (isBefore(left, right) ? -1 : 1));
+      for (const child of open ?? []) if (lanes.length < countMax) visit(child);
+    };
+    const top = this.#entries.get(root);
+    if (top !== undefined) visit(top);
+    return lanes;
+  }
+
+  waitingAt(path: string): number {
+    let count = 0;
+    for (const { row } of this.#byPath.get(path) ?? []) count += row?.waiting ?? 0;
+    return count;
+  }
+
+  oldestLane(path: string): string | undefined {
+    return this.#byAge.get(path)?.first?.name;
+  }
+
+  setNode(name: string, row: TurnNode | undefined): void {
+    const entry = this.#entryOf(name);
+    const before = entry.row;
+    const changesAge = before?.lane?.sinceMs !== row?.lane?.sinceMs && isNewLane(name);
+    const moves =
+      entry.isOpen && (before?.turn !== row?.turn || before?.sequence !== row?.sequence);
+    if (moves) entry.above?.open?.delete(entry);
+    if (changesAge) this.#forgetAge(entry);
+    entry.row = row;
+    if (changesAge && row !== undefined) this.#noteAge(entry);
+    if (moves && row !== undefined) entry.above?.open?.add(entry);
+    if (before?.lane?.dueMs !== row?.lane?.dueMs) this.#setDue(name, row?.lane?.dueMs);
+    this.#refresh(entry);
+    if (row === undefined) this.#prune(entry);
+  }
+
+  setBlock(name: string, block: Block | undefined, before: Block | undefined): void {
+    if (block === undefined) this.#blocked.delete(name);
+    else this.#blocked.add(name);
+    this.#setDue(name, block?.untilMs);
+    const changed = block ?? before;
+    if (changed === undefined || lackOf(changed) === "work") return;
+    for (const entry of this.#byPath.get(changed.path) ?? []) this.#refresh(entry);
+  }
+
+  /** Lets an entry join or leave the heap of its parent, and so on upwards. */
+  #refresh(from: Entry): void {
+    for (let entry = from; entry.above !== undefined; entry = entry.above) {
+      const { row, open, blockNames, above } = entry;
+      const hasOffer = row !== undefined && (row.lane !== undefined || (open?.size ?? 0) > 0);
+      const isOpen = hasOffer && !blockNames.some((name) => this.#blocked.has(name));
+      if (isOpen === entry.isOpen) return;
+      entry.isOpen = isOpen;
+      above.open ??= new IndexedHeap(isBefore);
+      if (isOpen) above.open.add(entry);
+      else above.open.delete(entry);
+    }
+  }
+
+  #entryOf(name: string): Entry {
+    const known = this.#entries.get(name);
+    if (known !== undefined) return known;
+    const end = name.lastIndexOf("/");
+    const above = end < 0 ? undefined : this.#entryOf(name.slice(0, end));
+    const components = name.split("/");
+    const path = above === undefined || components.includes(OWN) ? undefined : pathOfNode(name);
+    const blockNames = path === undefined ? [] : blockNamesOf(path, components);
+    const entry = { name, above, path, blockNames, ...WITHOUT_ROW };
+    if (above !== undefined) above.childCount++;
+    if (path !== undefined) this.#byPath.set(path, [...(this.#byPath.get(path) ?? []), entry]);
+    this.#entries.set(name, entry);
+    return entry;
+  }
+
+  #prune(entry: Entry): void {
+    const { name, above, path, row, childCount } = entry;
+    if (row !== undefined || childCount > 0) return;
+    this.#entries.delete(name);
+    if (path !== undefined) {
+      const others = this.#byPath.get(path)?.filter((each) => each !== entry) ?? [];
+      if (others.length === 0) this.#byPath.delete(path);
+      else this.#byPath.set(path, others);
+    }
+    if (above === undefined) return;
+    above.childCount--;
+    this.#prune(above);
+  }
+
+  #noteAge(lane: Entry): void {
+    for (const path of levelsOf(pathOfNode(lane.name))) {
+      const lanes = this.#byAge.get(path) ?? new IndexedHeap(isOlder);
+      this.#byAge.set(path, lanes);
+      lanes.add(lane);
+    }
+  }
+
+  #forgetAge(lane: Entry): void {
+    for (const path of levelsOf(pathOfNode(lane.name))) {
+      const lanes = this.#byAge.get(path);
+      lanes?.delete(lane);
+      if (lanes?.size === 0) this.#byAge.delete(path);
+    }
+  }
+
+  #setDue(name: string, dueMs: number | undefined): void {
+    const before = this.#dues.get(name);
+    if (before !== undefined) this.#byDue.delete(before);
+    this.#dues.delete(name);
+    if (dueMs === undefined) return;
+    const due = { name, dueMs };
+    this.#dues.set(name, due);
+    this.#byDue.add(due);
+  }
+}
+
+const WITHOUT_ROW = { row: undefined, childCount: 0, open: undefined, isOpen: false };
+
+function blockNamesOf(path: string, components: readonly string[]): readonly string[] {
+  const { slotLevels, needsUnits } = readClass(components[1] ?? "");
+  return [
+    ...(hasLevel(slotLevels, components.length - 2) ? [blockName(path, "slots")] : []),
+    ...(needsUnits ? [blockName(path, "units")] : []),
+  ];
+}
+
+function isBefore(left: Entry, right: Entry): boolean {
+  const one = left.row as TurnNode;
+  const other = right.row as TurnNode;
+  return one.turn === other.turn ? one.sequence < other.sequence : one.turn < other.turn;
+}
+
+function isOlder(left: Entry, right: Entry): boolean {
+  const difference = (left.row?.lane?.sinceMs ?? 0) - (right.row?.lane?.sinceMs ?? 0);
+  return difference === 0 ? left.name < right.name : difference < 0;
+}

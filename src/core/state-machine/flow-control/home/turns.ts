@@ -1,0 +1,169 @@
+/**
+ * Fair turns. Each node has a virtual time, the sibling with the lowest goes next, and a turn adds
+ * the ticket's share divided by the node's weight. A node that was idle begins one such step after
+ * the present, so that it neither saves up turns nor gets free ones by coming and going.
+ */
+import { assertPresent } from "#base/assert";
+import { PRIORITIES } from "#core/model/index";
+import type { PartitionState } from "../../partition-state.ts";
+import type { Turn } from "../../turn.ts";
+import { type Level, ruledLevels } from "../levels.ts";
+import {
+  type Lane,
+  placeName,
+  type QueuedTicket,
+  type QueuePlace,
+  type TurnNode,
+} from "../limit-tables.ts";
+import { ALL_LEVELS, levelsOf, type Ticket } from "../tickets.ts";
+import { countOf } from "../units.ts";
+import { isNewLane, laneName, pathOfNode } from "./lane-names.ts";
+
+/** Each priority has this many times the turns of the next lower one. */
+const PRIORITY_FACTOR = 10;
+/** Invocations that have run go before the new ones of their key, without stopping them. */
+const AGAIN_WEIGHT = 1_000;
+
+/** Puts a ticket at the end of its lane. */
+export function enqueue(turn: Turn, ticket: Ticket): QueuePlace {
+  const { nodes, queued } = turn.state.limits;
+  const levels = ruledLevels(turn.state.rules(), ticket.path);
+  const name = laneName(ticket, needsUnits(ticket, levels));
+  const steps = stepsOf(ticket, levels);
+  const sinceMs = turn.nowMs;
+  const before = nodes.get(name)?.lane;
+  const number = (before?.last ?? 0) + 1;
+  const lane = before ? { ...before, last: number } : laneOf(turn, name, { number, sinceMs });
+  queued.set(placeName(name, number), { ticket, sinceMs, before: number - 1, after: number + 1 });
+  let present = 0;
+  for (const [depth, each] of levelsOf(name).entries()) {
+    const node = nodes.get(each) ?? {
+      waiting: 0,
+      turn: present + (steps[depth] as number),
+      present: 0,
+      sequence: turn.state.nextSequence(),
+    };
+    nodes.set(each, { ...node, waiting: node.waiting + 1, lane: each === name ? lane : undefined });
+    present = node.present;
+  }
+  return { lane: name, number };
+}
+
+/** The first ticket of a lane. */
+export function headOf({ limits }: PartitionState, lane: string): QueuePlace & QueuedTicket {
+  const number = assertPresent(limits.nodes.get(lane)?.lane, "a lane has a row").first;
+  return { lane, number, ...queuedAt(limits, lane, number) };
+}
+
+/** Takes a ticket out of its lane. Only one that is `served` uses up a turn. */
+export function dequeue(turn: Turn, place: QueuePlace, how: "served" | "removed"): void {
+  const { limits } = turn.state;
+  const { ticket } = queuedAt(limits, place.lane, place.number);
+  const lane = unlink(turn, place);
+  const names = levelsOf(place.lane);
+  const rows = names.map((name) => assertPresent(limits.nodes.get(name), "a node has a row"));
+  const steps = how === "served" && stepsOf(ticket, ruledLevels(turn.state.rules(), ticket.path));
+  const sequence = steps ? turn.state.nextSequence() : 0;
+  for (const [depth, name] of names.entries()) {
+    const row = rows[depth] as TurnNode;
+    const left = { ...row, waiting: row.waiting - 1, lane: name === place.lane ? lane : undefined };
+    if (left.waiting === 0 || !steps) {
+      limits.nodes.set(name, left.waiting === 0 ? undefined : left);
+      continue;
+    }
+    // A node that a block has passed over gets one turn at once, and not all that it has missed.
+    const servedAt = Math.max(row.turn, rows[depth - 1]?.present ?? 0);
+    const present = Math.max(row.present, rows[depth + 1]?.turn ?? 0);
+    limits.nodes.set(name, {
+      ...left,
+      turn: servedAt + (steps[depth] as number),
+      present,
+      sequence,
+    });
+  }
+}
+
+/** The lane without a ticket; undefined if that was its last. */
+function unlink(turn: Turn, { lane: name, number }: QueuePlace): Lane | undefined {
+  const { limits } = turn.state;
+  const lane = assertPresent(limits.nodes.get(name)?.lane, "a lane has a row");
+  const { before, after } = queuedAt(limits, name, number);
+  limits.queued.set(placeName(name, number), undefined);
+  if (lane.first === lane.last) return undefined;
+  if (number === lane.first) {
+    const { sinceMs } = queuedAt(limits, name, after);
+    return { ...laneOf(turn, name, { number: after, sinceMs }), last: lane.last };
+  }
+  const link = (at: number, change: Partial<QueuedTicket>): void =>
+    limits.queued.set(placeName(name, at), { ...queuedAt(limits, name, at), ...change });
+  if (number === lane.last) {
+    link(before, { after: before + 1 });
+    return { ...lane, last: before };
+  }
+  link(before, { after });
+  link(after, { before });
+  return lane;
+}
+
+function queuedAt(limits: PartitionState["limits"], lane: string, number: number): QueuedTicket {
+  return assertPresent(limits.queued.get(placeName(lane, number)), "a lane has its tickets");
+}
+
+function laneOf(
+  turn: Turn,
+  name: string,
+  { number, sinceMs }: { readonly number: number; readonly sinceMs: number },
+): Lane {
+  return { first: number, last: number, sinceMs, dueMs: dueMsOf(turn, name, sinceMs) };
+}
+
+/** When a ticket of a lane has waited too long. */
+export function dueMsOf(turn: Turn, lane: string, sinceMs: number): number | undefined {
+  if (!isNewLane(lane)) return undefined;
+  const waitMs = strictestWait(ruledLevels(turn.state.rules(), pathOfNode(lane)))?.limits.maxWaitMs;
+  return waitMs === undefined ? undefined : sinceMs + waitMs;
+}
+
+/** The level with the shortest `maxWaitMs`. */
+export function strictestWait(levels: readonly Level[]): Level | undefined {
+  let strictest: Level | undefined;
+  for (const level of levels) {
+    const { maxWaitMs = Number.POSITIVE_INFINITY } = level.limits;
+    if (maxWaitMs < (strictest?.limits.maxWaitMs ?? Number.POSITIVE_INFINITY)) strictest = level;
+  }
+  return strictest;
+}
+
+/** Where no level counts units, a resumed invocation takes turns like any other. */
+function needsUnits({ charge }: Ticket, levels: readonly Level[]): boolean {
+  return charge.length > 0 || !levels.some(({ isMetered }) => isMetered);
+}
+
+/** What a ticket adds to the virtual time of each of its nodes, from the top. */
+function stepsOf(ticket: Ticket, levels: readonly Level[]): readonly number[] {
+  // The other classes finish what has begun, or hold slots while they wait.
+  const isOrdinary = ticket.slotLevels === ALL_LEVELS && needsUnits(ticket, levels);
+  const rank = PRIORITIES.max - ticket.priority + (isOrdinary ? 0 : 1);
+  const weights = [
+    1,
+    PRIORITY_FACTOR ** rank,
+    ...levels.slice(1).map(({ limits }) => limits.weight ?? 1),
+    1,
+    ticket.kind === "again" ? AGAIN_WEIGHT : 1,
+  ];
+  // The top and the class compete for the first level, and each key for the levels above it.
+  return weights.map((weight, depth) => shareOf(ticket, levels, Math.max(1, depth - 1)) / weight);
+}
+
+/** How long the scarcest rate of the first levels needs for a ticket, in ms; 1 without rates. */
+function shareOf({ charge }: Ticket, levels: readonly Level[], levelCount: number): number {
+  let share = 0;
+  for (const { limits, depth } of levels) {
+    if (depth >= levelCount) break;
+    for (const { unit, count, periodMs } of limits.rates) {
+      const cost = Math.max(1, countOf(charge, unit));
+      share = Math.max(share, (Math.min(cost, count) * periodMs) / count);
+    }
+  }
+  return share === 0 ? 1 : share;
+}

@@ -1,0 +1,37 @@
+import type { FlowLimits } from "#core/model/index";
+import type { LimitRule, PartitionRule } from "../command.ts";
+import { matchingRule } from "./limits.ts";
+import { levelsOf } from "./tickets.ts";
+
+/** One level of a path, with the rule that applies to it. */
+export interface Level {
+  readonly path: string;
+  /** From 0. */
+  readonly depth: number;
+  readonly rule: LimitRule | undefined;
+  readonly limits: FlowLimits;
+  /** Its rule has a rate or a budget, or backs off: starts have to be counted. */
+  readonly isMetered: boolean;
+}
+
+const NO_LIMITS: FlowLimits = { rates: [], budgets: [], backOffOn: [] };
+const PATHS_MAX = 20_000;
+
+/** Each ticket asks several times, and a rule book changes rarely. */
+const known = new WeakMap<readonly PartitionRule[], Map<string, readonly Level[]>>();
+
+/** The levels of a path, from the top. */
+export function ruledLevels(rules: readonly PartitionRule[], path: string): readonly Level[] {
+  const byPath = known.get(rules) ?? new Map<string, readonly Level[]>();
+  const found = byPath.get(path);
+  if (found !== undefined) return found;
+  const levels = levelsOf(path).map((each, depth) => {
+    const rule = matchingRule(rules, each);
+    const limits = rule?.flow ?? NO_LIMITS;
+    const isMetered = limits.rates.length + limits.budgets.length + limits.backOffOn.length > 0;
+    return { path: each, depth, rule, limits, isMetered };
+  });
+  if (byPath.size >= PATHS_MAX) byPath.clear();
+  known.set(rules, byPath.set(path, levels));
+  return levels;
+}

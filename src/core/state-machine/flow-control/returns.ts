@@ -1,0 +1,148 @@
+/** The side of an invocation: reporting starts, and giving tickets back. */
+import type { FailureNote, InvocationId, Units } from "#core/model/index";
+import { send } from "../messages.ts";
+import type { Turn } from "../turn.ts";
+import { answerSenders, type Claimant, changeClaims, claimsOf } from "./claims.ts";
+import {
+  type HeldTicket,
+  homeOf,
+  type Reservation,
+  type Settlement,
+  type TicketOutcome,
+} from "./tickets.ts";
+
+/** What is reported of tickets. */
+interface Return {
+  readonly selects: (held: HeldTicket) => boolean;
+  readonly ends: (held: HeldTicket) => boolean;
+  /** Whether granted tickets have started. */
+  readonly hasStarted: boolean;
+  readonly outcome?: TicketOutcome;
+  /** The reservations that are closed, and what they have used. */
+  readonly settles?: { readonly selects: (each: Reservation) => boolean; readonly used: Used };
+}
+
+/** `nothing` returns all that was reserved. */
+type Used = Units | "nothing";
+
+const PASSED: TicketOutcome = { kind: "passed" };
+const FAILED: TicketOutcome = { kind: "failed" };
+const all = (): boolean => true;
+const isGranted = ({ state }: HeldTicket): boolean => state !== "asked";
+const isOfAttempt = ({ purpose }: HeldTicket): boolean => purpose === "run" || purpose === "charge";
+
+function giveBack(turn: Turn, id: InvocationId, returned: Return): void {
+  const { selects, ends, hasStarted, outcome, settles } = returned;
+  const claims = claimsOf(turn.state, id);
+  let closed = claims.reservations.filter((each) => settles?.selects(each));
+  const reservations = claims.reservations.filter((each) => !closed.includes(each));
+  const tickets: HeldTicket[] = [];
+  const report = (about: Pick<Reservation, "number" | "path">, held?: HeldTicket): void => {
+    const { number, path } = about;
+    const own = closed.filter((each) => each.number === number);
+    closed = closed.filter((each) => each.number !== number);
+    // The home itself returns the charge of a ticket that never started.
+    const isReturned = held?.state === "granted" && !hasStarted;
+    const settlements = isReturned ? [] : own.flatMap((each) => settlementOf(each, settles?.used));
+    if (held === undefined && settlements.length === 0) return;
+    send(turn, {
+      kind: "report-ticket",
+      targetId: homeOf(path),
+      invocationId: id,
+      number,
+      path,
+      hasStarted: hasStarted && held?.state !== "asked",
+      ends: held !== undefined && ends(held),
+      outcome: held === undefined || held.state === "asked" ? undefined : outcome,
+      settlements,
+    });
+  };
+  for (const held of claims.tickets) {
+    if (selects(held)) report(held.ticket, held);
+    if (!selects(held)) tickets.push(held);
+    else if (!ends(held)) tickets.push({ ...held, state: "started" });
+  }
+  // Their tickets have ended earlier, with a suspension.
+  for (let [each] = closed; each !== undefined; [each] = closed) report(each);
+  changeClaims(turn, id, { tickets, reservations });
+}
+
+function settlementOf({ grantedMs, reserved }: Reservation, used: Used = []): Settlement[] {
+  if (used === "nothing")
+    return [{ grantedMs, reserved, used: reserved.map(([unit]) => [unit, 0]) }];
+  return used.length === 0 ? [] : [{ grantedMs, reserved, used }];
+}
+
+/** The deployment has begun what the records up to this one have granted. */
+export function reportStarts(turn: Turn, id: InvocationId, upTo: number): void {
+  const selects = ({ state, grantedIndex, ticket }: HeldTicket): boolean =>
+    state === "granted" && grantedIndex <= upTo && ticket.charge.length > 0;
+  giveBack(turn, id, { selects, ends: () => false, hasStarted: true });
+}
+
+/** A suspended invocation gives back its slots. It keeps its permits and its reservations. */
+export function returnOnSuspension(turn: Turn, id: InvocationId): void {
+  giveBack(turn, id, { selects: isOfAttempt, ends: all, hasStarted: true, outcome: PASSED });
+  // The handler may not have seen a permit that was granted during the attempt.
+  reportStarts(turn, id, claimsOf(turn.state, id).goIndex);
+}
+
+/**
+ * An attempt has ended without a result, so the next one is a start again. What it has reserved
+ * counts as spent, unless it never reached its handler or was rejected.
+ */
+export function returnOnFailure(turn: Turn, id: InvocationId, note: FailureNote): void {
+  const { owesStart, awaited } = claimsOf(turn.state, id);
+  const { word, delayMs, freesSlots, neverStarted } = note;
+  giveBack(turn, id, {
+    selects: (held) => isGranted(held) && held.purpose !== "kept",
+    ends: (held) => held.purpose === "charge" || (held.purpose === "run" && freesSlots),
+    hasStarted: !neverStarted && !owesStart && awaited === undefined,
+    outcome: word === undefined ? FAILED : { kind: "rejected", word, delayMs },
+    settles: { selects: all, used: word === undefined ? [] : "nothing" },
+  });
+  changeClaims(turn, id, { owesStart: true, used: [] });
+}
+
+/** An invocation that will not run for now gives back all but the slots that it keeps to its end. */
+export function returnOnPause(turn: Turn, id: InvocationId): void {
+  const { owesStart, awaited, used } = claimsOf(turn.state, id);
+  const hasStarted = !owesStart && awaited === undefined;
+  const selects = (held: HeldTicket): boolean => held.purpose !== "kept" || !isGranted(held);
+  // Its handler may have finished, and then it ends without another attempt.
+  const settles = { selects: ({ permit }: Reservation) => permit === undefined, used };
+  giveBack(turn, id, { selects, ends: all, hasStarted, outcome: FAILED, settles });
+  const cleared = { wanted: [], reservations: [], awaited: undefined, used: [] };
+  changeClaims(turn, id, { ...cleared, owesStart: true });
+}
+
+/** Gives back everything, and removes the row. */
+export function returnOnEnd(turn: Turn, claimant: Claimant, isSuccess: boolean): void {
+  const { id } = claimant;
+  answerSenders(turn, claimant);
+  const { owesStart, awaited, used } = claimsOf(turn.state, id);
+  giveBack(turn, id, {
+    selects: all,
+    ends: all,
+    hasStarted: !owesStart && awaited === undefined,
+    outcome: isSuccess ? PASSED : FAILED,
+    settles: { selects: ({ permit }) => permit === undefined, used },
+  });
+  turn.state.limits.claims.set(id, undefined);
+}
+
+/** Gives back one permit, which its handler has used. */
+export function returnPermit(
+  turn: Turn,
+  id: InvocationId,
+  { name, path, used }: { readonly name: string; readonly path: string; readonly used: Units },
+): void {
+  giveBack(turn, id, {
+    selects: (held) =>
+      held.permit === name || (held.purpose === "charge" && held.ticket.path === path),
+    ends: all,
+    hasStarted: true,
+    outcome: PASSED,
+    settles: { selects: ({ permit }) => permit === name, used },
+  });
+}

@@ -1,0 +1,192 @@
+/** What invocations and the homes of their limits tell each other, and what both store. */
+import {
+  type InvocationId,
+  invocationIdFromParts,
+  type Units,
+  writeKeyPartition,
+} from "#core/model/index";
+import type { RequestId } from "../command.ts";
+
+/** A request for room under a limit. It belongs to one invocation, whose end gives it back. */
+export interface Ticket {
+  readonly invocationId: InvocationId;
+  /** No other ticket of this invocation id ever has it. */
+  readonly number: number;
+  readonly path: string;
+  readonly priority: number;
+  /** The levels of the path on which it takes a slot: bit 0 for the first component, and so on. */
+  readonly slotLevels: number;
+  /** What it reserves of rates and budgets, calls included; empty if it is no start. */
+  readonly charge: Units;
+  /**
+   * Only a `new` one can be refused. No caller could be told of a `patient` one, and `again` is for
+   * an invocation that has run before.
+   */
+  readonly kind: "new" | "patient" | "again";
+}
+
+/** All three levels of a path. */
+export const ALL_LEVELS = 0b111;
+
+/** How the work under a ticket went, which decides about backing off. */
+export type TicketOutcome =
+  | { readonly kind: "passed" }
+  | { readonly kind: "failed" }
+  | { readonly kind: "rejected"; readonly word: string; readonly delayMs: number | undefined };
+
+/** Corrects a reservation. A unit that `used` does not name stays as it was reserved. */
+export interface Settlement {
+  readonly grantedMs: number;
+  readonly reserved: Units;
+  readonly used: Units;
+}
+
+/** Why a home has refused a ticket. */
+export type RefusalCause = "max-waiting" | "dropped" | "max-wait" | "budget" | "cost";
+
+/** The messages of flow control. Each may come twice, which repairs after a restore rely on. */
+export type TicketMessage =
+  | {
+      readonly kind: "ask-ticket";
+      /** The home. */
+      readonly targetId: InvocationId;
+      readonly ticket: Ticket;
+      /** It passes at once with an earlier ticket of its invocation, if need be into debt. */
+      readonly isForced: boolean;
+      /** A caller waits to hear whether it is refused. */
+      readonly wantsReceipt: boolean;
+      /** The home may have it already. */
+      readonly isRepeated: boolean;
+    }
+  | {
+      readonly kind: "report-ticket";
+      /** The home. */
+      readonly targetId: InvocationId;
+      readonly invocationId: InvocationId;
+      readonly number: number;
+      readonly path: string;
+      /** Counts only in the first report of a granted ticket. */
+      readonly hasStarted: boolean;
+      readonly ends: boolean;
+      readonly outcome: TicketOutcome | undefined;
+      readonly settlements: readonly Settlement[];
+    }
+  | {
+      readonly kind: "grant-ticket";
+      readonly targetId: InvocationId;
+      readonly number: number;
+      readonly path: string;
+      /** By the clock of the home. */
+      readonly grantedMs: number;
+    }
+  | { readonly kind: "queue-ticket"; readonly targetId: InvocationId; readonly number: number }
+  | {
+      readonly kind: "refuse-ticket";
+      readonly targetId: InvocationId;
+      readonly number: number;
+      readonly cause: RefusalCause;
+      readonly message: string;
+      readonly retryAfterMs: number;
+    };
+
+export type TicketMessageOf<Kind extends TicketMessage["kind"]> = Extract<
+  TicketMessage,
+  { readonly kind: Kind }
+>;
+
+/** A ticket with what it is for. */
+export interface WantedTicket {
+  readonly ticket: Ticket;
+  /**
+   * `run` lets the invocation run, `kept` holds slots until its end, `permit` is that of a permit,
+   * and `charge` pays for the permits of a path again before a retry.
+   */
+  readonly purpose: "run" | "kept" | "permit" | "charge";
+  /** The name of its permit. */
+  readonly permit: string | undefined;
+}
+
+/** A ticket that its home has, or will get. */
+export interface HeldTicket extends WantedTicket {
+  readonly state: "asked" | "granted" | "started";
+  /** The record of this partition that took the grant; 0 before. */
+  readonly grantedIndex: number;
+}
+
+/** What a grant has reserved for the invocation or one of its permits, until it is settled. */
+export interface Reservation {
+  /** Of the ticket, which may have ended. */
+  readonly number: number;
+  readonly path: string;
+  readonly permit: string | undefined;
+  readonly grantedMs: number;
+  readonly reserved: Units;
+}
+
+/** A permit that a handler has asked for and not released. */
+export interface Permit {
+  readonly name: string;
+  readonly path: string;
+  readonly cost: Units;
+  readonly priority: number;
+  /** The call that waits for it; undefined once the journal has it. */
+  readonly completionId: number | undefined;
+}
+
+/** A send that waits for its answer. */
+export interface Sender extends RequestId {
+  readonly status: "accepted" | "previously-accepted";
+}
+
+/** All that an invocation has to do with limits. */
+export interface Claims {
+  readonly tickets: readonly HeldTicket[];
+  /** What it still has to ask for before it may run, one after the other. */
+  readonly wanted: readonly WantedTicket[];
+  readonly reservations: readonly Reservation[];
+  readonly permits: readonly Permit[];
+  /** The ticket that its next attempt waits for; undefined if that waits for none. */
+  readonly awaited: number | undefined;
+  /** Its next attempt is a first one or a retry, which counts as a start. */
+  readonly owesStart: boolean;
+  /** It began without a ticket, and holds the slots of its scope directly. */
+  readonly holdsSlots: boolean;
+  /** The record that last let it run. */
+  readonly goIndex: number;
+  /** The number of the invoker's last request for a retry. */
+  readonly askNumber: number | undefined;
+  /** Sends that wait until a cap has taken or refused it; undefined if that is decided. */
+  readonly senders: readonly Sender[] | undefined;
+  /** What its output says that it has used. */
+  readonly used: Units;
+}
+
+/** The first component of a path, which names its limit. */
+export function rootOf(path: string): string {
+  const end = path.indexOf("/");
+  return end < 0 ? path : path.slice(0, end);
+}
+
+/** `a`, `a/b` and `a/b/c` for the path `a/b/c`. */
+export function levelsOf(path: string): readonly string[] {
+  const levels: string[] = [];
+  for (let end = path.indexOf("/"); end >= 0; end = path.indexOf("/", end + 1)) {
+    levels.push(path.slice(0, end));
+  }
+  levels.push(path);
+  return levels;
+}
+
+/** Whether a set of levels has the one of this depth, from 0. */
+export function hasLevel(levels: number, depth: number): boolean {
+  return ((levels >> depth) & 1) === 1;
+}
+
+const partitionKey = new Uint8Array(8);
+const NO_UUID = new Uint8Array(16);
+
+/** An id in the partition that decides for a limit: that of the scope with its name. */
+export function homeOf(path: string): InvocationId {
+  writeKeyPartition(rootOf(path), partitionKey);
+  return invocationIdFromParts(partitionKey, NO_UUID);
+}

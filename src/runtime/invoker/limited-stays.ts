@@ -1,0 +1,120 @@
+/** The invoker's part in flow control: it asks before retries, and reports starts and rejections. */
+import type { Random } from "#base/random";
+import type { AttemptFailure, FailureNote, LimitGrant } from "#core/model/index";
+import type { ActiveInvocation } from "./active-invocation.ts";
+import { type Deadline, type Deadlines, NOT_SCHEDULED } from "./deadlines.ts";
+
+/** A start is reported this long after the deployment has answered, when its step is under way. */
+const LOOK_MS = 50;
+/** Some deployments answer only when the handler has finished. Their start counts after this. */
+const SILENT_LOOKS_MAX = 100;
+/** An invocation that backs off for this long gives its slots to others. */
+const FREES_SLOTS_MS = 2_000;
+/** The longest time for which the text of an error can close a limit. */
+const RETRY_AFTER_MS_MAX = 3_600_000;
+const RETRY_AFTER = /retry-after\s*[=:]\s*(\d{1,9}(?:\.\d+)?)/i;
+
+/** What the invoker knows of the limits of one stay. */
+export class StayLimits implements Deadline {
+  readonly #stay: ActiveInvocation;
+  readonly #deadlines: Deadlines;
+  #backOffOn: readonly string[] = [];
+  #askNumber: number | undefined;
+  /** The last grant whose start is not reported. */
+  #owedIndex: number | undefined;
+  /** The last grant at the previous look at which the deployment had answered. */
+  #seenIndex: number | undefined;
+  #silentLooks = 0;
+
+  // Fields of `Deadline`, written by `Deadlines`.
+  dueMs = 0;
+  heapIndex = NOT_SCHEDULED;
+
+  constructor(stay: ActiveInvocation, deadlines: Deadlines) {
+    this.#stay = stay;
+    this.#deadlines = deadlines;
+  }
+
+  /** True from a request for a retry until its limits grant that. */
+  get isAsking(): boolean {
+    return this.#askNumber !== undefined;
+  }
+
+  /** Asks the limits for a retry. The number tells their answer from one to an earlier leader. */
+  ask(random: Random): void {
+    this.#askNumber = random.nextBelow(2 ** 30);
+    this.#stay.report([{ kind: "ask-limits", number: this.#askNumber }]);
+  }
+
+  /** Takes a grant; true if it is the answer that the retry has waited for. */
+  take({ index, askNumber, owesReport, backOffOn }: LimitGrant): boolean {
+    const isAnswer = this.isAsking && askNumber === this.#askNumber;
+    if (this.isAsking && !isAnswer) return false;
+    this.#askNumber = undefined;
+    this.#backOffOn = backOffOn;
+    // A permit that comes between two attempts is charged again before the retry.
+    const { phase } = this.#stay;
+    if (!owesReport || (!isAnswer && (phase === "recording" || phase === "backing-off")))
+      return isAnswer;
+    this.#owedIndex = index;
+    if (this.heapIndex === NOT_SCHEDULED) this.#deadlines.schedule(this, LOOK_MS);
+    return isAnswer;
+  }
+
+  /** Called by `Deadlines`. */
+  fire(): void {
+    const { stream } = this.#stay;
+    const upTo = this.#seenIndex;
+    const hasBegun =
+      stream !== undefined && (stream.hasHead || ++this.#silentLooks >= SILENT_LOOKS_MAX);
+    if (upTo === this.#owedIndex) this.#owedIndex = undefined;
+    this.#seenIndex = hasBegun ? this.#owedIndex : undefined;
+    if (this.#owedIndex !== undefined) this.#deadlines.schedule(this, LOOK_MS);
+    if (upTo !== undefined) this.#stay.report([{ kind: "started", upTo }]);
+  }
+
+  /** The attempt is over, and its last event reports its start. */
+  endAttempt(): void {
+    this.#deadlines.cancel(this);
+    this.#owedIndex = undefined;
+    this.#seenIndex = undefined;
+    this.#silentLooks = 0;
+  }
+
+  /**
+   * Whether an attempt has failed because what it calls is overloaded, and for how long.
+   *
+   * @param requestedMs the delay that the handler has asked for
+   */
+  findRejection(
+    { failure }: AttemptFailure,
+    requestedMs: number | undefined,
+  ): Rejection | undefined {
+    const word = this.#backOffOn.find((each) => hasWord(failure.message, each));
+    if (word === undefined) return undefined;
+    const seconds = RETRY_AFTER.exec(failure.message)?.[1];
+    const delayMs = requestedMs ?? (seconds === undefined ? undefined : Number(seconds) * 1_000);
+    return { word, delayMs: delayMs && Math.min(Math.ceil(delayMs), RETRY_AFTER_MS_MAX) };
+  }
+}
+
+export type Rejection = Pick<FailureNote, "word" | "delayMs">;
+
+/** What the limits of a stay are told of its failed attempt. */
+export function failureNoteOf(
+  stay: ActiveInvocation,
+  waitMs: number,
+  rejection: Rejection | undefined,
+): FailureNote {
+  const freesSlots = rejection !== undefined || waitMs >= FREES_SLOTS_MS;
+  return { freesSlots, neverStarted: stay.unreachableAtMs !== undefined, ...rejection };
+}
+
+/** `429` is no word of `14290`, nor of the id `a429b`. */
+function hasWord(text: string, word: string): boolean {
+  const isLetter = (at: number): boolean => /[\p{L}\p{N}]/u.test(text[at] ?? "");
+  for (let at = text.indexOf(word); at >= 0; at = text.indexOf(word, at + 1)) {
+    if (!isLetter(at - 1) && !isLetter(at + word.length)) return true;
+  }
+  return false;
+}

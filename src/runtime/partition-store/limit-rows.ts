@@ -1,0 +1,154 @@
+import type { InvocationId } from "#core/model/index";
+import {
+  blockCodec,
+  claimsCodec,
+  homeTicketCodec,
+  meterCodec,
+  queuedTicketCodec,
+  turnNodeCodec,
+} from "#core/records/ticket-codec";
+import { pathOfNode } from "#core/state-machine/flow-control/home/lane-names";
+import type { Meter } from "#core/state-machine/flow-control/home/meter";
+import { TurnIndex } from "#core/state-machine/flow-control/home/turn-index";
+import {
+  type Block,
+  type CachedLimitRows,
+  type HomeTicket,
+  type LimitTables,
+  placeName,
+  type QueuedTicket,
+  type ResidentLimitRows,
+  type TurnNode,
+} from "#core/state-machine/flow-control/limit-tables";
+import { type Claims, levelsOf, rootOf } from "#core/state-machine/flow-control/tickets";
+import type { InvocationRows } from "./invocation-rows.ts";
+import { MissSignal } from "./miss.ts";
+import { ResidentTable } from "./resident-table.ts";
+import { rowAssertion } from "./row-assertion.ts";
+import { BY_ID, BY_TEXT, prefixOf, type RowLayout, valuesOf } from "./row-layout.ts";
+import { RowTable } from "./row-table.ts";
+import type { TableContext } from "./table-registry.ts";
+
+export const CLAIMS: RowLayout<InvocationId, Claims> = {
+  table: "claims",
+  ...BY_ID,
+  ...valuesOf(claimsCodec),
+};
+export const TICKETS: RowLayout<string, HomeTicket> = {
+  table: "ticket",
+  ...BY_TEXT,
+  ...valuesOf(homeTicketCodec),
+};
+export const QUEUED: RowLayout<string, QueuedTicket> = {
+  table: "queuedTicket",
+  ...BY_TEXT,
+  ...valuesOf(queuedTicketCodec),
+};
+export const METERS: RowLayout<string, Meter> = {
+  table: "meter",
+  ...BY_TEXT,
+  ...valuesOf(meterCodec),
+};
+const NODES: RowLayout<string, TurnNode> = {
+  table: "turnNode",
+  ...BY_TEXT,
+  ...valuesOf(turnNodeCodec),
+};
+const BLOCKS: RowLayout<string, Block> = { table: "block", ...BY_TEXT, ...valuesOf(blockCodec) };
+
+/** Lanes and tickets that are read when one of them is missing. */
+const LANES_AHEAD = 256;
+const TICKETS_AHEAD = 512;
+
+/** Rows that are read one by one, within the room for the statuses of invocations. */
+class CachedRows<V extends object> implements CachedLimitRows<V> {
+  readonly table: RowTable<V>;
+  readonly #readAhead: ((name: string) => Promise<unknown>) | undefined;
+
+  constructor(
+    layout: RowLayout<string, V>,
+    context: TableContext,
+    readAhead?: (name: string) => Promise<unknown>,
+  ) {
+    const { partitionId, reader, undo, rooms, tables } = context;
+    const prefix = prefixOf(layout, partitionId);
+    const format = {
+      assert: rowAssertion(partitionId, layout.table),
+      room: rooms.invocations,
+      key: (name: string) => layout.key(prefix, name),
+      encode: layout.encode,
+      decode: layout.decode,
+    };
+    this.table = tables.add(new RowTable(format, reader, undo));
+    this.#readAhead = readAhead;
+  }
+
+  get(name: string): V | undefined {
+    const readAhead = this.#readAhead;
+    if (readAhead === undefined || this.table.isLoaded(name)) return this.table.get(name);
+    const load = async () =>
+      void (await Promise.all([this.table.loadMany([name]), readAhead(name)]));
+    throw new MissSignal({ load });
+  }
+
+  set(name: string, value: V | undefined): void {
+    if (value === undefined) this.table.delete(name);
+    else this.table.put(name, value);
+  }
+
+  expect(names: readonly string[]): void {
+    if (names.length > 0) this.table.require(names);
+  }
+}
+
+/** The tickets of limits, at their homes and with their invocations. Memory grows with keys only. */
+export class LimitRows implements LimitTables {
+  readonly order = new TurnIndex();
+  readonly claims: CachedRows<Claims>;
+  readonly tickets: CachedRows<HomeTicket>;
+  readonly queued: CachedRows<QueuedTicket>;
+  readonly meters: CachedRows<Meter>;
+  readonly nodes: ResidentLimitRows<TurnNode>;
+  readonly blocks: ResidentLimitRows<Block>;
+  readonly #invocations: InvocationRows;
+  readonly #isLocal: (id: InvocationId) => boolean;
+
+  constructor(
+    context: TableContext,
+    invocations: InvocationRows,
+    isLocal: (id: InvocationId) => boolean,
+  ) {
+    const readAhead = (name: string) => this.#readAhead(rootOf(name));
+    this.claims = new CachedRows(CLAIMS as RowLayout<string, Claims>, context);
+    this.tickets = new CachedRows(TICKETS, context);
+    this.queued = new CachedRows(QUEUED, context, readAhead);
+    this.meters = new CachedRows(METERS, context, readAhead);
+    const { order } = this;
+    this.nodes = context.tables.add(
+      new ResidentTable(NODES, context, { onSet: order.setNode.bind(order) }),
+    );
+    this.blocks = context.tables.add(
+      new ResidentTable(BLOCKS, context, { onSet: order.setBlock.bind(order) }),
+    );
+    this.#invocations = invocations;
+    this.#isLocal = isLocal;
+  }
+
+  /** Loads what the next grants of a limit need, since each miss applies the whole record again. */
+  async #readAhead(root: string): Promise<void> {
+    const lanes = this.order.comingLanes(root, LANES_AHEAD);
+    const depth = Math.ceil(TICKETS_AHEAD / lanes.length);
+    const names = lanes.flatMap((name) => {
+      const { first = 0, last = 0 } = this.nodes.get(name)?.lane ?? {};
+      const length = Math.min(depth, last - first + 1);
+      return Array.from({ length }, (_, ahead) => placeName(name, first + ahead));
+    });
+    const { table } = this.queued;
+    const paths = lanes.flatMap((name) => levelsOf(pathOfNode(name)));
+    await Promise.all([table.loadMissing(names), this.meters.table.loadMissing(paths)]);
+    const ids = names
+      .flatMap((name) => (table.isLoaded(name) && table.get(name)?.ticket.invocationId) || [])
+      .filter(this.#isLocal);
+    await Promise.all([this.#invocations.preload(ids), this.claims.table.loadMissing(ids)]);
+  }
+}

@@ -1,0 +1,92 @@
+import type { ScheduledCall } from "#base/clock";
+import { isIdle } from "#core/state-machine/flow-control/home/meter";
+import { METERS } from "#runtime/partition-store/limit-rows";
+import type { LeaderTask, TaskContext } from "../leader-task.ts";
+
+/** Longest delay that one system timer is given. */
+const DELAY_MAX_MS = 60_000;
+const RETRY_DELAY_MS = 20;
+/** Meters that one record removes. */
+const IDLE_MAX = 256;
+
+/** Wakes the limits of a partition when a block or a wait is due, and removes idle meters. */
+export class LimitTask implements LeaderTask {
+  readonly effectKinds = ["limits-due"] as const;
+  readonly #context: TaskContext;
+  #timer: ScheduledCall | undefined;
+  #sweep: ScheduledCall | undefined;
+  /** What the timer is set for; 0 while a record is on its way. */
+  #armedForMs = Number.POSITIVE_INFINITY;
+  #isClosed = false;
+
+  constructor(context: TaskContext) {
+    this.#context = context;
+  }
+
+  /** Undefined if nothing is due at any time, or while no service of a paused cluster runs. */
+  get nextMs(): number | undefined {
+    const { store, paused } = this.#context;
+    return paused()?.released.size === 0 ? undefined : store.limits.order.firstDue?.dueMs;
+  }
+
+  start(): void {
+    this.#arm();
+    this.#sweepLater();
+  }
+
+  onEffect(): void {
+    this.#arm();
+  }
+
+  onRelease(): void {
+    this.#arm();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    this.#sweep?.cancel();
+  }
+
+  #arm(delayMsMin = 0): void {
+    const { nextMs } = this;
+    if (nextMs === undefined || nextMs >= this.#armedForMs || this.#isClosed) return;
+    const { clock, scheduler } = this.#context.services;
+    const delayMs = Math.min(Math.max(delayMsMin, nextMs - clock.nowMs()), DELAY_MAX_MS);
+    this.#timer?.cancel();
+    this.#armedForMs = nextMs;
+    this.#timer = scheduler.after(delayMs, () => this.#wake());
+  }
+
+  #wake(): void {
+    const again = (delayMsMin?: number): void => {
+      this.#armedForMs = Number.POSITIVE_INFINITY;
+      this.#arm(delayMsMin);
+    };
+    this.#armedForMs = 0;
+    const isDue = (this.nextMs ?? Number.POSITIVE_INFINITY) <= this.#context.services.clock.nowMs();
+    if (!isDue) again();
+    else if (!this.#context.propose({ kind: "wake-limits", idle: [] }, again))
+      again(RETRY_DELAY_MS);
+  }
+
+  #sweepLater(): void {
+    if (this.#isClosed) return;
+    const { services, onError } = this.#context;
+    this.#sweep = services.scheduler.after(services.cleanupIntervalMs, () => {
+      this.#removeIdle().then(() => this.#sweepLater(), onError);
+    });
+  }
+
+  async #removeIdle(): Promise<void> {
+    const { services, partitionId, apply } = this.#context;
+    let idle: string[] = [];
+    for await (const [path, meter] of services.tables(partitionId).scan(METERS)) {
+      if (this.#isClosed) return;
+      if (!isIdle(meter, services.clock.nowMs()) || idle.push(path) < IDLE_MAX) continue;
+      if (!(await apply({ kind: "wake-limits", idle }))) return;
+      idle = [];
+    }
+    if (idle.length > 0) await apply({ kind: "wake-limits", idle });
+  }
+}
