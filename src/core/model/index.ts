@@ -62,8 +62,10 @@ export {
   type Budget,
   CALLS,
   type CallFlow,
+  type FailureNote,
   type FlowLimits,
   LIMITS_SERVICE,
+  type LimitGrant,
   PRIORITIES,
   type Rate,
   RETRY_AFTER,
@@ -86,6 +88,7 @@ export type { DeploymentId, InvocationId } from "./ids.ts";
 export {
   INVOCATION_ID_BYTES,
   invocationIdFromBytes,
+  invocationIdFromParts,
   invocationIdToBytes,
   parseInvocationId,
   partitionKeyHigh32,
@@ -163,6 +166,7 @@ export {
   scopePartitionKey,
   serviceBucketOf,
   servicePartitionKey,
+  writeKeyPartition,
 } from "./partition-key.ts";
 export { searchedText } from "./payload-text.ts";
 export type { Queued } from "./queue-id.ts";
