@@ -2,14 +2,21 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { TestServer } from "#libraries/testing/index";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "stet-rules-"));
+let asked = 0;
+const model = restate.service({ name: "Model", handlers: { ask: async () => void asked++ } });
 let server: TestServer;
 beforeAll(async () => {
-  server = await TestServer.start({ rules: { ai: { concurrency: 2, rates: ["5/60s"] } } });
+  server = await TestServer.start({
+    services: [model],
+    logger: () => undefined,
+    rules: { ai: { concurrency: 2, rates: ["5/60s"] } },
+  });
 });
 afterAll(async () => {
   await server.stop();
@@ -53,4 +60,18 @@ test("a test replaces its rules, also while time stands still", async () => {
     set: "test",
     rules: [{ pattern: "other", max_wait: "1s" }],
   });
+});
+
+test("a rate holds as soon as it is set, in the time of the test", async () => {
+  server.time.stop();
+  await server.setRules({ slow: { rates: ["2/1h"], burst: ["2"] } });
+  for (let call = 0; call < 3; call++) {
+    const url = `${server.baseUrl()}/restate/scope/slow/send/Model/ask`;
+    expect((await fetch(url, { method: "POST" })).status).toBe(202);
+  }
+
+  await server.time.advance("59m");
+  expect(asked).toBe(2);
+  await server.time.advance("3m");
+  expect(asked).toBe(3);
 });
