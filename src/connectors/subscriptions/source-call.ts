@@ -4,7 +4,7 @@ import { type InvocationRequest, SERVICE_BUCKET_COUNT } from "#core/model/index"
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
 import { resolveCall } from "#runtime/calls/resolve-call";
 import { admitCall, type Entrance } from "#runtime/submit/enter-call";
-import { accept } from "#runtime/submit/flow-refusal";
+import { accept, acceptFlow } from "#runtime/submit/flow-refusal";
 import { findTraceParent } from "#runtime/submit/header-fields";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import type { StreamRecord } from "./source.ts";
@@ -65,6 +65,7 @@ export function requestOfRecord(
     bucket: offset % SERVICE_BUCKET_COUNT,
   };
   const resolved = accept(resolveCall(entry, { target, details }, entrance));
+  const flow = acceptFlow(entry, { key, headers, payload });
   const own = record.traceParent === undefined ? [] : ["traceparent", record.traceParent];
   const given = findTraceParent([
     ...own,
@@ -82,6 +83,7 @@ export function requestOfRecord(
     retention: resolved.retention,
     invokedBy: { kind: "subscription", subscriptionId },
     traceParent: tracer ? tracer.enter({ id: resolved.id, target, traceParent: given }) : given,
+    flow,
   };
 }
 

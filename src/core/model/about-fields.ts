@@ -34,12 +34,22 @@ export function parseAboutFields(text: string): {
   return { fields, problem };
 }
 
+/** A path without a name, such as `$.order.id`, `amount` or `$`; undefined if it is none. */
+export function parseValuePath(text: string): AboutPath["path"] | undefined {
+  return text === "" ? undefined : readSteps(text.replace(/^\$(?![^.[])/, ""));
+}
+
+function readSteps(written: string): AboutPath["path"] | undefined {
+  const steps = [...written.matchAll(STEP)];
+  if (steps.map(([step]) => step).join("") !== written) return undefined;
+  return steps.map(([, member, place, quoted]) => member ?? quoted ?? Number(place));
+}
+
 function readField(text: string): AboutPath | undefined {
   const [, label, written] = FIELD.exec(text) ?? [];
   if (written === undefined) return undefined;
-  const steps = [...written.matchAll(STEP)];
-  if (steps.map(([step]) => step).join("") !== written) return undefined;
-  const path = steps.map(([, member, place, quoted]) => member ?? quoted ?? Number(place));
+  const path = readSteps(written);
+  if (path === undefined) return undefined;
   const name = label?.trim() ?? path.findLast((step) => typeof step === "string");
   // The whole input is `$`, and needs a name.
   return name && (path.length > 0 || text.endsWith("$")) ? { name, path } : undefined;

@@ -69,6 +69,15 @@ export interface CallFlow {
   readonly priority?: number | undefined;
 }
 
+/**
+ * The cost of a call whose input does not say it, where no caller waits who could be told. It fits
+ * no rate or budget of its unit, so that the call fails instead of passing uncounted.
+ */
+export const UNREADABLE_COST = Number.MAX_SAFE_INTEGER;
+
+/** The header in which a caller asks for a priority. */
+export const PRIORITY_HEADER = "stet-priority";
+
 /** Name of the metadata of a refusal that says after how many seconds to try again. */
 export const RETRY_AFTER = "retry-after";
 

@@ -65,8 +65,10 @@ export {
   type FlowLimits,
   LIMITS_SERVICE,
   PRIORITIES,
+  PRIORITY_HEADER,
   type Rate,
   RETRY_AFTER,
+  UNREADABLE_COST,
   type Units,
   type ZoneOffset,
 } from "./flow.ts";

@@ -1,5 +1,6 @@
 import type { DeploymentId, InvocationTarget, Retention, ServiceType } from "#core/model/index";
 import type { ResolvedHandler, SchemaView } from "#runtime/schema/index";
+import type { FlowSource } from "./call-flow.ts";
 import { retentionOf } from "./retention.ts";
 
 /** Oldest protocol version that the invoker still speaks; deployments below it are deprecated. */
@@ -9,7 +10,7 @@ const HEADER_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
 const DEFAULT_CONTENT_TYPE = "application/json";
 
 /** A handler with everything that the ingress derives from it. */
-export interface HandlerEntry {
+export interface HandlerEntry extends FlowSource {
   readonly resolved: ResolvedHandler;
   /** Target of a plain service without a scope, which is the same for every call. */
   readonly plainTarget: InvocationTarget;
@@ -93,6 +94,8 @@ function entryOf(resolved: ResolvedHandler, view: SchemaView): HandlerEntry {
     deployment !== undefined && deployment.maxProtocolVersion < PROTOCOL_VERSION_MIN;
   return {
     resolved,
+    flow: resolved.flow,
+    allowsFlow: view.allowsFlow ?? (() => true),
     plainTarget: {
       serviceType: resolved.serviceType,
       handlerType,

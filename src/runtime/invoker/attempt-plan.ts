@@ -1,4 +1,5 @@
 /** Decides where and how an attempt runs, and builds its replay. */
+import type { UnitsTemplate } from "#core/model/flow-metadata";
 import {
   type AttemptFailure,
   COMMAND_TYPES,
@@ -31,6 +32,8 @@ export interface AttemptPlan {
   readonly deployment: ResolvedDeployment;
   readonly version: ProtocolVersion;
   readonly options: HandlerOptions;
+  /** Where its result says what it has used. */
+  readonly used?: UnitsTemplate | undefined;
 }
 
 /** A plan, or why there is none; the policy says how to go on. */
@@ -73,7 +76,8 @@ export function planAttempt(
   if (typeof version !== "number") {
     return { ok: false, cause: version, retryPolicy: options.retryPolicy };
   }
-  return { ok: true, plan: { deployment, version, options } };
+  const used = handler.flow && view.allowsFlow?.() !== false ? handler.flow.used : undefined;
+  return { ok: true, plan: { deployment, version, options, used } };
 }
 
 /** Says what is missing, and how the call can go on. */
@@ -170,6 +174,7 @@ export function factsOf(
     bodyBytesMax: shared.limits.messageBytesMax,
     futureDepthMax: shared.limits.futureDepthMax,
     resolveCommand: shared.resolveCommand,
+    used: plan.used,
   };
 }
 

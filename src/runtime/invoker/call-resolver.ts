@@ -1,18 +1,38 @@
 /** Resolves what commands name against the latest schema. */
 import { assertNever } from "#base/assert";
 import {
+  type InvocationTarget,
   type JournalCommand,
+  LIMITS_SERVICE,
+  mintInvocationId,
+  type PermitRequest,
   parseAwakeableId,
   parseInvocationId,
   type ResolvedCall,
+  SERVICE_BUCKET_COUNT,
+  ULID_RANDOM_BYTES,
+  ulidFromParts,
 } from "#core/model/index";
 import type { CallRequest, WireCommand } from "#core/service-protocol/index";
+import { findFlow } from "#runtime/calls/call-flow";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
 import { type IdSources, resolveCall, resolveTarget } from "#runtime/calls/resolve-call";
 import type { FlowFeatures, FlowProblem } from "#runtime/calls/scope-checks";
 import type { SchemaView } from "#runtime/schema/index";
 import type { CommandRefusal, ResolvedCommand } from "./attempt/attempt.ts";
+import { readPermitRequest } from "./permit-request.ts";
+
+type CallCommand = Extract<WireCommand, { readonly kind: "call" | "one-way-call" }>;
+
+const PERMITS_TARGET: InvocationTarget = {
+  serviceType: "service",
+  handlerType: "shared",
+  service: LIMITS_SERVICE,
+  handler: "acquire",
+  key: undefined,
+  scope: undefined,
+};
 
 export interface CallResolverOptions extends IdSources {
   readonly schema: () => SchemaView;
@@ -32,18 +52,9 @@ export class CallResolver {
   /** Turns ids and names of a decoded command into what the partition needs. */
   resolve(command: WireCommand): ResolvedCommand {
     switch (command.kind) {
-      case "call": {
-        const call = this.#resolveCall(command.request);
-        if ("kind" in call) return refused(call);
-        const { invocationIdCompletionId, completionId } = command;
-        return accepted({ kind: "call", call, invocationIdCompletionId, completionId });
-      }
-      case "one-way-call": {
-        const call = this.#resolveCall(command.request);
-        if ("kind" in call) return refused(call);
-        const { invocationIdCompletionId, invokeTimeMs } = command;
-        return accepted({ kind: "one-way-call", call, invocationIdCompletionId, invokeTimeMs });
-      }
+      case "call":
+      case "one-way-call":
+        return this.#resolveAnyCall(command);
       case "send-signal":
         return resolveSignal(command);
       case "complete-awakeable":
@@ -56,12 +67,58 @@ export class CallResolver {
     }
   }
 
-  #resolveCall(request: CallRequest): ResolvedCall | CommandRefusal {
-    const { service, handler, headers, parameter: payload } = request;
-    const entry = this.#findHandler(service, handler);
-    if (entry === undefined) {
-      return precondition("RT0018", `the service handler ${service}/${handler} was not found`);
+  #resolveAnyCall(command: CallCommand): ResolvedCommand {
+    const { request, invocationIdCompletionId } = command;
+    const entry = this.#findHandler(request.service, request.handler);
+    if (entry === undefined) return this.#resolveUnregistered(command);
+    let call = this.#resolveCall(request, entry);
+    if ("kind" in call) return refused(call);
+    const { headers, payload, target } = call;
+    const found = findFlow(entry, { key: target.key, headers, payload });
+    if (found !== undefined) {
+      const problem = found.costProblem ?? found.headerProblem;
+      // A caller that waits can handle a failure, where a retry would only send the same again.
+      if (problem !== undefined && command.kind === "call") {
+        return this.#permit(command, { kind: "invalid", problem });
+      }
+      if (found.headerProblem) return refused(precondition("RT0017", found.headerProblem));
+      call = { ...call, flow: found.flow };
     }
+    if (command.kind === "call") {
+      const { completionId } = command;
+      return accepted({ kind: "call", call, invocationIdCompletionId, completionId });
+    }
+    const { invokeTimeMs } = command;
+    return accepted({ kind: "one-way-call", call, invocationIdCompletionId, invokeTimeMs });
+  }
+
+  #resolveUnregistered(command: CallCommand): ResolvedCommand {
+    const { service, handler } = command.request;
+    const { schema, clock } = this.#options;
+    if (service !== LIMITS_SERVICE || schema().allowsFlow?.() === false) {
+      const reason = `the service handler ${service}/${handler} was not found`;
+      return refused(precondition("RT0018", reason));
+    }
+    const isLater = command.kind === "one-way-call" && command.invokeTimeMs > clock.nowMs();
+    const mode = command.kind === "call" ? "call" : isLater ? "delayed" : "send";
+    return this.#permit(command, readPermitRequest(command.request, mode));
+  }
+
+  /** A call that the state machine answers itself, and that starts no invocation. */
+  #permit(command: CallCommand, request: PermitRequest): ResolvedCommand {
+    const { clock, random } = this.#options;
+    const ulid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
+    return accepted({
+      kind: "permit",
+      request,
+      calleeId: mintInvocationId(PERMITS_TARGET, random.nextBelow(SERVICE_BUCKET_COUNT), ulid),
+      invocationIdCompletionId: command.invocationIdCompletionId,
+      completionId: command.kind === "call" ? command.completionId : undefined,
+    });
+  }
+
+  #resolveCall(request: CallRequest, entry: HandlerEntry): ResolvedCall | CommandRefusal {
+    const { headers, parameter: payload } = request;
     const problem = findKeyProblem(request, entry);
     if (problem !== undefined) return precondition("RT0017", problem);
     const key = entry.plainTarget.serviceType === "service" ? undefined : request.key;

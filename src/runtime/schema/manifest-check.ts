@@ -2,12 +2,14 @@ import { ServerError } from "#core/errors/index";
 import {
   type HandlerType,
   isEventService,
+  LIMITS_SERVICE,
   type ManifestHandler,
   type ManifestService,
   type ServiceType,
 } from "#core/model/index";
 import { findJsonSchemaProblem } from "./json-schema-check.ts";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
+import { findFlowProblem } from "./service-flow.ts";
 
 const SERVICE_TYPE_NAMES = {
   service: "Service",
@@ -32,14 +34,18 @@ export function checkServices(
 ): readonly StoredService[] {
   const checked = new Map<string, StoredService>();
   for (const service of services) {
-    checked.set(service.name, checkService(service, revisionOf(service.name)));
+    const stored = checkService(service, revisionOf(service.name));
+    const problem = findFlowProblem(stored);
+    if (problem !== undefined) refuse(problem);
+    checked.set(service.name, stored);
   }
   return [...checked.values()];
 }
 
 function checkService(service: ManifestService, revision: number): StoredService {
   const lowerName = service.name.toLowerCase();
-  if (lowerName.startsWith("restate") || lowerName === "openapi" || isEventService(service.name)) {
+  const isBuiltIn = isEventService(service.name) || service.name === LIMITS_SERVICE;
+  if (lowerName.startsWith("restate") || lowerName === "openapi" || isBuiltIn) {
     throw new ServerError(
       "SERVICE_NAME_RESERVED",
       `cannot insert/modify service '${service.name}' as it contains a reserved name`,

@@ -30,6 +30,7 @@ import {
 } from "./schema-document.ts";
 import { SchemaSnapshot } from "./schema-snapshot.ts";
 import { modifyService, type ServiceModification } from "./service-changes.ts";
+import { refuseEarlyFlow } from "./service-flow.ts";
 
 export interface SchemaRegistryOptions {
   /** `Metadata` of `#cluster`. */
@@ -63,10 +64,14 @@ export class SchemaRegistry {
   readonly #listeners = new Set<(snapshot: SchemaSnapshot) => void>();
   #snapshot: SchemaSnapshot;
   #builtIn: readonly StoredDeployment[] = [];
+  readonly #allowsFlow = (): boolean => {
+    const { format } = this.#options;
+    return format === undefined || allows(format(), "flow-control");
+  };
 
   private constructor(options: SchemaRegistryOptions) {
     this.#options = options;
-    this.#snapshot = new SchemaSnapshot(EMPTY_SCHEMA_DOCUMENT, 0, options.defaults);
+    this.#snapshot = this.#snapshotOf(EMPTY_SCHEMA_DOCUMENT, 0);
     this.#format = new RegistryFormat(options);
     this.#document = new VersionedDocument({
       store: options.documents,
@@ -146,6 +151,8 @@ export class SchemaRegistry {
     const facts = { freshId: deploymentIdFromUlid(ulid), nowMs, routingHeaders };
     const { snapshot, ...outcome } = await this.#document.change((document, version) => {
       const { outcome, deployment, ...changed } = registerDeployment(document, registration, facts);
+      if (changed.document !== document && !this.#allowsFlow())
+        refuseEarlyFlow(deployment.services);
       const snapshot = () => this.#snapshotOf(changed.document, version);
       const content = isDryRun ? document : changed.document;
       return { content, result: { outcome, deployment, snapshot } };
@@ -168,6 +175,9 @@ export class SchemaRegistry {
     return this.#document.change((document, version) => {
       this.#assertReadable(update);
       const changed = updateDeployment(document, update);
+      const { id, services } = changed.deployment;
+      const isNew = services !== document.deployments.find((each) => each.id === id)?.services;
+      if (isNew && !this.#allowsFlow()) refuseEarlyFlow(services);
       const snapshot = this.#snapshotOf(changed.document, version);
       const content = isDryRun ? document : changed.document;
       return { content, result: { deployment: changed.deployment, snapshot } };
@@ -228,7 +238,8 @@ export class SchemaRegistry {
   }
 
   #snapshotOf(document: SchemaDocument, version: number): SchemaSnapshot {
-    return new SchemaSnapshot(document, version, this.#options.defaults, this.#builtIn);
+    const facts = { builtIn: this.#builtIn, allowsFlow: this.#allowsFlow };
+    return new SchemaSnapshot(document, version, this.#options.defaults, facts);
   }
 
   #install(document: SchemaDocument, version: number): void {

@@ -57,11 +57,17 @@ function entryOf(stored: StoredDeployment, defaults: SchemaDefaults): Deployment
   return entry;
 }
 
+interface NodeFacts extends Pick<SchemaView, "allowsFlow"> {
+  /** What the node serves itself: handlers can call it, and no list shows it. */
+  readonly builtIn?: readonly StoredDeployment[];
+}
+
 /** The registry at one version: everything is resolved once, and never changes. */
 export class SchemaSnapshot implements SchemaView {
   readonly version: number;
   readonly document: SchemaDocument;
   readonly defaults: SchemaDefaults;
+  readonly allowsFlow: (() => boolean) | undefined;
   readonly #deployments = new Map<string, DeploymentEntry>();
   readonly #latest = new Map<string, ResolvedService>();
   /** The latest revisions, and what is built in. */
@@ -70,13 +76,13 @@ export class SchemaSnapshot implements SchemaView {
   readonly #serviceNames: readonly string[];
   #forAcceptedCalls: SchemaView | undefined;
 
-  /** @param builtIn what the node serves itself: handlers can call it, and no list shows it */
   constructor(
     document: SchemaDocument,
     version: number,
     defaults: SchemaDefaults,
-    builtIn: readonly StoredDeployment[] = [],
+    { builtIn = [], allowsFlow }: NodeFacts = {},
   ) {
+    this.allowsFlow = allowsFlow;
     this.version = version;
     this.document = document;
     this.defaults = defaults;
@@ -142,7 +148,7 @@ export class SchemaSnapshot implements SchemaView {
     const { deployments, removed } = this.document;
     if (removed.length === 0) return this;
     const all = { deployments: [...removed, ...deployments], removed: [] };
-    return new SchemaSnapshot(all, this.version, this.defaults, this.#builtIn);
+    return new SchemaSnapshot(all, this.version, this.defaults, { builtIn: this.#builtIn });
   }
 
   /** The deployment with everything that was registered. */

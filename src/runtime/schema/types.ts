@@ -1,4 +1,5 @@
 import type { Secret, SecretHeader } from "#base/secret";
+import type { HandlerFlow } from "#core/model/flow-metadata";
 import type { DeploymentId, HandlerType, ServiceOptions, ServiceType } from "#core/model/index";
 
 /** Retry policy of failed attempts, fully resolved. */
@@ -46,6 +47,8 @@ export interface ResolvedHandler {
   readonly options: HandlerOptions;
   readonly inputRules: readonly InputRule[];
   readonly output: OutputRule;
+  /** Undefined unless it or its service says something about flow control. */
+  readonly flow?: HandlerFlow | undefined;
 }
 
 /** How a Lambda function is called. */
@@ -94,6 +97,8 @@ export interface SchemaView {
   /** Handlers on the latest revision of the service; none if it is unknown. */
   handlerNames(service: string): readonly string[];
   deployment(id: DeploymentId): ResolvedDeployment | undefined;
+  /** Whether all nodes can read what flow control stores; absent where they always can. */
+  readonly allowsFlow?: (() => boolean) | undefined;
   /** Changes with every change of the registry; caches key on it. */
   readonly version: number;
   /**

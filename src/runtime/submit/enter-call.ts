@@ -10,7 +10,7 @@ import { resolveCall, resolveTarget } from "#runtime/calls/resolve-call";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { Caller, PartitionClient, PartitionReply } from "#runtime/partition/index";
 import { describeRefusal, isWithin, type TokenRestrictions } from "#security/permissions/limits";
-import { accept } from "./flow-refusal.ts";
+import { accept, acceptFlow } from "./flow-refusal.ts";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 import { validateInput } from "./input-rules.ts";
 import { refuseRoutingFailure } from "./routing-failure.ts";
@@ -125,6 +125,7 @@ export function prepareCall(
   const { id, isFresh, idempotencyKey, limitKey, retention } = resolution;
   const headers = content.headers();
   if (startMs !== undefined && mode === "call") throw delayOnCall();
+  const flow = acceptFlow(entry, { key: target.key, headers, payload });
   const given = content.traceParent;
   const { tracer } = entrance;
   const traceParent = tracer
@@ -141,6 +142,7 @@ export function prepareCall(
     retention,
     invokedBy: { kind: "ingress" },
     traceParent,
+    flow,
   } as const;
   const command = { kind: "append-invocation", request, mode, fresh: isFresh } as const;
   return () => entrance.partitions.request(id, command, caller).then(expectReply, refuse);

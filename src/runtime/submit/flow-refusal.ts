@@ -1,6 +1,9 @@
 import { assertNever } from "#base/assert";
+import type { CallFacts } from "#core/model/call-template";
+import type { CallFlow } from "#core/model/index";
+import { type FlowSource, findFlow } from "#runtime/calls/call-flow";
 import type { Checked, FlowProblem } from "#runtime/calls/scope-checks";
-import { IngressError } from "./ingress-error.ts";
+import { IngressError, invalidArgument } from "./ingress-error.ts";
 
 /**
  * Unwraps what passed its checks.
@@ -29,4 +32,12 @@ function describe(problem: FlowProblem): string {
     default:
       return assertNever(problem);
   }
+}
+
+/** @throws IngressError if the call does not say its cost, or asks for a wrong priority */
+export function acceptFlow(handler: FlowSource, call: CallFacts): CallFlow | undefined {
+  const found = findFlow(handler, call);
+  const problem = found?.costProblem ?? found?.headerProblem;
+  if (problem !== undefined) throw invalidArgument(problem);
+  return found?.flow;
 }

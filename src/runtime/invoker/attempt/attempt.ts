@@ -10,6 +10,7 @@
  * Pure: `advance(attempt, event)` changes the attempt and returns what the shell must do. Journal
  * entries get their order here; what they do to the partition is decided elsewhere.
  */
+import type { UnitsTemplate } from "#core/model/flow-metadata";
 import type {
   AttemptEvent,
   AttemptFailure,
@@ -47,6 +48,8 @@ export interface AttemptFacts {
   readonly bodyBytesMax: number;
   readonly futureDepthMax: number;
   readonly resolveCommand: ResolveCommand;
+  /** Where its result says what it has used. */
+  readonly used?: UnitsTemplate | undefined;
 }
 
 /** Why a command cannot be carried out. */

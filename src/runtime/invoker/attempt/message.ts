@@ -6,6 +6,7 @@ import {
   commandTypeName,
   entryTypeName,
   isNotificationType,
+  type JournalCommand,
 } from "#core/model/index";
 import {
   CONTROL_TYPES,
@@ -18,6 +19,7 @@ import {
   REQUIRES_ACK,
   type WireCommand,
 } from "#core/service-protocol/index";
+import { readUsed } from "#runtime/calls/call-flow";
 import type { Attempt, AttemptAction, CommandRefusal } from "./attempt.ts";
 import { causeOf, causeOfCommand, type RelatedCommand, violation } from "./failure-cause.ts";
 import { noteStep } from "./own-steps.ts";
@@ -125,8 +127,14 @@ function advanceEntry(attempt: Attempt, frame: Frame): readonly AttemptAction[] 
     type,
     body,
     requiresAck: (frame.flags & REQUIRES_ACK) !== 0,
-    command: resolved.command,
+    command: withUsed(resolved.command, attempt),
   });
+}
+
+function withUsed(command: JournalCommand, { facts: { used } }: Attempt): JournalCommand {
+  if (used === undefined || command.kind !== "output") return command;
+  const { result } = command;
+  return result.kind === "success" ? { ...command, used: readUsed(used, result.value) } : command;
 }
 
 function decodeEntry(type: number, body: Uint8Array): WireCommand | CommandRefusal | undefined {

@@ -253,6 +253,7 @@ export class PartitionLeader implements InvokerHost {
     const command = buildCommand(request, {
       read: (question) => store.read(question),
       schema: services.schema(),
+      encryption: services.encryption?.(),
       clock: services.clock,
       random: services.random,
       format: services.format(),

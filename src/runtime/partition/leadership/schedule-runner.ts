@@ -1,13 +1,16 @@
 import { sleep } from "#async/sleep";
 import type { Clock, Scheduler } from "#base/clock";
+import { findHeaderValue } from "#core/model/call-template";
 import type { InvocationId, ResolvedCallee, ScheduledCallee } from "#core/model/index";
-import { wakeTimeOf } from "#core/model/index";
+import { PRIORITY_HEADER, wakeTimeOf } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import { planWake } from "#core/schedules/index";
 import type { CommandOf, ScheduleTurn, Timer } from "#core/state-machine/index";
+import { findFlow } from "#runtime/calls/call-flow";
 import { retentionOf } from "#runtime/calls/retention";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { SchemaView } from "#runtime/schema/index";
+import type { Encryption } from "#security/encryption/index";
 
 /** What a runner of schedules works with. */
 export interface ScheduleRunnerOptions {
@@ -15,6 +18,7 @@ export interface ScheduleRunnerOptions {
   readonly scheduler: Scheduler;
   readonly store: PartitionStore;
   schema(): SchemaView;
+  encryption?(): Encryption | undefined;
   /** Stored format in which records may be written. */
   format(): number;
   /** Resolves when it is applied; false asks to try again a little later. */
@@ -107,13 +111,18 @@ export class ScheduleRunner {
       // One that was changed has set another timer.
       if (status === undefined || wakeMs === undefined || wakeMs > nowMs) continue;
       const { call } = status.definition;
+      const schema = this.#options.schema();
       // Many schedules call the same handler.
       if (recent === undefined || !isSameCallee(recent.call, call)) {
-        recent = { call, callee: resolveCallee(this.#options.schema(), call) };
+        recent = { call, callee: findCallee(schema, call) };
       }
+      const callee = withFlow(recent.callee, call, {
+        schema,
+        encryption: this.#options.encryption?.(),
+      });
       const { incarnation } = status;
       const plan = planWake(status, nowMs, isStrict);
-      turns.push({ scheduleId: id, incarnation, wakeMs, callee: recent.callee, ...plan, isStrict });
+      turns.push({ scheduleId: id, incarnation, wakeMs, callee, ...plan, isStrict });
       bytes += call.payload.length;
     }
     return turns;
@@ -135,8 +144,42 @@ function isSameCallee(left: ScheduledCallee, right: ScheduledCallee): boolean {
   return isSameHandler && key === right.key && scope === right.scope;
 }
 
+/** What a callee is resolved with. */
+export interface CalleeSources {
+  readonly schema: SchemaView;
+  /** Of the payload and the headers, which flow control may have to read. */
+  readonly encryption?: Encryption | undefined;
+}
+
 /** The handler as it is registered; undefined if there is none that can be called like this. */
 export function resolveCallee(
+  sources: CalleeSources,
+  call: ScheduledCallee,
+): ResolvedCallee | undefined {
+  return withFlow(findCallee(sources.schema, call), call, sources);
+}
+
+function withFlow(
+  callee: ResolvedCallee | undefined,
+  call: ScheduledCallee,
+  { schema, encryption }: CalleeSources,
+): ResolvedCallee | undefined {
+  const flow = schema.resolveHandler(call.service, call.handler)?.flow;
+  const isPlain = !flow && findHeaderValue(call.headers, PRIORITY_HEADER) === undefined;
+  if (callee === undefined || isPlain) return callee;
+  const contents = readable(call, encryption);
+  const found = findFlow({ flow, allowsFlow: schema.allowsFlow ?? (() => true) }, contents);
+  return { ...callee, flow: found?.flow };
+}
+
+function readable(call: ScheduledCallee, encryption: Encryption | undefined): ScheduledCallee {
+  if (encryption === undefined) return call;
+  const { decryptor } = encryption;
+  const headers = call.headers.map((header) => decryptor.header(header));
+  return { ...call, headers, payload: decryptor.value(call.payload) };
+}
+
+function findCallee(
   schema: SchemaView,
   { service, handler, key, scope }: ScheduledCallee,
 ): ResolvedCallee | undefined {

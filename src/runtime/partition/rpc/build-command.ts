@@ -16,6 +16,7 @@ import {
 import { allows } from "#core/records/formats";
 import type { Command, PartitionState, PinChange, RequestId } from "#core/state-machine/index";
 import type { SchemaView } from "#runtime/schema/index";
+import type { Encryption } from "#security/encryption/index";
 import type { DeploymentChoice, PartitionReply, PartitionRequest } from "../client.ts";
 import { buildChange, buildPutSchedule } from "./build-schedule-command.ts";
 import type { ReadRequest } from "./find-answer.ts";
@@ -24,6 +25,7 @@ import type { ReadRequest } from "./find-answer.ts";
 export interface BuildContext {
   read<T>(question: (state: PartitionState) => T): T | Promise<T>;
   readonly schema: SchemaView;
+  readonly encryption?: Encryption | undefined;
   readonly clock: Clock;
   readonly random: Random;
   /** Stored format in which records may be written. */

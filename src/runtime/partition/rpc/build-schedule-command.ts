@@ -12,7 +12,7 @@ type RequestOf<Kind> = Extract<PartitionRequest, { readonly kind: Kind }>;
 /** Creates or replaces a schedule, which begins with the first due time from now on. */
 export function buildPutSchedule(
   { definition, expected }: RequestOf<"put-schedule">,
-  { clock, format, schema }: BuildContext,
+  { clock, format, schema, encryption }: BuildContext,
 ): BuiltCommand {
   // Nodes of the build before an upgrade could not read it.
   if (!allows(format, "schedules")) return refuse("upgrade-unfinished");
@@ -20,14 +20,14 @@ export function buildPutSchedule(
   const next = nextDueOf(definition, clock.nowMs());
   const put = { kind: "put-schedule", scheduleId, definition, next, expected } as const;
   if (!allows(format, "strict-schedules")) return (origin) => ({ ...put, ...origin });
-  const callee = resolveCallee(schema, definition.call);
+  const callee = resolveCallee({ schema, encryption }, definition.call);
   return (origin) => ({ ...put, isStrict: true, callee, ...origin });
 }
 
 /** Resolves what an operator asks of a schedule against registry and calendar. */
 export function buildChange(
   { kind, scheduleId, change }: RequestOf<"change-schedule">,
-  { clock, schema, format }: BuildContext,
+  { clock, schema, format, encryption }: BuildContext,
   status: ScheduleStatus | undefined,
 ): BuiltCommand {
   if (status === undefined) return { reply: { kind: "not-found" } };
@@ -40,10 +40,13 @@ export function buildChange(
     case "resume":
       return built({
         ...planResume(status, clock.nowMs()),
-        callee: isStrict && resolveCallee(schema, definition.call),
+        callee: isStrict && resolveCallee({ schema, encryption }, definition.call),
       });
     case "trigger":
-      return built({ kind: "trigger", callee: resolveCallee(schema, definition.call) });
+      return built({
+        kind: "trigger",
+        callee: resolveCallee({ schema, encryption }, definition.call),
+      });
     case "backfill": {
       const backfill = planBackfill(status, change, clock.nowMs(), isStrict);
       return backfill === undefined ? refuse("nothing-due") : built({ kind: "backfill", backfill });

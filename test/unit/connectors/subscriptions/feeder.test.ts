@@ -18,7 +18,9 @@ import { SchemaSnapshot } from "#runtime/schema/schema-snapshot";
 const RECORDS = 600;
 const receiver = { type: "kafka", cluster: "main", topic: "out" } as const;
 const sink = deploymentOf({ ...DEFAULT_SETTINGS, name: "out", receiver });
-const schema = new SchemaSnapshot(EMPTY_SCHEMA_DOCUMENT, 1, STANDARD_SCHEMA_DEFAULTS, [sink]);
+const schema = new SchemaSnapshot(EMPTY_SCHEMA_DOCUMENT, 1, STANDARD_SCHEMA_DEFAULTS, {
+  builtIn: [sink],
+});
 const subscription = {
   ...{ id: "sub_1", sink: "service://stet.events.out/send", sinkType: "virtual-object" },
   ...{ epoch: 1, soughtStreams: {} },

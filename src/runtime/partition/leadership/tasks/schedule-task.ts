@@ -17,6 +17,7 @@ export function scheduleTask(context: TaskContext): ScheduleTask {
     store,
     onError,
     schema: () => services.schema(),
+    encryption: () => services.encryption?.(),
     format: () => services.format(),
     propose: (command) => context.apply(command),
   });

@@ -1,0 +1,187 @@
+/** What services and handlers say about flow control in their metadata, such as `stet.limit`. */
+
+import type { TemplateField } from "./call-template.ts";
+import { compileTemplate, hashOfText, type Parsed, type Template } from "./call-template.ts";
+import { CALLS, PRIORITIES } from "./flow.ts";
+import { findValueProblem } from "./scope-name.ts";
+
+/** The names of the metadata, without `stet.` in front. */
+export const FLOW_FIELDS = ["limit", "cost", "used", "concurrency", "rate", "priority"] as const;
+export type FlowField = (typeof FLOW_FIELDS)[number];
+export type FlowTexts = { readonly [Field in FlowField]?: string | undefined };
+
+/** For each unit, its amount or where to read it. */
+export type UnitsTemplate = readonly (readonly [unit: string, count: number | TemplateField])[];
+
+/** How the calls of a handler get their flow control. */
+export interface HandlerFlow {
+  /** The components of the path. */
+  readonly limit: readonly Template[] | undefined;
+  readonly cost: UnitsTemplate;
+  /** Read from the result. */
+  readonly used: UnitsTemplate | undefined;
+  readonly priority: number | undefined;
+}
+
+/** A service or a handler, with what it says. */
+export interface FlowPlace {
+  readonly name: string;
+  readonly texts: FlowTexts;
+}
+
+/** Hears of a field that is wrong, and therefore has no effect. */
+export type OnFlowProblem = (place: FlowPlace, field: FlowField, problem: string) => void;
+
+export const LIMIT_COMPONENTS_MAX = 3;
+export const UNITS_MAX = 8;
+const CONCURRENCY_MAX = 2 ** 32 - 1;
+const UNIT = /^[a-zA-Z][a-zA-Z0-9_-]{0,31}$/;
+/** Of a name that is too long for a component, this much stays, before a part of its hash. */
+const NAME_START_LENGTH = 27;
+
+/** The fields of flow control among the metadata. */
+export function flowTextsOf(metadata: Readonly<Record<string, string>> | undefined): FlowTexts {
+  const present = FLOW_FIELDS.filter((field) => metadata?.[`stet.${field}`] !== undefined);
+  return Object.fromEntries(present.map((field) => [field, metadata?.[`stet.${field}`]]));
+}
+
+/** What the handler says replaces what its service says. Undefined if neither says anything. */
+export function compileFlow(
+  service: FlowPlace,
+  handler: FlowPlace,
+  onProblem: OnFlowProblem = () => {},
+): HandlerFlow | undefined {
+  function read<T>(field: FlowField, parse: (text: string) => Parsed<T>): T | undefined {
+    const general = readField(service, field, parse, onProblem);
+    return readField(handler, field, parse, onProblem) ?? general;
+  }
+  const named = read("limit", parseLimitTemplate);
+  const shortPaths = [[service], [service, handler]].filter((places) => {
+    const place = places.at(-1) ?? service;
+    if (readShortForm(place, onProblem) === undefined) return false;
+    if (named === undefined) return true;
+    const field = place.texts.concurrency === undefined ? "rate" : "concurrency";
+    onProblem(place, field, "it cannot go with stet.limit; set a rule for that limit instead");
+    return false;
+  });
+  const flow: HandlerFlow = {
+    limit: named ?? shortPaths.at(-1)?.map(({ name }) => [componentOfName(name)]),
+    cost: read("cost", parseUnitsTemplate) ?? [],
+    used: read("used", parseUsedTemplate),
+    priority: read("priority", parsePriority),
+  };
+  const { cost, ...others } = flow;
+  const isEmpty = cost.length === 0 && Object.values(others).every((each) => each === undefined);
+  return isEmpty ? undefined : flow;
+}
+
+function readField<T>(
+  place: FlowPlace,
+  field: FlowField,
+  parse: (text: string) => Parsed<T>,
+  onProblem: OnFlowProblem,
+): T | undefined {
+  const text = place.texts[field];
+  if (text === undefined) return undefined;
+  const parsed = parse(text.trim());
+  if (parsed.ok) return parsed.value;
+  onProblem(place, field, parsed.problem);
+  return undefined;
+}
+
+/** What `stet.concurrency` and `stet.rate` ask for; undefined if they ask for nothing. */
+export function readShortForm(place: FlowPlace, onProblem: OnFlowProblem = () => {}) {
+  const concurrency = readField(place, "concurrency", parseConcurrency, onProblem);
+  const rates = readField(place, "rate", parseRates, onProblem);
+  return concurrency === undefined && rates === undefined ? undefined : { concurrency, rates };
+}
+
+/** The name of a service or a handler in the path of a limit. */
+export function componentOfName(name: string): string {
+  if (findValueProblem(name) === undefined) return name;
+  const start = name.replace(/[^\w.-]/g, "_").slice(0, NAME_START_LENGTH);
+  return `${start}-${hashOfText(name).slice(0, 8)}`;
+}
+
+function wrong(problem: string): Parsed<never> {
+  return { ok: false, problem };
+}
+
+function parseLimitTemplate(text: string): Parsed<readonly Template[]> {
+  const whole = compileTemplate(text);
+  if (!whole.ok) return whole;
+  const components: Template[] = [];
+  for (const written of text.split(/\/(?![^{]*\})/)) {
+    const component = compileTemplate(written);
+    if (!component.ok) return component;
+    const shortest = component.value.map((part) => (typeof part === "string" ? part : "_"));
+    const problem = findValueProblem(shortest.join(""));
+    if (problem !== undefined) return wrong(`"${written}" cannot be part of a limit: ${problem}`);
+    components.push(component.value);
+  }
+  if (components.length <= LIMIT_COMPONENTS_MAX) return { ok: true, value: components };
+  return wrong(`a limit has at most ${LIMIT_COMPONENTS_MAX} parts, like openai/{$.tenant}/{key}`);
+}
+
+function parseUnitsTemplate(text: string): Parsed<UnitsTemplate> {
+  const whole = compileTemplate(text);
+  if (!whole.ok) return whole;
+  const units = new Map<string, number | TemplateField>();
+  for (const written of text.split(/,(?![^{]*\})/)) {
+    const [, unit = "", amount = ""] = /^([^=]*)=(.*)$/s.exec(written) ?? [];
+    const name = unit.trim();
+    const count = readAmount(amount.trim());
+    if (count === undefined) {
+      return wrong(`"${written.trim()}" is no amount: write tokens=100 or tokens={$.maxTokens}`);
+    }
+    const problem = units.has(name) ? "it is named twice" : findUnitProblem(name);
+    if (problem !== undefined) return wrong(`"${name}" cannot be the unit: ${problem}`);
+    units.set(name, count);
+  }
+  if (units.size > UNITS_MAX) return wrong(`at most ${UNITS_MAX} units can be named`);
+  return { ok: true, value: [...units] };
+}
+
+function readAmount(text: string): number | TemplateField | undefined {
+  const template = compileTemplate(text);
+  if (!template.ok || template.value.length !== 1) return undefined;
+  const [part] = template.value;
+  return typeof part === "string" ? wholeNumberOf(part) : part;
+}
+
+function parseUsedTemplate(text: string): Parsed<UnitsTemplate> {
+  const units = parseUnitsTemplate(text);
+  const isOfResult = ([, count]: UnitsTemplate[number]) =>
+    typeof count === "number" || count.kind === "path";
+  if (!units.ok || units.value.every(isOfResult)) return units;
+  return wrong("it is read from the result, so write a path like tokens={$.usage.total}");
+}
+
+/** What is wrong with the name of a unit; it does not quote the name. */
+export function findUnitProblem(unit: string): string | undefined {
+  if (unit === CALLS) return `every start costs one of the unit ${CALLS} already`;
+  return UNIT.test(unit) ? undefined : "a unit is a word of up to 32 characters, like tokens";
+}
+
+/** Undefined unless the text is a whole number from 0 on, which can be counted exactly. */
+export function wholeNumberOf(text: string | undefined): number | undefined {
+  const number = text !== undefined && /^\d{1,16}$/.test(text) ? Number(text) : undefined;
+  return Number.isSafeInteger(number) ? number : undefined;
+}
+
+export function parsePriority(text: string): Parsed<number> {
+  const { min, max } = PRIORITIES;
+  const value = wholeNumberOf(text) ?? 0;
+  if (value >= min && value <= max) return { ok: true, value };
+  return wrong(`it must be a whole number from ${min} (urgent) to ${max}`);
+}
+
+function parseConcurrency(text: string): Parsed<number> {
+  const value = wholeNumberOf(text) ?? 0;
+  if (value >= 1 && value <= CONCURRENCY_MAX) return { ok: true, value };
+  return wrong(`it must be a whole number from 1 to ${CONCURRENCY_MAX}`);
+}
+
+function parseRates(text: string): Parsed<string> {
+  return { ok: true, value: text };
+}

@@ -1,0 +1,106 @@
+/** Reads what a handler asks of the built-in service for permits. */
+import { asComponent } from "#core/model/call-template";
+import {
+  findUnitProblem,
+  LIMIT_COMPONENTS_MAX,
+  parsePriority,
+  UNITS_MAX,
+} from "#core/model/flow-metadata";
+import { LIMITS_SERVICE, type PermitRequest, type Units } from "#core/model/index";
+import { findValueProblem } from "#core/model/scope-name";
+import type { CallRequest } from "#core/service-protocol/index";
+
+/** How the handler calls: it waits for the answer, sends, or sends for later. */
+export type PermitMode = "call" | "send" | "delayed";
+
+type Members = Readonly<Record<string, unknown>>;
+
+const PARAMETER_BYTES_MAX = 4096;
+const PERMIT_LENGTH_MAX = 200;
+const ACQUIRE_EXAMPLE = '{"limit": "openai/acme", "cost": {"tokens": 4000}, "priority": 3}';
+const RELEASE_EXAMPLE = '{"permit": "...", "used": {"tokens": 1200}}';
+const decoder = new TextDecoder();
+
+/** A wrong request is `invalid`, and its problem quotes nothing of it. */
+export function readPermitRequest(request: CallRequest, mode: PermitMode): PermitRequest {
+  const { handler, parameter } = request;
+  if (handler !== "acquire" && handler !== "release") {
+    const problem = `${LIMITS_SERVICE} has only the handlers acquire and release`;
+    return { kind: "invalid", problem };
+  }
+  const read = handler === "acquire" ? readAcquire : readRelease;
+  const found = findCallProblem(request, mode) ?? read(membersOf(parameter));
+  if (typeof found !== "string") return found;
+  return { kind: "invalid", problem: `${LIMITS_SERVICE}/${handler}: ${found}` };
+}
+
+function findCallProblem(request: CallRequest, mode: PermitMode): string | undefined {
+  if (mode === "delayed") return "it cannot be sent with a delay";
+  if (mode === "send" && request.handler === "acquire") {
+    return "call it and wait for the permit; a send gets no answer";
+  }
+  if (request.key || request.scope || request.limitKey || request.idempotencyKey) {
+    return "it takes no key, scope, limit key or idempotency key";
+  }
+  if (request.parameter.length <= PARAMETER_BYTES_MAX) return undefined;
+  return `its parameter can have at most ${PARAMETER_BYTES_MAX} bytes`;
+}
+
+function readAcquire(members: Members | undefined): PermitRequest | string {
+  const { limit, cost, priority, ...others } = members ?? {};
+  if (typeof limit !== "string" || Object.keys(others).length > 0) {
+    return `send JSON like ${ACQUIRE_EXAMPLE}, where only "limit" is required`;
+  }
+  const components = limit.split("/");
+  if (components.length > LIMIT_COMPONENTS_MAX || components.includes("")) {
+    return `"limit" must have 1 to ${LIMIT_COMPONENTS_MAX} parts, like openai/acme`;
+  }
+  // Later parts are often values of users, and become hashes as in `stet.limit`.
+  const nameProblem = findValueProblem(components[0] ?? "");
+  if (nameProblem !== undefined) return `the first part of "limit" is wrong: ${nameProblem}`;
+  const units = readUnits("cost", cost);
+  if (typeof units === "string") return units;
+  const asked =
+    (priority ?? undefined) === undefined ? undefined : parsePriority(JSON.stringify(priority));
+  if (asked?.ok === false) return `"priority" is wrong: ${asked.problem}`;
+  const path = components.map(asComponent).join("/");
+  return { kind: "acquire", limit: path, cost: units, priority: asked?.value };
+}
+
+function readRelease(members: Members | undefined): PermitRequest | string {
+  const { permit, used, ...others } = members ?? {};
+  const isPermit = typeof permit === "string" && permit.length <= PERMIT_LENGTH_MAX;
+  if (!isPermit || Object.keys(others).length > 0) {
+    return `send JSON like ${RELEASE_EXAMPLE}, with the permit that acquire has returned`;
+  }
+  const units = readUnits("used", used);
+  return typeof units === "string" ? units : { kind: "release", permit, used: units };
+}
+
+function readUnits(member: string, value: unknown): Units | string {
+  if (value === undefined || value === null) return [];
+  const units = isObject(value) ? Object.entries(value) : undefined;
+  if (units === undefined || !units.every(isAmount)) {
+    return `"${member}" must give whole numbers from 0 on, like {"tokens": 4000}`;
+  }
+  if (units.length > UNITS_MAX) return `"${member}" can name at most ${UNITS_MAX} units`;
+  const problem = units.map(([unit]) => findUnitProblem(unit)).find((each) => each !== undefined);
+  return problem === undefined ? units : `"${member}" names a wrong unit: ${problem}`;
+}
+
+function isAmount(entry: [string, unknown]): entry is [string, number] {
+  return Number.isSafeInteger(entry[1]) && Number(entry[1]) >= 0;
+}
+
+function membersOf(parameter: Uint8Array): Members | undefined {
+  try {
+    const value: unknown = JSON.parse(decoder.decode(parameter));
+    return isObject(value) ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function isObject(value: unknown): value is Members {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
