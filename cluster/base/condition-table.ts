@@ -242,6 +242,12 @@ export const CONDITION_KINDS = {
       '"stet schedules trigger"',
     alertAfter: "1m",
   },
+  METADATA_IGNORED: {
+    component: "partition",
+    severity: "notice",
+    meaning: "A service that an earlier version registered has wrong metadata for flow control",
+    action: 'Correct it and register the service again, or replace it with "stet services config"',
+  },
   CLOCKS_DIFFER: {
     component: "cluster",
     severity: "warning",

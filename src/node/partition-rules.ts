@@ -1,8 +1,15 @@
-/** What partitions follow of the rule book. */
+/** What partitions follow of the rule book, and of the metadata of services. */
 import { ANY_CONCURRENCY, readFlowSettings } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import { type LimitRule, type PartitionRule, pauseOf } from "#core/state-machine/index";
-import { type Rule, type RuleBook, zoneOffsets } from "#runtime/schema/index";
+import {
+  findFlowProblems,
+  impliedRules,
+  type Rule,
+  type RuleBook,
+  type SchemaSnapshot,
+  zoneOffsets,
+} from "#runtime/schema/index";
 
 interface Present {
   /** Format that the cluster has released. */
@@ -13,6 +20,20 @@ interface Present {
 export function partitionRules(book: RuleBook, present: Present): readonly PartitionRule[] {
   const limits = book.rules.map((rule) => limitOf(rule, present));
   return [...limits, ...book.pausedQueues.map(pauseOf)].filter((rule) => rule !== undefined);
+}
+
+/** What `stet.concurrency` and `stet.rate` ask for, unless an operator has a rule of that name. */
+export function declaredRules(book: RuleBook, schema: SchemaSnapshot): readonly LimitRule[] {
+  if (schema.allowsFlow?.() === false) return [];
+  const taken = new Set(book.rules.map(({ pattern }) => pattern));
+  const services = schema.latestRevisions().map(({ service }) => service);
+  return impliedRules(services).filter(({ pattern }) => !taken.has(pattern));
+}
+
+/** Earlier builds registered any metadata; names the first field that is wrong. */
+export function ignoredMetadata(schema: SchemaSnapshot): readonly { readonly detail: string }[] {
+  const problems = schema.latestRevisions().flatMap(({ service }) => findFlowProblems(service));
+  return problems.slice(0, 1).map((detail) => ({ detail }));
 }
 
 /** Undefined for a rule that is switched off or sets nothing. */

@@ -16,7 +16,12 @@ import type {
   PartitionInspection,
   PartitionScanner,
 } from "#runtime/partition/index";
-import type { RuleRegistry, SchemaRegistry, ServiceRevision } from "#runtime/schema/index";
+import type {
+  RuleRegistry,
+  SchemaRegistry,
+  ServiceRevision,
+  StoredService,
+} from "#runtime/schema/index";
 import type { Audit } from "#security/audit/no-audit";
 import type { View } from "#security/permissions/view";
 import type { Board } from "./board/board.ts";
@@ -148,6 +153,8 @@ export interface AdminServices {
   readonly pause: (durationMs: number) => Promise<void>;
   /** To be called after every change of deployments. */
   readonly noteDeploymentChange: () => void;
+  /** Resolves when every partition follows the limits that these services declare. */
+  readonly whenLimitsApply?: (services: readonly StoredService[]) => Promise<void>;
   /** The OpenAPI document of a service on the ingress, as a JSON value. */
   readonly openApiOf: (revision: ServiceRevision) => unknown;
   readonly adminOpenApi: () => unknown;

@@ -25,7 +25,7 @@ function ofServerError(error: ServerError): AdminError | undefined {
   if (status === 401) {
     return new AdminError(code, message, { headers: { "www-authenticate": "Bearer" } });
   }
-  if (code === "RATE_LIMITED") {
+  if (error.details["retryAfterSeconds"] !== undefined) {
     const headers = { "retry-after": String(error.details["retryAfterSeconds"]) };
     return new AdminError(code, message, { headers });
   }

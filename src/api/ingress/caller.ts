@@ -7,7 +7,12 @@ import type { InvocationId } from "#core/model/index";
 import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
 import type { NamedCall, PayloadRules } from "#runtime/calls/named-call";
 import type { SchemaView } from "#runtime/schema/index";
-import { admitCall, type Entrance, prepareCall } from "#runtime/submit/enter-call";
+import {
+  admitCall,
+  type Entrance,
+  prepareCall,
+  requireSubmitted,
+} from "#runtime/submit/enter-call";
 import { findHeader, findTraceParent, recordHeaders } from "#runtime/submit/header-fields";
 import { handlerNotFound, IngressError, serviceNotFound } from "#runtime/submit/ingress-error";
 import { validateInput } from "#runtime/submit/input-rules";
@@ -68,7 +73,9 @@ export function createCaller(options: CallerOptions): {
 
 function refuse(error: unknown): never {
   if (!(error instanceof IngressError)) throw error;
-  throw new ServerError(error.code, error.message, { cause: error });
+  const seconds = findHeader(error.headers, "retry-after");
+  const details = seconds === undefined ? {} : { retryAfterSeconds: Number(seconds) };
+  throw new ServerError(error.code, error.message, { cause: error, details });
 }
 
 function findEntry(
@@ -110,8 +117,7 @@ async function send(
     },
     entrance,
   );
-  const reply = await send();
-  if (reply.kind !== "submitted") throw new Error(`Unexpected reply to a call: ${reply.kind}`);
+  const reply = requireSubmitted(await send());
   return { invocationId: reply.invocationId, isNew: reply.status === "accepted" };
 }
 

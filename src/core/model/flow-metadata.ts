@@ -3,12 +3,14 @@
 import type { TemplateField } from "./call-template.ts";
 import { compileTemplate, hashOfText, type Parsed, type Template } from "./call-template.ts";
 import { CALLS, PRIORITIES } from "./flow.ts";
+import { checkFlowSettings, FlowSettingError } from "./flow-settings.ts";
+import { parseAmount } from "./rate-text.ts";
 import { findValueProblem } from "./scope-name.ts";
 
 /** The names of the metadata, without `stet.` in front. */
-export const FLOW_FIELDS = ["limit", "cost", "used", "concurrency", "rate", "priority"] as const;
-export type FlowField = (typeof FLOW_FIELDS)[number];
-export type FlowTexts = { readonly [Field in FlowField]?: string | undefined };
+export const FLOW_METADATA = ["limit", "cost", "used", "concurrency", "rate", "priority"] as const;
+export type FlowMetadataName = (typeof FLOW_METADATA)[number];
+export type FlowTexts = { readonly [Field in FlowMetadataName]?: string | undefined };
 
 /** For each unit, its amount or where to read it. */
 export type UnitsTemplate = readonly (readonly [unit: string, count: number | TemplateField])[];
@@ -30,18 +32,21 @@ export interface FlowPlace {
 }
 
 /** Hears of a field that is wrong, and therefore has no effect. */
-export type OnFlowProblem = (place: FlowPlace, field: FlowField, problem: string) => void;
+export type OnFlowProblem = (place: FlowPlace, field: FlowMetadataName, problem: string) => void;
 
 export const LIMIT_COMPONENTS_MAX = 3;
 export const UNITS_MAX = 8;
 const CONCURRENCY_MAX = 2 ** 32 - 1;
-const UNIT = /^[a-zA-Z][a-zA-Z0-9_-]{0,31}$/;
 /** Of a name that is too long for a component, this much stays, before a part of its hash. */
 const NAME_START_LENGTH = 27;
 
+export function isFlowMetadata(name: string): name is FlowMetadataName {
+  return FLOW_METADATA.some((each) => each === name);
+}
+
 /** The fields of flow control among the metadata. */
 export function flowTextsOf(metadata: Readonly<Record<string, string>> | undefined): FlowTexts {
-  const present = FLOW_FIELDS.filter((field) => metadata?.[`stet.${field}`] !== undefined);
+  const present = FLOW_METADATA.filter((field) => metadata?.[`stet.${field}`] !== undefined);
   return Object.fromEntries(present.map((field) => [field, metadata?.[`stet.${field}`]]));
 }
 
@@ -51,7 +56,7 @@ export function compileFlow(
   handler: FlowPlace,
   onProblem: OnFlowProblem = () => {},
 ): HandlerFlow | undefined {
-  function read<T>(field: FlowField, parse: (text: string) => Parsed<T>): T | undefined {
+  function read<T>(field: FlowMetadataName, parse: (text: string) => Parsed<T>): T | undefined {
     const general = readField(service, field, parse, onProblem);
     return readField(handler, field, parse, onProblem) ?? general;
   }
@@ -77,7 +82,7 @@ export function compileFlow(
 
 function readField<T>(
   place: FlowPlace,
-  field: FlowField,
+  field: FlowMetadataName,
   parse: (text: string) => Parsed<T>,
   onProblem: OnFlowProblem,
 ): T | undefined {
@@ -160,7 +165,10 @@ function parseUsedTemplate(text: string): Parsed<UnitsTemplate> {
 /** What is wrong with the name of a unit; it does not quote the name. */
 export function findUnitProblem(unit: string): string | undefined {
   if (unit === CALLS) return `every start costs one of the unit ${CALLS} already`;
-  return UNIT.test(unit) ? undefined : "a unit is a word of up to 32 characters, like tokens";
+  // A unit that no rule can name would never be limited.
+  const amount = parseAmount(`1${unit}`);
+  if (typeof amount !== "string" && amount.unit === unit) return undefined;
+  return 'a unit is a word like tokens, of up to 32 lowercase letters, digits, "_" and "-"';
 }
 
 /** Undefined unless the text is a whole number from 0 on, which can be counted exactly. */
@@ -182,6 +190,14 @@ function parseConcurrency(text: string): Parsed<number> {
   return wrong(`it must be a whole number from 1 to ${CONCURRENCY_MAX}`);
 }
 
-function parseRates(text: string): Parsed<string> {
-  return { ok: true, value: text };
+/** One rate, or several with commas between them. */
+function parseRates(text: string): Parsed<readonly string[]> {
+  const rates = text.split(",").map((each) => each.trim());
+  try {
+    checkFlowSettings({ rates }, { pattern: "" });
+    return { ok: true, value: rates };
+  } catch (error) {
+    if (error instanceof FlowSettingError) return wrong(error.message);
+    throw error;
+  }
 }

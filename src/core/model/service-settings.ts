@@ -8,6 +8,8 @@ interface SettingValues {
   readonly word: string;
   /** As `parseAboutFields` reads them; none unless they are set. */
   readonly fields: string;
+  /** Replaces the metadata `stet.<name>`, and removes it if it is empty. */
+  readonly text: string;
 }
 
 /**
@@ -21,8 +23,8 @@ interface ServiceSetting {
   readonly words?: readonly string[];
   /** In the admin API, the console and commands. */
   readonly name: string;
-  /** In the manifest of a deployment. */
-  readonly manifestName: string;
+  /** In the manifest of a deployment; absent if code sets it in its metadata. */
+  readonly manifestName?: string;
   readonly description: string;
   /** Whether the configuration can limit what deployments and operators ask for. */
   readonly hasMaximum: boolean;
@@ -89,6 +91,48 @@ const SETTINGS = [
     description: "values of the input that lists show, such as order=$.order.id, amount",
     hasMaximum: false,
   },
+  {
+    key: "limit",
+    type: "text",
+    name: "limit",
+    description: "the limit that its calls count against, such as openai/{$.tenant}",
+    hasMaximum: false,
+  },
+  {
+    key: "cost",
+    type: "text",
+    name: "cost",
+    description: "what a call reserves, such as tokens={$.maxTokens}",
+    hasMaximum: false,
+  },
+  {
+    key: "used",
+    type: "text",
+    name: "used",
+    description: "what the result says was used, such as tokens={$.usage.total}",
+    hasMaximum: false,
+  },
+  {
+    key: "concurrency",
+    type: "text",
+    name: "concurrency",
+    description: "how many of its calls may run at a time",
+    hasMaximum: false,
+  },
+  {
+    key: "rate",
+    type: "text",
+    name: "rate",
+    description: "how many of its calls may start, such as 500/1m",
+    hasMaximum: false,
+  },
+  {
+    key: "priority",
+    type: "text",
+    name: "priority",
+    description: "how urgent its calls are, from 1 (most) to 5",
+    hasMaximum: false,
+  },
 ] as const satisfies readonly ServiceSetting[];
 
 type Setting = (typeof SETTINGS)[number];
@@ -97,10 +141,13 @@ type Setting = (typeof SETTINGS)[number];
 export const SERVICE_SETTINGS: readonly (ServiceSetting & Pick<Setting, "key" | "name">)[] =
   SETTINGS;
 
+/** Those without a default. */
+type TextKey = Extract<Setting, { readonly type: "fields" | "text" }>["key"];
+
 /** A value for each setting. */
 export type ServiceOptions = {
-  readonly [S in Setting as Exclude<S["key"], "about">]: SettingValues[S["type"]];
-} & { readonly about?: string };
+  readonly [S in Setting as Exclude<S["key"], TextKey>]: SettingValues[S["type"]];
+} & { readonly [Key in TextKey]?: string };
 
 export type SettingValue = SettingValues[keyof SettingValues];
 

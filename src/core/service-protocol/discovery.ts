@@ -183,7 +183,7 @@ function readerOf({ type, words = [] }: (typeof SERVICE_SETTINGS)[number]) {
 
 function readOptions(shape: JsonShape, subject: "service" | "handler"): ManifestOptions {
   const { public: isPrivate, ...options } = mapSettings((setting) =>
-    setting.isForWorkflows && subject === "service"
+    setting.manifestName === undefined || (setting.isForWorkflows && subject === "service")
       ? undefined
       : shape.takeOptional<SettingValue>(setting.manifestName, readerOf(setting)),
   );

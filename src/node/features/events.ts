@@ -6,10 +6,11 @@ import type { EventService } from "#connectors/events/index";
 import { ServerError } from "#core/errors/index";
 import { allows } from "#core/records/formats";
 import { type EventRule, LINEAGE_RULE } from "#core/state-machine/index";
+import { impliedRules, type StoredService } from "#runtime/schema/index";
 import type { NodeParts } from "../feature.ts";
-import { partitionRules } from "../partition-rules.ts";
+import { declaredRules, ignoredMetadata, partitionRules } from "../partition-rules.ts";
 import type { NodeKafka } from "./kafka.ts";
-import { type NodeRules, RULES_INSPECTOR } from "./rules.ts";
+import { LIMITS_INSPECTOR, type NodeRules, RULES_INSPECTOR } from "./rules.ts";
 
 const DOCUMENT_NAME = "schema/events";
 const MS_PER_SECOND = 1_000;
@@ -19,11 +20,22 @@ const REFRESH_PAUSE_MS = 1_000;
 
 type Parts = NodeParts & { rules: NodeRules; kafka: NodeKafka };
 
+/** What to ask a partition, and what it answers once it follows the rules. */
+interface RulesQuestion {
+  readonly name: string;
+  readonly request: readonly string[] | null;
+  readonly expected: unknown;
+}
+
 /** Resolves when the node can call the destinations that the cluster has. */
 export async function openEvents(parts: Parts) {
   const events = new NodeEvents(parts);
   await events.open();
-  return { routeServices: { events: () => events.service() }, close: () => events.close() };
+  const routeServices = {
+    events: () => events.service(),
+    whenLimitsApply: (services: readonly StoredService[]) => events.whenLimitsApply(services),
+  };
+  return { routeServices, close: () => events.close() };
 }
 
 /** Also gives partitions their rules, since those of events and of flow control are one list. */
@@ -42,7 +54,7 @@ class NodeEvents {
   }
 
   async open(): Promise<void> {
-    const { cluster, host, rules } = this.#parts;
+    const { cluster, host, rules, registry } = this.#parts;
     const unwatch = cluster.metadata.watch(DOCUMENT_NAME, (document) => {
       if (document === undefined) return;
       this.service().catch((error: unknown) => {
@@ -58,7 +70,24 @@ class NodeEvents {
     const unwatchFormat = cluster.membership.watch(() => {
       if (cluster.format !== this.#toldFormat) this.#tellPartitions();
     });
-    this.#unwatchers.push(unwatchFormat);
+    let told = registry.view().document;
+    const unwatchSchema = registry.onChange(({ document }) => {
+      if (document !== told) this.#tellPartitions();
+      told = document;
+    });
+    this.#unwatchers.push(unwatchFormat, unwatchSchema);
+  }
+
+  /** Resolves when every partition follows the limits that these services declare. */
+  async whenLimitsApply(services: readonly StoredService[]): Promise<void> {
+    const { rules, registry } = this.#parts;
+    const patterns = new Set(impliedRules(services).map(({ pattern }) => pattern));
+    if (patterns.size === 0) return;
+    await this.#whenFollowed(() => {
+      const declared = declaredRules(rules.registry.view(), registry.view());
+      const expected = declared.filter(({ pattern }) => patterns.has(pattern));
+      return { name: LIMITS_INSPECTOR, request: expected.map(({ pattern }) => pattern), expected };
+    });
   }
 
   service(): Promise<EventService> {
@@ -108,12 +137,13 @@ class NodeEvents {
     return service;
   }
 
-  /** Reads both kinds of rules from the leader of the metadata, as soon as there is one. */
+  /** Reads all kinds of rules from the leader of the metadata, as soon as there is one. */
   async #refresh(): Promise<boolean> {
-    const { cluster, rules } = this.#parts;
+    const { cluster, rules, registry } = this.#parts;
     while (!this.#isClosed) {
       try {
         await rules.registry.refresh();
+        await registry.refresh();
         const hasEvents = (await cluster.metadata.getLatest(DOCUMENT_NAME)) !== undefined;
         if (hasEvents) await (await this.service()).read();
         return true;
@@ -125,25 +155,37 @@ class NodeEvents {
   }
 
   #tellPartitions(): void {
-    const { host, rules, cluster, world } = this.#parts;
+    const { host, rules, registry, cluster, world, conditions } = this.#parts;
     const { format } = cluster;
     this.#toldFormat = format;
     const limits = partitionRules(rules.registry.view(), { format, nowMs: world.clock.nowMs() });
+    const declared = declaredRules(rules.registry.view(), registry.view());
+    conditions.replace("METADATA_IGNORED", ignoredMetadata(registry.view()));
     const last = this.#needsLineages() ? [LINEAGE_RULE] : [];
-    host.updateRules([...limits, ...this.#rules, ...last]);
+    host.updateRules([...limits, ...declared, ...this.#rules, ...last]);
   }
 
   #needsLineages(): boolean {
     return this.#hasDestinations && allows(this.#parts.cluster.format, "lineages");
   }
 
-  async #whenRulesApply(): Promise<void> {
+  #whenRulesApply(): Promise<void> {
+    return this.#whenFollowed(() => ({
+      name: RULES_INSPECTOR,
+      request: null,
+      expected: this.#rules,
+    }));
+  }
+
+  /** @param ask is called for each look, since the rules may change meanwhile */
+  async #whenFollowed(ask: () => RulesQuestion): Promise<void> {
     const { host } = this.#parts;
     const { clock } = this.#parts.world;
     const giveUpAtMs = clock.monotonicMs() + RULES_WAIT_MS;
     const follows = async (partitionId: number): Promise<boolean> => {
-      const answer = await host.inspect({ partitionId, name: RULES_INSPECTOR, request: null });
-      return isDeepStrictEqual(answer && decodeJson(answer), decodeJson(encodeJson(this.#rules)));
+      const { expected, ...question } = ask();
+      const answer = await host.inspect({ partitionId, ...question });
+      return isDeepStrictEqual(answer && decodeJson(answer), decodeJson(encodeJson(expected)));
     };
     for (const partitionId of host.allPartitionIds) {
       while (!(await follows(partitionId))) {

@@ -5,6 +5,8 @@ import type { NodeParts } from "../feature.ts";
 
 /** Asks a partition which rules of events it follows. */
 export const RULES_INSPECTOR = "events.rules";
+/** Asks a partition which limits it follows, of those with the given patterns. */
+export const LIMITS_INSPECTOR = "rules.limits";
 
 export type NodeRules = Awaited<ReturnType<typeof openRules>>;
 
@@ -17,10 +19,16 @@ export async function openRules({ world, logger, documents, cluster }: NodeParts
     format: () => cluster.format,
   });
   const inspect: Inspector = ({ read }) => read((state) => eventRulesOf(state.rules()));
+  const inspectLimits: Inspector = ({ read }, patterns) => {
+    const asked = new Set(patterns as readonly string[]);
+    return read((state) =>
+      state.rules().filter((rule) => rule.kind === "limit" && asked.has(rule.pattern)),
+    );
+  };
   return {
     registry,
     routeServices: { rules: registry },
-    inspectors: { [RULES_INSPECTOR]: inspect },
+    inspectors: { [RULES_INSPECTOR]: inspect, [LIMITS_INSPECTOR]: inspectLimits },
     close: () => registry.close(),
   };
 }

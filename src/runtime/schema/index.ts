@@ -22,10 +22,11 @@ export { resolveServiceOptions, statePreloadOf } from "./resolve.ts";
 export type { Rule, RuleBook, RulePrecondition, RuleWrite } from "./rule-book.ts";
 export { findPatternProblem } from "./rule-book.ts";
 export { RuleRegistry } from "./rule-registry.ts";
-export type { StoredDeployment, StoredHandler } from "./schema-document.ts";
+export type { StoredDeployment, StoredHandler, StoredService } from "./schema-document.ts";
 export { SchemaRegistry } from "./schema-registry.ts";
 export type { ServiceRevision } from "./schema-snapshot.ts";
 export { SchemaSnapshot } from "./schema-snapshot.ts";
+export { findFlowProblems, impliedRules } from "./service-flow.ts";
 export type {
   HandlerOptions,
   InputRule,

@@ -9,7 +9,7 @@ import {
 } from "#core/model/index";
 import { findJsonSchemaProblem } from "./json-schema-check.ts";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
-import { findFlowProblem } from "./service-flow.ts";
+import { findFlowProblems } from "./service-flow.ts";
 
 const SERVICE_TYPE_NAMES = {
   service: "Service",
@@ -35,7 +35,7 @@ export function checkServices(
   const checked = new Map<string, StoredService>();
   for (const service of services) {
     const stored = checkService(service, revisionOf(service.name));
-    const problem = findFlowProblem(stored);
+    const [problem] = findFlowProblems(stored);
     if (problem !== undefined) refuse(problem);
     checked.set(service.name, stored);
   }

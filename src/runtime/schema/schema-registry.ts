@@ -2,6 +2,7 @@ import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import { ServerError } from "#core/errors/index";
+import { FLOW_METADATA } from "#core/model/flow-metadata";
 import {
   type DeploymentId,
   deploymentIdFromUlid,
@@ -30,7 +31,7 @@ import {
 } from "./schema-document.ts";
 import { SchemaSnapshot } from "./schema-snapshot.ts";
 import { modifyService, type ServiceModification } from "./service-changes.ts";
-import { refuseEarlyFlow } from "./service-flow.ts";
+import { refuseEarlyFlow, tooEarly } from "./service-flow.ts";
 
 export interface SchemaRegistryOptions {
   /** `Metadata` of `#cluster`. */
@@ -130,6 +131,11 @@ export class SchemaRegistry {
     return this.view();
   }
 
+  /** Reads what other nodes have just registered; rejects while the metadata has no leader. */
+  async refresh(): Promise<void> {
+    await this.#document.refresh();
+  }
+
   close(): void {
     this.#document.close();
     this.#listeners.clear();
@@ -222,6 +228,8 @@ export class SchemaRegistry {
    * @throws ServerError `SERVICE_NOT_FOUND`, `INVALID_ARGUMENT`
    */
   modifyService(service: string, modification: ServiceModification): Promise<void> {
+    const field = FLOW_METADATA.find((name) => modification[name] !== undefined);
+    if (field !== undefined && !this.#allowsFlow()) return Promise.reject(tooEarly(service, field));
     return this.#document.change((document) => ({
       content: modifyService(document, service, modification),
       result: undefined,

@@ -2,6 +2,7 @@ import { ServerError } from "#core/errors/index";
 import type { SetOptions } from "#core/model/index";
 import { withDeployment } from "./deployment-changes.ts";
 import type { SchemaDocument, StoredService } from "./schema-document.ts";
+import { findFlowProblems } from "./service-flow.ts";
 
 /** Options of a service that an operator may set. Undefined: leave as it is. */
 export type ServiceModification = SetOptions;
@@ -46,6 +47,10 @@ export function modifyService(
     options: { ...service.options, ...Object.fromEntries(changes) },
     operatorOptions: [...names],
   };
+  // Wrong metadata that an earlier build has stored must not stand in the way of other changes.
+  const known = findFlowProblems(service);
+  const problem = findFlowProblems(modified).find((each) => !known.includes(each));
+  if (problem !== undefined) throw new ServerError("INVALID_ARGUMENT", problem);
   return withDeployment(document, {
     ...deployment,
     services: deployment.services.map((other) => (other === service ? modified : other)),

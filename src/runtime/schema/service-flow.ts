@@ -2,10 +2,16 @@
 import { ServerError } from "#core/errors/index";
 import {
   compileFlow,
+  componentOfName,
+  FLOW_METADATA,
+  type FlowMetadataName,
   type FlowPlace,
   flowTextsOf,
   type HandlerFlow,
+  readShortForm,
 } from "#core/model/flow-metadata";
+import { ANY_CONCURRENCY, readFlowSettings } from "#core/model/index";
+import type { LimitRule } from "#core/state-machine/index";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
 
 /** Earlier builds stored any metadata, so a field that is wrong has no effect here. */
@@ -13,38 +19,73 @@ export function handlerFlowOf(
   service: StoredService,
   handler: StoredHandler,
 ): HandlerFlow | undefined {
-  return compileFlow(placeOf(service), placeOf(handler));
+  return compileFlow(placeOf(service), placeOfHandler(service, handler));
 }
 
-function placeOf({ name, metadata }: StoredService | StoredHandler): FlowPlace {
-  return { name, texts: flowTextsOf(metadata) };
+/** What an operator has set replaces the metadata, and an empty text removes it. */
+function placeOf({ name, metadata, options }: StoredService): FlowPlace {
+  const texts = { ...flowTextsOf(metadata) };
+  for (const field of FLOW_METADATA) {
+    if (options[field] !== undefined) texts[field] = options[field] || undefined;
+  }
+  return { name, texts };
 }
 
-/** The first field that is wrong, with its place and the reason. */
-export function findFlowProblem(service: StoredService): string | undefined {
+/** A handler keeps its own concurrency and rate beside those that an operator gives its service. */
+function placeOfHandler({ options }: StoredService, { name, metadata }: StoredHandler): FlowPlace {
+  const isReplaced = (field: FlowMetadataName) =>
+    field === "concurrency" || field === "rate"
+      ? options[field] === ""
+      : options[field] !== undefined;
+  const texts = { ...flowTextsOf(metadata) };
+  for (const field of FLOW_METADATA) if (isReplaced(field)) texts[field] = undefined;
+  return { name, texts };
+}
+
+/**
+ * The rules that `stet.concurrency` and `stet.rate` stand for: `Service` for those of a service, and
+ * `Service/handler` for those of a handler, whose calls count against both.
+ */
+export function impliedRules(services: readonly StoredService[]): LimitRule[] {
+  return services.flatMap((service) => {
+    const general = placeOf(service);
+    const own = service.handlers.map((handler) => placeOfHandler(service, handler));
+    return [general, ...own].flatMap((place) => {
+      const short = readShortForm(place);
+      if (short === undefined) return [];
+      const names = place === general ? [service.name] : [service.name, place.name];
+      const pattern = names.map(componentOfName).join("/");
+      const { concurrency = ANY_CONCURRENCY, rates = [] } = short;
+      return { kind: "limit", pattern, concurrency, flow: readFlowSettings({ rates }) };
+    });
+  });
+}
+
+/** For each field that is wrong, a sentence with its place and the reason. */
+export function findFlowProblems(service: StoredService): readonly string[] {
   const general = placeOf(service);
-  const places = [{ name: "", texts: {} }, ...service.handlers.map(placeOf)];
-  let found: string | undefined;
-  for (const handler of places) {
+  const own = service.handlers.map((handler) => placeOfHandler(service, handler));
+  const found = new Set<string>();
+  for (const handler of [{ name: "", texts: {} }, ...own]) {
     compileFlow(general, handler, (place, field, problem) => {
       const where =
         place === general ? `service ${service.name}` : `handler ${service.name}/${place.name}`;
-      found ??= `stet.${field} of the ${where} is wrong: ${problem}`;
+      found.add(`stet.${field} of the ${where} is wrong: ${problem}`);
     });
   }
-  return found;
+  return [...found];
 }
 
 /** @throws ServerError `UPGRADE_UNFINISHED`, since nodes of earlier builds would not keep limits */
 export function refuseEarlyFlow(services: readonly StoredService[]): void {
   for (const service of services) {
-    const [field] = [service, ...service.handlers].flatMap((each) =>
-      Object.keys(placeOf(each).texts),
-    );
-    if (field === undefined) continue;
-    throw new ServerError(
-      "UPGRADE_UNFINISHED",
-      `The service ${service.name} can use stet.${field} after "stet cluster finish-upgrade"`,
-    );
+    const declared = [service, ...service.handlers].map(({ metadata }) => flowTextsOf(metadata));
+    const [field] = declared.flatMap(Object.keys);
+    if (field !== undefined) throw tooEarly(service.name, field);
   }
+}
+
+export function tooEarly(service: string, field: string): ServerError {
+  const text = `The service ${service} can use stet.${field} after "stet cluster finish-upgrade"`;
+  return new ServerError("UPGRADE_UNFINISHED", text);
 }

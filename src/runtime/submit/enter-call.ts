@@ -10,7 +10,7 @@ import { resolveCall, resolveTarget } from "#runtime/calls/resolve-call";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { Caller, PartitionClient, PartitionReply } from "#runtime/partition/index";
 import { describeRefusal, isWithin, type TokenRestrictions } from "#security/permissions/limits";
-import { accept, acceptFlow } from "./flow-refusal.ts";
+import { accept, acceptFlow, refusalOfLimit } from "./flow-refusal.ts";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 import { validateInput } from "./input-rules.ts";
 import { refuseRoutingFailure } from "./routing-failure.ts";
@@ -62,7 +62,7 @@ export interface CallContent {
   readonly caller: Caller | undefined;
 }
 
-/** What the partition answers to a call or send. */
+/** What the partition answers to a call or send. A send that a limit refuses gets a failure. */
 export type CallReply = Extract<PartitionReply, { readonly kind: "result" | "submitted" }>;
 
 /**
@@ -146,6 +146,17 @@ export function prepareCall(
   } as const;
   const command = { kind: "append-invocation", request, mode, fresh: isFresh } as const;
   return () => entrance.partitions.request(id, command, caller).then(expectReply, refuse);
+}
+
+/**
+ * The answer to a send, for those who cannot pass on a failure.
+ *
+ * @throws IngressError if a limit has refused the call
+ */
+export function requireSubmitted(reply: CallReply): CallReply & { readonly kind: "submitted" } {
+  if (reply.kind === "submitted") return reply;
+  if (reply.result.kind !== "failure") throw new Error("A send was answered with a value");
+  throw refusalOfLimit(reply.result.failure);
 }
 
 function delayOnCall(): IngressError {

@@ -46,7 +46,9 @@ export function refusedRecord(offset: number, { code, message }: IngressError): 
 
 /** For a record that its partition will never take: sent again, it would hold up all others. */
 export function finalRefusalOf(offset: number, error: unknown): RefusedRecord | undefined {
-  const isFinal = error instanceof IngressError && error.code === "KEY_DESTROYED";
+  const isFinal =
+    error instanceof IngressError &&
+    (error.code === "KEY_DESTROYED" || error.code === "INVALID_ARGUMENT");
   return isFinal ? refusedRecord(offset, error) : undefined;
 }
 

@@ -1,9 +1,11 @@
 import { assertNever } from "#base/assert";
 import type { CallFacts } from "#core/model/call-template";
-import type { CallFlow } from "#core/model/index";
+import { type CallFlow, type Failure, RETRY_AFTER } from "#core/model/index";
 import { type FlowSource, findFlow } from "#runtime/calls/call-flow";
 import type { Checked, FlowProblem } from "#runtime/calls/scope-checks";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
+
+const TOO_MANY_CALLS = 429;
 
 /**
  * Unwraps what passed its checks.
@@ -40,4 +42,18 @@ export function acceptFlow(handler: FlowSource, call: CallFacts): CallFlow | und
   const problem = found?.costProblem ?? found?.headerProblem;
   if (problem !== undefined) throw invalidArgument(problem);
   return found?.flow;
+}
+
+/** The failure with which a limit has answered a send. Unless it is 429, trying again is no use. */
+export function refusalOfLimit(failure: Failure): IngressError {
+  if (failure.code !== TOO_MANY_CALLS) return invalidArgument(failure.message);
+  return new IngressError("TOO_MANY_REQUESTS", failure.message, retryAfterHeader(failure));
+}
+
+/** Name and value of the header that says when to try again, if the failure knows that. */
+export function retryAfterHeader({ code, metadata }: Failure): readonly string[] {
+  if (code !== TOO_MANY_CALLS) return [];
+  const seconds = metadata?.find(([name]) => name === RETRY_AFTER)?.[1] ?? "";
+  // Handlers can write such a failure too, and their text must not become a header.
+  return /^\d{1,10}$/.test(seconds) ? [RETRY_AFTER, seconds] : [];
 }

@@ -70,6 +70,7 @@ export const registerDeployment = route({
     const snapshot = registry.view();
     const known = findDeployment(snapshot.document, connection, registry.routingHeaders);
     if (known !== undefined && !isForced) {
+      if (!body.dry_run) await services.whenLimitsApply?.(known.services);
       return reply({ outcome: "unchanged", deployment: known, snapshot }, apiVersion);
     }
     const discovered = await discoverDeployment(services, connection, request);
@@ -83,6 +84,7 @@ export const registerDeployment = route({
     };
     const outcome = await registry.registerDeployment(registration, body.dry_run);
     services.noteDeploymentChange();
+    if (!body.dry_run) await services.whenLimitsApply?.(outcome.deployment.services);
     return reply(outcome, apiVersion);
   },
 });

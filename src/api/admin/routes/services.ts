@@ -73,6 +73,7 @@ function schemaOf({ type, words }: (typeof SERVICE_SETTINGS)[number]) {
     count: z.int().min(0),
     word: z.enum(words ?? []),
     fields,
+    text: z.union([z.string().max(FIELDS_CHARACTERS_MAX), z.int().transform(String)]),
   };
   return schemas[type].nullish().transform((value) => value ?? undefined);
 }
@@ -94,7 +95,7 @@ export const modifyService = route({
   errors: [400, 404, 422],
   records: ({ body }) => body,
 
-  async handle({ params, body }, { registry }) {
+  async handle({ params, body }, { registry, whenLimitsApply }) {
     const name = params["service"] ?? "";
     const modification = mapSettings(({ name }) => body[name]);
     if (Object.values(modification).some((value) => value !== undefined)) {
@@ -102,6 +103,7 @@ export const modifyService = route({
     }
     const snapshot = registry.view();
     const latest = findService(snapshot, name);
+    await whenLimitsApply?.([latest.service]);
     return { status: 200, json: serviceBody(latest, snapshot) };
   },
 });

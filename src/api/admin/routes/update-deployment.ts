@@ -92,5 +92,6 @@ async function update(
   }
   const change = { ...connection, id, discovered, isOverwriting: body.overwrite };
   const updated = await registry.updateDeployment(change, body.dry_run);
+  if (!body.dry_run) await services.whenLimitsApply?.(updated.deployment.services);
   return { status: 200, json: deploymentDetails(updated.deployment, updated.snapshot) };
 }

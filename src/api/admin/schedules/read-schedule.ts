@@ -10,6 +10,7 @@ import {
 } from "#core/model/index";
 import { findValueProblem } from "#core/model/scope-name";
 import { dueAfter, findCronProblem, parseLocalTime } from "#core/schedules/index";
+import { findFlow } from "#runtime/calls/call-flow";
 import { checkLimitKey } from "#runtime/calls/scope-checks";
 import type { SchemaView } from "#runtime/schema/index";
 import { invalidField } from "../admin-error.ts";
@@ -23,7 +24,7 @@ const HEADER_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
 const WITH_OFFSET = /(Z|[+-]\d\d:?\d\d)$/i;
 const DATE = /^\d{4}-\d\d-\d\d$/;
 /** Server headers: callers cannot set them either. */
-const RESERVED = /^(x-restate-|stet-)/;
+const RESERVED = /^(x-restate-|stet-(?!priority$))/;
 
 /** What schedules are checked against. */
 export interface ScheduleContext {
@@ -244,4 +245,10 @@ function checkCallee({ call, callsMax, timing }: ScheduleDefinition, schema: Sch
     const reason = `a workflow runs once for each key: put ${DUE_PLACEHOLDER} into it`;
     throw invalidField("call", `${reason}, as in ${example}`);
   }
+  const found = findFlow(
+    { flow: resolved.flow, allowsFlow: schema.allowsFlow ?? (() => true) },
+    call,
+  );
+  if (found?.costProblem !== undefined) throw invalidField("json", found.costProblem);
+  if (found?.headerProblem !== undefined) throw invalidField("headers", found.headerProblem);
 }

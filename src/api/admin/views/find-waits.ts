@@ -10,6 +10,7 @@ import {
   type InvocationId,
   type InvocationStatus,
   instanceOf,
+  LIMITS_SERVICE,
   queueIdOf,
 } from "#core/model/index";
 import { findFullLimit, findPause, type PartitionState } from "#runtime/partition/index";
@@ -178,6 +179,10 @@ function waitForStep(
   if (kind === "get-promise") return { kind: "promise", promise: name, ...facts };
   const id = called?.id as InvocationId | null | undefined;
   const target = called?.target ?? null;
+  // There is no invocation behind a permit to link to.
+  if (target?.service === LIMITS_SERVICE) {
+    return { kind: "run", name: name || `${LIMITS_SERVICE}/${target.handler}`, ...facts };
+  }
   if (id !== undefined && id !== null) {
     const link = linkTo(state, id, { attemptOf, target });
     const unknown = { id, service: "", key: null, handler: "", scope: null, state: null };

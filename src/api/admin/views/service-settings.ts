@@ -1,12 +1,8 @@
 /** Settings of a service, each with where it comes from. */
 import { formatDuration } from "#base/duration";
 import type { ServiceSetting } from "#core/api-types/views";
-import {
-  ABOUT_METADATA,
-  type ManifestOptions,
-  SERVICE_SETTINGS,
-  type SetOptions,
-} from "#core/model/index";
+import { type FlowMetadataName, isFlowMetadata } from "#core/model/flow-metadata";
+import { type ManifestOptions, SERVICE_SETTINGS, type SetOptions } from "#core/model/index";
 import {
   limited,
   resolveServiceOptions,
@@ -30,8 +26,12 @@ export function settingsOf(revision: ServiceRevision, defaults: SchemaDefaults):
   const fallbacks: SetOptions = defaults;
   const changeable = SERVICE_SETTINGS.filter(
     ({ isForWorkflows }) => !isForWorkflows || type === "workflow",
-  ).map(({ key, name, type }): ServiceSetting => {
-    if (key === "about") return aboutSetting(service);
+  ).flatMap(({ key, name, type }): ServiceSetting | ServiceSetting[] => {
+    if (key === "about") return metadataSetting(service, key);
+    if (isFlowMetadata(key)) {
+      const setting = metadataSetting(service, key);
+      return setting.from === "server" && setting.handlers.length === 0 ? [] : setting;
+    }
     const wanted = options[key] ?? fallbacks[key];
     const isUnused = key === "inactivityTimeoutMs" && deployment.protocolMode !== "bidi-stream";
     const isLimited = limited(wanted, key, defaults.maxima) !== wanted;
@@ -65,13 +65,16 @@ export function settingsOf(revision: ServiceRevision, defaults: SchemaDefaults):
 }
 
 /** Code sets it in its metadata, for the service or for single handlers. */
-function aboutSetting({ options, metadata, handlers }: ServiceRevision["service"]): ServiceSetting {
-  const own = metadata?.[ABOUT_METADATA];
-  const naming = handlers.filter((each) => each.metadata?.[ABOUT_METADATA] !== undefined);
+function metadataSetting(
+  { options, metadata, handlers }: ServiceRevision["service"],
+  key: "about" | FlowMetadataName,
+): ServiceSetting {
+  const own = metadata?.[`stet.${key}`];
+  const naming = handlers.filter((each) => each.metadata?.[`stet.${key}`] !== undefined);
   return {
-    name: "about",
-    value: options.about ?? own ?? "",
-    from: options.about !== undefined ? "operator" : own === undefined ? "server" : "service",
+    name: key,
+    value: options[key] ?? own ?? "",
+    from: options[key] !== undefined ? "operator" : own === undefined ? "server" : "service",
     handlers: naming.map(({ name }) => name),
     can_change: true,
   };

@@ -3,6 +3,7 @@ import { encodeLone } from "#base/lone-codec";
 import { bytes, field, message, pair, repeated, string, uint } from "#base/wire-codec";
 import { type ErrorCode, grpcStatusOf } from "#core/errors/index";
 import type { Failure, InvocationId } from "#core/model/index";
+import { retryAfterHeader } from "#runtime/submit/flow-refusal";
 
 const OK: readonly string[] = ["grpc-status", "0"];
 const UNKNOWN = 2;
@@ -86,11 +87,12 @@ export function refusalTrailers(
 /** Trailers of an invocation that failed. */
 export function failureTrailers(id: InvocationId, failure: Failure): readonly string[] {
   const { code, message, metadata = [] } = failure;
-  return trailersOf(STATUS_OF_CODE.get(code) ?? UNKNOWN, message, {
+  const trailers = trailersOf(STATUS_OF_CODE.get(code) ?? UNKNOWN, message, {
     reason: "INVOCATION_FAILED",
     domain: DOMAIN,
     metadata: [["code", String(code)], ["invocation_id", id], ...metadata],
   });
+  return [...trailers, ...retryAfterHeader(failure)];
 }
 
 function trailersOf(code: number, text: string, info: ErrorInfo): readonly string[] {

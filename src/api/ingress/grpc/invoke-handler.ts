@@ -6,6 +6,7 @@ import {
   type CallContent,
   type CallReply,
   prepareCall,
+  requireSubmitted,
 } from "#runtime/submit/enter-call";
 import type { RecordedCall } from "#runtime/submit/enter-record";
 import { findTraceParent, recordHeaders } from "#runtime/submit/header-fields";
@@ -30,7 +31,7 @@ export interface HandlerCall extends CallAddress {
 }
 
 /** Belongs to the transport, and is nothing that a handler should see. */
-const TRANSPORT_HEADER = /^(content-type|content-length|te|grpc-.*|stet-.*)$/;
+const TRANSPORT_HEADER = /^(content-type|content-length|te|grpc-.*|stet-(?!priority$).*)$/;
 
 /** @throws IngressError also as a rejection, if the call is refused */
 export async function invokeHandler(
@@ -92,7 +93,8 @@ export function recordedCall(
   { request, environment }: RecordSource,
 ): RecordedCall {
   const send = prepareHandler({ ...request, call: undefined }, call, environment);
-  const submit = () => environment.admission?.enterRecords(1)?.then(send) ?? send();
+  const enter = () => environment.admission?.enterRecords(1)?.then(send) ?? send();
+  const submit = () => enter().then(requireSubmitted);
   return { address: call, byteCount: call.payload.length, submit };
 }
 

@@ -130,7 +130,7 @@ export function streamAnswers(
         if (error instanceof BodyError && error.reason === "aborted") return;
         const refusal = error instanceof BodyError ? bodyRefusal(error) : error;
         if (!(refusal instanceof IngressError)) throw error;
-        trailers = refusalTrailers(refusal.code, refusal.message);
+        trailers = [...refusalTrailers(refusal.code, refusal.message), ...refusal.headers];
       }
       if (format.isWeb) yield pack(trailersFrame(trailers));
     },

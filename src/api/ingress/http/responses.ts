@@ -1,5 +1,6 @@
 import type { Failure, InvocationId, InvocationResult } from "#core/model/index";
 import { EMPTY_BODY, type IngressResponse } from "#platform/listener/server-exchange";
+import { retryAfterHeader } from "#runtime/submit/flow-refusal";
 import type { IngressError } from "#runtime/submit/ingress-error";
 
 const JSON_TYPE = "application/json";
@@ -50,6 +51,7 @@ export function failureResponse(
   const headers = ["x-restate-id", invocationId as string];
   if (expiresAtMs !== undefined) headers.push("idempotency-expires", formatExpiry(expiresAtMs));
   headers.push("x-restate-error-source", "invocation", "content-type", JSON_TYPE);
+  headers.push(...retryAfterHeader(failure));
   const { code, message, stacktrace, metadata } = failure;
   const body = {
     code,
