@@ -16,12 +16,7 @@ import type {
   PartitionInspection,
   PartitionScanner,
 } from "#runtime/partition/index";
-import type {
-  RuleRegistry,
-  SchemaRegistry,
-  ServiceRevision,
-  StoredService,
-} from "#runtime/schema/index";
+import type { RuleRegistry, SchemaRegistry, ServiceRevision } from "#runtime/schema/index";
 import type { Audit } from "#security/audit/no-audit";
 import type { View } from "#security/permissions/view";
 import type { Board } from "./board/board.ts";
@@ -33,6 +28,7 @@ import type { ChangeFeedServices } from "./routes/change-feed.ts";
 import type { ContractServices } from "./routes/contracts.ts";
 import type { EventServices } from "./routes/events.ts";
 import type { KafkaServices } from "./routes/kafka-clusters.ts";
+import type { RuleServices } from "./routes/rules.ts";
 import type { SubscriptionServices } from "./routes/subscriptions.ts";
 import type { CauseTrends } from "./views/cause-trends.ts";
 import type { StreamPlaces } from "./views/event-stream.ts";
@@ -116,6 +112,7 @@ export type AllServices = AdminServices &
   ContractServices &
   EventServices &
   KafkaServices &
+  RuleServices &
   SubscriptionServices & {
     /** Without it, the server records no requests. */
     readonly audit?: Audit | undefined;
@@ -153,8 +150,6 @@ export interface AdminServices {
   readonly pause: (durationMs: number) => Promise<void>;
   /** To be called after every change of deployments. */
   readonly noteDeploymentChange: () => void;
-  /** Resolves when every partition follows the limits that these services declare. */
-  readonly whenLimitsApply?: (services: readonly StoredService[]) => Promise<void>;
   /** The OpenAPI document of a service on the ingress, as a JSON value. */
   readonly openApiOf: (revision: ServiceRevision) => unknown;
   readonly adminOpenApi: () => unknown;

@@ -6,11 +6,10 @@ import type { EventService } from "#connectors/events/index";
 import { ServerError } from "#core/errors/index";
 import { allows } from "#core/records/formats";
 import { type EventRule, LINEAGE_RULE } from "#core/state-machine/index";
-import { impliedRules, type StoredService } from "#runtime/schema/index";
 import type { NodeParts } from "../feature.ts";
 import { declaredRules, ignoredMetadata, partitionRules } from "../partition-rules.ts";
 import type { NodeKafka } from "./kafka.ts";
-import { LIMITS_INSPECTOR, type NodeRules, RULES_INSPECTOR } from "./rules.ts";
+import { type NodeRules, RULES_INSPECTOR } from "./rules.ts";
 
 const DOCUMENT_NAME = "schema/events";
 const MS_PER_SECOND = 1_000;
@@ -20,22 +19,11 @@ const REFRESH_PAUSE_MS = 1_000;
 
 type Parts = NodeParts & { rules: NodeRules; kafka: NodeKafka };
 
-/** What to ask a partition, and what it answers once it follows the rules. */
-interface RulesQuestion {
-  readonly name: string;
-  readonly request: readonly string[] | null;
-  readonly expected: unknown;
-}
-
 /** Resolves when the node can call the destinations that the cluster has. */
 export async function openEvents(parts: Parts) {
   const events = new NodeEvents(parts);
   await events.open();
-  const routeServices = {
-    events: () => events.service(),
-    whenLimitsApply: (services: readonly StoredService[]) => events.whenLimitsApply(services),
-  };
-  return { routeServices, close: () => events.close() };
+  return { routeServices: { events: () => events.service() }, close: () => events.close() };
 }
 
 /** Also gives partitions their rules, since those of events and of flow control are one list. */
@@ -76,18 +64,6 @@ class NodeEvents {
       told = document;
     });
     this.#unwatchers.push(unwatchFormat, unwatchSchema);
-  }
-
-  /** Resolves when every partition follows the limits that these services declare. */
-  async whenLimitsApply(services: readonly StoredService[]): Promise<void> {
-    const { rules, registry } = this.#parts;
-    const patterns = new Set(impliedRules(services).map(({ pattern }) => pattern));
-    if (patterns.size === 0) return;
-    await this.#whenFollowed(() => {
-      const declared = declaredRules(rules.registry.view(), registry.view());
-      const expected = declared.filter(({ pattern }) => patterns.has(pattern));
-      return { name: LIMITS_INSPECTOR, request: expected.map(({ pattern }) => pattern), expected };
-    });
   }
 
   service(): Promise<EventService> {
@@ -169,23 +145,13 @@ class NodeEvents {
     return this.#hasDestinations && allows(this.#parts.cluster.format, "lineages");
   }
 
-  #whenRulesApply(): Promise<void> {
-    return this.#whenFollowed(() => ({
-      name: RULES_INSPECTOR,
-      request: null,
-      expected: this.#rules,
-    }));
-  }
-
-  /** @param ask is called for each look, since the rules may change meanwhile */
-  async #whenFollowed(ask: () => RulesQuestion): Promise<void> {
+  async #whenRulesApply(): Promise<void> {
     const { host } = this.#parts;
     const { clock } = this.#parts.world;
     const giveUpAtMs = clock.monotonicMs() + RULES_WAIT_MS;
     const follows = async (partitionId: number): Promise<boolean> => {
-      const { expected, ...question } = ask();
-      const answer = await host.inspect({ partitionId, ...question });
-      return isDeepStrictEqual(answer && decodeJson(answer), decodeJson(encodeJson(expected)));
+      const answer = await host.inspect({ partitionId, name: RULES_INSPECTOR, request: null });
+      return isDeepStrictEqual(answer && decodeJson(answer), decodeJson(encodeJson(this.#rules)));
     };
     for (const partitionId of host.allPartitionIds) {
       while (!(await follows(partitionId))) {

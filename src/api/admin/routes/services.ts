@@ -8,6 +8,7 @@ import {
   type SettingValue,
 } from "#core/model/index";
 import { AdminError } from "../admin-error.ts";
+import { followDeclaredLimits } from "../declared-limits.ts";
 import { durationSchema } from "../duration-schema.ts";
 import { findService } from "../find-service.ts";
 import { route } from "../route.ts";
@@ -95,7 +96,8 @@ export const modifyService = route({
   errors: [400, 404, 422],
   records: ({ body }) => body,
 
-  async handle({ params, body }, { registry, whenLimitsApply }) {
+  async handle({ params, body }, services) {
+    const { registry } = services;
     const name = params["service"] ?? "";
     const modification = mapSettings(({ name }) => body[name]);
     if (Object.values(modification).some((value) => value !== undefined)) {
@@ -103,7 +105,7 @@ export const modifyService = route({
     }
     const snapshot = registry.view();
     const latest = findService(snapshot, name);
-    await whenLimitsApply?.([latest.service]);
+    await followDeclaredLimits(services, [latest.service]);
     return { status: 200, json: serviceBody(latest, snapshot) };
   },
 });
