@@ -3,6 +3,7 @@ import type { RegisteredDeployment } from "#core/api-types/registry";
 import { findDeployment, type SchemaSnapshot } from "#runtime/schema/index";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
+import { followDeclaredLimits } from "../declared-limits.ts";
 import { servicesOf } from "../deployment-body.ts";
 import {
   additionalHeadersSchema,
@@ -70,6 +71,7 @@ export const registerDeployment = route({
     const snapshot = registry.view();
     const known = findDeployment(snapshot.document, connection, registry.routingHeaders);
     if (known !== undefined && !isForced) {
+      if (!body.dry_run) await followDeclaredLimits(services, known.services);
       return reply({ outcome: "unchanged", deployment: known, snapshot }, apiVersion);
     }
     const discovered = await discoverDeployment(services, connection, request);
@@ -83,6 +85,7 @@ export const registerDeployment = route({
     };
     const outcome = await registry.registerDeployment(registration, body.dry_run);
     services.noteDeploymentChange();
+    if (!body.dry_run) await followDeclaredLimits(services, outcome.deployment.services);
     return reply(outcome, apiVersion);
   },
 });
