@@ -1,0 +1,126 @@
+// Method: seeded random lives of calls under changing rules. Then all are let to end, and a replica
+// with no room in its caches, which crashes on the way, applies the same records.
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { type AttemptEvent, failureOf } from "#core/model/index";
+import { LimitPartitions, limitRule, permitCall } from "#fixtures/limit-partitions";
+import { CRAMPED, TestPartition } from "#fixtures/partition";
+import { END, local, objectTarget, output, suspend, target } from "#fixtures/partition-commands";
+
+const NAMES = [..."abcdefgh"];
+const PATHS = ["m", "m/a", "m/b", "m/a/x", "n", "s/a"];
+const rates = [{ unit: "calls", count: 2, periodMs: 1_000 }];
+const budgets = [{ unit: "tokens", count: 10, per: "hour" as const, offsets: [] }];
+const RULES = [
+  limitRule("*", { concurrency: 2 }),
+  limitRule("m", { concurrency: 3, rates, backOffOn: ["429"], maxWaiting: 4, dropsOldest: true }),
+  limitRule("m/*", { budgets, maxWaitMs: 3_000 }),
+  limitRule("m/a", { concurrency: 1, holdsUntilEnd: true, weight: 3 }),
+  limitRule("s", { concurrency: 1, rates }),
+  limitRule("*/*/*", { budgets, refusesWhenSpent: true }),
+];
+const RELATED = { relatedCommandName: undefined, relatedCommandType: undefined, relatedCommandIndex: undefined };
+const CAUSE = { failure: failureOf(500, "failed"), documentedCode: undefined, ...RELATED };
+
+const steps = fc.array(fc.tuple(fc.nat(19), fc.nat(7), fc.nat(999)), { minLength: 30, maxLength: 120, size: "max" });
+
+const pick = <T>(items: readonly T[], detail: number): T => items[detail % items.length] as T;
+
+async function eventsOf(world: LimitPartitions, name: string, what: number, detail: number): Promise<AttemptEvent[]> {
+  const claims = await world.calls.read((state) => state.limits.claims.get(local(name)));
+  const ask = { kind: "ask-limits", number: detail } as const;
+  // The invoker makes no attempt between a failure and its grant.
+  if (claims?.owesStart === true) return [ask];
+  const number = 2 * (await world.calls.entries(local(name))).length;
+  const cost = [["tokens", detail % 7]] as const;
+  const limits = { freesSlots: detail % 2 === 0, neverStarted: detail % 5 === 0, word: detail % 3 === 0 ? "429" : undefined };
+  const permit = claims?.permits[0]?.name ?? "none";
+  const acquire = permitCall({ kind: "acquire", limit: pick(PATHS, detail), cost, priority: undefined }, number);
+  return pick<AttemptEvent[]>(
+    [
+      [output(), END],
+      [{ kind: "started", upTo: 2 ** 40 }],
+      [{ kind: "fail-attempt", cause: CAUSE, limits }],
+      [ask],
+      [acquire],
+      [acquire, suspend(number)],
+      [permitCall({ kind: "release", permit, used: cost }, number, detail % 2 === 0)],
+      [suspend(number)],
+    ],
+    what,
+  );
+}
+
+function operate(world: LimitPartitions, name: string, what: "kill" | "cancel" | "pause" | "resume") {
+  const operation = { invocationId: local(name), requestId: undefined };
+  return world.apply(
+    what === "resume"
+      ? { kind: "resume-invocation", ...operation, pinChange: { kind: "keep" } }
+      : { kind: `${what}-invocation`, ...operation },
+  );
+}
+
+async function play(world: LimitPartitions, [what, slot, detail]: [number, number, number]): Promise<void> {
+  const name = pick(NAMES, slot);
+  if (what < 5) {
+    const scope = world.home === world.calls && detail % 3 === 0 ? "s" : undefined;
+    const flow = { limit: pick([...PATHS, undefined], detail), cost: [["tokens", detail % 12]] as const, priority: 1 + (detail % 5) };
+    const callee = { ...(slot < 2 ? objectTarget() : target()), scope };
+    const retention = { completionMs: 0, journalMs: 0 };
+    await world.call(name, flow, { target: callee, retention, mode: what === 0 ? "send" : "call" });
+  } else if (what < 14) {
+    if ((await world.calls.status(local(name))) !== "invoked") return;
+    await world.attempt(name, ...(await eventsOf(world, name, what, detail)));
+  } else if (what < 16) {
+    await operate(world, name, pick(["kill", "cancel", "pause", "resume", "resume"] as const, detail));
+  } else if (what === 16) {
+    await world.setRules(RULES.filter((_, at) => ((detail >> at) & 1) === 1 || detail % 3 === 0));
+  } else {
+    world.isCutOff = what === 17 && detail % 2 === 0;
+    await world.pass(3 * detail);
+  }
+}
+
+/** Lets every handler finish that can; returns the names of the calls that are left. */
+async function drain(world: LimitPartitions): Promise<string[]> {
+  world.isCutOff = false;
+  let left = NAMES;
+  for (let round = 0; round < 60 && left.length > 0; round++) {
+    await world.pass(3_600_000);
+    const live: string[] = [];
+    for (const name of left) {
+      const status = await world.calls.status(local(name));
+      if (status === "invoked") await world.attempt(name, ...(await eventsOf(world, name, 0, 0)));
+      if (status === "suspended" || status === "paused") await operate(world, name, "resume");
+      if (status !== "free") live.push(name);
+    }
+    left = live;
+  }
+  return left;
+}
+
+async function digestOfReplica(original: TestPartition): Promise<string> {
+  const isLocal = original.store.isLocal.bind(original.store);
+  let replica = await TestPartition.open(CRAMPED, undefined, isLocal);
+  for (const { record, index, epoch } of original.records) {
+    await replica.applyAt(record, index, epoch);
+    if (index % 3 === 0) await replica.flush();
+    if (index % 21 === 0) replica = await TestPartition.open(CRAMPED, replica.engine, isLocal);
+  }
+  return replica.digest();
+}
+
+test("every call ends, nothing is left, and replicas agree", async () => {
+  const property = fc.asyncProperty(steps, fc.boolean(), async (all, isApart) => {
+    const world = await LimitPartitions.open(RULES, { isApart });
+    for (const step of all) await play(world, step);
+    expect(await digestOfReplica(world.home)).toBe(await world.home.digest());
+    expect(await drain(world)).toEqual([]);
+    expect(await world.leftRows()).toEqual([]);
+    for (const path of [...PATHS, "s"]) {
+      const meter = await world.home.read((state) => state.limits.meters.get(path));
+      expect(meter?.pending ?? []).toEqual([]);
+    }
+  });
+  await fc.assert(property, { seed: 39, numRuns: Number(process.env["RUNS"] ?? 60) });
+});
