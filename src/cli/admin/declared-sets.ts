@@ -37,7 +37,9 @@ const DAMAGED = "\uFFFD";
 
 /** The command without its action. */
 export function applyingCommand({ noun }: SetKind): Command {
-  const purpose = `create and change ${noun}s as a file declares them; delete those that it no longer declares`;
+  const purpose =
+    `create and change ${noun}s as a file declares them; ` +
+    "delete those that it no longer declares";
   return withConfirmation(adminCommand("apply", purpose))
     .argument("<file>", `TOML with [[${noun}s]], or JSON with a list ${noun}s`)
     .option("--set <name>", "name of the set; by default the one in the file, or the file name")

@@ -1,4 +1,4 @@
-/** Rates, bursts and budgets as people write them. A parser returns a string to say what is wrong. */
+/** Rates, bursts and budgets as people write them. A parser returns its problem as a string. */
 import { formatDuration, parseDurationMs } from "#base/duration";
 import { DurationError } from "#base/duration-error";
 import { type Budget, CALLS, type Rate } from "./flow.ts";
@@ -66,7 +66,7 @@ export function parseBudget(text: string): Omit<Budget, "offsets"> | string {
     CALENDAR_PERIODS[name].some((spelling) => spelling === parts.period),
   );
   if (per !== undefined) return { ...amount, per };
-  return "a budget covers a calendar hour (1h), day (1d) or month (1mo); use a rate for other periods";
+  return "a budget covers a calendar hour (1h), day (1d) or month (1mo); otherwise use a rate";
 }
 
 export function printBudget(budget: Omit<Budget, "offsets">): string {
