@@ -67,8 +67,10 @@ export {
   LIMITS_SERVICE,
   type LimitGrant,
   PRIORITIES,
+  PRIORITY_HEADER,
   type Rate,
   RETRY_AFTER,
+  UNREADABLE_COST,
   type Units,
   type ZoneOffset,
 } from "./flow.ts";
