@@ -60,7 +60,7 @@ function Input({ name, text }: { readonly name: FlowField; readonly text: string
         {label}
         <select name={name}>
           <option value="">{empty}</option>
-          <option value={takes[0]} defaultSelected={text === takes[0]}>
+          <option value={takes[0]} selected={text === takes[0]}>
             {takes[1]}
           </option>
         </select>
