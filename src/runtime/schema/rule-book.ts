@@ -145,7 +145,7 @@ function ruleAfter(
   return { ...rule, version: present.version + 1, lastModifiedMs: nowMs };
 }
 
-/** Checks the rule as it will be, since a field that stays may depend on one that changes. */
+/** Checks the whole rule, since a field that stays may depend on one that changes. */
 function flowAfter(write: RuleWrite, present: Rule | undefined): FlowSettings | undefined {
   const settings = changeFlowSettings(present?.flow, write.flow ?? {});
   if (settings === undefined) return undefined;
