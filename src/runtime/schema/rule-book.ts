@@ -140,7 +140,7 @@ function ruleAfter(
   const changed = names.filter((name) => !isDeepStrictEqual(content[name], present[name]));
   if (changed.length === 0) return present;
   const rule = { ...present, ...content };
-  // A description or a set changes nothing that is enforced, so the version that callers compare stays.
+  // A description or a set is not enforced, so the version that callers compare stays.
   if (changed.every((name) => name === "description" || name === "set")) return rule;
   return { ...rule, version: present.version + 1, lastModifiedMs: nowMs };
 }
