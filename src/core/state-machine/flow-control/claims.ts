@@ -153,6 +153,7 @@ function wantKept(plan: Plan, path: string): readonly WantedTicket[] {
   for (const { limits, depth } of ruledLevels(plan.turn.state.rules(), path)) {
     if (limits.holdsUntilEnd === true) slotLevels |= 1 << depth;
   }
+  slotLevels &= freeLevels(path, plan.claims.tickets, plan.claims.permits);
   if (slotLevels === 0) return [];
   const ticket = ticketOf(plan, { path, slotLevels, charge: [] });
   return [{ ticket, purpose: "kept", permit: undefined }];
@@ -161,20 +162,30 @@ function wantKept(plan: Plan, path: string): readonly WantedTicket[] {
 function wantRun(plan: Plan, path: string, kept: readonly WantedTicket[]): readonly WantedTicket[] {
   const { claims, claimant } = plan;
   if (holds(claims, "run", path)) return [];
-  // It never waits for a slot on a level where it has one, or where a permit of its own may.
-  const taken = [
-    ...[...claims.tickets, ...kept].flatMap(({ ticket }) =>
-      levelsOf(ticket.path).filter((_, depth) => hasLevel(ticket.slotLevels, depth)),
-    ),
-    ...claims.permits.flatMap((permit) => levelsOf(permit.path)),
-  ];
-  let slotLevels = ALL_LEVELS;
-  for (const [depth, level] of levelsOf(path).entries()) {
-    if (taken.includes(level)) slotLevels &= ~(1 << depth);
-  }
+  const slotLevels = freeLevels(path, [...claims.tickets, ...kept], claims.permits);
   const charge = claims.owesStart ? chargeOf(claimant.metadata.flow?.cost ?? []) : [];
   const ticket = ticketOf(plan, { path, slotLevels, charge });
   return [{ ticket, purpose: "run", permit: undefined }];
+}
+
+/** An invocation never waits for a slot on a level where it has one, or a permit of its own may. */
+function freeLevels(path: string, tickets: readonly WantedTicket[], permits: readonly Permit[]): number {
+  const taken = [
+    ...tickets.flatMap(({ ticket }) =>
+      levelsOf(ticket.path).filter((_, depth) => hasLevel(ticket.slotLevels, depth)),
+    ),
+    ...permits.flatMap((permit) => levelsOf(permit.path)),
+  ];
+  let free = ALL_LEVELS;
+  for (const [depth, level] of levelsOf(path).entries()) {
+    if (taken.includes(level)) free &= ~(1 << depth);
+  }
+  return free;
+}
+
+/** A permit takes slots of its own, except where the invocation keeps one until its end. */
+function levelsOfPermit(path: string, { tickets }: Claims): number {
+  return freeLevels(path, tickets.filter(({ purpose }) => purpose === "kept"), []);
 }
 
 function holds({ tickets }: Claims, purpose: WantedTicket["purpose"], path: string): boolean {
@@ -191,7 +202,7 @@ function wantPermits(plan: Plan): readonly WantedTicket[] {
   for (const { name, path, cost, priority } of open) {
     charges.set(path, addUnits(charges.get(path) ?? [], chargeOf(cost)));
     if (claims.tickets.some(({ permit }) => permit === name)) continue;
-    const ticket = ticketOf(plan, { path, slotLevels: ALL_LEVELS, charge: [] }, priority);
+    const ticket = ticketOf(plan, { path, slotLevels: levelsOfPermit(path, claims), charge: [] }, priority);
     wanted.push({ ticket, purpose: "permit", permit: name });
   }
   for (const [path, charge] of charges) {
@@ -224,7 +235,8 @@ export function askNext(turn: Turn, id: InvocationId): boolean {
 export function askForPermit(turn: Turn, invocationId: InvocationId, permit: Permit): void {
   const { name, path, priority, cost } = permit;
   const number = turn.state.nextSequence();
-  const needs = { path, slotLevels: ALL_LEVELS, charge: chargeOf(cost) };
+  const slotLevels = levelsOfPermit(path, claimsOf(turn.state, invocationId));
+  const needs = { path, slotLevels, charge: chargeOf(cost) };
   const ticket = { invocationId, number, priority, kind: "new", ...needs } as const;
   ask(turn, { ticket, purpose: "permit", permit: name }, { isForced: false, wantsReceipt: false });
 }

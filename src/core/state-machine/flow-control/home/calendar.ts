@@ -1,6 +1,8 @@
 import type { Budget } from "#core/model/index";
 
 const MINUTE_MS = 60_000;
+/** From 1 March of the year 0. */
+const DAYS_BEFORE_1970 = 719_468;
 const LENGTHS_MS = { hour: 3_600_000, day: 86_400_000 } as const;
 
 /** When the calendar hour, day or month of a budget ends that contains a time. */
@@ -23,6 +25,17 @@ export function periodEndMs({ per, offsets }: Budget, timeMs: number): number {
 
 function localPeriodEndMs(per: Budget["per"], localMs: number): number {
   if (per !== "month") return (Math.floor(localMs / LENGTHS_MS[per]) + 1) * LENGTHS_MS[per];
-  const date = new Date(localMs);
-  return Date.UTC(date.getUTCFullYear(), date.getUTCMonth() + 1);
+  const day = Math.floor(localMs / LENGTHS_MS.day);
+  // No month is longer, so this estimate is never too late.
+  let month = Math.floor(day / 31);
+  while (firstDayOf(month) <= day) month++;
+  return firstDayOf(month) * LENGTHS_MS.day;
+}
+
+/** Both count from January 1970. The year here begins in March, so that a leap day comes last. */
+function firstDayOf(month: number): number {
+  const year = 1969 + Math.floor((month + 10) / 12);
+  const leapDays = Math.floor(year / 4) - Math.floor(year / 100) + Math.floor(year / 400);
+  const dayOfYear = Math.floor((153 * ((month + 10) % 12) + 2) / 5);
+  return 365 * year + leapDays + dayOfYear - DAYS_BEFORE_1970;
 }

@@ -279,3 +279,11 @@ test.each([
   ];
   expect(periodEndMs({ unit: "calls", count: 1, per, offsets }, Date.parse(time))).toBe(Date.parse(end));
 });
+
+test("months in UTC end as the calendar says, in leap years too", () => {
+  for (let month = 0; month < 12 * 140; month++) {
+    const endMs = Date.UTC(1970, month + 1);
+    const budget = { unit: "calls", count: 1, per: "month", offsets: [] } as const;
+    expect([periodEndMs(budget, Date.UTC(1970, month)), periodEndMs(budget, endMs - 1)]).toEqual([endMs, endMs]);
+  }
+});

@@ -122,5 +122,5 @@ test("every call ends, nothing is left, and replicas agree", async () => {
       expect(meter?.pending ?? []).toEqual([]);
     }
   });
-  await fc.assert(property, { seed: 39, numRuns: Number(process.env["RUNS"] ?? 60) });
+  await fc.assert(property, { seed: 39, endOnFailure: true, numRuns: Number(process.env["RUNS"] ?? 60) });
 });
