@@ -150,6 +150,7 @@ export interface AdminServices {
   readonly pause: (durationMs: number) => Promise<void>;
   /** To be called after every change of deployments. */
   readonly noteDeploymentChange: () => void;
+  readonly awaitLimits: RuleServices["awaitLimits"];
   /** The OpenAPI document of a service on the ingress, as a JSON value. */
   readonly openApiOf: (revision: ServiceRevision) => unknown;
   readonly adminOpenApi: () => unknown;

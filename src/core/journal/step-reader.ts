@@ -4,6 +4,7 @@ import {
   type InvocationId,
   isNotificationType,
   type JournalEntry,
+  LIMITS_SERVICE,
 } from "#core/model/index";
 import type { StepTarget } from "./commands.ts";
 import { describeEntry, type EntryDetails } from "./describe-entry.ts";
@@ -138,7 +139,9 @@ export class StepReader {
     if (step === undefined) return undefined;
     this.#open.delete(id);
     if (invocationId !== undefined) {
-      step.called = { id: invocationId, target: step.called?.target ?? null };
+      const target = step.called?.target ?? null;
+      // The id that a call for a permit is told names no invocation.
+      if (target?.service !== LIMITS_SERVICE) step.called = { id: invocationId, target };
       if (step.kind !== "call") step.endMs = atMs;
       return step;
     }

@@ -172,7 +172,7 @@ const putRuleSet = route({
 });
 
 /** @throws ServerError `PARTITION_UNAVAILABLE` */
-async function requireFollowed(awaitLimits: RuleServices["awaitLimits"]): Promise<void> {
+export async function requireFollowed(awaitLimits: RuleServices["awaitLimits"]): Promise<void> {
   const [partitionId] = await awaitLimits(FOLLOW_WAIT_MS);
   if (partitionId === undefined) return;
   const text = `The change is stored, but partition ${partitionId} does not follow it yet`;

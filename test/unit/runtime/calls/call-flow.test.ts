@@ -1,0 +1,264 @@
+// From the metadata of a service to the flow control of its calls.
+import { describe, expect, test } from "vitest";
+import {
+  ANY_CONCURRENCY,
+  type Header,
+  type ManifestService,
+  UNREADABLE_COST,
+} from "#core/model/index";
+import type { CallRequest } from "#core/service-protocol/index";
+import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
+import { declaredRules, ignoredMetadata } from "#node/partition-rules";
+import { readUsed } from "#runtime/calls/call-flow";
+import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
+import { CallResolver } from "#runtime/invoker/call-resolver";
+import { type RuleBook, SchemaRegistry, SchemaSnapshot } from "#runtime/schema/index";
+import {
+  CountingRandom,
+  FakeClock,
+  MemoryDocuments,
+  SILENT_LOGGER,
+} from "../../../integration/admin/admin-harness.ts";
+
+type Metadata = Readonly<Record<string, string>>;
+
+const json = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
+const NO_RULES = { rules: [] } as unknown as RuleBook;
+const TOKENS = { "stet.limit": "openai/{$.tenant}", "stet.cost": "tokens={$.max}, images=2" };
+
+async function start(format = 5) {
+  const sources = { clock: new FakeClock(), random: new CountingRandom() };
+  const registry = await SchemaRegistry.open({
+    ...sources,
+    documents: new MemoryDocuments(),
+    defaults: STANDARD_SCHEMA_DEFAULTS,
+    format: () => format,
+    routingHeaders: [],
+    logger: SILENT_LOGGER,
+  });
+  const register = (ofHandler: Metadata, ofService: Metadata = {}, name = "Model") => {
+    const handlers = [{ name: "ask", type: undefined, options: {}, metadata: ofHandler }];
+    const services: ManifestService[] = [
+      { name, type: "virtual-object", options: {}, metadata: ofService, handlers },
+    ];
+    const versions = { minProtocolVersion: 5, maxProtocolVersion: 7, sdkVersion: "sdk/1" };
+    const connection = { uri: "http://model/", httpVersion: "h2", additionalHeaders: [] } as const;
+    const discovered = { ...versions, protocolMode: "bidi-stream", services } as const;
+    const choices = { metadata: {}, isForced: true, isBreakingAllowed: true };
+    return registry.registerDeployment({ ...connection, ...choices, discovered }, false);
+  };
+  const schema = () => registry.view();
+  const resolver = new CallResolver({ ...sources, schema, features: ALL_FLOW_FEATURES });
+  /** With a time, it is a send. */
+  const resolve = (change: Partial<CallRequest>, invokeTimeMs?: number) => {
+    const unset = { idempotencyKey: undefined, scope: undefined, limitKey: undefined };
+    const target = { service: "Model", handler: "ask", key: "k1" };
+    const request = { ...unset, ...target, parameter: json({}), headers: [], ...change };
+    const common = { request, invocationIdCompletionId: 1 };
+    const resolved = resolver.resolve(
+      invokeTimeMs === undefined
+        ? { kind: "call", ...common, completionId: 2 }
+        : { kind: "one-way-call", ...common, invokeTimeMs },
+    );
+    return resolved.ok ? resolved.command : resolved.refusal;
+  };
+  const flowOf = (parameter: Uint8Array, headers: readonly Header[] = []) => {
+    const command = resolve({ parameter, headers });
+    if (command.kind !== "call") throw new Error(JSON.stringify(command));
+    return command.call.flow;
+  };
+  const permit = (handler: string, parameter: unknown, invokeTimeMs?: number) =>
+    resolve({ service: "stet.limits", key: "", handler, parameter: json(parameter) }, invokeTimeMs);
+  return { registry, register, resolve, flowOf, permit };
+}
+
+describe("a call", () => {
+  test("gets limit and cost from its input, its key and its headers", async () => {
+    const { register, flowOf } = await start();
+    await register({ ...TOKENS, "stet.limit": "openai/t-{$.ids[1]}/{key}.{header.X-Plan}" });
+
+    expect(flowOf(json({ ids: [1, 2], max: 40 }), [["x-PLAN", "gold"]])).toEqual({
+      limit: "openai/t-2/k1.gold",
+      cost: [
+        ["tokens", 40],
+        ["images", 2],
+      ],
+    });
+  });
+
+  test("has _ for a missing value, and a hash for one that does not fit", async () => {
+    const { register, flowOf } = await start();
+    await register({ "stet.limit": "openai/{$.tenant}" });
+    const limitOf = (text: string) => flowOf(Buffer.from(text))?.limit;
+
+    for (const text of ["{}", '{"tenant":null}', "[]", "no JSON", ""]) {
+      expect(limitOf(text)).toBe("openai/_");
+    }
+    const hashed = ["a/b", "*", "", "é", "x".repeat(37)].map((tenant) =>
+      limitOf(JSON.stringify({ tenant })),
+    );
+    for (const limit of hashed) expect(limit).toMatch(/^openai\/[0-9a-f]{32}$/);
+    expect(new Set(hashed).size).toBe(hashed.length);
+    expect(limitOf('{ "tenant": 9007199254740993 }')).toBe("openai/9007199254740993");
+  });
+
+  test("has the priority of its handler, else of its header, else none", async () => {
+    const { register, flowOf, resolve } = await start();
+    const urgent: Header[] = [["Stet-Priority", "1"]];
+    await register({});
+    expect(flowOf(json({}))).toBeUndefined();
+    expect(flowOf(json({}), urgent)).toEqual({ cost: [], priority: 1 });
+    const headers: Header[] = [["stet-priority", "6"]];
+    expect(resolve({ headers })).toMatchObject({ request: { kind: "invalid" } });
+    expect(resolve({ headers }, 0)).toMatchObject({ documentedCode: "RT0017" });
+
+    await register({ "stet.priority": "4" }, { "stet.priority": "5" });
+    expect(flowOf(json({}), urgent)?.priority).toBe(4);
+  });
+
+  test.each([undefined, -1, 1.5, "many", 2 ** 53, [1]])("cannot cost %j", async (max) => {
+    const { register, resolve } = await start();
+    await register(TOKENS);
+    const parameter = json({ max });
+
+    expect(resolve({ parameter })).toMatchObject({
+      kind: "permit",
+      request: { kind: "invalid", problem: expect.stringContaining("$.max is ") },
+      completionId: 2,
+    });
+    expect(resolve({ parameter }, 0)).toHaveProperty("call.flow.cost.0.1", UNREADABLE_COST);
+  });
+
+  test("has used what its result says, if it says all of it", async () => {
+    const { register, registry } = await start();
+    await register({ "stet.used": "tokens={$.usage.total}, images={images}" });
+    const used = registry.view().resolveHandler("Model", "ask")?.flow?.used ?? [];
+
+    expect(readUsed(used, json({ usage: { total: 7 }, images: 0 }))?.join(" ")).toBe(
+      "tokens,7 images,0",
+    );
+    expect(readUsed(used, json({ usage: { total: 7 } }))).toBeUndefined();
+  });
+});
+
+describe("a call for a permit", () => {
+  test("asks for a limit, or gives the permit back", async () => {
+    const { permit } = await start();
+
+    expect(permit("acquire", { limit: "a/b@c", cost: { tokens: 4 }, priority: 2 })).toMatchObject({
+      request: { limit: expect.stringMatching(/^a\/\w{32}$/), cost: [["tokens", 4]], priority: 2 },
+      completionId: 2,
+    });
+    expect(permit("release", { permit: "p", used: { tokens: 1 } }, 0)).toMatchObject({
+      request: { kind: "release", permit: "p", used: [["tokens", 1]] },
+      completionId: undefined,
+    });
+  });
+
+  test.each([
+    ["secret", {}, "only the handlers acquire and release"],
+    ["acquire", "secret", "send JSON like"],
+    ["acquire", { limit: "a", secret: 1 }, "send JSON like"],
+    ["acquire", { limit: "a/b/c/secret" }, "1 to 3 parts"],
+    ["acquire", { limit: "a secret" }, "the first part"],
+    ["acquire", { limit: "a", cost: { secret: -1 } }, "whole numbers"],
+    ["acquire", { limit: "a", cost: { "a secret": 1 } }, "a wrong unit"],
+    ["acquire", { limit: "a", priority: "secret" }, "from 1 (urgent) to 5"],
+    ["acquire", { limit: "a" }, "a send gets no answer", 0],
+    ["release", { used: {} }, "with the permit"],
+    ["release", { permit: "secret" }, "with a delay", Number.MAX_SAFE_INTEGER],
+  ])("is invalid: %s %j", async (handler, parameter, reason, timeMs?: number) => {
+    const command = (await start()).permit(handler, parameter, timeMs);
+
+    expect(command).toHaveProperty("request.problem", expect.stringContaining(reason));
+    expect(JSON.stringify(command)).not.toContain("secret");
+  });
+});
+
+describe("registration", () => {
+  test.each([
+    ["limit", "a/b/c/d", "at most 3 parts"],
+    ["limit", "a//b", "cannot be empty"],
+    ["limit", "open ai", "outside the allowed set"],
+    ["limit", "a/{$.b", "braces"],
+    ["limit", "a/{}", "is no field"],
+    ["cost", "tokens", "is no amount"],
+    ["cost", "tokens=-1", "is no amount"],
+    ["cost", "calls=2", "every start"],
+    ["cost", "Tokens=2", "lowercase"],
+    ["cost", "a=1, a=2", "twice"],
+    ["used", "tokens={header.used}", "from the result"],
+    ["concurrency", "0", "from 1 to"],
+    ["rate", "0/1m", "never let a call go"],
+    ["priority", "high", "from 1 (urgent)"],
+  ])("refuses stet.%s = %s", async (field, text, reason) => {
+    const refused = (await start()).register({ [`stet.${field}`]: text });
+
+    await expect(refused).rejects.toThrow(`stet.${field} of the handler Model/ask is wrong: `);
+    await expect(refused).rejects.toThrow(reason);
+  });
+
+  test("refuses a short form beside a limit, and the name of the service for permits", async () => {
+    const { register } = await start();
+
+    await expect(register(TOKENS, { "stet.rate": "5/s" })).rejects.toThrow(
+      "stet.rate of the service Model is wrong: it cannot go with stet.limit",
+    );
+    await expect(register({}, {}, "stet.limits")).rejects.toThrow("reserved name");
+  });
+
+  test("makes rules of short forms, unless an operator has one of that name", async () => {
+    const { register, registry, flowOf } = await start();
+    await register({ "stet.rate": "5/s, 9tokens/1m" }, { "stet.concurrency": "2" });
+
+    expect(flowOf(json({}))?.limit).toBe("Model/ask");
+    const rates = [{ count: 5, periodMs: 1_000 }, { unit: "tokens" }];
+    const ofHandler = { pattern: "Model/ask", concurrency: ANY_CONCURRENCY, flow: { rates } };
+    expect(declaredRules(NO_RULES, registry.view())).toMatchObject([
+      { pattern: "Model", concurrency: 2 },
+      ofHandler,
+    ]);
+    const book = { rules: [{ pattern: "Model" }] } as unknown as RuleBook;
+    expect(declaredRules(book, registry.view())).toMatchObject([ofHandler]);
+
+    await register({}, { "stet.concurrency": "2" }, "L".repeat(50));
+    expect(declaredRules(NO_RULES, registry.view())[0]?.pattern).toMatch(/^L{27}-\w{8}$/);
+  });
+
+  test("can be overridden by an operator", async () => {
+    const { register, registry, flowOf } = await start();
+    await register({ ...TOKENS, "stet.priority": "1" });
+
+    await registry.modifyService("Model", { limit: "other/{key}", cost: "" });
+
+    expect(flowOf(json({}))).toEqual({ limit: "other/k1", cost: [], priority: 1 });
+    await expect(registry.modifyService("Model", { rate: "5/s" })).rejects.toThrow("cannot go");
+    await registry.modifyService("Model", { rate: "5/s", limit: "" });
+    expect(flowOf(json({}))?.limit).toBe("Model");
+  });
+
+  test("by an earlier build may be wrong, and then has no effect", async () => {
+    const { register, registry } = await start();
+    const { deployment } = await register({ "stet.priority": "2" });
+    const metadata = { "stet.limit": "{", "stet.rate": "fast" };
+    const services = deployment.services.map((service) => ({ ...service, metadata }));
+    const document = { deployments: [{ ...deployment, services }], removed: [] };
+
+    const schema = new SchemaSnapshot(document, 1, registry.view().defaults);
+
+    expect(schema.resolveHandler("Model", "ask")?.flow).toEqual({ cost: [], priority: 2 });
+    expect(declaredRules(NO_RULES, schema)).toEqual([]);
+    expect(ignoredMetadata(schema)[0]?.detail).toContain("stet.limit of the service Model");
+  });
+});
+
+test("nothing of this is stored before the upgrade is finished", async () => {
+  const { register, registry, flowOf, permit } = await start(4);
+  const early = { code: "UPGRADE_UNFINISHED" };
+
+  await expect(register(TOKENS)).rejects.toMatchObject(early);
+  await register({});
+  await expect(registry.modifyService("Model", { rate: "5/s" })).rejects.toMatchObject(early);
+  expect(flowOf(json({}), [["stet-priority", "1"]])).toBeUndefined();
+  expect(permit("acquire", { limit: "a" })).toMatchObject({ documentedCode: "RT0018" });
+});
