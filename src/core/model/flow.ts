@@ -70,7 +70,7 @@ export interface CallFlow {
 }
 
 /**
- * The cost of a call whose input does not say it, where no caller waits who could be told. It fits
+ * The cost of a schedule's call, if its handler has come to read one that the input lacks. It fits
  * no rate or budget of its unit, so that the call fails instead of passing uncounted.
  */
 export const UNREADABLE_COST = Number.MAX_SAFE_INTEGER;

@@ -21,12 +21,11 @@ export interface FlowSource {
   allowsFlow(): boolean;
 }
 
-/** The flow control of a call. Its problems quote no value, since they may be stored in the clear. */
+/** The flow control of a call. Its problem quotes no value, since it may be stored in the clear. */
 export interface FoundFlow {
   /** A cost that cannot be read is `UNREADABLE_COST` here, and a wrong priority is left out. */
   readonly flow: CallFlow;
-  readonly costProblem: string | undefined;
-  readonly headerProblem: string | undefined;
+  readonly problem: string | undefined;
 }
 
 /** Undefined for a call that neither its handler nor its caller says anything about. */
@@ -43,11 +42,8 @@ export function findFlow(source: FlowSource, call: CallFacts): FoundFlow | undef
     cost: units,
     priority: declared?.priority ?? (asked.ok ? asked.value : undefined),
   };
-  return {
-    flow,
-    costProblem: unreadable && `the cost of the call cannot be read: ${unreadable}`,
-    headerProblem: asked.ok ? undefined : `bad header ${PRIORITY_HEADER}: ${asked.problem}`,
-  };
+  if (!asked.ok) return { flow, problem: `bad header ${PRIORITY_HEADER}: ${asked.problem}` };
+  return { flow, problem: unreadable && `the cost of the call cannot be read: ${unreadable}` };
 }
 
 /** What a result says that its invocation has used; undefined unless all of it can be read. */

@@ -75,15 +75,14 @@ export class CallResolver {
     if ("kind" in call) return refused(call);
     const { headers, payload, target } = call;
     const found = findFlow(entry, { key: target.key, headers, payload });
-    if (found !== undefined) {
-      const problem = found.costProblem ?? found.headerProblem;
-      // A caller that waits can handle a failure, where a retry would only send the same again.
-      if (problem !== undefined && command.kind === "call") {
-        return this.#permit(command, { kind: "invalid", problem });
-      }
-      if (found.headerProblem) return refused(precondition("RT0017", found.headerProblem));
-      call = { ...call, flow: found.flow };
+    if (found?.problem !== undefined) {
+      const problem = `${request.service}/${request.handler}: ${found.problem}`;
+      // A caller that waits can handle a failure. A send would be lost unnoticed, so its attempt fails.
+      return command.kind === "call"
+        ? this.#permit(command, { kind: "invalid", problem })
+        : refused(precondition("RT0017", problem));
     }
+    if (found !== undefined) call = { ...call, flow: found.flow };
     if (command.kind === "call") {
       const { completionId } = command;
       return accepted({ kind: "call", call, invocationIdCompletionId, completionId });

@@ -39,8 +39,7 @@ function describe(problem: FlowProblem): string {
 /** @throws IngressError if the call does not say its cost, or asks for a wrong priority */
 export function acceptFlow(handler: FlowSource, call: CallFacts): CallFlow | undefined {
   const found = findFlow(handler, call);
-  const problem = found?.costProblem ?? found?.headerProblem;
-  if (problem !== undefined) throw invalidArgument(problem);
+  if (found?.problem !== undefined) throw invalidArgument(found.problem);
   return found?.flow;
 }
 

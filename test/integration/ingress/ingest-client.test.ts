@@ -4,6 +4,7 @@ import { Metadata, Server, ServerCredentials, type ServerDuplexStream } from "@g
 import { afterEach, expect, test, vi } from "vitest";
 import { refusalTrailers } from "#api/ingress/grpc/grpc-status";
 import { ServerError } from "#core/errors/index";
+import { failureOf } from "#core/model/index";
 import { type IngestOptions, type IngestRecord, ingest } from "#libraries/client/index";
 import { progressMessage } from "#libraries/client/ingest-messages";
 import { defaultReply } from "../../unit/api/ingress/support.ts";
@@ -87,6 +88,30 @@ test("a record of a scope whose key was destroyed is refused, and the others go 
 
   expect(refusedIn(heard)).toEqual(["refused 1 KEY_DESTROYED"]);
   expect(heard.at(-1)).toBe("committed 2");
+});
+
+test("a record that a limit has no room for is sent again, unless it can never fit", async () => {
+  const { to, partitions } = await start();
+  const codes = [undefined, 429, 400];
+  const accepted: string[] = [];
+  partitions.reply = (request) => {
+    if (request.kind !== "append-invocation") return defaultReply(request);
+    const { id: invocationId, payload } = request.request;
+    const offset = Buffer.from(payload).toString();
+    const code = codes[Number(offset)];
+    if (code === undefined) {
+      accepted.push(offset);
+      return defaultReply(request);
+    }
+    if (code === 429) codes[1] = undefined;
+    const result = { kind: "failure", failure: failureOf(code, "No room") } as const;
+    return { kind: "result", invocationId, result, target: undefined, expiresAtMs: undefined };
+  };
+
+  const heard = await send(to, [recordOf(0), recordOf(1), recordOf(2), recordOf(3)]);
+
+  expect(refusedIn(heard)).toEqual(["refused 2 INVALID_ARGUMENT"]);
+  expect([...new Set(accepted)]).toEqual(["0", "1", "3"]);
 });
 
 test("a server of 0.1, which cuts the stream instead, holds up no other record either", async () => {

@@ -43,6 +43,8 @@ test("events close although their service has failed to load", async () => {
     world: { clock: { nowMs: () => 0 } },
     logger,
     cluster: { metadata: { watch }, membership: { watch } },
+    conditions: { replace: () => undefined },
+    registry: { view: () => ({ latestRevisions: () => [] }), onChange: watch },
     host: { rules: {}, updateRules: () => undefined },
     rules: { registry: { onChange: watch, view: () => ({ rules: [], pausedQueues: [] }) } },
   } as unknown as Parameters<typeof openEvents>[0]);

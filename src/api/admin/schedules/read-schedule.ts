@@ -249,6 +249,5 @@ function checkCallee({ call, callsMax, timing }: ScheduleDefinition, schema: Sch
     { flow: resolved.flow, allowsFlow: schema.allowsFlow ?? (() => true) },
     call,
   );
-  if (found?.costProblem !== undefined) throw invalidField("json", found.costProblem);
-  if (found?.headerProblem !== undefined) throw invalidField("headers", found.headerProblem);
+  if (found?.problem !== undefined) throw invalidField("call", found.problem);
 }

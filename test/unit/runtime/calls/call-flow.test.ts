@@ -4,7 +4,6 @@ import {
   ANY_CONCURRENCY,
   type Header,
   type ManifestService,
-  UNREADABLE_COST,
 } from "#core/model/index";
 import type { CallRequest } from "#core/service-protocol/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
@@ -126,7 +125,7 @@ describe("a call", () => {
       request: { kind: "invalid", problem: expect.stringContaining("$.max is ") },
       completionId: 2,
     });
-    expect(resolve({ parameter }, 0)).toHaveProperty("call.flow.cost.0.1", UNREADABLE_COST);
+    expect(resolve({ parameter }, 0)).toMatchObject({ documentedCode: "RT0017" });
   });
 
   test("has used what its result says, if it says all of it", async () => {
