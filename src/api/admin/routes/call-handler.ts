@@ -30,7 +30,7 @@ export const callHandler = route({
   }),
   keeps: ["input"],
   replies: { 202: "The id of the invocation" },
-  errors: [400, 404, 413, 422, 503],
+  errors: [400, 404, 413, 422, 429, 503],
   bodySize: "payloads",
   records: ({ body }) => ({ target: [body.service, body.handler, body.key, body.scope] }),
 

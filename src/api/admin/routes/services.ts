@@ -93,7 +93,7 @@ export const modifyService = route({
   summary: "Modify a service",
   body: z.object(settings),
   replies: { 200: "The service with the changes; its revision stays" },
-  errors: [400, 404, 422],
+  errors: [400, 404, 422, 503],
   records: ({ body }) => body,
 
   async handle({ params, body }, services) {
