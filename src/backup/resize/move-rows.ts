@@ -41,6 +41,7 @@ const RULES: Readonly<Record<keyof typeof TABLES, TableRule>> = {
   state: byKey,
   promise: byKey,
   schedule: byKey,
+  group: byKey,
   timer: byTimer,
   expiry: byTimer,
   slots: ({ key }) => {
@@ -70,6 +71,7 @@ function byKey({ key }: KeyValueRow): bigint {
 
 function byTimer({ key }: KeyValueRow): bigint {
   const timer = readTimerKey<AnyTimer>(key);
+  if (timer.kind === "group") return partitionKeyOf(timer.groupId);
   return partitionKeyOf(timer.kind === "schedule" ? timer.scheduleId : timer.invocationId);
 }
 

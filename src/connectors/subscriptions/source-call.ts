@@ -1,6 +1,7 @@
 /** The call that a record of a subscription stands for, under the rules of all calls. */
 
 import { type InvocationRequest, SERVICE_BUCKET_COUNT } from "#core/model/index";
+import { withGroup } from "#runtime/calls/call-group";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
 import { resolveCall } from "#runtime/calls/resolve-call";
 import { admitCall, type Entrance } from "#runtime/submit/enter-call";
@@ -65,7 +66,8 @@ export function requestOfRecord(
     bucket: offset % SERVICE_BUCKET_COUNT,
   };
   const resolved = accept(resolveCall(entry, { target, details }, entrance));
-  const flow = acceptFlow(entry, { key, headers, payload });
+  let flow = acceptFlow(entry, { key, headers, payload });
+  flow &&= withGroup(flow, entry.flow, { target, limitKey: resolved.limitKey, headers, payload });
   const own = record.traceParent === undefined ? [] : ["traceparent", record.traceParent];
   const given = findTraceParent([
     ...own,

@@ -133,7 +133,7 @@ function waitSpan(traced: TracedInvocation, status: InvocationStatus, endMs: num
     spanId: deriveSpanId(`${traced.startId} wait`, status.modifiedAtMs),
     startMs: status.modifiedAtMs,
     endMs,
-    attributes: queue === undefined ? {} : { "stet.queue": queue === "inbox" ? "key" : "limit" },
+    attributes: queue === undefined ? {} : { "stet.queue": queue === "inbox" ? "key" : queue },
   });
 }
 

@@ -151,6 +151,11 @@ export type WaitingFor = {
   | { readonly kind: "lock"; readonly holder: InvocationLink | null; readonly position: number }
   /** A slot of `path`, such as `scope/tenant`, of which there are `limit`. */
   | { readonly kind: "limit"; readonly path: string; readonly limit: number | null }
+  /** Its group: another call's result, or its own turn. `mode` is how the group combines calls. */
+  | {
+      readonly kind: "group";
+      readonly mode: "debounce" | "batch" | "join" | "refuse" | "replace" | "next";
+    }
   /** Its queue, which an operator has paused. */
   | { readonly kind: "queue"; readonly queue: string }
   /** A place to run at the node: many others run. */

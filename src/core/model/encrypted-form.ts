@@ -5,6 +5,7 @@
  * An encrypted value is the mark with its kind (6 bytes), the key's number (10), a nonce (12), the
  * ciphertext, and its tag (16).
  */
+import { GROUP_CALLS_MAX } from "./group.ts";
 
 /** What stands before all encrypted values, and before no text in UTF-8: `SEAL` behind a byte. */
 const MARK = [0xf5, 0x53, 0x45, 0x41, 0x4c] as const;
@@ -19,6 +20,10 @@ export const ENCRYPTED_KINDS = {
   input: 0x49,
   /** An encrypted value that gets the due time of a schedule; see `withDueTime`. */
   due: 0x44,
+  /** The lists of a batch, each encrypted by itself. They decrypt as one list. */
+  joined: 0x4a,
+  /** The result of a batch, and behind it each call's part. It decrypts as the whole. */
+  divided: 0x50,
   /** A password or the like, in a document of the metadata. It never decrypts as a content. */
   secret: 0x53,
 } as const;
@@ -46,6 +51,8 @@ export interface ContentOwner {
   readonly lineage?: string | undefined;
   /** A rule puts its result into an event. */
   readonly sendsResult?: boolean | undefined;
+  /** Of a batch: the lengths of the lists into which its result is divided. */
+  readonly parts?: readonly number[] | undefined;
 }
 
 /** Behind the length of the note. */
@@ -98,4 +105,33 @@ export function splitDueTime(
   } catch {
     return undefined;
   }
+}
+
+/** Several encrypted values as one: the mark, and each behind its length in four bytes. */
+export function packParts(kind: number, parts: readonly Uint8Array[]): Uint8Array {
+  const size = parts.reduce((sum, { length }) => sum + 4 + length, ENCRYPTED_MARK_BYTES);
+  const packed = new Uint8Array(size);
+  const view = new DataView(packed.buffer);
+  markEncrypted(packed, kind);
+  let at = ENCRYPTED_MARK_BYTES;
+  for (const part of parts) {
+    view.setUint32(at, part.length);
+    packed.set(part, at + 4);
+    at += 4 + part.length;
+  }
+  return packed;
+}
+
+/** What `packParts` has put together as this kind; undefined for all other bytes. */
+export function unpackParts(kind: number, packed: Uint8Array): readonly Uint8Array[] | undefined {
+  if (encryptedKindOf(packed) !== kind) return undefined;
+  const view = new DataView(packed.buffer, packed.byteOffset, packed.length);
+  const parts: Uint8Array[] = [];
+  let at = ENCRYPTED_MARK_BYTES;
+  while (at + 4 <= packed.length && parts.length <= GROUP_CALLS_MAX) {
+    const start = at + 4;
+    at = start + view.getUint32(at);
+    parts.push(packed.subarray(start, at));
+  }
+  return at === packed.length ? parts : undefined;
 }

@@ -3,10 +3,22 @@
 import type { TemplateField } from "./call-template.ts";
 import { compileTemplate, hashOfText, type Parsed, type Template } from "./call-template.ts";
 import { CALLS, PRIORITIES } from "./flow.ts";
+import { type HandlerGroup, POLICY_PARSERS } from "./group-metadata.ts";
 import { findValueProblem } from "./scope-name.ts";
 
 /** The names of the metadata, without `stet.` in front. */
-export const FLOW_FIELDS = ["limit", "cost", "used", "concurrency", "rate", "priority"] as const;
+export const FLOW_FIELDS = [
+  "limit",
+  "cost",
+  "used",
+  "concurrency",
+  "rate",
+  "priority",
+  "group",
+  "debounce",
+  "batch",
+  "singleton",
+] as const;
 export type FlowField = (typeof FLOW_FIELDS)[number];
 export type FlowTexts = { readonly [Field in FlowField]?: string | undefined };
 
@@ -21,12 +33,14 @@ export interface HandlerFlow {
   /** Read from the result. */
   readonly used: UnitsTemplate | undefined;
   readonly priority: number | undefined;
+  readonly group?: HandlerGroup | undefined;
 }
 
 /** A service or a handler, with what it says. */
 export interface FlowPlace {
   readonly name: string;
   readonly texts: FlowTexts;
+  readonly isWorkflowRun?: boolean;
 }
 
 /** Hears of a field that is wrong, and therefore has no effect. */
@@ -34,6 +48,7 @@ export type OnFlowProblem = (place: FlowPlace, field: FlowField, problem: string
 
 export const LIMIT_COMPONENTS_MAX = 3;
 export const UNITS_MAX = 8;
+const POLICY_FIELDS = ["debounce", "batch", "singleton"] as const;
 const CONCURRENCY_MAX = 2 ** 32 - 1;
 const UNIT = /^[a-zA-Z][a-zA-Z0-9_-]{0,31}$/;
 /** Of a name that is too long for a component, this much stays, before a part of its hash. */
@@ -69,10 +84,33 @@ export function compileFlow(
     cost: read("cost", parseUnitsTemplate) ?? [],
     used: read("used", parseUsedTemplate),
     priority: read("priority", parsePriority),
+    group: readGroup(service, handler, onProblem),
   };
   const { cost, ...others } = flow;
   const isEmpty = cost.length === 0 && Object.values(others).every((each) => each === undefined);
   return isEmpty ? undefined : flow;
+}
+
+function readGroup(
+  service: FlowPlace,
+  handler: FlowPlace,
+  onProblem: OnFlowProblem,
+): HandlerGroup | undefined {
+  const [general, own] = [service, handler].map((place) => {
+    const [field, second] = POLICY_FIELDS.filter((each) => place.texts[each] !== undefined);
+    if (second !== undefined) onProblem(place, second, `it cannot go with stet.${field}`);
+    const policy = field && readField(place, field, POLICY_PARSERS[field], onProblem);
+    return { policy, name: readField(place, "group", compileTemplate, onProblem) };
+  });
+  const policy = own?.policy ?? general?.policy;
+  if (policy?.mode === "batch" && handler.isWorkflowRun === true) {
+    onProblem(handler, "batch", "a workflow runs once for its key, so it cannot take batches");
+    return undefined;
+  }
+  if (policy === undefined && own?.name !== undefined) {
+    onProblem(handler, "group", "it needs stet.debounce, stet.batch or stet.singleton");
+  }
+  return policy && { policy, name: own?.name ?? general?.name };
 }
 
 function readField<T>(

@@ -1,4 +1,5 @@
 /** What rules and calls say about flow control; `state-machine/flow-control/` enforces it. */
+import type { CallGroup } from "./group.ts";
 
 /** The unit that every start costs once. It never appears in `Units`. */
 export const CALLS = "calls";
@@ -67,6 +68,7 @@ export interface CallFlow {
   readonly cost: Units;
   /** Undefined: that of the calling invocation, or the usual one. */
   readonly priority?: number | undefined;
+  readonly group?: CallGroup | undefined;
 }
 
 /**

@@ -32,7 +32,9 @@ export {
   encryptedKindOf,
   isEncryptedText,
   markEncrypted,
+  packParts,
   splitDueTime,
+  unpackParts,
 } from "./encrypted-form.ts";
 export type { Failure, InvocationResult } from "./failure.ts";
 export {
@@ -83,6 +85,14 @@ export {
 export { formatTime } from "./format-time.ts";
 export type { Combinator, Future } from "./future.ts";
 export { futureJson } from "./future-json.ts";
+export {
+  BATCH_BYTES_MAX,
+  bucketOfGroup,
+  type CallGroup,
+  GROUP_CALLS_MAX,
+  type GroupSeat,
+  groupIdOf,
+} from "./group.ts";
 export type { IfContents } from "./has-contents.ts";
 export type { DeploymentId, InvocationId } from "./ids.ts";
 export {
@@ -129,6 +139,7 @@ export {
 export type { Header, JournalEntry } from "./journal-entry.ts";
 export { isNotificationType } from "./journal-entry.ts";
 export { isDeeperThan } from "./json-depth.ts";
+export { divideList, joinLists } from "./json-lists.ts";
 export type {
   Manifest,
   ManifestHandler,
@@ -144,6 +155,7 @@ export {
   commandTypeName,
   contentPlacesOf,
   entryTypeName,
+  GROUP_RESULT,
   NOTIFICATION_TYPES,
   SCHEDULE_RESULT,
 } from "./message-type.ts";

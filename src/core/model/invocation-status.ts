@@ -2,6 +2,7 @@ import type { InvokedBy, Retention } from "./command.ts";
 import type { InvocationResult } from "./failure.ts";
 import type { CallFlow } from "./flow.ts";
 import type { Future } from "./future.ts";
+import type { GroupSeat } from "./group.ts";
 import type { DeploymentId, InvocationId } from "./ids.ts";
 import type { InvocationTarget } from "./invocation-target.ts";
 import type { Uint64Halves } from "./random-seed.ts";
@@ -15,6 +16,7 @@ import type { Uint64Halves } from "./random-seed.ts";
  *   scheduled  -> inboxed     its timer fires while the key is locked
  *   scheduled  -> invoked     its timer fires
  *   inboxed    -> invoked     it is the head of its queue and may run
+ *   inboxed    -> completed   it gets the result of another call of its group
  *   invoked    -> suspended   the attempt waits for something that has not come
  *   invoked    -> paused      retries are used up, or an operator asks and no step is running
  *   suspended  -> invoked     what it waits for arrives, or an operator resumes it
@@ -60,6 +62,8 @@ export interface InvocationMetadata {
   /** Of an event: the scope of the invocation that has sent it, whose key encrypts it. */
   readonly senderScope?: string | undefined;
   readonly flow?: CallFlow | undefined;
+  /** Set when it enters its group. */
+  readonly seat?: GroupSeat | undefined;
   /** It has met a limit, and has a row of claims until it ends. Set at any time, never cleared. */
   readonly hasClaims?: boolean | undefined;
 }
@@ -113,7 +117,7 @@ export interface ScheduledStatus extends LiveStatus {
   readonly kind: "scheduled";
 }
 
-/** Waits for its key, or for a concurrency limit of its scope. */
+/** Waits in its group, for its key, or for a concurrency limit of its scope. */
 export interface InboxedStatus extends LiveStatus {
   readonly kind: "inboxed";
   readonly inboxedAtMs: number;
@@ -124,7 +128,7 @@ export interface InboxedStatus extends LiveStatus {
 
 /** Which queue, and where in it. */
 export interface QueuePosition {
-  readonly kind: "inbox" | "limit";
+  readonly kind: "inbox" | "limit" | "group";
   readonly sequence: number;
 }
 

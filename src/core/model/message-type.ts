@@ -70,6 +70,8 @@ export const NOTIFICATION_TYPES = {
 
 /** In place of such a type: the result goes to a schedule, which has no journal. */
 export const SCHEDULE_RESULT = 0xf000;
+/** In place of such a type: the result ends a call that waits in a group. */
+export const GROUP_RESULT = 0xf020;
 
 /** Index of the built-in signal that cancels an invocation. */
 export const CANCEL_SIGNAL = 1;

@@ -107,6 +107,7 @@ const timerCodec: Codec<Timer> = union<Timer>({
   }),
   start: variant(2, { timeMs: field(1, uint), invocationId: field(2, invocationIdCodec) }),
   schedule: variant(3, { timeMs: field(1, uint), scheduleId: field(2, invocationIdCodec) }),
+  group: variant(4, { timeMs: field(1, uint), groupId: field(2, invocationIdCodec) }),
 });
 
 const deliveredCodec: Codec<DeliveredMessage> = message<DeliveredMessage>({

@@ -104,6 +104,7 @@ export function forEachInvocation(command: Command, visit: Visit): void {
 /** Bytes of the value that a message of an outbox carries. */
 export function messageBytesOf(message: OutboxMessage): number {
   if (message.kind === "invoke") return message.request.payload.length;
+  if (message.kind === "join-group") return message.member.call?.payload.length ?? 0;
   return "result" in message ? resultBytes(message.result) : 0;
 }
 

@@ -8,10 +8,19 @@ import {
   pair,
   repeated,
   string,
+  text,
   uint,
   word,
 } from "#base/wire-codec";
-import type { Budget, CallFlow, FlowLimits, Rate, ZoneOffset } from "#core/model/index";
+import type {
+  Budget,
+  CallFlow,
+  CallGroup,
+  FlowLimits,
+  InvocationId,
+  Rate,
+  ZoneOffset,
+} from "#core/model/index";
 
 /** One item of `Units`. */
 export const unitCodec = pair(string, uint);
@@ -56,8 +65,19 @@ export const flowLimitsCodec = message<FlowLimits>({
   backOffOn: repeated(9, string),
 });
 
+export const callGroupCodec = message<CallGroup>({
+  id: field(1, text<InvocationId>()),
+  mode: field(2, word("debounce", "batch", "join", "refuse", "replace", "next")),
+  quietMs: optional(3, uint),
+  maxWaitMs: optional(4, uint),
+  itemsMax: optional(5, uint),
+  items: optional(6, uint),
+  parts: repeated(7, uint),
+});
+
 export const callFlowCodec = message<CallFlow>({
   limit: optional(1, string),
   cost: repeated(2, unitCodec),
   priority: optional(3, uint),
+  group: optional(4, callGroupCodec),
 });

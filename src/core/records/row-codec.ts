@@ -43,6 +43,7 @@ import {
   type WorkflowInstance,
 } from "#core/state-machine/index";
 import { callFlowCodec, flowLimitsCodec } from "./flow-codec.ts";
+import { GROUP_MESSAGES, seatCodec } from "./group-codec.ts";
 import {
   added,
   attemptFailureCodec,
@@ -84,6 +85,7 @@ const metadataCodec: Codec<InvocationMetadata> = message<InvocationMetadata>({
   checkedCommands: optional(15, uint),
   flow: optional(16, callFlowCodec),
   hasClaims: optional(17, bool),
+  seat: optional(20, seatCodec),
 });
 
 const journalPositionCodec: Codec<JournalPosition> = message<JournalPosition>({
@@ -95,7 +97,7 @@ const journalPositionCodec: Codec<JournalPosition> = message<JournalPosition>({
 });
 
 const queueCodec: Codec<QueuePosition> = message<QueuePosition>({
-  kind: field(1, word("inbox", "limit")),
+  kind: field(1, word("inbox", "limit", "group")),
   sequence: field(2, uint),
 });
 
@@ -249,6 +251,7 @@ const invocationSinkCodec: Codec<InvocationSink> = union<InvocationSink>({
 });
 
 export const outboxMessageCodec: Codec<OutboxMessage> = union<OutboxMessage>({
+  ...GROUP_MESSAGES,
   invoke: variant(1, {
     request: field(1, invocationRequestCodec),
     sink: optional(2, invocationSinkCodec),

@@ -10,7 +10,7 @@ import {
   WORKFLOW_ALREADY_INVOKED,
 } from "#core/model/index";
 import { senderScopeOf } from "./event-rules.ts";
-import { admit } from "./flow-control/admission.ts";
+import { enter } from "./groups/member.ts";
 import { lineageOfRequest } from "./lineage.ts";
 import { answer, reply } from "./messages.ts";
 import { noteJoin } from "./repeated-request.ts";
@@ -64,7 +64,7 @@ export function acceptRequest(
     turn.state.timers.add(timer);
     turn.effects.push({ kind: "set-timer", timer });
   } else {
-    admit(turn, { id, metadata, sinks, resumed: undefined, inboxedAtMs: undefined });
+    enter(turn, { id, metadata, sinks, resumed: undefined, inboxedAtMs: undefined });
   }
   return { status: "accepted", executionTimeMs };
 }

@@ -52,6 +52,8 @@ export type Timer =
       readonly incarnation: number;
     }
   | { readonly kind: "start"; readonly timeMs: number; readonly invocationId: InvocationId }
+  /** The calls that wait in a group may be due. */
+  | { readonly kind: "group"; readonly timeMs: number; readonly groupId: InvocationId }
   /** A schedule has something to do. */
   | { readonly kind: "schedule"; readonly timeMs: number; readonly scheduleId: InvocationId };
 

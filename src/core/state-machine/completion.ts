@@ -17,7 +17,14 @@ import {
 } from "#core/model/index";
 import { compareCodePoints } from "./entries/state.ts";
 import { announceEnd } from "./event-rules.ts";
-import { hasRun, leaveLimitQueue, releaseLimits, releaseLock } from "./flow-control/admission.ts";
+import {
+  hasRun,
+  INITIAL_JOURNAL,
+  leaveLimitQueue,
+  releaseLimits,
+  releaseLock,
+} from "./flow-control/admission.ts";
+import { reportEnd } from "./groups/member.ts";
 import { noteChange, noteCompletion } from "./note-change.ts";
 import { noteEnd, REPEATED_WITHIN_MS } from "./repeated-request.ts";
 import { answerAll, forgetLater } from "./sinks.ts";
@@ -43,6 +50,27 @@ export interface Ending {
  */
 export function complete(turn: Turn, ending: Ending): void {
   const { id, status, result } = ending;
+  const { metadata } = status;
+  conclude(turn, ending);
+  if (status.kind === "invoked") releaseLimits(turn, metadata);
+  if (isExclusive(metadata.target)) releaseLock(turn, instanceOf(metadata.target));
+  if (metadata.seat !== undefined) reportEnd(turn, id, metadata, { result, hasRun: true });
+}
+
+/** Ends a call that has waited in a group, and keeps the result of another run as its own. */
+export function completeWithShared(
+  turn: Turn,
+  id: InvocationId,
+  { metadata, sinks, modifiedAtMs, inboxedAtMs, resumed }: InboxedStatus,
+  result: InvocationResult,
+): void {
+  const facts = { journal: resumed?.journal ?? INITIAL_JOURNAL, pin: resumed?.pin };
+  const status = { metadata, sinks, modifiedAtMs, inboxedAtMs, runningAtMs: 0, ...facts };
+  conclude(turn, { id, status: { kind: "paused", ...status }, result, ...facts });
+}
+
+function conclude(turn: Turn, ending: Ending): void {
+  const { id, status, result } = ending;
   const { metadata, sinks } = status;
   noteCompletion(turn, id, metadata, result);
   announceEnd(turn, ending);
@@ -50,9 +78,6 @@ export function complete(turn: Turn, ending: Ending): void {
 
   if (metadata.retention.completionMs > 0) retain(turn, ending);
   else forget(turn, ending);
-
-  if (status.kind === "invoked") releaseLimits(turn, metadata);
-  if (isExclusive(metadata.target)) releaseLock(turn, instanceOf(metadata.target));
 }
 
 function retain(turn: Turn, ending: Ending): void {
@@ -104,7 +129,7 @@ export function completeUnstarted(
   if (status.kind === "scheduled") {
     const timeMs = metadata.executionTimeMs as number;
     turn.state.timers.remove({ kind: "start", timeMs, invocationId: id });
-  } else {
+  } else if (status.queue.kind !== "group") {
     leaveQueue(turn, id, status, result);
   }
   const resumed = status.kind === "inboxed" ? status.resumed : undefined;
@@ -112,6 +137,7 @@ export function completeUnstarted(
   turn.state.invocations.delete(id, result);
   noteEnd(turn, id, { submission: metadata.submission, result });
   answerAll(turn, sinks, { invocationId: id, target: metadata.target, result });
+  reportEnd(turn, id, metadata, { result, hasRun: false });
 }
 
 /** Takes an invocation out of the queue it waits in; a waiter of a limit also holds its lock. */

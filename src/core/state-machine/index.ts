@@ -54,6 +54,7 @@ export { LimitQueue } from "./flow-control/limit-queue.ts";
 export { limitPaths, matchingRule } from "./flow-control/limits.ts";
 export { findPause, pauseOf, QUEUE_MARK } from "./flow-control/paused-queues.ts";
 export { headersForNewInput } from "./given-results.ts";
+export type { Group, GroupTable, Member, Window } from "./groups/group-row.ts";
 export { keepsLineages, LINEAGE_RULE, lineageOf } from "./lineage.ts";
 export { nextRow, segmentsWith } from "./note-change.ts";
 export { readNotificationHead, signalKey } from "./notification-head.ts";

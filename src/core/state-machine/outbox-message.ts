@@ -8,6 +8,7 @@ import type {
   SignalId,
 } from "#core/model/index";
 import type { RequestId } from "./command.ts";
+import type { GroupMessage } from "./groups/group-row.ts";
 
 /** A sink that is an entry of another invocation. */
 export type InvocationSink = Extract<ResponseSink, { readonly kind: "invocation" }>;
@@ -17,6 +18,7 @@ export type InvocationSink = Extract<ResponseSink, { readonly kind: "invocation"
  * same write as its cause; applied once at the receiver, by sequence.
  */
 export type OutboxMessage =
+  | GroupMessage
   | {
       readonly kind: "invoke";
       readonly request: InvocationRequest;

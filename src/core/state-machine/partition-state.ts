@@ -11,6 +11,7 @@ import type { AuditTable } from "./audit.ts";
 import type { ChangeTable } from "./change-log.ts";
 import type { AnyTimer, PartitionRule, StateMutation } from "./command.ts";
 import type { JournalEvent } from "./effect.ts";
+import type { GroupTable } from "./groups/group-row.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { PartitionReply } from "./partition-reply.ts";
 import type { ProducerTable } from "./producers.ts";
@@ -246,6 +247,7 @@ export interface PartitionState {
   readonly deliveries: DeliveryTable;
   readonly producers: ProducerTable;
   readonly flow: FlowTables;
+  readonly groups: GroupTable;
   readonly replies: ReplyTable;
   readonly endedRequests: EndedRequestTable;
   readonly audit: AuditTable;

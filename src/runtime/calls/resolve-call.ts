@@ -118,7 +118,10 @@ function identify(
     const id = mintInvocationId(target, details.bucket ?? chooseBucket(random, home), ulid);
     return { id, idempotencyKey: undefined, isFresh: true };
   }
-  const generatedKey = home === undefined ? formatUlid(ulid) : keyAtHome(formatUlid(ulid), home);
+  let generatedKey = formatUlid(ulid);
+  if (isSpread && details.bucket !== undefined)
+    generatedKey = keyInBucket(generatedKey, details.bucket);
+  else if (home !== undefined) generatedKey = keyAtHome(generatedKey, home);
   const id = assertPresent(
     deriveInvocationId({ target, idempotencyKey: generatedKey }),
     "an idempotency key determines the invocation id",
@@ -146,4 +149,12 @@ function keyAtHome(key: string, home: Uint8Array): string {
     if (home[serviceBucketOf(other)] === 1) return other;
   }
   return key;
+}
+
+/** The key with last digits that bring its call into a bucket, which takes 512 tries on average. */
+function keyInBucket(key: string, bucket: number): string {
+  const start = key.slice(0, -4);
+  for (let digits = 1_000; ; digits++) {
+    if (serviceBucketOf(start + digits) === bucket) return start + digits;
+  }
 }

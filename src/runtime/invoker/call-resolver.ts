@@ -1,7 +1,11 @@
 /** Resolves what commands name against the latest schema. */
+
 import { assertNever } from "#base/assert";
 import {
+  bucketOfGroup,
+  type CallFlow,
   type InvocationTarget,
+  invocationIdToBytes,
   type JournalCommand,
   LIMITS_SERVICE,
   mintInvocationId,
@@ -15,6 +19,7 @@ import {
 } from "#core/model/index";
 import type { CallRequest, WireCommand } from "#core/service-protocol/index";
 import { findFlow } from "#runtime/calls/call-flow";
+import { withGroup } from "#runtime/calls/call-group";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
 import { type IdSources, resolveCall, resolveTarget } from "#runtime/calls/resolve-call";
@@ -82,7 +87,7 @@ export class CallResolver {
         return this.#permit(command, { kind: "invalid", problem });
       }
       if (found.headerProblem) return refused(precondition("RT0017", found.headerProblem));
-      call = { ...call, flow: found.flow };
+      call = this.#withFlow(call, withGroup(found.flow, entry.flow, call));
     }
     if (command.kind === "call") {
       const { completionId } = command;
@@ -90,6 +95,15 @@ export class CallResolver {
     }
     const { invokeTimeMs } = command;
     return accepted({ kind: "one-way-call", call, invocationIdCompletionId, invokeTimeMs });
+  }
+
+  /** A call with a fresh id goes to the partition of its group, which keeps the calls in order. */
+  #withFlow(call: ResolvedCall, flow: CallFlow | undefined): ResolvedCall {
+    const { target, idempotencyKey, calleeId } = call;
+    const isFixed = idempotencyKey !== undefined || target.key !== undefined;
+    if (flow?.group === undefined || isFixed) return { ...call, flow };
+    const uuid = invocationIdToBytes(calleeId).subarray(8);
+    return { ...call, flow, calleeId: mintInvocationId(target, bucketOfGroup(flow.group), uuid) };
   }
 
   #resolveUnregistered(command: CallCommand): ResolvedCommand {

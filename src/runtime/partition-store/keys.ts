@@ -44,6 +44,7 @@ export const TABLES = {
   producer: 24,
   change: 26,
   changeHead: 27,
+  group: 40,
 } as const;
 
 /**

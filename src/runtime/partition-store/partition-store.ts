@@ -8,6 +8,7 @@ import { CurrentFacts } from "./current-facts.ts";
 import { EndedRequests } from "./ended-requests.ts";
 import { type Cut, FactsRows } from "./facts.ts";
 import { FlowRows } from "./flow-rows.ts";
+import { groupRows } from "./group-rows.ts";
 import { InvocationRows } from "./invocation-rows.ts";
 import type { JournalRows } from "./journal-rows.ts";
 import { tablePrefixes } from "./keys.ts";
@@ -46,6 +47,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
   readonly deliveries: DeliveryRows;
   readonly producers: PartitionState["producers"];
   readonly flow: FlowRows;
+  readonly groups: PartitionState["groups"];
   readonly replies: ReplyRows;
   readonly endedRequests: EndedRequests;
   readonly audit: AuditRows;
@@ -102,6 +104,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.deliveries = new DeliveryRows(context);
     this.producers = producerRows(context);
     this.flow = new FlowRows(context);
+    this.groups = groupRows(context);
     this.replies = new ReplyRows(context);
     this.endedRequests = new EndedRequests(context);
     this.audit = new AuditRows(context);

@@ -59,7 +59,7 @@ export function invocationRow(
 
 function causeOf(status: InvocationStatus): InvocationRow["waitsFor"] {
   if (status.kind !== "inboxed") return "slot";
-  return status.queue.kind === "inbox" ? "lock" : "limit";
+  return status.queue.kind === "inbox" ? "lock" : status.queue.kind;
 }
 
 function startedFacts(status: InvocationStatus) {

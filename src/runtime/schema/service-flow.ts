@@ -16,8 +16,10 @@ export function handlerFlowOf(
   return compileFlow(placeOf(service), placeOf(handler));
 }
 
-function placeOf({ name, metadata }: StoredService | StoredHandler): FlowPlace {
-  return { name, texts: flowTextsOf(metadata) };
+function placeOf(stored: StoredService | StoredHandler): FlowPlace {
+  const { name, metadata, type } = stored;
+  const isWorkflowRun = type === "workflow" && !("handlers" in stored);
+  return { name, texts: flowTextsOf(metadata), isWorkflowRun };
 }
 
 /** The first field that is wrong, with its place and the reason. */

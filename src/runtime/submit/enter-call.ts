@@ -3,7 +3,8 @@
 import type { Clock } from "#base/clock";
 import type { Random } from "#base/random";
 import type { ServerError } from "#core/errors/index";
-import type { Header, InvocationTarget } from "#core/model/index";
+import { bucketOfGroup, type Header, type InvocationTarget } from "#core/model/index";
+import { withGroup } from "#runtime/calls/call-group";
 import type { CallTracer } from "#runtime/calls/call-tracer";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
 import { resolveCall, resolveTarget } from "#runtime/calls/resolve-call";
@@ -121,11 +122,16 @@ export function prepareCall(
     limitKey: content.limitKey,
     mayMissOutcome: true,
   };
-  const resolution = accept(resolveCall(entry, { target, details }, entrance));
-  const { id, isFresh, idempotencyKey, limitKey, retention } = resolution;
+  let resolution = accept(resolveCall(entry, { target, details }, entrance));
   const headers = content.headers();
   if (startMs !== undefined && mode === "call") throw delayOnCall();
-  const flow = acceptFlow(entry, { key: target.key, headers, payload });
+  let flow = acceptFlow(entry, { key: target.key, headers, payload });
+  flow &&= withGroup(flow, entry.flow, { target, limitKey: resolution.limitKey, headers, payload });
+  if (flow?.group !== undefined) {
+    const atHome = { ...details, bucket: bucketOfGroup(flow.group) };
+    resolution = accept(resolveCall(entry, { target, details: atHome }, entrance));
+  }
+  const { id, isFresh, idempotencyKey, limitKey, retention } = resolution;
   const given = content.traceParent;
   const { tracer } = entrance;
   const traceParent = tracer

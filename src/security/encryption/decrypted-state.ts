@@ -68,7 +68,8 @@ function decryptorsOf(state: PartitionState, decryptor: ContentDecryptor): Decry
         return status && decryptor.schedule(status);
       },
     },
-    // Only the state machine reads the contents of these two.
+    // Only the state machine reads the contents of these.
+    groups: { get: "stored" },
     endedRequests: { find: "stored" },
     replies: { find: "stored" },
     sinkPages: "no contents",

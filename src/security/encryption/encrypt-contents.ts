@@ -3,6 +3,7 @@ import {
   type AttemptEvent,
   type AttemptFailure,
   type ContentOwner,
+  divideList,
   ENCRYPTED_KINDS,
   encodeInput,
   type Failure,
@@ -11,11 +12,12 @@ import {
   isEventService,
   type JournalCommand,
   type NotificationResult,
+  packParts,
   type ScheduleDefinition,
 } from "#core/model/index";
 import { withValue } from "#core/records/journal-command";
 import type { Encryptor } from "./encryptor.ts";
-import { changeContents } from "./message-contents.ts";
+import { type ContentChange, changeContents } from "./message-contents.ts";
 
 /** Encrypts with the key of one scope. */
 export class ContentEncryptor {
@@ -82,14 +84,18 @@ export class ContentEncryptor {
 
   /** What a handler of this scope reports. */
   event(event: AttemptEvent, owner: ContentOwner): AttemptEvent {
-    if (owner.lineage === undefined || !goesIntoEvent(event, owner)) return this.#event(event);
-    return new ContentEncryptor(this.#encryptor, this.#scope, owner.lineage).#event(event);
+    if (owner.lineage === undefined || !goesIntoEvent(event, owner))
+      return this.#event(event, owner);
+    return new ContentEncryptor(this.#encryptor, this.#scope, owner.lineage).#event(event, owner);
   }
 
-  #event(event: AttemptEvent): AttemptEvent {
+  #event(event: AttemptEvent, { parts }: ContentOwner): AttemptEvent {
     switch (event.kind) {
       case "command":
-        return this.#command(event);
+        return this.#command(
+          event,
+          parts && event.command.kind === "output" ? this.#dividing(parts) : this,
+        );
       case "run-completion":
         return { ...event, result: this.result(event.result) };
       case "fail-attempt":
@@ -110,9 +116,28 @@ export class ContentEncryptor {
     return { ...cause, failure: { ...this.failure({ ...cause.failure, message: "" }), message } };
   }
 
-  #command(event: AttemptEvent & { readonly kind: "command" }): AttemptEvent {
+  /** The state machine cannot divide the result of a batch once that is encrypted. */
+  #dividing(lengths: readonly number[]): ContentChange {
+    return {
+      value: (whole) => {
+        const parts = whole.length === 0 ? undefined : divideList(whole, lengths);
+        if (parts === undefined) return this.value(whole);
+        return packParts(
+          ENCRYPTED_KINDS.divided,
+          [whole, ...parts].map((each) => this.value(each)),
+        );
+      },
+      failure: (failure) => this.failure(failure),
+      header: (header) => this.header(header),
+    };
+  }
+
+  #command(
+    event: AttemptEvent & { readonly kind: "command" },
+    change: ContentChange,
+  ): AttemptEvent {
     const { type, command: asked } = event;
-    const { body, value, failure } = changeContents(type, event.body, this);
+    const { body, value, failure } = changeContents(type, event.body, change);
     let command = asked;
     if (value !== undefined) command = withValue(command, value);
     else if (failure !== undefined && "result" in command) {

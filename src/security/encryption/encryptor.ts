@@ -7,13 +7,16 @@ import {
 } from "node:crypto";
 import { chacha20poly1305 } from "@noble/ciphers/chacha.js";
 import {
+  decodeInputPayload,
   ENCRYPTED_BYTES_MIN,
   ENCRYPTED_KINDS,
   ENCRYPTED_MARK_BYTES,
   encryptedKindOf,
   isEncryptedText,
+  joinLists,
   markEncrypted,
   splitDueTime,
+  unpackParts,
   withMember,
 } from "#core/model/index";
 import { KEY_NUMBER_BYTES, type KeyRing } from "./key-ring.ts";
@@ -121,6 +124,8 @@ export class Encryptor {
   decrypt(bytes: Uint8Array, wanted: number = ENCRYPTED_KINDS.value): Uint8Array {
     const kind = encryptedKindOf(bytes);
     if (kind === undefined || this.#keys === undefined) return bytes;
+    const whole = wanted === ENCRYPTED_KINDS.value ? this.#decryptBatch(kind, bytes) : undefined;
+    if (whole !== undefined) return whole;
     const isNoted = kind === ENCRYPTED_KINDS.due && wanted === ENCRYPTED_KINDS.value;
     const noted = isNoted ? splitDueTime(bytes) : undefined;
     const encrypted = noted?.encrypted ?? bytes;
@@ -128,6 +133,21 @@ export class Encryptor {
     if (plain !== undefined) return noted === undefined ? plain : withMember(plain, noted);
     if (this.#isAllEncrypted || this.#scopeOf(encrypted) !== undefined) throw unreadable();
     return bytes;
+  }
+
+  /** The input or the result of a batch, whose parts were encrypted one by one. */
+  #decryptBatch(kind: number, bytes: Uint8Array): Uint8Array | undefined {
+    const { joined, divided, input } = ENCRYPTED_KINDS;
+    const parts = kind === joined || kind === divided ? unpackParts(kind, bytes) : undefined;
+    const isPacked = (part: Uint8Array) =>
+      [joined, divided].some((each) => each === encryptedKindOf(part));
+    if (parts === undefined || parts.some(isPacked)) return undefined;
+    if (kind === divided) return this.decrypt(parts[0] as Uint8Array);
+    const listOf = (part: Uint8Array) =>
+      encryptedKindOf(part) === input
+        ? decodeInputPayload(this.decrypt(part, input))
+        : this.decrypt(part);
+    return joinLists(parts.map(listOf));
   }
 
   encryptText(scope: string | undefined, text: string, series?: string): string {

@@ -117,6 +117,15 @@ function describeFailing(invocation: DescribedInvocation, nowMs: number): Parts 
   ];
 }
 
+const GROUP_WAITS = {
+  debounce: "for the run of the last call",
+  batch: "for its batch",
+  join: "for the result of the unfinished call",
+  refuse: "for the decision whether it may run",
+  replace: "for the end of the call that it replaces",
+  next: "for the next run",
+} as const;
+
 function describeQueue(
   wait: WaitingFor | undefined,
   nowMs: number,
@@ -130,6 +139,14 @@ function describeQueue(
       plain(" of “"),
       quoted(wait.path),
       plain(`”${taken},`),
+      ...for_,
+      plain("."),
+    ];
+  }
+  if (wait?.kind === "group") {
+    return [
+      strong("Waits in its group"),
+      plain(` ${GROUP_WAITS[wait.mode]},`),
       ...for_,
       plain("."),
     ];

@@ -67,6 +67,7 @@ const NOTHING: Waits = { waitingFor: [], needs: "all" };
 function queueOf(inspected: Inspected, status: InboxedStatus): object {
   const { id, state, attemptOf } = inspected;
   const { queue, metadata } = status;
+  if (queue.kind === "group") return { kind: "group", mode: metadata.flow?.group?.mode };
   if (queue.kind === "limit" && findPause(state, id, metadata) !== undefined) {
     return { kind: "queue", queue: queueIdOf({ id, ...metadata }) };
   }

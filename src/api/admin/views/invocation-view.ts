@@ -70,7 +70,7 @@ export async function viewInvocation(
 async function readAhead(partition: InspectedPartition, id: InvocationId): Promise<void> {
   const journal = await partition.read((state) => {
     const status = state.invocations.get(id);
-    const isBehind = status?.kind === "inboxed" && status.queue.kind !== "limit";
+    const isBehind = status?.kind === "inboxed" && status.queue.kind === "inbox";
     const atWork = isBehind ? state.objects.lock(instanceOf(status.metadata.target)) : id;
     const kind = atWork && state.invocations.get(atWork)?.kind;
     if (atWork === undefined || (kind !== "invoked" && kind !== "suspended")) return undefined;

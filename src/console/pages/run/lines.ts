@@ -169,6 +169,8 @@ export function nameOf(wait: WaitingFor): string {
       return wait.holder === null ? "its key" : `its key, held by ${wait.holder.handler}`;
     case "limit":
       return `a slot of ${wait.path}`;
+    case "group":
+      return wait.mode === "batch" ? "its batch" : "its group";
     case "queue":
       return "its queue, which is paused";
     case "start":

@@ -1,6 +1,7 @@
 import { assertNever } from "#base/assert";
 import {
   CANCEL_SIGNAL,
+  GROUP_RESULT,
   type InvocationId,
   type InvocationResult,
   isEventService,
@@ -12,6 +13,8 @@ import {
 import { acceptRequest, attach } from "../accept-request.ts";
 import type { CommandOf } from "../command.ts";
 import { releaseLock, startWaiters } from "../flow-control/admission.ts";
+import { joinGroup, leaveGroup } from "../groups/home.ts";
+import { obey, takeResult } from "../groups/member.ts";
 import { answer, send } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
 import type { OutboxMessage } from "../outbox-message.ts";
@@ -39,16 +42,18 @@ export function applyMessage(turn: Turn, message: OutboxMessage): void {
     case "invoke":
       acceptRequest(turn, message.request, { sink: message.sink, submission: undefined });
       return;
-    case "complete": {
-      if (message.notificationType === SCHEDULE_RESULT) {
-        finishRun(turn, message);
-        return;
-      }
-      const { targetId, completionId, notificationType: type, result, incarnation } = message;
-      const kind = "completion";
-      appendNotification(turn, targetId, { kind, type, completionId, result, incarnation });
+    case "complete":
+      applyComplete(turn, message);
       return;
-    }
+    case "join-group":
+      joinGroup(turn, message);
+      return;
+    case "leave-group":
+      leaveGroup(turn, message);
+      return;
+    case "group-order":
+      obey(turn, message);
+      return;
     case "signal": {
       const { targetId, signal, result } = message;
       if (signal === CANCEL_SIGNAL) cancel(turn, targetId);
@@ -81,6 +86,14 @@ export function applyMessage(turn: Turn, message: OutboxMessage): void {
     default:
       assertNever(message);
   }
+}
+
+function applyComplete(turn: Turn, message: OutboxMessage & { readonly kind: "complete" }): void {
+  const { targetId, completionId, notificationType: type, result, incarnation } = message;
+  const kind = "completion";
+  if (type === SCHEDULE_RESULT) finishRun(turn, message);
+  else if (type === GROUP_RESULT) takeResult(turn, message);
+  else appendNotification(turn, targetId, { kind, type, completionId, result, incarnation });
 }
 
 /** An event reports what has happened, so it outlives its sender. */

@@ -1,7 +1,8 @@
 import { assertNever } from "#base/assert";
 import { NOTIFICATION_TYPES } from "#core/model/index";
 import type { CommandOf, Timer } from "../command.ts";
-import { admit } from "../flow-control/admission.ts";
+import { enter } from "../groups/member.ts";
+import { wakeGroup } from "../groups/window.ts";
 import { appendNotification } from "../notifications.ts";
 import type { Turn } from "../turn.ts";
 
@@ -32,9 +33,12 @@ function fire(turn: Turn, timer: Timer): void {
       if (status.metadata.executionTimeMs !== timer.timeMs) return;
       const { metadata, sinks } = status;
       const id = timer.invocationId;
-      admit(turn, { id, metadata, sinks, resumed: undefined, inboxedAtMs: undefined });
+      enter(turn, { id, metadata, sinks, resumed: undefined, inboxedAtMs: undefined });
       return;
     }
+    case "group":
+      wakeGroup(turn, timer);
+      return;
     case "schedule":
       // The leader finds out first what is due, and proposes that.
       return;

@@ -16,8 +16,8 @@ import {
   type Uint64Halves,
 } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
-import { admit } from "../flow-control/admission.ts";
 import { withInput, withResult } from "../given-results.ts";
+import { enter, forRestart } from "../groups/member.ts";
 import { reply } from "../messages.ts";
 import { readNotificationHead } from "../notification-head.ts";
 import type { PartitionReply } from "../partition-reply.ts";
@@ -83,7 +83,7 @@ function restartCompleted(
   // The leader compares: here, values may be encrypted.
   const isChecked = command.checksState === true && isExclusive(metadata.target);
   const checkedCommands = isChecked ? journal.commandCount : undefined;
-  admit(turn, {
+  enter(turn, {
     id,
     metadata: { ...restartedMetadata(turn, command, metadata), checkedCommands },
     sinks: [],
@@ -100,7 +100,7 @@ function restartedMetadata(
 ): InvocationMetadata {
   const { invocationId, from } = command;
   return {
-    ...old,
+    ...forRestart(old),
     idempotencyKey: undefined,
     retention: command.retention,
     invokedBy: { kind: "restart-as-new", invocationId },

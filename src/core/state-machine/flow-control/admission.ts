@@ -17,7 +17,7 @@ import { acquireSlots, hasCapacity, nextWaiter, releaseSlots } from "./limits.ts
 import { findPause, pausePathOf } from "./paused-queues.ts";
 
 /** Position of a journal that holds only its Input. */
-const INITIAL_JOURNAL: JournalPosition = {
+export const INITIAL_JOURNAL: JournalPosition = {
   length: 1,
   commandCount: 1,
   outputIndex: undefined,

@@ -36,6 +36,7 @@ export function attemptInput(state: PartitionState, id: InvocationId): AttemptIn
     const problem = findRerunProblem(state, id, metadata.target);
     if (problem !== undefined) return problem;
   }
+  const parts = metadata.flow?.group?.parts;
   return {
     target: metadata.target,
     limitKey: metadata.limitKey,
@@ -51,6 +52,8 @@ export function attemptInput(state: PartitionState, id: InvocationId): AttemptIn
       metadata.restartedFrom && isEventService(metadata.target.service)
         ? metadata.restartedFrom
         : undefined,
+    // Also without encryption, which may begin during the attempt.
+    owner: parts?.length ? { scope: metadata.target.scope, parts } : undefined,
   };
 }
 
@@ -70,7 +73,10 @@ export function decryptedInput(
   if (!keepsLineages(stored))
     return scope === input.target.scope ? input : { ...input, owner: { scope } };
   const sendsResult = sendsResultOf(stored.rules(), input.target);
-  return { ...input, owner: { scope, lineage: lineageOf(id, metadata), sendsResult } };
+  return {
+    ...input,
+    owner: { ...input.owner, scope, lineage: lineageOf(id, metadata), sendsResult },
+  };
 }
 
 /** Why an event cannot be delivered any more; undefined if it can, or if it is no event. */

@@ -65,6 +65,7 @@ export class PausedServices {
 
 /** A schedule belongs to the service that it calls. */
 function ownerOf(state: PartitionState, item: Timer | Expiry): string | undefined {
+  if (item.kind === "group") return state.groups.get(item.groupId)?.service;
   if (item.kind !== "schedule") return serviceOf(state, item.invocationId);
   return state.schedules.get(item.scheduleId)?.definition.call.service;
 }

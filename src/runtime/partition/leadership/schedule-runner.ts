@@ -7,6 +7,7 @@ import { allows } from "#core/records/formats";
 import { planWake } from "#core/schedules/index";
 import type { CommandOf, ScheduleTurn, Timer } from "#core/state-machine/index";
 import { findFlow } from "#runtime/calls/call-flow";
+import { withGroup } from "#runtime/calls/call-group";
 import { retentionOf } from "#runtime/calls/retention";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { SchemaView } from "#runtime/schema/index";
@@ -169,7 +170,10 @@ function withFlow(
   if (callee === undefined || isPlain) return callee;
   const contents = readable(call, encryption);
   const found = findFlow({ flow, allowsFlow: schema.allowsFlow ?? (() => true) }, contents);
-  return { ...callee, flow: found?.flow };
+  const { service, handler, key, scope, limitKey, headers, payload } = contents;
+  const { serviceType, handlerType } = callee;
+  const target = { serviceType, handlerType, service, handler, key, scope };
+  return { ...callee, flow: withGroup(found?.flow, flow, { target, limitKey, headers, payload }) };
 }
 
 function readable(call: ScheduledCallee, encryption: Encryption | undefined): ScheduledCallee {

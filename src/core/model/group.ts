@@ -1,0 +1,66 @@
+/** What calls say about their group; `state-machine/groups/` combines them. */
+import type { InvocationId } from "./ids.ts";
+import { invocationIdToBytes } from "./invocation-id.ts";
+import { mintInvocationId } from "./invocation-id-derivation.ts";
+import type { InvocationTarget } from "./invocation-target.ts";
+import { SERVICE_BUCKET_COUNT } from "./partition-key.ts";
+import { sha256 } from "./sha256.ts";
+
+/** What a new call does while another call of its group is unfinished. */
+export const SINGLETON_MODES = ["join", "refuse", "replace", "next"] as const;
+
+/** Calls that one run answers, and calls that wait for the next run. */
+export const GROUP_CALLS_MAX = 1_000;
+/** Bytes of the lists in one batch. A larger list runs alone. */
+export const BATCH_BYTES_MAX = 1024 * 1024;
+
+/** How the calls of a group are combined. */
+export interface GroupPolicy {
+  readonly mode: "debounce" | "batch" | (typeof SINGLETON_MODES)[number];
+  /** The waiting calls run when no other has come for this long. */
+  readonly quietMs?: number | undefined;
+  /** They run at the latest this long after the first of them came. */
+  readonly maxWaitMs?: number | undefined;
+  /** Items in a batch. A longer list runs alone. */
+  readonly itemsMax?: number | undefined;
+}
+
+/** What the node that prepared a call has found out about its group. */
+export interface CallGroup extends GroupPolicy {
+  /** Names the group, and the partition that decides for it. */
+  readonly id: InvocationId;
+  /** Of a call for a batch: the length of its list; undefined if its input is no list. */
+  readonly items?: number | undefined;
+  /** Only of the invocation that runs a batch: the length of each list in its input. */
+  readonly parts: readonly number[];
+}
+
+/** Where an invocation reports its end, and the number by which it is known there. */
+export interface GroupSeat {
+  readonly homeId: InvocationId;
+  /** Tells it from other invocations that have had the same id. */
+  readonly ticket: number;
+}
+
+const encoder = new TextEncoder();
+
+/**
+ * The id of a group. It has the partition key that a call of this target could have.
+ *
+ * @param target without a key if the group has calls of several keys
+ * @param name   tells it from the other groups of the target
+ */
+export function groupIdOf(target: InvocationTarget, name: readonly unknown[]): InvocationId {
+  const { scope, service, key, handler } = target;
+  const digest = sha256(encoder.encode(JSON.stringify([scope, service, key, handler, name])));
+  return mintInvocationId(target, bucketIn(digest), digest);
+}
+
+/** The bucket in which calls of a plain service are in the partition of their group. */
+export function bucketOfGroup({ id }: CallGroup): number {
+  return bucketIn(invocationIdToBytes(id).subarray(8));
+}
+
+function bucketIn([high = 0, low = 0]: Uint8Array): number {
+  return (high * 256 + low) % SERVICE_BUCKET_COUNT;
+}

@@ -1,0 +1,68 @@
+/** Stored form of groups, and of their messages. Numbers are never reused. */
+import {
+  bool,
+  field,
+  message,
+  optional,
+  repeated,
+  string,
+  uint,
+  variant,
+  word,
+} from "#base/wire-codec";
+import type { GroupSeat } from "#core/model/index";
+import type { Group, Member, Window } from "#core/state-machine/index";
+import { callGroupCodec } from "./flow-codec.ts";
+import { invocationIdCodec, invocationRequestCodec, invocationResultCodec } from "./model-codec.ts";
+
+export const seatCodec = message<GroupSeat>({
+  homeId: field(1, invocationIdCodec),
+  ticket: field(2, uint),
+});
+
+const memberCodec = message<Member>({
+  id: field(1, invocationIdCodec),
+  ticket: field(2, uint),
+  call: optional(3, invocationRequestCodec),
+});
+
+const windowCodec = message<Window>({
+  openedAtMs: field(1, uint),
+  dueMs: field(2, uint),
+  wakeMs: field(3, uint),
+});
+
+export const groupCodec = message<Group>({
+  service: field(1, string),
+  runner: optional(2, memberCodec),
+  followers: repeated(3, memberCodec),
+  waiting: repeated(4, memberCodec),
+  parts: repeated(5, uint),
+  window: optional(6, windowCodec),
+  toldAtMs: optional(7, uint),
+  isReplaced: optional(8, bool),
+});
+
+const targetId = field(1, invocationIdCodec);
+
+/** Cases of `outboxMessageCodec`. */
+export const GROUP_MESSAGES = {
+  "join-group": variant(20, {
+    targetId,
+    service: field(2, string),
+    group: field(3, callGroupCodec),
+    member: field(4, memberCodec),
+  }),
+  "leave-group": variant(21, {
+    targetId,
+    member: field(2, memberCodec),
+    result: optional(3, invocationResultCodec),
+    hasRun: field(4, bool),
+  }),
+  "group-order": variant(22, {
+    targetId,
+    ticket: field(2, uint),
+    homeId: field(3, invocationIdCodec),
+    order: field(4, word("run", "cancel")),
+  }),
+};

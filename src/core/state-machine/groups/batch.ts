@@ -1,0 +1,96 @@
+/** Joins the lists of several calls for one run, and gives each call its part of the result. */
+import {
+  BATCH_BYTES_MAX,
+  type CallFlow,
+  divideList,
+  ENCRYPTED_KINDS,
+  encryptedKindOf,
+  failureOf,
+  GROUP_RESULT,
+  type InvocationId,
+  type InvocationRequest,
+  type InvocationResult,
+  joinLists,
+  PRIORITIES,
+  packParts,
+  unpackParts,
+} from "#core/model/index";
+import { send, sendLater } from "../messages.ts";
+import type { Turn } from "../turn.ts";
+import { type Group, type Member, SHARED } from "./group-row.ts";
+import { emptyGroup, share } from "./runs.ts";
+
+export const NO_LIST = failureOf(
+  400,
+  "this handler takes batches (stet.batch), so its input must be a JSON list",
+);
+
+/** How full a batch of these calls would be; 1 is full. */
+export function fillOf(members: readonly Member[], itemsMax: number): number {
+  let items = 0;
+  let bytes = 0;
+  for (const { call } of members) {
+    items += call?.flow?.group?.items ?? 0;
+    bytes += call?.payload.length ?? 0;
+  }
+  return Math.max(items / itemsMax, bytes / BATCH_BYTES_MAX);
+}
+
+/** Starts an invocation of its own for the waiting calls, which all become its followers. */
+export function runBatch(turn: Turn, id: InvocationId, { service, waiting }: Group): void {
+  const calls = waiting.map(({ call }) => call as InvocationRequest);
+  const flows = calls.map(({ flow }) => flow as CallFlow);
+  const parts = flows.map(({ group }) => group?.items ?? 0);
+  const followers = waiting.map(({ id, ticket }) => ({ id, ticket }));
+  turn.state.groups.put(id, {
+    ...emptyGroup(service),
+    runner: { id, ticket: 0 },
+    followers,
+    parts,
+  });
+  const lists = calls.map(({ payload }) => payload);
+  const isEncrypted = lists.some((list) => encryptedKindOf(list) !== undefined);
+  const payload = isEncrypted ? packParts(ENCRYPTED_KINDS.joined, lists) : joinLists(lists);
+  const flow = { ...flowOfAll(flows), group: { id, mode: "batch", parts } } as const;
+  const request = { ...(calls[0] as InvocationRequest), id, payload, flow };
+  turn.state.invocations.markFresh(id);
+  send(turn, { kind: "invoke", request, sink: undefined });
+}
+
+/** A batch costs what its calls cost together, and is as urgent as the most urgent one. */
+function flowOfAll(flows: readonly CallFlow[]): CallFlow {
+  const cost = new Map<string, number>();
+  for (const [unit, count] of flows.flatMap((flow) => flow.cost)) {
+    cost.set(unit, Math.min((cost.get(unit) ?? 0) + count, Number.MAX_SAFE_INTEGER));
+  }
+  const priority = Math.min(...flows.map((flow) => flow.priority ?? PRIORITIES.usual));
+  return {
+    ...flows[0],
+    cost: [...cost],
+    priority: priority === PRIORITIES.usual ? undefined : priority,
+  };
+}
+
+/** Answers each call of a batch with its part of the list that the handler has returned. */
+export function shareParts(
+  turn: Turn,
+  id: InvocationId,
+  { followers, parts }: Group,
+  value: Uint8Array,
+): void {
+  // The leader has divided an encrypted list, and put the whole before its parts.
+  const values = unpackParts(ENCRYPTED_KINDS.divided, value)?.slice(1) ?? divideList(value, parts);
+  if (values?.length !== followers.length) {
+    const items = parts.reduce((sum, length) => sum + length, 0);
+    const message = `the handler of the batch ${id} must return nothing, or a JSON list with one item for each of its ${items} (stet.batch)`;
+    const result: InvocationResult = { kind: "failure", failure: failureOf(500, message) };
+    share(turn, id, followers, { result, hasRun: true });
+    return;
+  }
+  for (const [index, { id: targetId, ticket: incarnation }] of followers.entries()) {
+    // A copy, since a part that is kept would keep the whole in memory.
+    const result = { kind: "success", value: new Uint8Array(values[index] as Uint8Array) } as const;
+    const to = { targetId, incarnation, completionId: SHARED, notificationType: GROUP_RESULT };
+    sendLater(turn, { kind: "complete", ...to, result });
+  }
+}

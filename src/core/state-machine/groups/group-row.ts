@@ -1,0 +1,99 @@
+/** What the home of a group keeps, and the messages between it and the calls. */
+import {
+  type CallGroup,
+  GROUP_RESULT,
+  type InvocationId,
+  type InvocationRequest,
+  type InvocationResult,
+} from "#core/model/index";
+import type { InvocationSink } from "../outbox-message.ts";
+
+/** A call, as its group knows it. */
+export interface Member {
+  readonly id: InvocationId;
+  readonly ticket: number;
+  /** While it waits for a batch: the call, with its list. */
+  readonly call?: InvocationRequest | undefined;
+}
+
+/** A group, or one run of a debounce or batch. The row exists only while it has a call. */
+export interface Group {
+  readonly service: string;
+  /** The call that has been told to run, and whose end has not been reported. */
+  readonly runner: Member | undefined;
+  /** Calls that get the result of the runner, oldest first. */
+  readonly followers: readonly Member[];
+  /** Calls that wait for the next run, oldest first. */
+  readonly waiting: readonly Member[];
+  /** Of the run of a batch: how many items of the result each follower gets. */
+  readonly parts: readonly number[];
+  /** Of a debounce or batch that has waiting calls. */
+  readonly window?: Window | undefined;
+  /** Of a singleton: when the runner was last told to run. */
+  readonly toldAtMs?: number | undefined;
+  /** A newer call has cancelled the runner. */
+  readonly isReplaced?: boolean | undefined;
+}
+
+/** The time in which calls gather. */
+export interface Window {
+  readonly openedAtMs: number;
+  readonly dueMs: number;
+  /** The time of its timer, at or before `dueMs`: a call that extends the window sets none. */
+  readonly wakeMs: number;
+}
+
+/** The groups that have their home in a partition. */
+export interface GroupTable {
+  get(id: InvocationId): Group | undefined;
+  put(id: InvocationId, group: Group): void;
+  delete(id: InvocationId): void;
+}
+
+/** Results travel as `complete` messages; see `sinkOf`. */
+export type GroupMessage =
+  /** To the home: a new call. */
+  | {
+      readonly kind: "join-group";
+      readonly targetId: InvocationId;
+      readonly service: string;
+      readonly group: CallGroup;
+      readonly member: Member;
+    }
+  /** To the home: a call has ended. */
+  | {
+      readonly kind: "leave-group";
+      readonly targetId: InvocationId;
+      readonly member: Member;
+      /** Undefined if it has none for others: another call runs in its place. */
+      readonly result: InvocationResult | undefined;
+      readonly hasRun: boolean;
+    }
+  /** From the home to a call. */
+  | {
+      readonly kind: "group-order";
+      readonly targetId: InvocationId;
+      readonly ticket: number;
+      readonly homeId: InvocationId;
+      readonly order: "run" | "cancel";
+    };
+
+/** In place of a completion id: the result is that of a run, and is kept as the call's own. */
+export const SHARED = 0;
+/** In place of a completion id: nothing has run, so the call does not use up its idempotency key. */
+export const REFUSED = 1;
+
+/** A member as a sink, so that many of them are answered in pages like any other callers. */
+export function sinkOf(
+  { id, ticket }: Member,
+  completionId: typeof SHARED | typeof REFUSED,
+): InvocationSink {
+  const notificationType = GROUP_RESULT;
+  return {
+    kind: "invocation",
+    invocationId: id,
+    completionId,
+    notificationType,
+    incarnation: ticket,
+  };
+}

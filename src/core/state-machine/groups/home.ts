@@ -1,0 +1,49 @@
+/** What the home of a group does when a call comes or goes. */
+import type { Turn } from "../turn.ts";
+import { shareParts } from "./batch.ts";
+import type { GroupMessage, Member } from "./group-row.ts";
+import { emptyGroup, runNewest, share } from "./runs.ts";
+import { joinSingleton } from "./singleton.ts";
+import { joinWindow, removeTimer } from "./window.ts";
+
+export function joinGroup(
+  turn: Turn,
+  message: GroupMessage & { readonly kind: "join-group" },
+): void {
+  const group = turn.state.groups.get(message.targetId) ?? emptyGroup(message.service);
+  const { mode } = message.group;
+  if (mode === "debounce" || mode === "batch") joinWindow(turn, group, message);
+  else joinSingleton(turn, group, message);
+}
+
+/** The report may come twice, or of a call that the group has forgotten. */
+export function leaveGroup(
+  turn: Turn,
+  { targetId: homeId, member, result, hasRun }: GroupMessage & { readonly kind: "leave-group" },
+): void {
+  const group = turn.state.groups.get(homeId);
+  if (group === undefined) return;
+  const { service, runner, followers, waiting, parts } = group;
+  const isOther = ({ id, ticket }: Member) => id !== member.id || ticket !== member.ticket;
+  if (runner === undefined || isOther(runner)) {
+    const rest = {
+      ...group,
+      followers: followers.filter(isOther),
+      waiting: waiting.filter(isOther),
+    };
+    if (runner !== undefined || rest.waiting.length > 0) {
+      turn.state.groups.put(homeId, rest);
+      return;
+    }
+    removeTimer(turn, homeId, group);
+    turn.state.groups.delete(homeId);
+    return;
+  }
+  if (result === undefined && followers.length > 0) {
+    runNewest(turn, homeId, group, followers);
+    return;
+  }
+  if (result?.kind === "success" && parts.length > 0) shareParts(turn, homeId, group, result.value);
+  else if (result !== undefined) share(turn, homeId, followers, { result, hasRun });
+  runNewest(turn, homeId, emptyGroup(service), waiting);
+}

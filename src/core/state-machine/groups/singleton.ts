@@ -1,0 +1,49 @@
+/** Groups of which at most one call is unfinished. */
+import { failureOf, GROUP_CALLS_MAX } from "#core/model/index";
+import type { Turn } from "../turn.ts";
+import type { Group, GroupMessage } from "./group-row.ts";
+import { refuse, runNewest, tell } from "./runs.ts";
+
+const GROUP_FULL = failureOf(
+  429,
+  `${GROUP_CALLS_MAX} calls already wait in this group (stet.singleton); try again when its running call has ended`,
+);
+
+/**
+ * A new call makes the home repeat an order that is this old. After a restore from snapshots of
+ * different moments, the order or the report of the end may be lost.
+ */
+const REPEAT_AFTER_MS = 60_000;
+
+export function joinSingleton(
+  turn: Turn,
+  known: Group,
+  { targetId: homeId, member, group: { mode } }: GroupMessage & { readonly kind: "join-group" },
+): void {
+  const { runner, followers, waiting, toldAtMs = 0 } = known;
+  if (runner === undefined) {
+    runNewest(turn, homeId, known, [member]);
+    return;
+  }
+  let group = known;
+  if (turn.nowMs >= toldAtMs + REPEAT_AFTER_MS) {
+    tell(turn, homeId, runner, "run");
+    group = { ...group, toldAtMs: turn.nowMs };
+  }
+  if (mode === "refuse") {
+    const message = `another call of this group is unfinished (stet.singleton): ${runner.id}`;
+    refuse(turn, member, failureOf(409, message));
+  } else if (mode === "replace") {
+    // A second signal would interrupt the compensations of the runner.
+    if (known.isReplaced !== true) tell(turn, homeId, runner, "cancel");
+    for (const replaced of waiting) tell(turn, homeId, replaced, "cancel");
+    group = { ...group, waiting: [member], isReplaced: true };
+  } else if ((mode === "join" ? followers : waiting).length >= GROUP_CALLS_MAX) {
+    refuse(turn, member, GROUP_FULL);
+  } else if (mode === "join") {
+    group = { ...group, followers: [...followers, member] };
+  } else {
+    group = { ...group, waiting: [...waiting, member] };
+  }
+  if (group !== known) turn.state.groups.put(homeId, group);
+}

@@ -1,0 +1,87 @@
+/** Debounce and batch: calls gather for a while, and then have one run. */
+import {
+  GROUP_CALLS_MAX,
+  type InvocationId,
+  sha256,
+  TIME_MS_MAX,
+  withUuid,
+} from "#core/model/index";
+import type { Timer } from "../command.ts";
+import type { Turn } from "../turn.ts";
+import { fillOf, NO_LIST, runBatch } from "./batch.ts";
+import type { Group, GroupMessage, Member } from "./group-row.ts";
+import { emptyGroup, refuse, runNewest } from "./runs.ts";
+
+const encoder = new TextEncoder();
+
+export function joinWindow(
+  turn: Turn,
+  known: Group,
+  { targetId: homeId, member, group: policy }: GroupMessage & { readonly kind: "join-group" },
+): void {
+  const { mode, quietMs = Infinity, maxWaitMs = Infinity, itemsMax } = policy;
+  if (mode === "batch" && member.call === undefined) {
+    refuse(turn, member, NO_LIST);
+    return;
+  }
+  const fill = (calls: readonly Member[]) =>
+    Math.max(calls.length / GROUP_CALLS_MAX, itemsMax === undefined ? 0 : fillOf(calls, itemsMax));
+  // The timer may be late, as after a change of leaders.
+  const isOver =
+    known.window !== undefined &&
+    (known.window.dueMs <= turn.nowMs || fill([...known.waiting, member]) > 1);
+  if (isOver) close(turn, homeId, known);
+  const group = isOver ? emptyGroup(known.service) : known;
+  const waiting = [...group.waiting, member];
+  if (fill(waiting) >= 1) {
+    close(turn, homeId, { ...group, waiting });
+    return;
+  }
+  const openedAtMs = group.window?.openedAtMs ?? turn.nowMs;
+  const dueMs = Math.min(turn.nowMs + quietMs, openedAtMs + maxWaitMs, TIME_MS_MAX);
+  let wakeMs = group.window?.wakeMs;
+  if (wakeMs === undefined || wakeMs > dueMs) {
+    removeTimer(turn, homeId, group);
+    wakeMs = setTimer(turn, homeId, dueMs);
+  }
+  turn.state.groups.put(homeId, { ...group, waiting, window: { openedAtMs, dueMs, wakeMs } });
+}
+
+/** Runs the waiting calls, unless later ones have extended their window. */
+export function wakeGroup(
+  turn: Turn,
+  { groupId, timeMs }: Timer & { readonly kind: "group" },
+): void {
+  const group = turn.state.groups.get(groupId);
+  if (group?.window?.wakeMs !== timeMs) return;
+  const { window } = group;
+  if (window.dueMs <= Math.max(timeMs, turn.nowMs)) {
+    close(turn, groupId, group);
+    return;
+  }
+  const wakeMs = setTimer(turn, groupId, window.dueMs);
+  turn.state.groups.put(groupId, { ...group, window: { ...window, wakeMs } });
+}
+
+/** Moves the waiting calls to a row of their own, so that the next ones can gather meanwhile. */
+function close(turn: Turn, homeId: InvocationId, group: Group): void {
+  const { service, waiting } = group;
+  removeTimer(turn, homeId, group);
+  turn.state.groups.delete(homeId);
+  const name = `run,${homeId},${turn.nowMs},${turn.state.nextSequence()}`;
+  const runId = withUuid(homeId, sha256(encoder.encode(name)));
+  if (waiting[0]?.call === undefined) runNewest(turn, runId, emptyGroup(service), waiting);
+  else runBatch(turn, runId, group);
+}
+
+function setTimer(turn: Turn, groupId: InvocationId, timeMs: number): number {
+  const timer = { kind: "group", timeMs, groupId } as const;
+  turn.state.timers.add(timer);
+  turn.effects.push({ kind: "set-timer", timer });
+  return timeMs;
+}
+
+export function removeTimer(turn: Turn, groupId: InvocationId, { window }: Group): void {
+  if (window !== undefined)
+    turn.state.timers.remove({ kind: "group", timeMs: window.wakeMs, groupId });
+}
