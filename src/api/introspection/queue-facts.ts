@@ -44,7 +44,7 @@ export function entryStatusOf(row: InvocationRow): string {
   return completionFailure.message === "killed" ? "killed" : "cancelled";
 }
 
-export const CAUSES = ["lock", "limit", "slot"] as const;
+export const CAUSES = ["lock", "limit", "slot", "group"] as const;
 
 /** What it waits for; of what has started, what holds up others of its kind. */
 export function causeOf(row: InvocationRow): (typeof CAUSES)[number] | undefined {

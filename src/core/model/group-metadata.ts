@@ -3,7 +3,7 @@
 import { parseDurationMs } from "#base/duration";
 import { DurationError } from "#base/duration-error";
 import type { Parsed, Template } from "./call-template.ts";
-import { GROUP_CALLS_MAX, type GroupPolicy, SINGLETON_MODES } from "./group.ts";
+import { GROUP_CALLS_MAX, type GroupPolicy, NO_OPTIONS, SINGLETON_MODES } from "./group.ts";
 
 /** How the calls of a handler are combined. */
 export interface HandlerGroup {
@@ -28,7 +28,9 @@ function wrong(problem: string): Parsed<never> {
 
 function parseSingleton(text: string): Parsed<GroupPolicy> {
   const mode = SINGLETON_MODES.find((each) => each === text);
-  return mode ? { ok: true, value: { mode } } : wrong("write join, refuse, replace or next");
+  return mode
+    ? { ok: true, value: { ...NO_OPTIONS, mode } }
+    : wrong("write join, refuse, replace or next");
 }
 
 function parseDebounce(text: string): Parsed<GroupPolicy> {
@@ -37,7 +39,7 @@ function parseDebounce(text: string): Parsed<GroupPolicy> {
   if (!options.ok) return options;
   const { quiet: quietMs, "max-wait": maxWaitMs } = options.value;
   if (quietMs === undefined) return wrong(`it needs quiet, as in "${example}"`);
-  return { ok: true, value: { mode: "debounce", quietMs, maxWaitMs } };
+  return { ok: true, value: { mode: "debounce", quietMs, maxWaitMs, itemsMax: undefined } };
 }
 
 function parseBatch(text: string): Parsed<GroupPolicy> {

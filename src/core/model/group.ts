@@ -18,19 +18,26 @@ export const BATCH_BYTES_MAX = 1024 * 1024;
 export interface GroupPolicy {
   readonly mode: "debounce" | "batch" | (typeof SINGLETON_MODES)[number];
   /** The waiting calls run when no other has come for this long. */
-  readonly quietMs?: number | undefined;
+  readonly quietMs: number | undefined;
   /** They run at the latest this long after the first of them came. */
-  readonly maxWaitMs?: number | undefined;
+  readonly maxWaitMs: number | undefined;
   /** Items in a batch. A longer list runs alone. */
-  readonly itemsMax?: number | undefined;
+  readonly itemsMax: number | undefined;
 }
+
+/** A policy without its mode and its numbers. */
+export const NO_OPTIONS = {
+  quietMs: undefined,
+  maxWaitMs: undefined,
+  itemsMax: undefined,
+} as const;
 
 /** What the node that prepared a call has found out about its group. */
 export interface CallGroup extends GroupPolicy {
   /** Names the group, and the partition that decides for it. */
   readonly id: InvocationId;
   /** Of a call for a batch: the length of its list; undefined if its input is no list. */
-  readonly items?: number | undefined;
+  readonly items: number | undefined;
   /** Only of the invocation that runs a batch: the length of each list in its input. */
   readonly parts: readonly number[];
 }

@@ -92,6 +92,7 @@ export {
   GROUP_CALLS_MAX,
   type GroupSeat,
   groupIdOf,
+  NO_OPTIONS,
 } from "./group.ts";
 export type { IfContents } from "./has-contents.ts";
 export type { DeploymentId, InvocationId } from "./ids.ts";

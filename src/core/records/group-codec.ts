@@ -11,7 +11,7 @@ import {
   word,
 } from "#base/wire-codec";
 import type { GroupSeat } from "#core/model/index";
-import type { Group, Member, Window } from "#core/state-machine/index";
+import type { Group, Member, OutboxMessage, Window } from "#core/state-machine/index";
 import { callGroupCodec } from "./flow-codec.ts";
 import { invocationIdCodec, invocationRequestCodec, invocationResultCodec } from "./model-codec.ts";
 
@@ -43,23 +43,25 @@ export const groupCodec = message<Group>({
   isReplaced: optional(8, bool),
 });
 
+type MessageOf<Kind> = Extract<OutboxMessage, { readonly kind: Kind }>;
+
 const targetId = field(1, invocationIdCodec);
 
 /** Cases of `outboxMessageCodec`. */
 export const GROUP_MESSAGES = {
-  "join-group": variant(20, {
+  "join-group": variant<MessageOf<"join-group">>(20, {
     targetId,
     service: field(2, string),
     group: field(3, callGroupCodec),
     member: field(4, memberCodec),
   }),
-  "leave-group": variant(21, {
+  "leave-group": variant<MessageOf<"leave-group">>(21, {
     targetId,
     member: field(2, memberCodec),
     result: optional(3, invocationResultCodec),
     hasRun: field(4, bool),
   }),
-  "group-order": variant(22, {
+  "group-order": variant<MessageOf<"group-order">>(22, {
     targetId,
     ticket: field(2, uint),
     homeId: field(3, invocationIdCodec),

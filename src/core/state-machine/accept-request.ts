@@ -92,6 +92,7 @@ function metadataOf(
     senderScope: senderScopeOf(turn, request),
     flow: request.flow,
     hasClaims: undefined,
+    seat: undefined,
   };
 }
 

@@ -28,7 +28,7 @@ export function withGroup(
   const key = name === undefined && !isWorkflowRun(target) ? target.key : undefined;
   const kind = policy.mode === "debounce" ? "debounce" : "singleton";
   const id = groupIdOf({ ...target, key }, [kind, fields]);
-  return { ...flow, group: { ...policy, id, parts: [] } };
+  return { ...flow, group: { ...policy, id, items: undefined, parts: [] } };
 }
 
 function lengthOf(payload: Uint8Array): number | undefined {

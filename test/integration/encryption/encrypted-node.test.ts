@@ -57,6 +57,12 @@ test("handlers and clients see what they would see without encryption", async ()
   });
 });
 
+test("the lists of a batch are joined, and its result is divided", async () => {
+  const [a, b, c] = ["a", "b", "c"].map((name) => `${SECRET}-${name}`);
+  const calls = await Promise.all([call("Echo/together", [a, b]), call("Echo/inBatch", c)]);
+  expect(calls.map(({ answer }) => answer)).toEqual([[`${a}-of-3`, `${b}-of-3`], [`${c}-of-3`]]);
+});
+
 test("errors can be read and searched", async () => {
   expect((await call("Echo/stumble", SECRET)).answer).toBe(SECRET);
 

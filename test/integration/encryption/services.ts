@@ -22,6 +22,13 @@ const echo = restate.service({
   handlers: {
     say: async (_: restate.Context, text: string) => text,
     headers: async (context: restate.Context) => context.request().headers.get("x-secret") ?? null,
+    together: restate.handlers.handler(
+      { metadata: { "stet.batch": "max=3, max-wait=1d" } },
+      async (_: restate.Context, texts: string[]) =>
+        texts.map((text) => `${text}-of-${texts.length}`),
+    ),
+    inBatch: (context: restate.Context, text: string): Promise<string[]> =>
+      context.serviceClient(echo).together([text]),
     fail: async (_: restate.Context, text: string) => {
       throw new restate.TerminalError(`${text}-failure`, { errorCode: 418 });
     },

@@ -89,6 +89,9 @@ const MESSAGES: Every<OutboxMessage["kind"]> = {
   "continue-kill": true,
   "release-lock": true,
   "start-waiters": true,
+  "join-group": true,
+  "leave-group": true,
+  "group-order": true,
 };
 const PIN_CHANGES: Every<PinChange["kind"]> = { keep: true, unpin: true, move: true };
 const RULES: Every<PartitionRule["kind"]> = {
@@ -97,7 +100,7 @@ const RULES: Every<PartitionRule["kind"]> = {
   event: true,
   lineage: true,
 };
-const TIMERS: Every<Timer["kind"]> = { sleep: true, start: true, schedule: true };
+const TIMERS: Every<Timer["kind"]> = { sleep: true, start: true, schedule: true, group: true };
 const STATUSES: Every<InvocationStatus["kind"]> = {
   scheduled: true,
   inboxed: true,
@@ -122,7 +125,7 @@ const RESULTS: Every<NotificationResult["kind"]> = {
 };
 const BY_HAND = ["input", "result of resume-invocation", "result of restart-invocation"];
 /** Optional fields that some row has to have in the end. */
-const METADATA_FIELDS = ["lineage", "senderScope", "checkedCommands"] as const;
+const METADATA_FIELDS = ["lineage", "senderScope", "checkedCommands", "seat"] as const;
 /** Results that never leave an invocation. */
 const INNER_RESULTS: ReadonlySet<string> = new Set(["invocation-id", "state-keys"]);
 

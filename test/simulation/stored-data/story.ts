@@ -3,6 +3,7 @@
  * attempt event, every entry, every message between partitions. It ends with something in every
  * table. No clock and no randomness: the same build writes the same records each time.
  */
+
 import fc from "fast-check";
 import type { AttemptEvent, Failure, InvocationId, NotificationResult } from "#core/model/index";
 import { COMMAND_TYPES, NOTIFICATION_TYPES, SCHEDULE_RESULT } from "#core/model/index";
@@ -35,6 +36,7 @@ import {
 import { actionsArbitrary, Scenario } from "#fixtures/partition-scenario";
 import { changeFeed } from "./change-feed-story.ts";
 import { events, lineages } from "./event-story.ts";
+import { groups } from "./group-story.ts";
 import { checkedReruns, repairs } from "./repair-story.ts";
 import { audit, subscriptions } from "./side-chapters.ts";
 
@@ -84,6 +86,7 @@ export async function liveStory(partition: TestPartition): Promise<void> {
     limits,
     pages,
     schedules,
+    groups,
     audit,
     subscriptions,
     changeFeed,

@@ -291,7 +291,7 @@ const LIMITS = `
       nullif(split_part(limit_key, '/', 1), '') AS l1,
       nullif(split_part(limit_key, '/', 2), '') AS l2
     FROM @ WHERE scope IS NOT NULL AND (status IN ('ready', 'running', 'backing-off') OR
-      status = 'pending' AND cause <> 'lock')
+      status = 'pending' AND cause NOT IN ('lock', 'group'))
   ),
   step AS (
     SELECT id, partition_key, waits, 1 AS depth, 'Scope' AS level, scope, NULL AS l1, NULL AS l2
@@ -357,7 +357,8 @@ const sysUserLimits = queueTable({
   ],
 });
 
-const BLOCKED_ON = `CASE cause WHEN 'lock' THEN 'lock' WHEN 'limit' THEN 'limit-key-concurrency'
+const BLOCKED_ON = `CASE cause WHEN 'lock' THEN 'lock' WHEN 'group' THEN 'group'
+  WHEN 'limit' THEN 'limit-key-concurrency'
   WHEN 'slot' THEN 'invoker-concurrency' END`;
 const BLOCKED_ON_JSON = `CASE cause
   WHEN 'lock' THEN CAST(json_object('resource', 'lock', 'scope', scope, 'lock_name',

@@ -70,6 +70,7 @@ function Reason({ service = "", key = "", scope, isPaused, blocked_on, blocked_b
   if (blocked_on === "lock") {
     return <a href={to(["objects", service, key], { scope })}>the holder of the key</a>;
   }
+  if (blocked_on === "group") return <>their group</>;
   const { blocked_rule: rule } = JSON.parse(blocked_by ?? "{}") as { blocked_rule?: string };
   if (rule) return <a href={to(["limits"], { rule })}>the limit of {rule}</a>;
   return <>{blocked_on === "invoker-concurrency" ? "a free slot on the node" : "their turn"}</>;

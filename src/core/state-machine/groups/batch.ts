@@ -11,6 +11,7 @@ import {
   type InvocationRequest,
   type InvocationResult,
   joinLists,
+  NO_OPTIONS,
   PRIORITIES,
   packParts,
   unpackParts,
@@ -51,7 +52,8 @@ export function runBatch(turn: Turn, id: InvocationId, { service, waiting }: Gro
   const lists = calls.map(({ payload }) => payload);
   const isEncrypted = lists.some((list) => encryptedKindOf(list) !== undefined);
   const payload = isEncrypted ? packParts(ENCRYPTED_KINDS.joined, lists) : joinLists(lists);
-  const flow = { ...flowOfAll(flows), group: { id, mode: "batch", parts } } as const;
+  const group = { ...NO_OPTIONS, id, mode: "batch", items: undefined, parts } as const;
+  const flow = { ...flowOfAll(flows), group };
   const request = { ...(calls[0] as InvocationRequest), id, payload, flow };
   turn.state.invocations.markFresh(id);
   send(turn, { kind: "invoke", request, sink: undefined });

@@ -170,10 +170,8 @@ function withFlow(
   if (callee === undefined || isPlain) return callee;
   const contents = readable(call, encryption);
   const found = findFlow({ flow, allowsFlow: schema.allowsFlow ?? (() => true) }, contents);
-  const { service, handler, key, scope, limitKey, headers, payload } = contents;
-  const { serviceType, handlerType } = callee;
-  const target = { serviceType, handlerType, service, handler, key, scope };
-  return { ...callee, flow: withGroup(found?.flow, flow, { target, limitKey, headers, payload }) };
+  const grouped = { ...contents, target: callee.target };
+  return { ...callee, flow: withGroup(found?.flow, flow, grouped) };
 }
 
 function readable(call: ScheduledCallee, encryption: Encryption | undefined): ScheduledCallee {

@@ -12,8 +12,8 @@ import type {
   InvocationTarget,
   InvokedBy,
   JournalCommand,
-  PermitRequest,
   NotificationResult,
+  PermitRequest,
   ResolvedCall,
   Retention,
   ScheduleDefinition,
@@ -192,6 +192,7 @@ const timer = union<Timer>({
   sleep: { timeMs: uint, invocationId, completionId: uint, incarnation: uint },
   start: { timeMs: uint, invocationId },
   schedule: { timeMs: uint, scheduleId: invocationId },
+  group: { timeMs: uint, groupId: invocationId },
 });
 const expiry: fc.Arbitrary<Expiry> = fc.record({
   timeMs: uint,
@@ -205,7 +206,25 @@ const sink: fc.Arbitrary<InvocationSink> = fc.record({
   notificationType: fc.nat({ max: 0xffff }),
   incarnation: uint,
 });
+const member = fc.record({ id: invocationId, ticket: uint, call: optional(request) });
+const group = fc.record({
+  id: invocationId,
+  mode: fc.constantFrom("debounce", "batch", "join", "refuse", "replace", "next"),
+  quietMs: optional(uint),
+  maxWaitMs: optional(uint),
+  itemsMax: optional(uint),
+  items: optional(uint),
+  parts: fc.array(uint, { maxLength: 3 }),
+});
 const message = union<OutboxMessage>({
+  "join-group": { targetId: invocationId, service: text, group, member },
+  "leave-group": { targetId: invocationId, member, result: optional(result), hasRun: fc.boolean() },
+  "group-order": {
+    targetId: invocationId,
+    ticket: uint,
+    homeId: invocationId,
+    order: fc.constantFrom("run", "cancel"),
+  },
   invoke: { request, sink: optional(sink) },
   complete: {
     targetId: invocationId,

@@ -1,0 +1,79 @@
+// Debounce, batches and singletons with the real SDK, under virtual time.
+
+import * as restate from "@restatedev/restate-sdk";
+import { rpc } from "@restatedev/restate-sdk-clients";
+import { expect, test } from "vitest";
+import { TestServer } from "#libraries/testing/index";
+
+const { handler } = restate.handlers;
+const runs: unknown[] = [];
+
+const search = restate.service({
+  name: "Search",
+  handlers: {
+    index: handler(
+      { metadata: { "stet.debounce": "quiet=5s, max-wait=1m", "stet.group": "{$.page}" } },
+      async (_: restate.Context, edit: { page: string; version: number }) => {
+        runs.push(edit);
+        return edit.version;
+      },
+    ),
+    embed: handler(
+      { metadata: { "stet.batch": "max=100, max-wait=2s" } },
+      async (_: restate.Context, texts: string[]) => {
+        runs.push(texts);
+        return texts.map(({ length }) => length);
+      },
+    ),
+    rebuild: handler(
+      { metadata: { "stet.singleton": "replace" } },
+      async (context: restate.Context, name: string) => {
+        await context.sleep({ hours: 1 });
+        return name;
+      },
+    ),
+    edit: async (context: restate.Context): Promise<void> => {
+      for (let version = 1; version <= 20; version++) {
+        context.serviceSendClient(search).index({ page: "b", version });
+      }
+    },
+  },
+});
+
+test("calls are debounced, batched and replaced, and each has its own result", async () => {
+  const server = await TestServer.start({ services: [search], logger: () => undefined });
+  await using _ = { [Symbol.asyncDispose]: () => server.stop() };
+  const { ingress, time } = server;
+  const send = ingress.serviceSendClient(search);
+  const once = (idempotencyKey: string) => rpc.sendOpts({ idempotencyKey });
+  runs.length = 0;
+  time.stop();
+
+  const first = await send.index({ page: "a", version: 1 }, once("first"));
+  await time.advance("4s");
+  await send.index({ page: "a", version: 2 });
+  await time.advance("1s");
+  await ingress.serviceClient(search).edit();
+  await time.advance("3s 999ms");
+  expect(runs).toEqual([]);
+  await time.advance("2s");
+  expect(runs.splice(0)).toEqual([
+    { page: "a", version: 2 },
+    { page: "b", version: 20 },
+  ]);
+  expect(await ingress.result(first)).toBe(2);
+
+  const one = await send.embed(["a", "bb"], once("one"));
+  await time.advance("1s");
+  const other = await send.embed(["ccc"], once("other"));
+  await time.advance("1s");
+  expect(runs).toEqual([["a", "bb", "ccc"]]);
+  expect([await ingress.result(one), await ingress.result(other)]).toEqual([[1, 2], [3]]);
+
+  const old = await send.rebuild("old", once("old"));
+  await time.advance("1m");
+  const newer = await send.rebuild("new", once("new"));
+  await time.advance("1h");
+  await expect(ingress.result(old)).rejects.toThrow("409");
+  expect(await ingress.result(newer)).toBe("new");
+});

@@ -1,0 +1,52 @@
+/** The chapter of the story in which calls are debounced, batched and kept from overlapping. */
+import type { FlowTexts } from "#core/model/flow-metadata";
+import { type CallFlow, type CallGroup, type InvocationId, NO_OPTIONS } from "#core/model/index";
+import { groupedCall } from "#fixtures/grouped-calls";
+import { effectsOf, type TestPartition } from "#fixtures/partition";
+import { END, invoke, local, output, PIN, remote } from "#fixtures/partition-commands";
+
+export async function groups(partition: TestPartition): Promise<void> {
+  const call = (name: string, homeId: InvocationId, texts: FlowTexts, input = "1") => {
+    const { flow, payload } = groupedCall(local(name), texts, input);
+    const group = { ...(flow?.group as CallGroup), id: homeId };
+    return partition.apply(
+      invoke(local(name), { payload, flow: { ...(flow as CallFlow), group } }),
+    );
+  };
+  const finish = (name: string) => partition.attempt(local(name), PIN, output(), END);
+
+  const debounce = { debounce: "quiet=10ms, max-wait=1s" };
+  const timers = effectsOf(await call("bounced", local("debounce"), debounce), "set-timer");
+  await call("debounced", local("debounce"), debounce);
+  partition.nowMs += 10;
+  await partition.apply({ kind: "fire-timers", timers: timers.map(({ timer }) => timer) });
+  await finish("debounced");
+
+  const batch = { batch: "max=3, max-wait=1d" };
+  await call("listed-1", local("batch"), batch, "[1, 2]");
+  const [run] = effectsOf(await call("listed-2", local("batch"), batch, "[3]"), "invoke");
+  await partition.attempt(run?.invocationId as InvocationId, PIN, output("[2, 4, 6]"), END);
+  await call("listed-open", local("batch"), batch, "[4]");
+
+  for (const singleton of ["replace", "join", "refuse", "next"]) {
+    await call(`single-${singleton}`, local("single"), { singleton });
+  }
+  await call("single-last", local("single"), { singleton: "replace" });
+  await finish("single-replace");
+
+  // A call whose group is elsewhere, and a group whose call is.
+  await call("away", remote("group"), { singleton: "join" });
+  await partition.apply({
+    kind: "kill-invocation",
+    invocationId: local("away"),
+    requestId: undefined,
+  });
+  const message = {
+    kind: "join-group",
+    targetId: local("host"),
+    service: "Service",
+    group: { ...NO_OPTIONS, id: local("host"), mode: "join", items: undefined, parts: [] },
+    member: { id: remote("guest"), ticket: 1 },
+  } as const;
+  await partition.apply({ kind: "deliver", producer: 40, items: [{ sequence: 1, message }] });
+}
