@@ -64,8 +64,10 @@ export {
   type Budget,
   CALLS,
   type CallFlow,
+  type FailureNote,
   type FlowLimits,
   LIMITS_SERVICE,
+  type LimitGrant,
   PRIORITIES,
   PRIORITY_HEADER,
   type Rate,
@@ -99,6 +101,7 @@ export type { DeploymentId, InvocationId } from "./ids.ts";
 export {
   INVOCATION_ID_BYTES,
   invocationIdFromBytes,
+  invocationIdFromParts,
   invocationIdToBytes,
   parseInvocationId,
   partitionKeyHigh32,
@@ -178,6 +181,7 @@ export {
   scopePartitionKey,
   serviceBucketOf,
   servicePartitionKey,
+  writeKeyPartition,
 } from "./partition-key.ts";
 export { searchedText } from "./payload-text.ts";
 export type { Queued } from "./queue-id.ts";

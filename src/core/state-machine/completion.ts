@@ -52,7 +52,9 @@ export function complete(turn: Turn, ending: Ending): void {
   const { id, status, result } = ending;
   const { metadata } = status;
   conclude(turn, ending);
-  if (status.kind === "invoked") releaseLimits(turn, metadata);
+  if (status.kind === "invoked" || metadata.hasClaims === true) {
+    releaseLimits(turn, id, metadata, result.kind);
+  }
   if (isExclusive(metadata.target)) releaseLock(turn, instanceOf(metadata.target));
   if (metadata.seat !== undefined) reportEnd(turn, id, metadata, { result, hasRun: true });
 }
@@ -153,6 +155,7 @@ function leaveQueue(
     return;
   }
   leaveLimitQueue(turn, id, status);
+  if (status.metadata.hasClaims === true) releaseLimits(turn, id, status.metadata, "failure");
   if (isExclusive(target) && turn.state.objects.lock(instanceOf(target)) === id) {
     turn.state.invocations.delete(id, result);
     releaseLock(turn, instanceOf(target));

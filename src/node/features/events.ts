@@ -7,7 +7,7 @@ import { ServerError } from "#core/errors/index";
 import { allows } from "#core/records/formats";
 import { type EventRule, LINEAGE_RULE } from "#core/state-machine/index";
 import type { NodeParts } from "../feature.ts";
-import { partitionRules } from "../partition-rules.ts";
+import { declaredRules, ignoredMetadata, partitionRules } from "../partition-rules.ts";
 import type { NodeKafka } from "./kafka.ts";
 import { type NodeRules, RULES_INSPECTOR } from "./rules.ts";
 
@@ -42,7 +42,7 @@ class NodeEvents {
   }
 
   async open(): Promise<void> {
-    const { cluster, host, rules } = this.#parts;
+    const { cluster, host, rules, registry } = this.#parts;
     const unwatch = cluster.metadata.watch(DOCUMENT_NAME, (document) => {
       if (document === undefined) return;
       this.service().catch((error: unknown) => {
@@ -58,7 +58,12 @@ class NodeEvents {
     const unwatchFormat = cluster.membership.watch(() => {
       if (cluster.format !== this.#toldFormat) this.#tellPartitions();
     });
-    this.#unwatchers.push(unwatchFormat);
+    let told = registry.view().document;
+    const unwatchSchema = registry.onChange(({ document }) => {
+      if (document !== told) this.#tellPartitions();
+      told = document;
+    });
+    this.#unwatchers.push(unwatchFormat, unwatchSchema);
   }
 
   service(): Promise<EventService> {
@@ -108,12 +113,13 @@ class NodeEvents {
     return service;
   }
 
-  /** Reads both kinds of rules from the leader of the metadata, as soon as there is one. */
+  /** Reads all kinds of rules from the leader of the metadata, as soon as there is one. */
   async #refresh(): Promise<boolean> {
-    const { cluster, rules } = this.#parts;
+    const { cluster, rules, registry } = this.#parts;
     while (!this.#isClosed) {
       try {
         await rules.registry.refresh();
+        await registry.refresh();
         const hasEvents = (await cluster.metadata.getLatest(DOCUMENT_NAME)) !== undefined;
         if (hasEvents) await (await this.service()).read();
         return true;
@@ -125,12 +131,14 @@ class NodeEvents {
   }
 
   #tellPartitions(): void {
-    const { host, rules, cluster, world } = this.#parts;
+    const { host, rules, registry, cluster, world, conditions } = this.#parts;
     const { format } = cluster;
     this.#toldFormat = format;
     const limits = partitionRules(rules.registry.view(), { format, nowMs: world.clock.nowMs() });
+    const declared = declaredRules(rules.registry.view(), registry.view());
+    conditions.replace("METADATA_IGNORED", ignoredMetadata(registry.view()));
     const last = this.#needsLineages() ? [LINEAGE_RULE] : [];
-    host.updateRules([...limits, ...this.#rules, ...last]);
+    host.updateRules([...limits, ...declared, ...this.#rules, ...last]);
   }
 
   #needsLineages(): boolean {

@@ -12,6 +12,7 @@ import { groupRows } from "./group-rows.ts";
 import { InvocationRows } from "./invocation-rows.ts";
 import type { JournalRows } from "./journal-rows.ts";
 import { tablePrefixes } from "./keys.ts";
+import { LimitRows } from "./limit-rows.ts";
 import { type Missing, MissSignal } from "./miss.ts";
 import { ObjectRows } from "./object-rows.ts";
 import { OutboxRows } from "./outbox-rows.ts";
@@ -47,6 +48,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
   readonly deliveries: DeliveryRows;
   readonly producers: PartitionState["producers"];
   readonly flow: FlowRows;
+  readonly limits: LimitRows;
   readonly groups: PartitionState["groups"];
   readonly replies: ReplyRows;
   readonly endedRequests: EndedRequests;
@@ -104,6 +106,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.deliveries = new DeliveryRows(context);
     this.producers = producerRows(context);
     this.flow = new FlowRows(context);
+    this.limits = new LimitRows(context, this.invocations, (id) => this.isLocal(id));
     this.groups = groupRows(context);
     this.replies = new ReplyRows(context);
     this.endedRequests = new EndedRequests(context);

@@ -1,4 +1,3 @@
-import { assertNever } from "#base/assert";
 import {
   CANCEL_SIGNAL,
   GROUP_RESULT,
@@ -13,6 +12,7 @@ import {
 import { acceptRequest, attach } from "../accept-request.ts";
 import type { CommandOf } from "../command.ts";
 import { releaseLock, startWaiters } from "../flow-control/admission.ts";
+import { applyTicketMessage, expectTicketRows } from "../flow-control/answers.ts";
 import { joinGroup, leaveGroup } from "../groups/home.ts";
 import { obey, takeResult } from "../groups/member.ts";
 import { answer, send } from "../messages.ts";
@@ -28,6 +28,7 @@ import { continueKill, kill } from "./kill-invocation.ts";
 export function applyDeliver(turn: Turn, command: CommandOf<"deliver">): void {
   const { producer, items } = command;
   let last = turn.state.deliveries.lastSequence(producer);
+  expectTicketRows(turn, items);
   for (const { sequence, message } of items) {
     if (sequence <= last) continue;
     applyMessage(turn, message);
@@ -84,7 +85,7 @@ export function applyMessage(turn: Turn, message: OutboxMessage): void {
       startWaiters(turn);
       return;
     default:
-      assertNever(message);
+      applyTicketMessage(turn, message);
   }
 }
 

@@ -66,14 +66,14 @@ class Story {
   async #call(): Promise<void> {
     const [mode, scope] = [
       this.#random.pick(this.#modes),
-      this.#random.pick([undefined, undefined, "scope"]),
+      this.#random.oneIn(3) ? "scope" : undefined,
     ];
     const call = this.calls.length;
     const items = Array<Item>(this.#random.pick([1, 2])).fill({ call, mode, scope });
     const to = target({ handler: mode, scope });
     const id = mintInvocationId(to, this.#random.nextBelow(512), bytes(`${call}`.padStart(16)));
     this.calls.push({ id, items, atStep: this.#step });
-    const executionTimeMs = this.#random.pick([undefined, undefined, this.cluster.nowMs + 30]);
+    const executionTimeMs = this.#random.oneIn(3) ? this.cluster.nowMs + 30 : undefined;
     const change = { target: to, retention: this.#random.pick([KEPT, NOT_KEPT]), executionTimeMs };
     await this.cluster.submit(groupedCall(id, POLICIES[mode], JSON.stringify(items), change));
   }
