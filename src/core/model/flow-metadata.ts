@@ -3,13 +3,24 @@
 import type { TemplateField } from "./call-template.ts";
 import { compileTemplate, hashOfText, type Parsed, type Template } from "./call-template.ts";
 import { CALLS, PRIORITIES } from "./flow.ts";
-import { type HandlerGroup, POLICY_PARSERS } from "./group-metadata.ts";
 import { checkFlowSettings, FlowSettingError } from "./flow-settings.ts";
+import { type HandlerGroup, POLICY_PARSERS } from "./group-metadata.ts";
 import { parseAmount } from "./rate-text.ts";
 import { findValueProblem } from "./scope-name.ts";
 
 /** The names of the metadata, without `stet.` in front. */
-export const FLOW_METADATA = ["limit", "cost", "used", "concurrency", "rate", "priority", "group", "debounce", "batch", "singleton"] as const;
+export const FLOW_METADATA = [
+  "limit",
+  "cost",
+  "used",
+  "concurrency",
+  "rate",
+  "priority",
+  "group",
+  "debounce",
+  "batch",
+  "singleton",
+] as const;
 export type FlowMetadataName = (typeof FLOW_METADATA)[number];
 export type FlowTexts = { readonly [Field in FlowMetadataName]?: string | undefined };
 
@@ -32,6 +43,8 @@ export interface FlowPlace {
   readonly name: string;
   readonly texts: FlowTexts;
   readonly isWorkflowRun?: boolean;
+  /** An operator has switched off a way to combine calls, which may leave `stet.group` alone. */
+  readonly isUncombined?: boolean;
 }
 
 /** Hears of a field that is wrong, and therefore has no effect. */
@@ -39,7 +52,8 @@ export type OnFlowProblem = (place: FlowPlace, field: FlowMetadataName, problem:
 
 export const LIMIT_COMPONENTS_MAX = 3;
 export const UNITS_MAX = 8;
-const POLICY_FIELDS = ["debounce", "batch", "singleton"] as const;
+/** The ways to combine calls. A handler uses at most one. */
+export const POLICY_FIELDS = ["debounce", "batch", "singleton"] as const;
 const CONCURRENCY_MAX = 2 ** 32 - 1;
 /** Of a name that is too long for a component, this much stays, before a part of its hash. */
 const NAME_START_LENGTH = 27;
@@ -101,7 +115,7 @@ function readGroup(
     onProblem(handler, "batch", "a workflow runs once for its key, so it cannot take batches");
     return undefined;
   }
-  if (policy === undefined && own?.name !== undefined) {
+  if (policy === undefined && own?.name !== undefined && handler.isUncombined !== true) {
     onProblem(handler, "group", "it needs stet.debounce, stet.batch or stet.singleton");
   }
   return policy && { policy, name: own?.name ?? general?.name };

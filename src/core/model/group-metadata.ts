@@ -12,7 +12,7 @@ export interface HandlerGroup {
   readonly name: Template | undefined;
 }
 
-/** The fields that combine calls. A handler uses at most one. */
+/** For each field that combines calls, how its text is read. */
 export const POLICY_PARSERS = {
   debounce: parseDebounce,
   batch: parseBatch,

@@ -133,6 +133,34 @@ const SETTINGS = [
     description: "how urgent its calls are, from 1 (most) to 5",
     hasMaximum: false,
   },
+  {
+    key: "group",
+    type: "text",
+    name: "group",
+    description: "which calls are combined, such as {$.page}",
+    hasMaximum: false,
+  },
+  {
+    key: "debounce",
+    type: "text",
+    name: "debounce",
+    description: "run only the last call, such as quiet=5s, max-wait=1m",
+    hasMaximum: false,
+  },
+  {
+    key: "batch",
+    type: "text",
+    name: "batch",
+    description: "join the lists of calls, such as max=100, max-wait=2s",
+    hasMaximum: false,
+  },
+  {
+    key: "singleton",
+    type: "text",
+    name: "singleton",
+    description: "what a call does while another is unfinished: join, refuse, replace or next",
+    hasMaximum: false,
+  },
 ] as const satisfies readonly ServiceSetting[];
 
 type Setting = (typeof SETTINGS)[number];

@@ -8,6 +8,7 @@ import {
   type FlowPlace,
   flowTextsOf,
   type HandlerFlow,
+  POLICY_FIELDS,
   readShortForm,
 } from "#core/model/flow-metadata";
 import { ANY_CONCURRENCY, readFlowSettings } from "#core/model/index";
@@ -24,22 +25,35 @@ export function handlerFlowOf(
 
 /** What an operator has set replaces the metadata, and an empty text removes it. */
 function placeOf({ name, metadata, options }: StoredService): FlowPlace {
-  const texts = { ...flowTextsOf(metadata) };
+  const texts = declaredTexts(metadata, options);
   for (const field of FLOW_METADATA) {
     if (options[field] !== undefined) texts[field] = options[field] || undefined;
   }
   return { name, texts };
 }
 
+/** An operator's way to combine calls replaces any other way that the metadata names. */
+function declaredTexts(metadata: StoredHandler["metadata"], options: StoredService["options"]) {
+  const texts = { ...flowTextsOf(metadata) };
+  if (POLICY_FIELDS.some((field) => options[field])) {
+    for (const field of POLICY_FIELDS) texts[field] = undefined;
+  }
+  return texts;
+}
+
 /** A handler keeps its own concurrency and rate beside those that an operator gives its service. */
-function placeOfHandler({ options }: StoredService, { name, metadata, type }: StoredHandler): FlowPlace {
+function placeOfHandler(
+  { options }: StoredService,
+  { name, metadata, type }: StoredHandler,
+): FlowPlace {
   const isReplaced = (field: FlowMetadataName) =>
     field === "concurrency" || field === "rate"
       ? options[field] === ""
       : options[field] !== undefined;
-  const texts = { ...flowTextsOf(metadata) };
+  const texts = declaredTexts(metadata, options);
   for (const field of FLOW_METADATA) if (isReplaced(field)) texts[field] = undefined;
-  return { name, texts, isWorkflowRun: type === "workflow" };
+  const isUncombined = POLICY_FIELDS.some((field) => options[field] === "");
+  return { name, texts, isWorkflowRun: type === "workflow", isUncombined };
 }
 
 /**

@@ -59,7 +59,10 @@ test("handlers and clients see what they would see without encryption", async ()
 
 test("the lists of a batch are joined, and its result is divided", async () => {
   const [a, b, c] = ["a", "b", "c"].map((name) => `${SECRET}-${name}`);
-  const calls = await Promise.all([call("Echo/together", [a, b]), call("Echo/inBatch", c)]);
+  const first = call("Echo/together", [a, b]);
+  const waits = "SELECT blocked_on FROM sys_scheduler WHERE blocked_on = 'group'";
+  await expect.poll(() => rows(waits), { timeout: 60_000 }).toHaveLength(1);
+  const calls = await Promise.all([first, call("Echo/inBatch", c)]);
   expect(calls.map(({ answer }) => answer)).toEqual([[`${a}-of-3`, `${b}-of-3`], [`${c}-of-3`]]);
 });
 

@@ -19,7 +19,7 @@ const search = restate.service({
       },
     ),
     embed: handler(
-      { metadata: { "stet.batch": "max=100, max-wait=2s" } },
+      { metadata: { "stet.batch": "max=100, max-wait=2s", "stet.concurrency": "1" } },
       async (_: restate.Context, texts: string[]) => {
         runs.push(texts);
         return texts.map(({ length }) => length);
@@ -46,11 +46,14 @@ test("calls are debounced, batched and replaced, and each has its own result", a
   const { ingress, time } = server;
   const send = ingress.serviceSendClient(search);
   const once = (idempotencyKey: string) => rpc.sendOpts({ idempotencyKey });
+  const show = async (id: string) =>
+    (await fetch(`${server.adminUrl}/stet/invocations/${id}`)).text();
   runs.length = 0;
   time.stop();
 
   const first = await send.index({ page: "a", version: 1 }, once("first"));
   await time.advance("4s");
+  expect(await show(first.invocationId)).toContain("Waits in its group");
   await send.index({ page: "a", version: 2 });
   await time.advance("1s");
   await ingress.serviceClient(search).edit();
@@ -62,6 +65,7 @@ test("calls are debounced, batched and replaced, and each has its own result", a
     { page: "b", version: 20 },
   ]);
   expect(await ingress.result(first)).toBe(2);
+  console.log("SHOW", await show(first.invocationId));
 
   const one = await send.embed(["a", "bb"], once("one"));
   await time.advance("1s");

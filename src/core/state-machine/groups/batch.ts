@@ -14,6 +14,7 @@ import {
   NO_OPTIONS,
   PRIORITIES,
   packParts,
+  UNREADABLE_COST,
   unpackParts,
 } from "#core/model/index";
 import { send, sendLater } from "../messages.ts";
@@ -31,6 +32,8 @@ export function fillOf(members: readonly Member[], itemsMax: number): number {
   let items = 0;
   let bytes = 0;
   for (const { call } of members) {
+    // Its limit will refuse such a call, so it must not share a batch.
+    if (call?.flow?.cost.some(([, count]) => count === UNREADABLE_COST)) return Infinity;
     items += call?.flow?.group?.items ?? 0;
     bytes += call?.payload.length ?? 0;
   }

@@ -1,7 +1,7 @@
 /** Groups of which at most one call is unfinished. */
 import { failureOf, GROUP_CALLS_MAX } from "#core/model/index";
 import type { Turn } from "../turn.ts";
-import type { Group, GroupMessage } from "./group-row.ts";
+import type { Group, GroupMessage, Member } from "./group-row.ts";
 import { refuse, runNewest, tell } from "./runs.ts";
 
 const GROUP_FULL = failureOf(
@@ -38,12 +38,15 @@ export function joinSingleton(
     if (known.isReplaced !== true) tell(turn, homeId, runner, "cancel");
     for (const replaced of waiting) tell(turn, homeId, replaced, "cancel");
     group = { ...group, waiting: [member], isReplaced: true };
-  } else if ((mode === "join" ? followers : waiting).length >= GROUP_CALLS_MAX) {
+  } else if (mode === "next") {
+    // The oldest gives way, since the next run must have the newest input.
+    const isFull = waiting.length >= GROUP_CALLS_MAX;
+    if (isFull) refuse(turn, waiting[0] as Member, GROUP_FULL);
+    group = { ...group, waiting: [...waiting.slice(isFull ? 1 : 0), member] };
+  } else if (followers.length >= GROUP_CALLS_MAX) {
     refuse(turn, member, GROUP_FULL);
-  } else if (mode === "join") {
-    group = { ...group, followers: [...followers, member] };
   } else {
-    group = { ...group, waiting: [...waiting, member] };
+    group = { ...group, followers: [...followers, member] };
   }
   if (group !== known) turn.state.groups.put(homeId, group);
 }
