@@ -47,7 +47,7 @@ test("calls are debounced, batched and replaced, and each has its own result", a
   const send = ingress.serviceSendClient(search);
   const once = (idempotencyKey: string) => rpc.sendOpts({ idempotencyKey });
   const show = async (id: string) =>
-    (await fetch(`${server.adminUrl}/stet/invocations/${id}`)).text();
+    (await fetch(`${server.adminAPIBaseUrl()}/stet/invocations/${id}`)).text();
   runs.length = 0;
   time.stop();
 
