@@ -12,6 +12,7 @@ import type { ChangeTable } from "./change-log.ts";
 import type { AnyTimer, PartitionRule, StateMutation } from "./command.ts";
 import type { JournalEvent } from "./effect.ts";
 import type { LimitTables } from "./flow-control/limit-tables.ts";
+import type { GroupTable } from "./groups/group-row.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { PartitionReply } from "./partition-reply.ts";
 import type { ProducerTable } from "./producers.ts";
@@ -251,6 +252,7 @@ export interface PartitionState {
   readonly producers: ProducerTable;
   readonly flow: FlowTables;
   readonly limits: LimitTables;
+  readonly groups: GroupTable;
   readonly replies: ReplyTable;
   readonly endedRequests: EndedRequestTable;
   readonly audit: AuditTable;

@@ -8,6 +8,7 @@ import { CurrentFacts } from "./current-facts.ts";
 import { EndedRequests } from "./ended-requests.ts";
 import { type Cut, FactsRows } from "./facts.ts";
 import { FlowRows } from "./flow-rows.ts";
+import { groupRows } from "./group-rows.ts";
 import { InvocationRows } from "./invocation-rows.ts";
 import type { JournalRows } from "./journal-rows.ts";
 import { tablePrefixes } from "./keys.ts";
@@ -48,6 +49,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
   readonly producers: PartitionState["producers"];
   readonly flow: FlowRows;
   readonly limits: LimitRows;
+  readonly groups: PartitionState["groups"];
   readonly replies: ReplyRows;
   readonly endedRequests: EndedRequests;
   readonly audit: AuditRows;
@@ -105,6 +107,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.producers = producerRows(context);
     this.flow = new FlowRows(context);
     this.limits = new LimitRows(context, this.invocations, (id) => this.isLocal(id));
+    this.groups = groupRows(context);
     this.replies = new ReplyRows(context);
     this.endedRequests = new EndedRequests(context);
     this.audit = new AuditRows(context);

@@ -29,7 +29,7 @@ import { findPause, pausePathOf } from "./paused-queues.ts";
 import { returnOnEnd, returnOnPause, returnOnSuspension } from "./returns.ts";
 
 /** Position of a journal that holds only its Input. */
-const INITIAL_JOURNAL: JournalPosition = {
+export const INITIAL_JOURNAL: JournalPosition = {
   length: 1,
   commandCount: 1,
   outputIndex: undefined,
