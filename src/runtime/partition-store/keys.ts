@@ -50,6 +50,7 @@ export const TABLES = {
   meter: 31,
   turnNode: 32,
   block: 33,
+  group: 40,
 } as const;
 
 /**
