@@ -98,8 +98,28 @@ function setCommand(): Command {
       description: description ?? old?.description,
       disabled: disabled ?? old?.disabled ?? false,
     };
-    return put(run, old, withChanges(rule, old, changes), changes);
+    const wanted = withChanges(rule, old, changes);
+    const loss = old === undefined ? await findLoss(run, wanted) : undefined;
+    await put(run, old, wanted, changes);
+    if (loss !== undefined) run.note(loss);
   });
+}
+
+/** A new rule inherits nothing: a weight for one tenant would silently lift its budget. */
+async function findLoss({ client }: Run, rule: WantedRule): Promise<string | undefined> {
+  const parts = rule.pattern.split("/");
+  const covers = ({ pattern, disabled }: RuleRow): boolean => {
+    const others = pattern.split("/");
+    const fits = others.every((part, at) => part === "*" || part === parts[at]);
+    return fits && others.length === parts.length && !disabled;
+  };
+  // "*" sorts before every name, so the last is the most specific.
+  const replaced = (await readRules(client)).rules.findLast(covers);
+  if (replaced === undefined || rule.disabled) return undefined;
+  const lost = Object.entries(flowOf(replaced)).filter(([field]) => !(field in rule));
+  if (lost.length === 0) return undefined;
+  const what = describeFlow(Object.fromEntries(lost));
+  return `For ${rule.pattern}, this rule replaces ${replaced.pattern}, and does not inherit: ${what}`;
 }
 
 function switchCommand(name: "enable" | "disable", description: string): Command {

@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, afterEach, expect, test } from "vitest";
+import { JsonText } from "#base/json-text";
 import { prepareStatement } from "#api/introspection/queries/statement";
 import { findAdmin } from "#cli/admin/admin-address";
 import { stateVersion } from "#core/model/index";
@@ -226,6 +227,23 @@ test("a rule keeps what is not given, and expects its version", async () => {
   expect(asked.at(-1)?.body).toEqual([
     { ...rest, limits: { concurrency }, disabled: true, precondition },
   ]);
+});
+
+test("a new rule says which limits of a more general one it does not inherit", async () => {
+  const rules = [
+    { pattern: "*/*", rates: ["1/1s"] },
+    { pattern: "a/*", budgets: ["5/1d"], max_waiting: 9 },
+    { pattern: "b/*", rates: ["2/1s"] },
+  ];
+  const { run } = await serve({
+    "SELECT pattern": ({ query }: { query: string }) => (query.includes("WHERE") ? [] : rules),
+    "PUT /limits/rules": new JsonText("[{}]"),
+  });
+
+  const { noted } = await run("rules set a/acme --weight 3 --max-waiting 0");
+
+  expect(noted).toMatch(/replaces a\/\*, and does not inherit: budget 5\/1d$/m);
+  expect((await run("rules set b/acme --rate 9/1s")).noted).toBe("");
 });
 
 test("a server that would ignore a rate is not sent one, and `rules e` still enables", async () => {
