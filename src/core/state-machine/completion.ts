@@ -71,6 +71,21 @@ export function completeWithShared(
   conclude(turn, { id, status: { kind: "paused", ...status }, result, ...facts });
 }
 
+/** Ends a call that a limit has refused, and keeps that result like the result of a run. */
+export function completeRefused(
+  turn: Turn,
+  id: InvocationId,
+  status: InboxedStatus,
+  result: InvocationResult,
+): void {
+  const { metadata } = status;
+  leaveLimitQueue(turn, id, status);
+  completeWithShared(turn, id, status, result);
+  releaseLimits(turn, id, metadata, "failure");
+  if (isExclusive(metadata.target)) releaseLock(turn, instanceOf(metadata.target));
+  reportEnd(turn, id, metadata, { result, hasRun: false });
+}
+
 function conclude(turn: Turn, ending: Ending): void {
   const { id, status, result } = ending;
   const { metadata, sinks } = status;

@@ -5,10 +5,11 @@ import {
   type InvocationId,
   type InvocationResult,
   type InvocationStatus,
+  isWorkflowRun,
   NOTIFICATION_TYPES,
   RETRY_AFTER,
 } from "#core/model/index";
-import { completeUnstarted } from "../completion.ts";
+import { completeRefused, completeUnstarted } from "../completion.ts";
 import { reply, send } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
 import type { OutboxMessage } from "../outbox-message.ts";
@@ -172,6 +173,12 @@ function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
     });
   }
   changeClaims(turn, id, { tickets, senders: undefined });
+  // A send that was accepted must not vanish, unless its result would use up a key.
+  const isHeard = status.sinks.length + (claims.senders?.length ?? 0) > 0;
+  if (!isHeard && status.metadata.idempotencyKey === undefined && !isWorkflowRun(target)) {
+    completeRefused(turn, id, status, result);
+    return;
+  }
   // Nothing remembers its request, so a repeat of that is a new try.
   const metadata = { ...status.metadata, submission: undefined };
   completeUnstarted(turn, id, { ...status, metadata }, result);

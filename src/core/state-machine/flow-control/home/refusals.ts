@@ -59,7 +59,7 @@ function findSpent(turn: Turn, { charge }: Ticket, level: Level): Refusal | unde
 export function capRefusal(cause: "max-waiting" | "dropped" | "max-wait", level: Level): Refusal {
   const { maxWaiting, maxWaitMs, rates } = level.limits;
   const messages = {
-    "max-waiting": `${maxWaiting} calls already wait for ${nameOf(level)}`,
+    "max-waiting": `The queue of ${nameOf(level)} is full: at most ${maxWaiting} may wait`,
     dropped: `The call was the oldest of more than ${maxWaiting} that waited for ${nameOf(level)}`,
     "max-wait": `The call has waited ${maxWaitMs} ms for ${nameOf(level)}, which allows no more`,
   };

@@ -5,7 +5,7 @@ import { failureOf } from "#core/model/index";
 import { periodEndMs } from "#core/state-machine/flow-control/home/calendar";
 import { LimitPartitions, limitRule, permitCall } from "#fixtures/limit-partitions";
 import { effectsOf, repliesOf } from "#fixtures/partition";
-import { command, END, local, output, suspend, target } from "#fixtures/partition-commands";
+import { command, END, local, objectTarget, output, suspend, target } from "#fixtures/partition-commands";
 
 const DAY_MS = 86_400_000;
 const STARTED: AttemptEvent = { kind: "started", upTo: 2 ** 40 };
@@ -157,6 +157,23 @@ describe.each([{ isApart: true }, { isApart: false }])("a limit, home apart: $is
     expect(await send("c")).toMatchObject([{ kind: "result", result: { failure } }]);
     await world.attempt("a", output(), END);
     expect(await send("c")).toMatchObject([{ kind: "submitted", status: "accepted" }]);
+  });
+
+  test("a send that is dropped after it was accepted keeps its result, unless it has a key", async () => {
+    const world = await open(limitRule("m", { concurrency: 1, maxWaiting: 1, dropsOldest: true }));
+    const retention = { completionMs: DAY_MS, journalMs: DAY_MS };
+    const send = { mode: "send", retention } as const;
+    const exclusive = { ...send, target: objectTarget() };
+    await world.call("runs", { limit: "m" });
+    await world.call("keyed", { limit: "m" }, { ...send, idempotencyKey: "key" });
+    await world.call("plain", { limit: "m" }, exclusive);
+    await world.call("last", { limit: "m" }, send);
+    expect(await world.calls.status(local("keyed"))).toBe("free");
+    const kept = await world.calls.read((state) => state.invocations.get(local("plain")));
+    expect(kept).toMatchObject({ kind: "completed", result: { failure: { code: 429 } } });
+    await world.call("same key", { limit: "m" }, exclusive);
+    await world.attempt("runs", output(), END);
+    expect(world.started).toEqual(["runs", "same key"]);
   });
 
   test("caps drop the oldest and end long waits, but not those of subscriptions", async () => {
