@@ -92,7 +92,9 @@ function ofLanguage(...languages: readonly string[]): (readonly [string, CodeBlo
 }
 
 function configurations(): readonly CodeBlock[] {
-  return blocks.filter(({ language, text }) => language === "toml" && !text.includes("[[sched"));
+  return blocks.filter(
+    ({ language, text }) => language === "toml" && !/\[\[(sched|rules)/.test(text),
+  );
 }
 
 /** Runs a command with the addresses of this test. @throws Error if it fails */
@@ -134,9 +136,10 @@ test.each(inShell.map((block) => [titleOf(block), block] as const))("%s runs", a
 });
 
 test.each(ofLanguage("toml"))("%s is a file that is accepted", async (_, { text }) => {
-  if (text.includes("[[schedules]]")) {
-    writeFileSync(join(folder, "schedules.toml"), text);
-    await run("stet schedules apply schedules.toml --dry-run");
+  const kind = /\[\[(schedules|rules)\]\]/.exec(text)?.[1];
+  if (kind !== undefined) {
+    writeFileSync(join(folder, `${kind}.toml`), text);
+    await run(`stet ${kind} apply ${kind}.toml --dry-run`);
     return;
   }
   const sources = { environment: {}, hostName: "here", configFile: "stet.toml" };
