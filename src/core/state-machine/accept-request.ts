@@ -9,6 +9,7 @@ import {
   resultExpiresAtMs,
   WORKFLOW_ALREADY_INVOKED,
 } from "#core/model/index";
+import { purge, wasRefused } from "./completion.ts";
 import { senderScopeOf } from "./event-rules.ts";
 import { enter } from "./groups/member.ts";
 import { lineageOfRequest } from "./lineage.ts";
@@ -40,8 +41,11 @@ export function acceptRequest(
   { sink, submission }: Requester,
 ): Acceptance {
   const existing = turn.state.invocations.get(request.id);
-  if (existing !== undefined) {
-    const isOwn = submission !== undefined && existing.metadata.submission === submission;
+  const isOwn = submission !== undefined && existing?.metadata.submission === submission;
+  if (existing?.kind === "completed" && wasRefused(existing) && !isOwn) {
+    // A refusal does not use up the idempotency key.
+    purge(turn, request.id, existing);
+  } else if (existing !== undefined) {
     if (!isOwn) noteJoin(turn, request.id, submission);
     if (sink !== undefined) joinExisting(turn, { request, existing, sink, isOwn });
     const { executionTimeMs } = existing.metadata;

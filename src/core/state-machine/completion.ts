@@ -86,6 +86,11 @@ export function completeRefused(
   reportEnd(turn, id, metadata, { result, hasRun: false });
 }
 
+/** Whether `completeRefused` has ended it: it has asked a limit, and has never run. */
+export function wasRefused({ metadata, runningAtMs, result }: CompletedStatus): boolean {
+  return metadata.hasClaims === true && runningAtMs === 0 && result.kind === "failure";
+}
+
 function conclude(turn: Turn, ending: Ending): void {
   const { id, status, result } = ending;
   const { metadata, sinks } = status;

@@ -173,9 +173,9 @@ function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
     });
   }
   changeClaims(turn, id, { tickets, senders: undefined });
-  // A send that was accepted must not vanish, unless its result would use up a key.
+  // A send that was accepted must not vanish. A workflow that has a result could never run.
   const isHeard = status.sinks.length + (claims.senders?.length ?? 0) > 0;
-  if (!isHeard && status.metadata.idempotencyKey === undefined && !isWorkflowRun(target)) {
+  if (!isHeard && !isWorkflowRun(target)) {
     completeRefused(turn, id, status, result);
     return;
   }

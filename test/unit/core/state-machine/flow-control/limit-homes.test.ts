@@ -159,7 +159,7 @@ describe.each([{ isApart: true }, { isApart: false }])("a limit, home apart: $is
     expect(await send("c")).toMatchObject([{ kind: "submitted", status: "accepted" }]);
   });
 
-  test("a send that is dropped after it was accepted keeps its result, unless it has a key", async () => {
+  test("a send that is dropped after it was accepted keeps its result, until its key is used again", async () => {
     const world = await open(limitRule("m", { concurrency: 1, maxWaiting: 1, dropsOldest: true }));
     const retention = { completionMs: DAY_MS, journalMs: DAY_MS };
     const send = { mode: "send", retention } as const;
@@ -168,12 +168,20 @@ describe.each([{ isApart: true }, { isApart: false }])("a limit, home apart: $is
     await world.call("keyed", { limit: "m" }, { ...send, idempotencyKey: "key" });
     await world.call("plain", { limit: "m" }, exclusive);
     await world.call("last", { limit: "m" }, send);
-    expect(await world.calls.status(local("keyed"))).toBe("free");
+    expect(await world.calls.status(local("keyed"))).toBe("completed");
     const kept = await world.calls.read((state) => state.invocations.get(local("plain")));
     expect(kept).toMatchObject({ kind: "completed", result: { failure: { code: 429 } } });
     await world.call("same key", { limit: "m" }, exclusive);
     await world.attempt("runs", output(), END);
     expect(world.started).toEqual(["runs", "same key"]);
+    await world.call("keyed", { limit: "m" }, { ...send, idempotencyKey: "key" });
+    await world.attempt("same key", output(), END);
+    expect(world.started.at(-1)).toBe("keyed");
+    // A call that has run keeps its key, whatever its result.
+    const result = { kind: "failure", failure: failureOf(429, "of the handler") } as const;
+    await world.attempt("keyed", command({ kind: "output", result }), END);
+    await world.call("keyed", { limit: "m" }, { ...send, idempotencyKey: "key" });
+    expect(await world.calls.status(local("keyed"))).toBe("completed");
   });
 
   test("caps drop the oldest and end long waits, but not those of subscriptions", async () => {
