@@ -7,7 +7,7 @@ import type { TableContext } from "./table-registry.ts";
 import type { UndoLog } from "./undo-log.ts";
 
 /** The number of slots in use, keyed by path. */
-const SLOTS: RowLayout<string, number> = { table: "slots", ...BY_TEXT, ...NUMBERS };
+export const SLOTS: RowLayout<string, number> = { table: "slots", ...BY_TEXT, ...NUMBERS };
 
 /** Keyed by `scope/sequence`. */
 const WAITERS: RowLayout<string, LimitWaiter> = {

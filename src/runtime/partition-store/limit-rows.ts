@@ -49,12 +49,12 @@ export const METERS: RowLayout<string, Meter> = {
   ...BY_TEXT,
   ...valuesOf(meterCodec),
 };
-const NODES: RowLayout<string, TurnNode> = {
+export const NODES: RowLayout<string, TurnNode> = {
   table: "turnNode",
   ...BY_TEXT,
   ...valuesOf(turnNodeCodec),
 };
-const BLOCKS: RowLayout<string, Block> = { table: "block", ...BY_TEXT, ...valuesOf(blockCodec) };
+export const BLOCKS: RowLayout<string, Block> = { table: "block", ...BY_TEXT, ...valuesOf(blockCodec) };
 
 /** Lanes and tickets that are read when one of them is missing. */
 const LANES_AHEAD = 256;

@@ -4,6 +4,7 @@ import { parseArgs } from "node:util";
 
 import { explainUsage, readFlags, UsageError, wholeNumber } from "../../fixtures/usage-error.ts";
 import { FeatureSimulation } from "../features/feature-simulation.ts";
+import { LimitSimulation } from "../limits/limit-simulation.ts";
 import { RaftSimulation } from "../raft-simulation.ts";
 import { DISASTERS, type Disaster, DisasterSimulation } from "./disaster-simulation.ts";
 import { NodeSimulation } from "./node-simulation.ts";
@@ -25,7 +26,7 @@ Options:
                  majorities lost for good, and operators who recover the rest; features:
                  encryption, Kafka, events and the change feed through faults and restores;
                  backups: the same, with drills of 100 random moments; subscriptions: a Kafka that
-                 changes (default: nodes and raft)
+                 changes; limits: rates, budgets, turns and permits (default: nodes and raft)
   --whole        with --kind schedules: 1,000 schedules a minute for an hour, 20 a day for a year;
                  one seed unless --seeds says more; takes some minutes, and says how far it is
   --part N/M     with --whole: only the Nth of M parts, of both the hour and the year
@@ -47,6 +48,7 @@ const MACHINE_KINDS = new Set([
   "features",
   "backups",
   "subscriptions",
+  "limits",
 ]);
 const PROGRESS_SEEDS = 100;
 
@@ -152,11 +154,13 @@ function simulationsOf({
     ["features", (seed) => new FeatureSimulation(seed, paired).run()],
     ["backups", (seed) => new FeatureSimulation(seed, { ...paired, drills: 100 }).run()],
     ["subscriptions", (seed) => new SubscriptionSimulation(seed, paired).run()],
+    ["limits", (seed) => new LimitSimulation(seed, paired).run()],
     ["schedules", (seed) => new ScheduleSimulation(seed + number - 1, load, options).run()],
   ];
   const chosen = all.filter(([name]) => (kind ?? "nodes raft").split(" ").includes(name));
   if (chosen.length === 0) {
-    const kinds = "nodes, raft, disasters, recovery, features, backups, subscriptions or schedules";
+    const names = all.map(([name]) => name);
+    const kinds = `${names.slice(0, -1).join(", ")} or ${names.at(-1)}`;
     throw new UsageError(`--kind is ${kinds}, not "${kind}"`);
   }
   return chosen;

@@ -135,8 +135,8 @@ export class SimAttempt implements HandlerRunner {
   }
 
   /** Ends the attempt with an error that is retried. */
-  fail(): never {
-    const fields = { code: 500, message: "simulated" };
+  fail(message = "simulated"): never {
+    const fields = { code: 500, message };
     this.#send(CONTROL_TYPES.error, restate.ErrorMessage.encode(fields).finish());
     this.#finish();
     throw new AttemptOver();
