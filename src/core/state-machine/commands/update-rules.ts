@@ -1,6 +1,7 @@
 import type { CommandOf } from "../command.ts";
 import { startWaiters } from "../flow-control/admission.ts";
 import { reviewQueues } from "../flow-control/home/limit-home.ts";
+import { restartTurns } from "../flow-control/home/turns.ts";
 import type { Turn } from "../turn.ts";
 
 /**
@@ -8,7 +9,9 @@ import type { Turn } from "../turn.ts";
  * stopped.
  */
 export function applyUpdateRules(turn: Turn, command: CommandOf<"update-rules">): void {
+  const before = turn.state.rules();
   turn.state.setRules(command.rules);
+  restartTurns(turn, before);
   reviewQueues(turn);
   startWaiters(turn);
 }

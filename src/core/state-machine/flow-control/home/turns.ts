@@ -5,6 +5,7 @@
  */
 import { assertPresent } from "#base/assert";
 import { PRIORITIES } from "#core/model/index";
+import type { PartitionRule } from "../../command.ts";
 import type { PartitionState } from "../../partition-state.ts";
 import type { Turn } from "../../turn.ts";
 import { type Level, ruledLevels } from "../levels.ts";
@@ -80,6 +81,25 @@ export function dequeue(turn: Turn, place: QueuePlace, how: "served" | "removed"
       present,
       sequence,
     });
+  }
+}
+
+/**
+ * Moves the nodes whose rates or weights have changed to the present. A step under an old, slow
+ * rate would otherwise last for many turns under the new one, and so would one of an old weight.
+ */
+export function restartTurns({ state }: Turn, before: readonly PartitionRule[]): void {
+  const { nodes } = state.limits;
+  const scaleOf = (rules: readonly PartitionRule[], name: string): string =>
+    ruledLevels(rules, pathOfNode(name))
+      .map(({ limits: { weight, rates } }) => {
+        return [weight, ...rates.map(({ count, unit, periodMs }) => `${count}${unit}/${periodMs}`)];
+      })
+      .join(";");
+  for (const [name, node] of nodes.rows) {
+    const above = name.includes("/") ? nodes.get(name.slice(0, name.lastIndexOf("/"))) : undefined;
+    if (above === undefined || scaleOf(before, name) === scaleOf(state.rules(), name)) continue;
+    nodes.set(name, { ...node, turn: above.present });
   }
 }
 
