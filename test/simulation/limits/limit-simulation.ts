@@ -10,6 +10,7 @@ import { SimCaller } from "../nodes/sim-caller.ts";
 import { SimCluster } from "../nodes/sim-cluster.ts";
 import { SimDeployment } from "../nodes/sim-deployment.ts";
 import { SimLedger } from "../nodes/sim-ledger.ts";
+import type { SimServer } from "../nodes/sim-server.ts";
 import type { SimRandom } from "../sim-random.ts";
 import { SimWorld } from "../sim-world.ts";
 import { handlersOf, type Job, manifestOf, RESERVED_TOKENS } from "./limit-handlers.ts";
@@ -27,7 +28,7 @@ export interface LimitReport {
 }
 
 /** `calm` has only failing handlers, so that budgets have exactly one right value. */
-type Plot = "turns" | "calm" | "faults";
+type Plot = "calm" | "turns" | "thaws" | "faults";
 
 /** A call as its caller knows it. */
 interface Call {
@@ -69,7 +70,7 @@ export class LimitSimulation {
 
   constructor(seed: number, { onLine, threads = 1 }: NodeSimulationOptions = {}) {
     this.#seed = seed;
-    this.#plot = (["calm", "turns"] as const)[seed % 8] ?? "faults";
+    this.#plot = (["calm", "turns", "thaws", "thaws"] as const)[seed % 8] ?? "faults";
     const world = new SimWorld(seed);
     const random = world.random.fork();
     const ledger = new SimLedger(world);
@@ -94,7 +95,9 @@ export class LimitSimulation {
       await this.#cluster.start(3);
       await this.#world.settle(this.#caller.register("handlers"), START_MS);
       await this.#world.settle(this.#cluster.offer("Jobs"), START_MS);
-      await (this.#plot === "turns" ? this.#takeTurns() : this.#mixLimits());
+      if (this.#plot === "turns") await this.#takeTurns();
+      else if (this.#plot === "thaws") await this.#thawLeaders();
+      else await this.#mixLimits();
       await this.#cluster.converge();
       this.#cluster.check();
     } catch (error) {
@@ -139,6 +142,24 @@ export class LimitSimulation {
     if (Math.abs(low - uses.length / 11) > 3) {
       this.#ledger.violate(`The lower priority had ${low} of ${uses.length} turns`);
     }
+  }
+
+  /** A rate stays full while leaders freeze and thaw, so that each late start is one too many. */
+  async #thawLeaders(): Promise<void> {
+    await this.#putRules({ fair: { rates: ["3/1s"], burst: ["3"] } });
+    const handler = this.#seed % 2 === 0 ? "turn" : "permit";
+    for (let i = 0; i < 45; i++) {
+      const call = { handler, job: { ...this.#drawJob("fair"), sleepMs: 0 }, headers: {} };
+      this.#calls.push(call);
+      this.#watch(this.#ask(call, "call"));
+    }
+    for (let i = 0; i < 4; i++) {
+      await this.#world.runFor(this.#random.between(500, 1_500));
+      await this.#world.runFor(await this.#freezeAtWork());
+    }
+    await this.#awaitAnswers();
+    await this.#rest();
+    this.#limits.checkRate("fair", { count: 3, periodMs: PERIOD_MS });
   }
 
   async #mixLimits(): Promise<void> {
@@ -262,7 +283,7 @@ export class LimitSimulation {
     const endMs = this.#world.nowMs + durationMs;
     while (this.#world.nowMs < endMs) {
       await this.#world.runFor(this.#random.between(1, 1_000));
-      if (this.#plot === "faults" && this.#random.oneIn(3)) this.#freezeAtWork();
+      if (this.#plot === "faults" && this.#random.oneIn(3)) await this.#freezeAtWork();
       else this.#cluster.faults.act();
     }
     this.#cluster.log("faults stop");
@@ -270,16 +291,29 @@ export class LimitSimulation {
     this.#cluster.startAll();
   }
 
-  /** A node freezes for longer than an election, just as the next tickets are granted. */
-  #freezeAtWork(): void {
-    const server = this.#random.pick(this.#cluster.servers);
-    this.#world.after(0, () => {
-      const { run } = server;
-      server.freeze();
-      this.#world.after(this.#random.between(1_000, 4_000), () => {
-        if (server.run === run) server.thaw();
-      });
+  /**
+   * A leader freezes for longer than an election, while a record is on its way that may grant.
+   *
+   * @returns the time until it thaws
+   */
+  async #freezeAtWork(): Promise<number> {
+    const { servers } = this.#cluster;
+    const isAtWork = ({ cluster }: SimServer): boolean =>
+      (cluster?.groups() ?? []).some(
+        ({ role, lastIndex, commit }) => role === "leader" && commit < lastIndex,
+      );
+    const endMs = this.#world.nowMs + PERIOD_MS;
+    await this.#world.runUntil(() => this.#world.nowMs > endMs || servers.some(isAtWork), REST_MS);
+    const server = servers.find(isAtWork);
+    if (server === undefined) return 0;
+    await this.#world.runFor(this.#random.nextBelow(15) / 10);
+    const [{ run }, frozenMs] = [server, this.#random.between(1_500, 3_000)];
+    this.#cluster.log(`${server.name} freezes at work`);
+    server.freeze();
+    this.#world.after(frozenMs, () => {
+      if (server.run === run) server.thaw();
     });
+    return frozenMs;
   }
 
   async #awaitAnswers(): Promise<void> {

@@ -393,6 +393,55 @@ list.add("FC-13", "what has waited longer starts first", async (context) => {
   await dropRule(context, scope);
 });
 
+list.add("FC-13-turns", "limit keys take turns", async (context) => {
+  const scope = context.unique("s");
+  (await setRule(context, scope, 1)).expect(200);
+  const blocker = context.unique();
+  await holdIn(context, scope, blocker);
+  await recorder.seen(blocker, "start");
+  const name = context.unique("Turns");
+  await context.deploy(manifest([service(name, ["h"])]), {
+    [`${name}/h`]: (attempt) => {
+      recorder.record(name, String(JSON.parse(attempt.input)));
+      attempt.finish("1");
+    },
+  });
+  const ids: string[] = [];
+  for (const key of "aaaaaaaabbb") {
+    const options = { headers: { "x-restate-limit-key": key } };
+    const path = `/restate/scope/${scope}/send/${name}/h`;
+    ids.push((await context.server.call(path, key, options)).expect(202).id);
+  }
+
+  gates.open(blocker);
+
+  for (const id of ids) await context.server.waitStatus(id, "completed");
+  equal(recorder.list(name).join(""), "abababaaaaa");
+  await dropRule(context, scope);
+});
+
+list.add("FC-13-failing", "a call that backs off gives its slot away", async (context) => {
+  const scope = context.unique("s");
+  (await setRule(context, scope, 1)).expect(200);
+  const name = context.unique("Failing");
+  const patient = { retryPolicyInitialInterval: 3_600_000, retryPolicyMaxInterval: 3_600_000 };
+  await context.deploy(manifest([service(name, ["h"], patient)]), {
+    [`${name}/h`]: (attempt) => {
+      recorder.record(name, "start");
+      attempt.fail(500, "broken");
+    },
+  });
+  const { id } = (await context.server.call(`/restate/scope/${scope}/send/${name}/h`)).expect(202);
+  await recorder.seen(name, "start");
+
+  const other = await context.server.call(`/restate/scope/${scope}/call/Basic/echo`, "v");
+
+  equal(other.expect(200).json(), "v");
+  deepEqual(recorder.list(name), ["start"]);
+  await context.server.operate(id, "kill");
+  await dropRule(context, scope);
+});
+
 list.add("FC-15", "an invocation needs capacity on every level", async (context) => {
   const scope = context.unique("s");
   (await setRule(context, scope, 2)).expect(200);

@@ -1,0 +1,168 @@
+// `make limits`: three real nodes keep the rate of a model, whatever fails.
+import { randomUUID } from "node:crypto";
+import process from "node:process";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
+
+import { explainUsage, readFlags, wholeNumber } from "../../fixtures/usage-error.ts";
+import { TestCluster } from "../failover/cluster.ts";
+import { createNetwork } from "../failover/network.ts";
+import { Agent } from "./agent.ts";
+import { Model, PERIOD_MS } from "./model.ts";
+
+const HELP = `Usage: node test/faults/limits/run.ts [options]
+
+Calls a model that refuses requests above its rate, through three nodes and under one rule: by
+metadata, by scope and by permits. The model must refuse nothing, also after the handlers were down
+and after each node was killed or frozen. Then it is overloaded, and all calls must back off.
+
+Options:
+  --rate N   requests a second that the model takes (default: 20)
+  --help     print this text
+
+Exit code: 0 when everything holds, 1 otherwise, 2 on wrong usage.
+`;
+const NODES = 3;
+const OUTAGE_MS = 10_000;
+const OVERLOAD_MS = 5_000;
+const FREEZE_MS = 3_000;
+/** Each trial has calls for so many periods. */
+const PERIODS = 4;
+const ANSWER_MS_MAX = 120_000;
+const ALL_WAYS = ["call/Agent/byMetadata", "scope/model/call/Agent/byScope", "call/Agent/byPermit"];
+
+interface Stage {
+  readonly cluster: TestCluster;
+  readonly agent: Agent;
+  readonly model: Model;
+  readonly rate: number;
+}
+
+interface Trial {
+  readonly name: string;
+  readonly ways?: readonly string[];
+  /** The model refuses on its own account. */
+  readonly isOverloaded?: boolean;
+  readonly disturb: () => Promise<void> | void;
+}
+
+process.exitCode = await explainUsage(main);
+
+async function main(): Promise<number> {
+  const options = { rate: { type: "string", default: "20" }, help: { type: "boolean" } } as const;
+  const { values } = readFlags(() => parseArgs({ options }));
+  if (values.help) {
+    process.stdout.write(HELP);
+    return 0;
+  }
+  const rate = wholeNumber("--rate", values.rate, 1);
+  const model = new Model(rate);
+  const agent = new Agent(await model.listen());
+  const network = await createNetwork(NODES);
+  const size = { nodeCount: NODES, partitionCount: 6 };
+  const cluster = await TestCluster.start({ target: "stet", network, ...size });
+  let failed = 0;
+  try {
+    await cluster.register(await agent.start());
+    const stage = { cluster, agent, model, rate };
+    const trials = trialsOf(stage);
+    for (const trial of trials) if (!(await play(stage, trial))) failed++;
+    process.stdout.write(`${trials.length - failed} passed, ${failed} failed\n`);
+  } finally {
+    agent.stop();
+    model.close();
+    await cluster.dispose();
+    network.close();
+  }
+  return failed === 0 ? 0 : 1;
+}
+
+function trialsOf({ cluster, agent, model }: Stage): readonly Trial[] {
+  const outage = async () => {
+    agent.stop();
+    await sleep(OUTAGE_MS);
+    await agent.start();
+  };
+  const kill = async (index: number) => {
+    cluster.signal(index, "SIGKILL");
+    await cluster.exited(index);
+    cluster.startNode(index);
+  };
+  const freeze = async () => {
+    const index = (await cluster.leaders()).get(0) ?? 0;
+    cluster.freeze(index, "SIGSTOP");
+    await sleep(FREEZE_MS);
+    cluster.freeze(index, "SIGCONT");
+  };
+  const overload = () => {
+    model.closedUntilMs = performance.now() + OVERLOAD_MS;
+  };
+  return [
+    { name: "nothing fails", disturb: () => undefined },
+    { name: "the handlers are down for 10 s", disturb: outage },
+    ...cluster.nodes.map(({ name, index }) => ({
+      name: `${name} is killed`,
+      disturb: () => kill(index),
+    })),
+    { name: "a leader is frozen", disturb: freeze },
+    { name: "the model is overloaded", ways: ["call/Agent/once"], isOverloaded: true, disturb: overload },
+  ];
+}
+
+async function play(stage: Stage, trial: Trial): Promise<boolean> {
+  const { cluster, model, rate } = stage;
+  const { name, ways = ALL_WAYS, isOverloaded = false } = trial;
+  await cluster.waitUntilSettled();
+  await cluster.spreadLeaders();
+  // Backing off would hide all refusals but the first few.
+  await putRule(cluster, { rates: [`${rate}/1s`], back_off_on: isOverloaded ? ["429"] : null });
+  const [before, startMs] = [model.requests.length, performance.now()];
+  const calls = Array.from({ length: PERIODS * rate }, (_, number) =>
+    call(cluster, ways[number % ways.length] as string, number),
+  );
+  while (model.requests.length < before + rate && performance.now() < startMs + ANSWER_MS_MAX) {
+    await sleep(10);
+  }
+  await trial.disturb();
+  const failures = (await Promise.all(calls)).filter((failure) => failure !== undefined);
+  const requests = model.requests.slice(before);
+  const refusals = requests.filter(({ isRefused }) => isRefused).length;
+  // Those that were under way, and then one after each pause, which doubles.
+  const isRight = isOverloaded ? refusals > 0 && refusals <= rate / 2 + 3 : refusals === 0;
+  const holds = isRight && failures.length === 0;
+  const seconds = ((performance.now() - startMs) / PERIOD_MS).toFixed(1);
+  const facts = `${calls.length} calls in ${seconds} s, ${requests.length} requests, ${refusals} refused`;
+  process.stdout.write(`${holds ? "ok    " : "FAILED"} ${name}: ${facts}\n`);
+  if (failures.length > 0) process.stdout.write(`  ${failures.length} failed: ${failures[0]}\n`);
+  return holds;
+}
+
+async function putRule({ nodes }: TestCluster, limits: object): Promise<void> {
+  const answer = await fetch(`http://${nodes[0]?.addresses.admin}/limits/rules`, {
+    method: "PUT",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify([{ pattern: "model", limits }]),
+  });
+  if (!answer.ok) throw new Error(`The rule is refused: ${await answer.text()}`);
+}
+
+/** Asks one node after the other until the call has ended; resolves with its failure, if any. */
+async function call(cluster: TestCluster, way: string, number: number): Promise<string | undefined> {
+  const tenant = `tenant-${number % 5}`;
+  const headers = {
+    "content-type": "application/json",
+    "idempotency-key": randomUUID(),
+    ...(way.startsWith("scope") && { "x-restate-limit-key": tenant }),
+  };
+  const signal = AbortSignal.timeout(ANSWER_MS_MAX);
+  const request = { method: "POST", headers, body: JSON.stringify({ tenant }), signal };
+  for (let turn = number; !signal.aborted; turn++) {
+    const url = `http://${cluster.nodes[turn % NODES]?.addresses.ingress}/restate/${way}`;
+    const answer = await fetch(url, request).catch(() => undefined);
+    const text = await answer?.text().catch(String);
+    if (answer?.ok === true) return undefined;
+    if (answer?.headers.get("x-restate-error-source") === "invocation") return text;
+    await sleep(100);
+  }
+  return "no answer";
+}
