@@ -45,6 +45,10 @@ const CHECKS: readonly Check[] = [
     command: [SIMULATION, "--kind", "features", "--seeds", "3", "--once"],
   },
   {
+    name: "simulated limits",
+    command: [SIMULATION, "--kind", "limits", "--from", "2", "--seeds", "40", "--once"],
+  },
+  {
     name: "simulated backups",
     command: [SIMULATION, "--kind", "backups", "--seeds", "1"],
   },
@@ -179,6 +183,7 @@ async function plant(copy: string, defect: PlantedDefect): Promise<readonly stri
 
 function closestTo(file: string): string {
   if (file.includes("schedule")) return "simulated schedules";
+  if (/flow-control|late-grants|attempt-starter/.test(file)) return "simulated limits";
   if (/backup|change-feed|encryption|kafka|document-table/.test(file)) return "simulated features";
   return file.startsWith("cluster/") ? "simulated groups" : "simulated nodes";
 }

@@ -395,4 +395,46 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     from: '"schema/events": withNewestWebhooks,',
     to: '"schema/events": (restored) => restored,',
   },
+  {
+    name: "a leader that thaws starts what was granted before it froze",
+    file: "src/runtime/invoker/attempt-starter.ts",
+    from: "if (confirmed === undefined) this.#readInput(stay);",
+    to: "if (stay.attemptCount > 0) this.#readInput(stay);",
+  },
+  {
+    name: "a leader that thaws hands out a permit that was granted before it froze",
+    file: "src/runtime/invoker/late-grants.ts",
+    from: "  stay.heldStream = stream;\n",
+    to: "",
+  },
+  {
+    name: "a new leader retries without asking the limits",
+    file: "src/runtime/invoker/invoker.ts",
+    from: "if (handover.mustAsk === true) this.#askLimits(stay);",
+    to: "if (delayMs < 0) this.#askLimits(stay);",
+  },
+  {
+    name: "a rate does not count what is granted and has not started",
+    file: "src/core/state-machine/flow-control/home/meter.ts",
+    from: "let used = countOf(reading.meter.pending, rate.unit);",
+    to: "let used = 0;",
+  },
+  {
+    name: "a retry does not pay for its permits again",
+    file: "src/core/state-machine/flow-control/claims.ts",
+    from: "if (!claims.owesStart) return [];",
+    to: "if (claims.permits.length >= 0) return [];",
+  },
+  {
+    name: "keys keep the turns of an old rate",
+    file: "src/core/state-machine/flow-control/home/turns.ts",
+    from: "nodes.set(name, { ...node, turn: above.present });",
+    to: "",
+  },
+  {
+    name: "an invocation that has ended leaves its claims behind",
+    file: "src/core/state-machine/flow-control/returns.ts",
+    from: "turn.state.limits.claims.set(id, undefined);",
+    to: "",
+  },
 ];

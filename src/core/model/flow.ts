@@ -90,6 +90,8 @@ export const LIMITS_SERVICE = "stet.limits";
 export interface LimitGrant {
   /** Index of the record that has granted it. */
   readonly index: number;
+  /** The time of that record, at which its leader still led. */
+  readonly atMs: number;
   /** Of the request for a retry that this answers. */
   readonly askNumber: number | undefined;
   /** A rate or budget waits to hear that the deployment has begun. */

@@ -72,6 +72,8 @@ export class ActiveInvocation implements Deadline, Waiting {
 
   /** Undefined unless it is under a limit. */
   limits: StayLimits | undefined;
+  /** The stream whose calls wait in `pendingCalls` although it is open; see `late-grants.ts`. */
+  heldStream: AttemptStream | undefined;
 
   /** Entries that the current attempt began with. */
   journalLength = 0;

@@ -16,6 +16,7 @@ import { type AttemptOwner, AttemptStream, type StreamEnvironment } from "./atte
 import type { DeploymentCalls } from "./deployment-call.ts";
 import type { AttemptInput, EagerState } from "./invoker-contract.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
+import { confirmGrant } from "./late-grants.ts";
 import type { SlotRelief } from "./slot-relief.ts";
 
 export interface StarterParts {
@@ -52,6 +53,12 @@ export class AttemptStarter {
     stay.attemptCount++;
     stay.lastStartAtMs = clock.nowMs();
     stay.startedAtMs = clock.monotonicMs();
+    const confirmed = confirmGrant(stay, this.#options);
+    if (confirmed === undefined) this.#readInput(stay);
+    else this.#whenRead(stay, confirmed, () => this.#readInput(stay));
+  }
+
+  #readInput(stay: ActiveInvocation): void {
     try {
       const input = stay.host.readInput(stay.invocationId);
       if (!(input instanceof Promise)) this.#continueWithInput(stay, input);

@@ -82,6 +82,8 @@ export interface InvokerHost {
   ): void;
   /** Whether a rule may limit the calls of a scope, so that their retries have to ask first. */
   isLimited(scope: string): boolean;
+  /** Makes sure that no other node leads by now, or rejects; undefined where no other could. */
+  confirm?(): Promise<void> | undefined;
   /** A handler waits: `status` says for what, and no event does. */
   onAwaiting(invocationId: InvocationId): void;
 }

@@ -23,6 +23,7 @@ import type { AttemptResult, InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
 import { eventOf, exhaustedEvent, guiltOf, resultOf } from "./last-events.ts";
 import { LastReports } from "./last-reports.ts";
+import { holdLatePermit } from "./late-grants.ts";
 import { failureNoteOf, StayLimits } from "./limited-stays.ts";
 import { INVOKER_LIMITS, type InvokerLimits } from "./limits.ts";
 import { Line } from "./line.ts";
@@ -143,7 +144,9 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
 
   grantLimits(invocationId: InvocationId, token: AttemptToken, grant: LimitGrant): void {
     const stay = this.#find(invocationId, token);
-    if (stay !== undefined && this.#limitsOf(stay).take(grant)) this.#makeReady(stay);
+    if (stay === undefined) return;
+    if (this.#limitsOf(stay).take(grant)) this.#makeReady(stay);
+    else holdLatePermit(stay, this.#options);
   }
 
   #limitsOf(stay: ActiveInvocation): StayLimits {
@@ -557,8 +560,8 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     call: (stream: AttemptStream) => void,
   ): void {
     const stay = this.#find(invocationId, token);
-    if (stay?.stream !== undefined) call(stay.stream);
-    else if (stay?.phase === "starting") stay.pendingCalls.push(call);
+    if (stay?.stream !== undefined && stay.stream !== stay.heldStream) call(stay.stream);
+    else if (stay?.stream !== undefined || stay?.phase === "starting") stay.pendingCalls.push(call);
   }
 
   #observeEnd(stay: ActiveInvocation, result: AttemptResult, isTransient: boolean): void {

@@ -25,6 +25,8 @@ export class StayLimits implements Deadline {
   /** The last grant at the previous look at which the deployment had answered. */
   #seenIndex: number | undefined;
   #silentLooks = 0;
+  /** When the last grant came that a rate or budget counts. */
+  grantedAtMs: number | undefined;
 
   // Fields of `Deadline`, written by `Deadlines`.
   dueMs = 0;
@@ -47,11 +49,12 @@ export class StayLimits implements Deadline {
   }
 
   /** Takes a grant; true if it is the answer that the retry has waited for. */
-  take({ index, askNumber, owesReport, backOffOn }: LimitGrant): boolean {
+  take({ index, atMs, askNumber, owesReport, backOffOn }: LimitGrant): boolean {
     const isAnswer = this.isAsking && askNumber === this.#askNumber;
     if (this.isAsking && !isAnswer) return false;
     this.#askNumber = undefined;
     this.#backOffOn = backOffOn;
+    this.grantedAtMs = owesReport ? atMs : undefined;
     // A permit that comes between two attempts is charged again before the retry.
     const { phase } = this.#stay;
     if (!owesReport || (!isAnswer && (phase === "recording" || phase === "backing-off")))

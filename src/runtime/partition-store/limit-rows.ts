@@ -54,7 +54,11 @@ export const NODES: RowLayout<string, TurnNode> = {
   ...BY_TEXT,
   ...valuesOf(turnNodeCodec),
 };
-export const BLOCKS: RowLayout<string, Block> = { table: "block", ...BY_TEXT, ...valuesOf(blockCodec) };
+export const BLOCKS: RowLayout<string, Block> = {
+  table: "block",
+  ...BY_TEXT,
+  ...valuesOf(blockCodec),
+};
 
 /** Lanes and tickets that are read when one of them is missing. */
 const LANES_AHEAD = 256;

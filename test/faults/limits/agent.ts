@@ -37,7 +37,9 @@ export class Agent {
       },
     };
     const services = [restate.service({ name: "Agent", handlers })];
-    this.#server = createServer(restate.createEndpointHandler({ services, logger: () => undefined }));
+    this.#server = createServer(
+      restate.createEndpointHandler({ services, logger: () => undefined }),
+    );
     this.#server.on("session", (session) => {
       this.#sessions.add(session.on("close", () => this.#sessions.delete(session)));
     });

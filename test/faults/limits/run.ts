@@ -105,7 +105,12 @@ function trialsOf({ cluster, agent, model }: Stage): readonly Trial[] {
       disturb: () => kill(index),
     })),
     { name: "a leader is frozen", disturb: freeze },
-    { name: "the model is overloaded", ways: ["call/Agent/once"], isOverloaded: true, disturb: overload },
+    {
+      name: "the model is overloaded",
+      ways: ["call/Agent/once"],
+      isOverloaded: true,
+      disturb: overload,
+    },
   ];
 }
 
@@ -147,7 +152,11 @@ async function putRule({ nodes }: TestCluster, limits: object): Promise<void> {
 }
 
 /** Asks one node after the other until the call has ended; resolves with its failure, if any. */
-async function call(cluster: TestCluster, way: string, number: number): Promise<string | undefined> {
+async function call(
+  cluster: TestCluster,
+  way: string,
+  number: number,
+): Promise<string | undefined> {
   const tenant = `tenant-${number % 5}`;
   const headers = {
     "content-type": "application/json",

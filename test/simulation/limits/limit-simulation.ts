@@ -1,6 +1,13 @@
 import type { InvocationId } from "#core/model/index";
 import { SLOTS } from "#runtime/partition-store/flow-rows";
-import { BLOCKS, CLAIMS, METERS, NODES, QUEUED, TICKETS } from "#runtime/partition-store/limit-rows";
+import {
+  BLOCKS,
+  CLAIMS,
+  METERS,
+  NODES,
+  QUEUED,
+  TICKETS,
+} from "#runtime/partition-store/limit-rows";
 import type { RowLayout } from "#runtime/partition-store/row-layout";
 import { findUnrest, leaderOf } from "../nodes/node-checks.ts";
 import type { FaultKind } from "../nodes/node-faults.ts";
@@ -365,13 +372,16 @@ export class LimitSimulation {
     await this.#until(async () => {
       const { servers, partitionIds } = this.#cluster;
       for (const id of partitionIds) {
-        for await (const [path, meter] of leaderOf(servers, id)?.host?.tables(id).scan(METERS) ?? []) {
+        for await (const [path, meter] of leaderOf(servers, id)?.host?.tables(id).scan(METERS) ??
+          []) {
           if (path === "model") spent = meter.budgets[0]?.spent ?? 0;
         }
       }
       return spent === 0 ? "the budget has counted nothing" : undefined;
     });
-    const settled = this.#calls.filter(({ handler, status }) => handler !== "work" && status === 200);
+    const settled = this.#calls.filter(
+      ({ handler, status }) => handler !== "work" && status === 200,
+    );
     const used = settled.reduce((sum, { job }) => sum + job.tokens, 0);
     const billed = this.#limits.under("model").filter(({ words }) => words > 0);
     const unsettled = (spent - used) / RESERVED_TOKENS;

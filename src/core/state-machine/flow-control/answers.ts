@@ -137,10 +137,12 @@ function handOverPermit(turn: Turn, found: Found): void {
   changeClaims(turn, id, { permits });
   // The name has only letters, digits, and a dot.
   const value = Uint8Array.from(`"${held.permit}"`, (character) => character.charCodeAt(0));
+  // The invoker hears of the grant first, since it holds back a permit that comes late.
+  if (status.kind === "invoked") {
+    const grant = grantOf(turn, id, undefined);
+    turn.effects.push({ kind: "limits-granted", invocationId: id, token: status.token, grant });
+  }
   answerHandler(turn, found, { kind: "success", value });
-  if (status.kind !== "invoked") return;
-  const grant = grantOf(turn, id, undefined);
-  turn.effects.push({ kind: "limits-granted", invocationId: id, token: status.token, grant });
 }
 
 function answerHandler(turn: Turn, { id, claims, held }: Found, result: InvocationResult): void {

@@ -169,7 +169,11 @@ function wantRun(plan: Plan, path: string, kept: readonly WantedTicket[]): reado
 }
 
 /** An invocation never waits for a slot on a level where it has one, or a permit of its own may. */
-function freeLevels(path: string, tickets: readonly WantedTicket[], permits: readonly Permit[]): number {
+function freeLevels(
+  path: string,
+  tickets: readonly WantedTicket[],
+  permits: readonly Permit[],
+): number {
   const taken = [
     ...tickets.flatMap(({ ticket }) =>
       levelsOf(ticket.path).filter((_, depth) => hasLevel(ticket.slotLevels, depth)),
@@ -185,7 +189,11 @@ function freeLevels(path: string, tickets: readonly WantedTicket[], permits: rea
 
 /** A permit takes slots of its own, except where the invocation keeps one until its end. */
 function levelsOfPermit(path: string, { tickets }: Claims): number {
-  return freeLevels(path, tickets.filter(({ purpose }) => purpose === "kept"), []);
+  return freeLevels(
+    path,
+    tickets.filter(({ purpose }) => purpose === "kept"),
+    [],
+  );
 }
 
 function holds({ tickets }: Claims, purpose: WantedTicket["purpose"], path: string): boolean {
@@ -202,7 +210,11 @@ function wantPermits(plan: Plan): readonly WantedTicket[] {
   for (const { name, path, cost, priority } of open) {
     charges.set(path, addUnits(charges.get(path) ?? [], chargeOf(cost)));
     if (claims.tickets.some(({ permit }) => permit === name)) continue;
-    const ticket = ticketOf(plan, { path, slotLevels: levelsOfPermit(path, claims), charge: [] }, priority);
+    const ticket = ticketOf(
+      plan,
+      { path, slotLevels: levelsOfPermit(path, claims), charge: [] },
+      priority,
+    );
     wanted.push({ ticket, purpose: "permit", permit: name });
   }
   for (const [path, charge] of charges) {
@@ -272,7 +284,7 @@ export function grantOf(turn: Turn, id: InvocationId, askNumber: number | undefi
   const levels = tickets.flatMap(({ ticket }) => ruledLevels(turn.state.rules(), ticket.path));
   const owesReport = levels.some(({ isMetered }) => isMetered);
   const backOffOn = [...new Set(levels.flatMap(({ limits }) => limits.backOffOn))];
-  return { index: turn.logIndex, askNumber, owesReport, backOffOn };
+  return { index: turn.logIndex, atMs: turn.nowMs, askNumber, owesReport, backOffOn };
 }
 
 /** Tells the sends that wait for a decision that the invocation is accepted. */
