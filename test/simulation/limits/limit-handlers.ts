@@ -12,6 +12,8 @@ export interface Job {
   readonly takesMs: number;
   /** The handler sleeps after its step, and mostly suspends for that. */
   readonly sleepMs: number;
+  /** Its connection breaks between its output and its end. */
+  readonly isCut: boolean;
 }
 
 /** More than all jobs of a run use, so a budget tells unsettled reservations from settled ones. */
@@ -97,7 +99,9 @@ async function use(
   for (const place of recorded as number[]) (ledger.uses[place] as Use).isRecorded = true;
 }
 
-async function finish(attempt: SimAttempt, { sleepMs, tokens, words }: Job): Promise<object> {
+async function finish(attempt: SimAttempt, job: Job): Promise<object> {
+  const { sleepMs, tokens, words, isCut } = job;
+  attempt.isCutAfterOutput = isCut && attempt.deployment.random.oneIn(2);
   if (sleepMs > 0) await attempt.value(await attempt.sleep(sleepMs));
   return { tokens, words: words / 2 };
 }

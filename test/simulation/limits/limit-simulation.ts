@@ -27,6 +27,7 @@ import { LimitLedger } from "./limit-ledger.ts";
 export interface LimitReport {
   readonly seed: number;
   readonly plot: Plot;
+  readonly virtualMs: number;
   readonly events: number;
   readonly answers: number;
   readonly uses: number;
@@ -114,6 +115,7 @@ export class LimitSimulation {
     return {
       seed: this.#seed,
       plot: this.#plot,
+      virtualMs: Math.round(this.#world.nowMs),
       events: this.#world.eventCount,
       answers: this.#calls.filter(({ status }) => status !== undefined).length,
       uses: this.#limits.uses.length,
@@ -217,6 +219,7 @@ export class LimitSimulation {
       tokens: random.between(1, 1_000),
       takesMs: random.pick([1, 30, 300]),
       sleepMs: random.pick([0, 0, 0, 400]),
+      isCut: this.#plot === "faults" && random.oneIn(10),
     };
   }
 

@@ -65,6 +65,7 @@ export function decodeValue(bytes: Uint8Array): unknown {
 export class SimAttempt implements HandlerRunner {
   invocationId = "" as InvocationId;
   key = "";
+  isCutAfterOutput = false;
   readonly deployment: SimDeployment;
   readonly ledger: SimLedger;
   readonly #connection: HandlerConnection;
@@ -437,6 +438,10 @@ export class SimAttempt implements HandlerRunner {
   async #output(fields: Fields): Promise<void> {
     const body = restate.OutputCommandMessage.encode(fields).finish();
     await this.#command(COMMAND_TYPES.output, body);
+    if (this.isCutAfterOutput) {
+      this.#connection.cut();
+      return;
+    }
     this.#send(CONTROL_TYPES.end);
     this.#finish();
   }

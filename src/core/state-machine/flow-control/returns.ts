@@ -101,7 +101,7 @@ export function returnOnFailure(turn: Turn, id: InvocationId, note: FailureNote)
     outcome: word === undefined ? FAILED : { kind: "rejected", word, delayMs },
     settles: { selects: all, used: word === undefined ? [] : "nothing" },
   });
-  changeClaims(turn, id, { owesStart: true, used: [] });
+  changeClaims(turn, id, { owesStart: true });
 }
 
 /** An invocation that will not run for now gives back all but the slots that it keeps to its end. */
