@@ -1,3 +1,4 @@
+import { comingRows } from "#core/state-machine/flow-control/home/read-ahead";
 import type { InvocationId } from "#core/model/index";
 import {
   blockCodec,
@@ -7,7 +8,6 @@ import {
   queuedTicketCodec,
   turnNodeCodec,
 } from "#core/records/ticket-codec";
-import { pathOfNode } from "#core/state-machine/flow-control/home/lane-names";
 import type { Meter } from "#core/state-machine/flow-control/home/meter";
 import { TurnIndex } from "#core/state-machine/flow-control/home/turn-index";
 import {
@@ -15,12 +15,11 @@ import {
   type CachedLimitRows,
   type HomeTicket,
   type LimitTables,
-  placeName,
   type QueuedTicket,
   type ResidentLimitRows,
   type TurnNode,
 } from "#core/state-machine/flow-control/limit-tables";
-import { type Claims, levelsOf, rootOf } from "#core/state-machine/flow-control/tickets";
+import { type Claims, rootOf } from "#core/state-machine/flow-control/tickets";
 import type { InvocationRows } from "./invocation-rows.ts";
 import { MissSignal } from "./miss.ts";
 import { ResidentTable } from "./resident-table.ts";
@@ -56,19 +55,20 @@ const NODES: RowLayout<string, TurnNode> = {
 };
 const BLOCKS: RowLayout<string, Block> = { table: "block", ...BY_TEXT, ...valuesOf(blockCodec) };
 
-/** Lanes and tickets that are read when one of them is missing. */
-const LANES_AHEAD = 256;
-const TICKETS_AHEAD = 512;
+/** Grants whose rows are read when one of them is missing. */
+const GRANTS_AHEAD = 512;
+
+type Load = () => Promise<void>;
 
 /** Rows that are read one by one, within the room for the statuses of invocations. */
 class CachedRows<V extends object> implements CachedLimitRows<V> {
   readonly table: RowTable<V>;
-  readonly #readAhead: ((name: string) => Promise<unknown>) | undefined;
+  readonly #readAhead: ((name: string) => Load) | undefined;
 
   constructor(
     layout: RowLayout<string, V>,
     context: TableContext,
-    readAhead?: (name: string) => Promise<unknown>,
+    readAhead?: (name: string) => Load,
   ) {
     const { partitionId, reader, undo, rooms, tables } = context;
     const prefix = prefixOf(layout, partitionId);
@@ -86,8 +86,8 @@ class CachedRows<V extends object> implements CachedLimitRows<V> {
   get(name: string): V | undefined {
     const readAhead = this.#readAhead;
     if (readAhead === undefined || this.table.isLoaded(name)) return this.table.get(name);
-    const load = async () =>
-      void (await Promise.all([this.table.loadMany([name]), readAhead(name)]));
+    const ahead = readAhead(name);
+    const load = async () => void (await Promise.all([this.table.loadMany([name]), ahead()]));
     throw new MissSignal({ load });
   }
 
@@ -134,21 +134,16 @@ export class LimitRows implements LimitTables {
     this.#isLocal = isLocal;
   }
 
-  /** Loads what the next grants of a limit need, since each miss applies the whole record again. */
-  async #readAhead(root: string): Promise<void> {
-    const lanes = this.order.comingLanes(root, LANES_AHEAD);
-    const depth = Math.ceil(TICKETS_AHEAD / lanes.length);
-    const names = lanes.flatMap((name) => {
-      const { first = 0, last = 0 } = this.nodes.get(name)?.lane ?? {};
-      const length = Math.min(depth, last - first + 1);
-      return Array.from({ length }, (_, ahead) => placeName(name, first + ahead));
-    });
-    const { table } = this.queued;
-    const paths = lanes.flatMap((name) => levelsOf(pathOfNode(name)));
-    await Promise.all([table.loadMissing(names), this.meters.table.loadMissing(paths)]);
-    const ids = names
-      .flatMap((name) => (table.isLoaded(name) && table.get(name)?.ticket.invocationId) || [])
-      .filter(this.#isLocal);
-    await Promise.all([this.#invocations.preload(ids), this.claims.table.loadMissing(ids)]);
+  /** Plans while the record is applied, since the rollback brings back the blocks that it ended. */
+  #readAhead(root: string): Load {
+    const { places, paths } = comingRows(this, root, GRANTS_AHEAD);
+    return async () => {
+      const { table } = this.queued;
+      await Promise.all([table.loadMissing(places), this.meters.table.loadMissing(paths)]);
+      const ids = places
+        .flatMap((name) => (table.isLoaded(name) && table.get(name)?.ticket.invocationId) || [])
+        .filter(this.#isLocal);
+      await Promise.all([this.#invocations.preload(ids), this.claims.table.loadMissing(ids)]);
+    };
   }
 }

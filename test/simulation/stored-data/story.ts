@@ -4,6 +4,7 @@
  * table. No clock and no randomness: the same build writes the same records each time.
  */
 
+import { limits, tickets } from "./limit-story.ts";
 import fc from "fast-check";
 import type { AttemptEvent, Failure, InvocationId, NotificationResult } from "#core/model/index";
 import { COMMAND_TYPES, NOTIFICATION_TYPES, SCHEDULE_RESULT } from "#core/model/index";
@@ -92,6 +93,7 @@ export async function liveStory(partition: TestPartition): Promise<void> {
     changeFeed,
     events,
     lineages,
+    tickets,
     atRandom,
     whatStaysOpen,
   ];
@@ -492,25 +494,6 @@ async function retention(partition: TestPartition): Promise<void> {
   await partition.apply({ kind: "purge-expired", expiries: [journal] });
   partition.nowMs = completion.timeMs;
   await partition.apply({ kind: "purge-expired", expiries: [completion, completion] });
-}
-
-async function limits(partition: TestPartition): Promise<void> {
-  const rule = (pattern: string, concurrency: number) => ({
-    kind: "limit" as const,
-    pattern,
-    concurrency,
-  });
-  await partition.apply({ kind: "update-rules", rules: [rule("shop", 1), rule("shop/*", 1)] });
-  const scoped = { target: target({ scope: "shop" }) };
-  const keyed = { target: { ...objectTarget("limited"), scope: "shop" } };
-  const [one, two, three] = [local("limit-1"), local("limit-2"), local("limit-3")];
-  await partition.apply(invoke(one, { ...scoped, limitKey: "a" }));
-  await partition.apply(invoke(two, { ...scoped, limitKey: "a/b" }));
-  await partition.apply(invoke(three, keyed));
-  await partition.attempt(one, PIN, run(1));
-  await partition.attempt(one, output(), END);
-  await partition.apply({ kind: "update-rules", rules: [rule("*", 3)] });
-  for (const id of [two, three]) await partition.attempt(id, PIN, output(), END);
 }
 
 /** Work that is too much for one record goes on in messages of a partition to itself. */

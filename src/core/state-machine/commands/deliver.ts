@@ -1,3 +1,4 @@
+import { expectTicketRows } from "../flow-control/home/read-ahead.ts";
 import {
   CANCEL_SIGNAL,
   GROUP_RESULT,
@@ -12,7 +13,7 @@ import {
 import { acceptRequest, attach } from "../accept-request.ts";
 import type { CommandOf } from "../command.ts";
 import { releaseLock, startWaiters } from "../flow-control/admission.ts";
-import { applyTicketMessage, expectTicketRows } from "../flow-control/answers.ts";
+import { applyTicketMessage } from "../flow-control/answers.ts";
 import { joinGroup, leaveGroup } from "../groups/home.ts";
 import { obey, takeResult } from "../groups/member.ts";
 import { answer, send } from "../messages.ts";
@@ -28,7 +29,7 @@ import { continueKill, kill } from "./kill-invocation.ts";
 export function applyDeliver(turn: Turn, command: CommandOf<"deliver">): void {
   const { producer, items } = command;
   let last = turn.state.deliveries.lastSequence(producer);
-  expectTicketRows(turn, items);
+  expectTicketRows(turn.state, items);
   for (const { sequence, message } of items) {
     if (sequence <= last) continue;
     applyMessage(turn, message);

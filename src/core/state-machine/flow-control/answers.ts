@@ -11,7 +11,6 @@ import {
 import { completeUnstarted } from "../completion.ts";
 import { reply, send } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
-import type { OutboxMessage } from "../outbox-message.ts";
 import type { Turn } from "../turn.ts";
 import { startGranted } from "./admission.ts";
 import {
@@ -24,7 +23,6 @@ import {
   letGo,
 } from "./claims.ts";
 import { applyAskTicket, applyReportTicket } from "./home/limit-home.ts";
-import { ticketName } from "./limit-tables.ts";
 import {
   type Claims,
   type HeldTicket,
@@ -50,22 +48,6 @@ export function applyTicketMessage(turn: Turn, message: TicketMessage): void {
   if (message.kind === "ask-ticket") applyAskTicket(turn, message);
   else if (message.kind === "report-ticket") applyReportTicket(turn, message);
   else applyAnswer(turn, message);
-}
-
-/** Announces the rows that messages will read, since each miss applies the whole record again. */
-export function expectTicketRows(
-  turn: Turn,
-  messages: readonly { readonly message: OutboxMessage }[],
-): void {
-  const ids: string[] = [];
-  const names: string[] = [];
-  for (const { message } of messages) {
-    if (message.kind === "report-ticket") names.push(ticketName(message));
-    if (message.kind === "grant-ticket" || message.kind === "refuse-ticket")
-      ids.push(message.targetId);
-  }
-  turn.state.limits.claims.expect(ids);
-  turn.state.limits.tickets.expect(names);
 }
 
 function applyAnswer(

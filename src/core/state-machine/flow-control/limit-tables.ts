@@ -68,6 +68,8 @@ export interface Block {
 export interface TurnOrder {
   /** The lane of a limit whose turn it is, among those that no block passes over. */
   nextLane(root: string): string | undefined;
+  /** For reading ahead: the next lanes of each class, also while the first level is blocked. */
+  comingLanes(root: string, countMax: number): readonly string[];
   /** Tickets that wait at or below a level. */
   waitingAt(path: string): number;
   /** The lane with the oldest ticket that may be refused, at or below a level. */

@@ -1,4 +1,5 @@
 /** The partition that decides for a limit: it queues, grants and refuses tickets. */
+import { expectGrants } from "./read-ahead.ts";
 import type { InvocationId } from "#core/model/index";
 import type { CommandOf } from "../../command.ts";
 import { send } from "../../messages.ts";
@@ -148,6 +149,7 @@ export function applyWakeLimits(turn: Turn, { idle }: CommandOf<"wake-limits">):
     if (blocks.get(due.name) === undefined) expired.add(expireHead(turn, due.name));
     else blocks.set(due.name, undefined);
   }
+  expectGrants(turn.state, roots);
   for (const path of expired) reopen(turn, path);
   let moves = 0;
   for (const path of roots) {

@@ -49,16 +49,16 @@ export class TurnIndex implements TurnOrder {
     return entry?.name;
   }
 
-  /** The lanes that are likely to have the next turns, for reading ahead. */
   comingLanes(root: string, countMax: number): readonly string[] {
     const lanes: string[] = [];
-    const visit = (entry: Entry): void => {
+    const visit = (entry: Entry, most: number): void => {
       if (entry.row?.lane !== undefined) lanes.push(entry.name);
-      const open = entry.open?.items.toSorted((left, right) => (isBefore(left, right) ? -1 : 1));
-      for (const child of open ?? []) if (lanes.length < countMax) visit(child);
+      for (const child of inOrder(entry.open?.items ?? [])) {
+        if (lanes.length >= most) return;
+        visit(child, most);
+      }
     };
-    const top = this.#entries.get(root);
-    if (top !== undefined) visit(top);
+    for (const ofClass of this.#byPath.get(root) ?? []) visit(ofClass, lanes.length + countMax);
     return lanes;
   }
 
@@ -175,6 +175,18 @@ function blockNamesOf(path: string, components: readonly string[]): readonly str
     ...(hasLevel(slotLevels, components.length - 2) ? [blockName(path, "slots")] : []),
     ...(needsUnits ? [blockName(path, "units")] : []),
   ];
+}
+
+/** The items of a heap from the first on, without touching those that are not asked for. */
+function* inOrder(items: readonly Entry[]): Iterable<Entry> {
+  if (items.length < 2) return yield* items;
+  const next = new IndexedHeap<number>((left, right) => isBefore(items[left] as Entry, items[right] as Entry));
+  for (next.add(0); next.first !== undefined; ) {
+    const at = next.first;
+    next.removeAt(0);
+    yield items[at] as Entry;
+    for (const below of [2 * at + 1, 2 * at + 2]) if (below < items.length) next.add(below);
+  }
 }
 
 function isBefore(left: Entry, right: Entry): boolean {

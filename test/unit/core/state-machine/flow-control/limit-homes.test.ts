@@ -4,7 +4,7 @@ import type { AttemptEvent, FailureNote, Units } from "#core/model/index";
 import { failureOf } from "#core/model/index";
 import { periodEndMs } from "#core/state-machine/flow-control/home/calendar";
 import { LimitPartitions, limitRule, permitCall } from "#fixtures/limit-partitions";
-import { effectsOf, repliesOf } from "#fixtures/partition";
+import { CRAMPED, effectsOf, repliesOf } from "#fixtures/partition";
 import { command, END, local, output, suspend, target } from "#fixtures/partition-commands";
 
 const DAY_MS = 86_400_000;
@@ -286,4 +286,20 @@ test("months in UTC end as the calendar says, in leap years too", () => {
     const budget = { unit: "calls", count: 1, per: "month", offsets: [] } as const;
     expect([periodEndMs(budget, Date.UTC(1970, month)), periodEndMs(budget, endMs - 1)]).toEqual([endMs, endMs]);
   }
+});
+
+test.each(["m/", ""])("a record that grants many waiting tickets of %s* misses few rows", async (above) => {
+  const rules = [limitRule("m", { concurrency: 100 }), limitRule(`${above}*`, { concurrency: 1, budgets: daily(9) })];
+  const world = await LimitPartitions.open(rules, { sizes: CRAMPED });
+  for (let i = 0; i < 600; i++) await world.call(`a${i}`, { limit: `${above}k${i % (above === "" ? 100 : 200)}` });
+  world.isCutOff = true;
+  for (const name of world.started) await world.attempt(name, output(), END);
+  await world.home.flush();
+  // These records push the rows out of memory.
+  for (let i = 0; i < 3; i++) await world.setRules(rules);
+  const { misses } = world.home;
+  world.isCutOff = false;
+  await world.pass(0);
+  expect(world.started).toHaveLength(200);
+  expect(world.home.misses - misses).toBeLessThan(8);
 });

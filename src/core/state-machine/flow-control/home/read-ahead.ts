@@ -1,0 +1,53 @@
+/** Names the rows that a record will read, since each miss applies the whole record again. */
+import type { OutboxMessage } from "../../outbox-message.ts";
+import type { PartitionState } from "../../partition-state.ts";
+import { ruledLevels } from "../levels.ts";
+import { type LimitTables, placeName, ticketName } from "../limit-tables.ts";
+import { levelsOf, rootOf } from "../tickets.ts";
+import { pathOfNode } from "./lane-names.ts";
+
+/** The queued tickets and the meters of the next grants of a limit. */
+export function comingRows(
+  { order, nodes }: Pick<LimitTables, "order" | "nodes">,
+  root: string,
+  count: number,
+): { readonly places: readonly string[]; readonly paths: readonly string[] } {
+  const lanes = order.comingLanes(root, count);
+  // A grant also reads the ticket behind it.
+  const depth = Math.ceil(count / lanes.length) + 1;
+  const places = lanes.flatMap((name) => {
+    const { first = 0, last = 0 } = nodes.get(name)?.lane ?? {};
+    const length = Math.min(depth, last - first + 1);
+    return Array.from({ length }, (_, ahead) => placeName(name, first + ahead));
+  });
+  return { places, paths: lanes.flatMap((name) => levelsOf(pathOfNode(name))) };
+}
+
+/** The store reads ahead within one limit by itself, but not across many. */
+export function expectGrants({ limits }: PartitionState, roots: ReadonlySet<string>): void {
+  if (roots.size < 2) return;
+  const coming = Array.from(roots, (root) => comingRows(limits, root, 1));
+  limits.queued.expect(coming.flatMap(({ places }) => places));
+  limits.meters.expect(coming.flatMap(({ paths }) => paths));
+}
+
+export function expectTicketRows(state: PartitionState, items: readonly { readonly message: OutboxMessage }[]): void {
+  if (!items.some(({ message }) => message.kind.endsWith("-ticket"))) return;
+  const ids: string[] = [];
+  const names: string[] = [];
+  const paths = new Set<string>();
+  for (const { message } of items) {
+    if (message.kind === "ask-ticket") paths.add(message.ticket.path);
+    if (message.kind === "ask-ticket" && message.isRepeated) names.push(ticketName(message.ticket));
+    if (message.kind === "report-ticket") paths.add(message.path);
+    if (message.kind === "report-ticket") names.push(ticketName(message));
+    if (ANSWERS.includes(message.kind) && "targetId" in message) ids.push(message.targetId);
+  }
+  const levels = [...paths].flatMap((path) => ruledLevels(state.rules(), path));
+  state.limits.claims.expect(ids);
+  state.limits.tickets.expect(names);
+  state.limits.meters.expect(levels.flatMap(({ path, isMetered }) => (isMetered ? path : [])));
+  expectGrants(state, new Set(Array.from(paths, rootOf)));
+}
+
+const ANSWERS: readonly string[] = ["grant-ticket", "queue-ticket", "refuse-ticket"];
