@@ -229,7 +229,9 @@ export class Workload {
       return;
     }
     const made = script.flat().slice(0, status.journal.commandCount - 1);
-    const awaited = made.flatMap((each) => ("completionId" in each ? (each.completionId ?? []) : []));
+    const awaited = made.flatMap((each) =>
+      "completionId" in each ? (each.completionId ?? []) : [],
+    );
     const { notifications } = await partition.read((state) => state.journals.index(id));
     const open = awaited.filter((number) => !notifications.has(number));
     expect([...notifications.values()]).not.toContain("failure");

@@ -1,10 +1,6 @@
 // From the metadata of a service to the flow control of its calls.
 import { describe, expect, test } from "vitest";
-import {
-  ANY_CONCURRENCY,
-  type Header,
-  type ManifestService,
-} from "#core/model/index";
+import { ANY_CONCURRENCY, type Header, type ManifestService } from "#core/model/index";
 import type { CallRequest } from "#core/service-protocol/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { declaredRules, ignoredMetadata } from "#node/partition-rules";
