@@ -2,8 +2,8 @@ import { impliedRules, type StoredService } from "#runtime/schema/index";
 import { type RuleServices, requireFollowed } from "./routes/rules.ts";
 
 /**
- * Waits until partitions follow what these services ask for with `stet.concurrency` and `stet.rate`,
- * so that the first calls keep to it too.
+ * Waits until partitions follow what these services ask for with `stet.concurrency` and
+ * `stet.rate`, so that the first calls keep to it too.
  *
  * @throws ServerError `PARTITION_UNAVAILABLE`
  */

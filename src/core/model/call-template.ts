@@ -43,7 +43,7 @@ export function compileTemplate(text: string): Parsed<Template> {
   for (const [place, piece] of text.split(/\{([^{}]*)\}/).entries()) {
     const part = place % 2 === 0 ? piece : readField(piece.trim());
     if (part === undefined) {
-      const problem = `{${piece}} is no field: write {key}, {header.name} or a path like {$.order.id}`;
+      const problem = `{${piece}} is no field: write {key}, {header.name} or {$.order.id}`;
       return { ok: false, problem };
     }
     if (typeof part === "string" && /[{}]/.test(part)) {

@@ -82,7 +82,7 @@ export class CallResolver {
     const found = findFlow(entry, { key: target.key, headers, payload });
     if (found?.problem !== undefined) {
       const problem = `${request.service}/${request.handler}: ${found.problem}`;
-      // A caller that waits can handle a failure. A send would be lost unnoticed, so its attempt fails.
+      // A caller that waits can handle a failure. A send would get lost, so its attempt fails.
       return command.kind === "call"
         ? this.#permit(command, { kind: "invalid", problem })
         : refused(precondition("RT0017", problem));

@@ -57,8 +57,8 @@ function placeOfHandler(
 }
 
 /**
- * The rules that `stet.concurrency` and `stet.rate` stand for: `Service` for those of a service, and
- * `Service/handler` for those of a handler, whose calls count against both.
+ * The rules that `stet.concurrency` and `stet.rate` stand for: `Service` for those of a service,
+ * and `Service/handler` for those of a handler, whose calls count against both.
  */
 export function impliedRules(services: readonly StoredService[]): LimitRule[] {
   return services.flatMap((service) => {
