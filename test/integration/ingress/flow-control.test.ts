@@ -31,7 +31,8 @@ const agent = restate.service({
   name: "Agent",
   handlers: {
     step: async (context: restate.Context) => {
-      const json = { inputSerde: restate.serde.json, outputSerde: restate.serde.json };
+      const serde = restate.serde.json as restate.Serde<unknown>;
+      const json = { inputSerde: serde, outputSerde: serde };
       const parameter = { limit: "steps" };
       await context.genericCall({ service: "stet.limits", method: "acquire", parameter, ...json });
     },

@@ -13,7 +13,8 @@ interface Question {
   readonly uses?: number;
 }
 
-const json = { inputSerde: restate.serde.json, outputSerde: restate.serde.json };
+const serde = restate.serde.json as restate.Serde<unknown>;
+const json = { inputSerde: serde, outputSerde: serde };
 const started: string[] = [];
 
 const model = restate.service({
