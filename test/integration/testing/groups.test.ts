@@ -3,6 +3,7 @@
 import * as restate from "@restatedev/restate-sdk";
 import { rpc } from "@restatedev/restate-sdk-clients";
 import { expect, test } from "vitest";
+import { type InvocationId, partitionKeyOf } from "#core/model/index";
 import { TestServer } from "#libraries/testing/index";
 
 const { handler } = restate.handlers;
@@ -54,7 +55,11 @@ test("calls are debounced, batched and replaced, and each has its own result", a
   const first = await send.index({ page: "a", version: 1 }, once("first"));
   await time.advance("4s");
   expect(await show(first.invocationId)).toContain("Waits in its group");
-  await send.index({ page: "a", version: 2 });
+  const edit = { page: "a", version: 2 };
+  const sent = [await send.index(edit), await send.index(edit), await send.index(edit)];
+  // Calls without a key are in the partition of their group, so none overtakes another.
+  const keys = sent.map(({ invocationId }) => partitionKeyOf(invocationId as InvocationId));
+  expect(new Set(keys).size).toBe(1);
   await time.advance("1s");
   await ingress.serviceClient(search).edit();
   await time.advance("3s 999ms");
@@ -65,7 +70,6 @@ test("calls are debounced, batched and replaced, and each has its own result", a
     { page: "b", version: 20 },
   ]);
   expect(await ingress.result(first)).toBe(2);
-  console.log("SHOW", await show(first.invocationId));
 
   const one = await send.embed(["a", "bb"], once("one"));
   await time.advance("1s");
