@@ -140,12 +140,12 @@ function ruleAfter(
   const changed = names.filter((name) => !isDeepStrictEqual(content[name], present[name]));
   if (changed.length === 0) return present;
   const rule = { ...present, ...content };
-  // A description or a set changes nothing that is enforced, so the version that callers compare stays.
+  // A description or a set is not enforced, so the version that callers compare stays.
   if (changed.every((name) => name === "description" || name === "set")) return rule;
   return { ...rule, version: present.version + 1, lastModifiedMs: nowMs };
 }
 
-/** Checks the rule as it will be, since what a write leaves alone may depend on what it changes. */
+/** Checks the whole rule, since a field that stays may depend on one that changes. */
 function flowAfter(write: RuleWrite, present: Rule | undefined): FlowSettings | undefined {
   const settings = changeFlowSettings(present?.flow, write.flow ?? {});
   if (settings === undefined) return undefined;
