@@ -79,8 +79,16 @@ class Story {
   }
 
   async #stop(kind: "cancel-invocation" | "kill-invocation"): Promise<void> {
-    if (this.calls.length === 0) return;
-    const { id } = this.#random.pick(this.calls.slice(-6));
+    // Most often a call that has just been chosen to run, and has not heard of it.
+    const chosen: InvocationId[] = [];
+    for (const partition of this.cluster.plain.partitions) {
+      for await (const { message } of (await partition.tables()).outbox()) {
+        if (message.kind === "group-order") chosen.push(message.targetId);
+      }
+    }
+    const recent = this.calls.slice(-6).map(({ id }) => id);
+    if (recent.length === 0) return;
+    const id = this.#random.pick(chosen.length === 0 || this.#random.oneIn(4) ? recent : chosen);
     this.stopped.add(id);
     await this.cluster.stop(kind, id);
   }
