@@ -46,7 +46,7 @@ test("calls are debounced, batched and replaced, and each has its own result", a
   await using _ = { [Symbol.asyncDispose]: () => server.stop() };
   const { ingress, time } = server;
   const send = ingress.serviceSendClient(search);
-  const once = (idempotencyKey: string) => rpc.sendOpts({ idempotencyKey });
+  const once = <T>(idempotencyKey: string) => rpc.sendOpts<T>({ idempotencyKey });
   const show = async (id: string) =>
     (await fetch(`${server.adminAPIBaseUrl()}/stet/invocations/${id}`)).text();
   runs.length = 0;

@@ -87,7 +87,9 @@ export function shareParts(
   const values = unpackParts(ENCRYPTED_KINDS.divided, value)?.slice(1) ?? divideList(value, parts);
   if (values?.length !== followers.length) {
     const items = parts.reduce((sum, length) => sum + length, 0);
-    const message = `the handler of the batch ${id} must return nothing, or a JSON list with one item for each of its ${items} (stet.batch)`;
+    const message =
+      `the handler of the batch ${id} must return nothing, ` +
+      `or a JSON list with one item for each of its ${items} inputs (stet.batch)`;
     const result: InvocationResult = { kind: "failure", failure: failureOf(500, message) };
     share(turn, id, followers, { result, hasRun: true });
     return;

@@ -80,7 +80,7 @@ export type GroupMessage =
 
 /** In place of a completion id: the result is that of a run, and is kept as the call's own. */
 export const SHARED = 0;
-/** In place of a completion id: nothing has run, so the call does not use up its idempotency key. */
+/** In place of a completion id: nothing has run, so the idempotency key stays unused. */
 export const REFUSED = 1;
 
 /** A member as a sink, so that many of them are answered in pages like any other callers. */

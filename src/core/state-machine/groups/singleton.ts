@@ -6,7 +6,8 @@ import { refuse, runNewest, tell } from "./runs.ts";
 
 const GROUP_FULL = failureOf(
   429,
-  `${GROUP_CALLS_MAX} calls already wait in this group (stet.singleton); try again when its running call has ended`,
+  `${GROUP_CALLS_MAX} calls already wait in this group (stet.singleton); ` +
+    "try again when its running call has ended",
 );
 
 /**

@@ -54,7 +54,7 @@ describe("debounce", () => {
     expect(await cluster.inputs()).toEqual(['"a"']);
   });
 
-  test("the call before runs in place of one that is cancelled while it waits for its key", async () => {
+  test("the call before runs if the last is cancelled while it waits for its key", async () => {
     const cluster = await GroupCluster.start(1);
     const ofKey = { target: objectTarget() };
     await cluster.call("holder", {}, "0", ofKey);
