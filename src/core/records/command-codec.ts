@@ -44,6 +44,7 @@ import {
   invocationRequestCodec,
   invocationResultCodec,
   notificationResultCodec,
+  optionalList,
   requestIdCodec,
   retentionCodec,
   signalIdCodec,
@@ -62,7 +63,7 @@ import {
   scheduleDefinitionCodec,
   scheduleTurnCodec,
 } from "./schedule-codec.ts";
-import { failureNoteCodec } from "./ticket-codec.ts";
+import { failureNoteCodec, permitCodec } from "./ticket-codec.ts";
 
 const commandEvent = {
   type: field(1, uint),
@@ -202,6 +203,7 @@ const commandCodec: Codec<Command> = union<Command>({
     given: optional(8, givenResultCodec),
     inputType: optional(9, string),
     checksState: optional(10, bool),
+    permits: optionalList(11, permitCodec),
   }),
   "purge-invocation": variant(13, operation),
   "purge-journal": variant(14, operation),
@@ -212,7 +214,11 @@ const commandCodec: Codec<Command> = union<Command>({
     deduplicationId: optional(15, string),
   }),
   "update-rules": variant(17, { rules: repeated(1, ruleCodec) }),
-  "wake-limits": variant(30, { idle: repeated(1, string) }),
+  "wake-limits": variant(30, {
+    idle: repeated(1, string),
+    claimants: optionalList(2, invocationIdCodec),
+    granted: optionalList(3, string),
+  }),
   "check-digest": variant(18, {}),
   "fire-schedules": variant(19, { turns: repeated(1, scheduleTurnCodec) }),
   "put-schedule": variant(20, {

@@ -25,6 +25,7 @@ import { applyUpdateRules } from "./commands/update-rules.ts";
 import type { Effect } from "./effect.ts";
 import { eventIdsIn } from "./event-rules.ts";
 import { applyWakeLimits } from "./flow-control/home/limit-home.ts";
+import { applyRepeatTickets } from "./flow-control/repair.ts";
 import { keepsLineages } from "./lineage.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { PartitionState } from "./partition-state.ts";
@@ -172,6 +173,7 @@ function applyOwnTablesCommand(turn: Turn, command: CommandOf<OwnTablesKind>): v
       return;
     case "wake-limits":
       applyWakeLimits(turn, command);
+      applyRepeatTickets(turn, command);
       return;
     case "append-audit":
       applyAppendAudit(turn, command);

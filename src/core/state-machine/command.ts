@@ -19,6 +19,7 @@ import type {
 import type { AppendAudit } from "./audit.ts";
 import type { ChangeLogCommand } from "./change-log.ts";
 import type { EventRule } from "./event-rules.ts";
+import type { Permit } from "./flow-control/tickets.ts";
 import type { LineageRule } from "./lineage.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { IngestBatch, ProducerList } from "./producers.ts";
@@ -186,6 +187,8 @@ export type Command =
       readonly inputType?: string | undefined;
       /** It fails at its start if the state is no longer what the prefix has seen. */
       readonly checksState?: boolean | undefined;
+      /** What the prefix has acquired and not released. */
+      readonly permits?: readonly Permit[] | undefined;
       /** In place of what a step of the prefix got, if it got anything. */
       readonly given?: GivenResult | undefined;
     })
@@ -209,7 +212,14 @@ export type Command =
     })
   | { readonly kind: "update-rules"; readonly rules: readonly PartitionRule[] }
   /** Something is due at a limit. `idle` names meters that may count nothing any more. */
-  | { readonly kind: "wake-limits"; readonly idle: readonly string[] }
+  | {
+      readonly kind: "wake-limits";
+      readonly idle: readonly string[];
+      /** Invocations that ask for their tickets again, in case a home has lost them. */
+      readonly claimants?: readonly InvocationId[] | undefined;
+      /** Tickets that are granted again, in case their invocations have lost them. */
+      readonly granted?: readonly string[] | undefined;
+    }
   | { readonly kind: "fire-schedules"; readonly turns: readonly ScheduleTurn[] }
   | (ScheduleOperation<"put-schedule"> & {
       readonly definition: ScheduleDefinition;

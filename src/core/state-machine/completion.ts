@@ -126,6 +126,8 @@ function leaveQueue(
   const { target } = status.metadata;
   if (status.queue.kind === "inbox") {
     turn.state.objects.removeInboxItem(instanceOf(target), status.queue.sequence);
+    // A restart waits there with the permits of its prefix.
+    if (status.metadata.hasClaims === true) releaseLimits(turn, id, status.metadata, "failure");
     return;
   }
   leaveLimitQueue(turn, id, status);

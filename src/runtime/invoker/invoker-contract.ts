@@ -82,6 +82,8 @@ export interface InvokerHost {
   ): void;
   /** Whether a rule may limit the calls of a scope, so that their retries have to ask first. */
   isLimited(scope: string): boolean;
+  /** Those of some invocations whose slots in a limit others wait for. Never rejects. */
+  findInTheWay(invocationIds: readonly InvocationId[]): Promise<ReadonlySet<InvocationId>>;
   /** A handler waits: `status` says for what, and no event does. */
   onAwaiting(invocationId: InvocationId): void;
 }

@@ -23,6 +23,7 @@ import type { AttemptResult, InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
 import { eventOf, exhaustedEvent, guiltOf, resultOf } from "./last-events.ts";
 import { LastReports } from "./last-reports.ts";
+import { LimitRelief } from "./limit-relief.ts";
 import { failureNoteOf, StayLimits } from "./limited-stays.ts";
 import { INVOKER_LIMITS, type InvokerLimits } from "./limits.ts";
 import { Line } from "./line.ts";
@@ -54,6 +55,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   readonly #quota: Quota;
   readonly #deadlines: Deadlines;
   readonly #relief: SlotRelief;
+  readonly #limitRelief: LimitRelief;
   readonly #starter: AttemptStarter;
   readonly #departures = new Departures();
   readonly #environment: StreamEnvironment;
@@ -99,12 +101,8 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       silent,
       countsAppliedReports: options.countsAppliedReports ?? false,
     };
-    this.#relief = new SlotRelief({
-      quota,
-      deadlines,
-      silent,
-      slotCount,
-    });
+    this.#relief = new SlotRelief({ quota, deadlines, silent, slotCount });
+    this.#limitRelief = new LimitRelief(deadlines, silent);
     this.#starter = new AttemptStarter({
       options,
       environment: this.#environment,
@@ -144,6 +142,13 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   grantLimits(invocationId: InvocationId, token: AttemptToken, grant: LimitGrant): void {
     const stay = this.#find(invocationId, token);
     if (stay !== undefined && this.#limitsOf(stay).take(grant)) this.#makeReady(stay);
+  }
+
+  reviewLimits(host: InvokerHost): void {
+    for (const stay of this.#stays.values()) {
+      if (stay.host === host && stay.holdsSlot && this.#isLimited(stay))
+        this.#limitRelief.watch(stay);
+    }
   }
 
   #limitsOf(stay: ActiveInvocation): StayLimits {
@@ -389,6 +394,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       return;
     }
     this.#observer.onAttemptStarted?.(stay.host.partitionId);
+    if (this.#isLimited(stay)) this.#limitRelief.watch(stay);
     this.#starter.start(stay);
   }
 

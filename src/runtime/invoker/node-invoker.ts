@@ -1,5 +1,5 @@
 import type { InvocationId, IsDestroyed } from "#core/model/index";
-import type { AttemptToken, Invoker, InvokerStatus } from "./invoker-contract.ts";
+import type { AttemptToken, Invoker, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
 
 /** An invoker as its owner sees it. */
 export interface NodeInvoker extends Invoker {
@@ -25,6 +25,8 @@ export interface NodeInvoker extends Invoker {
    *   One that is in a step is not asked, since it could then no longer be told of a timeout.
    */
   atWork(asksToSuspend: boolean): readonly KnownAttempt[];
+  /** A partition has new rules, which may limit attempts that run. */
+  reviewLimits(host: InvokerHost): void;
   /** When the next retry or timeout of an attempt is due, in monotonic time. */
   nextDeadlineMs(): number | undefined;
   /** Retries an attempt that has just failed at once, and counts it for no retry policy. */

@@ -11,11 +11,16 @@ const LOOK_MS = 50;
 /** Looks for which a queue may stand while a connection is being opened. */
 const CONNECTING_LOOKS_MAX = 4;
 /** A wait that is younger may be over before the handler has suspended. */
-const WAIT_MS_MIN = 100;
+export const WAIT_MS_MIN = 100;
 /** Silence after which a handler counts as waiting though it does not say so. */
 const SILENCE_MS_MIN = 2000;
 /** A handler that was asked and has not suspended by then is not expected to. */
 const ANSWER_MS_MAX = 1000;
+
+/** Whether a handler that is in no step does nothing but wait, for all that is known. */
+export function onlyWaits({ isAwaiting, silentMs }: AttemptStream): boolean {
+  return silentMs >= (isAwaiting ? WAIT_MS_MIN : SILENCE_MS_MIN);
+}
 
 /**
  * Keeps slots free: asks handlers that only wait to suspend, the longest waiting first.
@@ -95,8 +100,7 @@ export class SlotRelief implements Deadline {
     let stream = this.#silent.first;
     while (left > 0 && stream !== undefined && stream.silentMs >= WAIT_MS_MIN) {
       const next = stream.behind;
-      const isWaiting = stream.isAwaiting || stream.silentMs >= SILENCE_MS_MIN;
-      if (isWaiting && (transport === undefined || stream.transport === transport)) {
+      if (onlyWaits(stream) && (transport === undefined || stream.transport === transport)) {
         stream.askToSuspend();
         this.#asked.join(stream);
         left--;

@@ -63,7 +63,9 @@ export function encodedRows<K, V>(
   reader: KeyValueReader,
   layout: RowLayout<K, V>,
   partitionId: number,
+  after?: K,
 ): AsyncIterable<KeyValueRow> {
-  const start = prefixOf(layout, partitionId);
-  return reader.iterate({ start, end: prefixEnd(start) });
+  const prefix = prefixOf(layout, partitionId);
+  const start = after === undefined ? prefix : concat(layout.key(prefix, after), Uint8Array.of(0));
+  return reader.iterate({ start, end: prefixEnd(prefix) });
 }

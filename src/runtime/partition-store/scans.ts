@@ -111,8 +111,9 @@ export class PartitionTables {
   }
 
   /** Reads any table that has a layout, in key order. It does not decrypt contents. */
-  async *scan<K, V>(layout: RowLayout<K, V>): AsyncIterable<readonly [K, V]> {
-    for await (const { key, value } of encodedRows(this.#reader, layout, this.#partitionId)) {
+  async *scan<K, V>(layout: RowLayout<K, V>, after?: K): AsyncIterable<readonly [K, V]> {
+    const rows = encodedRows(this.#reader, layout, this.#partitionId, after);
+    for await (const { key, value } of rows) {
       yield [layout.readKey(key), layout.decode(value)];
     }
   }

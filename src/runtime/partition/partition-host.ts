@@ -51,6 +51,7 @@ import { KnownRules } from "./leadership/known-rules.ts";
 import type { LeaderServices } from "./leadership/leader-services.ts";
 import type { LeaderStatistics } from "./leadership/leader-statistics.ts";
 import { leaderBudgets } from "./leadership/waiting-budget.ts";
+import { inspectWantedSlots, WANTED_SLOTS } from "./leadership/wanted-slots.ts";
 import { LogBacklog } from "./log-backlog.ts";
 import { LogCompaction } from "./log-compaction.ts";
 import { type PartitionMetrics, requestStatusOf } from "./partition-metrics.ts";
@@ -144,7 +145,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   readonly #changes = new InvocationNotifier();
   /** Reports changed invocations of the whole cluster. */
   readonly clusterChanges: ClusterChanges;
-  readonly #inspectors = new Map<string, Inspector>();
+  readonly #inspectors = new Map<string, Inspector>([[WANTED_SLOTS, inspectWantedSlots]]);
   /** Records that the leaders of this node have proposed and not applied yet. */
   readonly backlog: LogBacklog;
   readonly rules = new KnownRules();
@@ -542,6 +543,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
         const nodes = peers.nodesOf(partitionId).filter((node) => node !== peers.nodeId);
         return await askBusyHandlers(peers.calls, { nodes, partitionId });
       },
+      inspect: (request) => this.inspect(request),
       digestOf: (node, state) => this.#router.digestOf(node, state),
       flush: () => this.#flushes.flush(),
       tables: (partitionId) => new PartitionTables(this.#options.engine, partitionId),

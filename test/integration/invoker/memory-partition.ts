@@ -103,6 +103,10 @@ export class MemoryPartition implements InvokerHost {
 
   onAwaiting(): void {}
 
+  async findInTheWay(): Promise<ReadonlySet<InvocationId>> {
+    return new Set();
+  }
+
   isLimited(): boolean {
     return false;
   }

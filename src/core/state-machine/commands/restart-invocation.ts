@@ -17,6 +17,7 @@ import {
 } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
 import { admit } from "../flow-control/admission.ts";
+import { withClaims } from "../flow-control/claims.ts";
 import { withInput, withResult } from "../given-results.ts";
 import { reply } from "../messages.ts";
 import { readNotificationHead } from "../notification-head.ts";
@@ -83,9 +84,14 @@ function restartCompleted(
   // The leader compares: here, values may be encrypted.
   const isChecked = command.checksState === true && isExclusive(metadata.target);
   const checkedCommands = isChecked ? journal.commandCount : undefined;
-  admit(turn, {
+  const fresh = {
     id,
     metadata: { ...restartedMetadata(turn, command, metadata), checkedCommands },
+  };
+  const { permits } = command;
+  admit(turn, {
+    id,
+    metadata: permits ? withClaims(turn, fresh, { permits, owesStart: true }) : fresh.metadata,
     sinks: [],
     resumed: { journal, pin: newPin.pin, inboxedAtMs: undefined, runningAtMs: 0 },
     inboxedAtMs: undefined,

@@ -77,9 +77,11 @@ function applyAnswer(
   const claims = status?.metadata.hasClaims ? turn.state.limits.claims.get(id) : undefined;
   const held = claims?.tickets.find(({ ticket }) => ticket.number === number);
   if (status === undefined || claims === undefined || held === undefined) {
-    if (message.kind === "grant-ticket") returnUnknown(turn, message);
+    if (message.kind === "grant-ticket") answerRepeat(turn, message, "unknown");
     return;
   }
+  if (held.state === "started" && message.kind === "grant-ticket")
+    answerRepeat(turn, message, "started");
   if (held.state !== "asked") return;
   const found = { id, status, claims, held };
   if (message.kind === "grant-ticket") takeGrant(turn, found, message.grantedMs);
@@ -87,14 +89,15 @@ function applyAnswer(
   else answerSenders(turn, { id, metadata: status.metadata });
 }
 
-/** Mostly the home has heard of its end by now. After a restore from snapshots it may not. */
-function returnUnknown(
+/** Mostly the home has heard of its start or end by now. After a restore from snapshots it may not. */
+function answerRepeat(
   turn: Turn,
   { targetId, number, path }: TicketMessageOf<"grant-ticket">,
+  state: "unknown" | "started",
 ): void {
   const about = { targetId: homeOf(path), invocationId: targetId, number, path };
-  const end = { hasStarted: false, ends: true, outcome: undefined, settlements: [] };
-  send(turn, { kind: "report-ticket", ...about, ...end });
+  const news = { hasStarted: state === "started", ends: state === "unknown" };
+  send(turn, { kind: "report-ticket", ...about, ...news, outcome: undefined, settlements: [] });
 }
 
 function takeGrant(turn: Turn, found: Found, grantedMs: number): void {

@@ -94,7 +94,10 @@ export function claim(turn: Turn, claimant: Claimant, isFirst: boolean): boolean
   const own = ownPaths(metadata);
   const kept = own.flatMap((path) => wantKept(plan, path));
   const runs = own.flatMap((path) => wantRun(plan, path, kept));
-  const wanted = [...byRoot(kept), ...byRoot([...runs, ...wantPermits(plan)])];
+  const wanted = [
+    ...byRoot(kept),
+    ...byRoot([...runs, ...wantPermits({ ...plan, kind: "again" })]),
+  ];
   const isCapped = (path: string) => ruledLevels(turn.state.rules(), path).some(mayRefuse);
   const isUndecided = kind === "new" && metadata.invokedBy.kind === "ingress" && own.some(isCapped);
   changeClaims(turn, id, { wanted, senders: isUndecided ? [] : undefined });
@@ -140,11 +143,11 @@ interface Plan {
 }
 
 function ticketOf(
-  { turn, claimant, kind }: Plan,
+  { claimant, kind }: Plan,
   needs: Pick<Ticket, "path" | "slotLevels" | "charge">,
   priority = claimant.metadata.flow?.priority ?? PRIORITIES.usual,
 ): Ticket {
-  return { invocationId: claimant.id, number: turn.state.nextSequence(), priority, kind, ...needs };
+  return { invocationId: claimant.id, number: 0, priority, kind, ...needs };
 }
 
 function wantKept(plan: Plan, path: string): readonly WantedTicket[] {
@@ -181,7 +184,10 @@ function holds({ tickets }: Claims, purpose: WantedTicket["purpose"], path: stri
   return tickets.some((each) => each.purpose === purpose && each.ticket.path === path);
 }
 
-/** The handler replays its permits without asking, so a retry pays for them again first. */
+/**
+ * The handler replays its permits without asking, so a retry or a restart pays for them again
+ * first. They cannot be refused any more.
+ */
 function wantPermits(plan: Plan): readonly WantedTicket[] {
   const { claims } = plan;
   if (!claims.owesStart) return [];
@@ -205,25 +211,38 @@ function wantPermits(plan: Plan): readonly WantedTicket[] {
 /** Asks for the next ticket that the attempt needs; true if it has them all. */
 export function askNext(turn: Turn, id: InvocationId): boolean {
   const claims = claimsOf(turn.state, id);
-  const [next, ...wanted] = claims.wanted;
+  const [first, ...wanted] = claims.wanted;
+  const next = first && { ...first, ticket: { ...first.ticket, number: nextNumber(turn) } };
   changeClaims(turn, id, { wanted, awaited: next?.ticket.number });
   if (next === undefined) return true;
-  // It must not wait for what it has just taken itself, and cannot give back before it runs.
+  const isForced = passesAtOnce(claims, next);
+  ask(turn, next, { isForced, wantsReceipt: claims.senders !== undefined });
+  return false;
+}
+
+/**
+ * A partition that was set back counts from an earlier number, and homes may still have tickets of
+ * its lost history. So a number has the time in it, and is drawn only when its ticket is sent.
+ */
+function nextNumber(turn: Turn): number {
+  return Math.floor(turn.nowMs) * 1_024 + turn.state.nextSequence();
+}
+
+/** An attempt must not wait for what it has just taken itself, and cannot give back before it runs. */
+export function passesAtOnce(claims: Claims, next: WantedTicket): boolean {
   const { path, charge } = next.ticket;
-  const isForced = claims.tickets.some(
+  return claims.tickets.some(
     ({ ticket, state, purpose }) =>
       state === "granted" &&
       rootOf(ticket.path) === rootOf(path) &&
       (next.purpose === "permit" ? purpose === "permit" : charge.length * ticket.charge.length > 0),
   );
-  ask(turn, next, { isForced, wantsReceipt: claims.senders !== undefined });
-  return false;
 }
 
 /** Asks for a permit that a handler waits for; the attempt goes on meanwhile. */
 export function askForPermit(turn: Turn, invocationId: InvocationId, permit: Permit): void {
   const { name, path, priority, cost } = permit;
-  const number = turn.state.nextSequence();
+  const number = nextNumber(turn);
   const needs = { path, slotLevels: ALL_LEVELS, charge: chargeOf(cost) };
   const ticket = { invocationId, number, priority, kind: "new", ...needs } as const;
   ask(turn, { ticket, purpose: "permit", permit: name }, { isForced: false, wantsReceipt: false });

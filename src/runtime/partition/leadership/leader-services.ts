@@ -9,6 +9,7 @@ import type { SchemaView } from "#runtime/schema/index";
 import type { Encryption } from "#security/encryption/index";
 import type { InvocationNotifier } from "../changes/invocation-notifier.ts";
 import type { DigestVerdict } from "../digest/compare-digests.ts";
+import type { PartitionInspection } from "../inspection/inspectors.ts";
 import type { PartitionMetrics } from "../partition-metrics.ts";
 import type { PartitionTracer } from "../partition-tracer.ts";
 import type { KnownRules } from "./known-rules.ts";
@@ -47,6 +48,8 @@ export interface LeaderServices {
   deliver(partitionId: number, command: CommandOf<"deliver">, outcome: DeliveryOutcome): Handover;
   /** Invocations of a partition whose handlers are still at work for other nodes. */
   busyElsewhere(partitionId: number): Promise<ReadonlySet<InvocationId>>;
+  /** Asks the leader of any partition, outside the log. */
+  readonly inspect: PartitionInspection["inspect"];
   /** Digest of a replica at a log index; undefined if it has none. */
   digestOf(
     node: number,

@@ -10,6 +10,8 @@ export interface TaskContext {
   readonly services: LeaderServices;
   /** What the pause of the cluster holds back now; undefined unless it is paused. */
   paused(): PausedServices | undefined;
+  /** Messages to other partitions that have not arrived. */
+  outboxWaiting(): number;
   /** Returns false if the log does not take the command now. */
   propose(command: Command, onApplied?: () => void): boolean;
   /** Resolves with true when the command is applied, or with false if the log does not take it. */

@@ -42,7 +42,7 @@ import type { LeaderServices } from "./leader-services.ts";
 import type { LeaderStatistics } from "./leader-statistics.ts";
 import type { LeaderTask, TaskContext } from "./leader-task.ts";
 import type { DeliveryOutcome, OutboxShuffle } from "./outbox-shuffle.ts";
-import { PausedServices } from "./paused-services.ts";
+import { PausedServices, UnusedGrants } from "./paused-services.ts";
 import { PendingReplies } from "./pending-replies.ts";
 import { LARGE_BYTES, ProposalBacklog } from "./proposal-backlog.ts";
 import { recoverAttempts } from "./recover-attempts.ts";
@@ -53,8 +53,10 @@ import { digestTask } from "./tasks/digest-task.ts";
 import { LimitTask } from "./tasks/limit-task.ts";
 import { outboxTask } from "./tasks/outbox-task.ts";
 import { type ScheduleTask, scheduleTask } from "./tasks/schedule-task.ts";
+import { TicketRepairTask } from "./tasks/ticket-repair-task.ts";
 import { TimerTask } from "./tasks/timer-task.ts";
 import { tellInvoker } from "./tell-invoker.ts";
+import { findInTheWay } from "./wanted-slots.ts";
 
 /** The caller of a request that needs a record. */
 interface Asker {
@@ -98,6 +100,7 @@ export class PartitionLeader implements InvokerHost {
   readonly #room = new ProposalBacklog();
   /** Undefined unless the cluster is paused. */
   #hold: PausedServices | undefined;
+  readonly #unusedGrants = new UnusedGrants();
   #isClosed = false;
 
   constructor(options: LeaderOptions) {
@@ -110,6 +113,7 @@ export class PartitionLeader implements InvokerHost {
       store,
       services,
       paused: () => this.#hold,
+      outboxWaiting: () => this.#outbox.waitingCount,
       propose: (command, onApplied) => this.#propose(command, onApplied),
       apply: (command) => this.#apply(command),
       onError: (error) => this.#fail(error),
@@ -121,7 +125,15 @@ export class PartitionLeader implements InvokerHost {
     this.#timers = new TimerTask(context, this.#schedules.runner);
     this.#limits = new LimitTask(context);
     const cleaner = cleanerTask(context);
-    this.#tasks = [outbox, this.#digestCheck, this.#timers, cleaner, this.#schedules, this.#limits];
+    this.#tasks = [
+      outbox,
+      this.#digestCheck,
+      this.#timers,
+      cleaner,
+      this.#schedules,
+      this.#limits,
+      new TicketRepairTask(context),
+    ];
     for (const task of this.#tasks) {
       for (const kind of task.effectKinds ?? []) this.#taskOfEffect.set(kind, task);
     }
@@ -175,7 +187,8 @@ export class PartitionLeader implements InvokerHost {
   /** Proposes a new rule book. */
   updateRules(rules: readonly PartitionRule[]): void {
     const command = { kind: "update-rules", rules } as const;
-    this.#proposeInTurn("rules", command, () => this.#propose(command));
+    const review = () => this.#options.services.invoker.reviewLimits(this);
+    this.#proposeInTurn("rules", command, () => this.#propose(command, review));
   }
 
   /** The log takes again what it has refused. */
@@ -208,7 +221,10 @@ export class PartitionLeader implements InvokerHost {
     for (const effect of effects) {
       metrics.onLeaderAction(effect.kind);
       if (effect.kind === "enqueue-outbox") hasOutbox = true;
-      if (this.#hold?.holds(effect)) continue;
+      if (this.#hold?.holds(effect)) {
+        this.#unusedGrants.note(effect);
+        continue;
+      }
       const decrypted = decryptor === undefined ? effect : decryptEffect(effect, decryptor);
       if (decrypted instanceof Error) this.#refuse(effect, decrypted);
       else this.#carryOut(decrypted);
@@ -313,6 +329,14 @@ export class PartitionLeader implements InvokerHost {
 
   isLimited(scope: string): boolean {
     return isScopeLimited(this.#options.store.rules(), scope);
+  }
+
+  findInTheWay(ids: readonly InvocationId[]): Promise<ReadonlySet<InvocationId>> {
+    return findInTheWay(this.#options, ids).catch((error: unknown) => {
+      // The handlers then suspend when they have been inactive for long.
+      if (!this.#isClosed) this.#options.logger.warn("Limits could not be asked", { error });
+      return new Set();
+    });
   }
 
   onAwaiting(invocationId: InvocationId): void {
@@ -472,6 +496,7 @@ export class PartitionLeader implements InvokerHost {
       services,
       store,
       includes: (service) => released?.has(service) !== false && running?.has(service) !== true,
+      unusedGrants: this.#unusedGrants,
       isClosed: () => this.#isClosed,
     });
   }

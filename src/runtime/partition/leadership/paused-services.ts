@@ -1,4 +1,4 @@
-import type { InvocationId } from "#core/model/index";
+import type { InvocationId, LimitGrant } from "#core/model/index";
 import type { Effect, Expiry, PartitionState, Timer } from "#core/state-machine/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { PartitionRequest } from "../client.ts";
@@ -60,6 +60,27 @@ export class PausedServices {
 
   #runs(service: string | undefined): boolean {
     return service !== undefined && this.released.has(service);
+  }
+}
+
+/** Beyond these, an invocation asks its limits again when it is released. */
+const UNUSED_GRANTS_MAX = 100_000;
+
+/** What limits have granted to attempts that a pause holds back, so that they pay only once. */
+export class UnusedGrants {
+  readonly #grants = new Map<InvocationId, LimitGrant>();
+
+  /** @param effect one that is held back */
+  note(effect: Effect): void {
+    if (effect.kind !== "invoke" || effect.grant === undefined) return;
+    if (this.#grants.size < UNUSED_GRANTS_MAX) this.#grants.set(effect.invocationId, effect.grant);
+  }
+
+  /** @param token of its stay, which is the index of the record that let it go */
+  take(id: InvocationId, token: number): LimitGrant | undefined {
+    const grant = this.#grants.get(id);
+    this.#grants.delete(id);
+    return grant?.index === token ? grant : undefined;
   }
 }
 

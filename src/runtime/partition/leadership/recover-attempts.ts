@@ -3,6 +3,7 @@ import type { InvocationId } from "#core/model/index";
 import type { InvokerHost } from "#runtime/invoker/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { LeaderServices } from "./leader-services.ts";
+import type { UnusedGrants } from "./paused-services.ts";
 
 /** Looks at handlers that an earlier leader has left at work; they get five seconds to end. */
 const BUSY_LOOK_MS = 50;
@@ -13,6 +14,7 @@ export interface AttemptRecovery {
   readonly leader: InvokerHost;
   readonly services: LeaderServices;
   readonly store: PartitionStore;
+  readonly unusedGrants: UnusedGrants;
   /** Whether the attempts of a service are to start now. */
   includes(service: string): boolean;
   /** The leadership has ended. */
@@ -66,5 +68,7 @@ async function recoverAttempt(recovery: AttemptRecovery, id: InvocationId): Prom
   const { target, hasClaims } = metadata;
   const mustAsk =
     hasClaims === true || (target.scope !== undefined && leader.isLimited(target.scope));
-  services.invoker.invoke(leader, { invocationId: id, token, target, ...(mustAsk && { mustAsk }) });
+  const grant = recovery.unusedGrants.take(id, token);
+  const limits = grant === undefined ? mustAsk && { mustAsk } : { grant };
+  services.invoker.invoke(leader, { invocationId: id, token, target, ...limits });
 }

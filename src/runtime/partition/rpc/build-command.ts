@@ -20,6 +20,7 @@ import type { Encryption } from "#security/encryption/index";
 import type { DeploymentChoice, PartitionReply, PartitionRequest } from "../client.ts";
 import { buildChange, buildPutSchedule } from "./build-schedule-command.ts";
 import type { ReadRequest } from "./find-answer.ts";
+import { findOpenPermits } from "./open-permits.ts";
 
 /** What the leader looks up while it builds a command; nothing is looked up when it is applied. */
 export interface BuildContext {
@@ -123,10 +124,10 @@ export function buildCommand(
 function withStatus(
   context: BuildContext,
   id: InvocationId,
-  build: (status: InvocationStatus) => BuiltCommand,
+  build: (status: InvocationStatus) => BuiltCommand | Promise<BuiltCommand>,
 ): BuiltCommand | Promise<BuiltCommand> {
   const status = context.read((state) => state.invocations.get(id));
-  const buildIfFound = (found: InvocationStatus | undefined): BuiltCommand =>
+  const buildIfFound = (found: InvocationStatus | undefined): ReturnType<typeof build> =>
     found === undefined ? { reply: { kind: "not-found" } } : build(found);
   return status instanceof Promise ? status.then(buildIfFound) : buildIfFound(status);
 }
@@ -145,7 +146,7 @@ function buildRestart(
   request: LoggedRequest & { readonly kind: "restart-invocation" },
   context: BuildContext,
   status: InvocationStatus,
-): BuiltCommand {
+): BuiltCommand | Promise<BuiltCommand> {
   const { invocationId, from, deployment, input, inputType, given, checksState } = request;
   const { schema, clock, random } = context;
   const pinChange: PinChange | undefined =
@@ -156,19 +157,26 @@ function buildRestart(
   const uuid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
   const newInvocationId = withUuid(invocationId, uuid);
   const retention = restartRetention(schema, status.metadata);
-  return (origin) => ({
-    kind: "restart-invocation",
-    invocationId,
-    newInvocationId,
-    from,
-    pinChange,
-    retention,
-    input,
-    inputType,
-    given,
-    checksState,
-    ...origin,
-  });
+  // Only an invocation of the format `flow-control` has claims.
+  const mayHavePermits = from > 0 && status.metadata.hasClaims === true;
+  const open = mayHavePermits ? context.read((state) => findOpenPermits(state, request)) : [];
+  const build =
+    (permits: Awaited<typeof open>): BuiltCommand =>
+    (origin) => ({
+      kind: "restart-invocation",
+      invocationId,
+      newInvocationId,
+      from,
+      pinChange,
+      retention,
+      input,
+      inputType,
+      given,
+      checksState,
+      ...(permits.length > 0 && { permits }),
+      ...origin,
+    });
+  return open instanceof Promise ? open.then(build) : build(open);
 }
 
 const DEPLOYMENT_NOT_FOUND: BuiltCommand = {

@@ -436,7 +436,11 @@ const commands: Cases<Command> = {
   "purge-expired": { expiries: list(expiry) },
   "patch-state": { mutation, requestId: optional(requestId), deduplicationId },
   "update-rules": { rules: list(rule) },
-  "wake-limits": { idle: list(text) },
+  "wake-limits": {
+    idle: list(text),
+    claimants: optional(list(invocationId)),
+    granted: optional(list(text)),
+  },
   "check-digest": {},
   "mark-cut": { cut: uint },
   "fire-schedules": { turns: list(scheduleTurn) },

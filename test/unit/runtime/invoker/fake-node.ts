@@ -380,6 +380,10 @@ export class FakeNode implements InvokerHost {
     this.reports.push({ id, token, events });
   }
 
+  async findInTheWay(): Promise<ReadonlySet<InvocationId>> {
+    return new Set();
+  }
+
   isLimited(): boolean {
     return false;
   }

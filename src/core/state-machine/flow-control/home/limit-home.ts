@@ -22,6 +22,7 @@ export function applyAskTicket(turn: Turn, asked: TicketMessageOf<"ask-ticket">)
   const known = asked.isRepeated ? tickets.get(name) : undefined;
   if (known !== undefined) {
     if (known.place === undefined) sendGrant(turn, ticket, known.sinceMs);
+    else if (asked.wantsReceipt) sendReceipt(turn, ticket);
     return;
   }
   const levels = ruledLevels(turn.state.rules(), ticket.path);
@@ -41,11 +42,14 @@ export function applyAskTicket(turn: Turn, asked: TicketMessageOf<"ask-ticket">)
   grantWaiting(turn, root);
   if (ticket.kind !== "new") return;
   const waits = (): boolean => tickets.get(name)?.place !== undefined;
-  for (const level of levels.toReversed())
+  // A repeat may have crossed its refusal, and must not push another ticket out.
+  for (const level of asked.isRepeated ? [] : levels.toReversed())
     if (waits()) enforceCap(turn, level, { ticket, ...place });
-  if (asked.wantsReceipt && waits()) {
-    send(turn, { kind: "queue-ticket", targetId: ticket.invocationId, number: ticket.number });
-  }
+  if (asked.wantsReceipt && waits()) sendReceipt(turn, ticket);
+}
+
+function sendReceipt(turn: Turn, { invocationId, number }: Ticket): void {
+  send(turn, { kind: "queue-ticket", targetId: invocationId, number });
 }
 
 type Placed = QueuePlace & { readonly ticket: Ticket };
@@ -131,7 +135,11 @@ function refuseWaiting(turn: Turn, placed: Placed, refusal: Refusal): void {
   sendRefusal(turn, placed.ticket, refusal);
 }
 
-function sendGrant(turn: Turn, { invocationId, number, path }: Ticket, grantedMs: number): void {
+export function sendGrant(
+  turn: Turn,
+  { invocationId, number, path }: Ticket,
+  grantedMs: number,
+): void {
   send(turn, { kind: "grant-ticket", targetId: invocationId, number, path, grantedMs });
 }
 

@@ -1,0 +1,104 @@
+import type { ScheduledCall } from "#base/clock";
+import type { InvocationId } from "#core/model/index";
+import { homeOf } from "#core/state-machine/flow-control/tickets";
+import { CLAIMS, TICKETS } from "#runtime/partition-store/limit-rows";
+import type { RowLayout } from "#runtime/partition-store/row-layout";
+import type { LeaderTask, TaskContext } from "../leader-task.ts";
+
+const FIRST_ROUND_MS = 5_000;
+/** No leader knows when another partition is set back, so rounds go on. */
+const ROUND_PAUSE_MS = 60_000;
+const PAGE_PAUSE_MS = 1_000;
+/** Rows of each table that one page reads, and tickets after which it ends. */
+const PAGE_SIZE = 256;
+
+/** Where a round has got to in a table. */
+interface Cursor<Name> {
+  after: Name | undefined;
+  isAtEnd: boolean;
+}
+
+/**
+ * Slowly repeats the tickets that this partition shares with others; see `flow-control/repair.ts`.
+ * A ticket whose home and invocation are in one partition cannot get lost.
+ */
+export class TicketRepairTask implements LeaderTask {
+  readonly #context: TaskContext;
+  #claims: Cursor<InvocationId> = { after: undefined, isAtEnd: false };
+  #tickets: Cursor<string> = { after: undefined, isAtEnd: false };
+  #timer: ScheduledCall | undefined;
+  #isClosed = false;
+
+  constructor(context: TaskContext) {
+    this.#context = context;
+  }
+
+  start(): void {
+    if (this.#context.paused()?.released.size !== 0) this.#continueIn(FIRST_ROUND_MS);
+  }
+
+  onRelease(): void {
+    if (this.#timer === undefined) this.start();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
+
+  #continueIn(delayMs: number): void {
+    if (this.#isClosed) return;
+    const { services, onError } = this.#context;
+    this.#timer = services.scheduler.after(delayMs, () => {
+      this.#repeatPage().then((pauseMs) => this.#continueIn(pauseMs), onError);
+    });
+  }
+
+  /** Resolves with the time until the next page. */
+  async #repeatPage(): Promise<number> {
+    const { store, apply } = this.#context;
+    const [claims, tickets] = [{ ...this.#claims }, { ...this.#tickets }];
+    const claimants = await this.#readPage(CLAIMS, claims, (row) =>
+      row.tickets.some(({ ticket }) => !store.isLocal(homeOf(ticket.path)))
+        ? row.tickets.length
+        : 0,
+    );
+    const granted = await this.#readPage(TICKETS, tickets, ({ place, ticket }) =>
+      place === undefined && !store.isLocal(ticket.invocationId) ? 1 : 0,
+    );
+    const command = { kind: "wake-limits", idle: [], claimants, granted } as const;
+    // While a partition takes no messages, repeats would only pile up for it.
+    const isDone =
+      claimants.length + granted.length === 0 || (!this.#isBehind() && (await apply(command)));
+    if (!isDone) return PAGE_PAUSE_MS;
+    const isOver = claims.isAtEnd && tickets.isAtEnd;
+    this.#claims = isOver ? { after: undefined, isAtEnd: false } : claims;
+    this.#tickets = isOver ? { after: undefined, isAtEnd: false } : tickets;
+    return isOver ? ROUND_PAUSE_MS : PAGE_PAUSE_MS;
+  }
+
+  #isBehind(): boolean {
+    return this.#context.outboxWaiting() > 16 * PAGE_SIZE;
+  }
+
+  /** The names of the next rows that have tickets to repeat. Moves the cursor behind them. */
+  async #readPage<Name, Row>(
+    layout: RowLayout<Name, Row>,
+    cursor: Cursor<Name>,
+    countTickets: (row: Row) => number,
+  ): Promise<readonly Name[]> {
+    const { services, partitionId } = this.#context;
+    const names: Name[] = [];
+    if (cursor.isAtEnd) return names;
+    let size = 0;
+    for await (const [name, row] of services.tables(partitionId).scan(layout, cursor.after)) {
+      const count = countTickets(row);
+      if (count > 0) names.push(name);
+      cursor.after = name;
+      size += Math.max(1, count);
+      if (size >= PAGE_SIZE) return names;
+    }
+    cursor.isAtEnd = true;
+    return names;
+  }
+}

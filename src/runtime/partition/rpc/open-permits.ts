@@ -1,0 +1,74 @@
+/** The permits that the beginning of a journal has acquired and not released. */
+import {
+  COMMAND_TYPES,
+  decodeNotification,
+  type JournalEntry,
+  LIMITS_SERVICE,
+  NOTIFICATION_TYPES,
+  PRIORITIES,
+} from "#core/model/index";
+import { decodeCommand } from "#core/service-protocol/index";
+import type { Permit } from "#core/state-machine/flow-control/tickets";
+import type { PartitionState } from "#core/state-machine/index";
+import { readPermitRequest } from "#runtime/invoker/index";
+import type { PartitionRequest } from "../client.ts";
+
+type Restart = Extract<PartitionRequest, { readonly kind: "restart-invocation" }>;
+
+/** @param state with decrypted journals, which replicas do not see when they apply the restart */
+export function findOpenPermits(
+  state: PartitionState,
+  { invocationId, from, given }: Restart,
+): readonly Permit[] {
+  const status = state.invocations.get(invocationId);
+  if (status?.kind !== "completed" || status.journalLength === 0) return [];
+  const { entries } = state.journals.view(invocationId);
+  const results = callResultsOf(entries);
+  const open = new Map<string, Permit>();
+  for (const [index, entry] of entries.slice(0, from + 1).entries()) {
+    const { request, completionId } = readPermitCall(entry) ?? {};
+    if (request?.kind === "release") open.delete(request.permit);
+    const result = completionId === undefined ? undefined : results.get(completionId);
+    // The handler gets another result in place of that permit.
+    if (request?.kind !== "acquire" || result === undefined || index === given?.index) continue;
+    const name = nameIn(result);
+    if (name === undefined) continue;
+    const priority = request.priority ?? status.metadata.flow?.priority ?? PRIORITIES.usual;
+    const { limit: path, cost } = request;
+    open.set(name, { name, path, cost, priority, completionId: undefined });
+  }
+  return [...open.values()];
+}
+
+function readPermitCall({ type, body, appendedAtMs }: JournalEntry) {
+  if (type !== COMMAND_TYPES.call && type !== COMMAND_TYPES.oneWayCall) return undefined;
+  const command = decodeCommand(type, body);
+  if (command?.kind !== "call" && command?.kind !== "one-way-call") return undefined;
+  if (command.request.service !== LIMITS_SERVICE) return undefined;
+  if (command.kind === "call") {
+    const { request, completionId } = command;
+    return { request: readPermitRequest(request, "call"), completionId };
+  }
+  const mode = command.invokeTimeMs > appendedAtMs ? "delayed" : "send";
+  return { request: readPermitRequest(command.request, mode), completionId: undefined };
+}
+
+/** The values with which calls have succeeded. They may come after the prefix, which takes them. */
+function callResultsOf(entries: readonly JournalEntry[]): ReadonlyMap<number, Uint8Array> {
+  const results = new Map<number, Uint8Array>();
+  for (const { type, body } of entries) {
+    if (type !== NOTIFICATION_TYPES.call) continue;
+    const { id, result } = decodeNotification(body);
+    if (id.kind === "completion" && result.kind === "success") {
+      results.set(id.completionId, result.value);
+    }
+  }
+  return results;
+}
+
+/** Undefined for what an operator has entered in an earlier rerun: that must not be stored plain. */
+function nameIn(result: Uint8Array): string | undefined {
+  return /^"(inv_\w{1,64}\.\d{1,10})"$/.exec(
+    new TextDecoder().decode(result.subarray(0, 100)),
+  )?.[1];
+}
