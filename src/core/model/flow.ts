@@ -1,4 +1,5 @@
 /** What rules and calls say about flow control; `state-machine/flow-control/` enforces it. */
+import type { CallGroup } from "./group.ts";
 
 /** The unit that every start costs once. It never appears in `Units`. */
 export const CALLS = "calls";
@@ -67,10 +68,11 @@ export interface CallFlow {
   readonly cost: Units;
   /** Undefined: that of the calling invocation, or the usual one. */
   readonly priority?: number | undefined;
+  readonly group?: CallGroup | undefined;
 }
 
 /**
- * The cost of a call whose input does not say it, where no caller waits who could be told. It fits
+ * The cost of a schedule's call, if its handler has come to read one that the input lacks. It fits
  * no rate or budget of its unit, so that the call fails instead of passing uncounted.
  */
 export const UNREADABLE_COST = Number.MAX_SAFE_INTEGER;

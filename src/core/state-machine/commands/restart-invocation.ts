@@ -16,9 +16,9 @@ import {
   type Uint64Halves,
 } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
-import { admit } from "../flow-control/admission.ts";
 import { withClaims } from "../flow-control/claims.ts";
 import { withInput, withResult } from "../given-results.ts";
+import { enter, forRestart } from "../groups/member.ts";
 import { reply } from "../messages.ts";
 import { readNotificationHead } from "../notification-head.ts";
 import type { PartitionReply } from "../partition-reply.ts";
@@ -89,7 +89,7 @@ function restartCompleted(
     metadata: { ...restartedMetadata(turn, command, metadata), checkedCommands },
   };
   const { permits } = command;
-  admit(turn, {
+  enter(turn, {
     id,
     metadata: permits ? withClaims(turn, fresh, { permits, owesStart: true }) : fresh.metadata,
     sinks: [],
@@ -106,7 +106,7 @@ function restartedMetadata(
 ): InvocationMetadata {
   const { invocationId, from } = command;
   return {
-    ...old,
+    ...forRestart(old),
     idempotencyKey: undefined,
     retention: command.retention,
     invokedBy: { kind: "restart-as-new", invocationId },

@@ -206,6 +206,7 @@ const timer = union<Timer>({
   sleep: { timeMs: uint, invocationId, completionId: uint, incarnation: uint },
   start: { timeMs: uint, invocationId },
   schedule: { timeMs: uint, scheduleId: invocationId },
+  group: { timeMs: uint, groupId: invocationId },
 });
 const expiry: fc.Arbitrary<Expiry> = fc.record({
   timeMs: uint,
@@ -220,7 +221,25 @@ const sink: fc.Arbitrary<InvocationSink> = fc.record({
   incarnation: uint,
 });
 const ofTicket = { targetId: invocationId, number: uint };
+const member = fc.record({ id: invocationId, ticket: uint, call: optional(request) });
+const group = fc.record({
+  id: invocationId,
+  mode: fc.constantFrom("debounce", "batch", "join", "refuse", "replace", "next"),
+  quietMs: optional(uint),
+  maxWaitMs: optional(uint),
+  itemsMax: optional(uint),
+  items: optional(uint),
+  parts: fc.array(uint, { maxLength: 3 }),
+});
 const message = union<OutboxMessage>({
+  "join-group": { targetId: invocationId, service: text, group, member },
+  "leave-group": { targetId: invocationId, member, result: optional(result), hasRun: fc.boolean() },
+  "group-order": {
+    targetId: invocationId,
+    ticket: uint,
+    homeId: invocationId,
+    order: fc.constantFrom("run", "cancel"),
+  },
   invoke: { request, sink: optional(sink) },
   complete: {
     targetId: invocationId,
