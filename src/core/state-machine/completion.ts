@@ -134,6 +134,9 @@ export function completeUnstarted(
   } else if (status.queue.kind !== "group") {
     leaveQueue(turn, id, status, result);
   }
+  // A restart waits for its group and its key with the permits of its prefix.
+  const isBeforeLimits = status.kind === "inboxed" && status.queue.kind !== "limit";
+  if (isBeforeLimits && metadata.hasClaims === true) releaseLimits(turn, id, metadata, "failure");
   const resumed = status.kind === "inboxed" ? status.resumed : undefined;
   turn.state.journals.delete(id, resumed?.journal.length ?? 1);
   turn.state.invocations.delete(id, result);
@@ -152,8 +155,6 @@ function leaveQueue(
   const { target } = status.metadata;
   if (status.queue.kind === "inbox") {
     turn.state.objects.removeInboxItem(instanceOf(target), status.queue.sequence);
-    // A restart waits there with the permits of its prefix.
-    if (status.metadata.hasClaims === true) releaseLimits(turn, id, status.metadata, "failure");
     return;
   }
   leaveLimitQueue(turn, id, status);

@@ -160,6 +160,26 @@ test("a step waits for its permit", async () => {
   await expect(step({ tenant: "steps", max: -1 })).rejects.toThrow("whole numbers");
 });
 
+test("a restart from a prefix takes the permits again that are open there", async () => {
+  const first = await post("Agent/step", { tenant: "again", max: 60, uses: 30 });
+  const restart = (from: number) =>
+    admin(`invocations/${first.headers.get("x-restate-id")}/restart-as-new?from=${from}`, {}, "PATCH");
+  started.length = 0;
+
+  // Each run reserves 60 of 100 and uses 30, so a day has room for two.
+  expect((await restart(1)).status).toBe(200);
+  expect(await startedAfter("1m")).toEqual(["again"]);
+  await restart(1);
+  expect(await startedAfter("1h")).toEqual([]);
+  expect(await startedAfter("1d")).toEqual(["again"]);
+
+  // Behind its release, it needs nothing: 70 are left for a call.
+  expect((await restart(6)).status).toBe(200);
+  await server.time.advance("1m");
+  await post("Model/ask/send", { tenant: "again", max: 70 });
+  expect(await startedAfter("1m")).toEqual(["again"]);
+});
+
 test("a short form needs no rule, and an operator can change it", async () => {
   for (const to of ["a", "b", "c"]) await post("Mail/post/send", to);
   expect(await startedAfter("50m")).toHaveLength(1);
