@@ -169,15 +169,15 @@ test("a restart from a prefix takes the permits again that are open there", asyn
   // Each run reserves 60 of 100 and uses 30, so a day has room for two.
   expect((await restart(1)).status).toBe(200);
   expect(await startedAfter("1m")).toEqual(["again"]);
+
+  // The sixth entry releases the permit, so this one needs no room.
+  const { new_invocation_id: id } = (await (await restart(6)).json()) as { new_invocation_id: string };
+  await server.time.advance("1m");
+  expect((await fetch(`${server.baseUrl()}/restate/invocation/${id}/output`)).status).toBe(200);
+
   await restart(1);
   expect(await startedAfter("1h")).toEqual([]);
   expect(await startedAfter("1d")).toEqual(["again"]);
-
-  // Behind its release, it needs nothing: 70 are left for a call.
-  expect((await restart(6)).status).toBe(200);
-  await server.time.advance("1m");
-  await post("Model/ask/send", { tenant: "again", max: 70 });
-  expect(await startedAfter("1m")).toEqual(["again"]);
 });
 
 test("a short form needs no rule, and an operator can change it", async () => {
