@@ -58,9 +58,8 @@ const family = restate.service({
       await context.genericCall({ service: "Family", method: "sleepOrReturn", parameter: new Uint8Array() });
     },
     permit: async (context: restate.Context) => {
-      const json = { inputSerde: restate.serde.json, outputSerde: restate.serde.json };
-      const parameter = { limit: "family" };
-      await context.genericCall({ service: "stet.limits", method: "acquire", parameter, ...json });
+      const parameter = new TextEncoder().encode('{"limit": "family"}');
+      await context.genericCall({ service: "stet.limits", method: "acquire", parameter });
     },
   },
 });

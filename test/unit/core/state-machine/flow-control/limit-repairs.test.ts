@@ -1,6 +1,7 @@
 // Method: records are applied directly, and the messages of a lost history are left out.
 import { expect, test } from "vitest";
 import type { TicketMessage } from "#core/state-machine/flow-control/tickets";
+import type { Effect } from "#core/state-machine/index";
 import { MemoryEngine } from "#engine";
 import { LimitPartitions, limitRule } from "#fixtures/limit-partitions";
 import { effectsOf, ROOMY, TestPartition } from "#fixtures/partition";
@@ -100,7 +101,8 @@ test("calls wait in the old queue without tickets until an upgrade is finished",
   const order: string[] = [];
   for (let running: string | undefined = "a1"; running !== undefined; ) {
     order.push(running);
-    const started = effectsOf(await partition.attempt(local(running), output(), END), "invoke");
+    const effects: readonly Effect[] = await partition.attempt(local(running), output(), END);
+    const started = effectsOf(effects, "invoke");
     expect(started.length).toBeLessThan(2);
     running = names.find((name) => local(name) === started[0]?.invocationId);
   }
