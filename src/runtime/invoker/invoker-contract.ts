@@ -84,6 +84,8 @@ export interface InvokerHost {
   isLimited(scope: string): boolean;
   /** Makes sure that no other node leads by now, or rejects; undefined where no other could. */
   confirm?(): Promise<void> | undefined;
+  /** Those of some invocations whose slots in a limit others wait for. Never rejects. */
+  findInTheWay(invocationIds: readonly InvocationId[]): Promise<ReadonlySet<InvocationId>>;
   /** A handler waits: `status` says for what, and no event does. */
   onAwaiting(invocationId: InvocationId): void;
 }

@@ -24,6 +24,7 @@ import type { InvokerOptions } from "./invoker-options.ts";
 import { eventOf, exhaustedEvent, guiltOf, resultOf } from "./last-events.ts";
 import { LastReports } from "./last-reports.ts";
 import { holdLatePermit } from "./late-grants.ts";
+import { LimitRelief } from "./limit-relief.ts";
 import { failureNoteOf, StayLimits } from "./limited-stays.ts";
 import { INVOKER_LIMITS, type InvokerLimits } from "./limits.ts";
 import { Line } from "./line.ts";
@@ -55,6 +56,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   readonly #quota: Quota;
   readonly #deadlines: Deadlines;
   readonly #relief: SlotRelief;
+  readonly #limitRelief: LimitRelief;
   readonly #starter: AttemptStarter;
   readonly #departures = new Departures();
   readonly #environment: StreamEnvironment;
@@ -100,12 +102,8 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       silent,
       countsAppliedReports: options.countsAppliedReports ?? false,
     };
-    this.#relief = new SlotRelief({
-      quota,
-      deadlines,
-      silent,
-      slotCount,
-    });
+    this.#relief = new SlotRelief({ quota, deadlines, silent, slotCount });
+    this.#limitRelief = new LimitRelief(deadlines, silent);
     this.#starter = new AttemptStarter({
       options,
       environment: this.#environment,
@@ -147,6 +145,13 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     if (stay === undefined) return;
     if (this.#limitsOf(stay).take(grant)) this.#makeReady(stay);
     else holdLatePermit(stay, this.#options);
+  }
+
+  reviewLimits(host: InvokerHost): void {
+    for (const stay of this.#stays.values()) {
+      if (stay.host === host && stay.holdsSlot && this.#isLimited(stay))
+        this.#limitRelief.watch(stay);
+    }
   }
 
   #limitsOf(stay: ActiveInvocation): StayLimits {
@@ -392,6 +397,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       return;
     }
     this.#observer.onAttemptStarted?.(stay.host.partitionId);
+    if (this.#isLimited(stay)) this.#limitRelief.watch(stay);
     this.#starter.start(stay);
   }
 
