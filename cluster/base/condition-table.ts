@@ -242,6 +242,16 @@ export const CONDITION_KINDS = {
       '"stet schedules trigger"',
     alertAfter: "1m",
   },
+  LIMIT_BACKING_OFF: {
+    component: "partition",
+    severity: "warning",
+    meaning:
+      "A limit has been backing off for ten minutes: every call that it lets try is rejected",
+    action:
+      'Check the quota and the state of what these calls use; "stet rules usage" shows how many ' +
+      "wait. The limit opens by itself once a call succeeds",
+    alertAfter: "1m",
+  },
   METADATA_IGNORED: {
     component: "partition",
     severity: "notice",

@@ -25,6 +25,7 @@ import { openContracts } from "./features/contracts.ts";
 import { openEvents } from "./features/events.ts";
 import { openKafka } from "./features/kafka.ts";
 import { openKeys } from "./features/keys.ts";
+import { openLimits } from "./features/limits.ts";
 import { openPause, openRestoreReport } from "./features/restore.ts";
 import { openRules } from "./features/rules.ts";
 import { openSnapshots } from "./features/snapshots.ts";
@@ -91,7 +92,7 @@ async function openFeatures(parts: NodeParts, onOpen: (feature: Feature) => void
     .open({ encryption: openKeys })
     .open({ authority: openCertificates })
     .open({ pause: openPause })
-    .open({ rules: openRules })
+    .open({ rules: openRules, limits: openLimits })
     .open({ kafka: openKafka, contracts: openContracts, access: openAccess })
     .open({ subscriptions: openSubscriptions })
     .open({ restoreReport: openRestoreReport })

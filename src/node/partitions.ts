@@ -7,6 +7,7 @@ import { Admission, PartitionHost } from "#runtime/partition/index";
 import { SchemaRegistry, type SchemaSnapshot } from "#runtime/schema/index";
 import type { ClusterKeys } from "#security/encryption/index";
 import { readKeys } from "./features/keys.ts";
+import { recordRefusals } from "./metrics/limit-metrics.ts";
 import { measuredMetadata, partitionMetrics, routingObserver } from "./metrics/metrics.ts";
 import type { CachingOptions } from "./options.ts";
 import { schemaDefaults } from "./settings.ts";
@@ -177,7 +178,7 @@ export class NodePartitions {
       random: world.random,
       logger: logger.child({ component: "partition" }),
       cleanupIntervalMs: configuration.worker.cleanupIntervalMs,
-      metrics: partitionMetrics(metrics),
+      metrics: partitionMetrics(metrics, recordRefusals(metrics, logger, world.clock)),
       tracer: this.#node.tracer,
       peers: {
         nodeId: started.membership.self.nodeId,

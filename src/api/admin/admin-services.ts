@@ -28,6 +28,7 @@ import type { ChangeFeedServices } from "./routes/change-feed.ts";
 import type { ContractServices } from "./routes/contracts.ts";
 import type { EventServices } from "./routes/events.ts";
 import type { KafkaServices } from "./routes/kafka-clusters.ts";
+import type { LimitUsageServices } from "./routes/limit-usage.ts";
 import type { RuleServices } from "./routes/rules.ts";
 import type { SubscriptionServices } from "./routes/subscriptions.ts";
 import type { CauseTrends } from "./views/cause-trends.ts";
@@ -112,6 +113,7 @@ export type AllServices = AdminServices &
   ContractServices &
   EventServices &
   KafkaServices &
+  LimitUsageServices &
   RuleServices &
   SubscriptionServices & {
     /** Without it, the server records no requests. */

@@ -121,7 +121,11 @@ function limitInspection(
     partitionIds: inspection.partitionIds,
     partitionOf: (id) => inspection.partitionOf(id),
     partitionOfKey: (key) => inspection.partitionOfKey(key),
-    async inspect(asked) {
+    async inspect(whole) {
+      // The place of a call under a limit counts the calls of others.
+      const isPlaced = whole.name === "console.invocation" || whole.name === "console.lines";
+      const request = { ...(whole.request as Named), hidesPlaces: true };
+      const asked = isPlaced ? { ...whole, request } : whole;
       const { id, ids = [], service = "", key, scope } = asked.request as Named;
       switch (asked.name as keyof Questions) {
         case "console.invocation":

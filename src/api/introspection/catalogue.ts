@@ -10,6 +10,7 @@ import { sysInvocationStatus } from "./tables/sys-invocation-status.ts";
 import { sysJournal } from "./tables/sys-journal.ts";
 import { sysJournalEvents } from "./tables/sys-journal-events.ts";
 import { sysKeyedServiceStatus } from "./tables/sys-keyed-service-status.ts";
+import { sysLimitAmounts, sysLimitLevels, sysLimitWaits } from "./tables/sys-limits.ts";
 import { sysPromise } from "./tables/sys-promise.ts";
 import { sysRuleLimits, sysRules } from "./tables/sys-rules.ts";
 import { sysSchedule } from "./tables/sys-schedule.ts";
@@ -31,6 +32,9 @@ export const TABLES: ReadonlyMap<string, AnyTable> = new Map(
     sysDeployment,
     sysRules,
     sysRuleLimits,
+    sysLimitLevels,
+    sysLimitAmounts,
+    sysLimitWaits,
     sysSchedule,
     sysAudit,
     sysInbox,

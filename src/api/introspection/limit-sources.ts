@@ -7,6 +7,7 @@ import {
   type Belongings,
   isWithin,
   mayConcern,
+  seesLimit,
   type TokenRestrictions,
 } from "#security/permissions/limits";
 import type { TableSources } from "./table.ts";
@@ -49,6 +50,17 @@ function limitScanner(scanner: PartitionScanner, limits: TokenRestrictions): Par
       byInvocation(scanner.journalEvents(filter), (row) => row.invocationId),
     inbox: (filter) => byInvocation(scanner.inbox(filter), (row) => row.invocationId),
     locks: (filter) => byInvocation(scanner.locks(filter), (row) => row.invocationId),
+    async *limitLevels() {
+      // Without a page, the queue tables count the invocations that the token sees.
+      if ((limits.services ?? limits.keys ?? limits.anyOf) !== undefined) return;
+      yield* filtered(scanner.limitLevels(), ({ path }) => seesLimit(limits, path));
+    },
+    async *limitWaits() {
+      for await (const page of byInvocation(scanner.limitWaits(), (row) => row.invocationId)) {
+        // A place counts the calls of others.
+        yield page.map((row) => ({ ...row, position: null, expected_at: null }));
+      }
+    },
     // It tells of everybody.
     async *audit() {},
     state: (filter) => filtered(scanner.state(filter), ownsState),

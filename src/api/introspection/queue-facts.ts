@@ -49,8 +49,8 @@ export const CAUSES = ["lock", "limit", "slot"] as const;
 /** What it waits for; of what has started, what holds up others of its kind. */
 export function causeOf(row: InvocationRow): (typeof CAUSES)[number] | undefined {
   if (row.status === "scheduled") return undefined;
-  // Without a scope there is no limit: its queue is paused.
-  const isPaused = row.waitsFor === "limit" && row.target.scope === undefined;
+  // Without a scope or a ticket there is no limit: its queue is paused.
+  const isPaused = row.waitsFor === "limit" && row.target.scope === undefined && !row.hasTicket;
   if (row.waitsFor !== undefined && !isPaused) return row.waitsFor;
   if (lockNameOf(row) !== undefined) return "lock";
   return row.target.scope === undefined ? "slot" : "limit";

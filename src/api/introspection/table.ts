@@ -79,6 +79,8 @@ export interface Derivation {
   readonly source: AnyTable;
   /** It reads `sys_rules` and `stet_paused_queues` as well. */
   readonly needsRules: boolean;
+  /** It reads `stet_limit_slots` too. */
+  readonly needsSlots: boolean;
   /** The rows, as a statement on a table that has the columns of the source. */
   readonly select: (source: string) => string;
 }

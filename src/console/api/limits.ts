@@ -1,5 +1,6 @@
 /** Rules of flow control, how much of them is used, and the queues in which calls wait. */
 
+import type { LimitUsage, RuleUse } from "#core/api-types/limits";
 import type { FlowChanges, FlowSettings } from "#core/api-types/rules";
 import type { PausedQueues } from "#core/api-types/server";
 import { Refusal, request, runSql } from "./client.ts";
@@ -42,6 +43,7 @@ export interface Queue {
 export interface Limits {
   readonly rules: readonly Rule[];
   readonly usages: readonly Usage[];
+  readonly usage: LimitUsage;
   readonly queues: readonly Queue[];
   readonly tookMs: number;
 }
@@ -70,18 +72,27 @@ ORDER BY waiting DESC, queue.id LIMIT ${QUEUES_SHOWN}`;
 export async function getLimits(signal: AbortSignal): Promise<Limits> {
   const startMs = performance.now();
   const ask = async <T>(sql: string) => (await runSql(sql, signal)).rows as unknown as readonly T[];
-  const [rules, waiting, paused] = await Promise.all([
+  const [rules, waiting, paused, usage] = await Promise.all([
     ask<Rule>(RULES),
     ask<Queue>(QUEUES),
     listPaused(signal),
+    request<LimitUsage>(["stet", "limits", "usage"], { signal }),
   ]);
-  const usages = rules.length === 0 ? [] : await ask<Usage>(USAGES);
+  // Until an upgrade is finished, only SQL knows who waits.
+  const isCounted = usage.rules.length > 0 || rules.length === 0;
+  const usages = isCounted ? usage.rules.flatMap(usagesOf) : await ask<Usage>(USAGES);
   // A paused queue has to be found again, also if nothing waits in it.
   const others = paused.filter((id) => !waiting.some((queue) => queue.id === id));
   const queues = [...waiting, ...others.map((id) => ({ id, waiting: 0 }))].map((queue) => {
     return { ...queue, isPaused: paused.includes(queue.id) };
   });
-  return { rules, usages, queues, tookMs: performance.now() - startMs };
+  return { rules, usages, usage, queues, tookMs: performance.now() - startMs };
+}
+
+function usagesOf({ pattern, running, waiting, levels }: RuleUse): readonly Usage[] {
+  const limited = levels.filter(({ concurrency }) => concurrency !== null).slice(0, USAGES_SHOWN);
+  const named = limited.map((level) => ({ ...level, pattern, name: level.path }));
+  return [{ pattern, running, waiting }, ...named];
 }
 
 async function listPaused(signal: AbortSignal): Promise<readonly string[]> {

@@ -1,19 +1,21 @@
 interface SparklineProps {
   readonly counts: readonly number[];
   readonly label: string;
+  /** The count that has the full height, unless one is higher. */
+  readonly of?: number;
 }
 
 const HEIGHT = 18;
 const STEP = 3;
 
 /** Counts over time, as small as a word. */
-export function Sparkline({ counts, label }: SparklineProps) {
+export function Sparkline({ counts, label, of = 0 }: SparklineProps) {
   const most = Math.max(1, ...counts);
   const width = counts.length * STEP;
   const path = counts
     .map((count, index) => {
       if (count === 0) return "";
-      const height = Math.max(1.5, (HEIGHT * count) / most);
+      const height = Math.max(1.5, (HEIGHT * count) / Math.max(most, of));
       return `M${index * STEP} ${HEIGHT}v${-height}h${STEP - 1}v${height}z`;
     })
     .join("");

@@ -1,6 +1,7 @@
 /**
  * One invocation, one object and what changes, as the admin API answers them. Types only: pages and
- * commands import them.
+ * commands import type { LimitPlace } from "./limits.ts";
+import them.
  *
  * | request below `/stet` | answer |
  * |---|---|
@@ -149,8 +150,15 @@ export type WaitingFor = {
   | { readonly kind: "run"; readonly name: string | null }
   /** Its key. `position` is 1 if it is next. */
   | { readonly kind: "lock"; readonly holder: InvocationLink | null; readonly position: number }
-  /** A slot of `path`, such as `scope/tenant`, of which there are `limit`. */
-  | { readonly kind: "limit"; readonly path: string; readonly limit: number | null }
+  /**
+   * Room under the limit `path`, such as `scope/tenant`; `limit` is its number of slots, if it lacks
+   * those. The place is missing if the partition that decides has not said it.
+   */
+  | ({
+      readonly kind: "limit";
+      readonly path: string;
+      readonly limit: number | null;
+    } & Partial<LimitPlace>)
   /** Its queue, which an operator has paused. */
   | { readonly kind: "queue"; readonly queue: string }
   /** A place to run at the node: many others run. */

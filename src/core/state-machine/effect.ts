@@ -7,6 +7,7 @@ import type {
   ScheduleTrouble,
 } from "#core/model/index";
 import type { RequestId, Timer } from "./command.ts";
+import type { RefusalCause } from "./flow-control/tickets.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { PartitionReply } from "./partition-reply.ts";
 
@@ -33,6 +34,14 @@ export type Effect =
     }
   /** The time at which something is due at a limit has changed. */
   | { readonly kind: "limits-due" }
+  /** A limit has refused a call or a permit; for metrics and the log. */
+  | {
+      readonly kind: "limit-refused";
+      readonly refusedId: InvocationId;
+      readonly rule: string;
+      readonly cause: RefusalCause;
+      readonly message: string;
+    }
   /** Push a notification on the live attempt. */
   | {
       readonly kind: "notify";

@@ -216,6 +216,8 @@ export interface FlowTables {
   /** How many invocations hold a slot of `scope`, `scope/l1` or `scope/l1/l2`. */
   slotsInUse(path: string): number;
   setSlotsInUse(path: string, count: number): void;
+  /** The paths that have slots in use, in an order that differs between replicas. */
+  pathsInUse(): Iterable<string>;
   /**
    * The first waiter, of one scope or of all, that has capacity on all its levels. Waiters that
    * hold a key come first, and the rest follow in the order in which they became ready.

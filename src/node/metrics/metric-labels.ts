@@ -27,6 +27,7 @@ const ACTIONS: Record<Effect["kind"], string> = {
   "retry-now": "RetryNow",
   "limits-granted": "LimitsGranted",
   "limits-due": "LimitsDue",
+  "limit-refused": "LimitRefused",
   reply: "IngressResponse",
   "set-timer": "RegisterTimer",
   "schedule-stopped": "ScheduleStopped",

@@ -134,7 +134,10 @@ export function invokerObserver({ invoker }: Metrics): InvokerObserver {
   };
 }
 
-export function partitionMetrics({ partition, ingress }: Metrics): PartitionMetrics {
+export function partitionMetrics(
+  { partition, ingress }: Metrics,
+  onLimitRefused: PartitionMetrics["onLimitRefused"],
+): PartitionMetrics {
   const durations = (leader: string) =>
     byText((kind) => partition.applyDuration.with(commandLabel(kind), leader));
   const led = durations("1");
@@ -152,6 +155,7 @@ export function partitionMetrics({ partition, ingress }: Metrics): PartitionMetr
     onJournalEntry: (type) => entries(type).add(),
     onShuffled: (id, count) => shuffled(id).add(count),
     onRequest: (id, status) => requests(status)(id).add(),
+    onLimitRefused,
     onReplicaStarted: (id) => partition.starts.with(`${id}`).add(),
     onReplicaStopped: (id, type) => partition.stops.with(`${id}`, type).add(),
     timerFireDelay: partition.timerFireDelay,

@@ -3,6 +3,7 @@ import { changeFeedFamilies } from "./families/change-feed.ts";
 import { eventFamilies } from "./families/events.ts";
 import { ingressFamilies } from "./families/ingress.ts";
 import { connectionFamilies, invokerFamilies } from "./families/invoker.ts";
+import { limitFamilies } from "./families/limits.ts";
 import { logFamilies, metadataFamilies, raftFamilies } from "./families/log.ts";
 import { nodeFamilies } from "./families/node.ts";
 import { partitionFamilies } from "./families/partition.ts";
@@ -45,6 +46,7 @@ export function createMetrics(options: MetricsOptions) {
     ingress: ingressFamilies(registry),
     subscriptions: subscriptionFamilies(registry),
     invoker: invokerFamilies(registry),
+    limits: limitFamilies(registry),
     connections: connectionFamilies(registry),
     events: eventFamilies(registry),
     log: logFamilies(registry),

@@ -39,6 +39,10 @@ export class FlowRows implements FlowTables {
     return this.#slots.get(path) ?? 0;
   }
 
+  pathsInUse(): Iterable<string> {
+    return this.#slots.rows.keys();
+  }
+
   setSlotsInUse(path: string, count: number): void {
     this.#slots.set(path, count === 0 ? undefined : count);
     if (this.#queue.hasLevel(path)) this.#reopen(path);

@@ -58,12 +58,14 @@ export function prefixOf<K, V>({ table }: RowLayout<K, V>, partitionId: number):
   return tablePrefix(partitionId, TABLES[table]);
 }
 
-/** Reads all rows of a table from the engine, still encoded, in the order of their keys. */
+/** Reads the rows of a table, or those after one, from the engine: encoded, in key order. */
 export function encodedRows<K, V>(
   reader: KeyValueReader,
   layout: RowLayout<K, V>,
   partitionId: number,
+  after?: K,
 ): AsyncIterable<KeyValueRow> {
-  const start = prefixOf(layout, partitionId);
-  return reader.iterate({ start, end: prefixEnd(start) });
+  const prefix = prefixOf(layout, partitionId);
+  const start = after === undefined ? prefix : concat(layout.key(prefix, after), Uint8Array.of(0));
+  return reader.iterate({ start, end: prefixEnd(prefix) });
 }

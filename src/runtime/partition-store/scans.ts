@@ -111,8 +111,13 @@ export class PartitionTables {
   }
 
   /** Reads any table that has a layout, in key order. It does not decrypt contents. */
-  async *scan<K, V>(layout: RowLayout<K, V>): AsyncIterable<readonly [K, V]> {
-    for await (const { key, value } of encodedRows(this.#reader, layout, this.#partitionId)) {
+  async *scan<K, V>(layout: RowLayout<K, V>, after?: K): AsyncIterable<readonly [K, V]> {
+    for await (const { key, value } of encodedRows(
+      this.#reader,
+      layout,
+      this.#partitionId,
+      after,
+    )) {
       yield [layout.readKey(key), layout.decode(value)];
     }
   }

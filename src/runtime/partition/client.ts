@@ -1,3 +1,4 @@
+import type { LevelUse } from "#core/api-types/limits";
 import type {
   DeploymentId,
   InvocationId,
@@ -24,6 +25,7 @@ import type { InvokerStatus } from "#runtime/invoker/index";
 import type { StoredRun } from "#runtime/partition-store/index";
 import type { Caller } from "./caller.ts";
 import type { InvocationProgress, ProgressRequest } from "./following/progress.ts";
+import type { LimitWaitRow } from "./limit-usage/limit-questions.ts";
 
 export type { OperationRefusal, PartitionReply, ScheduleRefusal };
 
@@ -195,6 +197,8 @@ export interface InvocationRow {
   readonly awaiting: import("#core/model/index").Future | undefined;
   /** What keeps it from starting: its key, a limit of its scope, or that too many others run. */
   readonly waitsFor: "lock" | "limit" | "slot" | undefined;
+  /** It waits for the answer of a limit, which needs no scope. */
+  readonly hasTicket?: boolean;
   /** What the invoker knows; undefined when no attempt is under way or waiting for its retry. */
   readonly attempt: InvokerStatus | undefined;
 }
@@ -277,6 +281,9 @@ export interface PartitionScanner {
   inbox(filter: ScanFilter): AsyncIterable<readonly InboxRow[]>;
   locks(filter: ScanFilter): AsyncIterable<readonly LockRow[]>;
   schedules(filter: ScheduleFilter): AsyncIterable<readonly ScheduleStatus[]>;
+  /** The levels of limits that are in use. There is no page unless rules have turns. */
+  limitLevels(): AsyncIterable<readonly LevelUse[]>;
+  limitWaits(): AsyncIterable<readonly LimitWaitRow[]>;
   /** Lines of the audit log, oldest first. */
   audit(): AsyncIterable<readonly string[]>;
 }

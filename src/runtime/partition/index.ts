@@ -47,6 +47,14 @@ export type {
   Inspector,
   PartitionInspection,
 } from "./inspection/inspectors.ts";
+export {
+  askPlaces,
+  type LimitWaitRow,
+  limitInspectors,
+  scanLevels,
+} from "./limit-usage/limit-questions.ts";
+export { HISTORY_STEP_MS, LimitWatch } from "./limit-usage/limit-watch.ts";
+export { RuleUses } from "./limit-usage/rule-use.ts";
 export { limitClient, outsideLimits } from "./limited-client.ts";
 export type {
   DigestReport,

@@ -1,5 +1,6 @@
 import { originalStatusOf, stateOf } from "#core/journal/index";
 import type { InvocationId, InvocationMetadata, InvocationStatus } from "#core/model/index";
+import { waitsWithTickets } from "#core/state-machine/flow-control/tickets";
 import type { InvokerStatus } from "#runtime/invoker/index";
 import type { InvocationRow } from "./client.ts";
 
@@ -53,6 +54,7 @@ export function invocationRow(
     journalCommandsSize: facts.commandCount,
     awaiting: status.kind === "suspended" ? status.awaiting : undefined,
     waitsFor: visible === "pending" ? causeOf(status) : undefined,
+    ...(waitsWithTickets(status) && { hasTicket: true }),
     attempt: visible === "pending" ? undefined : attempt,
   };
 }

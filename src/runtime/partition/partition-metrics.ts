@@ -16,6 +16,8 @@ export interface PartitionMetrics {
   onShuffled(partitionId: number, count: number): void;
   /** A request to a leader on this node has ended. */
   onRequest(partitionId: number, status: RequestStatus): void;
+  /** A limit whose home is led here has refused a call or a permit. */
+  onLimitRefused(refusal: Extract<Effect, { readonly kind: "limit-refused" }>): void;
   onReplicaStarted(partitionId: number): void;
   onReplicaStopped(partitionId: number, type: "normal" | "error"): void;
   /** Seconds from the time a timer was due to its proposal. */

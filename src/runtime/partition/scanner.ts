@@ -22,6 +22,7 @@ import type {
 } from "./client.ts";
 import { eventJson } from "./event-json.ts";
 import { invocationRow } from "./invocation-row.ts";
+import { scanLevels, scanWaits } from "./limit-usage/limit-questions.ts";
 import type { PartitionHost, PartitionView } from "./partition-host.ts";
 
 const PAGE_ROWS = 500;
@@ -43,6 +44,8 @@ export function createScanner(host: PartitionHost): PartitionScanner {
     locks: (filter) => pages(lockRows(host, filter)),
     schedules: (filter) =>
       pages(scheduleRows(host, filter), (row) => row.definition.call.payload.length),
+    limitLevels: () => scanLevels(host),
+    limitWaits: () => scanWaits(host),
     audit: () => pages(openAuditStore(host).lines(0)),
   };
 }

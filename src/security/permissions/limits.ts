@@ -36,6 +36,14 @@ export function mayConcern(limits: TokenRestrictions | undefined, service: strin
   return fits(limits?.services, service);
 }
 
+/** Whether a client may see the use of a limit: only if it sees all of the scope with that name. */
+export function seesLimit(limits: TokenRestrictions | undefined, path: string): boolean {
+  if (limits === undefined) return true;
+  if (limits.anyOf !== undefined) return limits.anyOf.some((each) => seesLimit(each, path));
+  const { services, scopes, keys } = limits;
+  return services === undefined && keys === undefined && fits(scopes, path.split("/")[0]);
+}
+
 /** Why something is refused that is outside. */
 export function describeRefusal(limits: TokenRestrictions): string {
   return `This is outside the limits of the token: ${describeLimits(limits)}`;

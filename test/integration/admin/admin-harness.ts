@@ -251,6 +251,7 @@ export async function startAdmin(
     ...(options.audit && { audit: options.audit }),
     auditStore: { segments: async () => [], lines: async function* () {} },
     rules,
+    limitUsage: { async *levels() {}, history: async () => [] },
     awaitLimits: async () => options.rules?.behind ?? [],
     documents,
     format: () => 4,

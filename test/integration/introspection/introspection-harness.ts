@@ -102,6 +102,8 @@ export class FakeScanner implements PartitionScanner {
   promiseRows: readonly PromiseRow[] = [];
   inboxRows: readonly InboxRow[] = [];
   lockRows: readonly LockRow[] = [];
+  async *limitLevels() {}
+  async *limitWaits() {}
   /** Runs before each page. */
   onPage: () => Promise<void> | undefined = () => undefined;
   /** Thrown by the next scan. */

@@ -21,6 +21,7 @@ import {
 import { eventRoutes } from "./events.ts";
 import { invocationLists } from "./invocation-lists.ts";
 import { kafkaClusterRoutes } from "./kafka-clusters.ts";
+import { viewLimitUsage } from "./limit-usage.ts";
 import { modifyState } from "./modify-state.ts";
 import { operationRoutes } from "./operations.ts";
 import { query } from "./query.ts";
@@ -68,6 +69,7 @@ export const ALL_ROUTES: readonly Route[] = [
   ...changeInvocation,
   ...batchOperations,
   ...ruleRoutes,
+  viewLimitUsage,
   ...scheduleRoutes,
   ...subscriptionRoutes,
   ...eventRoutes,

@@ -1,6 +1,7 @@
 /** What an invocation is doing, in a sentence: pages, commands and lists say the same. */
 import { formatElapsed } from "#base/elapsed";
 import type { InvocationView, SentencePart, WaitingFor } from "#core/api-types/views";
+import { describeLimitWait, nameOfLimit } from "./describe-limit-wait.ts";
 import { describeMissing } from "./missing-code.ts";
 import { counted, ordinal, plain, quoted, since, strong, until } from "./sentence-parts.ts";
 
@@ -104,16 +105,20 @@ function describeFailing(invocation: DescribedInvocation, nowMs: number): Parts 
   const { tries, failure, next_try_at: next } = invocation;
   const step = failure?.step ?? "";
   const at = step === "" ? [] : [plain(" at “"), quoted(step), plain("”")];
+  const limit = invocation.waiting_for.find((wait) => wait.kind === "limit");
+  const isHeld = limit !== undefined && limit.step_index === null;
   const isWaiting = next !== null && timeOf(next) > nowMs;
   // Counted by the node that runs it, since its own start.
-  const failed = (isWaiting || tries === null ? tries : tries - 1) ?? 1;
+  const failed = (isWaiting || isHeld || tries === null ? tries : tries - 1) ?? 1;
   return [
     strong(failed > 1 ? `Try ${failed} failed` : "Failing"),
     ...at,
     ...errorOf(invocation),
-    ...(isWaiting
-      ? [plain(" Next try in "), until(timeOf(next), nowMs), plain(".")]
-      : [plain(" It is being tried again.")]),
+    ...(isHeld
+      ? [plain(" "), ...describeLimitWait(limit, nowMs)]
+      : isWaiting
+        ? [plain(" Next try in "), until(timeOf(next), nowMs), plain(".")]
+        : [plain(" It is being tried again.")]),
   ];
 }
 
@@ -123,17 +128,7 @@ function describeQueue(
   holder: DescribedInvocation | undefined,
 ): Parts {
   const for_ = wait?.since ? [plain(" since "), since(timeOf(wait.since), nowMs)] : [];
-  if (wait?.kind === "limit") {
-    const taken = wait.limit === null ? "" : `: all ${wait.limit} are taken`;
-    return [
-      strong("Waits for a slot"),
-      plain(" of “"),
-      quoted(wait.path),
-      plain(`”${taken},`),
-      ...for_,
-      plain("."),
-    ];
-  }
+  if (wait?.kind === "limit") return describeLimitWait(wait, nowMs);
   if (wait?.kind === "queue") {
     const end = plain(": it goes on when an operator resumes that.");
     return [strong("Its queue is paused"), plain(" ("), quoted(wait.queue), plain(")"), end];
@@ -164,6 +159,7 @@ function doing(invocation: DescribedInvocation, nowMs: number): Parts {
   if (invocation.state === "queued" && first?.kind === "queue") {
     return [plain("waits until its queue is resumed")];
   }
+  if (first?.kind === "limit") return [plain("waits for "), ...nameOfLimit(first)];
   if (invocation.state !== "waiting" || first === undefined) return [plain("is running")];
   if (first.kind === "timer")
     return [plain("sleeps for another "), until(timeOf(first.until), nowMs)];
@@ -180,6 +176,7 @@ const HOW_WAITS_END: Readonly<Partial<Record<WaitingFor["kind"], string>>> = {
 function describeWaits({ waiting_for: waits, needs }: DescribedInvocation, nowMs: number): Parts {
   const [first] = waits;
   if (first === undefined) return [strong("Waiting"), plain(".")];
+  if (first.kind === "limit" && waits.length === 1) return describeLimitWait(first, nowMs);
   const others = waits.length - 1;
   const end = others > 0 ? undefined : HOW_WAITS_END[first.kind];
   const together = needs === "one" ? "or" : "and";
@@ -213,6 +210,8 @@ function nameOf(wait: WaitingFor): Parts {
     }
     case "run":
       return wait.name === null ? [plain("its own code")] : [plain("step "), quoted(wait.name)];
+    case "limit":
+      return nameOfLimit(wait);
     default:
       return [plain("its turn")];
   }

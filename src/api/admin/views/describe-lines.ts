@@ -5,6 +5,7 @@ import type { State } from "#core/filter-words/index";
 import type { InvocationId } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
 import { type Moment, viewInvocation } from "./invocation-view.ts";
+import { findPlaces } from "./limit-waits.ts";
 
 /** What a partition says of an invocation. */
 export interface Line {
@@ -26,8 +27,10 @@ export async function describeLines(
   moment: Moment,
 ): Promise<Lines> {
   const lines: Record<InvocationId, Line> = {};
-  for (const id of ids.slice(0, LINES_MAX)) {
-    const view = await viewInvocation(partition, id, moment);
+  const shown = ids.slice(0, LINES_MAX);
+  const places = await findPlaces(partition, shown, moment);
+  for (const id of shown) {
+    const view = await viewInvocation(partition, id, { ...moment, places });
     if (view === undefined) continue;
     const { state, sentence, failure } = view;
     lines[id] = { state, sentence: textOf(sentence), error: firstLineOf(failure?.message) };

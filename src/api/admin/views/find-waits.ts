@@ -16,6 +16,7 @@ import {
 import { findFullLimit, findPause, type PartitionState } from "#runtime/partition/index";
 import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
 import { type KeyQueue, positionIn } from "./key-queue.ts";
+import { attemptWaitOf, type Places, permitWaitsOf } from "./limit-waits.ts";
 
 /** All that is missing, and whether one of it is enough. */
 export interface Waits {
@@ -31,6 +32,7 @@ export interface Inspected {
   readonly attemptOf: AttemptOf;
   /** Those that wait for its key. */
   readonly keyQueue: KeyQueue;
+  readonly places?: Places | undefined;
 }
 
 /** From this version of the protocol on, handlers say what they await. */
@@ -45,6 +47,8 @@ export function findWaits(inspected: Inspected): Waits {
     waitingFor: [{ since, step_index: null, ...wait } as WaitingFor],
     needs: "all",
   });
+  const limit = attemptWaitOf(inspected);
+  if (limit !== undefined) return one(limit);
   switch (status.kind) {
     case "scheduled": {
       const { executionTimeMs = status.modifiedAtMs } = status.metadata;
@@ -100,7 +104,9 @@ function duringAttempt(inspected: Inspected, attempt: Attempt | undefined): Wait
  * What has not come of a future. Without one, it is the handler's own step, if one is at work; of
  * handlers that do not say what they await, it is what they have asked for.
  */
-function awaited({ id, status, state, attemptOf }: Inspected, future: Future | undefined): Waits {
+function awaited(inspected: Inspected, future: Future | undefined): Waits {
+  const { id, status, state, attemptOf } = inspected;
+  const permits = permitWaitsOf(inspected);
   const { entries, notifications } = state.journals.view(id);
   const reader = stepsIn(id, entries);
   const steps: Step[] = [];
@@ -124,7 +130,11 @@ function awaited({ id, status, state, attemptOf }: Inspected, future: Future | u
     for (const signal of open.slice(0, WAITS_MAX)) waitingFor.push(waitForSignal(id, signal));
   }
   for (const step of steps.slice(0, WAITS_MAX - waitingFor.length)) {
-    waitingFor.push(waitForStep(step, { state, attemptOf }));
+    const permit = permits.find(({ completionId }) => reader.waitingFor(completionId) === step);
+    const facts = { since: formatTime(step.startMs), step_index: step.index };
+    waitingFor.push(
+      permit ? { ...facts, ...permit.wait } : waitForStep(step, { state, attemptOf }),
+    );
   }
   return { waitingFor, needs: future !== undefined && needsOne(future) ? "one" : "all" };
 }

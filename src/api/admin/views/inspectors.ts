@@ -78,6 +78,7 @@ export function createInspectors(
   clock: Clock,
   schema: () => SchemaSnapshot,
   traceOf?: Moment["traceOf"],
+  homes?: PartitionInspection,
 ): ReadonlyMap<string, Inspector> {
   const answers = Object.entries(ANSWERS) as [string, Answers[keyof Answers]][];
   const queues = new KeyQueues(clock);
@@ -86,7 +87,8 @@ export function createInspectors(
       name,
       async (partition, question) => {
         const moment = { nowMs: Math.floor(clock.nowMs()), schema: schema(), queues, traceOf };
-        return answer(partition, question as never, moment);
+        const { hidesPlaces } = question as Pick<Moment, "hidesPlaces">;
+        return answer(partition, question as never, { ...moment, homes, hidesPlaces });
       },
     ]),
   );

@@ -14,13 +14,18 @@ import {
   type Pin,
   resultExpiresAtMs,
 } from "#core/model/index";
-import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
+import type {
+  InspectedPartition,
+  PartitionInspection,
+  PartitionState,
+} from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
 import { describeInvocation } from "./describe-invocation.ts";
 import { findWaits, type Inspected } from "./find-waits.ts";
 import { stepsInTurns } from "./in-turns.ts";
 import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
 import { type KeyQueues, NO_QUEUE } from "./key-queue.ts";
+import { findPlaces, type Places } from "./limit-waits.ts";
 import { findMissingCode } from "./missing-code.ts";
 import { plain } from "./sentence-parts.ts";
 
@@ -29,6 +34,12 @@ export interface Moment {
   readonly nowMs: number;
   readonly schema: SchemaSnapshot;
   readonly queues: KeyQueues;
+  /** Asks the homes of limits; without it, waiting calls show no place. */
+  readonly homes?: PartitionInspection | undefined;
+  /** The client may not learn how many calls of others wait. */
+  readonly hidesPlaces?: boolean | undefined;
+  /** Set if the homes were asked for many invocations at once. */
+  readonly places?: Places | undefined;
   readonly traceOf?:
     | ((id: InvocationId, metadata: InvocationMetadata) => TraceView | undefined)
     | undefined;
@@ -48,7 +59,8 @@ export async function viewInvocation(
   const keyQueue =
     target?.key === undefined ? NO_QUEUE : await moment.queues.read(partition, instanceOf(target));
   if (before !== undefined) await readAhead(partition, id);
-  const known = { attemptOf, keyQueue, ...moment };
+  const places = moment.places ?? (await findPlaces(partition, [id], moment));
+  const known = { attemptOf, keyQueue, ...moment, places };
   return partition.read((state) => {
     const view = factsOf(state, id, known);
     if (view === undefined) return undefined;
@@ -92,12 +104,12 @@ type Known = Moment & Pick<Inspected, "attemptOf" | "keyQueue">;
 function factsOf(
   state: PartitionState,
   id: InvocationId,
-  { attemptOf, keyQueue, nowMs, schema, traceOf }: Known,
+  { attemptOf, keyQueue, nowMs, schema, traceOf, places }: Known,
 ): Facts | undefined {
   const status = state.invocations.get(id);
   if (status === undefined) return undefined;
   const attempt = status.kind === "invoked" ? attemptOf(id) : undefined;
-  const { waitingFor, needs } = findWaits({ id, status, state, attemptOf, keyQueue });
+  const { waitingFor, needs } = findWaits({ id, status, state, attemptOf, keyQueue, places });
   const { metadata } = status;
   const { invokedBy, restartedFrom } = metadata;
   const target = targetOf(metadata.target);

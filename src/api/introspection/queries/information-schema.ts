@@ -1,6 +1,7 @@
 import { queueNumberIn } from "#core/model/index";
 import { CATALOG_NAME, SCHEMA_NAME, SQL_TYPES, TABLES } from "../catalogue.ts";
 import { type AnyTable, type Cell, type ColumnLine, columnsOf, table } from "../table.ts";
+import { limitSlots } from "../tables/sys-limits.ts";
 
 const PREFIX = "stet_information_schema_";
 
@@ -64,5 +65,8 @@ export const pausedQueues = table<string>({
 
 /** Tables that describe the tables, by the names that the engine knows them by. */
 export const INFORMATION_TABLES: ReadonlyMap<string, AnyTable> = new Map(
-  [columns, tables, views, schemata, pausedQueues].map((described) => [described.name, described]),
+  [columns, tables, views, schemata, pausedQueues, limitSlots].map((described) => [
+    described.name,
+    described,
+  ]),
 );

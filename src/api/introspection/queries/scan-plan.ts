@@ -6,6 +6,7 @@ import type { Equality, TableReading } from "../dialect/index.ts";
 import type { WantedEntries } from "../journal-decoder.ts";
 import type { AnyTable, PushedColumns } from "../table.ts";
 import { sysJournal } from "../tables/sys-journal.ts";
+import { limitSlots } from "../tables/sys-limits.ts";
 import { sysRules } from "../tables/sys-rules.ts";
 import { INFORMATION_TABLES, pausedQueues } from "./information-schema.ts";
 
@@ -49,9 +50,12 @@ export function planScans(readings: readonly TableReading[]): readonly TableScan
   const byTable = Map.groupBy(readings, ({ table }) => table);
   const scans = [...byTable.values()].map(planTable);
   if (!scans.some(({ table }) => TABLES.get(table)?.derived?.needsRules)) return scans;
-  const rules = [sysRules, pausedQueues].map(({ name: table, columns }) => {
-    return { table, columns: columns.map(({ name }) => name), ...WHOLE };
-  });
+  const slots = scans.some(({ table }) => TABLES.get(table)?.derived?.needsSlots);
+  const rules = [sysRules, pausedQueues, ...(slots ? [limitSlots] : [])].map(
+    ({ name: table, columns }) => {
+      return { table, columns: columns.map(({ name }) => name), ...WHOLE };
+    },
+  );
   const others = scans.filter(({ table }) => rules.every((needed) => needed.table !== table));
   return [...rules, ...others];
 }

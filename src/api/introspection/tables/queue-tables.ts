@@ -9,6 +9,7 @@ import {
   type PushedColumns,
   table,
 } from "../table.ts";
+import { limitSlots } from "./sys-limits.ts";
 
 /** What the queue tables are made of. */
 const entries = table({
@@ -70,6 +71,7 @@ function queueTable(definition: QueueTable): AnyTable {
     derived: {
       source: definition.source ?? entries,
       needsRules: needsRules === true,
+      needsSlots: before.includes(limitSlots.name),
       select: (source) => statement.replaceAll("@", source),
     },
     scan: () => [],
@@ -283,7 +285,8 @@ const sysLocks = queueTable({
 
 /**
  * For each scope in use, and each part of its limit keys: how many run, what the most specific rule
- * allows, and how many wait for it.
+ * allows, and how many wait for it. Where rules have turns, the homes of the limits know who holds
+ * a slot, and what else is lacking.
  */
 const LIMITS = `
   WITH entry AS (
@@ -301,10 +304,16 @@ const LIMITS = `
     UNION ALL SELECT id, partition_key, waits, 3, 'Level2', scope, l1, l2 FROM entry
     WHERE l2 IS NOT NULL
   ),
-  in_use AS (
+  counted AS (
     SELECT depth, level, scope, l1, l2, any_value(partition_key) AS partition_key,
       count(*) FILTER (WHERE NOT waits) AS usage
     FROM step GROUP BY depth, level, scope, l1, l2
+  ),
+  in_use AS (
+    SELECT counted.* EXCLUDE (usage), home.blocking_rule,
+      CASE WHEN EXISTS (SELECT 1 FROM stet_limit_slots) THEN CAST(coalesce(home.running, 0) AS BIGINT)
+        ELSE usage END AS usage
+    FROM counted LEFT JOIN stet_limit_slots AS home ON home.path = concat_ws('/', scope, l1, l2)
   ),
   rule AS (
     SELECT pattern, concurrency, len(parts) AS depth, parts[1] AS p0, parts[2] AS p1, parts[3] AS p2
@@ -313,14 +322,16 @@ const LIMITS = `
   ),
   ruled AS (
     SELECT in_use.*, rule.pattern, rule.concurrency,
-      rule.concurrency IS NOT NULL AND usage >= rule.concurrency AS is_full
+      blocking_rule IS NOT NULL OR
+        rule.concurrency IS NOT NULL AND usage >= rule.concurrency AS is_full
     FROM in_use LEFT JOIN rule ON rule.depth = in_use.depth AND p0 IN ('*', scope)
       AND (p1 IS NULL OR p1 IN ('*', l1)) AND (p2 IS NULL OR p2 IN ('*', l2))
     QUALIFY row_number() OVER (PARTITION BY in_use.depth, scope, l1, l2
       ORDER BY p0 = '*', p1 = '*', p2 = '*') = 1
   ),
   blocked AS (
-    SELECT step.id, ruled.depth, ruled.level, ruled.pattern, ruled.scope, ruled.l1, ruled.l2
+    SELECT step.id, ruled.depth, ruled.level, coalesce(blocking_rule, ruled.pattern) AS pattern,
+      ruled.scope, ruled.l1, ruled.l2
     FROM step JOIN ruled ON step.depth = ruled.depth AND step.scope = ruled.scope
       AND step.l1 IS NOT DISTINCT FROM ruled.l1 AND step.l2 IS NOT DISTINCT FROM ruled.l2
     WHERE step.waits AND is_full
@@ -344,7 +355,7 @@ const sysUserLimits = queueTable({
     ["text l1", "First part of the limit key", "l1"],
     ["text l2", "Second part of the limit key", "l2"],
     ["text level", "Scope, Level1 or Level2", "level"],
-    ["uint32 usage", "Invocations that run", "CAST(usage AS UINTEGER)"],
+    ["uint32 usage", "Slots in use", "CAST(usage AS UINTEGER)"],
     ["uint32 concurrency_limit", "How many may run", "CAST(concurrency AS UINTEGER)"],
     ["text rule_pattern", "Rule that sets the limit", "pattern"],
     [

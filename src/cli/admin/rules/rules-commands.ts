@@ -12,12 +12,14 @@ import type { Cell } from "../../operator/table.ts";
 import { describeFlow, flagOf, readFlowFlags, withFlowFlags } from "./flow-flags.ts";
 import { flowOf, type RuleRow, readRules, type WantedRule } from "./read-rules.ts";
 import { applyCommand, exportCommand } from "./rule-files.ts";
+import { usageCommand } from "./rule-usage.ts";
 
 const PATTERN = "which calls: *, scope/*, or scope/limit-key";
 
 export function rulesCommands(): Command {
   return commandGroup("rules", "limits on the concurrency, rate and budget of calls", [
     listCommand(),
+    usageCommand(),
     setCommand(),
     switchCommand("enable", "enable a disabled rule"),
     switchCommand("disable", "disable a rule without deleting it"),

@@ -9,6 +9,7 @@ import { Problem } from "../../parts/sentence.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { QueueTable } from "./queue-table.tsx";
 import { RulePanel, UsageMeter } from "./rule-panel.tsx";
+import { RuleUsage } from "./rule-usage.tsx";
 
 const EVERY_MS = 2_000;
 /** Queries that take long are repeated less often. */
@@ -57,6 +58,7 @@ export function LimitsPage() {
               columns={columnsOf(value)}
             />
           )}
+          {chosen && <RuleUsage usage={value.usage} pattern={chosen.pattern} />}
           <h2 class="caption">
             {queues.length < QUEUES_SHOWN ? "Queues" : `The ${QUEUES_SHOWN} longest queues`}
           </h2>

@@ -72,5 +72,6 @@ function Reason({ service = "", key = "", scope, isPaused, blocked_on, blocked_b
   }
   const { blocked_rule: rule } = JSON.parse(blocked_by ?? "{}") as { blocked_rule?: string };
   if (rule) return <a href={to(["limits"], { rule })}>the limit of {rule}</a>;
+  if (blocked_on === "limit-key-concurrency") return <>their turn at a limit</>;
   return <>{blocked_on === "invoker-concurrency" ? "a free slot on the node" : "their turn"}</>;
 }

@@ -168,7 +168,7 @@ export function nameOf(wait: WaitingFor): string {
     case "lock":
       return wait.holder === null ? "its key" : `its key, held by ${wait.holder.handler}`;
     case "limit":
-      return `a slot of ${wait.path}`;
+      return wait.limit === null ? `the limit ${wait.path}` : `a slot of ${wait.path}`;
     case "queue":
       return "its queue, which is paused";
     case "start":

@@ -27,6 +27,7 @@ import { reopen } from "./home/limit-home.ts";
 import { acquireSlots, hasCapacity, limitPaths, nextWaiter, releaseSlots } from "./limits.ts";
 import { findPause, pausePathOf } from "./paused-queues.ts";
 import { returnOnEnd, returnOnPause, returnOnSuspension } from "./returns.ts";
+import { WITH_TICKETS } from "./tickets.ts";
 
 /** Position of a journal that holds only its Input. */
 const INITIAL_JOURNAL: JournalPosition = {
@@ -86,9 +87,6 @@ export function startOrWait(turn: Turn, candidate: Candidate): void {
     wait(turn, scope, candidate);
   }
 }
-
-/** The place of an invocation whose tickets wait for it; those of other queues begin at 1. */
-const WITH_TICKETS = 0;
 
 function waitForTickets(turn: Turn, before: Candidate): void {
   const { resumed } = before;

@@ -1,6 +1,7 @@
 /** What invocations and the homes of their limits tell each other, and what both store. */
 import {
   type InvocationId,
+  type InvocationStatus,
   invocationIdFromParts,
   type Units,
   writeKeyPartition,
@@ -159,6 +160,14 @@ export interface Claims {
   readonly senders: readonly Sender[] | undefined;
   /** What its output says that it has used. */
   readonly used: Units;
+}
+
+/** The place of an invocation whose tickets wait for it; those of other queues begin at 1. */
+export const WITH_TICKETS = 0;
+
+export function waitsWithTickets(status: InvocationStatus): boolean {
+  if (status.kind !== "inboxed") return false;
+  return status.queue.kind === "limit" && status.queue.sequence === WITH_TICKETS;
 }
 
 /** The first component of a path, which names its limit. */

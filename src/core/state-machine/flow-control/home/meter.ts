@@ -80,15 +80,19 @@ export function findSpentBudget(reading: Reading, charge: Units): Budget | undef
  * A call that reserves nothing still needs some room, since it may report its use later. One that
  * can neither fit nor be refused needs all of it, and goes into debt.
  */
-function neededOf(charge: Units, { unit, count }: Rate | Budget): number {
+export function neededOf(charge: Units, { unit, count }: Rate | Budget): number {
   return Math.min(Math.max(1, countOf(charge, unit)), count);
+}
+
+export function burstOf({ burst, count }: Rate): number {
+  return burst ?? Math.max(1, Math.floor(count / BURST_SHARE));
 }
 
 /** Infinite if the charge fits only after further starts have been reported. */
 function fitsAtMs(reading: Reading, rate: Rate, charge: Units): number {
   const { slices, paceMs } = useOfRate(reading, rate);
   const needed = neededOf(charge, rate);
-  const burst = rate.burst ?? Math.max(1, Math.floor(rate.count / BURST_SHARE));
+  const burst = burstOf(rate);
   const pacedMs = paceMs - (Math.max(0, burst - needed) * rate.periodMs) / rate.count;
   let excess = usedOfRate(reading, rate) + needed - rate.count;
   if (excess <= 0) return pacedMs;
@@ -106,7 +110,7 @@ export function usedOfRate(reading: Reading, rate: Rate): number {
   return used;
 }
 
-function useOfRate({ meter, nowMs }: Reading, { unit, periodMs }: Rate): RateUse {
+export function useOfRate({ meter, nowMs }: Reading, { unit, periodMs }: Rate): RateUse {
   const use = meter.rates.find((each) => each.unit === unit && each.periodMs === periodMs);
   if (use === undefined) return { unit, periodMs, fromMs: nowMs, paceMs: 0, slices: [] };
   if ((use.slices[0]?.[0] ?? Number.POSITIVE_INFINITY) > nowMs) return use;

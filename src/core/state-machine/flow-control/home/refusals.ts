@@ -10,6 +10,8 @@ import { readingOf } from "./room.ts";
 
 export interface Refusal {
   readonly cause: RefusalCause;
+  /** The pattern of the rule that refuses. */
+  readonly rule: string;
   readonly message: string;
   readonly retryAfterMs: number;
 }
@@ -41,7 +43,7 @@ function findExcess({ charge }: Ticket, level: Level): Refusal | undefined {
   const what = "per" in small ? `budget of ${count} per ${small.per}` : `rate of ${count}`;
   const cost = `${countOf(charge, unit)} ${unit}`;
   const message = `The cost of ${cost} can never fit: ${nameOf(level)} has a ${what}`;
-  return { cause: "cost", message, retryAfterMs: 0 };
+  return { cause: "cost", rule: patternOf(level), message, retryAfterMs: 0 };
 }
 
 function findSpent(turn: Turn, { charge }: Ticket, level: Level): Refusal | undefined {
@@ -52,7 +54,7 @@ function findSpent(turn: Turn, { charge }: Ticket, level: Level): Refusal | unde
   const { count, unit, per } = budget;
   const message = `The budget of ${nameOf(level)} is spent: ${count} ${unit} per ${per}`;
   const retryAfterMs = useOfBudget(reading, budget).untilMs - turn.nowMs;
-  return { cause: "budget", message, retryAfterMs };
+  return { cause: "budget", rule: patternOf(level), message, retryAfterMs };
 }
 
 /** A refusal because too many wait at a level, or one has waited for too long. */
@@ -67,9 +69,14 @@ export function capRefusal(cause: "max-waiting" | "dropped" | "max-wait", level:
   const intervalMs = rate === undefined ? 0 : Math.ceil(rate.periodMs / rate.count);
   return {
     cause,
+    rule: patternOf(level),
     message: messages[cause],
     retryAfterMs: Math.max(intervalMs, RETRY_AFTER_MS_MIN),
   };
+}
+
+function patternOf({ rule }: Level): string {
+  return rule?.pattern ?? "";
 }
 
 function nameOf({ path, rule }: Level): string {
@@ -77,6 +84,9 @@ function nameOf({ path, rule }: Level): string {
 }
 
 export function sendRefusal(turn: Turn, { invocationId, number }: Ticket, refusal: Refusal): void {
+  const { rule, ...answer } = refusal;
+  const { cause, message } = answer;
+  turn.effects.push({ kind: "limit-refused", refusedId: invocationId, rule, cause, message });
   const deliver = turn.loopback.length < CHAIN_MAX ? send : sendLater;
-  deliver(turn, { kind: "refuse-ticket", targetId: invocationId, number, ...refusal });
+  deliver(turn, { kind: "refuse-ticket", targetId: invocationId, number, ...answer });
 }

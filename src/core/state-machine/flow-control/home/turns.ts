@@ -17,12 +17,12 @@ import {
 } from "../limit-tables.ts";
 import { ALL_LEVELS, levelsOf, type Ticket } from "../tickets.ts";
 import { countOf } from "../units.ts";
-import { isNewLane, laneName, pathOfNode } from "./lane-names.ts";
+import { isNewLane, laneName, pathOfNode, type TicketClass } from "./lane-names.ts";
 
 /** Each priority has this many times the turns of the next lower one. */
 const PRIORITY_FACTOR = 10;
 /** Invocations that have run go before the new ones of their key, without stopping them. */
-const AGAIN_WEIGHT = 1_000;
+export const AGAIN_WEIGHT = 1_000;
 
 /** Puts a ticket at the end of its lane. */
 export function enqueue(turn: Turn, ticket: Ticket): QueuePlace {
@@ -139,14 +139,18 @@ function needsUnits({ charge }: Ticket, levels: readonly Level[]): boolean {
   return charge.length > 0 || !levels.some(({ isMetered }) => isMetered);
 }
 
+export function weightOfClass(each: TicketClass): number {
+  // The other classes finish what has begun, or hold slots while they wait.
+  const isOrdinary = each.slotLevels === ALL_LEVELS && each.needsUnits;
+  return PRIORITY_FACTOR ** (PRIORITIES.max - each.priority + (isOrdinary ? 0 : 1));
+}
+
 /** What a ticket adds to the virtual time of each of its nodes, from the top. */
 function stepsOf(ticket: Ticket, levels: readonly Level[]): readonly number[] {
-  // The other classes finish what has begun, or hold slots while they wait.
-  const isOrdinary = ticket.slotLevels === ALL_LEVELS && needsUnits(ticket, levels);
-  const rank = PRIORITIES.max - ticket.priority + (isOrdinary ? 0 : 1);
+  const { priority, slotLevels } = ticket;
   const weights = [
     1,
-    PRIORITY_FACTOR ** rank,
+    weightOfClass({ priority, slotLevels, needsUnits: needsUnits(ticket, levels) }),
     ...levels.slice(1).map(({ limits }) => limits.weight ?? 1),
     1,
     ticket.kind === "again" ? AGAIN_WEIGHT : 1,

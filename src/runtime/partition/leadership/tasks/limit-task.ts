@@ -1,5 +1,6 @@
 import type { ScheduledCall } from "#base/clock";
 import { isIdle } from "#core/state-machine/flow-control/home/meter";
+import type { Effect } from "#core/state-machine/index";
 import { METERS } from "#runtime/partition-store/limit-rows";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 
@@ -11,7 +12,7 @@ const IDLE_MAX = 256;
 
 /** Wakes the limits of a partition when a block or a wait is due, and removes idle meters. */
 export class LimitTask implements LeaderTask {
-  readonly effectKinds = ["limits-due"] as const;
+  readonly effectKinds = ["limits-due", "limit-refused"] as const;
   readonly #context: TaskContext;
   #timer: ScheduledCall | undefined;
   #sweep: ScheduledCall | undefined;
@@ -34,8 +35,9 @@ export class LimitTask implements LeaderTask {
     this.#sweepLater();
   }
 
-  onEffect(): void {
-    this.#arm();
+  onEffect(effect: Effect): void {
+    if (effect.kind === "limit-refused") this.#context.services.metrics.onLimitRefused(effect);
+    else this.#arm();
   }
 
   onRelease(): void {

@@ -16,7 +16,7 @@ test("what an invocation waits for is told without reading its journal again", (
     appendedAtMs: 1,
   });
   const entries = Array.from({ length: 1_000 }, entry);
-  const status = { kind: "suspended", modifiedAtMs: 1, awaiting: undefined };
+  const status = { kind: "suspended", modifiedAtMs: 1, awaiting: undefined, metadata: {} };
   const state = { journals: { view: () => ({ entries, notifications: new Map() }) } };
   const inspected = { id: ID, status, state, attemptOf: () => undefined } as unknown as Inspected;
   const look = () => {

@@ -1,0 +1,61 @@
+import { z } from "zod";
+import type { LevelUse, LimitUsage, RuleHistory } from "#core/api-types/limits";
+import { formatTime } from "#core/model/index";
+import { HISTORY_STEP_MS, RuleUses } from "#runtime/partition/index";
+import { seesLimit } from "#security/permissions/limits";
+import { viewOf } from "#security/permissions/view";
+import { routeWith } from "../route.ts";
+
+export interface LimitUsageServices {
+  readonly limitUsage: {
+    levels(): AsyncIterable<readonly LevelUse[]>;
+    history(): Promise<readonly RuleHistory[]>;
+  };
+}
+
+const LEVELS_MAX = 1_000;
+
+export const viewLimitUsage = routeWith<LimitUsageServices>()({
+  method: "GET",
+  path: "/stet/limits/usage",
+  operationId: "view_limit_usage",
+  access: "read",
+  subject: "rules",
+  keepsLimits: true,
+  tag: "limits",
+  summary: "Get what each rule has in use of slots, rates and budgets, and how many calls wait",
+  query: z.object({
+    rule: z.string().optional().describe("Only the rule with this pattern"),
+    levels: z.coerce
+      .number()
+      .int()
+      .min(0)
+      .max(LEVELS_MAX)
+      .default(10)
+      .describe("How many of the busiest levels of each rule to list"),
+  }),
+  replies: { 200: "The rules that are in use, with their last 15 minutes" },
+  errors: [400, 503],
+  records: "nothing",
+
+  async handle({ query, identity, signal }, { limitUsage, clock }) {
+    const { limits } = viewOf(identity);
+    const isAsked = (pattern: string | null) => (query.rule ?? pattern) === pattern;
+    const uses = new RuleUses(query.levels);
+    for await (const page of limitUsage.levels()) {
+      if (signal.aborted) break;
+      uses.add(page.filter(({ rule, path }) => isAsked(rule) && seesLimit(limits, path)));
+    }
+    // The history of a rule for all scopes tells of all of them.
+    const isSeen = (pattern: string) =>
+      limits === undefined || (!pattern.startsWith("*") && seesLimit(limits, pattern));
+    const history = await limitUsage.history();
+    const usage: LimitUsage = {
+      as_of: formatTime(Math.floor(clock.nowMs())),
+      rules: uses.all,
+      history: history.filter(({ pattern }) => isAsked(pattern) && isSeen(pattern)),
+      history_step_ms: HISTORY_STEP_MS,
+    };
+    return { status: 200, json: usage };
+  },
+});

@@ -1,0 +1,38 @@
+/** A wait for a limit, in words. */
+import type { SentencePart } from "#core/api-types/views";
+import type { LimitWait } from "./limit-waits.ts";
+import { ordinal, plain, quoted, since, strong, until } from "./sentence-parts.ts";
+
+/** `the rate 500/1m of “openai”` */
+export function nameOfLimit(wait: LimitWait): readonly SentencePart[] {
+  return [plain(`${lackOf(wait)} “`), quoted(wait.path), plain("”")];
+}
+
+function lackOf({ cause, allows, limit }: LimitWait): string {
+  if (limit !== null) return "a slot of";
+  if (cause === "rate" || cause === "budget") return `the ${cause} ${allows} of`;
+  return cause === "back-off" ? "the end of the back-off of" : "its turn at";
+}
+
+export function describeLimitWait(wait: LimitWait, nowMs: number): readonly SentencePart[] {
+  const { path, rule, limit, position, expected_at: expected, step_index: step } = wait;
+  const slots = limit === 1 ? ": the only one is taken" : `: all ${limit} are taken`;
+  return [
+    strong(step === null ? "Waits" : "A permit waits"),
+    plain(" for "),
+    ...nameOfLimit(wait),
+    ...(rule && rule !== path ? [plain(" (rule "), quoted(rule), plain(")")] : []),
+    ...(limit === null ? [] : [plain(slots)]),
+    ...(wait.since === null ? [] : [plain(", since "), since(Date.parse(wait.since), nowMs)]),
+    plain("."),
+    ...(position ? [plain(" It is "), strong(placeOf(position))] : []),
+    ...(position && expected
+      ? [plain(", and may go in about "), until(Date.parse(expected), nowMs)]
+      : []),
+    ...(position ? [plain(".")] : []),
+  ];
+}
+
+function placeOf(position: number): string {
+  return position === 1 ? "next in line" : `about ${ordinal(position)} in line`;
+}

@@ -1,0 +1,111 @@
+/** What limits have in use, and who waits for them. */
+import type { AmountUse, LevelUse } from "#core/api-types/limits";
+import type { LimitWaitRow } from "#runtime/partition/index";
+import { type ColumnLine, columnsOf, table } from "../table.ts";
+
+function timeOf(text: string | null | undefined): number | undefined {
+  return text ? Date.parse(text) : undefined;
+}
+
+type Named = Pick<LevelUse, "path" | "rule">;
+
+const LEVEL: readonly ColumnLine<Named>[] = [
+  ["text level", "Limit, or scope and limit key, such as openai/acme", "path"],
+  ["text rule", "Pattern of the rule that applies to it", ({ rule }) => rule ?? undefined],
+];
+
+export const sysLimitLevels = table<LevelUse>({
+  name: "sys_limit_levels",
+  description: "One row for each level of a limit that is in use; empty while there is no rule",
+  columns: columnsOf<LevelUse>([
+    ...LEVEL,
+    ["uint32 concurrency", "Its slots; null for any number", (row) => row.concurrency ?? undefined],
+    ["uint64 running", "Slots in use", "running"],
+    ["uint64 waiting", "Calls and permits that wait at this level or below it", "waiting"],
+    ["timestamp oldest_at", "Since when the oldest waits", (row) => timeOf(row.oldest_at)],
+    [
+      "text cause",
+      "What this level itself lacks for them: concurrency, rate, budget or back-off",
+      (row) => row.cause ?? undefined,
+    ],
+    [
+      "timestamp back_off_since",
+      "Since when its calls are rejected",
+      (row) => timeOf(row.back_off?.since),
+    ],
+    ["timestamp back_off_until", "When the next may try", (row) => timeOf(row.back_off?.until)],
+  ]),
+  pushed: {},
+  scan: ({ scanner }) => scanner.limitLevels(),
+});
+
+export const sysLimitAmounts = table<Named & AmountUse>({
+  name: "sys_limit_amounts",
+  description: "One row for each rate and each budget of a level that is in use",
+  columns: columnsOf<Named & AmountUse>([
+    ...LEVEL,
+    ["text kind", "rate or budget", "kind"],
+    ["text name", "As the rule has it, such as 500/1m", "name"],
+    ["uint64 allowed", "How much it allows in a period", "count"],
+    ["uint64 used", "How much is used or reserved; calls may report more than is allowed", "used"],
+    ["timestamp resets_at", "When a budget begins its next period", (row) => timeOf(row.resets_at)],
+  ]),
+  pushed: {},
+  async *scan({ scanner }) {
+    for await (const page of scanner.limitLevels()) {
+      yield page.flatMap(({ path, rule, amounts }) =>
+        amounts.map((one) => ({ path, rule, ...one })),
+      );
+    }
+  },
+});
+
+export const sysLimitWaits = table<LimitWaitRow>({
+  name: "sys_limit_waits",
+  description: "One row for each call, retry and permit that waits for a limit",
+  columns: columnsOf<LimitWaitRow>([
+    ["text id", "Id of the invocation", "invocationId"],
+    ["text path", "Limit that it has asked, such as openai/acme", "limit"],
+    ["uint32 priority", "From 1 (urgent) to 5", "priority"],
+    ["timestamp waits_since", "When it joined the queue", "sinceMs"],
+    ["text level", "Level that holds it up the longest", "path"],
+    ["text rule", "Pattern of the rule of that level", (row) => row.rule ?? undefined],
+    [
+      "text cause",
+      "concurrency, rate, budget or back-off; null if it only waits for its turn",
+      (row) => row.cause ?? undefined,
+    ],
+    ["text allows", "The slots, rate or budget of the rule", (row) => row.allows ?? undefined],
+    [
+      "uint64 place",
+      "Estimated place at that level; 1 is next",
+      (row) => row.position ?? undefined,
+    ],
+    [
+      "timestamp expected_at",
+      "About when it may go; null if that depends on when other calls end",
+      (row) => timeOf(row.expected_at),
+    ],
+  ]),
+  pushed: {},
+  scan: ({ scanner }) => scanner.limitWaits(),
+});
+
+type Slots = Pick<LevelUse, "path" | "running" | "cause" | "rule">;
+
+/** For the queue tables. If rules have turns, it has a row even while no level is in use. */
+export const limitSlots = table<Slots>({
+  name: "stet_limit_slots",
+  description: "Slots in use, as the homes of limits count them",
+  columns: columnsOf<Slots>([
+    ["text path", "", "path"],
+    ["uint64 running", "", "running"],
+    ["text blocking_rule", "", ({ cause, rule }) => (cause && rule) ?? undefined],
+  ]),
+  pushed: {},
+  async *scan({ scanner }) {
+    for await (const page of scanner.limitLevels()) {
+      yield [{ path: "", running: 0, cause: null, rule: null }, ...page];
+    }
+  },
+});

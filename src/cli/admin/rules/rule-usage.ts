@@ -1,0 +1,44 @@
+import type { Command } from "commander";
+import type { AmountUse, LevelUse, LimitUsage } from "#core/api-types/limits";
+import { runs, watchedCommand } from "../../command.ts";
+import { parseCount } from "../../operator/operator-values.ts";
+
+export function usageCommand(): Command {
+  const command = watchedCommand("usage", "show the slots, rates and budgets in use, and who waits")
+    .argument("[pattern]", "only the levels of this rule")
+    .option("--limit <count>", "the busiest levels of each rule", "10");
+  return runs<{ readonly limit: string }>(command, async (run) => {
+    const levels = parseCount(run.options.limit, { min: 1, name: "limit" });
+    const [rule] = run.parameters;
+    const query = { levels, ...(rule && { rule }) };
+    const { rules } = await run.client.call<LimitUsage>("/stet/limits/usage", { query });
+    const shown = rules.flatMap((each) => each.levels);
+    run.report({ rules }, () =>
+      run.table(
+        ["LEVEL", "RULE", "RUNNING", "WAITING", "OLDEST", "LACKS", "USED"],
+        shown.map((level) => [
+          level.path,
+          level.rule ?? undefined,
+          level.concurrency === null ? level.running : `${level.running} of ${level.concurrency}`,
+          level.waiting,
+          run.times.at(level.oldest_at ?? undefined),
+          lackOf(level),
+          level.amounts.map(describeAmount).join(", ") || undefined,
+        ]),
+      ),
+    );
+    const hidden = rules.reduce((sum, each) => sum + each.level_count, 0) - shown.length;
+    if (hidden > 0)
+      run.note(`Levels not shown: ${hidden}. Raise --limit, or query sys_limit_levels`);
+    if (rules.length > 0) return;
+    run.note(rule ? `No call uses a rule with the pattern ${rule}` : "No call uses a rule");
+  });
+}
+
+function lackOf({ cause, back_off }: LevelUse): string | undefined {
+  return back_off === null ? (cause ?? undefined) : "back-off";
+}
+
+function describeAmount({ kind, name, used }: AmountUse): string {
+  return `${used} of the ${kind} ${name}`;
+}

@@ -1,0 +1,105 @@
+import type { AmountUse, LevelUse, LimitUsage } from "#core/api-types/limits";
+import { formatCount } from "../../model/format.ts";
+import { Sparkline } from "../../parts/sparkline.tsx";
+import { type Column, Meter, Table } from "../../parts/table.tsx";
+import { Ago } from "../../parts/time.tsx";
+
+interface UsageProps {
+  readonly usage: LimitUsage;
+  readonly pattern: string;
+}
+
+/** What a rule has in use: over the last minutes, and at each of its busiest levels. */
+export function RuleUsage({ usage, pattern }: UsageProps) {
+  const use = usage.rules.find((each) => each.pattern === pattern);
+  const history = usage.history.find((each) => each.pattern === pattern);
+  if (use === undefined) return null;
+  const minutes = ((history?.waiting.length ?? 0) * usage.history_step_ms) / 60_000;
+  const isMany = use.level_count > 1;
+  return (
+    <>
+      <h2 class="caption">
+        Use of {pattern}
+        {history && `, now and in the last ${minutes} minutes`}
+      </h2>
+      <dl class="sheet limit-use">
+        {use.amounts.map((amount) => {
+          const name = `${amount.kind} ${amount.name}`;
+          const counts = history?.used[name];
+          return (
+            <div key={name}>
+              <dt>
+                {nameOf(amount)} {isMany && <span class="soft">(busiest key)</span>}
+              </dt>
+              <dd>
+                <AmountMeter {...amount} />
+                {counts && <Sparkline counts={counts} label={nameOf(amount)} of={amount.count} />}
+              </dd>
+            </div>
+          );
+        })}
+        <div>
+          <dt>Waiting</dt>
+          <dd>
+            <span>{formatCount(use.waiting)}</span>
+            {history && <Sparkline counts={history.waiting} label="Waiting calls" />}
+          </dd>
+        </div>
+      </dl>
+      <h2 class="caption">
+        {use.levels.length < use.level_count
+          ? `The ${use.levels.length} busiest of ${formatCount(use.level_count)} levels`
+          : "Levels"}
+      </h2>
+      <Table
+        label="Levels"
+        rows={use.levels}
+        keyOf={({ path }) => path}
+        stateOf={({ cause }) => (cause === null ? undefined : "failing")}
+        columns={[
+          ["Level", (level) => <LevelName {...level} />, "grows"],
+          ...use.amounts.slice(0, AMOUNT_COLUMNS_MAX).map(amountColumn),
+          ["Waiting", ({ waiting }) => formatCount(waiting), "number"],
+          ["Oldest", ({ oldest_at: at }) => at && <Ago at={at} />, "number extra soft"],
+        ]}
+      />
+    </>
+  );
+}
+
+const AMOUNT_COLUMNS_MAX = 2;
+const LACKS = {
+  concurrency: "no free slot",
+  rate: "at its rate",
+  budget: "budget spent",
+  "back-off": "backing off",
+} as const;
+
+function LevelName({ path, cause, back_off }: LevelUse) {
+  const lack = back_off === null ? cause : "back-off";
+  return (
+    <>
+      <b class="users">{path}</b> {lack && <span class="tag">{LACKS[lack]}</span>}
+    </>
+  );
+}
+
+function amountColumn(shown: AmountUse): Column<LevelUse> {
+  const cell = ({ amounts }: LevelUse) => {
+    const own = amounts.find(({ kind, name }) => kind === shown.kind && name === shown.name);
+    return own && <AmountMeter {...own} />;
+  };
+  return [nameOf(shown), cell, "extra"];
+}
+
+function nameOf({ kind, name }: AmountUse): string {
+  return `${kind === "rate" ? "Rate" : "Budget"} ${name}`;
+}
+
+function AmountMeter({ used, count }: AmountUse) {
+  return (
+    <Meter value={used} of={count} state={used < count ? "running" : "failing"}>
+      {formatCount(used)} of {formatCount(count)}
+    </Meter>
+  );
+}

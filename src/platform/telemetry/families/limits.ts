@@ -1,0 +1,27 @@
+import type { Registry } from "../registry.ts";
+
+/** Flow control. Each node tells of the limits for which it decides, by the pattern of the rule. */
+export function limitFamilies(registry: Registry) {
+  return {
+    waiting: registry.readGauge(
+      "stet_limit_waiting_calls",
+      "Calls and permits that wait at the levels of a rule, or below them.",
+      ["rule"],
+    ),
+    oldestWait: registry.readGauge(
+      "stet_limit_oldest_wait_seconds",
+      "How long the oldest of them has waited.",
+      ["rule"],
+    ),
+    used: registry.readGauge(
+      "stet_limit_used_ratio",
+      "Share of a rate or budget that is in use, at the level of the rule that has used the most.",
+      ["rule", "kind", "amount"],
+    ),
+    refusals: registry.counter(
+      "stet_limit_refusals_total",
+      "Refused calls and permits: `max-waiting`, `dropped`, `max-wait`, `budget` or `cost`.",
+      ["rule", "cause"],
+    ),
+  };
+}

@@ -1,0 +1,111 @@
+/** What the levels of one home have in use. */
+import type { AmountUse, LevelUse } from "#core/api-types/limits";
+import { ANY_CONCURRENCY, formatTime } from "#core/model/index";
+import { printBudget, printRate } from "#core/model/rate-text";
+import { pathOfNode } from "#core/state-machine/flow-control/home/lane-names";
+import {
+  backOffOf,
+  EMPTY_METER,
+  isIdle,
+  type Meter,
+  type Reading,
+  usedOfRate,
+  useOfBudget,
+} from "#core/state-machine/flow-control/home/meter";
+import { type Level, ruledLevels } from "#core/state-machine/flow-control/levels";
+import { blockName } from "#core/state-machine/flow-control/limit-tables";
+import { levelsOf } from "#core/state-machine/flow-control/tickets";
+import type { PartitionState } from "#core/state-machine/index";
+import { METERS } from "#runtime/partition-store/limit-rows";
+import type { InspectedPartition } from "../inspection/inspectors.ts";
+
+/** Rows in the order of their names. */
+export interface Page<Row> {
+  readonly rows: readonly Row[];
+  /** The name after which the next page begins; null at the end. */
+  readonly next: string | null;
+}
+
+export type ReadHome = Pick<InspectedPartition, "read" | "tables">;
+
+const PAGE_ROWS = 2_000;
+
+/** A level is in use if it has slots or waiting tickets, which are in memory, or a meter. */
+export async function readLevels(
+  home: ReadHome,
+  after: string,
+  nowMs: number,
+): Promise<Page<LevelUse>> {
+  const meters = new Map<string, Meter>();
+  let end: string | undefined;
+  for await (const [path, meter] of (await home.tables()).scan(METERS, after)) {
+    if (meters.set(path, meter).size < PAGE_ROWS) continue;
+    end = path;
+    break;
+  }
+  return home.read((state) => {
+    const oldest = oldestByLevel(state);
+    const paths = [...new Set([...meters.keys(), ...state.flow.pathsInUse(), ...oldest.keys()])]
+      .filter((path) => path > after && (end === undefined || path <= end))
+      .sort();
+    const rows = paths.slice(0, PAGE_ROWS).flatMap((path) => {
+      const level = ruledLevels(state.rules(), path).at(-1) as Level;
+      const reading = { meter: meters.get(path) ?? EMPTY_METER, limits: level.limits, nowMs };
+      const use = levelUse(state, level, reading, oldest.get(path));
+      const isCounting = level.isMetered && !isIdle(reading.meter, nowMs);
+      return use.running + use.waiting > 0 || isCounting ? [use] : [];
+    });
+    return { rows, next: (paths.length > PAGE_ROWS ? paths[PAGE_ROWS - 1] : end) ?? null };
+  });
+}
+
+function oldestByLevel({ limits }: PartitionState): ReadonlyMap<string, number> {
+  const oldest = new Map<string, number>();
+  for (const [name, { lane }] of limits.nodes.rows) {
+    if (lane === undefined) continue;
+    for (const path of levelsOf(pathOfNode(name))) {
+      oldest.set(path, Math.min(lane.sinceMs, oldest.get(path) ?? lane.sinceMs));
+    }
+  }
+  return oldest;
+}
+
+function levelUse(
+  { flow, limits }: PartitionState,
+  { path, rule }: Level,
+  reading: Reading,
+  oldestMs: number | undefined,
+): LevelUse {
+  const { concurrency = ANY_CONCURRENCY, pattern = null } = rule ?? {};
+  const waiting = limits.order.waitingAt(path);
+  const block =
+    limits.blocks.get(blockName(path, "units")) ?? limits.blocks.get(blockName(path, "slots"));
+  const backOff = backOffOf(reading);
+  return {
+    path,
+    rule: pattern,
+    concurrency: concurrency === ANY_CONCURRENCY ? null : concurrency,
+    running: flow.slotsInUse(path),
+    waiting,
+    oldest_at: oldestMs === undefined ? null : formatTime(oldestMs),
+    cause: block === undefined || block.cause === "work" || waiting === 0 ? null : block.cause,
+    amounts: amountsOf(reading),
+    back_off:
+      backOff?.width === 1
+        ? { since: formatTime(backOff.sinceMs), until: formatTime(backOff.closedUntilMs) }
+        : null,
+  };
+}
+
+function amountsOf(reading: Reading): readonly AmountUse[] {
+  const rates = reading.limits.rates.map((rate): AmountUse => {
+    const used = usedOfRate(reading, rate);
+    return { kind: "rate", name: printRate(rate), count: rate.count, used, resets_at: null };
+  });
+  const budgets = reading.limits.budgets.map((budget): AmountUse => {
+    const { spent: used, untilMs } = useOfBudget(reading, budget);
+    const name = printBudget(budget);
+    return { kind: "budget", name, count: budget.count, used, resets_at: formatTime(untilMs) };
+  });
+  return [...rates, ...budgets];
+}

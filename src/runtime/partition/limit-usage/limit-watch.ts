@@ -1,0 +1,131 @@
+/** Samples the limits whose homes this node leads. */
+import type { Clock } from "#base/clock";
+import { decodeJson } from "#base/json-bytes";
+import type { LevelUse, RuleHistory, RuleUse } from "#core/api-types/limits";
+import type { Inspector } from "../inspection/inspectors.ts";
+import type { PartitionHost } from "../partition-host.ts";
+import { type Page, type ReadHome, readLevels } from "./level-use.ts";
+import { homesIn } from "./limit-questions.ts";
+import { RuleUses } from "./rule-use.ts";
+
+export const HISTORY_STEP_MS = 10_000;
+const HISTORY_STEPS = 90;
+const HISTORY = "limits.history";
+/** Sampling many levels takes at most a fiftieth of the time. */
+const REST_FACTOR = 50;
+/** A level that has been backing off for this long is a problem for operators. */
+const BACK_OFF_MS_MAX = 600_000;
+const STUCK_MAX = 5;
+
+interface Sample {
+  readonly step: number;
+  readonly uses: readonly RuleUse[];
+}
+
+export class LimitWatch {
+  readonly #host: PartitionHost;
+  readonly #clock: Clock;
+  /** By partition, oldest first. A new leader begins without any. */
+  #samples = new Map<number, readonly Sample[]>();
+  #nextMs = 0;
+  /** All levels that this node decides for, as of the last sample. */
+  uses: readonly RuleUse[] = [];
+  /** Some of the levels that have been backing off for too long. */
+  stuck: readonly string[] = [];
+
+  readonly inspectors: Readonly<Record<string, Inspector>> = {
+    [HISTORY]: async ({ partitionId }) => this.#samples.get(partitionId) ?? [],
+  };
+
+  constructor(host: PartitionHost, clock: Clock) {
+    this.#host = host;
+    this.#clock = clock;
+  }
+
+  /** Takes a sample if one is due. */
+  async look(): Promise<void> {
+    const startMs = this.#clock.monotonicMs();
+    if (startMs < this.#nextMs) return;
+    this.#nextMs = Number.POSITIVE_INFINITY;
+    try {
+      await this.#sample(Math.floor(this.#clock.nowMs()));
+    } finally {
+      const restMs = Math.min(REST_FACTOR * (this.#clock.monotonicMs() - startMs), 60_000);
+      this.#nextMs = startMs + Math.max(HISTORY_STEP_MS / 2, restMs);
+    }
+  }
+
+  async #sample(nowMs: number): Promise<void> {
+    const step = Math.floor(nowMs / HISTORY_STEP_MS);
+    const samples = new Map<number, readonly Sample[]>();
+    const all = new RuleUses(0);
+    const stuck: string[] = [];
+    for (const partitionId of homesIn(this.#host)) {
+      const { store, tables } = this.#host.view(partitionId);
+      if (store === undefined) continue;
+      const home: ReadHome = {
+        read: async (question) => store.read(question),
+        tables: () => this.#host.flush().then(() => tables),
+      };
+      const own = new RuleUses(0);
+      for (let after: string | null = ""; after !== null; ) {
+        const { rows, next }: Page<LevelUse> = await readLevels(home, after, nowMs);
+        for (const uses of [own, all]) uses.add(rows);
+        const found = rows.filter((level) => isStuck(level, nowMs));
+        stuck.push(...found.slice(0, STUCK_MAX - stuck.length).map(({ path }) => path));
+        after = next;
+      }
+      const kept = (this.#samples.get(partitionId) ?? []).filter(
+        (each) => each.step > step - HISTORY_STEPS && each.step < step,
+      );
+      samples.set(partitionId, [...kept, { step, uses: own.all }]);
+    }
+    this.#samples = samples;
+    this.uses = all.all;
+    this.stuck = stuck;
+  }
+
+  /** Joins the samples of all homes. It leaves out those that have no leader. */
+  async history(): Promise<readonly RuleHistory[]> {
+    const first = Math.floor(this.#clock.nowMs() / HISTORY_STEP_MS) - HISTORY_STEPS + 1;
+    const answers = await Promise.allSettled(
+      homesIn(this.#host).map((partitionId) =>
+        this.#host.inspect({ partitionId, name: HISTORY, request: null, patienceMs: 0 }),
+      ),
+    );
+    const rules = new Map<string, Series>();
+    for (const answer of answers) {
+      if (answer.status === "rejected") continue;
+      const samples = decodeJson<readonly Sample[]>(answer.value as Uint8Array);
+      for (let at = 0; at < HISTORY_STEPS; at++) {
+        const { uses = [] } = samples.findLast(({ step }) => step <= first + at) ?? {};
+        for (const use of uses) addUse(rules, use, at);
+      }
+    }
+    return [...rules.values()];
+  }
+}
+
+interface Series extends RuleHistory {
+  readonly waiting: number[];
+  readonly used: Record<string, number[]>;
+}
+
+function addUse(rules: Map<string, Series>, { pattern, waiting, amounts }: RuleUse, at: number) {
+  const zeros = () => new Array<number>(HISTORY_STEPS).fill(0);
+  const series = rules.get(pattern) ?? { pattern, waiting: zeros(), used: {} };
+  rules.set(pattern, series);
+  series.waiting[at] = (series.waiting[at] ?? 0) + waiting;
+  for (const { kind, name, used } of amounts) {
+    const counts = series.used[`${kind} ${name}`] ?? zeros();
+    series.used[`${kind} ${name}`] = counts;
+    counts[at] = Math.max(counts[at] ?? 0, used);
+  }
+}
+
+/** The time after the last rejection counts only while the level is closed: no call may have tried. */
+function isStuck({ back_off }: LevelUse, nowMs: number): boolean {
+  if (back_off === null) return false;
+  const lastMs = Math.min(nowMs, Date.parse(back_off.until));
+  return lastMs - Date.parse(back_off.since) >= BACK_OFF_MS_MAX;
+}

@@ -1,0 +1,47 @@
+import type { LevelUse, RuleUse } from "#core/api-types/limits";
+
+/** Sums up levels by their rule. It keeps only the busiest levels of each. */
+export class RuleUses {
+  readonly #byPattern = new Map<string, RuleUse>();
+  readonly #levelsMax: number;
+
+  constructor(levelsMax: number) {
+    this.#levelsMax = levelsMax;
+  }
+
+  get all(): readonly RuleUse[] {
+    return [...this.#byPattern.values()].sort((a, b) => (a.pattern < b.pattern ? -1 : 1));
+  }
+
+  add(page: readonly LevelUse[]): void {
+    for (const [pattern, levels] of Map.groupBy(page, ({ rule }) => rule)) {
+      if (pattern === null) continue;
+      const known = this.#byPattern.get(pattern);
+      const parts = known === undefined ? levels : [known, ...levels];
+      const amounts = Map.groupBy(
+        parts.flatMap((each) => each.amounts),
+        ({ kind, name }) => `${kind} ${name}`,
+      );
+      this.#byPattern.set(pattern, {
+        pattern,
+        level_count: (known?.level_count ?? 0) + levels.length,
+        running: Math.max(...parts.map(({ running }) => running)),
+        waiting: parts.reduce((sum, { waiting }) => sum + waiting, 0),
+        oldest_at: parts.flatMap(({ oldest_at }) => oldest_at ?? []).sort()[0] ?? null,
+        amounts: Array.from(amounts.values(), (all) =>
+          all.reduce((most, each) => (each.used > most.used ? each : most)),
+        ),
+        levels: [...(known?.levels ?? []), ...levels].sort(busiestFirst).slice(0, this.#levelsMax),
+      });
+    }
+  }
+}
+
+function busiestFirst(a: LevelUse, b: LevelUse): number {
+  return b.waiting - a.waiting || shareOf(b) - shareOf(a) || (a.path < b.path ? -1 : 1);
+}
+
+function shareOf({ running, concurrency, amounts }: LevelUse): number {
+  const slots = concurrency === null ? 0 : running / concurrency;
+  return Math.max(slots, ...amounts.map(({ used, count }) => used / count));
+}

@@ -1,0 +1,125 @@
+/** Why a ticket waits, and about how long. */
+import type { LimitCause, LimitPlace } from "#core/api-types/limits";
+import { type Budget, formatTime, type Rate } from "#core/model/index";
+import { printBudget, printRate } from "#core/model/rate-text";
+import { opensAtMs } from "#core/state-machine/flow-control/home/back-off";
+import { periodEndMs } from "#core/state-machine/flow-control/home/calendar";
+import {
+  backOffOf,
+  burstOf,
+  neededOf,
+  type Reading,
+  usedOfRate,
+  useOfBudget,
+  useOfRate,
+} from "#core/state-machine/flow-control/home/meter";
+import { findBlock, readingOf } from "#core/state-machine/flow-control/home/room";
+import { type Level, ruledLevels } from "#core/state-machine/flow-control/levels";
+import type { QueuePlace } from "#core/state-machine/flow-control/limit-tables";
+import type { Ticket } from "#core/state-machine/flow-control/tickets";
+import type { PartitionState } from "#core/state-machine/index";
+import type { TurnForecast } from "./turn-forecast.ts";
+
+export interface Home {
+  readonly state: PartitionState;
+  readonly nowMs: number;
+  readonly forecast: TurnForecast;
+}
+
+/** One reason for which a ticket cannot go now. */
+interface Delay {
+  readonly level: Level;
+  readonly cause: LimitCause;
+  readonly allows: string | null;
+  /** Infinite if nobody can know. */
+  readonly untilMs: number;
+}
+
+const UNKNOWN = Number.POSITIVE_INFINITY;
+/** Stet predicts no wait of more periods of a budget than this, or of more than ten years. */
+const PERIODS_MAX = 100;
+const WAIT_MS_MAX = 10 * 365 * 86_400_000;
+
+export function placeOf(home: Home, ticket: Ticket, place: QueuePlace): LimitPlace {
+  const positions = home.forecast.positionsOf(place);
+  const delays = ruledLevels(home.state.rules(), ticket.path)
+    .flatMap((level) => delaysAt(home, ticket, level, positions[level.depth] ?? 1))
+    .filter(({ untilMs }) => untilMs > home.nowMs);
+  const lastMs = Math.max(home.nowMs, ...delays.map(({ untilMs }) => untilMs));
+  const longest = delays.findLast(({ untilMs }) => untilMs === lastMs);
+  // A spent budget says more than slots that are taken for the moment.
+  const spent = lastMs === UNKNOWN ? delays.findLast(({ cause }) => cause === "budget") : undefined;
+  const { level, cause = null, allows = null } = spent ?? longest ?? {};
+  const isKnown = longest !== undefined && lastMs - home.nowMs < WAIT_MS_MAX;
+  return {
+    path: level?.path ?? ticket.path,
+    rule: level?.rule?.pattern ?? null,
+    cause,
+    allows,
+    position: positions[level?.depth ?? 0] ?? 1,
+    expected_at: isKnown ? formatTime(Math.ceil(lastMs)) : null,
+  };
+}
+
+function delaysAt(home: Home, ticket: Ticket, level: Level, position: number): readonly Delay[] {
+  const delays: Delay[] = [];
+  if (findBlock(home, { ...ticket, charge: [] }, [level]) !== undefined) {
+    const allows = `${level.rule?.concurrency}`;
+    delays.push({ level, cause: "concurrency", allows, untilMs: UNKNOWN });
+  }
+  if (!level.isMetered || ticket.charge.length === 0) return delays;
+  const reading = readingOf(home, level);
+  for (const rate of level.limits.rates) {
+    const untilMs = rateAllowsAtMs(reading, rate, position, neededOf(ticket.charge, rate));
+    delays.push({ level, cause: "rate", allows: printRate(rate), untilMs });
+  }
+  for (const budget of level.limits.budgets) {
+    const untilMs = budgetAllowsAtMs(reading, budget, position, neededOf(ticket.charge, budget));
+    delays.push({ level, cause: "budget", allows: printBudget(budget), untilMs });
+  }
+  // Whether it opens further depends on the calls that try first.
+  const backOff = backOffOf(reading);
+  if (backOff !== undefined) {
+    const isNext = position <= backOff.allowance;
+    const untilMs = isNext ? backOff.closedUntilMs : UNKNOWN;
+    const isClosed = opensAtMs(backOff) > home.nowMs;
+    if (isClosed) delays.push({ level, cause: "back-off", allows: null, untilMs });
+  }
+  return delays;
+}
+
+/** When a rate has room for the call at a position, which may take many periods. */
+function rateAllowsAtMs(reading: Reading, rate: Rate, position: number, cost: number): number {
+  const amount = position * cost;
+  const { count, periodMs } = rate;
+  const { slices, paceMs } = useOfRate(reading, rate);
+  const spread = amount - Math.max(cost, burstOf(rate));
+  const pacedMs = Math.max(paceMs, reading.nowMs) + (spread * periodMs) / count;
+  const periods = Math.ceil(amount / count) - 1;
+  let excess = usedOfRate(reading, rate) + amount - (periods + 1) * count;
+  let freeMs = reading.nowMs;
+  for (const [returnsAtMs, returned] of slices) {
+    if (excess > 0) freeMs = returnsAtMs;
+    excess -= returned;
+  }
+  // The rest is granted, and is about to start.
+  if (excess > 0) freeMs = reading.nowMs + periodMs;
+  return Math.max(pacedMs, freeMs + periods * periodMs);
+}
+
+/** The start of the period in which a budget has room for the call at a position. */
+function budgetAllowsAtMs(
+  reading: Reading,
+  budget: Budget,
+  position: number,
+  cost: number,
+): number {
+  const { spent, untilMs } = useOfBudget(reading, budget);
+  const later = position - Math.floor(Math.max(0, budget.count - spent) / cost);
+  if (later <= 0) return reading.nowMs;
+  const periods = Math.ceil(later / Math.floor(budget.count / cost));
+  if (periods > PERIODS_MAX || reading.limits.refusesWhenSpent === true) return UNKNOWN;
+  let startMs = untilMs;
+  for (let period = 1; period < periods; period++) startMs = periodEndMs(budget, startMs);
+  return startMs;
+}
