@@ -41,6 +41,7 @@ const RULES: Readonly<Record<keyof typeof TABLES, TableRule>> = {
   state: byKey,
   promise: byKey,
   schedule: byKey,
+  group: byKey,
   timer: byTimer,
   expiry: byTimer,
   slots: byLimit,
@@ -79,6 +80,7 @@ function byLimit({ key }: KeyValueRow): bigint {
 
 function byTimer({ key }: KeyValueRow): bigint {
   const timer = readTimerKey<AnyTimer>(key);
+  if (timer.kind === "group") return partitionKeyOf(timer.groupId);
   return partitionKeyOf(timer.kind === "schedule" ? timer.scheduleId : timer.invocationId);
 }
 

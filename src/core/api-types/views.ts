@@ -1,7 +1,6 @@
 /**
  * One invocation, one object and what changes, as the admin API answers them. Types only: pages and
- * commands import type { LimitPlace } from "./limits.ts";
-import them.
+ * commands import them.
  *
  * | request below `/stet` | answer |
  * |---|---|
@@ -23,6 +22,7 @@ import them.
  * Times are texts such as `2026-12-22T08:30:00.000Z`. What is null is not there, or not known.
  * A refusal is `{ "message": …, "restate_code": … }`, with its code in the header `stet-error`.
  */
+import type { LimitPlace } from "./limits.ts";
 
 import type { State } from "#core/filter-words/index";
 import type { StepKind } from "#core/journal/step-kinds";
@@ -150,6 +150,7 @@ export type WaitingFor = {
   | { readonly kind: "run"; readonly name: string | null }
   /** Its key. `position` is 1 if it is next. */
   | { readonly kind: "lock"; readonly holder: InvocationLink | null; readonly position: number }
+<<<<<<< HEAD
   /**
    * Room under the limit `path`, such as `scope/tenant`; `limit` is its number of slots, if it lacks
    * those. The place is missing if the partition that decides has not said it.
@@ -159,6 +160,15 @@ export type WaitingFor = {
       readonly path: string;
       readonly limit: number | null;
     } & Partial<LimitPlace>)
+=======
+  /** A slot of `path`, such as `scope/tenant`, of which there are `limit`. */
+  | { readonly kind: "limit"; readonly path: string; readonly limit: number | null }
+  /** Its group: another call's result, or its own turn. `mode` is how the group combines calls. */
+  | {
+      readonly kind: "group";
+      readonly mode: "debounce" | "batch" | "join" | "refuse" | "replace" | "next";
+    }
+>>>>>>> flow
   /** Its queue, which an operator has paused. */
   | { readonly kind: "queue"; readonly queue: string }
   /** A place to run at the node: many others run. */

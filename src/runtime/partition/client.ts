@@ -199,6 +199,7 @@ export interface InvocationRow {
   readonly waitsFor: "lock" | "limit" | "slot" | undefined;
   /** It waits for the answer of a limit, which needs no scope. */
   readonly hasTicket?: boolean;
+  readonly waitsFor: "lock" | "limit" | "group" | "slot" | undefined;
   /** What the invoker knows; undefined when no attempt is under way or waiting for its retry. */
   readonly attempt: InvokerStatus | undefined;
 }

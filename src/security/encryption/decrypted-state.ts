@@ -68,7 +68,8 @@ function decryptorsOf(state: PartitionState, decryptor: ContentDecryptor): Decry
         return status && decryptor.schedule(status);
       },
     },
-    // Only the state machine reads the contents of these two.
+    // Only the state machine reads the contents of these.
+    groups: { get: "stored" },
     endedRequests: { find: "stored" },
     replies: { find: "stored" },
     sinkPages: "no contents",
@@ -76,7 +77,7 @@ function decryptorsOf(state: PartitionState, decryptor: ContentDecryptor): Decry
     outbox: "no contents",
     deliveries: "no contents",
     producers: "no contents",
-    flow: "no contents",
+    flow: { pathsInUse: "stored" },
     limits: "no contents",
     audit: "no contents",
     changes: "no contents",

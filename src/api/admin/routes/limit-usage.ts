@@ -4,6 +4,7 @@ import { formatTime } from "#core/model/index";
 import { HISTORY_STEP_MS, RuleUses } from "#runtime/partition/index";
 import { seesLimit } from "#security/permissions/limits";
 import { viewOf } from "#security/permissions/view";
+import type { AdminServices } from "../admin-services.ts";
 import { routeWith } from "../route.ts";
 
 export interface LimitUsageServices {
@@ -15,7 +16,7 @@ export interface LimitUsageServices {
 
 const LEVELS_MAX = 1_000;
 
-export const viewLimitUsage = routeWith<LimitUsageServices>()({
+export const viewLimitUsage = routeWith<AdminServices & LimitUsageServices>()({
   method: "GET",
   path: "/stet/limits/usage",
   operationId: "view_limit_usage",

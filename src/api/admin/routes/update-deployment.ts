@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { followDeclaredLimits } from "../declared-limits.ts";
 import { AdminError, deploymentNotFound } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { deploymentDetails } from "../deployment-body.ts";

@@ -122,13 +122,44 @@ function describeFailing(invocation: DescribedInvocation, nowMs: number): Parts 
   ];
 }
 
+const GROUP_WAITS = {
+  debounce: "for the run of the last call",
+  batch: "for its batch",
+  join: "for the result of the unfinished call",
+  refuse: "for the decision whether it may run",
+  replace: "for the end of the call that it replaces",
+  next: "for the next run",
+} as const;
+
 function describeQueue(
   wait: WaitingFor | undefined,
   nowMs: number,
   holder: DescribedInvocation | undefined,
 ): Parts {
   const for_ = wait?.since ? [plain(" since "), since(timeOf(wait.since), nowMs)] : [];
+<<<<<<< HEAD
   if (wait?.kind === "limit") return describeLimitWait(wait, nowMs);
+=======
+  if (wait?.kind === "limit") {
+    const taken = wait.limit === null ? "" : `: all ${wait.limit} are taken`;
+    return [
+      strong("Waits for a slot"),
+      plain(" of “"),
+      quoted(wait.path),
+      plain(`”${taken},`),
+      ...for_,
+      plain("."),
+    ];
+  }
+  if (wait?.kind === "group") {
+    return [
+      strong("Waits in its group"),
+      plain(` ${GROUP_WAITS[wait.mode]},`),
+      ...for_,
+      plain("."),
+    ];
+  }
+>>>>>>> flow
   if (wait?.kind === "queue") {
     const end = plain(": it goes on when an operator resumes that.");
     return [strong("Its queue is paused"), plain(" ("), quoted(wait.queue), plain(")"), end];

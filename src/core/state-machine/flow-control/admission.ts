@@ -30,7 +30,7 @@ import { returnOnEnd, returnOnPause, returnOnSuspension } from "./returns.ts";
 import { WITH_TICKETS } from "./tickets.ts";
 
 /** Position of a journal that holds only its Input. */
-const INITIAL_JOURNAL: JournalPosition = {
+export const INITIAL_JOURNAL: JournalPosition = {
   length: 1,
   commandCount: 1,
   outputIndex: undefined,

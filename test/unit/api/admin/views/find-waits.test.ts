@@ -40,7 +40,7 @@ test.each([
   (combinator, needs) => {
     const node = { combinator, completions: [], signals: [17, 18], namedSignals: [], nested: [] };
     const awaiting = { ...node, combinator: "first-completed", signals: [1], nested: [node] };
-    const status = { kind: "suspended", modifiedAtMs: 1, awaiting };
+    const status = { kind: "suspended", modifiedAtMs: 1, awaiting, metadata: {} };
     const state = { journals: { view: () => ({ entries: [], notifications: new Map() }) } };
     const inspected = { id: ID, status, state, attemptOf: () => undefined } as unknown as Inspected;
 

@@ -1,0 +1,159 @@
+// What people see of limits: why calls wait and for how long, and what is in use.
+import * as restate from "@restatedev/restate-sdk";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import type { LimitUsage } from "#core/api-types/limits";
+import type { InvocationView } from "#core/api-types/views";
+import { RestateContainer, TestServer } from "#libraries/testing/index";
+import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
+
+const startedMs = new Map<string, number>();
+const json = { inputSerde: restate.serde.json, outputSerde: restate.serde.json };
+const model = restate.service({
+  name: "Model",
+  handlers: {
+    ask: restate.handlers.handler(
+      { metadata: { "stet.limit": "ai/{$.tenant}" } },
+      async (ctx: restate.Context) => void startedMs.set(ctx.request().id, await ctx.date.now()),
+    ),
+    permit: async (ctx: restate.Context) => {
+      const parameter = { limit: "steps" };
+      await ctx.genericCall({ service: "stet.limits", method: "acquire", parameter, ...json });
+      await ctx.sleep({ days: 30 });
+    },
+    fail: async () => {
+      throw new Error("429, retry-after=400");
+    },
+    slow: async () => {
+      throw new restate.RetryableError("later", { retryAfter: { days: 30 } });
+    },
+  },
+});
+
+let server: TestServer;
+let log = "";
+beforeAll(async () => {
+  const container = new RestateContainer();
+  Object.assign(container, { log: { write: (line: string) => (log += line) } });
+  server = await TestServer.start({
+    services: [model],
+    logger: () => undefined,
+    container: () => container,
+    rules: {
+      ai: { rates: ["6/1m"] },
+      "ai/*": { budgets: ["100/1mo"] },
+      "ai/poor": { budgets: ["1/1mo"], max_waiting: 1 },
+      steps: { concurrency: 1 },
+      one: { concurrency: 1 },
+      busy: { back_off_on: ["429"] },
+    },
+  });
+  server.time.stop();
+});
+afterAll(() => server.stop());
+
+async function send(path: string, tenant = ""): Promise<string> {
+  const headers = { "content-type": "application/json" };
+  const body = JSON.stringify({ tenant });
+  const url = `${server.baseUrl()}/restate/${path}`;
+  const response = await fetch(url, { method: "POST", headers, body });
+  return ((await response.json()) as { readonly invocationId: string }).invocationId;
+}
+
+async function get<T>(path: string): Promise<T> {
+  return (await fetch(new URL(path, server.adminAPIBaseUrl()))).json() as T;
+}
+
+async function sql(query: string): Promise<readonly Record<string, unknown>[]> {
+  const headers = { "content-type": "application/json", accept: "application/json" };
+  const request = { method: "POST", headers, body: JSON.stringify({ query }) };
+  const response = await fetch(new URL("query", server.adminAPIBaseUrl()), request);
+  const answer = (await response.json()) as { readonly rows?: Record<string, unknown>[] };
+  return answer.rows ?? [answer];
+}
+
+const view = (id: string) => get<InvocationView>(`stet/invocations/${id}`);
+const sentence = async (id: string) => (await view(id)).sentence.map(({ text }) => text).join("");
+const stet = (words: string) =>
+  runCommand(words, { variables: { RESTATE_ADMIN_URL: server.adminAPIBaseUrl() } });
+
+test("calls start about when they were told, also those of a tenant that came late", async () => {
+  for (let call = 0; call < 12; call++) await send("send/Model/ask", "big");
+  await send("send/Model/ask", "small");
+  const late = await send("send/Model/ask", "small");
+  await server.time.settle();
+
+  expect(await sentence(late)).toMatch(
+    /^Waits for the rate 6\/1m of “ai”, since .* It is about 4th in line, and may go in about /,
+  );
+  expect((await stet(`invocations describe ${late}`)).printed).toContain("about 4th in line");
+  expect((await stet("invocations list")).printed).toContain("the rate 6/1m");
+  expect((await stet("rules usage")).printed).toMatch(/^ai +ai +0 +13 .* rate +1 of the rate 6/m);
+  expect(await sql("SELECT DISTINCT blocked_on FROM sys_scheduler")).toEqual([
+    { blocked_on: "limit-key-concurrency" },
+  ]);
+  const told = await sql("SELECT id, place, expected_at FROM sys_limit_waits");
+  expect(told).toHaveLength(13);
+  expect(Math.max(...told.map(({ place }) => Number(place)))).toBe(13);
+
+  await server.time.advance("3m");
+  for (const { id, expected_at } of told) {
+    const errorMs = (startedMs.get(`${id}`) ?? 0) - Date.parse(`${expected_at}`);
+    // One turn of the other tenant, and the slices in which a rate is counted.
+    expect(Math.abs(errorMs)).toBeLessThan(13_000);
+  }
+  expect(await sql("SELECT level, used FROM sys_limit_amounts WHERE kind = 'budget'")).toEqual([
+    { level: "ai/big", used: 12 },
+    { level: "ai/small", used: 2 },
+  ]);
+  const { history } = await get<LimitUsage>("stet/limits/usage?rule=ai");
+  expect(history.map(({ waiting }) => Math.max(...waiting) > 0)).toEqual([true]);
+});
+
+test("a spent budget tells when it returns, and refusals reach the log once", async () => {
+  await send("send/Model/ask", "poor");
+  await server.time.advance("1m");
+  const id = await send("send/Model/ask", "poor");
+  for (let call = 0; call < 3; call++) await send("send/Model/ask", "poor");
+
+  const now = server.time.now();
+  const expected_at = new Date(Date.UTC(now.getUTCFullYear(), now.getUTCMonth() + 1)).toISOString();
+  expect((await view(id)).waiting_for).toMatchObject([
+    { kind: "limit", path: "ai/poor", cause: "budget", allows: "1/1mo", position: 1, expected_at },
+  ]);
+  expect(log.match(/A limit has refused a call/g)).toHaveLength(1);
+});
+
+test("a permit that waits for a slot has a place, and no time is guessed", async () => {
+  await send("send/Model/permit");
+  await server.time.settle();
+  const id = await send("send/Model/permit");
+  await server.time.settle();
+
+  expect((await view(id)).waiting_for).toMatchObject([
+    { kind: "limit", path: "steps", limit: 1, position: 1, expected_at: null },
+  ]);
+  expect(await sentence(id)).toContain("A permit waits for a slot of “steps”");
+});
+
+test("a call that backs off holds no slot in the table of the original", async () => {
+  await send("scope/one/send/Model/slow");
+  await server.time.settle();
+
+  expect(await sql("SELECT usage, available FROM sys_user_limits WHERE scope = 'one'")).toEqual([
+    { usage: 0, available: 1 },
+  ]);
+});
+
+test("a retry tells of the back-off, which becomes a condition after ten minutes", async () => {
+  const id = await send("scope/busy/send/Model/fail");
+  await server.time.advance("5m");
+  const [waits] = await sql("SELECT cause FROM sys_limit_levels WHERE back_off_since IS NOT NULL");
+  expect([waits, await sentence(id)]).toEqual([
+    { cause: "back-off" },
+    expect.stringContaining("Waits for the end of the back-off of “busy”"),
+  ]);
+  expect(log).not.toContain("LIMIT_BACKING_OFF");
+
+  await server.time.advance("6m");
+  expect(log).toContain("LIMIT_BACKING_OFF");
+});
