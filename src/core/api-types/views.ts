@@ -150,7 +150,6 @@ export type WaitingFor = {
   | { readonly kind: "run"; readonly name: string | null }
   /** Its key. `position` is 1 if it is next. */
   | { readonly kind: "lock"; readonly holder: InvocationLink | null; readonly position: number }
-<<<<<<< HEAD
   /**
    * Room under the limit `path`, such as `scope/tenant`; `limit` is its number of slots, if it lacks
    * those. The place is missing if the partition that decides has not said it.
@@ -160,15 +159,11 @@ export type WaitingFor = {
       readonly path: string;
       readonly limit: number | null;
     } & Partial<LimitPlace>)
-=======
-  /** A slot of `path`, such as `scope/tenant`, of which there are `limit`. */
-  | { readonly kind: "limit"; readonly path: string; readonly limit: number | null }
   /** Its group: another call's result, or its own turn. `mode` is how the group combines calls. */
   | {
       readonly kind: "group";
       readonly mode: "debounce" | "batch" | "join" | "refuse" | "replace" | "next";
     }
->>>>>>> flow
   /** Its queue, which an operator has paused. */
   | { readonly kind: "queue"; readonly queue: string }
   /** A place to run at the node: many others run. */

@@ -218,7 +218,7 @@ export interface FlowTables {
   slotsInUse(path: string): number;
   setSlotsInUse(path: string, count: number): void;
   /** The paths that have slots in use, in an order that differs between replicas. */
-  pathsInUse(): Iterable<string>;
+  pathsInUse(): readonly string[];
   /**
    * The first waiter, of one scope or of all, that has capacity on all its levels. Waiters that
    * hold a key come first, and the rest follow in the order in which they became ready.

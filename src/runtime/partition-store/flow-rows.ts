@@ -39,8 +39,8 @@ export class FlowRows implements FlowTables {
     return this.#slots.get(path) ?? 0;
   }
 
-  pathsInUse(): Iterable<string> {
-    return this.#slots.rows.keys();
+  pathsInUse(): readonly string[] {
+    return [...this.#slots.rows.keys()];
   }
 
   setSlotsInUse(path: string, count: number): void {

@@ -196,10 +196,9 @@ export interface InvocationRow {
   readonly journalCommandsSize: number;
   readonly awaiting: import("#core/model/index").Future | undefined;
   /** What keeps it from starting: its key, a limit of its scope, or that too many others run. */
-  readonly waitsFor: "lock" | "limit" | "slot" | undefined;
+  readonly waitsFor: "lock" | "limit" | "group" | "slot" | undefined;
   /** It waits for the answer of a limit, which needs no scope. */
   readonly hasTicket?: boolean;
-  readonly waitsFor: "lock" | "limit" | "group" | "slot" | undefined;
   /** What the invoker knows; undefined when no attempt is under way or waiting for its retry. */
   readonly attempt: InvokerStatus | undefined;
 }

@@ -77,7 +77,7 @@ function decryptorsOf(state: PartitionState, decryptor: ContentDecryptor): Decry
     outbox: "no contents",
     deliveries: "no contents",
     producers: "no contents",
-    flow: { pathsInUse: "stored" },
+    flow: "no contents",
     limits: "no contents",
     audit: "no contents",
     changes: "no contents",

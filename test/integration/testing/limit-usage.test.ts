@@ -32,8 +32,11 @@ const model = restate.service({
 let server: TestServer;
 let log = "";
 beforeAll(async () => {
-  const container = new RestateContainer();
-  Object.assign(container, { log: { write: (line: string) => (log += line) } });
+  const container = new RestateContainer().withLogConsumer((lines) => {
+    lines.on("data", (line: string) => {
+      log += line;
+    });
+  });
   server = await TestServer.start({
     services: [model],
     logger: () => undefined,

@@ -137,20 +137,7 @@ function describeQueue(
   holder: DescribedInvocation | undefined,
 ): Parts {
   const for_ = wait?.since ? [plain(" since "), since(timeOf(wait.since), nowMs)] : [];
-<<<<<<< HEAD
   if (wait?.kind === "limit") return describeLimitWait(wait, nowMs);
-=======
-  if (wait?.kind === "limit") {
-    const taken = wait.limit === null ? "" : `: all ${wait.limit} are taken`;
-    return [
-      strong("Waits for a slot"),
-      plain(" of “"),
-      quoted(wait.path),
-      plain(`”${taken},`),
-      ...for_,
-      plain("."),
-    ];
-  }
   if (wait?.kind === "group") {
     return [
       strong("Waits in its group"),
@@ -159,7 +146,6 @@ function describeQueue(
       plain("."),
     ];
   }
->>>>>>> flow
   if (wait?.kind === "queue") {
     const end = plain(": it goes on when an operator resumes that.");
     return [strong("Its queue is paused"), plain(" ("), quoted(wait.queue), plain(")"), end];

@@ -168,13 +168,9 @@ export function nameOf(wait: WaitingFor): string {
     case "lock":
       return wait.holder === null ? "its key" : `its key, held by ${wait.holder.handler}`;
     case "limit":
-<<<<<<< HEAD
       return wait.limit === null ? `the limit ${wait.path}` : `a slot of ${wait.path}`;
-=======
-      return `a slot of ${wait.path}`;
     case "group":
       return wait.mode === "batch" ? "its batch" : "its group";
->>>>>>> flow
     case "queue":
       return "its queue, which is paused";
     case "start":
