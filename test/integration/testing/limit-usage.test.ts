@@ -47,6 +47,7 @@ beforeAll(async () => {
       "ai/poor": { budgets: ["1/1mo"], max_waiting: 1 },
       steps: { concurrency: 1 },
       one: { concurrency: 1 },
+      rare: { rates: ["1/1h"] },
       busy: { back_off_on: ["429"] },
     },
   });
@@ -147,7 +148,16 @@ test("a call that backs off holds no slot in the table of the original", async (
   ]);
 });
 
-test("a retry tells of the back-off, which becomes a condition after ten minutes", async () => {
+test("a retry that waits for a rate says so", async () => {
+  const id = await send("scope/rare/send/Model/fail");
+  await server.time.advance("10s");
+
+  expect(await sentence(id)).toMatch(/retry-after=400\. Waits for the rate 1\/1h of “rare”.* next in/);
+});
+
+test("a call tells of the back-off, which becomes a condition after ten minutes", async () => {
+  await send("scope/busy/send/Model/fail");
+  await server.time.advance("1s");
   const id = await send("scope/busy/send/Model/fail");
   await server.time.advance("5m");
   const [waits] = await sql("SELECT cause FROM sys_limit_levels WHERE back_off_since IS NOT NULL");
