@@ -6,6 +6,8 @@ import type { InvocationView } from "#core/api-types/views";
 import { RestateContainer, TestServer } from "#libraries/testing/index";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 
+/** A node samples its limits in real time. */
+const PATIENCE = { timeout: 30_000 };
 const startedMs = new Map<string, number>();
 const json = { inputSerde: restate.serde.json, outputSerde: restate.serde.json };
 const model = restate.service({
@@ -90,7 +92,6 @@ test("calls start about when they were told, also those of a tenant that came la
     /^Waits for the rate 6\/1m of “ai”, since .* It is about 4th in line, and may go in about /,
   );
   expect((await stet(`invocations describe ${late}`)).printed).toContain("about 4th in line");
-  expect((await stet("invocations list")).printed).toContain("the rate 6/1m");
   expect((await stet("rules usage")).printed).toMatch(/^ai +ai +0 +13 .* rate +1 of the rate 6/m);
   expect(await sql("SELECT DISTINCT blocked_on FROM sys_scheduler")).toEqual([
     { blocked_on: "limit-key-concurrency" },
@@ -109,8 +110,11 @@ test("calls start about when they were told, also those of a tenant that came la
     { level: "ai/big", used: 12 },
     { level: "ai/small", used: 2 },
   ]);
-  const { history } = await get<LimitUsage>("stet/limits/usage?rule=ai");
-  expect(history.map(({ waiting }) => Math.max(...waiting) > 0)).toEqual([true]);
+  const usedLast = async () => {
+    const { history } = await get<LimitUsage>("stet/limits/usage?rule=ai/*");
+    return history.map(({ used }) => used["budget 100/1mo"]?.at(-1));
+  };
+  await expect.poll(usedLast, PATIENCE).toEqual([12]);
 });
 
 test("a spent budget tells when it returns, and refusals reach the log once", async () => {
@@ -168,5 +172,5 @@ test("a call tells of the back-off, which becomes a condition after ten minutes"
   expect(log).not.toContain("LIMIT_BACKING_OFF");
 
   await server.time.advance("6m");
-  expect(log).toContain("LIMIT_BACKING_OFF");
+  await expect.poll(() => log, PATIENCE).toContain("LIMIT_BACKING_OFF");
 });

@@ -11,8 +11,9 @@ import { RuleUses } from "./rule-use.ts";
 export const HISTORY_STEP_MS = 10_000;
 const HISTORY_STEPS = 90;
 const HISTORY = "limits.history";
-/** Sampling many levels takes at most a fiftieth of the time. */
+/** Sampling many levels takes a fiftieth of the time, or starts once a minute. */
 const REST_FACTOR = 50;
+const REST_MS_MAX = 60_000;
 /** A level that has been backing off for this long is a problem for operators. */
 const BACK_OFF_MS_MAX = 600_000;
 const STUCK_MAX = 5;
@@ -27,7 +28,9 @@ export class LimitWatch {
   readonly #clock: Clock;
   /** By partition, oldest first. A new leader begins without any. */
   #samples = new Map<number, readonly Sample[]>();
-  #nextMs = 0;
+  #sampledAtMs = 0;
+  /** Infinite while a sample is being taken. */
+  #restMs = 0;
   /** All levels that this node decides for, as of the last sample. */
   uses: readonly RuleUse[] = [];
   /** Some of the levels that have been backing off for too long. */
@@ -44,14 +47,17 @@ export class LimitWatch {
 
   /** Takes a sample if one is due. */
   async look(): Promise<void> {
+    const nowMs = Math.floor(this.#clock.nowMs());
+    // The clock may have been set back.
+    if (Math.abs(nowMs - this.#sampledAtMs) < this.#restMs) return;
     const startMs = this.#clock.monotonicMs();
-    if (startMs < this.#nextMs) return;
-    this.#nextMs = Number.POSITIVE_INFINITY;
+    this.#sampledAtMs = nowMs;
+    this.#restMs = Number.POSITIVE_INFINITY;
     try {
-      await this.#sample(Math.floor(this.#clock.nowMs()));
+      await this.#sample(nowMs);
     } finally {
-      const restMs = Math.min(REST_FACTOR * (this.#clock.monotonicMs() - startMs), 60_000);
-      this.#nextMs = startMs + Math.max(HISTORY_STEP_MS / 2, restMs);
+      const restMs = Math.min(REST_FACTOR * (this.#clock.monotonicMs() - startMs), REST_MS_MAX);
+      this.#restMs = Math.max(HISTORY_STEP_MS / 2, restMs);
     }
   }
 
