@@ -89,10 +89,10 @@ export async function getLimits(signal: AbortSignal): Promise<Limits> {
   return { rules, usages, usage, queues, tookMs: performance.now() - startMs };
 }
 
-function usagesOf({ pattern, running, waiting, levels }: RuleUse): readonly Usage[] {
+function usagesOf({ pattern, running, held, levels }: RuleUse): readonly Usage[] {
   const limited = levels.filter(({ concurrency }) => concurrency !== null).slice(0, USAGES_SHOWN);
   const named = limited.map((level) => ({ ...level, pattern, name: level.path }));
-  return [{ pattern, running, waiting }, ...named];
+  return [{ pattern, running, waiting: held }, ...named];
 }
 
 async function listPaused(signal: AbortSignal): Promise<readonly string[]> {

@@ -54,6 +54,8 @@ export interface RuleUse {
   /** Of the level with the most. */
   readonly running: number;
   readonly waiting: number;
+  /** Those of them at a level that itself lacks something; the others wait for another rule. */
+  readonly held: number;
   readonly oldest_at: string | null;
   /** Each of the level that has used the most of it. */
   readonly amounts: readonly AmountUse[];

@@ -128,6 +128,11 @@ test("a spent budget tells when it returns, and refusals reach the log once", as
   expect((await view(id)).waiting_for).toMatchObject([
     { kind: "limit", path: "ai/poor", cause: "budget", allows: "1/1mo", position: 1, expected_at },
   ]);
+  const { rules } = await get<LimitUsage>("stet/limits/usage");
+  expect(rules.filter(({ waiting }) => waiting > 0)).toMatchObject([
+    { pattern: "ai", waiting: 1, held: 0 },
+    { pattern: "ai/poor", waiting: 1, held: 1 },
+  ]);
   expect(log.match(/A limit has refused a call/g)).toHaveLength(1);
 });
 

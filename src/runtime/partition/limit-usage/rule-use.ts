@@ -27,6 +27,7 @@ export class RuleUses {
         level_count: (known?.level_count ?? 0) + levels.length,
         running: Math.max(...parts.map(({ running }) => running)),
         waiting: parts.reduce((sum, { waiting }) => sum + waiting, 0),
+        held: levels.reduce((sum, each) => sum + (each.cause ? each.waiting : 0), known?.held ?? 0),
         oldest_at: parts.flatMap(({ oldest_at }) => oldest_at ?? []).sort()[0] ?? null,
         amounts: Array.from(amounts.values(), (all) =>
           all.reduce((most, each) => (each.used > most.used ? each : most)),

@@ -1,0 +1,35 @@
+// What a token with limits learns of the use of limits.
+import { expect, test } from "vitest";
+import { viewLimitUsage } from "#api/admin/routes/limit-usage";
+import type { LimitUsage } from "#core/api-types/limits";
+
+const level = (path: string) => ({
+  ...{ path, rule: "*", concurrency: 1, running: 1, waiting: 2, oldest_at: null },
+  ...{ cause: "concurrency", amounts: [], back_off: null },
+});
+const services = {
+  clock: { nowMs: () => 0 },
+  limitUsage: {
+    async *levels() {
+      yield [level("eu")];
+      yield [level("us")];
+    },
+    history: async () => ["*", "eu/*", "us/*"].map((pattern) => ({ pattern })),
+  },
+};
+
+test.each([
+  [undefined, 4, ["*", "eu/*", "us/*"]],
+  [{ scopes: ["eu"] }, 2, ["eu/*"]],
+  [{ services: ["Shop"] }, undefined, []],
+  [{ scopes: ["eu"], keys: ["a*"] }, undefined, []],
+  [{ anyOf: [{ scopes: ["us"] }, { scopes: ["eu"], services: ["Shop"] }] }, 2, ["us/*"]],
+])("a token with the limits %j sees %s waiting calls", async (limits, waiting, patterns) => {
+  const identity = { roles: ["reader"], limits };
+  const request = { query: { levels: 1 }, identity, signal: new AbortController().signal };
+
+  const { json } = await viewLimitUsage.handle(request as never, services as never);
+
+  const { rules, history } = json as LimitUsage;
+  expect([rules[0]?.waiting, history.map(({ pattern }) => pattern)]).toEqual([waiting, patterns]);
+});
