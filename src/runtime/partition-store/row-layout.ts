@@ -58,7 +58,7 @@ export function prefixOf<K, V>({ table }: RowLayout<K, V>, partitionId: number):
   return tablePrefix(partitionId, TABLES[table]);
 }
 
-/** Reads all rows of a table from the engine, still encoded, in the order of their keys. */
+/** Reads the rows of a table, or those after one, from the engine: encoded, in key order. */
 export function encodedRows<K, V>(
   reader: KeyValueReader,
   layout: RowLayout<K, V>,
