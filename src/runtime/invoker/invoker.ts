@@ -23,6 +23,8 @@ import type { AttemptResult, InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
 import { eventOf, exhaustedEvent, guiltOf, resultOf } from "./last-events.ts";
 import { LastReports } from "./last-reports.ts";
+import { holdLatePermit } from "./late-grants.ts";
+import { LimitRelief } from "./limit-relief.ts";
 import { failureNoteOf, StayLimits } from "./limited-stays.ts";
 import { INVOKER_LIMITS, type InvokerLimits } from "./limits.ts";
 import { Line } from "./line.ts";
@@ -54,6 +56,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   readonly #quota: Quota;
   readonly #deadlines: Deadlines;
   readonly #relief: SlotRelief;
+  readonly #limitRelief: LimitRelief;
   readonly #starter: AttemptStarter;
   readonly #departures = new Departures();
   readonly #environment: StreamEnvironment;
@@ -99,12 +102,8 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       silent,
       countsAppliedReports: options.countsAppliedReports ?? false,
     };
-    this.#relief = new SlotRelief({
-      quota,
-      deadlines,
-      silent,
-      slotCount,
-    });
+    this.#relief = new SlotRelief({ quota, deadlines, silent, slotCount });
+    this.#limitRelief = new LimitRelief(deadlines, silent);
     this.#starter = new AttemptStarter({
       options,
       environment: this.#environment,
@@ -143,7 +142,16 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
 
   grantLimits(invocationId: InvocationId, token: AttemptToken, grant: LimitGrant): void {
     const stay = this.#find(invocationId, token);
-    if (stay !== undefined && this.#limitsOf(stay).take(grant)) this.#makeReady(stay);
+    if (stay === undefined) return;
+    if (this.#limitsOf(stay).take(grant)) this.#makeReady(stay);
+    else holdLatePermit(stay, this.#options);
+  }
+
+  reviewLimits(host: InvokerHost): void {
+    for (const stay of this.#stays.values()) {
+      if (stay.host === host && stay.holdsSlot && this.#isLimited(stay))
+        this.#limitRelief.watch(stay);
+    }
   }
 
   #limitsOf(stay: ActiveInvocation): StayLimits {
@@ -389,6 +397,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       return;
     }
     this.#observer.onAttemptStarted?.(stay.host.partitionId);
+    if (this.#isLimited(stay)) this.#limitRelief.watch(stay);
     this.#starter.start(stay);
   }
 
@@ -557,8 +566,8 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     call: (stream: AttemptStream) => void,
   ): void {
     const stay = this.#find(invocationId, token);
-    if (stay?.stream !== undefined) call(stay.stream);
-    else if (stay?.phase === "starting") stay.pendingCalls.push(call);
+    if (stay?.stream !== undefined && stay.stream !== stay.heldStream) call(stay.stream);
+    else if (stay?.stream !== undefined || stay?.phase === "starting") stay.pendingCalls.push(call);
   }
 
   #observeEnd(stay: ActiveInvocation, result: AttemptResult, isTransient: boolean): void {

@@ -13,7 +13,8 @@ interface Question {
   readonly uses?: number;
 }
 
-const json = { inputSerde: restate.serde.json, outputSerde: restate.serde.json };
+const serde = restate.serde.json as restate.Serde<unknown>;
+const json = { inputSerde: serde, outputSerde: serde };
 const started: string[] = [];
 
 const model = restate.service({
@@ -158,6 +159,26 @@ test("a step waits for its permit", async () => {
   expect(await startedAfter("1h")).toEqual(["steps", "steps"]);
   expect(await startedAfter("1d")).toEqual(["steps"]);
   await expect(step({ tenant: "steps", max: -1 })).rejects.toThrow("whole numbers");
+});
+
+test("a restart from a prefix takes the permits again that are open there", async () => {
+  const first = await post("Agent/step", { tenant: "again", max: 60, uses: 30 });
+  const restart = (from: number) =>
+    admin(`invocations/${first.headers.get("x-restate-id")}/restart-as-new?from=${from}`, {}, "PATCH");
+  started.length = 0;
+
+  // Each run reserves 60 of 100 and uses 30, so a day has room for two.
+  expect((await restart(1)).status).toBe(200);
+  expect(await startedAfter("1m")).toEqual(["again"]);
+
+  // The sixth entry releases the permit, so this one needs no room.
+  const { new_invocation_id: id } = (await (await restart(6)).json()) as { new_invocation_id: string };
+  await server.time.advance("1m");
+  expect((await fetch(`${server.baseUrl()}/restate/invocation/${id}/output`)).status).toBe(200);
+
+  await restart(1);
+  expect(await startedAfter("1h")).toEqual([]);
+  expect(await startedAfter("1d")).toEqual(["again"]);
 });
 
 test("a short form needs no rule, and an operator can change it", async () => {

@@ -65,6 +65,7 @@ export function decodeValue(bytes: Uint8Array): unknown {
 export class SimAttempt implements HandlerRunner {
   invocationId = "" as InvocationId;
   key = "";
+  isCutAfterOutput = false;
   readonly deployment: SimDeployment;
   readonly ledger: SimLedger;
   readonly #connection: HandlerConnection;
@@ -135,8 +136,8 @@ export class SimAttempt implements HandlerRunner {
   }
 
   /** Ends the attempt with an error that is retried. */
-  fail(): never {
-    const fields = { code: 500, message: "simulated" };
+  fail(message = "simulated"): never {
+    const fields = { code: 500, message };
     this.#send(CONTROL_TYPES.error, restate.ErrorMessage.encode(fields).finish());
     this.#finish();
     throw new AttemptOver();
@@ -437,6 +438,10 @@ export class SimAttempt implements HandlerRunner {
   async #output(fields: Fields): Promise<void> {
     const body = restate.OutputCommandMessage.encode(fields).finish();
     await this.#command(COMMAND_TYPES.output, body);
+    if (this.isCutAfterOutput) {
+      this.#connection.cut();
+      return;
+    }
     this.#send(CONTROL_TYPES.end);
     this.#finish();
   }

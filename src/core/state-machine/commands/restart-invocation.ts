@@ -16,6 +16,7 @@ import {
   type Uint64Halves,
 } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
+import { withClaims } from "../flow-control/claims.ts";
 import { withInput, withResult } from "../given-results.ts";
 import { enter, forRestart } from "../groups/member.ts";
 import { reply } from "../messages.ts";
@@ -83,9 +84,14 @@ function restartCompleted(
   // The leader compares: here, values may be encrypted.
   const isChecked = command.checksState === true && isExclusive(metadata.target);
   const checkedCommands = isChecked ? journal.commandCount : undefined;
-  enter(turn, {
+  const fresh = {
     id,
     metadata: { ...restartedMetadata(turn, command, metadata), checkedCommands },
+  };
+  const { permits } = command;
+  enter(turn, {
+    id,
+    metadata: permits ? withClaims(turn, fresh, { permits, owesStart: true }) : fresh.metadata,
     sinks: [],
     resumed: { journal, pin: newPin.pin, inboxedAtMs: undefined, runningAtMs: 0 },
     inboxedAtMs: undefined,

@@ -12,7 +12,6 @@ import {
 import { completeRefused, completeUnstarted } from "../completion.ts";
 import { reply, send } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
-import type { OutboxMessage } from "../outbox-message.ts";
 import type { Turn } from "../turn.ts";
 import { startGranted } from "./admission.ts";
 import {
@@ -25,7 +24,6 @@ import {
   letGo,
 } from "./claims.ts";
 import { applyAskTicket, applyReportTicket } from "./home/limit-home.ts";
-import { ticketName } from "./limit-tables.ts";
 import {
   type Claims,
   type HeldTicket,
@@ -53,22 +51,6 @@ export function applyTicketMessage(turn: Turn, message: TicketMessage): void {
   else applyAnswer(turn, message);
 }
 
-/** Announces the rows that messages will read, since each miss applies the whole record again. */
-export function expectTicketRows(
-  turn: Turn,
-  messages: readonly { readonly message: OutboxMessage }[],
-): void {
-  const ids: string[] = [];
-  const names: string[] = [];
-  for (const { message } of messages) {
-    if (message.kind === "report-ticket") names.push(ticketName(message));
-    if (message.kind === "grant-ticket" || message.kind === "refuse-ticket")
-      ids.push(message.targetId);
-  }
-  turn.state.limits.claims.expect(ids);
-  turn.state.limits.tickets.expect(names);
-}
-
 function applyAnswer(
   turn: Turn,
   message: TicketMessageOf<"grant-ticket" | "queue-ticket" | "refuse-ticket">,
@@ -78,9 +60,11 @@ function applyAnswer(
   const claims = status?.metadata.hasClaims ? turn.state.limits.claims.get(id) : undefined;
   const held = claims?.tickets.find(({ ticket }) => ticket.number === number);
   if (status === undefined || claims === undefined || held === undefined) {
-    if (message.kind === "grant-ticket") returnUnknown(turn, message);
+    if (message.kind === "grant-ticket") answerRepeat(turn, message, "unknown");
     return;
   }
+  if (held.state === "started" && message.kind === "grant-ticket")
+    answerRepeat(turn, message, "started");
   if (held.state !== "asked") return;
   const found = { id, status, claims, held };
   if (message.kind === "grant-ticket") takeGrant(turn, found, message.grantedMs);
@@ -88,14 +72,15 @@ function applyAnswer(
   else answerSenders(turn, { id, metadata: status.metadata });
 }
 
-/** Mostly the home has heard of its end by now. After a restore from snapshots it may not. */
-function returnUnknown(
+/** Mostly the home has heard of its start or end by now. After a restore from snapshots it may not. */
+function answerRepeat(
   turn: Turn,
   { targetId, number, path }: TicketMessageOf<"grant-ticket">,
+  state: "unknown" | "started",
 ): void {
   const about = { targetId: homeOf(path), invocationId: targetId, number, path };
-  const end = { hasStarted: false, ends: true, outcome: undefined, settlements: [] };
-  send(turn, { kind: "report-ticket", ...about, ...end });
+  const news = { hasStarted: state === "started", ends: state === "unknown" };
+  send(turn, { kind: "report-ticket", ...about, ...news, outcome: undefined, settlements: [] });
 }
 
 function takeGrant(turn: Turn, found: Found, grantedMs: number): void {
@@ -138,10 +123,12 @@ function handOverPermit(turn: Turn, found: Found): void {
   changeClaims(turn, id, { permits });
   // The name has only letters, digits, and a dot.
   const value = Uint8Array.from(`"${held.permit}"`, (character) => character.charCodeAt(0));
+  // The invoker hears of the grant first, since it holds back a permit that comes late.
+  if (status.kind === "invoked") {
+    const grant = grantOf(turn, id, undefined);
+    turn.effects.push({ kind: "limits-granted", invocationId: id, token: status.token, grant });
+  }
   answerHandler(turn, found, { kind: "success", value });
-  if (status.kind !== "invoked") return;
-  const grant = grantOf(turn, id, undefined);
-  turn.effects.push({ kind: "limits-granted", invocationId: id, token: status.token, grant });
 }
 
 function answerHandler(turn: Turn, { id, claims, held }: Found, result: InvocationResult): void {

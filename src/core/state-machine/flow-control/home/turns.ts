@@ -5,6 +5,7 @@
  */
 import { assertPresent } from "#base/assert";
 import { PRIORITIES } from "#core/model/index";
+import type { PartitionRule } from "../../command.ts";
 import type { PartitionState } from "../../partition-state.ts";
 import type { Turn } from "../../turn.ts";
 import { type Level, ruledLevels } from "../levels.ts";
@@ -17,12 +18,12 @@ import {
 } from "../limit-tables.ts";
 import { ALL_LEVELS, levelsOf, type Ticket } from "../tickets.ts";
 import { countOf } from "../units.ts";
-import { isNewLane, laneName, pathOfNode } from "./lane-names.ts";
+import { isNewLane, laneName, pathOfNode, type TicketClass } from "./lane-names.ts";
 
 /** Each priority has this many times the turns of the next lower one. */
 const PRIORITY_FACTOR = 10;
 /** Invocations that have run go before the new ones of their key, without stopping them. */
-const AGAIN_WEIGHT = 1_000;
+export const AGAIN_WEIGHT = 1_000;
 
 /** Puts a ticket at the end of its lane. */
 export function enqueue(turn: Turn, ticket: Ticket): QueuePlace {
@@ -83,6 +84,25 @@ export function dequeue(turn: Turn, place: QueuePlace, how: "served" | "removed"
   }
 }
 
+/**
+ * Moves the nodes whose rates or weights have changed to the present. A step under an old, slow
+ * rate would otherwise last for many turns under the new one, and so would one of an old weight.
+ */
+export function restartTurns({ state }: Turn, before: readonly PartitionRule[]): void {
+  const { nodes } = state.limits;
+  const scaleOf = (rules: readonly PartitionRule[], name: string): string =>
+    ruledLevels(rules, pathOfNode(name))
+      .map(({ limits: { weight, rates } }) => {
+        return [weight, ...rates.map(({ count, unit, periodMs }) => `${count}${unit}/${periodMs}`)];
+      })
+      .join(";");
+  for (const [name, node] of nodes.rows) {
+    const above = name.includes("/") ? nodes.get(name.slice(0, name.lastIndexOf("/"))) : undefined;
+    if (above === undefined || scaleOf(before, name) === scaleOf(state.rules(), name)) continue;
+    nodes.set(name, { ...node, turn: above.present });
+  }
+}
+
 /** The lane without a ticket; undefined if that was its last. */
 function unlink(turn: Turn, { lane: name, number }: QueuePlace): Lane | undefined {
   const { limits } = turn.state;
@@ -139,14 +159,18 @@ function needsUnits({ charge }: Ticket, levels: readonly Level[]): boolean {
   return charge.length > 0 || !levels.some(({ isMetered }) => isMetered);
 }
 
+export function weightOfClass(each: TicketClass): number {
+  // The other classes finish what has begun, or hold slots while they wait.
+  const isOrdinary = each.slotLevels === ALL_LEVELS && each.needsUnits;
+  return PRIORITY_FACTOR ** (PRIORITIES.max - each.priority + (isOrdinary ? 0 : 1));
+}
+
 /** What a ticket adds to the virtual time of each of its nodes, from the top. */
 function stepsOf(ticket: Ticket, levels: readonly Level[]): readonly number[] {
-  // The other classes finish what has begun, or hold slots while they wait.
-  const isOrdinary = ticket.slotLevels === ALL_LEVELS && needsUnits(ticket, levels);
-  const rank = PRIORITIES.max - ticket.priority + (isOrdinary ? 0 : 1);
+  const { priority, slotLevels } = ticket;
   const weights = [
     1,
-    PRIORITY_FACTOR ** rank,
+    weightOfClass({ priority, slotLevels, needsUnits: needsUnits(ticket, levels) }),
     ...levels.slice(1).map(({ limits }) => limits.weight ?? 1),
     1,
     ticket.kind === "again" ? AGAIN_WEIGHT : 1,
