@@ -13,7 +13,7 @@ function sendText(user: string): string {
   return `sent to ${user} on try ${tries}`;
 }
 
-const { json } = restate.serde;
+const json = restate.serde.json as restate.Serde<unknown>;
 const limits = { service: "stet.limits", inputSerde: json, outputSerde: json };
 
 const sms = restate.service({

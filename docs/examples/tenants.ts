@@ -1,8 +1,8 @@
 // Calls a rate-limited model for many tenants. They take turns, and each has a budget of tokens.
 //
 //   stet rules apply docs/examples/tenants.toml --yes
-//   curl localhost:8080/Model/ask --json '{"tenant": "ada", "prompt": "Hi", "maxTokens": 500}'    # "tokens":40
-//   curl localhost:8080/Model/ask --json '{"tenant": "ada", "prompt": "Hi", "maxTokens": 50000}'    # can never fit
+//   curl localhost:8080/Model/ask --json '{"tenant": "ada", "maxTokens": 500}'    # "Hello"
+//   curl localhost:8080/Model/ask --json '{"tenant": "ada", "maxTokens": 50000}'  # never fit
 //   curl localhost:8080/Crowd/ask --json '{"acme": 12, "ada": 3, "bob": 3}'    # "answered":18
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -11,7 +11,7 @@ import * as restate from "@restatedev/restate-sdk";
 
 interface Question {
   readonly tenant: string;
-  readonly prompt: string;
+  readonly prompt?: string;
   readonly maxTokens: number;
 }
 

@@ -8,7 +8,8 @@ import { table } from "./markdown.ts";
 const INTRODUCTION = `# Limits
 
 Limits keep one caller, handler or query from using up a node. Stet refuses what exceeds a limit at
-once, with a [code](errors.md). Limits with a link are defaults that you can change.`;
+once, with a [code](errors.md). Limits with a link are defaults that you can change. To set rate
+limits of your own, see [flow control](flow-control.md).`;
 
 /** A setting by its key, or a constant by its file and name. */
 type Source = string | readonly [file: string, name: string];
@@ -110,6 +111,51 @@ const HANDLERS: readonly Limit[] = [
     "it waits for an operator",
   ],
   ["how long results and journals are kept", "default-journal-retention", "they are deleted"],
+];
+const FLOW_CONTROL: readonly Limit[] = [
+  ["rules", ["src/runtime/schema/rule-book.ts", "RULES_MAX"], "RULE_BOOK_FULL"],
+  [
+    "budgets with a time zone, in all rules",
+    ["src/runtime/schema/rule-book.ts", "ZONED_BUDGETS_MAX"],
+    "RULE_BOOK_FULL",
+  ],
+  [
+    "rates, budgets or words for backing off in one rule",
+    ["src/core/model/flow-settings.ts", "FLOW_LIST_MAX"],
+    "the rule is refused",
+  ],
+  [
+    "count of a rate or budget",
+    ["src/core/model/rate-text.ts", "FLOW_COUNT_MAX"],
+    "the rule is refused",
+  ],
+  ["weight", ["src/core/model/flow-settings.ts", "WEIGHT_MAX"], "the rule is refused"],
+  [
+    "parts of a limit",
+    ["src/core/model/flow-metadata.ts", "LIMIT_COMPONENTS_MAX"],
+    "it is refused",
+  ],
+  ["units in a cost", ["src/core/model/flow-metadata.ts", "UNITS_MAX"], "it is refused"],
+  [
+    "characters of a template",
+    ["src/core/model/call-template.ts", "TEMPLATE_LENGTH_MAX"],
+    "it is refused",
+  ],
+  [
+    "permits of one invocation at a time",
+    ["src/core/state-machine/flow-control/attempts.ts", "PERMITS_MAX"],
+    "`acquire` fails with 429",
+  ],
+  [
+    "parameter of `acquire` or `release`",
+    ["src/runtime/invoker/permit-request.ts", "PARAMETER_BYTES_MAX"],
+    "it fails with 400",
+  ],
+  [
+    "time for which one error closes a limit",
+    ["src/runtime/invoker/limited-stays.ts", "RETRY_AFTER_MS_MAX"],
+    "the delay is shortened",
+  ],
 ];
 const SUBSCRIPTIONS: readonly Limit[] = [
   [
@@ -372,6 +418,7 @@ export function limitsPage(): string {
     INTRODUCTION,
     print("Calls", CALLS),
     print("Handlers", HANDLERS),
+    print("Flow control", FLOW_CONTROL),
     print("Subscriptions", SUBSCRIPTIONS),
     print("Outgoing events", EVENTS),
     print("Backups", BACKUPS),

@@ -121,7 +121,7 @@ async function findLoss({ client }: Run, rule: WantedRule): Promise<string | und
   const lost = Object.entries(flowOf(replaced)).filter(([field]) => !(field in rule));
   if (lost.length === 0) return undefined;
   const what = describeFlow(Object.fromEntries(lost));
-  return `For ${rule.pattern}, this rule replaces ${replaced.pattern}, and does not inherit: ${what}`;
+  return `Here this rule replaces ${replaced.pattern}, and does not inherit: ${what}`;
 }
 
 function switchCommand(name: "enable" | "disable", description: string): Command {
