@@ -22,10 +22,10 @@
  * Times are texts such as `2026-12-22T08:30:00.000Z`. What is null is not there, or not known.
  * A refusal is `{ "message": …, "restate_code": … }`, with its code in the header `stet-error`.
  */
-import type { LimitPlace } from "./limits.ts";
 
 import type { State } from "#core/filter-words/index";
 import type { StepKind } from "#core/journal/step-kinds";
+import type { LimitPlace } from "./limits.ts";
 import type { UsualRun } from "./lists.ts";
 
 /** Text that is to be read as one sentence: join all `text`. */
@@ -151,8 +151,8 @@ export type WaitingFor = {
   /** Its key. `position` is 1 if it is next. */
   | { readonly kind: "lock"; readonly holder: InvocationLink | null; readonly position: number }
   /**
-   * Room under the limit `path`, such as `scope/tenant`; `limit` is its number of slots, if it lacks
-   * those. The place is missing if the partition that decides has not said it.
+   * Room under the limit `path`, such as `scope/tenant`; `limit` is its number of slots, if it
+   * lacks those. The place is missing if the partition that decides has not said it.
    */
   | ({
       readonly kind: "limit";

@@ -5,10 +5,11 @@ import {
   type InvocationId,
   type InvocationResult,
   type InvocationStatus,
+  isWorkflowRun,
   NOTIFICATION_TYPES,
   RETRY_AFTER,
 } from "#core/model/index";
-import { completeUnstarted } from "../completion.ts";
+import { completeRefused, completeUnstarted } from "../completion.ts";
 import { reply, send } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
 import type { Turn } from "../turn.ts";
@@ -71,7 +72,9 @@ function applyAnswer(
   else answerSenders(turn, { id, metadata: status.metadata });
 }
 
-/** Mostly the home has heard of its start or end by now. After a restore from snapshots it may not. */
+/**
+ * Mostly the home has heard of its start or end by now. After a restore from snapshots it may not.
+ */
 function answerRepeat(
   turn: Turn,
   { targetId, number, path }: TicketMessageOf<"grant-ticket">,
@@ -159,6 +162,12 @@ function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
     });
   }
   changeClaims(turn, id, { tickets, senders: undefined });
+  // A send that was accepted must not vanish. A workflow that has a result could never run.
+  const isHeard = status.sinks.length + (claims.senders?.length ?? 0) > 0;
+  if (!isHeard && !isWorkflowRun(target)) {
+    completeRefused(turn, id, status, result);
+    return;
+  }
   // Nothing remembers its request, so a repeat of that is a new try.
   const metadata = { ...status.metadata, submission: undefined };
   completeUnstarted(turn, id, { ...status, metadata }, result);
