@@ -72,7 +72,9 @@ function applyAnswer(
   else answerSenders(turn, { id, metadata: status.metadata });
 }
 
-/** Mostly the home has heard of its start or end by now. After a restore from snapshots it may not. */
+/**
+ * Mostly the home has heard of its start or end by now. After a restore from snapshots it may not.
+ */
 function answerRepeat(
   turn: Turn,
   { targetId, number, path }: TicketMessageOf<"grant-ticket">,
