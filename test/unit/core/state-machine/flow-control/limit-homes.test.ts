@@ -6,6 +6,7 @@ import { periodEndMs } from "#core/state-machine/flow-control/home/calendar";
 import { LimitPartitions, limitRule, permitCall } from "#fixtures/limit-partitions";
 
 
+
 import { CRAMPED, effectsOf, repliesOf } from "#fixtures/partition";
 import { command, END, local, objectTarget, output, suspend, target } from "#fixtures/partition-commands";
 
@@ -162,7 +163,7 @@ describe.each([{ isApart: true }, { isApart: false }])("a limit, home apart: $is
     expect(await send("c")).toMatchObject([{ kind: "submitted", status: "accepted" }]);
   });
 
-  test("a send that is dropped after it was accepted keeps its result, until its key is used again", async () => {
+  test("a dropped send keeps its result, until its key is used again", async () => {
     const world = await open(limitRule("m", { concurrency: 1, maxWaiting: 1, dropsOldest: true }));
     const retention = { completionMs: DAY_MS, journalMs: DAY_MS };
     const send = { mode: "send", retention } as const;
