@@ -6,6 +6,7 @@ import { periodEndMs } from "#core/state-machine/flow-control/home/calendar";
 import { LimitPartitions, limitRule, permitCall } from "#fixtures/limit-partitions";
 
 
+
 import { CRAMPED, effectsOf, repliesOf } from "#fixtures/partition";
 import { command, END, local, objectTarget, output, suspend, target } from "#fixtures/partition-commands";
 
