@@ -5,11 +5,11 @@ import { expect, test } from "vitest";
 import { LimitSimulation } from "./limits/limit-simulation.ts";
 
 test.each([
-  ["rates, slots and budgets hold through faults", 6, "faults"],
-  ["a leader that thaws starts nothing beyond the rate", 2, "thaws"],
-])("%s", async (_name, seed, plot) => {
+  ["rates, slots and budgets hold through faults", 13, "faults", 40],
+  ["a leader that thaws starts nothing beyond the rate", 18, "thaws", 45],
+  ["the backlog of a scope takes nothing of a limit that others share", 7, "crowd", 1],
+])("%s", async (_name, seed, plot, answers) => {
   const report = await new LimitSimulation(seed).run();
 
-  expect(report.plot).toBe(plot);
-  expect(report.answers).toBeGreaterThanOrEqual(40);
+  expect(report).toMatchObject({ plot, answers });
 });

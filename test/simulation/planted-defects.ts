@@ -437,4 +437,10 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     from: "turn.state.limits.claims.set(id, undefined);",
     to: "",
   },
+  {
+    name: "calls hold a shared limit while they wait for their scope",
+    file: "src/core/state-machine/flow-control/claims.ts",
+    from: "metadata.flow?.isScopeFirst === true",
+    to: "false",
+  },
 ];

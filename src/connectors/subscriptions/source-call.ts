@@ -66,7 +66,7 @@ export function requestOfRecord(
     bucket: offset % SERVICE_BUCKET_COUNT,
   };
   const resolved = accept(resolveCall(entry, { target, details }, entrance));
-  let flow = acceptFlow(entry, { key, headers, payload });
+  let flow = acceptFlow(entry, { key, scope: target.scope, headers, payload });
   flow &&= withGroup(flow, entry.flow, { target, limitKey: resolved.limitKey, headers, payload });
   const own = record.traceParent === undefined ? [] : ["traceparent", record.traceParent];
   const given = findTraceParent([

@@ -80,4 +80,5 @@ export const callFlowCodec = message<CallFlow>({
   cost: repeated(2, unitCodec),
   priority: optional(3, uint),
   group: optional(4, callGroupCodec),
+  isScopeFirst: optional(9, bool),
 });

@@ -13,12 +13,19 @@ import {
   wholeNumberOf,
 } from "#core/model/flow-metadata";
 import { type CallFlow, PRIORITY_HEADER, UNREADABLE_COST, type Units } from "#core/model/index";
+import type { SchemaView } from "#runtime/schema/index";
+import { mayNameLimit } from "./limit-names.ts";
+
+/** What is read of a call. */
+export type FlowFacts = CallFacts & { readonly scope?: string | undefined };
 
 /** A handler, as far as flow control goes. */
 export interface FlowSource {
   readonly flow: HandlerFlow | undefined;
   /** Whether all nodes can read what flow control stores. */
   allowsFlow(): boolean;
+  /** All handlers, which decide whether a call with a scope may ask that before its limit. */
+  readonly schema?: SchemaView;
 }
 
 /** The flow control of a call. Its problem quotes no value, since it may be stored in the clear. */
@@ -29,7 +36,7 @@ export interface FoundFlow {
 }
 
 /** Undefined for a call that neither its handler nor its caller says anything about. */
-export function findFlow(source: FlowSource, call: CallFacts): FoundFlow | undefined {
+export function findFlow(source: FlowSource, call: FlowFacts): FoundFlow | undefined {
   const declared = source.flow;
   const header = findHeaderValue(call.headers, PRIORITY_HEADER);
   if ((declared === undefined && header === undefined) || !source.allowsFlow()) return undefined;
@@ -37,7 +44,10 @@ export function findFlow(source: FlowSource, call: CallFacts): FoundFlow | undef
     header === undefined ? { ok: true, value: undefined } : parsePriority(header.trim());
   const values = new CallValues(call);
   const { units, unreadable } = readUnits(declared?.cost ?? [], values);
+  const [{ schema }, { scope }] = [source, call];
+  const hasBoth = scope !== undefined && declared?.limit !== undefined;
   const flow: CallFlow = {
+    ...(hasBoth && schema !== undefined && !mayNameLimit(schema, scope) && { isScopeFirst: true }),
     limit: declared?.limit?.map((part) => asComponent(values.fill(part))).join("/"),
     cost: units,
     priority: declared?.priority ?? (asked.ok ? asked.value : undefined),

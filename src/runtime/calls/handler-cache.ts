@@ -96,6 +96,7 @@ function entryOf(resolved: ResolvedHandler, view: SchemaView): HandlerEntry {
     resolved,
     flow: resolved.flow,
     allowsFlow: view.allowsFlow ?? (() => true),
+    schema: view,
     plainTarget: {
       serviceType: resolved.serviceType,
       handlerType,

@@ -79,7 +79,7 @@ export class CallResolver {
     let call = this.#resolveCall(request, entry);
     if ("kind" in call) return refused(call);
     const { headers, payload, target } = call;
-    const found = findFlow(entry, { key: target.key, headers, payload });
+    const found = findFlow(entry, { key: target.key, scope: target.scope, headers, payload });
     if (found?.problem !== undefined) {
       const problem = `${request.service}/${request.handler}: ${found.problem}`;
       // A caller that waits can handle a failure. A send would get lost, so its attempt fails.

@@ -125,7 +125,7 @@ export function prepareCall(
   let resolution = accept(resolveCall(entry, { target, details }, entrance));
   const headers = content.headers();
   if (startMs !== undefined && mode === "call") throw delayOnCall();
-  let flow = acceptFlow(entry, { key: target.key, headers, payload });
+  let flow = acceptFlow(entry, { key: target.key, scope: target.scope, headers, payload });
   flow &&= withGroup(flow, entry.flow, { target, limitKey: resolution.limitKey, headers, payload });
   if (flow?.group !== undefined) {
     const atHome = { ...details, bucket: bucketOfGroup(flow.group) };

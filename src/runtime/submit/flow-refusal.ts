@@ -1,7 +1,6 @@
 import { assertNever } from "#base/assert";
-import type { CallFacts } from "#core/model/call-template";
 import { type CallFlow, type Failure, RETRY_AFTER } from "#core/model/index";
-import { type FlowSource, findFlow } from "#runtime/calls/call-flow";
+import { type FlowFacts, type FlowSource, findFlow } from "#runtime/calls/call-flow";
 import type { Checked, FlowProblem } from "#runtime/calls/scope-checks";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 
@@ -37,7 +36,7 @@ function describe(problem: FlowProblem): string {
 }
 
 /** @throws IngressError if the call does not say its cost, or asks for a wrong priority */
-export function acceptFlow(handler: FlowSource, call: CallFacts): CallFlow | undefined {
+export function acceptFlow(handler: FlowSource, call: FlowFacts): CallFlow | undefined {
   const found = findFlow(handler, call);
   if (found?.problem !== undefined) throw invalidArgument(found.problem);
   return found?.flow;

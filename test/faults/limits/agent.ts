@@ -7,7 +7,8 @@ interface Question {
   readonly tenant: string;
 }
 
-const json = { inputSerde: restate.serde.json, outputSerde: restate.serde.json };
+const serde = restate.serde.json as restate.Serde<unknown>;
+const json = { inputSerde: serde, outputSerde: serde };
 
 /** Handlers that ask a model, written with the official SDK and without any code for its rate. */
 export class Agent {

@@ -58,6 +58,7 @@ export function handlersOf(ledger: LimitLedger): ReadonlyMap<string, Handler> {
   };
   const permit: Handler = async (attempt, input) => {
     const job = input as Job;
+    attempt.isPatient = job.words > 2;
     const service = "stet.limits";
     const cost = { tokens: RESERVED_TOKENS, words: job.words };
     const wish = { limit: `${job.limit}/${job.tenant}`, cost };

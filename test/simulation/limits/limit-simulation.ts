@@ -36,7 +36,7 @@ export interface LimitReport {
 }
 
 /** `calm` has only failing handlers, so that budgets have exactly one right value. */
-type Plot = "calm" | "turns" | "thaws" | "faults";
+type Plot = "calm" | "turns" | "thaws" | "crowd" | "faults";
 
 /** A call as its caller knows it. */
 interface Call {
@@ -46,6 +46,7 @@ interface Call {
   status?: number;
 }
 
+const PLOTS = ["calm", "turns", "thaws", "thaws"] as const;
 const START_MS = 60_000;
 const REST_MS = 600_000;
 const PERIOD_MS = 1_000;
@@ -78,7 +79,7 @@ export class LimitSimulation {
 
   constructor(seed: number, { onLine, threads = 1 }: NodeSimulationOptions = {}) {
     this.#seed = seed;
-    this.#plot = (["calm", "turns", "thaws", "thaws"] as const)[seed % 8] ?? "faults";
+    this.#plot = seed % 16 === 7 ? "crowd" : (PLOTS[seed % 8] ?? "faults");
     const world = new SimWorld(seed);
     const random = world.random.fork();
     const ledger = new SimLedger(world);
@@ -105,6 +106,7 @@ export class LimitSimulation {
       await this.#world.settle(this.#cluster.offer("Jobs"), START_MS);
       if (this.#plot === "turns") await this.#takeTurns();
       else if (this.#plot === "thaws") await this.#thawLeaders();
+      else if (this.#plot === "crowd") await this.#crowdScope();
       else await this.#mixLimits();
       await this.#cluster.converge();
       this.#cluster.check();
@@ -169,6 +171,21 @@ export class LimitSimulation {
     await this.#awaitAnswers();
     await this.#rest();
     this.#limits.checkRate("fair", { count: 3, periodMs: PERIOD_MS });
+  }
+
+  /** Calls that wait for their scope leave the limit that they share with others to those. */
+  async #crowdScope(): Promise<void> {
+    const model = { concurrency: 3, rates: ["3/1s"] };
+    await this.#putRules({ model, pool: { rates: ["1/1d"] } });
+    for (const handler of ["both", "both", "both", "both", "both", "ask"]) {
+      const job = this.#drawJob(handler === "both" ? "pool" : "model");
+      const call = { handler, job, headers: {} };
+      this.#calls.push(call);
+      this.#watch(this.#ask(call, handler === "both" ? "send" : "call"));
+      await this.#awaitAnswers();
+    }
+    await this.#putRules({ pool: { rates: ["100/1s"] } });
+    await this.#rest();
   }
 
   async #mixLimits(): Promise<void> {

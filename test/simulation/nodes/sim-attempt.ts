@@ -66,6 +66,8 @@ export class SimAttempt implements HandlerRunner {
   invocationId = "" as InvocationId;
   key = "";
   isCutAfterOutput = false;
+  /** It suspends only when the server asks for that. */
+  isPatient = false;
   readonly deployment: SimDeployment;
   readonly ledger: SimLedger;
   readonly #connection: HandlerConnection;
@@ -268,7 +270,7 @@ export class SimAttempt implements HandlerRunner {
       if (this.#isOver) throw new AttemptOver();
       const first = this.#firstOf(any);
       if (first !== undefined) return first;
-      if (this.#isHalfClosed || isIdle) this.#suspend(any);
+      if (this.#isHalfClosed || (isIdle && !this.isPatient)) this.#suspend(any);
       const waiting = new Promise<void>((resolve) => {
         this.#wake = resolve;
       });

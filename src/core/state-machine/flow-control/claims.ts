@@ -80,8 +80,8 @@ export function chargeOf(cost: Units): Units {
 }
 
 /**
- * Begins to ask for what the next attempt needs. All invocations ask limits in the order of their
- * names, so that no two can each hold what the other waits for.
+ * Begins to ask for what the next attempt needs. All invocations ask limits in one order, so that no
+ * two can each hold what the other waits for: first what is only a scope, and the others by name.
  *
  * @param isFirst it has never run, so it may be refused
  * @returns true if it needs nothing, and may go at once
@@ -94,7 +94,8 @@ export function claim(turn: Turn, claimant: Claimant, isFirst: boolean): boolean
   const own = ownPaths(metadata);
   const kept = own.flatMap((path) => wantKept(plan, path));
   const runs = own.flatMap((path) => wantRun(plan, path, kept));
-  const wanted = [...byRoot(kept), ...byRoot([...runs, ...wantPermits(plan)])];
+  const first = metadata.flow?.isScopeFirst === true ? metadata.target.scope : undefined;
+  const wanted = [...byRoot(kept, first), ...byRoot([...runs, ...wantPermits(plan)], first)];
   const isCapped = (path: string) => ruledLevels(turn.state.rules(), path).some(mayRefuse);
   const isUndecided = kind === "new" && metadata.invokedBy.kind === "ingress" && own.some(isCapped);
   changeClaims(turn, id, { wanted, senders: isUndecided ? [] : undefined });
@@ -125,9 +126,10 @@ function ownPaths(metadata: InvocationMetadata): readonly string[] {
     : [scoped, limit];
 }
 
-function byRoot(wanted: readonly WantedTicket[]): readonly WantedTicket[] {
+function byRoot(wanted: readonly WantedTicket[], first?: string): readonly WantedTicket[] {
+  const rankOf = ({ ticket: { path } }: WantedTicket) => (rootOf(path) === first ? "" : rootOf(path));
   return wanted.toSorted((left, right) => {
-    const [one, other] = [rootOf(left.ticket.path), rootOf(right.ticket.path)];
+    const [one, other] = [rankOf(left), rankOf(right)];
     return Number(one > other) - Number(one < other);
   });
 }

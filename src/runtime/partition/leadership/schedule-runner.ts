@@ -169,7 +169,8 @@ function withFlow(
   const isPlain = !flow && findHeaderValue(call.headers, PRIORITY_HEADER) === undefined;
   if (callee === undefined || isPlain) return callee;
   const contents = readable(call, encryption);
-  const found = findFlow({ flow, allowsFlow: schema.allowsFlow ?? (() => true) }, contents);
+  const source = { flow, schema, allowsFlow: schema.allowsFlow ?? (() => true) };
+  const found = findFlow(source, { ...contents, scope: callee.target.scope });
   const grouped = { ...contents, target: callee.target };
   return { ...callee, flow: withGroup(found?.flow, flow, grouped) };
 }
