@@ -127,7 +127,8 @@ function ownPaths(metadata: InvocationMetadata): readonly string[] {
 }
 
 function byRoot(wanted: readonly WantedTicket[], first?: string): readonly WantedTicket[] {
-  const rankOf = ({ ticket: { path } }: WantedTicket) => (rootOf(path) === first ? "" : rootOf(path));
+  const rankOf = ({ ticket: { path } }: WantedTicket) =>
+    rootOf(path) === first ? "" : rootOf(path);
   return wanted.toSorted((left, right) => {
     const [one, other] = [rankOf(left), rankOf(right)];
     return Number(one > other) - Number(one < other);
