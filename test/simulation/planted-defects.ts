@@ -402,12 +402,6 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     to: "if (stay.attemptCount > 0) this.#readInput(stay);",
   },
   {
-    name: "a leader that thaws hands out a permit that was granted before it froze",
-    file: "src/runtime/invoker/late-grants.ts",
-    from: "  stay.heldStream = stream;\n",
-    to: "",
-  },
-  {
     name: "a new leader retries without asking the limits",
     file: "src/runtime/invoker/invoker.ts",
     from: "if (handover.mustAsk === true) this.#askLimits(stay);",

@@ -71,6 +71,26 @@ export function completeWithShared(
   conclude(turn, { id, status: { kind: "paused", ...status }, result, ...facts });
 }
 
+/** Ends a call that a limit has refused, and keeps that result like the result of a run. */
+export function completeRefused(
+  turn: Turn,
+  id: InvocationId,
+  status: InboxedStatus,
+  result: InvocationResult,
+): void {
+  const { metadata } = status;
+  leaveLimitQueue(turn, id, status);
+  completeWithShared(turn, id, status, result);
+  releaseLimits(turn, id, metadata, "failure");
+  if (isExclusive(metadata.target)) releaseLock(turn, instanceOf(metadata.target));
+  reportEnd(turn, id, metadata, { result, hasRun: false });
+}
+
+/** Whether `completeRefused` has ended it: it has asked a limit, and has never run. */
+export function wasRefused({ metadata, runningAtMs, result }: CompletedStatus): boolean {
+  return metadata.hasClaims === true && runningAtMs === 0 && result.kind === "failure";
+}
+
 function conclude(turn: Turn, ending: Ending): void {
   const { id, status, result } = ending;
   const { metadata, sinks } = status;
@@ -134,6 +154,9 @@ export function completeUnstarted(
   } else if (status.queue.kind !== "group") {
     leaveQueue(turn, id, status, result);
   }
+  // A restart waits for its group and its key with the permits of its prefix.
+  const isBeforeLimits = status.kind === "inboxed" && status.queue.kind !== "limit";
+  if (isBeforeLimits && metadata.hasClaims === true) releaseLimits(turn, id, metadata, "failure");
   const resumed = status.kind === "inboxed" ? status.resumed : undefined;
   turn.state.journals.delete(id, resumed?.journal.length ?? 1);
   turn.state.invocations.delete(id, result);

@@ -5,10 +5,11 @@ import {
   type InvocationId,
   type InvocationResult,
   type InvocationStatus,
+  isWorkflowRun,
   NOTIFICATION_TYPES,
   RETRY_AFTER,
 } from "#core/model/index";
-import { completeUnstarted } from "../completion.ts";
+import { completeRefused, completeUnstarted } from "../completion.ts";
 import { reply, send } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
 import type { Turn } from "../turn.ts";
@@ -59,9 +60,11 @@ function applyAnswer(
   const claims = status?.metadata.hasClaims ? turn.state.limits.claims.get(id) : undefined;
   const held = claims?.tickets.find(({ ticket }) => ticket.number === number);
   if (status === undefined || claims === undefined || held === undefined) {
-    if (message.kind === "grant-ticket") returnUnknown(turn, message);
+    if (message.kind === "grant-ticket") answerRepeat(turn, message, "unknown");
     return;
   }
+  if (held.state === "started" && message.kind === "grant-ticket")
+    answerRepeat(turn, message, "started");
   if (held.state !== "asked") return;
   const found = { id, status, claims, held };
   if (message.kind === "grant-ticket") takeGrant(turn, found, message.grantedMs);
@@ -69,14 +72,17 @@ function applyAnswer(
   else answerSenders(turn, { id, metadata: status.metadata });
 }
 
-/** Mostly the home has heard of its end by now. After a restore from snapshots it may not. */
-function returnUnknown(
+/**
+ * Mostly the home has heard of its start or end by now. After a restore from snapshots it may not.
+ */
+function answerRepeat(
   turn: Turn,
   { targetId, number, path }: TicketMessageOf<"grant-ticket">,
+  state: "unknown" | "started",
 ): void {
   const about = { targetId: homeOf(path), invocationId: targetId, number, path };
-  const end = { hasStarted: false, ends: true, outcome: undefined, settlements: [] };
-  send(turn, { kind: "report-ticket", ...about, ...end });
+  const news = { hasStarted: state === "started", ends: state === "unknown" };
+  send(turn, { kind: "report-ticket", ...about, ...news, outcome: undefined, settlements: [] });
 }
 
 function takeGrant(turn: Turn, found: Found, grantedMs: number): void {
@@ -156,6 +162,12 @@ function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
     });
   }
   changeClaims(turn, id, { tickets, senders: undefined });
+  // A send that was accepted must not vanish. A workflow that has a result could never run.
+  const isHeard = status.sinks.length + (claims.senders?.length ?? 0) > 0;
+  if (!isHeard && !isWorkflowRun(target)) {
+    completeRefused(turn, id, status, result);
+    return;
+  }
   // Nothing remembers its request, so a repeat of that is a new try.
   const metadata = { ...status.metadata, submission: undefined };
   completeUnstarted(turn, id, { ...status, metadata }, result);

@@ -1,5 +1,5 @@
 /** The partition that decides for a limit: it queues, grants and refuses tickets. */
-import { expectGrants } from "./read-ahead.ts";
+
 import type { InvocationId } from "#core/model/index";
 import type { CommandOf } from "../../command.ts";
 import { send } from "../../messages.ts";
@@ -9,6 +9,7 @@ import { type Block, blockName, lackOf, type QueuePlace, ticketName } from "../l
 import { levelsOf, rootOf, type Ticket, type TicketMessageOf } from "../tickets.ts";
 import { pathOfNode } from "./lane-names.ts";
 import { isIdle } from "./meter.ts";
+import { expectGrants } from "./read-ahead.ts";
 import { capRefusal, findRefusal, type Refusal, sendRefusal } from "./refusals.ts";
 import { findBlock, returnRoom, takeRoom } from "./room.ts";
 import { dequeue, dueMsOf, enqueue, headOf, strictestWait } from "./turns.ts";
@@ -23,6 +24,7 @@ export function applyAskTicket(turn: Turn, asked: TicketMessageOf<"ask-ticket">)
   const known = asked.isRepeated ? tickets.get(name) : undefined;
   if (known !== undefined) {
     if (known.place === undefined) sendGrant(turn, ticket, known.sinceMs);
+    else if (asked.wantsReceipt) sendReceipt(turn, ticket);
     return;
   }
   const levels = ruledLevels(turn.state.rules(), ticket.path);
@@ -42,11 +44,14 @@ export function applyAskTicket(turn: Turn, asked: TicketMessageOf<"ask-ticket">)
   grantWaiting(turn, root);
   if (ticket.kind !== "new") return;
   const waits = (): boolean => tickets.get(name)?.place !== undefined;
-  for (const level of levels.toReversed())
+  // A repeat may have crossed its refusal, and must not push another ticket out.
+  for (const level of asked.isRepeated ? [] : levels.toReversed())
     if (waits()) enforceCap(turn, level, { ticket, ...place });
-  if (asked.wantsReceipt && waits()) {
-    send(turn, { kind: "queue-ticket", targetId: ticket.invocationId, number: ticket.number });
-  }
+  if (asked.wantsReceipt && waits()) sendReceipt(turn, ticket);
+}
+
+function sendReceipt(turn: Turn, { invocationId, number }: Ticket): void {
+  send(turn, { kind: "queue-ticket", targetId: invocationId, number });
 }
 
 type Placed = QueuePlace & { readonly ticket: Ticket };
@@ -132,7 +137,11 @@ function refuseWaiting(turn: Turn, placed: Placed, refusal: Refusal): void {
   sendRefusal(turn, placed.ticket, refusal);
 }
 
-function sendGrant(turn: Turn, { invocationId, number, path }: Ticket, grantedMs: number): void {
+export function sendGrant(
+  turn: Turn,
+  { invocationId, number, path }: Ticket,
+  grantedMs: number,
+): void {
   send(turn, { kind: "grant-ticket", targetId: invocationId, number, path, grantedMs });
 }
 

@@ -1,5 +1,5 @@
 /** When a home refuses a ticket, and in which words. */
-import { CALLS } from "#core/model/index";
+import { CALLS, UNREADABLE_COST } from "#core/model/index";
 import { send, sendLater } from "../../messages.ts";
 import type { Turn } from "../../turn.ts";
 import type { Level } from "../levels.ts";
@@ -10,6 +10,8 @@ import { readingOf } from "./room.ts";
 
 export interface Refusal {
   readonly cause: RefusalCause;
+  /** The pattern of the rule that refuses. */
+  readonly rule: string;
   readonly message: string;
   readonly retryAfterMs: number;
 }
@@ -40,8 +42,12 @@ function findExcess({ charge }: Ticket, level: Level): Refusal | undefined {
   const { unit, count } = small;
   const what = "per" in small ? `budget of ${count} per ${small.per}` : `rate of ${count}`;
   const cost = `${countOf(charge, unit)} ${unit}`;
-  const message = `The cost of ${cost} can never fit: ${nameOf(level)} has a ${what}`;
-  return { cause: "cost", message, retryAfterMs: 0 };
+  const isUnknown = countOf(charge, unit) === UNREADABLE_COST;
+  const problem = isUnknown
+    ? `in ${unit} cannot be read from the input`
+    : `of ${cost} can never fit`;
+  const message = `The cost ${problem}: ${nameOf(level)} has a ${what}`;
+  return { cause: "cost", rule: patternOf(level), message, retryAfterMs: 0 };
 }
 
 function findSpent(turn: Turn, { charge }: Ticket, level: Level): Refusal | undefined {
@@ -52,14 +58,14 @@ function findSpent(turn: Turn, { charge }: Ticket, level: Level): Refusal | unde
   const { count, unit, per } = budget;
   const message = `The budget of ${nameOf(level)} is spent: ${count} ${unit} per ${per}`;
   const retryAfterMs = useOfBudget(reading, budget).untilMs - turn.nowMs;
-  return { cause: "budget", message, retryAfterMs };
+  return { cause: "budget", rule: patternOf(level), message, retryAfterMs };
 }
 
 /** A refusal because too many wait at a level, or one has waited for too long. */
 export function capRefusal(cause: "max-waiting" | "dropped" | "max-wait", level: Level): Refusal {
   const { maxWaiting, maxWaitMs, rates } = level.limits;
   const messages = {
-    "max-waiting": `${maxWaiting} calls already wait for ${nameOf(level)}`,
+    "max-waiting": `The queue of ${nameOf(level)} is full: at most ${maxWaiting} may wait`,
     dropped: `The call was the oldest of more than ${maxWaiting} that waited for ${nameOf(level)}`,
     "max-wait": `The call has waited ${maxWaitMs} ms for ${nameOf(level)}, which allows no more`,
   };
@@ -67,9 +73,14 @@ export function capRefusal(cause: "max-waiting" | "dropped" | "max-wait", level:
   const intervalMs = rate === undefined ? 0 : Math.ceil(rate.periodMs / rate.count);
   return {
     cause,
+    rule: patternOf(level),
     message: messages[cause],
     retryAfterMs: Math.max(intervalMs, RETRY_AFTER_MS_MIN),
   };
+}
+
+function patternOf({ rule }: Level): string {
+  return rule?.pattern ?? "";
 }
 
 function nameOf({ path, rule }: Level): string {
@@ -77,6 +88,9 @@ function nameOf({ path, rule }: Level): string {
 }
 
 export function sendRefusal(turn: Turn, { invocationId, number }: Ticket, refusal: Refusal): void {
+  const { rule, ...answer } = refusal;
+  const { cause, message } = answer;
+  turn.effects.push({ kind: "limit-refused", refusedId: invocationId, rule, cause, message });
   const deliver = turn.loopback.length < CHAIN_MAX ? send : sendLater;
-  deliver(turn, { kind: "refuse-ticket", targetId: invocationId, number, ...refusal });
+  deliver(turn, { kind: "refuse-ticket", targetId: invocationId, number, ...answer });
 }
