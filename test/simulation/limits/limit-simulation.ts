@@ -48,7 +48,7 @@ interface Call {
 
 const PLOTS = ["calm", "turns", "thaws", "thaws"] as const;
 const START_MS = 60_000;
-const REST_MS = 600_000;
+const REST_MS = 180_000;
 const PERIOD_MS = 1_000;
 const TENANTS = ["a", "b", "c"];
 const WEIGHTS = { "fair/a": 2, "fair/b": 3, "fair/c": 4 };
