@@ -5,6 +5,7 @@ import type { CallRequest } from "#core/service-protocol/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { declaredRules, ignoredMetadata } from "#node/partition-rules";
 import { readUsed } from "#runtime/calls/call-flow";
+import { mayNameLimit } from "#runtime/calls/limit-names";
 import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
 import { CallResolver } from "#runtime/invoker/call-resolver";
 import { type RuleBook, SchemaRegistry, SchemaSnapshot } from "#runtime/schema/index";
@@ -256,4 +257,12 @@ test("nothing of this is stored before the upgrade is finished", async () => {
   await expect(registry.modifyService("Model", { rate: "5/s" })).rejects.toMatchObject(early);
   expect(flowOf(json({}), [["stet-priority", "1"]])).toBeUndefined();
   expect(permit("acquire", { limit: "a" })).toMatchObject({ documentedCode: "RT0018" });
+});
+
+test("only a name that no handler's limit can have is known to be a scope alone", async () => {
+  const { register, schema } = await start();
+  await register({ "stet.limit": "openai/{$.tenant}" });
+  expect(["openai", "acme"].map((name) => mayNameLimit(schema(), name))).toEqual([true, false]);
+  await register({ "stet.limit": "{$.provider}" }, {}, "Other");
+  expect(mayNameLimit(schema(), "acme")).toBe(true);
 });
