@@ -28,22 +28,25 @@ class Leader extends FakeNode {
 test.each([
   [0, 0],
   [5_000, 1],
-])("a permit that is %i ms old reaches its handler after %i confirmations", async (ageMs, count) => {
-  const node = new Leader();
-  const id = node.invoke();
-  node.stream.head();
-  const before = node.stream.sent.length;
-  const permit = { completionId: 2, value: { content: Uint8Array.of(1) } };
-  const body = restate.NotificationMessage.encode(permit).finish();
+])(
+  "a permit that is %i ms old reaches its handler after %i confirmations",
+  async (ageMs, count) => {
+    const node = new Leader();
+    const id = node.invoke();
+    node.stream.head();
+    const before = node.stream.sent.length;
+    const permit = { completionId: 2, value: { content: Uint8Array.of(1) } };
+    const body = restate.NotificationMessage.encode(permit).finish();
 
-  node.invoker.grantLimits(id, 1, node.grant(ageMs));
-  node.invoker.notify(id, 1, 1, entryOf(NOTIFICATION_TYPES.call, body, node.nowMs));
+    node.invoker.grantLimits(id, 1, node.grant(ageMs));
+    node.invoker.notify(id, 1, 1, entryOf(NOTIFICATION_TYPES.call, body, node.nowMs));
 
-  expect(node.confirmations).toHaveLength(count);
-  expect(node.stream.sent).toHaveLength(before + 1 - count);
-  await node.answer("resolve");
-  expect(node.stream.sent).toHaveLength(before + 1);
-});
+    expect(node.confirmations).toHaveLength(count);
+    expect(node.stream.sent).toHaveLength(before + 1 - count);
+    await node.answer("resolve");
+    expect(node.stream.sent).toHaveLength(before + 1);
+  },
+);
 
 test("an old grant starts nothing until a confirmation comes in time, and fails no attempt", async () => {
   const node = new Leader();
