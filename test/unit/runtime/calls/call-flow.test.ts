@@ -260,9 +260,12 @@ test("nothing of this is stored before the upgrade is finished", async () => {
 });
 
 test("only a name that no handler's limit can have is known to be a scope alone", async () => {
-  const { register, schema } = await start();
+  const { register, registry } = await start();
   await register({ "stet.limit": "openai/{$.tenant}" });
-  expect(["openai", "acme"].map((name) => mayNameLimit(schema(), name))).toEqual([true, false]);
+  expect(["openai", "acme"].map((name) => mayNameLimit(registry.view(), name))).toEqual([
+    true,
+    false,
+  ]);
   await register({ "stet.limit": "{$.provider}" }, {}, "Other");
-  expect(mayNameLimit(schema(), "acme")).toBe(true);
+  expect(mayNameLimit(registry.view(), "acme")).toBe(true);
 });
