@@ -90,7 +90,9 @@ async function asCaller(
     return { targetId, number: claims?.tickets.at(-1)?.ticket.number ?? 0 };
   };
   await partition.apply(
-    invoke(targetId, { flow: { limit: path, cost: COST, priority: 2, group: undefined } }),
+    invoke(targetId, {
+      flow: { limit: path, cost: COST, priority: 2, group: undefined, isScopeFirst: true },
+    }),
   );
   await deliver({ kind: "queue-ticket", ...(await newest()) });
   await deliver({ kind: "grant-ticket", ...(await newest()), path, grantedMs: partition.nowMs });
