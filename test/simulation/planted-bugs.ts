@@ -183,7 +183,7 @@ async function plant(copy: string, defect: PlantedDefect): Promise<readonly stri
 
 function closestTo(file: string): string {
   if (file.includes("schedule")) return "simulated schedules";
-  if (/flow-control|late-grants|attempt-starter/.test(file)) return "simulated limits";
+  if (/flow-control|attempt-starter/.test(file)) return "simulated limits";
   if (/backup|change-feed|encryption|kafka|document-table/.test(file)) return "simulated features";
   return file.startsWith("cluster/") ? "simulated groups" : "simulated nodes";
 }
