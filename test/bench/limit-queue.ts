@@ -91,7 +91,10 @@ async function measure(name: string, count: number, step: () => Promise<void>): 
 setFlagsFromString("--expose-gc");
 const rates = [{ unit: "calls", count: 10_000_000, periodMs: 60_000 }];
 const budgets = [{ unit: "calls", count: 10_000_000, per: "day" as const, offsets: [] }];
-const rules = [limitRule("model", { concurrency: 1_000, rates }), limitRule("model/*", { budgets })];
+const rules = [
+  limitRule("model", { concurrency: 1_000, rates }),
+  limitRule("model/*", { budgets }),
+];
 await applyCommand({ kind: "update-rules", rules });
 let asked = 0;
 for (let quarter = 0; quarter < 4; quarter++) {

@@ -2,8 +2,8 @@
 // cluster is restored while some run and others wait. Handlers keep the ledger.
 import { expect, test } from "vitest";
 import { homeOf } from "#core/state-machine/flow-control/tickets";
-import { CLAIMS, TICKETS } from "#runtime/partition-store/limit-rows";
 import type { PartitionHost } from "#runtime/partition/index";
+import { CLAIMS, TICKETS } from "#runtime/partition-store/limit-rows";
 import { BackedUpBank, type BankOptions } from "./nodes/backed-up-bank.ts";
 import type { Handler } from "./nodes/sim-attempt.ts";
 
@@ -110,7 +110,11 @@ test.each(["home", "calls"])(
     const bank = await limitedBank({}, {});
     bank.snapshots.destination = "memory";
     bank.cluster.servers[0]?.crash();
-    await bank.cluster.until(() => hostOf(bank) !== undefined, 60_000, () => "it does not start");
+    await bank.cluster.until(
+      () => hostOf(bank) !== undefined,
+      60_000,
+      () => "it does not start",
+    );
     const home = hostOf(bank).partitionOf(homeOf("m"));
     const snapshot = (isHome: boolean) => {
       const partitionIds = bank.cluster.partitionIds.filter((id) => (id === home) === isHome);

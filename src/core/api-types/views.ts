@@ -22,10 +22,10 @@
  * Times are texts such as `2026-12-22T08:30:00.000Z`. What is null is not there, or not known.
  * A refusal is `{ "message": …, "restate_code": … }`, with its code in the header `stet-error`.
  */
-import type { LimitPlace } from "./limits.ts";
 
 import type { State } from "#core/filter-words/index";
 import type { StepKind } from "#core/journal/step-kinds";
+import type { LimitPlace } from "./limits.ts";
 import type { UsualRun } from "./lists.ts";
 
 /** Text that is to be read as one sentence: join all `text`. */

@@ -1,4 +1,3 @@
-import { comingRows } from "#core/state-machine/flow-control/home/read-ahead";
 import type { InvocationId } from "#core/model/index";
 import {
   blockCodec,
@@ -9,15 +8,16 @@ import {
   turnNodeCodec,
 } from "#core/records/ticket-codec";
 import type { Meter } from "#core/state-machine/flow-control/home/meter";
+import { comingRows } from "#core/state-machine/flow-control/home/read-ahead";
 import { TurnIndex } from "#core/state-machine/flow-control/home/turn-index";
-import {
-  type Block,
-  type CachedLimitRows,
-  type HomeTicket,
-  type LimitTables,
-  type QueuedTicket,
-  type ResidentLimitRows,
-  type TurnNode,
+import type {
+  Block,
+  CachedLimitRows,
+  HomeTicket,
+  LimitTables,
+  QueuedTicket,
+  ResidentLimitRows,
+  TurnNode,
 } from "#core/state-machine/flow-control/limit-tables";
 import { type Claims, rootOf } from "#core/state-machine/flow-control/tickets";
 import type { InvocationRows } from "./invocation-rows.ts";

@@ -56,7 +56,11 @@ const family = restate.service({
   handlers: {
     sleepOrReturn,
     parent: async (context: restate.Context) => {
-      await context.genericCall({ service: "Family", method: "sleepOrReturn", parameter: new Uint8Array() });
+      await context.genericCall({
+        service: "Family",
+        method: "sleepOrReturn",
+        parameter: new Uint8Array(),
+      });
     },
     permit: async (context: restate.Context) => {
       const parameter = new TextEncoder().encode('{"limit": "family"}');

@@ -164,7 +164,11 @@ test("a step waits for its permit", async () => {
 test("a restart from a prefix takes the permits again that are open there", async () => {
   const first = await post("Agent/step", { tenant: "again", max: 60, uses: 30 });
   const restart = (from: number) =>
-    admin(`invocations/${first.headers.get("x-restate-id")}/restart-as-new?from=${from}`, {}, "PATCH");
+    admin(
+      `invocations/${first.headers.get("x-restate-id")}/restart-as-new?from=${from}`,
+      {},
+      "PATCH",
+    );
   started.length = 0;
 
   // Each run reserves 60 of 100 and uses 30, so a day has room for two.
@@ -172,7 +176,9 @@ test("a restart from a prefix takes the permits again that are open there", asyn
   expect(await startedAfter("1m")).toEqual(["again"]);
 
   // The sixth entry releases the permit, so this one needs no room.
-  const { new_invocation_id: id } = (await (await restart(6)).json()) as { new_invocation_id: string };
+  const { new_invocation_id: id } = (await (await restart(6)).json()) as {
+    new_invocation_id: string;
+  };
   await server.time.advance("1m");
   expect((await fetch(`${server.baseUrl()}/restate/invocation/${id}/output`)).status).toBe(200);
 

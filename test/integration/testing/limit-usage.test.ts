@@ -161,7 +161,9 @@ test("a retry that waits for a rate says so", async () => {
   const id = await send("scope/rare/send/Model/fail");
   await server.time.advance("10s");
 
-  expect(await sentence(id)).toMatch(/retry-after=400\. Waits for the rate 1\/1h of “rare”.* next in/);
+  expect(await sentence(id)).toMatch(
+    /retry-after=400\. Waits for the rate 1\/1h of “rare”.* next in/,
+  );
 });
 
 test("a call tells of the back-off, which becomes a condition after ten minutes", async () => {

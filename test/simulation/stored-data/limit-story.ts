@@ -3,7 +3,17 @@ import { failureOf } from "#core/model/index";
 import { ALL_LEVELS, homeOf, type TicketMessage } from "#core/state-machine/flow-control/tickets";
 import { limitRule, permitCall } from "#fixtures/limit-partitions";
 import type { TestPartition } from "#fixtures/partition";
-import { END, invoke, local, objectTarget, output, PIN, remote, run, target } from "#fixtures/partition-commands";
+import {
+  END,
+  invoke,
+  local,
+  objectTarget,
+  output,
+  PIN,
+  remote,
+  run,
+  target,
+} from "#fixtures/partition-commands";
 
 /** One that delivers nothing in other chapters. */
 const SENDING_PARTITION = 14;
@@ -39,7 +49,11 @@ export async function tickets(partition: TestPartition): Promise<void> {
   await partition.apply({ kind: "update-rules", rules: [rule] });
   let sequence = 0;
   const deliver = (message: TicketMessage) =>
-    partition.apply({ kind: "deliver", producer: SENDING_PARTITION, items: [{ sequence: ++sequence, message }] });
+    partition.apply({
+      kind: "deliver",
+      producer: SENDING_PARTITION,
+      items: [{ sequence: ++sequence, message }],
+    });
   await asCaller(partition, deliver);
   const about = { targetId: homeOf("model"), path: "model/a", invocationId: remote("limited") };
   for (const number of [1, 2, 3, 4]) {
@@ -49,26 +63,56 @@ export async function tickets(partition: TestPartition): Promise<void> {
     await deliver({ kind: "ask-ticket", targetId, ticket: { ...owner, number, ...needs }, ...how });
   }
   const outcome = { kind: "rejected", word: "429", delayMs: 5_000 } as const;
-  const settlements = [{ grantedMs: partition.nowMs, reserved: COST, used: [["tokens", 3]] as const }];
-  await deliver({ kind: "report-ticket", ...about, number: 1, hasStarted: true, ends: true, outcome, settlements });
+  const settlements = [
+    { grantedMs: partition.nowMs, reserved: COST, used: [["tokens", 3]] as const },
+  ];
+  await deliver({
+    kind: "report-ticket",
+    ...about,
+    number: 1,
+    hasStarted: true,
+    ends: true,
+    outcome,
+    settlements,
+  });
   await partition.apply({ kind: "wake-limits", idle: ["model"] });
   await partition.apply({ kind: "update-rules", rules: [] });
 }
 
-async function asCaller(partition: TestPartition, deliver: (message: TicketMessage) => Promise<unknown>): Promise<void> {
+async function asCaller(
+  partition: TestPartition,
+  deliver: (message: TicketMessage) => Promise<unknown>,
+): Promise<void> {
   const targetId = local("limited");
   const path = "model/b";
   const newest = async () => {
     const claims = await partition.read((state) => state.limits.claims.get(targetId));
     return { targetId, number: claims?.tickets.at(-1)?.ticket.number ?? 0 };
   };
-  await partition.apply(invoke(targetId, { flow: { limit: path, cost: COST, priority: 2, group: undefined } }));
+  await partition.apply(
+    invoke(targetId, { flow: { limit: path, cost: COST, priority: 2, group: undefined } }),
+  );
   await deliver({ kind: "queue-ticket", ...(await newest()) });
   await deliver({ kind: "grant-ticket", ...(await newest()), path, grantedMs: partition.nowMs });
   const acquire = { kind: "acquire", limit: path, cost: COST, priority: undefined } as const;
-  await partition.attempt(targetId, PIN, { kind: "started", upTo: 2 ** 40 }, permitCall(acquire, 1));
-  await deliver({ kind: "refuse-ticket", ...(await newest()), cause: "budget", message: "spent", retryAfterMs: 9_000 });
-  const related = { relatedCommandName: undefined, relatedCommandType: undefined, relatedCommandIndex: undefined };
+  await partition.attempt(
+    targetId,
+    PIN,
+    { kind: "started", upTo: 2 ** 40 },
+    permitCall(acquire, 1),
+  );
+  await deliver({
+    kind: "refuse-ticket",
+    ...(await newest()),
+    cause: "budget",
+    message: "spent",
+    retryAfterMs: 9_000,
+  });
+  const related = {
+    relatedCommandName: undefined,
+    relatedCommandType: undefined,
+    relatedCommandIndex: undefined,
+  };
   const cause = { failure: failureOf(500, "429"), documentedCode: undefined, ...related };
   const limits = { freesSlots: true, neverStarted: false, word: "429", delayMs: 100 };
   await partition.attempt(targetId, { kind: "fail-attempt", cause, limits });

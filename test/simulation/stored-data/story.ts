@@ -4,7 +4,6 @@
  * table. No clock and no randomness: the same build writes the same records each time.
  */
 
-import { limits, tickets } from "./limit-story.ts";
 import fc from "fast-check";
 import type { AttemptEvent, Failure, InvocationId, NotificationResult } from "#core/model/index";
 import { COMMAND_TYPES, NOTIFICATION_TYPES, SCHEDULE_RESULT } from "#core/model/index";
@@ -38,6 +37,7 @@ import { actionsArbitrary, Scenario } from "#fixtures/partition-scenario";
 import { changeFeed } from "./change-feed-story.ts";
 import { events, lineages } from "./event-story.ts";
 import { groups } from "./group-story.ts";
+import { limits, tickets } from "./limit-story.ts";
 import { checkedReruns, repairs } from "./repair-story.ts";
 import { audit, subscriptions } from "./side-chapters.ts";
 

@@ -1,4 +1,3 @@
-import { expectTicketRows } from "../flow-control/home/read-ahead.ts";
 import {
   CANCEL_SIGNAL,
   GROUP_RESULT,
@@ -14,6 +13,7 @@ import { acceptRequest, attach } from "../accept-request.ts";
 import type { CommandOf } from "../command.ts";
 import { releaseLock, startWaiters } from "../flow-control/admission.ts";
 import { applyTicketMessage } from "../flow-control/answers.ts";
+import { expectTicketRows } from "../flow-control/home/read-ahead.ts";
 import { joinGroup, leaveGroup } from "../groups/home.ts";
 import { obey, takeResult } from "../groups/member.ts";
 import { answer, send } from "../messages.ts";

@@ -1,5 +1,5 @@
 /** The partition that decides for a limit: it queues, grants and refuses tickets. */
-import { expectGrants } from "./read-ahead.ts";
+
 import type { InvocationId } from "#core/model/index";
 import type { CommandOf } from "../../command.ts";
 import { send } from "../../messages.ts";
@@ -9,6 +9,7 @@ import { type Block, blockName, lackOf, type QueuePlace, ticketName } from "../l
 import { levelsOf, rootOf, type Ticket, type TicketMessageOf } from "../tickets.ts";
 import { pathOfNode } from "./lane-names.ts";
 import { isIdle } from "./meter.ts";
+import { expectGrants } from "./read-ahead.ts";
 import { capRefusal, findRefusal, type Refusal, sendRefusal } from "./refusals.ts";
 import { findBlock, returnRoom, takeRoom } from "./room.ts";
 import { dequeue, dueMsOf, enqueue, headOf, strictestWait } from "./turns.ts";

@@ -31,7 +31,10 @@ export function expectGrants({ limits }: PartitionState, roots: ReadonlySet<stri
   limits.meters.expect(coming.flatMap(({ paths }) => paths));
 }
 
-export function expectTicketRows(state: PartitionState, items: readonly { readonly message: OutboxMessage }[]): void {
+export function expectTicketRows(
+  state: PartitionState,
+  items: readonly { readonly message: OutboxMessage }[],
+): void {
   if (!items.some(({ message }) => message.kind.endsWith("-ticket"))) return;
   const ids: string[] = [];
   const names: string[] = [];

@@ -180,7 +180,9 @@ function blockNamesOf(path: string, components: readonly string[]): readonly str
 /** The items of a heap from the first on, without touching those that are not asked for. */
 function* inOrder(items: readonly Entry[]): Iterable<Entry> {
   if (items.length < 2) return yield* items;
-  const next = new IndexedHeap<number>((left, right) => isBefore(items[left] as Entry, items[right] as Entry));
+  const next = new IndexedHeap<number>((left, right) =>
+    isBefore(items[left] as Entry, items[right] as Entry),
+  );
   for (next.add(0); next.first !== undefined; ) {
     const at = next.first;
     next.removeAt(0);

@@ -11,30 +11,53 @@ const DAY_MS = 86_400_000;
 const STARTED: AttemptEvent = { kind: "started", upTo: 2 ** 40 };
 const ASK: AttemptEvent = { kind: "ask-limits", number: 7 };
 const tokens = (count: number): Units => [["tokens", count]];
-const perSecond = (count: number, burst?: number) => [{ unit: "calls", count, periodMs: 1_000, burst }];
+const perSecond = (count: number, burst?: number) => [
+  { unit: "calls", count, periodMs: 1_000, burst },
+];
 const daily = (count: number) => [{ unit: "tokens", count, per: "day" as const, offsets: [] }];
 const acquire = (number: number, limit: string, count = 0) =>
   permitCall({ kind: "acquire", limit, cost: tokens(count), priority: undefined }, number);
 
 function failed(note: Partial<FailureNote> = {}): AttemptEvent {
-  const related = { relatedCommandName: undefined, relatedCommandType: undefined, relatedCommandIndex: undefined };
+  const related = {
+    relatedCommandName: undefined,
+    relatedCommandType: undefined,
+    relatedCommandIndex: undefined,
+  };
   const cause = { failure: failureOf(500, "failed"), documentedCode: undefined, ...related };
-  return { kind: "fail-attempt", cause, limits: { freesSlots: false, neverStarted: false, ...note } };
+  return {
+    kind: "fail-attempt",
+    cause,
+    limits: { freesSlots: false, neverStarted: false, ...note },
+  };
 }
 
 function outputUsing(count: number): AttemptEvent {
-  return command({ kind: "output", result: { kind: "success", value: new Uint8Array() }, used: tokens(count) });
+  return command({
+    kind: "output",
+    result: { kind: "success", value: new Uint8Array() },
+    used: tokens(count),
+  });
 }
 
-async function callMany(world: LimitPartitions, prefix: string, count: number, flow: Parameters<LimitPartitions["call"]>[1]) {
+async function callMany(
+  world: LimitPartitions,
+  prefix: string,
+  count: number,
+  flow: Parameters<LimitPartitions["call"]>[1],
+) {
   for (let i = 0; i < count; i++) await world.call(`${prefix}${i}`, flow);
 }
 
 /** Ends the calls one after the other as they start, and returns their first letters. */
 async function serve(world: LimitPartitions, count: number): Promise<string> {
   const from = world.started.length - 1;
-  for (let i = 0; i < count; i++) await world.attempt(world.started[from + i] as string, output(), END);
-  return world.started.slice(from + 1).map((name) => name[0]).join("");
+  for (let i = 0; i < count; i++)
+    await world.attempt(world.started[from + i] as string, output(), END);
+  return world.started
+    .slice(from + 1)
+    .map((name) => name[0])
+    .join("");
 }
 
 async function spent(world: LimitPartitions, path: string): Promise<number | undefined> {
@@ -44,7 +67,8 @@ async function spent(world: LimitPartitions, path: string): Promise<number | und
 const countIn = (text: string, letter: string) => text.split(letter).length - 1;
 
 describe.each([{ isApart: true }, { isApart: false }])("a limit, home apart: $isApart", (place) => {
-  const open = (...rules: Parameters<typeof LimitPartitions.open>[0]) => LimitPartitions.open(rules, place);
+  const open = (...rules: Parameters<typeof LimitPartitions.open>[0]) =>
+    LimitPartitions.open(rules, place);
 
   test("keys take turns, and a new weight applies to calls that wait", async () => {
     const world = await open(limitRule("m", { concurrency: 1 }));
@@ -79,7 +103,10 @@ describe.each([{ isApart: true }, { isApart: false }])("a limit, home apart: $is
 
   test("starts are spread evenly, and all rates of all levels hold together", async () => {
     const slow = [...perSecond(10), { unit: "tokens", count: 100, periodMs: 10_000, burst: 100 }];
-    const world = await open(limitRule("m", { rates: perSecond(20) }), limitRule("m/*", { rates: slow }));
+    const world = await open(
+      limitRule("m", { rates: perSecond(20) }),
+      limitRule("m/*", { rates: slow }),
+    );
     await callMany(world, "a", 5, { limit: "m/a", cost: tokens(50) });
     for (const tenant of "bcd") await callMany(world, tenant, 10, { limit: `m/${tenant}` });
     expect(world.started).toHaveLength(2);
@@ -106,7 +133,11 @@ describe.each([{ isApart: true }, { isApart: false }])("a limit, home apart: $is
     const world = await open(limitRule("m", { concurrency: 1, budgets: daily(50) }));
     await callMany(world, "a", 2, { limit: "m", cost: tokens(40) });
     await world.attempt("a0", suspend(1));
-    const resume = { invocationId: local("a0"), requestId: undefined, pinChange: { kind: "keep" } } as const;
+    const resume = {
+      invocationId: local("a0"),
+      requestId: undefined,
+      pinChange: { kind: "keep" },
+    } as const;
     await world.apply({ kind: "resume-invocation", ...resume });
     await world.attempt("a0", outputUsing(10), END);
     expect([world.started, await spent(world, "m")]).toEqual([["a0", "a0", "a1"], 50]);
@@ -138,21 +169,32 @@ describe.each([{ isApart: true }, { isApart: false }])("a limit, home apart: $is
   });
 
   test("a level that holds until the end counts suspended calls, and others do not", async () => {
-    const world = await open(limitRule("m", { concurrency: 1 }), limitRule("m/*", { concurrency: 1, holdsUntilEnd: true }));
+    const world = await open(
+      limitRule("m", { concurrency: 1 }),
+      limitRule("m/*", { concurrency: 1, holdsUntilEnd: true }),
+    );
     await callMany(world, "a", 2, { limit: "m/a" });
     await world.call("b", { limit: "m/b" });
     await world.attempt("a0", suspend(1));
     await world.attempt("b", output(), END);
     expect(world.started).toEqual(["a0", "b"]);
-    await world.apply({ kind: "cancel-invocation", invocationId: local("a0"), requestId: undefined });
+    await world.apply({
+      kind: "cancel-invocation",
+      invocationId: local("a0"),
+      requestId: undefined,
+    });
     await world.attempt("a0", output(), END);
     expect(world.started).toEqual(["a0", "b", "a0", "a1"]);
   });
 
   test("a send under a cap is answered after the decision, and may be tried again", async () => {
     const world = await open(limitRule("m", { concurrency: 1, maxWaiting: 1 }));
-    const send = async (name: string) => repliesOf(await world.call(name, { limit: "m" }, { mode: "send" }));
-    expect([await send("a"), await send("b")]).toMatchObject([[{ kind: "submitted" }], [{ kind: "submitted" }]]);
+    const send = async (name: string) =>
+      repliesOf(await world.call(name, { limit: "m" }, { mode: "send" }));
+    expect([await send("a"), await send("b")]).toMatchObject([
+      [{ kind: "submitted" }],
+      [{ kind: "submitted" }],
+    ]);
     const failure = { code: 429, metadata: [["retry-after", "1"]] };
     expect(await send("c")).toMatchObject([{ kind: "result", result: { failure } }]);
     await world.attempt("a", output(), END);
@@ -160,14 +202,23 @@ describe.each([{ isApart: true }, { isApart: false }])("a limit, home apart: $is
   });
 
   test("caps drop the oldest and end long waits, but not those of subscriptions", async () => {
-    const world = await open(limitRule("m", { concurrency: 1, maxWaiting: 3, dropsOldest: true, maxWaitMs: 1_000 }));
+    const world = await open(
+      limitRule("m", { concurrency: 1, maxWaiting: 3, dropsOldest: true, maxWaitMs: 1_000 }),
+    );
     await world.call("runs", { limit: "m" });
-    await world.call("record", { limit: "m/a" }, { invokedBy: { kind: "subscription", subscriptionId: "sub" } });
+    await world.call(
+      "record",
+      { limit: "m/a" },
+      { invokedBy: { kind: "subscription", subscriptionId: "sub" } },
+    );
     for (const name of "cba") {
       await world.call(name, { limit: `m/${name}` });
       await world.pass(100);
     }
-    const refused = () => repliesOf(world.effects).map((each) => each.kind === "result" && world.nameOf(each.invocationId));
+    const refused = () =>
+      repliesOf(world.effects).map(
+        (each) => each.kind === "result" && world.nameOf(each.invocationId),
+      );
     expect(refused()).toEqual(["c"]);
     await world.pass(800);
     expect(refused()).toEqual(["c", "b"]);
@@ -178,7 +229,8 @@ describe.each([{ isApart: true }, { isApart: false }])("a limit, home apart: $is
 
   test("a cost that can never fit fails at once, as does one beyond a budget that refuses", async () => {
     const world = await open(limitRule("m/*", { budgets: daily(100), refusesWhenSpent: true }));
-    const cost = async (name: string, count: number) => repliesOf(await world.call(name, { limit: "m/a", cost: tokens(count) }));
+    const cost = async (name: string, count: number) =>
+      repliesOf(await world.call(name, { limit: "m/a", cost: tokens(count) }));
     const message = expect.stringContaining('rule "m/*"');
     expect(await cost("a", 101)).toMatchObject([{ result: { failure: { code: 400, message } } }]);
     expect(await cost("b", 100)).toEqual([]);
@@ -188,11 +240,19 @@ describe.each([{ isApart: true }, { isApart: false }])("a limit, home apart: $is
 
   test("a small call does not overtake a large one whose turn it is", async () => {
     const world = await open(limitRule("m", { budgets: daily(100) }));
-    for (const [name, count] of [["a", 60], ["b", 60], ["c", 1]] as const) {
+    for (const [name, count] of [
+      ["a", 60],
+      ["b", 60],
+      ["c", 1],
+    ] as const) {
       await world.call(name, { limit: `m/${name}`, cost: tokens(count) });
     }
     expect(world.started).toEqual(["a"]);
-    await world.apply({ kind: "cancel-invocation", invocationId: local("b"), requestId: undefined });
+    await world.apply({
+      kind: "cancel-invocation",
+      invocationId: local("b"),
+      requestId: undefined,
+    });
     expect(world.started).toEqual(["a", "c"]);
   });
 
@@ -277,29 +337,41 @@ test.each([
     { fromMs: Date.parse("2026-03-29T01:00Z"), minutes: 120 },
     { fromMs: Date.parse("2026-10-25T01:00Z"), minutes: 60 },
   ];
-  expect(periodEndMs({ unit: "calls", count: 1, per, offsets }, Date.parse(time))).toBe(Date.parse(end));
+  expect(periodEndMs({ unit: "calls", count: 1, per, offsets }, Date.parse(time))).toBe(
+    Date.parse(end),
+  );
 });
 
 test("months in UTC end as the calendar says, in leap years too", () => {
   for (let month = 0; month < 12 * 140; month++) {
     const endMs = Date.UTC(1970, month + 1);
     const budget = { unit: "calls", count: 1, per: "month", offsets: [] } as const;
-    expect([periodEndMs(budget, Date.UTC(1970, month)), periodEndMs(budget, endMs - 1)]).toEqual([endMs, endMs]);
+    expect([periodEndMs(budget, Date.UTC(1970, month)), periodEndMs(budget, endMs - 1)]).toEqual([
+      endMs,
+      endMs,
+    ]);
   }
 });
 
-test.each(["m/", ""])("a record that grants many waiting tickets of %s* misses few rows", async (above) => {
-  const rules = [limitRule("m", { concurrency: 100 }), limitRule(`${above}*`, { concurrency: 1, budgets: daily(9) })];
-  const world = await LimitPartitions.open(rules, { sizes: CRAMPED });
-  for (let i = 0; i < 600; i++) await world.call(`a${i}`, { limit: `${above}k${i % (above === "" ? 100 : 200)}` });
-  world.isCutOff = true;
-  for (const name of world.started) await world.attempt(name, output(), END);
-  await world.home.flush();
-  // These records push the rows out of memory.
-  for (let i = 0; i < 3; i++) await world.setRules(rules);
-  const { misses } = world.home;
-  world.isCutOff = false;
-  await world.pass(0);
-  expect(world.started).toHaveLength(200);
-  expect(world.home.misses - misses).toBeLessThan(8);
-});
+test.each(["m/", ""])(
+  "a record that grants many waiting tickets of %s* misses few rows",
+  async (above) => {
+    const rules = [
+      limitRule("m", { concurrency: 100 }),
+      limitRule(`${above}*`, { concurrency: 1, budgets: daily(9) }),
+    ];
+    const world = await LimitPartitions.open(rules, { sizes: CRAMPED });
+    for (let i = 0; i < 600; i++)
+      await world.call(`a${i}`, { limit: `${above}k${i % (above === "" ? 100 : 200)}` });
+    world.isCutOff = true;
+    for (const name of world.started) await world.attempt(name, output(), END);
+    await world.home.flush();
+    // These records push the rows out of memory.
+    for (let i = 0; i < 3; i++) await world.setRules(rules);
+    const { misses } = world.home;
+    world.isCutOff = false;
+    await world.pass(0);
+    expect(world.started).toHaveLength(200);
+    expect(world.home.misses - misses).toBeLessThan(8);
+  },
+);

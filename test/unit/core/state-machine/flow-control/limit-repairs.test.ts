@@ -5,7 +5,15 @@ import type { Effect } from "#core/state-machine/index";
 import { MemoryEngine } from "#engine";
 import { LimitPartitions, limitRule } from "#fixtures/limit-partitions";
 import { effectsOf, ROOMY, TestPartition } from "#fixtures/partition";
-import { END, invoke, KEPT, local, objectTarget, output, target } from "#fixtures/partition-commands";
+import {
+  END,
+  invoke,
+  KEPT,
+  local,
+  objectTarget,
+  output,
+  target,
+} from "#fixtures/partition-commands";
 import { partitionRules } from "#node/partition-rules";
 import { TABLES } from "#runtime/partition-store/keys";
 
@@ -28,7 +36,10 @@ test("repeats change nothing where both sides agree", async () => {
 
 test("a home that has lost a grant counts its slot again", async () => {
   const world = await LimitPartitions.open(RULES);
-  const [ask] = effectsOf(await world.calls.apply(invoke(local("a"), { flow: FLOW })), "enqueue-outbox");
+  const [ask] = effectsOf(
+    await world.calls.apply(invoke(local("a"), { flow: FLOW })),
+    "enqueue-outbox",
+  );
   const number = ask?.message.kind === "ask-ticket" ? ask.message.ticket.number : 0;
   const grant = { targetId: local("a"), number, path: "m", grantedMs: world.nowMs };
   const message: TicketMessage = { kind: "grant-ticket", ...grant };
@@ -87,7 +98,9 @@ test("calls wait in the old queue without tickets until an upgrade is finished",
   const names = ["a0", "a1", "a2", "a3", "a4", "b0", "b1"];
   await follow();
   for (const name of names) {
-    await partition.apply(invoke(local(name), { target: target({ scope: "s" }), limitKey: name[0] }));
+    await partition.apply(
+      invoke(local(name), { target: target({ scope: "s" }), limitKey: name[0] }),
+    );
   }
   await partition.attempt(local("a0"), output(), END);
   expect(partition.store.rules()).toEqual([{ kind: "limit", pattern: "s", concurrency: 1 }]);

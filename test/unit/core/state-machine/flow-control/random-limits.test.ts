@@ -19,23 +19,43 @@ const RULES = [
   limitRule("s", { concurrency: 1, rates }),
   limitRule("*/*/*", { budgets, refusesWhenSpent: true }),
 ];
-const RELATED = { relatedCommandName: undefined, relatedCommandType: undefined, relatedCommandIndex: undefined };
+const RELATED = {
+  relatedCommandName: undefined,
+  relatedCommandType: undefined,
+  relatedCommandIndex: undefined,
+};
 const CAUSE = { failure: failureOf(500, "failed"), documentedCode: undefined, ...RELATED };
 
-const steps = fc.array(fc.tuple(fc.nat(19), fc.nat(7), fc.nat(999)), { minLength: 30, maxLength: 120, size: "max" });
+const steps = fc.array(fc.tuple(fc.nat(19), fc.nat(7), fc.nat(999)), {
+  minLength: 30,
+  maxLength: 120,
+  size: "max",
+});
 
 const pick = <T>(items: readonly T[], detail: number): T => items[detail % items.length] as T;
 
-async function eventsOf(world: LimitPartitions, name: string, what: number, detail: number): Promise<AttemptEvent[]> {
+async function eventsOf(
+  world: LimitPartitions,
+  name: string,
+  what: number,
+  detail: number,
+): Promise<AttemptEvent[]> {
   const claims = await world.calls.read((state) => state.limits.claims.get(local(name)));
   const ask = { kind: "ask-limits", number: detail } as const;
   // The invoker makes no attempt between a failure and its grant.
   if (claims?.owesStart === true) return [ask];
   const number = 2 * (await world.calls.entries(local(name))).length;
   const cost = [["tokens", detail % 7]] as const;
-  const limits = { freesSlots: detail % 2 === 0, neverStarted: detail % 5 === 0, word: detail % 3 === 0 ? "429" : undefined };
+  const limits = {
+    freesSlots: detail % 2 === 0,
+    neverStarted: detail % 5 === 0,
+    word: detail % 3 === 0 ? "429" : undefined,
+  };
   const permit = claims?.permits[0]?.name ?? "none";
-  const acquire = permitCall({ kind: "acquire", limit: pick(PATHS, detail), cost, priority: undefined }, number);
+  const acquire = permitCall(
+    { kind: "acquire", limit: pick(PATHS, detail), cost, priority: undefined },
+    number,
+  );
   return pick<AttemptEvent[]>(
     [
       [output(), END],
@@ -51,7 +71,11 @@ async function eventsOf(world: LimitPartitions, name: string, what: number, deta
   );
 }
 
-function operate(world: LimitPartitions, name: string, what: "kill" | "cancel" | "pause" | "resume") {
+function operate(
+  world: LimitPartitions,
+  name: string,
+  what: "kill" | "cancel" | "pause" | "resume",
+) {
   const operation = { invocationId: local(name), requestId: undefined };
   return world.apply(
     what === "resume"
@@ -60,11 +84,18 @@ function operate(world: LimitPartitions, name: string, what: "kill" | "cancel" |
   );
 }
 
-async function play(world: LimitPartitions, [what, slot, detail]: [number, number, number]): Promise<void> {
+async function play(
+  world: LimitPartitions,
+  [what, slot, detail]: [number, number, number],
+): Promise<void> {
   const name = pick(NAMES, slot);
   if (what < 5) {
     const scope = world.home === world.calls && detail % 3 === 0 ? "s" : undefined;
-    const flow = { limit: pick([...PATHS, undefined], detail), cost: [["tokens", detail % 12]] as const, priority: 1 + (detail % 5) };
+    const flow = {
+      limit: pick([...PATHS, undefined], detail),
+      cost: [["tokens", detail % 12]] as const,
+      priority: 1 + (detail % 5),
+    };
     const callee = { ...(slot < 2 ? objectTarget() : target()), scope };
     const retention = { completionMs: 0, journalMs: 0 };
     await world.call(name, flow, { target: callee, retention, mode: what === 0 ? "send" : "call" });
@@ -72,7 +103,11 @@ async function play(world: LimitPartitions, [what, slot, detail]: [number, numbe
     if ((await world.calls.status(local(name))) !== "invoked") return;
     await world.attempt(name, ...(await eventsOf(world, name, what, detail)));
   } else if (what < 16) {
-    await operate(world, name, pick(["kill", "cancel", "pause", "resume", "resume"] as const, detail));
+    await operate(
+      world,
+      name,
+      pick(["kill", "cancel", "pause", "resume", "resume"] as const, detail),
+    );
   } else if (what === 16) {
     await world.setRules(RULES.filter((_, at) => ((detail >> at) & 1) === 1 || detail % 3 === 0));
   } else {
@@ -122,5 +157,9 @@ test("every call ends, nothing is left, and replicas agree", async () => {
       expect(meter?.pending ?? []).toEqual([]);
     }
   });
-  await fc.assert(property, { seed: 39, endOnFailure: true, numRuns: Number(process.env["RUNS"] ?? 60) });
+  await fc.assert(property, {
+    seed: 39,
+    endOnFailure: true,
+    numRuns: Number(process.env["RUNS"] ?? 60),
+  });
 });
