@@ -156,6 +156,13 @@ groups:
         annotations:
           summary: "{{ $labels.node_name }}: A schedule makes no calls: the handler that it names is not registered"
           description: 'Register it, or name another with "stet schedules change --call", then call it with "stet schedules trigger"'
+      - alert: StetLimitBackingOff
+        expr: max by (cluster_name, node_name) (stet_condition{code="LIMIT_BACKING_OFF"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: A limit has been backing off for ten minutes: every call that it lets try is rejected"
+          description: 'Check the quota and the state of what these calls use; "stet rules usage" shows how many wait. The limit opens by itself once a call succeeds'
       - alert: StetClocksDiffer
         expr: max by (cluster_name, node_name) (stet_condition{code="CLOCKS_DIFFER"}) > 0
         for: 5m

@@ -151,8 +151,8 @@ export type WaitingFor = {
   /** Its key. `position` is 1 if it is next. */
   | { readonly kind: "lock"; readonly holder: InvocationLink | null; readonly position: number }
   /**
-   * Room under the limit `path`, such as `scope/tenant`; `limit` is its number of slots, if it lacks
-   * those. The place is missing if the partition that decides has not said it.
+   * Room under the limit `path`, such as `scope/tenant`; `limit` is its number of slots, if it
+   * lacks those. The place is missing if the partition that decides has not said it.
    */
   | ({
       readonly kind: "limit";

@@ -8,7 +8,7 @@ import type { PartitionMetrics } from "#runtime/partition/index";
 const LOG_EVERY_MS = 10_000;
 const LOGGED_MAX = 1_000;
 
-/** Counts refusals, and logs one in ten seconds for each rule and cause: a send may leave no other trace. */
+/** Counts and logs refusals, since a send may leave no other trace. Repeats are only counted. */
 export function recordRefusals(
   { limits }: Metrics,
   logger: Logger,

@@ -15,12 +15,14 @@ const model = restate.service({
   handlers: {
     ask: restate.handlers.handler(
       { metadata: { "stet.limit": "ai/{$.tenant}" } },
-      async (ctx: restate.Context) => void startedMs.set(ctx.request().id, await ctx.date.now()),
+      async (context: restate.Context) => {
+        startedMs.set(context.request().id, await context.date.now());
+      },
     ),
-    permit: async (ctx: restate.Context) => {
+    permit: async (context: restate.Context) => {
       const parameter = { limit: "steps" };
-      await ctx.genericCall({ service: "stet.limits", method: "acquire", parameter, ...json });
-      await ctx.sleep({ days: 30 });
+      await context.genericCall({ service: "stet.limits", method: "acquire", parameter, ...json });
+      await context.sleep({ days: 30 });
     },
     fail: async () => {
       throw new Error("429, retry-after=400");

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { AdminError, deploymentNotFound } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { followDeclaredLimits, followDeclaredLimits } from "../declared-limits.ts";
+import { followDeclaredLimits } from "../declared-limits.ts";
 import { deploymentDetails } from "../deployment-body.ts";
 import {
   additionalHeadersSchema,

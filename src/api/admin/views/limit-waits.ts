@@ -18,7 +18,7 @@ export type Places = ReadonlyMap<string, LimitWaitRow>;
 export type LimitWait = Extract<WaitingFor, { readonly kind: "limit" }>;
 type Wait = Omit<LimitWait, "since" | "step_index"> & { readonly since?: string };
 
-/** Tickets of one invocation whose place is asked for; a handler may wait for a thousand permits. */
+/** Tickets of one invocation that get a place; a handler may wait for a thousand permits. */
 const TICKETS_MAX = 10;
 
 /** Asks nobody unless one of the invocations waits for a limit. */

@@ -311,8 +311,8 @@ const LIMITS = `
   ),
   in_use AS (
     SELECT counted.* EXCLUDE (usage), home.blocking_rule,
-      CASE WHEN EXISTS (SELECT 1 FROM stet_limit_slots) THEN CAST(coalesce(home.running, 0) AS BIGINT)
-        ELSE usage END AS usage
+      CASE WHEN EXISTS (SELECT 1 FROM stet_limit_slots)
+        THEN CAST(coalesce(home.running, 0) AS BIGINT) ELSE usage END AS usage
     FROM counted LEFT JOIN stet_limit_slots AS home ON home.path = concat_ws('/', scope, l1, l2)
   ),
   rule AS (

@@ -129,7 +129,7 @@ function addUse(rules: Map<string, Series>, { pattern, waiting, amounts }: RuleU
   }
 }
 
-/** The time after the last rejection counts only while the level is closed: no call may have tried. */
+/** Time counts only while the level is closed: since then, perhaps no call has tried. */
 function isStuck({ back_off }: LevelUse, nowMs: number): boolean {
   if (back_off === null) return false;
   const lastMs = Math.min(nowMs, Date.parse(back_off.until));

@@ -44,7 +44,7 @@ class Siblings {
 
 type Tree = ReadonlyMap<string, Siblings>;
 
-/** A tree of more nodes than this is kept for a while, since pages and lists ask again and again. */
+/** A larger tree is kept for a while, since pages and lists ask again and again. */
 const FRESH_NODES_MAX = 200;
 const KEPT_MS = 2_000;
 const trees = new WeakMap<object, { readonly tree: Tree; readonly atMs: number }>();
