@@ -71,6 +71,26 @@ export function completeWithShared(
   conclude(turn, { id, status: { kind: "paused", ...status }, result, ...facts });
 }
 
+/** Ends a call that a limit has refused, and keeps that result like the result of a run. */
+export function completeRefused(
+  turn: Turn,
+  id: InvocationId,
+  status: InboxedStatus,
+  result: InvocationResult,
+): void {
+  const { metadata } = status;
+  leaveLimitQueue(turn, id, status);
+  completeWithShared(turn, id, status, result);
+  releaseLimits(turn, id, metadata, "failure");
+  if (isExclusive(metadata.target)) releaseLock(turn, instanceOf(metadata.target));
+  reportEnd(turn, id, metadata, { result, hasRun: false });
+}
+
+/** Whether `completeRefused` has ended it: it has asked a limit, and has never run. */
+export function wasRefused({ metadata, runningAtMs, result }: CompletedStatus): boolean {
+  return metadata.hasClaims === true && runningAtMs === 0 && result.kind === "failure";
+}
+
 function conclude(turn: Turn, ending: Ending): void {
   const { id, status, result } = ending;
   const { metadata, sinks } = status;

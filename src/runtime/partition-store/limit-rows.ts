@@ -105,7 +105,9 @@ class CachedRows<V extends object> implements CachedLimitRows<V> {
   }
 }
 
-/** The tickets of limits, at their homes and with their invocations. Memory grows with keys only. */
+/**
+ * The tickets of limits, at their homes and with their invocations. Memory grows with keys only.
+ */
 export class LimitRows implements LimitTables {
   readonly order = new TurnIndex();
   readonly claims: CachedRows<Claims>;

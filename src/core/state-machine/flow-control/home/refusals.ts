@@ -1,5 +1,5 @@
 /** When a home refuses a ticket, and in which words. */
-import { CALLS } from "#core/model/index";
+import { CALLS, UNREADABLE_COST } from "#core/model/index";
 import { send, sendLater } from "../../messages.ts";
 import type { Turn } from "../../turn.ts";
 import type { Level } from "../levels.ts";
@@ -42,7 +42,11 @@ function findExcess({ charge }: Ticket, level: Level): Refusal | undefined {
   const { unit, count } = small;
   const what = "per" in small ? `budget of ${count} per ${small.per}` : `rate of ${count}`;
   const cost = `${countOf(charge, unit)} ${unit}`;
-  const message = `The cost of ${cost} can never fit: ${nameOf(level)} has a ${what}`;
+  const isUnknown = countOf(charge, unit) === UNREADABLE_COST;
+  const problem = isUnknown
+    ? `in ${unit} cannot be read from the input`
+    : `of ${cost} can never fit`;
+  const message = `The cost ${problem}: ${nameOf(level)} has a ${what}`;
   return { cause: "cost", rule: patternOf(level), message, retryAfterMs: 0 };
 }
 
@@ -61,7 +65,7 @@ function findSpent(turn: Turn, { charge }: Ticket, level: Level): Refusal | unde
 export function capRefusal(cause: "max-waiting" | "dropped" | "max-wait", level: Level): Refusal {
   const { maxWaiting, maxWaitMs, rates } = level.limits;
   const messages = {
-    "max-waiting": `${maxWaiting} calls already wait for ${nameOf(level)}`,
+    "max-waiting": `The queue of ${nameOf(level)} is full: at most ${maxWaiting} may wait`,
     dropped: `The call was the oldest of more than ${maxWaiting} that waited for ${nameOf(level)}`,
     "max-wait": `The call has waited ${maxWaitMs} ms for ${nameOf(level)}, which allows no more`,
   };
