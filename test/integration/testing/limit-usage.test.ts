@@ -9,7 +9,8 @@ import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 /** A node samples its limits in real time. */
 const PATIENCE = { timeout: 30_000 };
 const startedMs = new Map<string, number>();
-const json = { inputSerde: restate.serde.json, outputSerde: restate.serde.json };
+const serde = restate.serde.json as restate.Serde<unknown>;
+const json = { inputSerde: serde, outputSerde: serde };
 const model = restate.service({
   name: "Model",
   handlers: {
