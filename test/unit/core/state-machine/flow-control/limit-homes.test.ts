@@ -5,11 +5,16 @@ import { failureOf } from "#core/model/index";
 import { periodEndMs } from "#core/state-machine/flow-control/home/calendar";
 import { LimitPartitions, limitRule, permitCall } from "#fixtures/limit-partitions";
 
-
-
 import { CRAMPED, effectsOf, repliesOf } from "#fixtures/partition";
-import { command, END, local, objectTarget, output, suspend, target } from "#fixtures/partition-commands";
-
+import {
+  command,
+  END,
+  local,
+  objectTarget,
+  output,
+  suspend,
+  target,
+} from "#fixtures/partition-commands";
 
 const DAY_MS = 86_400_000;
 const STARTED: AttemptEvent = { kind: "started", upTo: 2 ** 40 };
