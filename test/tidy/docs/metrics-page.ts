@@ -3,6 +3,7 @@ import { changeFeedFamilies } from "#platform/telemetry/families/change-feed";
 import { eventFamilies } from "#platform/telemetry/families/events";
 import { ingressFamilies } from "#platform/telemetry/families/ingress";
 import { connectionFamilies, invokerFamilies } from "#platform/telemetry/families/invoker";
+import { limitFamilies } from "#platform/telemetry/families/limits";
 import { logFamilies, metadataFamilies, raftFamilies } from "#platform/telemetry/families/log";
 import { nodeFamilies } from "#platform/telemetry/families/node";
 import { partitionFamilies } from "#platform/telemetry/families/partition";
@@ -44,6 +45,7 @@ const GROUPS: readonly (readonly [title: string, declare: (registry: Registry) =
   ["Subscriptions", subscriptionFamilies],
   ["Handlers", invokerFamilies],
   ["Connections to deployments", connectionFamilies],
+  ["Limits", limitFamilies],
   ["Outgoing events", eventFamilies],
   ["Partitions", partitionFamilies],
   ["The node and its neighbours", nodeFamilies],
