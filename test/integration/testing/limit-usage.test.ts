@@ -9,18 +9,21 @@ import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 /** A node samples its limits in real time. */
 const PATIENCE = { timeout: 30_000 };
 const startedMs = new Map<string, number>();
-const json = { inputSerde: restate.serde.json, outputSerde: restate.serde.json };
+const serde = restate.serde.json as restate.Serde<unknown>;
+const json = { inputSerde: serde, outputSerde: serde };
 const model = restate.service({
   name: "Model",
   handlers: {
     ask: restate.handlers.handler(
       { metadata: { "stet.limit": "ai/{$.tenant}" } },
-      async (ctx: restate.Context) => void startedMs.set(ctx.request().id, await ctx.date.now()),
+      async (context: restate.Context) => {
+        startedMs.set(context.request().id, await context.date.now());
+      },
     ),
-    permit: async (ctx: restate.Context) => {
+    permit: async (context: restate.Context) => {
       const parameter = { limit: "steps" };
-      await ctx.genericCall({ service: "stet.limits", method: "acquire", parameter, ...json });
-      await ctx.sleep({ days: 30 });
+      await context.genericCall({ service: "stet.limits", method: "acquire", parameter, ...json });
+      await context.sleep({ days: 30 });
     },
     fail: async () => {
       throw new Error("429, retry-after=400");
