@@ -12,6 +12,8 @@ const SILENT_LOOKS_MAX = 100;
 const FREES_SLOTS_MS = 2_000;
 /** The longest time for which the text of an error can close a limit. */
 const RETRY_AFTER_MS_MAX = 3_600_000;
+/** Further rejections in a row are ordinary failures: the error may be about this call alone. */
+const REJECTIONS_MAX = 20;
 const RETRY_AFTER = /retry-after\s*[=:]\s*(\d{1,9}(?:\.\d+)?)/i;
 
 /** What the invoker knows of the limits of one stay. */
@@ -25,6 +27,8 @@ export class StayLimits implements Deadline {
   /** The last grant at the previous look at which the deployment had answered. */
   #seenIndex: number | undefined;
   #silentLooks = 0;
+  /** The rejections since its attempts began to fail. */
+  #rejections: { readonly sinceMs: number | undefined; count: number } | undefined;
   /** When the last grant came that a rate or budget counts. */
   grantedAtMs: number | undefined;
 
@@ -95,6 +99,11 @@ export class StayLimits implements Deadline {
   ): Rejection | undefined {
     const word = this.#backOffOn.find((each) => hasWord(failure.message, each));
     if (word === undefined) return undefined;
+    const sinceMs = this.#stay.failingSinceMs;
+    if (this.#rejections === undefined || this.#rejections.sinceMs !== sinceMs) {
+      this.#rejections = { sinceMs, count: 0 };
+    }
+    if (++this.#rejections.count > REJECTIONS_MAX) return undefined;
     const seconds = RETRY_AFTER.exec(failure.message)?.[1];
     const delayMs = requestedMs ?? (seconds === undefined ? undefined : Number(seconds) * 1_000);
     return { word, delayMs: delayMs && Math.min(Math.ceil(delayMs), RETRY_AFTER_MS_MAX) };
