@@ -1,7 +1,7 @@
 // Method: an invoker with a hand-driven clock, whose limits grant each retry at once.
 import { expect, test } from "vitest";
-import { error } from "./messages.ts";
 import { FakeNode } from "./fake-node.ts";
+import { error } from "./messages.ts";
 
 /** Fails attempts with these messages, and returns what the limits are told of each. */
 function notesOf(messages: readonly string[]) {
