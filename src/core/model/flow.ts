@@ -69,7 +69,7 @@ export interface CallFlow {
   /** Undefined: that of the calling invocation, or the usual one. */
   readonly priority?: number | undefined;
   readonly group?: CallGroup | undefined;
-  /** No handler's limit can have the name of its scope, so it may ask its scope before its limit. */
+  /** No handler has a limit with the name of its scope, so it may ask its scope first. */
   readonly isScopeFirst?: boolean | undefined;
 }
 

@@ -20,7 +20,7 @@ export function confirmGrant(stay: ActiveInvocation, timing: Timing): Promise<vo
   return confirmLead(stay, timing);
 }
 
-/** Keeps from a running handler what follows a late grant, which is its permit, until it may use it. */
+/** Keeps a permit that comes late from its running handler, until the leadership is confirmed. */
 export function holdLatePermit(stay: ActiveInvocation, timing: Timing): void {
   const { stream } = stay;
   if (stream === undefined || stay.heldStream === stream) return;

@@ -365,7 +365,7 @@ export class LimitSimulation {
     }
   }
 
-  /** What is not at rest in the partitions. It resumes what an operator's pause has stopped late. */
+  /** What is not at rest in the partitions. It resumes what a late pause has stopped. */
   async #findWork(): Promise<string | undefined> {
     const { servers, partitionIds } = this.#cluster;
     const found = partitionIds.length === 0 ? ["no node runs"] : [];

@@ -80,8 +80,8 @@ export function chargeOf(cost: Units): Units {
 }
 
 /**
- * Begins to ask for what the next attempt needs. All invocations ask limits in one order, so that no
- * two can each hold what the other waits for: first what is only a scope, and the others by name.
+ * Begins to ask for what the next attempt needs. All invocations ask limits in one order, so that
+ * no two can each hold what the other waits for: first what is only a scope, then others by name.
  *
  * @param isFirst it has never run, so it may be refused
  * @returns true if it needs nothing, and may go at once
