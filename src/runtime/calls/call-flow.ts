@@ -13,8 +13,6 @@ import {
   wholeNumberOf,
 } from "#core/model/flow-metadata";
 import { type CallFlow, PRIORITY_HEADER, UNREADABLE_COST, type Units } from "#core/model/index";
-import type { SchemaView } from "#runtime/schema/index";
-import { mayNameLimit } from "./limit-names.ts";
 
 /** What is read of a call. */
 export type FlowFacts = CallFacts & { readonly scope?: string | undefined };
@@ -24,8 +22,8 @@ export interface FlowSource {
   readonly flow: HandlerFlow | undefined;
   /** Whether all nodes can read what flow control stores. */
   allowsFlow(): boolean;
-  /** All handlers, which decide whether a call with a scope may ask that before its limit. */
-  readonly schema?: SchemaView;
+  /** Whether the limit of some handler may have a name; a scope with another is asked first. */
+  mayNameLimit?(name: string): boolean;
 }
 
 /** The flow control of a call. Its problem quotes no value, since it may be stored in the clear. */
@@ -44,10 +42,10 @@ export function findFlow(source: FlowSource, call: FlowFacts): FoundFlow | undef
     header === undefined ? { ok: true, value: undefined } : parsePriority(header.trim());
   const values = new CallValues(call);
   const { units, unreadable } = readUnits(declared?.cost ?? [], values);
-  const [{ schema }, { scope }] = [source, call];
+  const { scope } = call;
   const hasBoth = scope !== undefined && declared?.limit !== undefined;
   const flow: CallFlow = {
-    ...(hasBoth && schema !== undefined && !mayNameLimit(schema, scope) && { isScopeFirst: true }),
+    ...(hasBoth && source.mayNameLimit?.(scope) === false && { isScopeFirst: true }),
     limit: declared?.limit?.map((part) => asComponent(values.fill(part))).join("/"),
     cost: units,
     priority: declared?.priority ?? (asked.ok ? asked.value : undefined),

@@ -1,6 +1,7 @@
 import type { DeploymentId, InvocationTarget, Retention, ServiceType } from "#core/model/index";
 import type { ResolvedHandler, SchemaView } from "#runtime/schema/index";
 import type { FlowSource } from "./call-flow.ts";
+import { mayNameLimit } from "./limit-names.ts";
 import { retentionOf } from "./retention.ts";
 
 /** Oldest protocol version that the invoker still speaks; deployments below it are deprecated. */
@@ -96,7 +97,7 @@ function entryOf(resolved: ResolvedHandler, view: SchemaView): HandlerEntry {
     resolved,
     flow: resolved.flow,
     allowsFlow: view.allowsFlow ?? (() => true),
-    schema: view,
+    mayNameLimit: (name) => mayNameLimit(view, name),
     plainTarget: {
       serviceType: resolved.serviceType,
       handlerType,
