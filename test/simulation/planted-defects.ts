@@ -182,14 +182,14 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "the lock of a key is kept after the end",
     file: "src/core/state-machine/completion.ts",
-    from: "  if (isExclusive(metadata.target)) releaseLock(turn, instanceOf(metadata.target));",
-    to: "  if (isExclusive(metadata.target) && id.length === 0) {\n    releaseLock(turn, instanceOf(metadata.target));\n  }",
+    from: "  if (isExclusive(metadata.target)) releaseLock(turn, instanceOf(metadata.target));\n  if (",
+    to: "  if (isExclusive(metadata.target) && id.length === 0) {\n    releaseLock(turn, instanceOf(metadata.target));\n  }\n  if (",
   },
   {
     name: "a repeated request starts the invocation anew",
     file: "src/core/state-machine/accept-request.ts",
-    from: "  if (existing !== undefined) {",
-    to: '  if (existing !== undefined && existing.kind !== "completed") {',
+    from: "} else if (existing !== undefined) {",
+    to: '} else if (existing !== undefined && existing.kind !== "completed") {',
   },
   {
     name: "timers live in memory only",

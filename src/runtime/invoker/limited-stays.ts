@@ -1,4 +1,4 @@
-/** The invoker's part in flow control: it asks before retries, and reports starts and rejections. */
+/** The invoker asks limits before retries, and reports starts and rejections to them. */
 import type { Random } from "#base/random";
 import type { AttemptFailure, FailureNote, LimitGrant } from "#core/model/index";
 import type { ActiveInvocation } from "./active-invocation.ts";

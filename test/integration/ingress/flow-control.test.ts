@@ -162,7 +162,7 @@ test("a handler that waits for a permit is shown so, and is no lost wait", async
 
   await eventually(async () => {
     expect(await admin("GET", `/stet/invocations/${id}`)).toMatchObject({
-      waiting_for: [{ name: "stet.limits/acquire" }],
+      waiting_for: [{ kind: "limit", path: "steps" }],
     });
   });
 

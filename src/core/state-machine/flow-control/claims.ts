@@ -252,7 +252,7 @@ function nextNumber(turn: Turn): number {
   return Math.floor(turn.nowMs) * 1_024 + turn.state.nextSequence();
 }
 
-/** An attempt must not wait for what it has just taken itself, and cannot give back before it runs. */
+/** An attempt must not wait for what it has just taken itself, and keeps until it runs. */
 export function passesAtOnce(claims: Claims, next: WantedTicket): boolean {
   const { path, charge } = next.ticket;
   return claims.tickets.some(

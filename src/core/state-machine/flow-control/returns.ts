@@ -104,7 +104,7 @@ export function returnOnFailure(turn: Turn, id: InvocationId, note: FailureNote)
   changeClaims(turn, id, { owesStart: true });
 }
 
-/** An invocation that will not run for now gives back all but the slots that it keeps to its end. */
+/** A paused invocation gives back all but the slots that it keeps until its end. */
 export function returnOnPause(turn: Turn, id: InvocationId): void {
   const { owesStart, awaited, used } = claimsOf(turn.state, id);
   const hasStarted = !owesStart && awaited === undefined;

@@ -24,7 +24,7 @@ export const inspectWantedSlots: Inspector = ({ read }, levels) =>
       .map((level) => [level, limits.order.waitingAt(level)]);
   });
 
-/** Those of some invocations that should suspend: the first ones, one for each ticket that waits. */
+/** Which of these invocations should suspend: the first ones, one for each waiting ticket. */
 export async function findInTheWay(
   { store, services }: { readonly store: PartitionStore; readonly services: LeaderServices },
   ids: readonly InvocationId[],

@@ -66,7 +66,7 @@ function callResultsOf(entries: readonly JournalEntry[]): ReadonlyMap<number, Ui
   return results;
 }
 
-/** Undefined for what an operator has entered in an earlier rerun: that must not be stored plain. */
+/** Undefined for what an operator entered in an earlier rerun, which has to stay encrypted. */
 function nameIn(result: Uint8Array): string | undefined {
   return /^"(inv_\w{1,64}\.\d{1,10})"$/.exec(
     new TextDecoder().decode(result.subarray(0, 100)),

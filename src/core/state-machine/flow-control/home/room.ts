@@ -1,4 +1,4 @@
-/** The slots and units of the levels of a ticket: whether it fits, and taking and returning them. */
+/** Whether a ticket fits its levels, and taking and returning their slots and units. */
 import type { Turn } from "../../turn.ts";
 import { type Level, ruledLevels } from "../levels.ts";
 import { type Block, type HomeTicket, ticketName } from "../limit-tables.ts";
