@@ -276,7 +276,7 @@ export class SimAttempt implements HandlerRunner {
       });
       const timer = this.deployment.world.after(idleUntilMs, () => {
         isIdle = true;
-        this.#wake?.();
+        if (!this.isPatient) this.#wake?.();
       });
       await waiting;
       timer.cancel();
