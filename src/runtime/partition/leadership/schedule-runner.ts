@@ -8,6 +8,7 @@ import { planWake } from "#core/schedules/index";
 import type { CommandOf, ScheduleTurn, Timer } from "#core/state-machine/index";
 import { findFlow } from "#runtime/calls/call-flow";
 import { withGroup } from "#runtime/calls/call-group";
+import { flowSourceOf } from "#runtime/calls/limit-names";
 import { retentionOf } from "#runtime/calls/retention";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { SchemaView } from "#runtime/schema/index";
@@ -169,8 +170,7 @@ function withFlow(
   const isPlain = !flow && findHeaderValue(call.headers, PRIORITY_HEADER) === undefined;
   if (callee === undefined || isPlain) return callee;
   const contents = readable(call, encryption);
-  const source = { flow, schema, allowsFlow: schema.allowsFlow ?? (() => true) };
-  const found = findFlow(source, { ...contents, scope: callee.target.scope });
+  const found = findFlow(flowSourceOf(schema, flow), { ...contents, scope: callee.target.scope });
   const grouped = { ...contents, target: callee.target };
   return { ...callee, flow: withGroup(found?.flow, flow, grouped) };
 }
