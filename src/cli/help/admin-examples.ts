@@ -149,6 +149,8 @@ stet rules export > rules.toml
 stet rules export --set rules --json
 stet rules list
 stet rules list --extra
+stet rules usage
+stet rules usage --limit 100 --json
 stet rules enable bank
 stet rules enable bank --dry-run
 stet rules disable bank
