@@ -111,6 +111,8 @@ export class PlacementController {
 
   /** True once this node leads the metadata group and has seen another one dead for a while. */
   isSurelyDead(nodeId: number): boolean {
+    // Quiet rounds are seconds apart, and a node that asks for its name gives up before long.
+    this.#health.observe(this.#options.membership.nodes());
     const { isAlive, sinceMs } = this.#health.of(nodeId);
     return this.#ledSinceMs !== undefined && !isAlive && sinceMs >= SURELY_DEAD_MS;
   }

@@ -21,11 +21,12 @@ const START_MS = 60_000;
 const TOLD = "Two nodes cannot reach each other";
 
 class Trial {
-  readonly world = new SimWorld(7);
+  readonly world: SimWorld;
   readonly cluster: SimCluster;
 
-  constructor() {
-    const { world } = this;
+  constructor(seed = 7) {
+    const world = new SimWorld(seed);
+    this.world = world;
     const ledger = new SimLedger(world);
     const manifest = manifestOf({ protocolMax: 7, options: {}, workflowCompletionRetentionMs: 0 });
     const deployment = new SimDeployment(world, manifest, (own) => (connection) => {
@@ -108,20 +109,23 @@ describe.each([
   });
 });
 
-test("a node that lost its disk gets all copies back, though it cannot reach every leader", async () => {
-  const trial = new Trial();
-  const [first, second] = await trial.start();
-  const { world, cluster } = trial;
-  cluster.cut([first], [second]);
-  await world.runFor(NOTICED_MS);
-  await trial.callAll(second, "before");
+test.each([3, 7])(
+  "a node that lost its disk gets all copies back, though it cannot reach every leader (%i)",
+  async (seed) => {
+    const trial = new Trial(seed);
+    const [first, second] = await trial.start();
+    const { world, cluster } = trial;
+    cluster.cut([first], [second]);
+    await world.runFor(NOTICED_MS);
+    await trial.callAll(second, "before");
 
-  second.crash();
-  second.wipe();
-  second.start();
-  const isWhole = () => second.host?.partitionIds.length === PARTITIONS;
-  await world.runUntil(isWhole, START_MS, "a replica of each partition");
-  await cluster.converge();
+    second.crash();
+    second.wipe();
+    second.start();
+    const isWhole = () => second.host?.partitionIds.length === PARTITIONS;
+    await world.runUntil(isWhole, START_MS, "a replica of each partition");
+    await cluster.converge();
 
-  expect(await trial.callAll(second, "afterwards")).toHaveProperty("size", PARTITIONS);
-});
+    expect(await trial.callAll(second, "afterwards")).toHaveProperty("size", PARTITIONS);
+  },
+);
