@@ -13,6 +13,8 @@ import {
   wholeNumberOf,
 } from "#core/model/flow-metadata";
 import { type CallFlow, PRIORITY_HEADER, UNREADABLE_COST, type Units } from "#core/model/index";
+import type { SchemaView } from "#runtime/schema/index";
+import { mayNameLimit } from "./limit-names.ts";
 
 /** What is read of a call. */
 export type FlowFacts = CallFacts & { readonly scope?: string | undefined };
@@ -23,7 +25,12 @@ export interface FlowSource {
   /** Whether all nodes can read what flow control stores. */
   allowsFlow(): boolean;
   /** Whether the limit of some handler may have a name; a scope with another is asked first. */
-  mayNameLimit?(name: string): boolean;
+  mayNameLimit(name: string): boolean;
+}
+
+export function flowSourceOf(schema: SchemaView, flow: HandlerFlow | undefined): FlowSource {
+  const allowsFlow = schema.allowsFlow ?? (() => true);
+  return { flow, allowsFlow, mayNameLimit: (name) => mayNameLimit(schema, name) };
 }
 
 /** The flow control of a call. Its problem quotes no value, since it may be stored in the clear. */
@@ -45,7 +52,7 @@ export function findFlow(source: FlowSource, call: FlowFacts): FoundFlow | undef
   const { scope } = call;
   const hasBoth = scope !== undefined && declared?.limit !== undefined;
   const flow: CallFlow = {
-    ...(hasBoth && source.mayNameLimit?.(scope) === false && { isScopeFirst: true }),
+    ...(hasBoth && !source.mayNameLimit(scope) && { isScopeFirst: true }),
     limit: declared?.limit?.map((part) => asComponent(values.fill(part))).join("/"),
     cost: units,
     priority: declared?.priority ?? (asked.ok ? asked.value : undefined),

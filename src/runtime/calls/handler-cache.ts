@@ -1,7 +1,6 @@
 import type { DeploymentId, InvocationTarget, Retention, ServiceType } from "#core/model/index";
 import type { ResolvedHandler, SchemaView } from "#runtime/schema/index";
-import type { FlowSource } from "./call-flow.ts";
-import { mayNameLimit } from "./limit-names.ts";
+import { type FlowSource, flowSourceOf } from "./call-flow.ts";
 import { retentionOf } from "./retention.ts";
 
 /** Oldest protocol version that the invoker still speaks; deployments below it are deprecated. */
@@ -95,9 +94,7 @@ function entryOf(resolved: ResolvedHandler, view: SchemaView): HandlerEntry {
     deployment !== undefined && deployment.maxProtocolVersion < PROTOCOL_VERSION_MIN;
   return {
     resolved,
-    flow: resolved.flow,
-    allowsFlow: view.allowsFlow ?? (() => true),
-    mayNameLimit: (name) => mayNameLimit(view, name),
+    ...flowSourceOf(view, resolved.flow),
     plainTarget: {
       serviceType: resolved.serviceType,
       handlerType,

@@ -10,7 +10,7 @@ import {
 } from "#core/model/index";
 import { findValueProblem } from "#core/model/scope-name";
 import { dueAfter, findCronProblem, parseLocalTime } from "#core/schedules/index";
-import { findFlow } from "#runtime/calls/call-flow";
+import { findFlow, flowSourceOf } from "#runtime/calls/call-flow";
 import { checkLimitKey } from "#runtime/calls/scope-checks";
 import type { SchemaView } from "#runtime/schema/index";
 import { invalidField } from "../admin-error.ts";
@@ -245,9 +245,6 @@ function checkCallee({ call, callsMax, timing }: ScheduleDefinition, schema: Sch
     const reason = `a workflow runs once for each key: put ${DUE_PLACEHOLDER} into it`;
     throw invalidField("call", `${reason}, as in ${example}`);
   }
-  const found = findFlow(
-    { flow: resolved.flow, allowsFlow: schema.allowsFlow ?? (() => true) },
-    call,
-  );
+  const found = findFlow(flowSourceOf(schema, resolved.flow), call);
   if (found?.problem !== undefined) throw invalidField("call", found.problem);
 }

@@ -6,7 +6,7 @@ import { PRIORITY_HEADER, wakeTimeOf } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import { planWake } from "#core/schedules/index";
 import type { CommandOf, ScheduleTurn, Timer } from "#core/state-machine/index";
-import { findFlow } from "#runtime/calls/call-flow";
+import { findFlow, flowSourceOf } from "#runtime/calls/call-flow";
 import { withGroup } from "#runtime/calls/call-group";
 import { retentionOf } from "#runtime/calls/retention";
 import type { PartitionStore } from "#runtime/partition-store/index";
@@ -169,8 +169,7 @@ function withFlow(
   const isPlain = !flow && findHeaderValue(call.headers, PRIORITY_HEADER) === undefined;
   if (callee === undefined || isPlain) return callee;
   const contents = readable(call, encryption);
-  const source = { flow, schema, allowsFlow: schema.allowsFlow ?? (() => true) };
-  const found = findFlow(source, { ...contents, scope: callee.target.scope });
+  const found = findFlow(flowSourceOf(schema, flow), contents);
   const grouped = { ...contents, target: callee.target };
   return { ...callee, flow: withGroup(found?.flow, flow, grouped) };
 }

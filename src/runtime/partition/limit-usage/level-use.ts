@@ -35,11 +35,12 @@ export async function readLevels(
   home: ReadHome,
   after: string,
   nowMs: number,
+  pageRows = PAGE_ROWS,
 ): Promise<Page<LevelUse>> {
   const meters = new Map<string, Meter>();
   let end: string | undefined;
   for await (const [path, meter] of (await home.tables()).scan(METERS, after)) {
-    if (meters.set(path, meter).size < PAGE_ROWS) continue;
+    if (meters.set(path, meter).size < pageRows) continue;
     end = path;
     break;
   }
@@ -48,14 +49,14 @@ export async function readLevels(
     const paths = [...new Set([...meters.keys(), ...state.flow.pathsInUse(), ...oldest.keys()])]
       .filter((path) => path > after && (end === undefined || path <= end))
       .sort();
-    const rows = paths.slice(0, PAGE_ROWS).flatMap((path) => {
+    const rows = paths.slice(0, pageRows).flatMap((path) => {
       const level = ruledLevels(state.rules(), path).at(-1) as Level;
       const reading = { meter: meters.get(path) ?? EMPTY_METER, limits: level.limits, nowMs };
       const use = levelUse(state, level, reading, oldest.get(path));
       const isCounting = level.isMetered && !isIdle(reading.meter, nowMs);
       return use.running + use.waiting > 0 || isCounting ? [use] : [];
     });
-    return { rows, next: (paths.length > PAGE_ROWS ? paths[PAGE_ROWS - 1] : end) ?? null };
+    return { rows, next: (paths.length > pageRows ? paths[pageRows - 1] : end) ?? null };
   });
 }
 

@@ -10,6 +10,8 @@ import { RuleUses } from "./rule-use.ts";
 
 export const HISTORY_STEP_MS = 10_000;
 const HISTORY_STEPS = 90;
+/** Each sample of a home keeps this many rules, since every request for the history sends all. */
+export const HISTORY_RULES_MAX = 100;
 const HISTORY = "limits.history";
 /** Sampling many levels takes a fiftieth of the time, or starts once a minute. */
 const REST_FACTOR = 50;

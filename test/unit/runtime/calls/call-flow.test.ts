@@ -2,12 +2,14 @@
 import { describe, expect, test } from "vitest";
 import { ANY_CONCURRENCY, type Header, type ManifestService } from "#core/model/index";
 import type { CallRequest } from "#core/service-protocol/index";
+import { schedule } from "#fixtures/partition-commands";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { declaredRules, ignoredMetadata } from "#node/partition-rules";
 import { readUsed } from "#runtime/calls/call-flow";
 import { mayNameLimit } from "#runtime/calls/limit-names";
 import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
 import { CallResolver } from "#runtime/invoker/call-resolver";
+import { resolveCallee } from "#runtime/partition/leadership/schedule-runner";
 import { type RuleBook, SchemaRegistry, SchemaSnapshot } from "#runtime/schema/index";
 import {
   CountingRandom,
@@ -268,4 +270,15 @@ test("only a name that no handler's limit can have is known to be a scope alone"
   ]);
   await register({ "stet.limit": "{$.provider}" }, {}, "Other");
   expect(mayNameLimit(registry.view(), "acme")).toBe(true);
+});
+
+test("the call of a schedule asks its scope first, like any other", async () => {
+  const { register, registry } = await start();
+  await register({ "stet.limit": "openai" });
+  const call = { ...schedule("a").call, service: "Model", handler: "ask", key: "k" };
+  const flowIn = (scope: string) =>
+    resolveCallee({ schema: registry.view() }, { ...call, scope })?.flow;
+
+  expect(flowIn("tenant")).toMatchObject({ limit: "openai", isScopeFirst: true });
+  expect(flowIn("openai")?.isScopeFirst).toBeUndefined();
 });
