@@ -1,5 +1,6 @@
 import { sleep } from "#async/sleep";
 import type { Clock, Scheduler } from "#base/clock";
+import { hasCode } from "#core/errors/index";
 import { findHeaderValue } from "#core/model/call-template";
 import type { InvocationId, ResolvedCallee, ScheduledCallee } from "#core/model/index";
 import { PRIORITY_HEADER, wakeTimeOf } from "#core/model/index";
@@ -178,7 +179,13 @@ function readable(call: ScheduledCallee, encryption: Encryption | undefined): Sc
   if (encryption === undefined) return call;
   const { decryptor } = encryption;
   const headers = call.headers.map((header) => decryptor.header(header));
-  return { ...call, headers, payload: decryptor.value(call.payload) };
+  try {
+    return { ...call, headers, payload: decryptor.value(call.payload) };
+  } catch (error) {
+    // Templates find nothing in it. That must fail this call alone, and not its partition.
+    if (hasCode(error, "SEALED_DATA_DAMAGED")) return { ...call, headers };
+    throw error;
+  }
 }
 
 function findCallee(

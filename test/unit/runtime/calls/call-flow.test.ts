@@ -1,6 +1,11 @@
 // From the metadata of a service to the flow control of its calls.
 import { describe, expect, test } from "vitest";
-import { ANY_CONCURRENCY, type Header, type ManifestService } from "#core/model/index";
+import {
+  ANY_CONCURRENCY,
+  type Header,
+  type ManifestService,
+  UNREADABLE_COST,
+} from "#core/model/index";
 import type { CallRequest } from "#core/service-protocol/index";
 import { schedule } from "#fixtures/partition-commands";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
@@ -11,6 +16,8 @@ import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
 import { CallResolver } from "#runtime/invoker/call-resolver";
 import { resolveCallee } from "#runtime/partition/leadership/schedule-runner";
 import { type RuleBook, SchemaRegistry, SchemaSnapshot } from "#runtime/schema/index";
+import { Encryption } from "#security/encryption/encryption";
+import { activateKeys, createKeyBook, ringOf } from "#security/encryption/key-book";
 import {
   CountingRandom,
   FakeClock,
@@ -281,4 +288,17 @@ test("the call of a schedule asks its scope first, like any other", async () => 
 
   expect(flowIn("tenant")).toMatchObject({ limit: "openai", isScopeFirst: true });
   expect(flowIn("openai")?.isScopeFirst).toBeUndefined();
+});
+
+test("a schedule with a damaged input does not stop the leader of its partition", async () => {
+  const { register, registry } = await start();
+  await register({ "stet.cost": "tokens={$.max}" });
+  const encryption = new Encryption(ringOf(activateKeys(createKeyBook("master", 0), true)), true);
+  const call = { ...schedule("a").call, service: "Model", handler: "ask", key: "k" };
+  const costOf = (payload: Uint8Array) =>
+    resolveCallee({ schema: registry.view(), encryption }, { ...call, payload })?.flow?.cost;
+  const whole = encryption.for(undefined).value(json({ max: 7 }));
+
+  expect(costOf(whole)).toEqual([["tokens", 7]]);
+  expect(costOf(whole.slice(0, -1))).toEqual([["tokens", UNREADABLE_COST]]);
 });
