@@ -4,7 +4,7 @@ import { urlPath } from "#base/url-path";
 import type { ServiceReply } from "#core/api-types/registry";
 import { SERVICE_SETTINGS } from "#core/model/index";
 import { adminCommand, changingCommand, commandGroup, type Run, runs } from "../../command.ts";
-import { usageError } from "../../operator/operator-error.ts";
+import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { editText } from "../editor.ts";
 import { readService } from "../registry.ts";
@@ -90,6 +90,15 @@ async function applyChanges(
   await run.confirm(`Change ${service.name}?`);
   const path = urlPath`/services/${service.name}`;
   const changed = await run.client.call<ServiceReply>(path, { method: "PATCH", body });
+  // A server that knows such a setting shows it once it is set, even if it is empty.
+  const ignored = SERVICE_SETTINGS.filter(
+    ({ name, type }) => type === "text" && name in body && changed[name] === undefined,
+  );
+  if (ignored.length > 0) {
+    const names = ignored.map(({ name }) => name).join(", ");
+    const text = `This server is of an earlier release, and has ignored ${names}`;
+    throw new OperatorError("UPGRADE_UNFINISHED", text);
+  }
   run.report(changed, `${service.name} is changed`);
   return 0;
 }

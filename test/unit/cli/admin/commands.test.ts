@@ -271,6 +271,19 @@ test("settings that are not given stay as they are", async () => {
   expect(asked.at(-1)?.body).not.toHaveProperty("journal_retention");
 });
 
+test("a server that ignores a setting has not changed it", async () => {
+  const { run } = await serve({
+    "GET /services": SERVICE,
+    "PATCH /services": { ...SERVICE, cost: "" },
+  });
+
+  const { noted, exitCode } = await run("services config patch Account --rate 5/1s -y");
+
+  expect(noted).toContain("earlier release, and has ignored rate");
+  expect(exitCode).not.toBe(0);
+  expect((await run("services config patch Account --cost= -y")).exitCode).toBe(0);
+});
+
 test("the address is found as the original's command finds it", () => {
   const staging = '[staging]\nadmin_base_url = "http://s:1"\nbearer_token = "t"\n';
   writeFileSync(join(folder, "config.toml"), `\uFEFF${staging}`, "utf16le");
