@@ -29,6 +29,19 @@ export interface Page<Row> {
 export type ReadHome = Pick<InspectedPartition, "read" | "tables">;
 
 const PAGE_ROWS = 2_000;
+/** An older listing is of a scan that was given up, or that takes long. */
+const LISTING_MS_MAX = 30_000;
+
+/** The levels that have slots or waiting tickets, as of the start of a scan. */
+interface Listing {
+  readonly atMs: number;
+  /** In order. */
+  readonly paths: readonly string[];
+  readonly oldest: ReadonlyMap<string, number>;
+}
+
+/** Making one walks through all keys of a home, so the pages of a scan share it. */
+const listings = new WeakMap<object, Listing>();
 
 /** A level is in use if it has slots or waiting tickets, which are in memory, or a meter. */
 export async function readLevels(
@@ -45,8 +58,10 @@ export async function readLevels(
     break;
   }
   return home.read((state) => {
-    const oldest = oldestByLevel(state);
-    const paths = [...new Set([...meters.keys(), ...state.flow.pathsInUse(), ...oldest.keys()])]
+    const { paths: listed, oldest } = listingFor(state, after, nowMs);
+    const first = listed.findIndex((path) => path > after);
+    const coming = first < 0 ? [] : listed.slice(first, first + pageRows + 1);
+    const paths = [...new Set([...meters.keys(), ...coming])]
       .filter((path) => path > after && (end === undefined || path <= end))
       .sort();
     const rows = paths.slice(0, pageRows).flatMap((path) => {
@@ -56,8 +71,20 @@ export async function readLevels(
       const isCounting = level.isMetered && !isIdle(reading.meter, nowMs);
       return use.running + use.waiting > 0 || isCounting ? [use] : [];
     });
-    return { rows, next: (paths.length > pageRows ? paths[pageRows - 1] : end) ?? null };
+    const next = (paths.length > pageRows ? paths[pageRows - 1] : end) ?? null;
+    if (next === null) listings.delete(state.limits.nodes);
+    return { rows, next };
   });
+}
+
+function listingFor(state: PartitionState, after: string, nowMs: number): Listing {
+  const kept = after === "" ? undefined : listings.get(state.limits.nodes);
+  if (kept !== undefined && Math.abs(nowMs - kept.atMs) < LISTING_MS_MAX) return kept;
+  const oldest = oldestByLevel(state);
+  const paths = [...new Set([...state.flow.pathsInUse(), ...oldest.keys()])].sort();
+  const listing = { atMs: nowMs, paths, oldest };
+  listings.set(state.limits.nodes, listing);
+  return listing;
 }
 
 function oldestByLevel({ limits }: PartitionState): ReadonlyMap<string, number> {
@@ -88,7 +115,7 @@ function levelUse(
     concurrency: concurrency === ANY_CONCURRENCY ? null : concurrency,
     running: flow.slotsInUse(path),
     waiting,
-    oldest_at: oldestMs === undefined ? null : formatTime(oldestMs),
+    oldest_at: oldestMs === undefined || waiting === 0 ? null : formatTime(oldestMs),
     cause: block === undefined || block.cause === "work" || waiting === 0 ? null : block.cause,
     amounts: amountsOf(reading),
     back_off:
