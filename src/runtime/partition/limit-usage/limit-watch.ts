@@ -86,7 +86,7 @@ export class LimitWatch {
       const kept = (this.#samples.get(partitionId) ?? []).filter(
         (each) => each.step > step - HISTORY_STEPS && each.step < step,
       );
-      samples.set(partitionId, [...kept, { step, uses: own.all }]);
+      samples.set(partitionId, [...kept, { step, uses: own.busiest(HISTORY_RULES_MAX) }]);
     }
     this.#samples = samples;
     this.uses = all.all;

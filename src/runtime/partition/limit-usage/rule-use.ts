@@ -13,6 +13,12 @@ export class RuleUses {
     return [...this.#byPattern.values()].sort((a, b) => (a.pattern < b.pattern ? -1 : 1));
   }
 
+  /** The rules with the most waiting calls, and then with the fullest rates and budgets. */
+  busiest(count: number): readonly RuleUse[] {
+    const order = (a: RuleUse, b: RuleUse) => b.waiting - a.waiting || fillOf(b) - fillOf(a);
+    return this.all.toSorted(order).slice(0, count);
+  }
+
   add(page: readonly LevelUse[]): void {
     for (const [pattern, levels] of Map.groupBy(page, ({ rule }) => rule)) {
       if (pattern === null) continue;
@@ -42,7 +48,11 @@ function busiestFirst(a: LevelUse, b: LevelUse): number {
   return b.waiting - a.waiting || shareOf(b) - shareOf(a) || (a.path < b.path ? -1 : 1);
 }
 
-function shareOf({ running, concurrency, amounts }: LevelUse): number {
-  const slots = concurrency === null ? 0 : running / concurrency;
-  return Math.max(slots, ...amounts.map(({ used, count }) => used / count));
+function shareOf(level: LevelUse): number {
+  const slots = level.concurrency === null ? 0 : level.running / level.concurrency;
+  return Math.max(slots, fillOf(level));
+}
+
+function fillOf({ amounts }: LevelUse | RuleUse): number {
+  return Math.max(0, ...amounts.map(({ used, count }) => used / count));
 }

@@ -2,6 +2,7 @@
 import { expect, test, vi } from "vitest";
 import { LimitPartitions, limitRule } from "#fixtures/limit-partitions";
 import { type Page, readLevels } from "#runtime/partition/limit-usage/level-use";
+import { HISTORY_RULES_MAX, LimitWatch } from "#runtime/partition/limit-usage/limit-watch";
 
 test("a scan lists the levels in memory once, however many pages it has", async () => {
   const rates = [{ unit: "calls", count: 100, periodMs: 60_000 }];
@@ -25,4 +26,29 @@ test("a scan lists the levels in memory once, however many pages it has", async 
   expect(listings).toHaveBeenCalledTimes(1);
   await limits.call("late", { limit: "a/late" });
   expect(await scan()).toContain("a/late");
+});
+
+test("a home keeps the history of its busiest rules only, and metrics have all", async () => {
+  const names = Array.from({ length: HISTORY_RULES_MAX + 5 }, (_, at) => `a/k${1_000 + at}`);
+  const rules = names.map((name) => limitRule(name, { concurrency: 1 }));
+  const limits = await LimitPartitions.open(rules, { isApart: false });
+  for (const limit of names) await limits.call(limit, { limit });
+  await limits.call("waiting", { limit: names.at(-1) });
+  const { home } = limits;
+  const tables = await home.tables();
+  const host = {
+    rules: { known: rules },
+    partitionOf: () => 0,
+    view: () => ({ store: home.store, tables }),
+    flush: async () => undefined,
+    inspect: async ({ name }: { name: string }): Promise<Uint8Array> =>
+      Buffer.from(JSON.stringify(await watch.inspectors[name]?.({ partitionId: 0 } as never, 0))),
+  };
+  const watch = new LimitWatch(host as never, { nowMs: () => home.nowMs, monotonicMs: () => 0 });
+
+  await watch.look();
+
+  const history = await watch.history();
+  expect([watch.uses.length, history.length]).toEqual([names.length, HISTORY_RULES_MAX]);
+  expect(history.find(({ pattern }) => pattern === names.at(-1))?.waiting.at(-1)).toBe(1);
 });
