@@ -1,14 +1,14 @@
 import { sleep } from "#async/sleep";
 import type { Clock, Scheduler } from "#base/clock";
+import { hasCode } from "#core/errors/index";
 import { findHeaderValue } from "#core/model/call-template";
 import type { InvocationId, ResolvedCallee, ScheduledCallee } from "#core/model/index";
 import { PRIORITY_HEADER, wakeTimeOf } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import { planWake } from "#core/schedules/index";
 import type { CommandOf, ScheduleTurn, Timer } from "#core/state-machine/index";
-import { findFlow } from "#runtime/calls/call-flow";
+import { findFlow, flowSourceOf } from "#runtime/calls/call-flow";
 import { withGroup } from "#runtime/calls/call-group";
-import { flowSourceOf } from "#runtime/calls/limit-names";
 import { retentionOf } from "#runtime/calls/retention";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { SchemaView } from "#runtime/schema/index";
@@ -170,7 +170,7 @@ function withFlow(
   const isPlain = !flow && findHeaderValue(call.headers, PRIORITY_HEADER) === undefined;
   if (callee === undefined || isPlain) return callee;
   const contents = readable(call, encryption);
-  const found = findFlow(flowSourceOf(schema, flow), { ...contents, scope: callee.target.scope });
+  const found = findFlow(flowSourceOf(schema, flow), contents);
   const grouped = { ...contents, target: callee.target };
   return { ...callee, flow: withGroup(found?.flow, flow, grouped) };
 }
@@ -179,7 +179,13 @@ function readable(call: ScheduledCallee, encryption: Encryption | undefined): Sc
   if (encryption === undefined) return call;
   const { decryptor } = encryption;
   const headers = call.headers.map((header) => decryptor.header(header));
-  return { ...call, headers, payload: decryptor.value(call.payload) };
+  try {
+    return { ...call, headers, payload: decryptor.value(call.payload) };
+  } catch (error) {
+    // Templates find nothing in it. That must fail this call alone, and not its partition.
+    if (hasCode(error, "SEALED_DATA_DAMAGED")) return { ...call, headers };
+    throw error;
+  }
 }
 
 function findCallee(
