@@ -24,6 +24,7 @@ const memberCodec = message<Member>({
   id: field(1, invocationIdCodec),
   ticket: field(2, uint),
   call: optional(3, invocationRequestCodec),
+  isRecord: optional(4, bool),
 });
 
 const windowCodec = message<Window>({

@@ -57,7 +57,10 @@ export function runBatch(turn: Turn, id: InvocationId, { service, waiting }: Gro
   const payload = isEncrypted ? packParts(ENCRYPTED_KINDS.joined, lists) : joinLists(lists);
   const group = { ...NO_OPTIONS, id, mode: "batch", items: undefined, parts } as const;
   const flow = { ...flowOfAll(flows), group };
-  const request = { ...(calls[0] as InvocationRequest), id, payload, flow };
+  const first = calls[0] as InvocationRequest;
+  // No limit refuses what comes from a subscription.
+  const { invokedBy } = waiting.find(({ isRecord }) => isRecord)?.call ?? first;
+  const request = { ...first, id, payload, flow, invokedBy };
   turn.state.invocations.markFresh(id);
   send(turn, { kind: "invoke", request, sink: undefined });
 }

@@ -14,6 +14,8 @@ export interface Member {
   readonly ticket: number;
   /** While it waits for a batch: the call, with its list. */
   readonly call?: InvocationRequest | undefined;
+  /** A record of a subscription, which must not share a limit's refusal of another call. */
+  readonly isRecord?: boolean | undefined;
 }
 
 /** A group, or one run of a debounce or batch. The row exists only while it has a call. */

@@ -43,6 +43,16 @@ export function leaveGroup(
     runNewest(turn, homeId, group, followers);
     return;
   }
+  const isRefused = result !== undefined && !hasRun && parts.length === 0;
+  if (isRefused && followers.some(({ isRecord }) => isRecord)) {
+    // Records of subscriptions wait for the limit, since no caller would try them again.
+    const { records = [], others = [] } = Object.groupBy(followers, ({ isRecord }) =>
+      isRecord ? "records" : "others",
+    );
+    share(turn, homeId, others, { result, hasRun });
+    runNewest(turn, homeId, group, records);
+    return;
+  }
   if (result?.kind === "success" && parts.length > 0) shareParts(turn, homeId, group, result.value);
   else if (result !== undefined) share(turn, homeId, followers, { result, hasRun });
   runNewest(turn, homeId, emptyGroup(service), waiting);

@@ -42,7 +42,8 @@ function join(turn: Turn, candidate: Candidate, group: CallGroup): void {
   });
   const call = group.items === undefined ? undefined : callOf(turn, id, metadata);
   const { service } = metadata.target;
-  const member = { id, ticket, call };
+  const isRecord = metadata.invokedBy.kind === "subscription" || undefined;
+  const member = { id, ticket, call, isRecord };
   send(turn, { kind: "join-group", targetId: group.id, service, group, member });
 }
 
@@ -52,7 +53,7 @@ function seated(candidate: Candidate, seat: InvocationMetadata["seat"]): Candida
 
 /** What a batch takes of a call. */
 function callOf(turn: Turn, id: InvocationId, metadata: InvocationMetadata): InvocationRequest {
-  const { target, limitKey, retention, traceParent, flow } = metadata;
+  const { target, limitKey, retention, traceParent, flow, invokedBy } = metadata;
   const input = assertPresent(turn.state.journals.index(id).entry(0), "a call has its input");
   return {
     id,
@@ -63,7 +64,8 @@ function callOf(turn: Turn, id: InvocationId, metadata: InvocationMetadata): Inv
     limitKey,
     executionTimeMs: undefined,
     retention,
-    invokedBy: { kind: "service", invocationId: id, target },
+    invokedBy:
+      invokedBy.kind === "subscription" ? invokedBy : { kind: "service", invocationId: id, target },
     traceParent,
     flow,
   };

@@ -1,0 +1,46 @@
+// Groups whose runs ask a limit.
+
+import { expect, test } from "vitest";
+import { limitRule } from "#fixtures/limit-partitions";
+import { GroupCluster, idOf } from "./group-cluster.ts";
+
+const flow = { limit: "model", cost: [] } as const;
+const RECORD = { flow, invokedBy: { kind: "subscription", subscriptionId: "sub_1" } } as const;
+
+/** The limit refuses every call that may be refused. */
+async function withFullLimit(): Promise<GroupCluster> {
+  const cluster = await GroupCluster.start();
+  const rules = [limitRule("model", { concurrency: 1, maxWaiting: 0 })];
+  await cluster.plain.applyEverywhere({ kind: "update-rules", rules });
+  await cluster.call("holder", {}, "0", { flow });
+  return cluster;
+}
+
+test("a limit does not refuse a batch that has a record of a subscription", async () => {
+  const cluster = await withFullLimit();
+  const batch = { batch: "max=2, max-wait=1s" };
+  await cluster.call("a", batch, "[1]", { flow });
+  await cluster.call("b", batch, "[2]", RECORD);
+  await cluster.finishAll();
+
+  expect(await cluster.inputs()).toEqual(["[1,2]"]);
+  await cluster.finishAll();
+  expect([cluster.answerOf("a"), cluster.answerOf("b")]).toEqual(["[1]", "[2]"]);
+  expect(await cluster.leftovers()).toEqual([]);
+});
+
+test("a record of a subscription runs if a limit refuses the call after it", async () => {
+  const cluster = await withFullLimit();
+  const debounce = { debounce: "quiet=1s" };
+  await cluster.call("a", debounce, "1", { flow });
+  await cluster.call("b", debounce, "2", RECORD);
+  await cluster.call("c", debounce, "3", { flow });
+  await cluster.advance(1_000);
+  await cluster.finishAll();
+
+  expect(await cluster.inputs()).toEqual(["2"]);
+  await cluster.finishAll();
+  const refused = expect.stringMatching(/^429/);
+  expect([..."abc"].map((name) => cluster.answerOf(name))).toEqual([refused, "2", refused]);
+  expect(await cluster.leftovers()).toEqual([]);
+});
