@@ -63,12 +63,22 @@ export function complete(turn: Turn, ending: Ending): void {
 export function completeWithShared(
   turn: Turn,
   id: InvocationId,
-  { metadata, sinks, modifiedAtMs, inboxedAtMs, resumed }: InboxedStatus,
+  status: InboxedStatus,
   result: InvocationResult,
 ): void {
+  conclude(turn, endingWithoutRun(id, status, result));
+  // A restart waits for its group with the permits of its prefix.
+  if (status.metadata.hasClaims === true) releaseLimits(turn, id, status.metadata, "failure");
+}
+
+function endingWithoutRun(
+  id: InvocationId,
+  { metadata, sinks, modifiedAtMs, inboxedAtMs, resumed }: InboxedStatus,
+  result: InvocationResult,
+): Ending {
   const facts = { journal: resumed?.journal ?? INITIAL_JOURNAL, pin: resumed?.pin };
   const status = { metadata, sinks, modifiedAtMs, inboxedAtMs, runningAtMs: 0, ...facts };
-  conclude(turn, { id, status: { kind: "paused", ...status }, result, ...facts });
+  return { id, status: { kind: "paused", ...status }, result, ...facts };
 }
 
 /** Ends a call that a limit has refused, and keeps that result like the result of a run. */
@@ -80,7 +90,7 @@ export function completeRefused(
 ): void {
   const { metadata } = status;
   leaveLimitQueue(turn, id, status);
-  completeWithShared(turn, id, status, result);
+  conclude(turn, endingWithoutRun(id, status, result));
   releaseLimits(turn, id, metadata, "failure");
   if (isExclusive(metadata.target)) releaseLock(turn, instanceOf(metadata.target));
   reportEnd(turn, id, metadata, { result, hasRun: false });

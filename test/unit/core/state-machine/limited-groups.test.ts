@@ -1,7 +1,9 @@
 // Groups whose runs ask a limit.
 
 import { expect, test } from "vitest";
+import { groupedCall } from "#fixtures/grouped-calls";
 import { limitRule } from "#fixtures/limit-partitions";
+import { KEPT } from "#fixtures/partition-commands";
 import { GroupCluster, idOf } from "./group-cluster.ts";
 
 const flow = { limit: "model", cost: [] } as const;
@@ -43,4 +45,20 @@ test("a record of a subscription runs if a limit refuses the call after it", asy
   const refused = expect.stringMatching(/^429/);
   expect([..."abc"].map((name) => cluster.answerOf(name))).toEqual([refused, "2", refused]);
   expect(await cluster.leftovers()).toEqual([]);
+});
+
+test("a restart that takes the result of its group gives up its permits", async () => {
+  const cluster = await GroupCluster.start(1);
+  const partition = cluster.plain.of(idOf("a"));
+  await cluster.call("a", { singleton: "join" });
+  await cluster.finishAll();
+  await cluster.submit(groupedCall(idOf("b"), { singleton: "join" }, "2"));
+  const permit = { name: "a.1", path: "model", cost: [], priority: 3, completionId: undefined };
+  const ids = { invocationId: idOf("a"), newInvocationId: idOf("again"), requestId: undefined };
+  const how = { from: 0, pinChange: { kind: "keep" }, retention: KEPT, permits: [permit] } as const;
+  await cluster.apply(partition, { kind: "restart-invocation", ...ids, ...how });
+  await cluster.finishAll();
+
+  expect(await partition.status(idOf("again"))).toBe("completed");
+  expect(await partition.read((state) => state.limits.claims.get(idOf("again")))).toBeUndefined();
 });
