@@ -16,7 +16,7 @@ import {
   type SuspendedStatus,
 } from "#core/model/index";
 import { compareCodePoints } from "./entries/state.ts";
-import { announceEnd } from "./event-rules.ts";
+import { announceEnd, type Ended } from "./event-rules.ts";
 import {
   hasRun,
   INITIAL_JOURNAL,
@@ -90,7 +90,8 @@ export function completeRefused(
 ): void {
   const { metadata } = status;
   leaveLimitQueue(turn, id, status);
-  conclude(turn, endingWithoutRun(id, status, result));
+  // Its id is free at once, so its events are those of a call that never ran.
+  conclude(turn, endingWithoutRun(id, status, result), { id, status, result });
   releaseLimits(turn, id, metadata, "failure");
   if (isExclusive(metadata.target)) releaseLock(turn, instanceOf(metadata.target));
   reportEnd(turn, id, metadata, { result, hasRun: false });
@@ -101,11 +102,11 @@ export function wasRefused({ metadata, runningAtMs, result }: CompletedStatus): 
   return metadata.hasClaims === true && runningAtMs === 0 && result.kind === "failure";
 }
 
-function conclude(turn: Turn, ending: Ending): void {
+function conclude(turn: Turn, ending: Ending, announced: Ended = ending): void {
   const { id, status, result } = ending;
   const { metadata, sinks } = status;
   noteCompletion(turn, id, metadata, result);
-  announceEnd(turn, ending);
+  announceEnd(turn, announced);
   answerAll(turn, sinks, { invocationId: id, target: metadata.target, result });
 
   if (metadata.retention.completionMs > 0) retain(turn, ending);

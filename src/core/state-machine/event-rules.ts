@@ -41,7 +41,7 @@ export interface EventRule {
 }
 
 /** An invocation that ends in this record. */
-interface Ended {
+export interface Ended {
   readonly id: InvocationId;
   readonly status: Pick<InvocationStatus, "kind" | "metadata">;
   readonly result: InvocationResult;

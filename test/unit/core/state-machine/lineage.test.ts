@@ -13,7 +13,9 @@ import {
   type ResolvedCall,
   type Retention,
 } from "#core/model/index";
+import { homeOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionRule } from "#core/state-machine/index";
+import { limitRule } from "#fixtures/limit-partitions";
 import { effectsOf, TestPartition } from "#fixtures/partition";
 import {
   bytes,
@@ -363,4 +365,19 @@ test("many events for the sender's own partition cost no more reads than two", a
   };
 
   expect(await missesOf(100)).toBe(await missesOf(2));
+});
+
+test("each refusal of a limit has its own events, since it leaves the key free", async () => {
+  const partition = await open((id) => id === ONE || id === homeOf("model"));
+  const limit = limitRule("model", { concurrency: 0, maxWaiting: 0 });
+  await partition.apply({ kind: "update-rules", rules: [limit, ...RULES] });
+  const flow = { limit: "model", cost: [] };
+  const asked = request(ONE, { ...KEYED, flow });
+  for (const sequence of [1, 2]) {
+    const message = { kind: "invoke", request: asked, sink: undefined } as const;
+    await partition.apply({ kind: "deliver", producer: 40, items: [{ sequence, message }] });
+    expect(await partition.status(ONE)).toBe("completed");
+  }
+
+  expect(new Set(idsOf(partition)).size).toBe(4);
 });
