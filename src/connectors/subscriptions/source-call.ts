@@ -1,11 +1,10 @@
 /** The call that a record of a subscription stands for, under the rules of all calls. */
 
 import { type InvocationRequest, SERVICE_BUCKET_COUNT } from "#core/model/index";
-import { withGroup } from "#runtime/calls/call-group";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
 import { resolveCall } from "#runtime/calls/resolve-call";
 import { admitCall, type Entrance } from "#runtime/submit/enter-call";
-import { accept, acceptFlow } from "#runtime/submit/flow-refusal";
+import { accept, acceptFlow, acceptGroup } from "#runtime/submit/flow-refusal";
 import { findTraceParent } from "#runtime/submit/header-fields";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import type { StreamRecord } from "./source.ts";
@@ -67,7 +66,7 @@ export function requestOfRecord(
   };
   const resolved = accept(resolveCall(entry, { target, details }, entrance));
   let flow = acceptFlow(entry, { key, scope: target.scope, headers, payload });
-  flow &&= withGroup(flow, entry.flow, { target, limitKey: resolved.limitKey, headers, payload });
+  flow &&= acceptGroup(flow, entry, { target, limitKey: resolved.limitKey, headers, payload });
   const own = record.traceParent === undefined ? [] : ["traceparent", record.traceParent];
   const given = findTraceParent([
     ...own,

@@ -14,6 +14,10 @@ export const GROUP_CALLS_MAX = 1_000;
 /** Bytes of the lists in one batch. A larger list runs alone. */
 export const BATCH_BYTES_MAX = 1024 * 1024;
 
+/** Why a call cannot be a part of a batch. */
+export const NO_LIST_PROBLEM =
+  "this handler takes batches (stet.batch), so its input must be a JSON list";
+
 /** How the calls of a group are combined. */
 export interface GroupPolicy {
   readonly mode: "debounce" | "batch" | (typeof SINGLETON_MODES)[number];

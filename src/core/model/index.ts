@@ -94,6 +94,7 @@ export {
   GROUP_CALLS_MAX,
   type GroupSeat,
   groupIdOf,
+  NO_LIST_PROBLEM,
   NO_OPTIONS,
 } from "./group.ts";
 export type { IfContents } from "./has-contents.ts";

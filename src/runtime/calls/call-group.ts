@@ -1,7 +1,13 @@
 /** The group of a call, which must be read before its contents are encrypted. */
 import { CallValues } from "#core/model/call-template";
 import type { HandlerFlow } from "#core/model/flow-metadata";
-import { type CallFlow, groupIdOf, type InvocationRequest, isWorkflowRun } from "#core/model/index";
+import {
+  type CallFlow,
+  groupIdOf,
+  type InvocationRequest,
+  isWorkflowRun,
+  NO_LIST_PROBLEM,
+} from "#core/model/index";
 
 /** What decides which group a call is in. */
 export type GroupedCall = Pick<InvocationRequest, "target" | "limitKey" | "headers" | "payload">;
@@ -29,6 +35,12 @@ export function withGroup(
   const kind = policy.mode === "debounce" ? "debounce" : "singleton";
   const id = groupIdOf({ ...target, key }, [kind, fields]);
   return { ...flow, group: { ...policy, id, items: undefined, parts: [] } };
+}
+
+/** Why the group will refuse a call. Only a caller that waits would hear that from the group. */
+export function findGroupProblem(flow: CallFlow | undefined): string | undefined {
+  const isNoList = flow?.group?.mode === "batch" && flow.group.items === undefined;
+  return isNoList ? NO_LIST_PROBLEM : undefined;
 }
 
 function lengthOf(payload: Uint8Array): number | undefined {

@@ -19,7 +19,7 @@ import {
 } from "#core/model/index";
 import type { CallRequest, WireCommand } from "#core/service-protocol/index";
 import { findFlow } from "#runtime/calls/call-flow";
-import { withGroup } from "#runtime/calls/call-group";
+import { findGroupProblem, withGroup } from "#runtime/calls/call-group";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
 import { type IdSources, resolveCall, resolveTarget } from "#runtime/calls/resolve-call";
@@ -80,14 +80,16 @@ export class CallResolver {
     if ("kind" in call) return refused(call);
     const { headers, payload, target } = call;
     const found = findFlow(entry, { key: target.key, scope: target.scope, headers, payload });
-    if (found?.problem !== undefined) {
-      const problem = `${request.service}/${request.handler}: ${found.problem}`;
+    const flow = withGroup(found?.flow, entry.flow, call);
+    const reason = found?.problem ?? findGroupProblem(flow);
+    if (reason !== undefined) {
+      const problem = `${request.service}/${request.handler}: ${reason}`;
       // A caller that waits can handle a failure. A send would get lost, so its attempt fails.
       return command.kind === "call"
         ? this.#permit(command, { kind: "invalid", problem })
         : refused(precondition("RT0017", problem));
     }
-    if (found !== undefined) call = this.#withFlow(call, withGroup(found.flow, entry.flow, call));
+    if (found !== undefined) call = this.#withFlow(call, flow);
     if (command.kind === "call") {
       const { completionId } = command;
       return accepted({ kind: "call", call, invocationIdCompletionId, completionId });

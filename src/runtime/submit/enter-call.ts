@@ -4,14 +4,13 @@ import type { Clock } from "#base/clock";
 import type { Random } from "#base/random";
 import type { ServerError } from "#core/errors/index";
 import { bucketOfGroup, type Header, type InvocationTarget } from "#core/model/index";
-import { withGroup } from "#runtime/calls/call-group";
 import type { CallTracer } from "#runtime/calls/call-tracer";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
 import { resolveCall, resolveTarget } from "#runtime/calls/resolve-call";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { Caller, PartitionClient, PartitionReply } from "#runtime/partition/index";
 import { describeRefusal, isWithin, type TokenRestrictions } from "#security/permissions/limits";
-import { accept, acceptFlow, refusalOfLimit } from "./flow-refusal.ts";
+import { accept, acceptFlow, acceptGroup, refusalOfLimit } from "./flow-refusal.ts";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 import { validateInput } from "./input-rules.ts";
 import { refuseRoutingFailure } from "./routing-failure.ts";
@@ -126,7 +125,7 @@ export function prepareCall(
   const headers = content.headers();
   if (startMs !== undefined && mode === "call") throw delayOnCall();
   let flow = acceptFlow(entry, { key: target.key, scope: target.scope, headers, payload });
-  flow &&= withGroup(flow, entry.flow, { target, limitKey: resolution.limitKey, headers, payload });
+  flow &&= acceptGroup(flow, entry, { target, limitKey: resolution.limitKey, headers, payload });
   if (flow?.group !== undefined) {
     const atHome = { ...details, bucket: bucketOfGroup(flow.group) };
     resolution = accept(resolveCall(entry, { target, details: atHome }, entrance));

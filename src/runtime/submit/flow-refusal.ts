@@ -1,6 +1,7 @@
 import { assertNever } from "#base/assert";
 import { type CallFlow, type Failure, RETRY_AFTER } from "#core/model/index";
 import { type FlowFacts, type FlowSource, findFlow } from "#runtime/calls/call-flow";
+import { findGroupProblem, type GroupedCall, withGroup } from "#runtime/calls/call-group";
 import type { Checked, FlowProblem } from "#runtime/calls/scope-checks";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 
@@ -40,6 +41,18 @@ export function acceptFlow(handler: FlowSource, call: FlowFacts): CallFlow | und
   const found = findFlow(handler, call);
   if (found?.problem !== undefined) throw invalidArgument(found.problem);
   return found?.flow;
+}
+
+/** @throws IngressError if the group of the call cannot take it */
+export function acceptGroup(
+  flow: CallFlow,
+  handler: FlowSource,
+  call: GroupedCall,
+): CallFlow | undefined {
+  const grouped = withGroup(flow, handler.flow, call);
+  const problem = findGroupProblem(grouped);
+  if (problem !== undefined) throw invalidArgument(problem);
+  return grouped;
 }
 
 /** The failure with which a limit has answered a send. Unless it is 429, trying again is no use. */

@@ -11,6 +11,7 @@ import {
   type InvocationRequest,
   type InvocationResult,
   joinLists,
+  NO_LIST_PROBLEM,
   NO_OPTIONS,
   PRIORITIES,
   packParts,
@@ -22,10 +23,7 @@ import type { Turn } from "../turn.ts";
 import { type Group, type Member, SHARED } from "./group-row.ts";
 import { emptyGroup, share } from "./runs.ts";
 
-export const NO_LIST = failureOf(
-  400,
-  "this handler takes batches (stet.batch), so its input must be a JSON list",
-);
+export const NO_LIST = failureOf(400, NO_LIST_PROBLEM);
 
 /** How full a batch of these calls would be; 1 is full. */
 export function fillOf(members: readonly Member[], itemsMax: number): number {

@@ -1,10 +1,13 @@
 // From the metadata of a service to the flow control of its calls.
 import { describe, expect, test } from "vitest";
+import { assertPresent } from "#base/assert";
+import { requestOfRecord } from "#connectors/subscriptions/source-call";
 import { ANY_CONCURRENCY, type Header, type ManifestService } from "#core/model/index";
 import type { CallRequest } from "#core/service-protocol/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { declaredRules, ignoredMetadata } from "#node/partition-rules";
 import { readUsed } from "#runtime/calls/call-flow";
+import { HandlerCache } from "#runtime/calls/handler-cache";
 import { mayNameLimit } from "#runtime/calls/limit-names";
 import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
 import { CallResolver } from "#runtime/invoker/call-resolver";
@@ -123,6 +126,26 @@ describe("a call", () => {
       completionId: 2,
     });
     expect(resolve({ parameter }, 0)).toMatchObject({ documentedCode: "RT0017" });
+  });
+
+  test("for a batch is refused before it is accepted, unless its input is a list", async () => {
+    const { register, registry, resolve } = await start();
+    await register({ "stet.batch": "max-wait=1s" });
+    const handlers = new HandlerCache(() => registry.view());
+    const service = assertPresent(handlers.service("Model"), "it is registered");
+    const entry = assertPresent(handlers.handler(service, "ask"), "it is registered");
+    const sources = { clock: new FakeClock(), random: new CountingRandom() };
+    const entrance = { ...sources, features: ALL_FLOW_FEATURES, recordBytesMax: 100 };
+    const read = (payload: Uint8Array) => {
+      const record = { offset: 0, key: "k1", headers: [], payload };
+      return requestOfRecord({ subscriptionId: "sub_1", entry, record, isChosen: true }, entrance);
+    };
+
+    expect(read(json([])).flow?.group?.items).toBe(0);
+    expect(() => read(json({}))).toThrow("must be a JSON list");
+    expect(resolve({ parameter: json([1]) }, 0)).toMatchObject({ kind: "one-way-call" });
+    expect(resolve({}, 0)).toMatchObject({ documentedCode: "RT0017" });
+    expect(resolve({})).toMatchObject({ request: { kind: "invalid" } });
   });
 
   test("has used what its result says, if it says all of it", async () => {
