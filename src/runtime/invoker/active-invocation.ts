@@ -72,6 +72,8 @@ export class ActiveInvocation implements Deadline, Waiting {
 
   /** Undefined unless it is under a limit. */
   limits: StayLimits | undefined;
+  /** Its last failure has left it the slots of its limits, since the retry was to come soon. */
+  keepsLimitSlots = false;
   /** The stream whose calls wait in `pendingCalls` although it is open; see `late-grants.ts`. */
   heldStream: AttemptStream | undefined;
 

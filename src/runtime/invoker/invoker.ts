@@ -493,6 +493,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     stay.nextRetryAtMs = skippedMs ?? this.#options.clock.nowMs() + Math.ceil(decision.delayMs);
     const waitMs = stay.nextRetryAtMs - this.#options.clock.nowMs();
     const limits = this.#isLimited(stay) && failureNoteOf(stay, waitMs, rejection);
+    stay.keepsLimitSlots = limits !== false && !limits.freesSlots;
     events.push({ kind: "fail-attempt", cause, ...(limits && { limits }) });
     this.#report(stay, events, "recording");
   }

@@ -9,7 +9,7 @@ const LOOK_MS = 50;
 /** Some deployments answer only when the handler has finished. Their start counts after this. */
 const SILENT_LOOKS_MAX = 100;
 /** An invocation that backs off for this long gives its slots to others. */
-const FREES_SLOTS_MS = 2_000;
+export const FREES_SLOTS_MS = 2_000;
 /** The longest time for which the text of an error can close a limit. */
 const RETRY_AFTER_MS_MAX = 3_600_000;
 /** Further rejections in a row are ordinary failures: the error may be about this call alone. */

@@ -4,6 +4,7 @@ import type { ActiveInvocation, ActiveInvocationDriver } from "./active-invocati
 import { LATE_MS_MAX } from "./backlog.ts";
 import type { Deadlines } from "./deadlines.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
+import { FREES_SLOTS_MS } from "./limited-stays.ts";
 import { Line } from "./line.ts";
 import type { KnownAttempt } from "./node-invoker.ts";
 import { ParkedStays, type Retries } from "./parked-stays.ts";
@@ -184,6 +185,8 @@ export class Outages {
     const failed = { budgetUsed: stay.budgetUsed, requestedDelayMs: undefined, attemptCount };
     const decision = decideRetry(stay.retryPolicy, failed, random);
     if (decision.kind === "exhausted") return undefined;
+    // Only a failure that is recorded gives slots back to a limit.
+    if (stay.keepsLimitSlots && decision.delayMs >= FREES_SLOTS_MS) return undefined;
     stay.attemptCount = attemptCount;
     stay.budgetUsed++;
     stay.failuresSinceEntry++;

@@ -25,7 +25,10 @@ type Counts = Pick<
 
 /** What the retries of a stay depend on, whether it is parked or not. */
 export type Retries = Counts &
-  Pick<ActiveInvocation, "partitionId" | "lastDeploymentId" | "retryPolicy" | "schemaVersion">;
+  Pick<
+    ActiveInvocation,
+    "partitionId" | "lastDeploymentId" | "retryPolicy" | "schemaVersion" | "keepsLimitSlots"
+  >;
 
 /** What many parked stays have in common. */
 interface Kind {
@@ -37,6 +40,7 @@ interface Kind {
   readonly retryPolicy: RetryPolicy;
   readonly schemaVersion: number;
   readonly isLimited: boolean;
+  readonly keepsLimitSlots: boolean;
 }
 
 /** The value of a row. Stays without a key and a scope share one. */
@@ -192,12 +196,14 @@ export class ParkedStays {
 
   #retriesAt(row: Row): Retries {
     const rows = this.#rows;
-    const { host, lastDeploymentId, retryPolicy, schemaVersion } = rows.valueAt(row).kind;
+    const { kind } = rows.valueAt(row);
+    const { host, lastDeploymentId, retryPolicy, schemaVersion, keepsLimitSlots } = kind;
     return {
       partitionId: host.partitionId,
       lastDeploymentId,
       retryPolicy,
       schemaVersion,
+      keepsLimitSlots,
       attemptCount: rows.integer(row, INTEGER.attemptCount),
       budgetUsed: rows.integer(row, INTEGER.budgetUsed),
       failuresSinceEntry: rows.integer(row, INTEGER.failuresSinceEntry),
@@ -218,13 +224,14 @@ export class ParkedStays {
 
 function particularsOf(stay: ActiveInvocation, kinds: Map<string, Particulars>): Particulars {
   const { target, host, lastDeploymentId, lastServer, lastFailure, retryPolicy } = stay;
-  const { schemaVersion } = stay;
+  const { schemaVersion, keepsLimitSlots } = stay;
   const isLimited = stay.limits !== undefined;
-  const handler = `${target.serviceType} ${target.handlerType} ${target.handler} ${isLimited}`;
+  const limits = `${isLimited} ${keepsLimitSlots}`;
+  const handler = `${target.serviceType} ${target.handlerType} ${target.handler} ${limits}`;
   const name = `${host.partitionId} ${schemaVersion} ${handler} ${lastFailure?.failure.message}`;
   let shared = kinds.get(name);
   if (shared?.kind.host !== host || shared.kind.retryPolicy !== retryPolicy) {
-    const failed = { lastDeploymentId, lastServer, lastFailure };
+    const failed = { lastDeploymentId, lastServer, lastFailure, keepsLimitSlots };
     const kind = { host, target, retryPolicy, schemaVersion, isLimited, ...failed };
     shared = { kind, key: undefined, scope: undefined, ownerScope: undefined };
     if (kinds.size >= KINDS_MAX) kinds.clear();

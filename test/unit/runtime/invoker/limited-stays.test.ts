@@ -1,5 +1,6 @@
 // Method: an invoker with a hand-driven clock, whose limits grant each retry at once.
 import { expect, test } from "vitest";
+import type { InvocationId } from "#core/model/index";
 import { FakeNode } from "./fake-node.ts";
 import { error } from "./messages.ts";
 
@@ -37,4 +38,32 @@ test("a call that is always rejected stops closing its limit, with its retries u
   const notes = notesOf(Array(21).fill("order 429 not found"));
   expect(notes.filter((note) => note?.word === "429")).toHaveLength(20);
   expect(notes.at(-1)).toEqual({ freesSlots: false, neverStarted: false });
+});
+
+test.each([10, 1_000])("in an outage, a long back-off frees its slots (%i unparked)", (max) => {
+  const node = new FakeNode({ limits: { unparkedMax: max } });
+  const delays = { maxAttempts: 70, initialIntervalMs: 500, maxIntervalMs: 60_000 };
+  const retryPolicy = { ...node.schema.options.retryPolicy, ...delays };
+  node.schema.options = { ...node.schema.options, retryPolicy };
+  const holders = new Set<InvocationId>();
+  const grant = (id: InvocationId, askNumber?: number) => {
+    holders.add(id);
+    const granted = { index: 1, atMs: node.nowMs, owesReport: false, backOffOn: [] };
+    node.invoker.grantLimits(id, 1, { ...granted, askNumber });
+  };
+  for (let i = 0; i < 150; i++) grant(node.invoke());
+
+  for (let passedMs = 0; passedMs < 3_000; passedMs += 10) {
+    for (const stream of node.streams.splice(0)) stream.fail("CONNECT_FAILED");
+    for (const { id, events } of node.reports.splice(0)) {
+      const event = events.at(-1);
+      if (event?.kind === "ask-limits") grant(id, event.number);
+      if (event?.kind !== "fail-attempt") continue;
+      if (event.limits?.freesSlots === true) holders.delete(id);
+      node.invoker.attemptFailureRecorded(id, 1);
+    }
+    node.pass(10);
+  }
+
+  expect(holders.size).toBe(0);
 });
