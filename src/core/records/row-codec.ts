@@ -332,13 +332,13 @@ export const ruleCodec: Codec<PartitionRule> = {
   wireType: 2,
   write: (writer, rule) => storedRuleCodec.write(writer, storedRule(rule)),
   read: (reader) => {
-    const { event, keepsLineages, ...stored } = storedRuleCodec.read(reader);
+    const { event, keepsLineages, flow, ...stored } = storedRuleCodec.read(reader);
     if (keepsLineages === true) return { kind: "lineage" };
     if (event !== undefined) return { kind: "event", ...event };
     const { pattern } = stored;
     return pattern.startsWith(QUEUE_MARK)
       ? { kind: "pause", path: pattern }
-      : { kind: "limit", ...stored };
+      : { kind: "limit", ...stored, ...(flow && { flow }) };
   },
 };
 

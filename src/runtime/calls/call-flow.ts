@@ -13,8 +13,6 @@ import {
   wholeNumberOf,
 } from "#core/model/flow-metadata";
 import { type CallFlow, PRIORITY_HEADER, UNREADABLE_COST, type Units } from "#core/model/index";
-import type { SchemaView } from "#runtime/schema/index";
-import { mayNameLimit } from "./limit-names.ts";
 
 /** What is read of a call. */
 export type FlowFacts = CallFacts & { readonly scope?: string | undefined };
@@ -26,11 +24,6 @@ export interface FlowSource {
   allowsFlow(): boolean;
   /** Whether the limit of some handler may have a name; a scope with another is asked first. */
   mayNameLimit(name: string): boolean;
-}
-
-export function flowSourceOf(schema: SchemaView, flow: HandlerFlow | undefined): FlowSource {
-  const allowsFlow = schema.allowsFlow ?? (() => true);
-  return { flow, allowsFlow, mayNameLimit: (name) => mayNameLimit(schema, name) };
 }
 
 /** The flow control of a call. Its problem quotes no value, since it may be stored in the clear. */

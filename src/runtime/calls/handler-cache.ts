@@ -1,6 +1,7 @@
 import type { DeploymentId, InvocationTarget, Retention, ServiceType } from "#core/model/index";
 import type { ResolvedHandler, SchemaView } from "#runtime/schema/index";
-import { type FlowSource, flowSourceOf } from "./call-flow.ts";
+import { type FlowSource } from "./call-flow.ts";
+import { flowSourceOf } from "./limit-names.ts";
 import { retentionOf } from "./retention.ts";
 
 /** Oldest protocol version that the invoker still speaks; deployments below it are deprecated. */

@@ -10,7 +10,8 @@ import {
 } from "#core/model/index";
 import { findValueProblem } from "#core/model/scope-name";
 import { dueAfter, findCronProblem, parseLocalTime } from "#core/schedules/index";
-import { findFlow, flowSourceOf } from "#runtime/calls/call-flow";
+import { findFlow } from "#runtime/calls/call-flow";
+import { flowSourceOf } from "#runtime/calls/limit-names";
 import { checkLimitKey } from "#runtime/calls/scope-checks";
 import type { SchemaView } from "#runtime/schema/index";
 import { invalidField } from "../admin-error.ts";

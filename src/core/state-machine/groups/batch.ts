@@ -11,6 +11,7 @@ import {
   type InvocationRequest,
   type InvocationResult,
   joinLists,
+  NO_LIST_PROBLEM,
   NO_OPTIONS,
   PRIORITIES,
   packParts,
@@ -22,10 +23,7 @@ import type { Turn } from "../turn.ts";
 import { type Group, type Member, SHARED } from "./group-row.ts";
 import { emptyGroup, share } from "./runs.ts";
 
-export const NO_LIST = failureOf(
-  400,
-  "this handler takes batches (stet.batch), so its input must be a JSON list",
-);
+export const NO_LIST = failureOf(400, NO_LIST_PROBLEM);
 
 /** How full a batch of these calls would be; 1 is full. */
 export function fillOf(members: readonly Member[], itemsMax: number): number {
@@ -57,7 +55,10 @@ export function runBatch(turn: Turn, id: InvocationId, { service, waiting }: Gro
   const payload = isEncrypted ? packParts(ENCRYPTED_KINDS.joined, lists) : joinLists(lists);
   const group = { ...NO_OPTIONS, id, mode: "batch", items: undefined, parts } as const;
   const flow = { ...flowOfAll(flows), group };
-  const request = { ...(calls[0] as InvocationRequest), id, payload, flow };
+  const first = calls[0] as InvocationRequest;
+  // No limit refuses what comes from a subscription.
+  const { invokedBy } = waiting.find(({ isRecord }) => isRecord)?.call ?? first;
+  const request = { ...first, id, payload, flow, invokedBy };
   turn.state.invocations.markFresh(id);
   send(turn, { kind: "invoke", request, sink: undefined });
 }
