@@ -1,6 +1,6 @@
 import type { DeploymentId, InvocationTarget, Retention, ServiceType } from "#core/model/index";
 import type { ResolvedHandler, SchemaView } from "#runtime/schema/index";
-import { type FlowSource } from "./call-flow.ts";
+import type { FlowSource } from "./call-flow.ts";
 import { flowSourceOf } from "./limit-names.ts";
 import { retentionOf } from "./retention.ts";
 

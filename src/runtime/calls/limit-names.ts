@@ -1,6 +1,7 @@
 /** Which limits the handlers of a registry name in their metadata. */
-import type { FlowSource } from "./call-flow.ts";
+
 import type { SchemaView } from "#runtime/schema/index";
+import type { FlowSource } from "./call-flow.ts";
 
 /** The first components of their paths; undefined stands for one that a call fills in. */
 type Names = ReadonlySet<string | undefined>;

@@ -65,7 +65,7 @@ export class EmptyEngine {
 }
 
 /** A server without anything. */
-const NOTHING = { rules: () => ({ pausedQueues: [] }) };
+const NOTHING = { rules: () => ({ pausedQueues: [] }), scanner: { limitLevels: () => [] } };
 
 /** Fills a table with the rows that every server has. */
 async function fill(database: QueryDatabase, { name, columns, scan }: AnyTable): Promise<void> {

@@ -2,7 +2,12 @@
 import { describe, expect, test } from "vitest";
 import { assertPresent } from "#base/assert";
 import { requestOfRecord } from "#connectors/subscriptions/source-call";
-import { ANY_CONCURRENCY, type Header, type ManifestService, UNREADABLE_COST } from "#core/model/index";
+import {
+  ANY_CONCURRENCY,
+  type Header,
+  type ManifestService,
+  UNREADABLE_COST,
+} from "#core/model/index";
 import type { CallRequest } from "#core/service-protocol/index";
 import { schedule } from "#fixtures/partition-commands";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
