@@ -15,7 +15,7 @@ export function flowSourceOf(schema: SchemaView, flow: FlowSource["flow"]): Flow
 }
 
 /** Whether the limit of some handler has this name, or may come to have it. */
-function mayNameLimit(schema: SchemaView, name: string): boolean {
+export function mayNameLimit(schema: SchemaView, name: string): boolean {
   let found = known.get(schema);
   if (found?.version !== schema.version) {
     found = { version: schema.version, names: namesIn(schema) };
