@@ -46,9 +46,8 @@ export function leaveGroup(
   const isRefused = result !== undefined && !hasRun && parts.length === 0;
   if (isRefused && followers.some(({ isRecord }) => isRecord)) {
     // Records of subscriptions wait for the limit, since no caller would try them again.
-    const { records = [], others = [] } = Object.groupBy(followers, ({ isRecord }) =>
-      isRecord ? "records" : "others",
-    );
+    const records = followers.filter(({ isRecord }) => isRecord);
+    const others = followers.filter(({ isRecord }) => !isRecord);
     share(turn, homeId, others, { result, hasRun });
     runNewest(turn, homeId, group, records);
     return;
