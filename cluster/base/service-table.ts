@@ -102,6 +102,7 @@ const FOR_MEMBERS = {
   "partition.scopes": read("invocations", "Tell the scopes that a partition has calls in"),
   "partition.watch": readPayloads("invocations", "Wait for results of invocations"),
   "partition.progress": readPayloads("invocations", "Follow the steps of an invocation"),
+  "partition.stream": readPayloads("everything", "Read the messages of a stream"),
   "partition.inspection": readPayloads(
     "everything",
     "Answer a question of the admin API about a partition",

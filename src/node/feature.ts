@@ -1,4 +1,5 @@
 /** What a feature gets from its node, and what it gives back. `README.md` says how to add one. */
+
 import type { Cluster, Metadata } from "#cluster";
 import type { DocumentCopies } from "#platform/documents/document-copies";
 import type { SecretKeeper } from "#platform/documents/secret-keeper";
@@ -7,6 +8,7 @@ import type { LostWaits } from "#runtime/partition/lost-waits/lost-waits";
 import type { SchemaRegistry } from "#runtime/schema/index";
 import type { CertificateService } from "#security/ca/certificate-service";
 import type { ClusterKeys } from "#security/encryption/index";
+import type { SigningKeys } from "#security/signing/signing-keys";
 import type { Deployments } from "./deployments/deployments.ts";
 import type { CachingOptions } from "./options.ts";
 import type { Stores } from "./stores.ts";
@@ -24,6 +26,7 @@ export interface NodeParts extends CachingOptions {
   /** Undefined if the node has no master key. */
   readonly keys: ClusterKeys | undefined;
   readonly secrets: SecretKeeper;
+  readonly signingKeys: SigningKeys;
   readonly issuer: CertificateService;
   readonly stores: Stores;
   readonly copies: DocumentCopies;

@@ -30,6 +30,7 @@ import { openPause, openRestoreReport } from "./features/restore.ts";
 import { openRules } from "./features/rules.ts";
 import { openSnapshots } from "./features/snapshots.ts";
 import { openSql } from "./features/sql.ts";
+import { openStreams } from "./features/streams.ts";
 import { openSubscriptions } from "./features/subscriptions.ts";
 import { openTracing } from "./features/tracing.ts";
 import { watchNode } from "./health/conditions.ts";
@@ -92,7 +93,7 @@ async function openFeatures(parts: NodeParts, onOpen: (feature: Feature) => void
     .open({ encryption: openKeys })
     .open({ authority: openCertificates })
     .open({ pause: openPause })
-    .open({ rules: openRules, limits: openLimits })
+    .open({ rules: openRules, limits: openLimits, streams: openStreams })
     .open({ kafka: openKafka, contracts: openContracts, access: openAccess })
     .open({ subscriptions: openSubscriptions })
     .open({ restoreReport: openRestoreReport })
@@ -137,6 +138,7 @@ class StetNode {
     this.#ingressUrl = urlOf(host, port);
     this.#deployments = new Deployments(options, () => this.#partitions.schema(), {
       homeBuckets: (service) => this.#partitions.host?.homeBuckets(service),
+      builtIn: (request, call) => this.#partitions.builtIn(request, call),
     });
     const { invoker } = this.#deployments;
     this.#partitions = new NodePartitions(options, {

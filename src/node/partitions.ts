@@ -2,10 +2,12 @@ import { ClusterPause } from "#backup/restore/pause";
 import { assertPresent } from "#base/assert";
 import { type Cluster, type ClusterOptions, deferTurn, type StartedParts } from "#cluster";
 import { SecretKeeper } from "#platform/documents/secret-keeper";
-import type { NodeInvoker } from "#runtime/invoker/index";
+import type { BuiltInCalls, NodeInvoker } from "#runtime/invoker/index";
 import { Admission, PartitionHost } from "#runtime/partition/index";
 import { SchemaRegistry, type SchemaSnapshot } from "#runtime/schema/index";
+import { builtInCalls } from "#runtime/streams/built-in-calls";
 import type { ClusterKeys } from "#security/encryption/index";
+import { SigningKeys } from "#security/signing/signing-keys";
 import { readKeys } from "./features/keys.ts";
 import { recordRefusals } from "./metrics/limit-metrics.ts";
 import { measuredMetadata, partitionMetrics, routingObserver } from "./metrics/metrics.ts";
@@ -40,6 +42,11 @@ export class NodePartitions {
     cipher: () => this.#keys?.encryption.secrets,
     format: () => assertPresent(this.#cluster, "the cluster has started").format,
   });
+  #openingSigningKeys: Promise<SigningKeys> | undefined;
+  #signingKeys: SigningKeys | undefined;
+  /** Reads what handlers ask of streams and links. */
+  readonly builtIn: BuiltInCalls;
+  #started: Pick<StartedParts, "format"> | undefined;
   #pause: ClusterPause | undefined;
   #cluster: Cluster | undefined;
 
@@ -47,6 +54,12 @@ export class NodePartitions {
     this.#node = node;
     this.#options = options;
     const { world, metrics, conditions } = node;
+    this.builtIn = builtInCalls({
+      ...node.configuration.streams,
+      clock: world.clock,
+      format: () => assertPresent(this.#started, "no handler runs before the host is made").format,
+      signingKeys: () => this.#signingKeys,
+    });
     this.#admission = new Admission({
       clock: world.clock,
       scheduler: world.scheduler,
@@ -86,7 +99,7 @@ export class NodePartitions {
     return {
       createStateMachine: async (partitionId, log, started) => {
         // Leaders look handlers up as soon as they lead, so the registry comes before them.
-        await this.#openRegistry(started);
+        await Promise.all([this.#openRegistry(started), this.#openSigningKeys(started)]);
         await this.#openKeys(started);
         const host = this.#hostOf(started);
         return host.createStateMachine(partitionId, log, { replicaId: log.replicaId });
@@ -101,8 +114,10 @@ export class NodePartitions {
     this.#cluster = cluster;
     const registry = await this.#openRegistry(cluster);
     const keys = await this.#openKeys(cluster);
+    const signingKeys = await this.#openSigningKeys(cluster);
     const host = this.#hostOf(cluster);
-    return { host, admission: this.#admission, registry, keys, secrets: this.#secrets };
+    const secrets = this.#secrets;
+    return { host, admission: this.#admission, registry, keys, signingKeys, secrets };
   }
 
   /** Closes the registry, the keys and the pause. Close the partitions first. */
@@ -110,6 +125,7 @@ export class NodePartitions {
     this.#pause?.close();
     this.#registry?.close();
     this.#keys?.close();
+    this.#signingKeys?.close();
   }
 
   /** The keys open before any partition, whose data may be encrypted. */
@@ -123,6 +139,22 @@ export class NodePartitions {
     this.#keys = keys;
     await keys?.whenCertain();
     return keys;
+  }
+
+  /** A handler may ask for a signed token as soon as a partition has a leader. */
+  #openSigningKeys({ metadata }: Pick<StartedParts, "metadata">): Promise<SigningKeys> {
+    const { world, logger, metrics } = this.#node;
+    this.#openingSigningKeys ??= SigningKeys.open({
+      documents: measuredMetadata(metadata, metrics),
+      secrets: this.#secrets,
+      clock: world.clock,
+      random: world.random,
+      logger,
+    }).then((opened) => {
+      this.#signingKeys = opened;
+      return opened;
+    });
+    return this.#openingSigningKeys;
   }
 
   /** Opens the registry once, although several partitions ask for it at the same time. */
@@ -148,6 +180,7 @@ export class NodePartitions {
   }
 
   #hostOf(started: StartedParts): PartitionHost {
+    this.#started = started;
     this.#pause ??= this.#watchPause(started);
     this.#host ??= this.#createHost(started);
     return this.#host;
@@ -180,6 +213,7 @@ export class NodePartitions {
       cleanupIntervalMs: configuration.worker.cleanupIntervalMs,
       metrics: partitionMetrics(metrics, recordRefusals(metrics, logger, world.clock)),
       tracer: this.#node.tracer,
+      builtIn: this.builtIn,
       peers: {
         nodeId: started.membership.self.nodeId,
         calls: started.calls,

@@ -8,8 +8,8 @@ const WINGS: Readonly<Record<string, string>> = {
   core: `errors messages model filter-words service-protocol journal state-machine records schedules
     api-types cluster-status`,
   platform: "version.ts outbound config telemetry http2 listener aws object-store documents",
-  security: "permissions auth oidc ca tls audit encryption",
-  runtime: "schema calls invoker partition-store partition submit replay-check",
+  security: "permissions signing auth oidc ca tls audit encryption",
+  runtime: "schema calls invoker partition-store partition streams submit replay-check",
   connectors: "subscriptions kafka postgres-outbox events change-feed tracing",
   backup: "snapshots backups resize restore",
   api: "contracts ingress introspection admin",

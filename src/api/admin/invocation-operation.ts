@@ -58,6 +58,7 @@ export function operationOutcome(
     case "submitted":
     case "ingested":
     case "fenced":
+    case "streams-written":
     case "schedule-refused":
     case "state-changed":
       throw new Error(`A partition answered ${request.kind} with "${reply.kind}"`);

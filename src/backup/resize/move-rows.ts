@@ -42,6 +42,8 @@ const RULES: Readonly<Record<keyof typeof TABLES, TableRule>> = {
   promise: byKey,
   schedule: byKey,
   group: byKey,
+  streamHead: byKey,
+  streamChunk: byKey,
   timer: byTimer,
   expiry: byTimer,
   slots: byLimit,
@@ -66,6 +68,7 @@ const RULES: Readonly<Record<keyof typeof TABLES, TableRule>> = {
   // They recognise a request that a node of the old cluster repeats, which cannot reach this one.
   request: "dropped",
   ends: "dropped",
+  streamSender: "dropped",
 };
 
 function byKey({ key }: KeyValueRow): bigint {
@@ -81,6 +84,7 @@ function byLimit({ key }: KeyValueRow): bigint {
 function byTimer({ key }: KeyValueRow): bigint {
   const timer = readTimerKey<AnyTimer>(key);
   if (timer.kind === "group") return partitionKeyOf(timer.groupId);
+  if (timer.kind === "stream") return partitionKeyOf(timer.streamId);
   return partitionKeyOf(timer.kind === "schedule" ? timer.scheduleId : timer.invocationId);
 }
 

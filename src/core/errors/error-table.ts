@@ -13,6 +13,7 @@ import { NODE_ERRORS, SNAPSHOT_ERRORS } from "./node-errors.ts";
 import { OPERATION_ERRORS } from "./operation-errors.ts";
 import { REQUEST_ERRORS } from "./request-errors.ts";
 import { SCHEDULE_ERRORS } from "./schedule-errors.ts";
+import { STREAM_ERRORS } from "./stream-errors.ts";
 import { SUBSCRIPTION_ERRORS } from "./subscription-errors.ts";
 
 /**
@@ -29,6 +30,7 @@ export const ERRORS = {
   ...SUBSCRIPTION_ERRORS,
   ...CHANGE_FEED_ERRORS,
   ...EVENT_ERRORS,
+  ...STREAM_ERRORS,
   ...OPERATION_ERRORS,
   ...BOARD_ERRORS,
   ...CONTRACT_ERRORS,

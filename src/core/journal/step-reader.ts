@@ -2,9 +2,9 @@
 import {
   type Failure,
   type InvocationId,
+  isInvocationless,
   isNotificationType,
   type JournalEntry,
-  LIMITS_SERVICE,
 } from "#core/model/index";
 import type { StepTarget } from "./commands.ts";
 import { describeEntry, type EntryDetails } from "./describe-entry.ts";
@@ -140,8 +140,7 @@ export class StepReader {
     this.#open.delete(id);
     if (invocationId !== undefined) {
       const target = step.called?.target ?? null;
-      // The id that a call for a permit is told names no invocation.
-      if (target?.service !== LIMITS_SERVICE) step.called = { id: invocationId, target };
+      if (!isInvocationless(target?.service)) step.called = { id: invocationId, target };
       if (step.kind !== "call") step.endMs = atMs;
       return step;
     }

@@ -3,6 +3,7 @@ import type { CallFlow, Units } from "./flow.ts";
 import type { InvocationId } from "./ids.ts";
 import type { HandlerType, InvocationTarget } from "./invocation-target.ts";
 import type { Header } from "./journal-entry.ts";
+import type { BuiltInRequest } from "./stream-action.ts";
 
 /** How long something completed is kept, fixed at admission from the latest schema. */
 export interface Retention {
@@ -129,6 +130,14 @@ export type JournalCommand =
       readonly calleeId: InvocationId;
       readonly invocationIdCompletionId: number;
       /** Undefined for a one-way call. */
+      readonly completionId: number | undefined;
+    }
+  | {
+      /** A call of `stet.streams` or `stet.links`. Like one for a permit, it starts no invocation. */
+      readonly kind: "built-in";
+      readonly request: BuiltInRequest;
+      readonly calleeId: InvocationId;
+      readonly invocationIdCompletionId: number;
       readonly completionId: number | undefined;
     };
 

@@ -24,6 +24,8 @@ export const ENCRYPTED_KINDS = {
   joined: 0x4a,
   /** The result of a batch, and behind it each call's part. It decrypts as the whole. */
   divided: 0x50,
+  /** What a handler has read of a stream: plain and encrypted parts. They decrypt as one text. */
+  spliced: 0x43,
   /** A password or the like, in a document of the metadata. It never decrypts as a content. */
   secret: 0x53,
 } as const;

@@ -246,6 +246,46 @@ export { mapSettings, SERVICE_SETTINGS } from "./service-settings.ts";
 export { sha256 } from "./sha256.ts";
 export { shortenText } from "./shorten-text.ts";
 export { compareBytes, stateVersion } from "./state-version.ts";
+export {
+  FIRST_OFFSET,
+  findAddressProblem,
+  formatOffset,
+  formatStreamAddress,
+  isInvocationless,
+  LINKS_SERVICE,
+  parseOffset,
+  parseStreamAddress,
+  STREAMS_SERVICE,
+  type StreamAddress,
+  type StreamOffset,
+  streamIdOf,
+  streamPathOf,
+} from "./stream.ts";
+export {
+  type AddressedWrite,
+  type BuiltInRequest,
+  type StreamBatch,
+  type StreamBounds,
+  type StreamCall,
+  type StreamExpiry,
+  type StreamOutcome,
+  type StreamProducer,
+  type StreamRefusal,
+  type StreamRequest,
+  type StreamSuccess,
+  type StreamTie,
+  type StreamWrite,
+  streamBytesOf,
+} from "./stream-action.ts";
+export {
+  concatBytes,
+  isJsonStream,
+  JSON_STREAM_TYPE,
+  mediaTypeOf,
+  readJsonMessages,
+  resetMessage,
+  type StreamMessages,
+} from "./stream-messages.ts";
 export type { SpanReference } from "./trace-context.ts";
 export {
   formatTraceContext,

@@ -6,6 +6,7 @@ import type { GroupSeat } from "./group.ts";
 import type { DeploymentId, InvocationId } from "./ids.ts";
 import type { InvocationTarget } from "./invocation-target.ts";
 import type { Uint64Halves } from "./random-seed.ts";
+import type { StreamTie } from "./stream-action.ts";
 
 /**
  * What the server knows of an invocation. Absence is the status `free`.
@@ -66,6 +67,8 @@ export interface InvocationMetadata {
   readonly seat?: GroupSeat | undefined;
   /** It has met a limit, and has a row of claims until it ends. Set at any time, never cleared. */
   readonly hasClaims?: boolean | undefined;
+  /** The streams that have to hear of its end. */
+  readonly streams?: readonly StreamTie[] | undefined;
 }
 
 /** Someone who waits for the result. */

@@ -63,6 +63,7 @@ import {
   scheduleDefinitionCodec,
   scheduleTurnCodec,
 } from "./schedule-codec.ts";
+import { streamBatchFields, streamRequestCodec } from "./stream-codec.ts";
 import { failureNoteCodec, permitCodec } from "./ticket-codec.ts";
 
 const commandEvent = {
@@ -114,6 +115,7 @@ const timerCodec: Codec<Timer> = union<Timer>({
   start: variant(2, { timeMs: field(1, uint), invocationId: field(2, invocationIdCodec) }),
   schedule: variant(3, { timeMs: field(1, uint), scheduleId: field(2, invocationIdCodec) }),
   group: variant(4, { timeMs: field(1, uint), groupId: field(2, invocationIdCodec) }),
+  stream: variant(5, { timeMs: field(1, uint), streamId: field(2, invocationIdCodec) }),
 });
 
 const deliveredCodec: Codec<DeliveredMessage> = message<DeliveredMessage>({
@@ -205,6 +207,7 @@ const commandCodec: Codec<Command> = union<Command>({
     inputType: optional(9, string),
     checksState: optional(10, bool),
     permits: optionalList(11, permitCodec),
+    writers: optionalList(12, streamRequestCodec),
   }),
   "purge-invocation": variant(13, operation),
   "purge-journal": variant(14, operation),
@@ -255,6 +258,7 @@ const commandCodec: Codec<Command> = union<Command>({
   }),
   "append-audit": variant(23, { ...auditBatchFields, requestId: optional(15, requestIdCodec) }),
   ingest: variant(24, { ...ingestBatchFields, requestId: optional(15, requestIdCodec) }),
+  "write-streams": variant(31, { ...streamBatchFields, requestId: optional(15, requestIdCodec) }),
   "list-producers": variant(25, { ...producerListFields, requestId: optional(15, requestIdCodec) }),
 });
 

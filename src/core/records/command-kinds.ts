@@ -1,10 +1,12 @@
 /** What every kind of record says of itself. A new kind does not compile without its row. */
-import type {
-  AttemptEvent,
-  IfContents,
-  InvocationId,
-  InvocationResult,
-  NotificationResult,
+
+import {
+  type AttemptEvent,
+  type IfContents,
+  type InvocationId,
+  type InvocationResult,
+  type NotificationResult,
+  streamBytesOf,
 } from "#core/model/index";
 import {
   type Command,
@@ -12,6 +14,7 @@ import {
   type OutboxMessage,
   receiverOf,
 } from "#core/state-machine/index";
+import { isStreamMessage } from "#core/state-machine/streams/handler-calls";
 import { valueIn } from "./journal-command.ts";
 
 type Visit = (id: InvocationId) => void;
@@ -43,7 +46,7 @@ const COMMAND_KINDS: { readonly [Kind in Command["kind"]]: CommandKind<CommandOf
   deliver: {
     bytes: ({ items }) => sum(items, ({ message }) => messageBytesOf(message)),
     rows: ({ items }, visit) => {
-      for (const { message } of items) visit(receiverOf(message));
+      for (const { message } of items) if (!isStreamMessage(message)) visit(receiverOf(message));
     },
   },
   "fire-timers": {
@@ -71,6 +74,10 @@ const COMMAND_KINDS: { readonly [Kind in Command["kind"]]: CommandKind<CommandOf
     rows: "none",
   },
   "put-schedule": { bytes: ({ definition }) => definition.call.payload.length, rows: "none" },
+  "write-streams": {
+    bytes: ({ writes }) => sum(writes, ({ write }) => streamBytesOf(write)),
+    rows: "none",
+  },
   "attach-invocation": ABOUT_INVOCATION,
   "cancel-invocation": ABOUT_INVOCATION,
   "kill-invocation": ABOUT_INVOCATION,
@@ -106,12 +113,16 @@ export function forEachInvocation(command: Command, visit: Visit): void {
 export function messageBytesOf(message: OutboxMessage): number {
   if (message.kind === "invoke") return message.request.payload.length;
   if (message.kind === "join-group") return message.member.call?.payload.length ?? 0;
+  if (message.kind === "call-stream") return streamBytesOf(message.request.action);
   return "result" in message ? resultBytes(message.result) : 0;
 }
 
 function eventBytes(event: AttemptEvent): number {
   // A record may have the value beside the body that it came in.
-  if (event.kind === "command") return event.body.length + (valueIn(event.command)?.length ?? 0);
+  if (event.kind === "command") {
+    const copyBytes = event.command.kind === "built-in" ? event.body.length : 0;
+    return event.body.length + (valueIn(event.command)?.length ?? copyBytes);
+  }
   return event.kind === "run-completion" ? resultBytes(event.result) : 0;
 }
 

@@ -79,6 +79,8 @@ const FIRST_FORMATS = {
   "authority-renewal": 5,
   /** Limits have fair turns, rates and budgets, and calls may name a limit, a cost or a group. */
   "flow-control": 5,
+  /** Partitions keep streams, and the cluster has keys for signed tokens. */
+  streams: 5,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

@@ -24,6 +24,7 @@ import {
   signalIdCodec,
   targetCodec,
 } from "./model-codec.ts";
+import { builtInRequestCodec } from "./stream-codec.ts";
 
 const resolvedCallCodec: Codec<ResolvedCall> = message<ResolvedCall>({
   calleeId: field(1, invocationIdCodec),
@@ -84,6 +85,12 @@ export const journalCommandCodec: Codec<JournalCommand> = union<JournalCommand>(
   "get-invocation-output": variant(16, { targetId: field(1, invocationIdCodec), completionId }),
   permit: variant(17, {
     request: field(1, permitRequestCodec),
+    calleeId: field(2, invocationIdCodec),
+    invocationIdCompletionId: field(3, uint),
+    completionId: optional(15, uint),
+  }),
+  "built-in": variant(18, {
+    request: field(1, builtInRequestCodec),
     calleeId: field(2, invocationIdCodec),
     invocationIdCompletionId: field(3, uint),
     completionId: optional(15, uint),

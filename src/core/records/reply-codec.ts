@@ -1,4 +1,5 @@
 /** Stored form of answers. Field and case numbers are never reused; see the README. */
+
 import {
   type Codec,
   field,
@@ -25,6 +26,7 @@ import {
   optionalList,
   targetCodec,
 } from "./model-codec.ts";
+import { streamOutcomeCodec } from "./stream-codec.ts";
 
 const refusalCodec: Codec<OperationRefusal> = union<OperationRefusal>({
   "not-running": variant(1, {}),
@@ -82,6 +84,7 @@ export const partitionReplyCodec: Codec<PartitionReply> = union<PartitionReply>(
     streams: optionalList(5, string),
   }),
   fenced: variant(25, {}),
+  "streams-written": variant(26, { outcomes: repeated(1, streamOutcomeCodec) }),
 });
 
 export const rememberedReplyCodec: Codec<RememberedReply> = message<RememberedReply>({

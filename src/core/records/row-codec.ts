@@ -53,6 +53,7 @@ import {
   invocationSinkVariant,
   invokedByCodec,
   notificationResultCodec,
+  optionalList,
   pinCodec,
   requestIdCodec,
   retentionCodec,
@@ -61,6 +62,7 @@ import {
   stateEntryCodec,
   targetCodec,
 } from "./model-codec.ts";
+import { STREAM_MESSAGES, streamTieCodec } from "./stream-codec.ts";
 import { ticketMessageVariants } from "./ticket-codec.ts";
 
 const randomSeedCodec: Codec<Uint64Halves> = message<Uint64Halves>({
@@ -87,6 +89,7 @@ const metadataCodec: Codec<InvocationMetadata> = message<InvocationMetadata>({
   flow: optional(16, callFlowCodec),
   hasClaims: optional(17, bool),
   seat: optional(20, seatCodec),
+  streams: optionalList(21, streamTieCodec),
 });
 
 const journalPositionCodec: Codec<JournalPosition> = message<JournalPosition>({
@@ -248,6 +251,7 @@ const invocationSinkCodec: Codec<InvocationSink> = union<InvocationSink>({
 
 export const outboxMessageCodec: Codec<OutboxMessage> = union<OutboxMessage>({
   ...GROUP_MESSAGES,
+  ...STREAM_MESSAGES,
   invoke: variant(1, {
     request: field(1, invocationRequestCodec),
     sink: optional(2, invocationSinkCodec),

@@ -30,6 +30,7 @@ import { keepsLineages } from "./lineage.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { PartitionState } from "./partition-state.ts";
 import { isAnsweredBefore, rememberAnswer } from "./repeated-request.ts";
+import { applyWriteStreams } from "./streams/client-writes.ts";
 import type { Turn } from "./turn.ts";
 
 /** Position of a record in the log. */
@@ -151,7 +152,8 @@ type OwnTablesKind =
   | "put-schedule"
   | "change-schedule"
   | "append-audit"
-  | "wake-limits";
+  | "wake-limits"
+  | "write-streams";
 
 /** Commands of the features that have tables of their own beside those of invocations. */
 function applyOwnTablesCommand(turn: Turn, command: CommandOf<OwnTablesKind>): void {
@@ -174,6 +176,9 @@ function applyOwnTablesCommand(turn: Turn, command: CommandOf<OwnTablesKind>): v
     case "wake-limits":
       applyWakeLimits(turn, command);
       applyRepeatTickets(turn, command);
+      return;
+    case "write-streams":
+      applyWriteStreams(turn, command);
       return;
     case "append-audit":
       applyAppendAudit(turn, command);

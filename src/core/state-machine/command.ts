@@ -15,6 +15,8 @@ import type {
   ScheduleBackfill,
   ScheduleDefinition,
   SignalId,
+  StreamBatch,
+  StreamRequest,
 } from "#core/model/index";
 import type { AppendAudit } from "./audit.ts";
 import type { ChangeLogCommand } from "./change-log.ts";
@@ -55,6 +57,8 @@ export type Timer =
   | { readonly kind: "start"; readonly timeMs: number; readonly invocationId: InvocationId }
   /** The calls that wait in a group may be due. */
   | { readonly kind: "group"; readonly timeMs: number; readonly groupId: InvocationId }
+  /** A stream may have expired. */
+  | { readonly kind: "stream"; readonly timeMs: number; readonly streamId: InvocationId }
   /** A schedule has something to do. */
   | { readonly kind: "schedule"; readonly timeMs: number; readonly scheduleId: InvocationId };
 
@@ -135,6 +139,7 @@ export type Command =
       readonly events: readonly AttemptEvent[];
     }
   | (IngestBatch & { readonly kind: "ingest"; readonly requestId: RequestId | undefined })
+  | (StreamBatch & { readonly kind: "write-streams"; readonly requestId: RequestId | undefined })
   | (ProducerList & { readonly kind: "list-producers"; readonly requestId: RequestId | undefined })
   | { readonly kind: "fire-timers"; readonly timers: readonly Timer[] }
   | {
@@ -191,6 +196,8 @@ export type Command =
       readonly checksState?: boolean | undefined;
       /** What the prefix has acquired and not released. */
       readonly permits?: readonly Permit[] | undefined;
+      /** The calls that open the writers of streams again which the prefix has not ended. */
+      readonly writers?: readonly StreamRequest[] | undefined;
       /** In place of what a step of the prefix got, if it got anything. */
       readonly given?: GivenResult | undefined;
     })

@@ -28,6 +28,7 @@ import { reportEnd } from "./groups/member.ts";
 import { noteChange, noteCompletion } from "./note-change.ts";
 import { noteEnd, REPEATED_WITHIN_MS } from "./repeated-request.ts";
 import { answerAll, forgetLater } from "./sinks.ts";
+import { leaveStreams } from "./streams/callers.ts";
 import type { Turn } from "./turn.ts";
 
 /** An invocation that has run and has not ended. */
@@ -105,6 +106,8 @@ export function wasRefused({ metadata, runningAtMs, result }: CompletedStatus): 
 function conclude(turn: Turn, ending: Ending, announced: Ended = ending): void {
   const { id, status, result } = ending;
   const { metadata, sinks } = status;
+  // Before its callers hear of the end, since they may open the next writer.
+  if (metadata.streams !== undefined) leaveStreams(turn, { id, metadata });
   noteCompletion(turn, id, metadata, result);
   announceEnd(turn, announced);
   answerAll(turn, sinks, { invocationId: id, target: metadata.target, result });
@@ -157,6 +160,8 @@ export function completeUnstarted(
 ): void {
   const { metadata, sinks } = status;
   assert(status.kind === "scheduled" || !hasRun(status), "it never ran");
+  // A restart waits with the writers of its prefix.
+  if (metadata.streams !== undefined) leaveStreams(turn, { id, metadata });
   noteCompletion(turn, id, metadata, result);
   announceEnd(turn, { id, status, result });
   if (status.kind === "scheduled") {

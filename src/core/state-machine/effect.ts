@@ -42,6 +42,12 @@ export type Effect =
       readonly cause: RefusalCause;
       readonly message: string;
     }
+  /** A stream has refused a call of a handler that does not wait for the answer. */
+  | {
+      readonly kind: "stream-send-refused";
+      readonly senderId: InvocationId;
+      readonly message: string;
+    }
   /** Push a notification on the live attempt. */
   | {
       readonly kind: "notify";

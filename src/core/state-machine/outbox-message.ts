@@ -10,6 +10,7 @@ import type {
 import type { RequestId } from "./command.ts";
 import type { TicketMessage } from "./flow-control/tickets.ts";
 import type { GroupMessage } from "./groups/group-row.ts";
+import type { StreamMessage } from "./streams/handler-calls.ts";
 
 /** A sink that is an entry of another invocation. */
 export type InvocationSink = Extract<ResponseSink, { readonly kind: "invocation" }>;
@@ -20,6 +21,7 @@ export type InvocationSink = Extract<ResponseSink, { readonly kind: "invocation"
  */
 export type OutboxMessage =
   | GroupMessage
+  | StreamMessage
   | {
       readonly kind: "invoke";
       readonly request: InvocationRequest;

@@ -1,4 +1,9 @@
-import type { InvocationId, InvocationResult, InvocationTarget } from "#core/model/index";
+import type {
+  InvocationId,
+  InvocationResult,
+  InvocationTarget,
+  StreamOutcome,
+} from "#core/model/index";
 
 /** Answers, by request. Refusals are data; only routing failures reject. */
 export type PartitionReply =
@@ -33,6 +38,8 @@ export type PartitionReply =
       /** To a batch of `ALL_STREAMS`; nodes of format 4 leave it out. */
       readonly streams?: readonly string[] | undefined;
     }
+  /** To `write-streams`: an outcome for each write. */
+  | { readonly kind: "streams-written"; readonly outcomes: readonly StreamOutcome[] }
   /** To `ingest`: the subscription was deleted or sought since. */
   | { readonly kind: "fenced" }
   /** To `attach-invocation`, `get-invocation-output` and the operations below. */

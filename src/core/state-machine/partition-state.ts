@@ -16,6 +16,7 @@ import type { GroupTable } from "./groups/group-row.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { PartitionReply } from "./partition-reply.ts";
 import type { ProducerTable } from "./producers.ts";
+import type { StreamTables } from "./streams/stream-rows.ts";
 
 /** Completion id (positive), negated signal index, or signal name. */
 export type NotificationKey = number | string;
@@ -255,6 +256,7 @@ export interface PartitionState {
   readonly flow: FlowTables;
   readonly limits: LimitTables;
   readonly groups: GroupTable;
+  readonly streams: StreamTables;
   readonly replies: ReplyTable;
   readonly endedRequests: EndedRequestTable;
   readonly audit: AuditTable;

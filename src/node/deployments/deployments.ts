@@ -4,6 +4,7 @@ import type { EventService } from "#connectors/events/index";
 import { outboundOptions } from "#platform/config/outbound-options";
 import type { Home } from "#runtime/calls/resolve-call";
 import {
+  type BuiltInCalls,
   createInvoker,
   DialIns,
   FRAMING_BYTES,
@@ -35,9 +36,13 @@ export class Deployments {
 
   /**
    * @param schema     the registry as it is now; asked once partitions have leaders
-   * @param partitions where calls of handlers go
+   * @param partitions where calls of handlers go, and what reads those of built-in services
    */
-  constructor(options: CachingOptions, schema: () => SchemaView, partitions: Home) {
+  constructor(
+    options: CachingOptions,
+    schema: () => SchemaView,
+    partitions: Home & { readonly builtIn: BuiltInCalls },
+  ) {
     const { configuration, world, environment = {} } = options;
     const outbound = outboundOptions(configuration, environment);
     const identity = identityOf(options);
@@ -79,6 +84,7 @@ export class Deployments {
       tracer: options.tracer,
       schema,
       partitions,
+      builtIn: partitions.builtIn,
       transports: (deployment) => this.#transports.of(deployment),
       slotsMaxOf: (service) => this.builtIn?.concurrencyOf(service),
       identity,

@@ -28,6 +28,7 @@ const ACTIONS: Record<Effect["kind"], string> = {
   "limits-granted": "LimitsGranted",
   "limits-due": "LimitsDue",
   "limit-refused": "LimitRefused",
+  "stream-send-refused": "StreamSendRefused",
   reply: "IngressResponse",
   "set-timer": "RegisterTimer",
   "schedule-stopped": "ScheduleStopped",

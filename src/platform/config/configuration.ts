@@ -3,6 +3,7 @@ import { folderOf } from "./leaf.ts";
 import { PORTS, resolveListener } from "./listener.ts";
 import { accessFolderOf } from "./own-certificate.ts";
 import type { FileValues } from "./schema.ts";
+import { toStreams } from "./streams-section.ts";
 
 /** The whole configuration, frozen: numbers with units in their names, nothing left to parse. */
 export type StetConfiguration = ReturnType<typeof toConfiguration>;
@@ -43,6 +44,7 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
       shutdownDelayMs: values.ingress["shutdown-delay"],
     },
     admin: toAdmin(values),
+    streams: toStreams(values.streams),
     audit: {
       // Undefined: as soon as the cluster has tokens.
       isEnabled: values.audit.enable,

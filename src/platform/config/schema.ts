@@ -16,6 +16,7 @@ import { acceptedBy } from "./leaf.ts";
 import { nodeShape } from "./node-section.ts";
 import { raftSection } from "./raft-section.ts";
 import { storageShape } from "./storage-section.ts";
+import { streamsSection } from "./streams-section.ts";
 import { telemetryShape } from "./telemetry-section.ts";
 import { workerSection } from "./worker-section.ts";
 
@@ -30,6 +31,7 @@ export const fileSchema = z
     ingress: ingressSection,
     admin: adminSection,
     audit: auditSection,
+    streams: streamsSection,
     worker: workerSection,
     backup: backupSection,
     "metadata-client": metadataClientSection,

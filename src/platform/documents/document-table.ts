@@ -21,6 +21,7 @@ const ON_RESTORE = {
   "schema/keys": "newest",
   "access/tokens": "newest",
   "access/revoked-certificates": "newest",
+  "access/signing-keys": "newest",
   "access/sessions": "dropped",
 } as const satisfies {
   // Backups find the documents of a moment by this prefix.

@@ -2,10 +2,14 @@
 
 import { assertNever } from "#base/assert";
 import {
+  type BuiltInRequest,
   bucketOfGroup,
   type CallFlow,
+  failureOf,
+  type InvocationId,
   type InvocationTarget,
   invocationIdToBytes,
+  isInvocationless,
   type JournalCommand,
   LIMITS_SERVICE,
   mintInvocationId,
@@ -39,7 +43,17 @@ const PERMITS_TARGET: InvocationTarget = {
   scope: undefined,
 };
 
+/**
+ * Reads a call of `stet.streams` or `stet.links`. A `problem` is the handler's mistake; after
+ * `notYet`, the same call may succeed later.
+ */
+export type BuiltInCalls = (
+  request: CallRequest,
+  call: { readonly isSend: boolean; readonly calleeId: InvocationId },
+) => BuiltInRequest | { readonly problem: string } | { readonly notYet: string };
+
 export interface CallResolverOptions extends IdSources {
+  readonly builtIn?: BuiltInCalls | undefined;
   readonly schema: () => SchemaView;
   readonly features: FlowFeatures;
 }
@@ -109,27 +123,44 @@ export class CallResolver {
 
   #resolveUnregistered(command: CallCommand): ResolvedCommand {
     const { service, handler } = command.request;
-    const { schema, clock } = this.#options;
+    const { schema, clock, builtIn } = this.#options;
+    const isLater = command.kind === "one-way-call" && command.invokeTimeMs > clock.nowMs();
+    if (service !== LIMITS_SERVICE && isInvocationless(service) && builtIn !== undefined) {
+      if (!isLater) return this.#builtIn(command, builtIn);
+      return refused(precondition("RT0017", `a call of ${service} cannot be sent with a delay`));
+    }
     if (service !== LIMITS_SERVICE || schema().allowsFlow?.() === false) {
       const reason = `the service handler ${service}/${handler} was not found`;
       return refused(precondition("RT0018", reason));
     }
-    const isLater = command.kind === "one-way-call" && command.invokeTimeMs > clock.nowMs();
     const mode = command.kind === "call" ? "call" : isLater ? "delayed" : "send";
     return this.#permit(command, readPermitRequest(command.request, mode));
   }
 
-  /** A call that the state machine answers itself, and that starts no invocation. */
   #permit(command: CallCommand, request: PermitRequest): ResolvedCommand {
+    return accepted({ kind: "permit", request, ...this.#withoutCallee(command) });
+  }
+
+  #builtIn(command: CallCommand, builtIn: BuiltInCalls): ResolvedCommand {
+    const ids = this.#withoutCallee(command);
+    const isSend = command.kind !== "call";
+    const read = builtIn(command.request, { isSend, calleeId: ids.calleeId });
+    if ("notYet" in read) return refused(precondition("RT0018", read.notYet));
+    if (!("problem" in read)) return accepted({ kind: "built-in", request: read, ...ids });
+    if (isSend) return refused(precondition("RT0017", read.problem));
+    const result = { kind: "failure", failure: failureOf(400, read.problem) } as const;
+    return accepted({ kind: "built-in", request: { kind: "answered", result }, ...ids });
+  }
+
+  /** The ids of a call that the state machine answers itself, and that starts no invocation. */
+  #withoutCallee(command: CallCommand) {
     const { clock, random } = this.#options;
     const ulid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
-    return accepted({
-      kind: "permit",
-      request,
+    return {
       calleeId: mintInvocationId(PERMITS_TARGET, random.nextBelow(SERVICE_BUCKET_COUNT), ulid),
       invocationIdCompletionId: command.invocationIdCompletionId,
       completionId: command.kind === "call" ? command.completionId : undefined,
-    });
+    };
   }
 
   #resolveCall(request: CallRequest, entry: HandlerEntry): ResolvedCall | CommandRefusal {

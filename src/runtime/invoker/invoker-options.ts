@@ -5,6 +5,7 @@ import type { Home } from "#runtime/calls/resolve-call";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { ResolvedDeployment, SchemaView } from "#runtime/schema/index";
 import type { AttemptTracer } from "./attempt-tracer.ts";
+import type { BuiltInCalls } from "./call-resolver.ts";
 import type { InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerLimits } from "./limits.ts";
 import type { RequestIdentity } from "./request-identity.ts";
@@ -30,6 +31,8 @@ export interface InvokerOptions {
   readonly protocolVersionMax?: number;
   /** All on unless switched off. */
   readonly features?: FlowFeatures;
+  /** Without it, handlers cannot use streams and links. */
+  readonly builtIn?: BuiltInCalls | undefined;
   /** Where calls of handlers go; anywhere if left out. */
   readonly partitions?: Home;
   /** The owner calls `reportApplied` for every report: reading is held back for slow partitions. */

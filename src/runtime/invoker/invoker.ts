@@ -89,6 +89,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       clock,
       random,
       features,
+      builtIn: options.builtIn,
       ...(partitions === undefined ? {} : { partitions }),
     });
     const silent = new Line<AttemptStream>();

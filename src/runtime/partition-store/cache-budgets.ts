@@ -8,6 +8,8 @@ export interface CacheBudgets {
   readonly invocations: CacheBudget;
   /** Keyed instances, counted. */
   readonly instances: CacheBudget;
+  /** Heads of streams, counted. */
+  readonly streams: CacheBudget;
   /** Bytes of states, promises and inboxes. */
   readonly groups: CacheBudget;
   /** Bytes of what it takes to append to journals. */
@@ -21,6 +23,7 @@ export function cacheRooms(): CacheBudgets {
   return {
     invocations: new CacheBudget(24 * 1024),
     instances: new CacheBudget(24 * 1024),
+    streams: new CacheBudget(12 * 1024),
     groups: new CacheBudget(64 * MEBIBYTE),
     journals: new CacheBudget(16 * MEBIBYTE),
     entries: new CacheBudget(32 * MEBIBYTE),

@@ -51,6 +51,9 @@ export const TABLES = {
   turnNode: 32,
   block: 33,
   group: 40,
+  streamHead: 41,
+  streamChunk: 42,
+  streamSender: 43,
 } as const;
 
 /**

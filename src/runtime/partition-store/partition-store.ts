@@ -24,6 +24,7 @@ import { DeliveryRows, producerRows } from "./sender-rows.ts";
 import { SetBacks } from "./set-backs.ts";
 import { SinkPageRows } from "./sink-page-rows.ts";
 import type { PartitionStoreOptions } from "./store-options.ts";
+import { StreamRows } from "./stream-rows.ts";
 import { type TableContext, TableRegistry } from "./table-registry.ts";
 import type { RecordObservers, TableWatcher } from "./table-watcher.ts";
 import { TimerRows } from "./timer-rows.ts";
@@ -50,6 +51,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
   readonly flow: FlowRows;
   readonly limits: LimitRows;
   readonly groups: PartitionState["groups"];
+  readonly streams: StreamRows;
   readonly replies: ReplyRows;
   readonly endedRequests: EndedRequests;
   readonly audit: AuditRows;
@@ -108,6 +110,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.flow = new FlowRows(context);
     this.limits = new LimitRows(context, this.invocations, (id) => this.isLocal(id));
     this.groups = groupRows(context);
+    this.streams = new StreamRows(context);
     this.replies = new ReplyRows(context);
     this.endedRequests = new EndedRequests(context);
     this.audit = new AuditRows(context);

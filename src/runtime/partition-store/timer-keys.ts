@@ -45,6 +45,7 @@ const KINDS: {
   start: { table: "timer", number: 2, fields: { invocationId: "owner" } },
   schedule: { table: "timer", number: 3, fields: { scheduleId: "owner" } },
   group: { table: "timer", number: 4, fields: { groupId: "owner" } },
+  stream: { table: "timer", number: 5, fields: { streamId: "owner" } },
   completion: { table: "expiry", number: 1, fields: { invocationId: "owner" } },
   journal: { table: "expiry", number: 2, fields: { invocationId: "owner" } },
 };

@@ -8,6 +8,7 @@ import type {
   ScheduleDefinition,
   ScheduleStatus,
   SignalId,
+  StreamBatch,
 } from "#core/model/index";
 import type {
   AuditBatch,
@@ -42,6 +43,8 @@ export type PartitionRequest =
   /** Answered with `ingested`, or with `fenced`. */
   | (IngestBatch & { readonly kind: "ingest" })
   | (ProducerList & { readonly kind: "list-producers" })
+  /** Answered with `streams-written`. */
+  | (StreamBatch & { readonly kind: "write-streams" })
   | { readonly kind: "attach-invocation"; readonly invocationId: InvocationId }
   | { readonly kind: "get-invocation-output"; readonly invocationId: InvocationId }
   | {

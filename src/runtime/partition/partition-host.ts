@@ -60,7 +60,7 @@ import { RetainedCounter } from "./retained-counter.ts";
 import { type PartitionPeers, PartitionRouter } from "./routing/partition-router.ts";
 import { kindOf, requireFormat } from "./rpc/request-kinds.ts";
 
-export interface PartitionHostOptions extends Pick<LeaderServices, "tracer"> {
+export interface PartitionHostOptions extends Pick<LeaderServices, "tracer" | "builtIn"> {
   readonly engine: KeyValueEngine;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -140,6 +140,8 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   readonly #digester: Digester;
   readonly #retained: RetainedCounter;
   readonly #compaction: LogCompaction;
+  /** Puts a question to the leader of a partition, wherever it is. */
+  readonly ask: PartitionRouter["ask"] = (...asked) => this.#router.ask(...asked);
   /** Changed invocations of this node, for the SQL index. */
   readonly feed: InvocationFeed;
   readonly #changes = new InvocationNotifier();
@@ -191,6 +193,8 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
       node: {
         nodeId,
         engine,
+        clock,
+        scheduler,
         changes: this.#changes,
         inspectors: this.#inspectors,
         watches,

@@ -54,6 +54,11 @@ export class ContentDecryptor {
     return this.#orLost(() => this.#encryptor.decrypt(content), LOST_VALUE);
   }
 
+  /** @throws ServerError `KEY_DESTROYED` */
+  requireValue(content: Uint8Array): Uint8Array {
+    return this.#encryptor.decrypt(content);
+  }
+
   text(text: string): string {
     try {
       return this.#encryptor.decryptText(text);

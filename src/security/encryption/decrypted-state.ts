@@ -70,6 +70,8 @@ function decryptorsOf(state: PartitionState, decryptor: ContentDecryptor): Decry
     },
     // Only the state machine reads the contents of these.
     groups: { get: "stored" },
+    // Readers of streams decrypt on their own node.
+    streams: { head: "stored", chunks: "stored" },
     endedRequests: { find: "stored" },
     replies: { find: "stored" },
     sinkPages: "no contents",

@@ -1,12 +1,15 @@
 /** Encrypts what users have said, before it goes into a record. */
+
 import {
   type AttemptEvent,
   type AttemptFailure,
+  type BuiltInRequest,
   type ContentOwner,
   divideList,
   ENCRYPTED_KINDS,
   encodeInput,
   type Failure,
+  failureOf,
   type Header,
   type InvocationRequest,
   isEventService,
@@ -14,10 +17,13 @@ import {
   type NotificationResult,
   packParts,
   type ScheduleDefinition,
+  type StreamMessages,
+  type StreamRequest,
 } from "#core/model/index";
 import { withValue } from "#core/records/journal-command";
 import type { Encryptor } from "./encryptor.ts";
 import { type ContentChange, changeContents } from "./message-contents.ts";
+import { lostKey } from "./problems.ts";
 
 /** Encrypts with the key of one scope. */
 export class ContentEncryptor {
@@ -82,6 +88,29 @@ export class ContentEncryptor {
     return { ...definition, call: { ...call, headers, payload: this.value(call.payload) } };
   }
 
+  messages({ data, count }: StreamMessages): StreamMessages {
+    return { data: this.value(data), count };
+  }
+
+  /** What goes into the stream gets the key of its scope, and the answer that of the caller. */
+  streamRequest(request: StreamRequest): StreamRequest {
+    const stream = new ContentEncryptor(this.#encryptor, request.address.scope);
+    let { action } = request;
+    if (action.kind === "open") action = { ...action, reset: stream.value(action.reset) };
+    if (action.kind === "append")
+      action = { ...action, messages: stream.messages(action.messages) };
+    return { ...request, action, answer: request.answer && this.value(request.answer) };
+  }
+
+  #builtIn(request: BuiltInRequest): BuiltInRequest {
+    if (request.kind === "answered") return { ...request, result: this.result(request.result) };
+    const { address, action } = request;
+    const isUsable = action.kind === "delete" || this.#encryptor.hasKey(address.scope);
+    if (isUsable) return this.streamRequest(request);
+    const { status, message } = lostKey(address.scope);
+    return { kind: "answered", result: { kind: "failure", failure: failureOf(status, message) } };
+  }
+
   /** What a handler of this scope reports. */
   event(event: AttemptEvent, owner: ContentOwner): AttemptEvent {
     if (owner.lineage === undefined || !goesIntoEvent(event, owner))
@@ -143,6 +172,8 @@ export class ContentEncryptor {
     else if (failure !== undefined && "result" in command) {
       command = { ...command, result: { kind: "failure", failure } } as JournalCommand;
     }
+    if (command.kind === "built-in")
+      command = { ...command, request: this.#builtIn(command.request) };
     if ("call" in command && "call" in asked) {
       const { call } = asked;
       // An event without a scope is lost with the key of its sender.

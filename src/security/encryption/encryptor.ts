@@ -7,6 +7,7 @@ import {
 } from "node:crypto";
 import { chacha20poly1305 } from "@noble/ciphers/chacha.js";
 import {
+  concatBytes,
   decodeInputPayload,
   ENCRYPTED_BYTES_MIN,
   ENCRYPTED_KINDS,
@@ -124,7 +125,7 @@ export class Encryptor {
   decrypt(bytes: Uint8Array, wanted: number = ENCRYPTED_KINDS.value): Uint8Array {
     const kind = encryptedKindOf(bytes);
     if (kind === undefined || this.#keys === undefined) return bytes;
-    const whole = wanted === ENCRYPTED_KINDS.value ? this.#decryptBatch(kind, bytes) : undefined;
+    const whole = wanted === ENCRYPTED_KINDS.value ? this.#decryptParts(kind, bytes) : undefined;
     if (whole !== undefined) return whole;
     const isNoted = kind === ENCRYPTED_KINDS.due && wanted === ENCRYPTED_KINDS.value;
     const noted = isNoted ? splitDueTime(bytes) : undefined;
@@ -135,13 +136,17 @@ export class Encryptor {
     return bytes;
   }
 
-  /** The input or the result of a batch, whose parts were encrypted one by one. */
-  #decryptBatch(kind: number, bytes: Uint8Array): Uint8Array | undefined {
-    const { joined, divided, input } = ENCRYPTED_KINDS;
-    const parts = kind === joined || kind === divided ? unpackParts(kind, bytes) : undefined;
-    const isPacked = (part: Uint8Array) =>
-      [joined, divided].some((each) => each === encryptedKindOf(part));
-    if (parts === undefined || parts.some(isPacked)) return undefined;
+  /** The input or result of a batch, or a page of a stream, whose parts were encrypted one by one. */
+  #decryptParts(kind: number, bytes: Uint8Array): Uint8Array | undefined {
+    const { joined, divided, spliced, input } = ENCRYPTED_KINDS;
+    const isPacked = (each: number | undefined) =>
+      each === joined || each === divided || each === spliced;
+    const parts = isPacked(kind) ? unpackParts(kind, bytes) : undefined;
+    if (parts === undefined || parts.map(encryptedKindOf).some(isPacked)) return undefined;
+    if (kind === spliced) {
+      const plain = parts.map((part) => this.decrypt(part));
+      return plain.some((part, i) => part !== parts[i]) ? concatBytes(plain) : undefined;
+    }
     if (kind === divided) return this.decrypt(parts[0] as Uint8Array);
     const listOf = (part: Uint8Array) =>
       encryptedKindOf(part) === input

@@ -10,7 +10,7 @@ import {
   type InvocationId,
   type InvocationStatus,
   instanceOf,
-  LIMITS_SERVICE,
+  isInvocationless,
   queueIdOf,
 } from "#core/model/index";
 import { findFullLimit, findPause, type PartitionState } from "#runtime/partition/index";
@@ -190,9 +190,8 @@ function waitForStep(
   if (kind === "get-promise") return { kind: "promise", promise: name, ...facts };
   const id = called?.id as InvocationId | null | undefined;
   const target = called?.target ?? null;
-  // There is no invocation behind a permit to link to.
-  if (target?.service === LIMITS_SERVICE) {
-    return { kind: "run", name: name || `${LIMITS_SERVICE}/${target.handler}`, ...facts };
+  if (target !== null && isInvocationless(target.service)) {
+    return { kind: "run", name: name || `${target.service}/${target.handler}`, ...facts };
   }
   if (id !== undefined && id !== null) {
     const link = linkTo(state, id, { attemptOf, target });

@@ -18,9 +18,10 @@ import { joinGroup, leaveGroup } from "../groups/home.ts";
 import { obey, takeResult } from "../groups/member.ts";
 import { answer, send } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
-import type { OutboxMessage } from "../outbox-message.ts";
+import { type OutboxMessage, receiverOf } from "../outbox-message.ts";
 import { finishRun } from "../schedules.ts";
 import { answerPage, forgetPage } from "../sinks.ts";
+import { applyStreamMessage, isStreamMessage } from "../streams/handler-calls.ts";
 import type { Turn } from "../turn.ts";
 import { cancel } from "./cancel-invocation.ts";
 import { continueKill, kill } from "./kill-invocation.ts";
@@ -30,6 +31,8 @@ export function applyDeliver(turn: Turn, command: CommandOf<"deliver">): void {
   const { producer, items } = command;
   let last = turn.state.deliveries.lastSequence(producer);
   expectTicketRows(turn.state, items);
+  const toStreams = items.filter(({ message }) => isStreamMessage(message));
+  turn.state.streams.expect(toStreams.map(({ message }) => receiverOf(message)));
   for (const { sequence, message } of items) {
     if (sequence <= last) continue;
     applyMessage(turn, message);
@@ -55,6 +58,11 @@ export function applyMessage(turn: Turn, message: OutboxMessage): void {
       return;
     case "group-order":
       obey(turn, message);
+      return;
+    case "call-stream":
+    case "leave-stream":
+    case "wake-stream":
+      applyStreamMessage(turn, message);
       return;
     case "signal": {
       const { targetId, signal, result } = message;

@@ -4,6 +4,7 @@ import type { CommandOf, Timer } from "../command.ts";
 import { enter } from "../groups/member.ts";
 import { wakeGroup } from "../groups/window.ts";
 import { appendNotification } from "../notifications.ts";
+import { fireStreamTimer } from "../streams/lifetime.ts";
 import type { Turn } from "../turn.ts";
 
 /**
@@ -11,6 +12,9 @@ import type { Turn } from "../turn.ts";
  * completions are dropped by id and by run, starts by status.
  */
 export function applyFireTimers(turn: Turn, command: CommandOf<"fire-timers">): void {
+  turn.state.streams.expect(
+    command.timers.flatMap((each) => ("streamId" in each ? each.streamId : [])),
+  );
   for (const timer of command.timers) fire(turn, timer);
 }
 
@@ -38,6 +42,9 @@ function fire(turn: Turn, timer: Timer): void {
     }
     case "group":
       wakeGroup(turn, timer);
+      return;
+    case "stream":
+      fireStreamTimer(turn, timer);
       return;
     case "schedule":
       // The leader finds out first what is due, and proposes that.

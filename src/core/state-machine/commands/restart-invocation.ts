@@ -22,6 +22,7 @@ import { enter, forRestart } from "../groups/member.ts";
 import { reply } from "../messages.ts";
 import { readNotificationHead } from "../notification-head.ts";
 import type { PartitionReply } from "../partition-reply.ts";
+import { openAgain } from "../streams/callers.ts";
 import type { Turn } from "../turn.ts";
 import { changedPin } from "./resume-invocation.ts";
 
@@ -84,11 +85,9 @@ function restartCompleted(
   // The leader compares: here, values may be encrypted.
   const isChecked = command.checksState === true && isExclusive(metadata.target);
   const checkedCommands = isChecked ? journal.commandCount : undefined;
-  const fresh = {
-    id,
-    metadata: { ...restartedMetadata(turn, command, metadata), checkedCommands },
-  };
-  const { permits } = command;
+  const restarted = { ...restartedMetadata(turn, command, metadata), checkedCommands };
+  const { permits, writers = [] } = command;
+  const fresh = { id, metadata: openAgain(turn, { id, metadata: restarted }, writers) };
   enter(turn, {
     id,
     metadata: permits ? withClaims(turn, fresh, { permits, owesStart: true }) : fresh.metadata,
@@ -118,6 +117,7 @@ function restartedMetadata(
     executionTimeMs: undefined,
     submission: undefined,
     hasClaims: undefined,
+    streams: undefined,
   };
 }
 

@@ -1,5 +1,6 @@
 import type { JournalCommand } from "#core/model/index";
 import { applyOutput, applyPermit } from "../flow-control/attempts.ts";
+import { applyBuiltIn } from "../streams/callers.ts";
 import type { Turn } from "../turn.ts";
 import { applyCall, applyOneWayCall } from "./call.ts";
 import type { Issuer, JournalCommandOf } from "./issuer.ts";
@@ -37,6 +38,7 @@ const APPLIERS: {
   "attach-invocation": applyAttach,
   "get-invocation-output": applyGetOutput,
   permit: applyPermit,
+  "built-in": applyBuiltIn,
 };
 
 /** Carries out what a journal command asks for, besides being recorded. */

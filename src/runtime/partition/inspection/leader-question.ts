@@ -1,4 +1,5 @@
 /** What nodes ask the leader of a partition: it only reads, and may be asked again. */
+import type { Clock, Scheduler } from "#base/clock";
 import type { ServiceName } from "#base/service-table";
 import type { Codec } from "#base/wire-codec";
 import { ServerError } from "#core/errors/index";
@@ -33,6 +34,8 @@ export interface LeaderQuestion<Request extends Asked, Answer> {
 export interface AskedNode {
   readonly nodeId: number;
   readonly engine: KeyValueEngine;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
   readonly changes: InvocationChanges;
   readonly inspectors: ReadonlyMap<string, Inspector>;
   /** Tells other nodes what they need for their copies. */

@@ -1,4 +1,5 @@
 /** All questions to leaders; a new one is a row here, and `PartitionRouter.ask` puts it. */
+
 import { bool, bytes, field, message, optional, repeated, string, uint } from "#base/wire-codec";
 import type { InvocationId } from "#core/model/index";
 import { invocationIdCodec } from "#core/records/model-codec";
@@ -14,6 +15,7 @@ import { PROGRESS } from "../following/progress-question.ts";
 import { findInspected, type InspectionRequest } from "./inspectors.ts";
 import type { Asked, LeaderQuestion } from "./leader-question.ts";
 import { ROWS } from "./rows-question.ts";
+import { STREAM } from "./stream-question.ts";
 
 /** What the invoker of the leader's node knows of attempts, in the order of their ids. */
 export const ATTEMPTS: LeaderQuestion<
@@ -79,6 +81,7 @@ export const LEADER_QUESTIONS: readonly LeaderQuestion<Asked, unknown>[] = [
   PROGRESS,
   ROWS,
   SCOPES,
+  STREAM,
   WATCH,
 ];
 

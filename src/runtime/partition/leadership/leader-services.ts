@@ -3,7 +3,7 @@ import type { Clock, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
 import type { InvocationId } from "#core/model/index";
 import type { CommandOf } from "#core/state-machine/index";
-import type { NodeInvoker } from "#runtime/invoker/index";
+import type { BuiltInCalls, NodeInvoker } from "#runtime/invoker/index";
 import type { PartitionTables } from "#runtime/partition-store/index";
 import type { SchemaView } from "#runtime/schema/index";
 import type { Encryption } from "#security/encryption/index";
@@ -21,6 +21,8 @@ export interface LeaderServices {
   readonly scheduler: Scheduler;
   readonly random: Random;
   readonly invoker: NodeInvoker;
+  /** Reads the calls of streams in a journal, for a restart. */
+  readonly builtIn?: BuiltInCalls | undefined;
   readonly cleanupIntervalMs: number;
   readonly metrics: PartitionMetrics;
   /** How contents are encrypted and opened; undefined if the cluster keeps them as they are. */

@@ -53,6 +53,7 @@ import { digestTask } from "./tasks/digest-task.ts";
 import { LimitTask } from "./tasks/limit-task.ts";
 import { outboxTask } from "./tasks/outbox-task.ts";
 import { type ScheduleTask, scheduleTask } from "./tasks/schedule-task.ts";
+import { streamTask } from "./tasks/stream-task.ts";
 import { TicketRepairTask } from "./tasks/ticket-repair-task.ts";
 import { TimerTask } from "./tasks/timer-task.ts";
 import { tellInvoker } from "./tell-invoker.ts";
@@ -133,6 +134,7 @@ export class PartitionLeader implements InvokerHost {
       this.#schedules,
       this.#limits,
       new TicketRepairTask(context),
+      streamTask(context, options.logger),
     ];
     for (const task of this.#tasks) {
       for (const kind of task.effectKinds ?? []) this.#taskOfEffect.set(kind, task);
@@ -278,6 +280,7 @@ export class PartitionLeader implements InvokerHost {
       read: (question) => store.read(question),
       schema: services.schema(),
       encryption: services.encryption?.(),
+      builtIn: services.builtIn,
       clock: services.clock,
       random: services.random,
       format: services.format(),

@@ -86,6 +86,8 @@ export class UnusedGrants {
 
 /** A schedule belongs to the service that it calls. */
 function ownerOf(state: PartitionState, item: Timer | Expiry): string | undefined {
+  // No service of this name is ever released by itself.
+  if (item.kind === "stream") return undefined;
   if (item.kind === "group") return state.groups.get(item.groupId)?.service;
   if (item.kind !== "schedule") return serviceOf(state, item.invocationId);
   return state.schedules.get(item.scheduleId)?.definition.call.service;

@@ -8,9 +8,9 @@ import {
   type InvocationStatus,
   invocationIdFromBytes,
   invocationIdToBytes,
+  isInvocationless,
   isNotificationType,
   type JournalEntry,
-  LIMITS_SERVICE,
   parseInvocationId,
 } from "#core/model/index";
 import { statusCodec } from "#core/records/row-codec";
@@ -136,8 +136,8 @@ function readCall(
   calleeIds: ReadonlyMap<number, string>,
 ): Pick<Wait, "completionId" | "calleeId"> | undefined {
   const command = decodeCommand(type, body);
-  // A permit has no callee: its handler waits for room in a limit.
-  if (command?.kind === "call" && command.request.service === LIMITS_SERVICE) return undefined;
+  // The handler waits for room in a limit, or for a stream.
+  if (command?.kind === "call" && isInvocationless(command.request.service)) return undefined;
   let calleeId: InvocationId | undefined;
   if (command?.kind === "call") calleeId = idOf(calleeIds.get(command.invocationIdCompletionId));
   else if (command !== undefined && "target" in command) calleeId = idOfTarget(command.target);

@@ -1,4 +1,5 @@
 /** What nodes say to each other about partitions. Numbers are never reused; see the README. */
+
 import { ByteReader } from "#base/byte-reader";
 import {
   bool,
@@ -31,6 +32,7 @@ import {
 import { ingestBatchFields, producerListFields } from "#core/records/producer-codec";
 import { workflowInstanceCodec } from "#core/records/row-codec";
 import { scheduleDefinitionCodec } from "#core/records/schedule-codec";
+import { streamBatchFields } from "#core/records/stream-codec";
 import type { CommandOf } from "#core/state-machine/index";
 import type { DeploymentChoice, PartitionRequest, ScheduleRequest } from "../client.ts";
 
@@ -155,6 +157,7 @@ const requestCodec: Codec<PartitionRequest> = union<PartitionRequest>({
   "configure-changes": variant(28, configureChangesFields),
   "move-change-sink": variant(29, moveChangeSinkFields),
   "append-audit": variant(17, auditBatchFields),
+  "write-streams": variant(31, streamBatchFields),
   ingest: variant(24, ingestBatchFields),
   "list-producers": variant(25, producerListFields),
 });

@@ -8,6 +8,7 @@ import {
   type InvocationStatus,
   type Retention,
   type ScheduleStatus,
+  type StreamRequest,
   traceParentIn,
   ULID_RANDOM_BYTES,
   ulidFromParts,
@@ -15,18 +16,21 @@ import {
 } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import type { Command, PartitionState, PinChange, RequestId } from "#core/state-machine/index";
+import type { BuiltInCalls } from "#runtime/invoker/index";
 import type { SchemaView } from "#runtime/schema/index";
 import type { Encryption } from "#security/encryption/index";
 import type { DeploymentChoice, PartitionReply, PartitionRequest } from "../client.ts";
 import { buildChange, buildPutSchedule } from "./build-schedule-command.ts";
 import type { ReadRequest } from "./find-answer.ts";
 import { findOpenPermits } from "./open-permits.ts";
+import { findOpenWriters } from "./open-writers.ts";
 
 /** What the leader looks up while it builds a command; nothing is looked up when it is applied. */
 export interface BuildContext {
   read<T>(question: (state: PartitionState) => T): T | Promise<T>;
   readonly schema: SchemaView;
   readonly encryption?: Encryption | undefined;
+  readonly builtIn?: BuiltInCalls | undefined;
   readonly clock: Clock;
   readonly random: Random;
   /** Stored format in which records may be written. */
@@ -89,6 +93,7 @@ export function buildCommand(
     }
     case "ingest":
     case "list-producers":
+    case "write-streams":
     case "configure-changes":
     case "move-change-sink":
     case "append-audit":
@@ -159,9 +164,17 @@ function buildRestart(
   const retention = restartRetention(schema, status.metadata);
   // Only an invocation of the format `flow-control` has claims.
   const mayHavePermits = from > 0 && status.metadata.hasClaims === true;
-  const open = mayHavePermits ? context.read((state) => findOpenPermits(state, request)) : [];
+  const builtIn = from > 0 && allows(context.format, "streams") ? context.builtIn : undefined;
+  const open = context.read((state) => ({
+    permits: mayHavePermits ? findOpenPermits(state, request) : [],
+    writers: builtIn === undefined ? [] : findOpenWriters(state, request, builtIn),
+  }));
+  const encrypt = (writer: StreamRequest) =>
+    context.encryption?.isActive === true
+      ? context.encryption.for(undefined).streamRequest(writer)
+      : writer;
   const build =
-    (permits: Awaited<typeof open>): BuiltCommand =>
+    ({ permits, writers }: Awaited<typeof open>): BuiltCommand =>
     (origin) => ({
       kind: "restart-invocation",
       invocationId,
@@ -174,6 +187,7 @@ function buildRestart(
       given,
       checksState,
       ...(permits.length > 0 && { permits }),
+      ...(writers.length > 0 && { writers: writers.map(encrypt) }),
       ...origin,
     });
   return open instanceof Promise ? open.then(build) : build(open);

@@ -16,6 +16,7 @@ import {
   encryptSchedule,
   encryptSignal,
 } from "./encrypt-request.ts";
+import { encryptStreamWrites } from "./encrypt-streams.ts";
 
 type Encrypt<Of> = (
   request: Of,
@@ -87,6 +88,13 @@ const REQUEST_KINDS: { readonly [Kind in PartitionRequest["kind"]]: RequestKind<
       isRepeatable: no,
     },
     "list-producers": { ...OF_CLUSTER, contents: "none", format: SUBSCRIPTIONS, isRepeatable: no },
+    "write-streams": {
+      ...OF_CLUSTER,
+      contents: encryptStreamWrites,
+      format: needs("streams", "Streams can be used"),
+      ids: ({ writes }) => writes.map(({ id }) => id),
+      isRepeatable: yes,
+    },
     "attach-invocation": { ...PLAIN_CHANGE, isHeld: true, isRepeatable: yes },
     "get-invocation-output": { ...PLAIN_CHANGE, isRepeatable: yes },
     "append-signal": { ...CHANGE, contents: encryptSignal, format: "first", isHeld: true },

@@ -1,0 +1,97 @@
+/** Names and offsets of streams. `state-machine/streams/` keeps the streams themselves. */
+
+import { utf8Length } from "#base/utf8";
+import { LIMITS_SERVICE } from "./flow.ts";
+import type { InvocationId } from "./ids.ts";
+import { mintInvocationId } from "./invocation-id-derivation.ts";
+import { findValueProblem } from "./scope-name.ts";
+import { sha256 } from "./sha256.ts";
+
+/** The built-in object whose key is the name of a stream. */
+export const STREAMS_SERVICE = "stet.streams";
+/** The built-in service that makes signed links. */
+export const LINKS_SERVICE = "stet.links";
+
+/** Whether calls of a service start no invocation. The id that their handler is told names none. */
+export function isInvocationless(service: string | undefined): boolean {
+  return service === STREAMS_SERVICE || service === LINKS_SERVICE || service === LIMITS_SERVICE;
+}
+
+const NAME_BYTES_MAX = 512;
+
+export interface StreamAddress {
+  readonly scope: string | undefined;
+  readonly name: string;
+}
+
+/** A place between two appends. */
+export interface StreamOffset {
+  /** The number of appends before it. */
+  readonly position: number;
+  /** Tells it from the same position in another history. */
+  readonly hash: number;
+}
+
+export const FIRST_OFFSET: StreamOffset = { position: 0, hash: 0 };
+
+/** Reads `name` or `@scope/name`, and returns what is wrong with it otherwise. */
+export function parseStreamAddress(text: string): StreamAddress | string {
+  const [, scope, name = text] = /^@([^/]*)\/?(.*)$/s.exec(text) ?? [];
+  const address = { scope, name };
+  return findAddressProblem(address) ?? address;
+}
+
+/** The problem quotes nothing of the address. */
+export function findAddressProblem({ scope, name }: StreamAddress): string | undefined {
+  const ofScope = scope === undefined ? undefined : findValueProblem(scope);
+  if (ofScope !== undefined) return `the scope of the stream is wrong: ${ofScope}`;
+  if (name === "") return "the name of the stream is missing";
+  if (utf8Length(name) > NAME_BYTES_MAX) {
+    return `the name of a stream can have at most ${NAME_BYTES_MAX} bytes`;
+  }
+  if (name.startsWith("@")) return 'only a scope can begin with "@", as in @acme/chat/7';
+  if (/[\p{Cc}\p{Cs}]/u.test(name)) return "the name of a stream cannot have control characters";
+  // Browsers and proxies would rewrite such a path.
+  if (name.split("/").some((part) => part === "" || part === "." || part === "..")) {
+    return 'no part of the name of a stream can be empty, "." or ".."';
+  }
+  return undefined;
+}
+
+export function formatStreamAddress({ scope, name }: StreamAddress): string {
+  return scope === undefined ? name : `@${scope}/${name}`;
+}
+
+/** Where the ingress serves a stream. */
+export function streamPathOf({ scope, name }: StreamAddress): string {
+  const encoded = name.split("/").map(encodeURIComponent).join("/");
+  return `/${STREAMS_SERVICE}/${formatStreamAddress({ scope, name: encoded })}`;
+}
+
+const encoder = new TextEncoder();
+
+/** The id of a stream. It has the partition key of its scope, or else of an object of its name. */
+export function streamIdOf(address: StreamAddress): InvocationId {
+  const target = {
+    serviceType: "virtual-object",
+    handlerType: "exclusive",
+    service: STREAMS_SERVICE,
+    handler: "",
+    key: address.name,
+    scope: address.scope,
+  } as const;
+  const digest = sha256(encoder.encode(`stream,${formatStreamAddress(address)}`));
+  return mintInvocationId(target, 0, digest);
+}
+
+/** Offsets of one stream sort as texts. */
+export function formatOffset({ position, hash }: StreamOffset): string {
+  return `${`${position}`.padStart(16, "0")}_${`${hash}`.padStart(16, "0")}`;
+}
+
+export function parseOffset(text: string): StreamOffset | undefined {
+  if (!/^\d{16}_\d{16}$/.test(text)) return undefined;
+  const [position, hash] = [Number(text.slice(0, 16)), Number(text.slice(17))];
+  const isExact = Number.isSafeInteger(position) && Number.isSafeInteger(hash);
+  return isExact ? { position, hash } : undefined;
+}

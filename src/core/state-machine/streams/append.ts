@@ -1,0 +1,121 @@
+/** Appends by the rules of the Durable Streams protocol. */
+import {
+  mediaTypeOf,
+  type StreamBounds,
+  type StreamOutcome,
+  type StreamProducer,
+  type StreamRefusal,
+  type StreamWrite,
+} from "#core/model/index";
+import { endWriter, writerEnded } from "./drafts.ts";
+import {
+  appendChunk,
+  change,
+  closed,
+  findFullness,
+  refusal,
+  type StreamEdit,
+  success,
+} from "./stream-edit.ts";
+import type { AppendOrder, StreamHead } from "./stream-rows.ts";
+
+type Append = StreamWrite & { readonly kind: "append" };
+
+export function append(edit: StreamEdit, write: Append, bounds: StreamBounds): StreamOutcome {
+  const { head } = edit;
+  const { messages, producer, closes } = write;
+  const draft = write.draft === undefined ? undefined : head.writer?.draft;
+  if (write.draft !== draft?.id) return writerEnded(head);
+  const known: AppendOrder = draft ?? head;
+  const last = producer && known.producers.find(({ id }) => id === producer.id);
+  const late = producer && last && answerLate(head, producer, last);
+  if (late !== undefined) return late;
+  if (head.isClosed) {
+    const isRepeated = messages === undefined && producer === undefined;
+    return isRepeated ? success(head, false) : closed(head);
+  }
+  const problem =
+    findConflict(head, known, write) ??
+    (producer && findProducerProblem(head, { producer, last, known }, bounds)) ??
+    (messages && findFullness(head, messages, bounds));
+  if (problem !== undefined) return problem;
+
+  if (messages !== undefined) appendChunk(edit, { ...messages, isDraft: draft && true });
+  const order = write.order ?? known.order;
+  const producers =
+    producer === undefined
+      ? known.producers
+      : [...known.producers.filter((each) => each !== last), producer];
+  if (draft === undefined || head.writer === undefined) {
+    change(edit, { order, producers, retentionMs: bounds.retentionMs });
+    if (closes) closeStream(edit);
+  } else {
+    const from = draft.from ?? (messages && head.end);
+    const count = draft.count + (messages?.count ?? 0);
+    const written = { id: draft.id, from, count, order, producers };
+    change(edit, { writer: { ...head.writer, draft: written } });
+  }
+  return { ...success(edit.head, true), sequence: producer?.sequence };
+}
+
+/** Closing ends an open writer, as the end of its invocation would. */
+export function closeStream(edit: StreamEdit): void {
+  if (edit.head.isClosed) return;
+  endWriter(edit);
+  change(edit, { isClosed: true, owner: undefined, touchedAtMs: edit.turn.nowMs });
+}
+
+/** The answer to an append that has come before, or that a later epoch has overtaken. */
+function answerLate(
+  head: StreamHead,
+  { epoch, sequence }: StreamProducer,
+  last: StreamProducer,
+): StreamOutcome | undefined {
+  if (epoch < last.epoch) {
+    const rest = `has appends of this producer with the epoch ${last.epoch}`;
+    return { ...refusal("STREAM_PRODUCER_FENCED", head, rest), expected: last.epoch };
+  }
+  if (epoch > last.epoch || sequence > last.sequence) return undefined;
+  return { ...success(head, false), sequence: last.sequence };
+}
+
+function findConflict(
+  head: StreamHead,
+  known: AppendOrder,
+  { messages, contentType, order }: Append,
+): StreamRefusal | undefined {
+  if (messages !== undefined && mediaTypeOf(contentType) !== mediaTypeOf(head.contentType)) {
+    return otherType(head);
+  }
+  if (order === undefined || known.order === undefined || order > known.order) return undefined;
+  return refusal("STREAM_CONFLICT", head, "has an append with the same or a later Stream-Seq");
+}
+
+export function otherType(head: StreamHead): StreamRefusal {
+  return refusal("STREAM_CONFLICT", head, `has the content type ${mediaTypeOf(head.contentType)}`);
+}
+
+interface Producing {
+  readonly producer: StreamProducer;
+  /** Its append before this one. */
+  readonly last: StreamProducer | undefined;
+  readonly known: AppendOrder;
+}
+
+function findProducerProblem(
+  head: StreamHead,
+  { producer, last, known }: Producing,
+  { producersMax }: StreamBounds,
+): StreamRefusal | undefined {
+  if (last === undefined && known.producers.length >= producersMax) {
+    const bound = `${producersMax} producers (streams.max-producers)`;
+    return refusal("STREAM_FULL", head, `can have at most ${bound}`);
+  }
+  const expected = last?.epoch === producer.epoch ? last.sequence + 1 : 0;
+  if (producer.sequence === expected) return undefined;
+  if (last !== undefined && expected === 0) {
+    return refusal("INVALID_ARGUMENT", head, "takes a new epoch only with Producer-Seq 0");
+  }
+  const rest = `expects Producer-Seq ${expected} from this producer`;
+  return { ...refusal("STREAM_PRODUCER_GAP", head, rest), expected };
+}

@@ -1,0 +1,109 @@
+/** The side of the invocation that uses streams. */
+import {
+  failureOf,
+  type InvocationId,
+  type InvocationMetadata,
+  type InvocationResult,
+  NOTIFICATION_TYPES,
+  type StreamRequest,
+  type StreamTie,
+  streamIdOf,
+} from "#core/model/index";
+import type { Issuer, JournalCommandOf } from "../entries/issuer.ts";
+import { send } from "../messages.ts";
+import type { Turn } from "../turn.ts";
+
+/** Open writers of one invocation, and streams that close with it. */
+const TIES_MAX = 1_000;
+
+/** Applies a call of `stet.streams` or `stet.links`. */
+export function applyBuiltIn(
+  turn: Turn,
+  issuer: Issuer,
+  { request, calleeId, invocationIdCompletionId, completionId }: JournalCommandOf<"built-in">,
+): void {
+  const { id, draft, status } = issuer;
+  const announced = { kind: "invocation-id", invocationId: calleeId } as const;
+  draft.appendCompletion(NOTIFICATION_TYPES.callInvocationId, invocationIdCompletionId, announced);
+  const answer = (result: InvocationResult): void => {
+    if (completionId === undefined) return;
+    draft.appendCompletion(NOTIFICATION_TYPES.call, completionId, result);
+  };
+  if (request.kind === "answered") {
+    answer(request.result);
+    return;
+  }
+  const metadata = callStream(turn, { id, metadata: status.metadata }, { request, completionId });
+  if (metadata === undefined) {
+    const bound = `An invocation can have ${TIES_MAX} open writers and streams that close with it`;
+    if (completionId === undefined) {
+      turn.effects.push({ kind: "stream-send-refused", senderId: id, message: bound });
+    }
+    answer({ kind: "failure", failure: failureOf(429, bound) });
+  } else if (metadata !== status.metadata) issuer.status = { ...status, metadata };
+}
+
+interface Calling {
+  readonly id: InvocationId;
+  readonly metadata: InvocationMetadata;
+}
+
+/** Opens the writers of a restart's prefix. Where a stream refuses, the handler's commit fails. */
+export function openAgain(
+  turn: Turn,
+  { id, metadata }: Calling,
+  writers: readonly StreamRequest[],
+): InvocationMetadata {
+  let latest = metadata;
+  for (const request of writers) {
+    latest =
+      callStream(turn, { id, metadata: latest }, { request, completionId: undefined }) ?? latest;
+  }
+  return latest;
+}
+
+/** @returns the caller's new metadata; undefined if it has too many streams, and nothing is sent */
+function callStream(
+  turn: Turn,
+  { id, metadata }: Calling,
+  call: { readonly request: StreamRequest; readonly completionId: number | undefined },
+): InvocationMetadata | undefined {
+  const targetId = streamIdOf(call.request.address);
+  const { streams: before = [], incarnation } = metadata;
+  const ties = tiesAfter(before, targetId, call.request);
+  if (ties.length > TIES_MAX) return undefined;
+  send(turn, { kind: "call-stream", targetId, caller: { invocationId: id, incarnation }, ...call });
+  return ties === before ? metadata : { ...metadata, streams: ties.length > 0 ? ties : undefined };
+}
+
+/** A tie too many does no harm: the stream then ignores the end of the invocation. */
+function tiesAfter(
+  ties: readonly StreamTie[],
+  id: InvocationId,
+  { action }: StreamRequest,
+): readonly StreamTie[] {
+  const without = (isOwner?: boolean) =>
+    ties.filter((tie) => tie.id !== id || (isOwner !== undefined && tie.isOwner !== isOwner));
+  switch (action.kind) {
+    case "open":
+      return [...without(false), { id, isOwner: false }];
+    case "configure":
+      return action.closesWithCaller ? [...without(true), { id, isOwner: true }] : ties;
+    case "commit":
+    case "abandon":
+      return without(false);
+    case "close":
+    case "delete":
+      return without();
+    default:
+      return ties;
+  }
+}
+
+/** Tells the streams of an invocation that it has ended. */
+export function leaveStreams(turn: Turn, { id, metadata }: Calling): void {
+  const caller = { invocationId: id, incarnation: metadata.incarnation };
+  for (const targetId of new Set(metadata.streams?.map((tie) => tie.id))) {
+    send(turn, { kind: "leave-stream", targetId, caller });
+  }
+}

@@ -1,0 +1,110 @@
+/** Applies the writes that clients have sent over HTTP. */
+import {
+  type AddressedWrite,
+  JSON_STREAM_TYPE,
+  mediaTypeOf,
+  type StreamBounds,
+  type StreamOutcome,
+  type StreamWrite,
+} from "#core/model/index";
+import type { CommandOf } from "../command.ts";
+import { reply } from "../messages.ts";
+import type { Turn } from "../turn.ts";
+import { append, closeStream, otherType } from "./append.ts";
+import { beginDraft } from "./drafts.ts";
+import { findStream, finishEdit, removeStream } from "./lifetime.ts";
+import {
+  appendChunk,
+  change,
+  findFullness,
+  newHead,
+  notFound,
+  refusal,
+  type StreamEdit,
+  success,
+} from "./stream-edit.ts";
+import type { StreamHead } from "./stream-rows.ts";
+
+type Create = StreamWrite & { readonly kind: "create" };
+
+/** Many times as long as a node tries one batch. */
+const SENDER_KEPT_MS = 10 * 60_000;
+
+/** Applies a batch once, however often its node sends it. */
+export function applyWriteStreams(turn: Turn, command: CommandOf<"write-streams">): void {
+  const { sender, number, bounds, writes, requestId } = command;
+  const { streams } = turn.state;
+  const last = streams.senders().get(sender);
+  if (last !== undefined && number <= last.number) {
+    // The node has given up an earlier batch, and does not wait for its answer.
+    const outcomes = number === last.number ? last.outcomes : [];
+    reply(turn, requestId, { kind: "streams-written", outcomes });
+    return;
+  }
+  streams.expect(writes.map(({ id }) => id));
+  const outcomes = writes.map((each) => applyWrite(turn, each, bounds));
+  if (last === undefined) {
+    for (const [name, { timeMs }] of [...streams.senders()]) {
+      if (timeMs + SENDER_KEPT_MS < turn.nowMs) streams.putSender(name, undefined);
+    }
+  }
+  streams.putSender(sender, { number, timeMs: turn.nowMs, outcomes });
+  reply(turn, requestId, { kind: "streams-written", outcomes });
+}
+
+function applyWrite(turn: Turn, addressed: AddressedWrite, bounds: StreamBounds): StreamOutcome {
+  const { id, address, write } = addressed;
+  if (write.kind === "refuse") return { ...write, kind: "refused" };
+  const edit = findStream(turn, id);
+  if (edit === undefined) {
+    const creates = write.kind === "create" || write.kind === "ensure";
+    return creates ? create(turn, { id, address, write }, bounds) : notFound(address);
+  }
+  const before = edit.head;
+  if (write.kind === "delete") removeStream(edit);
+  const outcome = applyToStream(edit, write, bounds);
+  if (edit.head !== before) finishEdit(edit);
+  return outcome;
+}
+
+function applyToStream(edit: StreamEdit, write: StreamWrite, bounds: StreamBounds): StreamOutcome {
+  switch (write.kind) {
+    case "append":
+      return append(edit, write, bounds);
+    case "begin":
+      return beginDraft(edit, write);
+    case "create":
+      return compareSettings(edit.head, write);
+    case "touch":
+      change(edit, { touchedAtMs: edit.turn.nowMs });
+      return success(edit.head, false);
+    default:
+      return success(edit.head, false);
+  }
+}
+
+function create(turn: Turn, { id, address, write }: AddressedWrite, bounds: StreamBounds) {
+  const settings = write.kind === "create" ? write : undefined;
+  const contentType = settings?.contentType ?? JSON_STREAM_TYPE;
+  const head = newHead(turn, address, { contentType, retentionMs: bounds.retentionMs });
+  const edit: StreamEdit = { turn, id, head };
+  if (settings !== undefined) {
+    const { messages, ttlMs, expiresAtMs, closes } = settings;
+    const problem = messages && findFullness(head, messages, bounds);
+    if (problem !== undefined) return problem;
+    change(edit, { ttlMs, expiresAtMs });
+    if (messages !== undefined) appendChunk(edit, messages);
+    if (closes) closeStream(edit);
+  }
+  finishEdit(edit);
+  return success(edit.head, true);
+}
+
+function compareSettings(head: StreamHead, write: Create): StreamOutcome {
+  if (mediaTypeOf(write.contentType) !== mediaTypeOf(head.contentType)) return otherType(head);
+  if (write.ttlMs !== head.ttlMs || write.expiresAtMs !== head.expiresAtMs) {
+    return refusal("STREAM_CONFLICT", head, "exists with another expiry");
+  }
+  if (write.closes === head.isClosed) return success(head, false);
+  return refusal("STREAM_CONFLICT", head, `exists, and is ${head.isClosed ? "closed" : "open"}`);
+}

@@ -1,0 +1,140 @@
+/** Lets steps write, although they may run several times, and two runs may overlap. */
+import type { StreamCall, StreamOutcome, StreamRefusal, StreamWrite } from "#core/model/index";
+import {
+  appendChunk,
+  change,
+  closed,
+  nextHash,
+  refusal,
+  type StreamEdit,
+  success,
+} from "./stream-edit.ts";
+import {
+  isSameCaller,
+  type OpenDraft,
+  type PastDraft,
+  type StreamCaller,
+  type StreamChunk,
+  type StreamHead,
+} from "./stream-rows.ts";
+
+/** A commit can name one of this many earlier drafts. Only late runs follow the journaled one. */
+const PAST_DRAFTS_MAX = 16;
+/** Runs that fail one after the other count as one. */
+const DISCARDED_MAX = 10_000;
+
+export function openWriter(
+  edit: StreamEdit,
+  caller: StreamCaller,
+  { writer: id, reset, keeps }: StreamCall & { readonly kind: "open" },
+): StreamOutcome {
+  const { head } = edit;
+  if (head.isClosed) return closed(head);
+  if (head.writer !== undefined) {
+    const rest = `has an open writer of the invocation ${head.writer.caller.invocationId}`;
+    return refusal("STREAM_WRITER_OPEN", head, rest);
+  }
+  const problem = findTooManyDiscarded(head);
+  if (problem !== undefined) return problem;
+  const writer = { id, caller, reset, keeps, openedAt: head.end.position, draft: undefined };
+  change(edit, { writer, touchedAtMs: edit.turn.nowMs });
+  return success(head, true);
+}
+
+export function beginDraft(
+  edit: StreamEdit,
+  { writer: writerId }: StreamWrite & { readonly kind: "begin" },
+): StreamOutcome {
+  const { writer, pastDrafts } = edit.head;
+  if (writer?.id !== writerId) return writerEnded(edit.head);
+  const problem = findTooManyDiscarded(edit.head);
+  if (problem !== undefined) return problem;
+  // After a restore, no other draft gets the id that a journal has.
+  const id = `${nextHash(Number(writer.draft?.id ?? pastDrafts.at(-1)?.id ?? 0), edit.turn)}`;
+  endDraft(edit, false);
+  const draft = { id, from: undefined, count: 0, producers: [], order: undefined };
+  change(edit, { writer: { ...writer, draft } });
+  return { ...success(edit.head, true), draft: id };
+}
+
+export function writerEnded(head: StreamHead): StreamRefusal {
+  const rest = "has another draft by now, or its writer has ended";
+  return refusal("STREAM_WRITER_ENDED", head, rest);
+}
+
+function findTooManyDiscarded(head: StreamHead): StreamRefusal | undefined {
+  if (head.discarded.length < DISCARDED_MAX) return undefined;
+  return refusal("STREAM_FULL", head, `can have at most ${DISCARDED_MAX} discarded drafts`);
+}
+
+/** Leaves readers with the messages of the named draft, whichever draft is open. */
+export function commitDraft(
+  edit: StreamEdit,
+  caller: StreamCaller,
+  { draft: id, count }: StreamCall & { readonly kind: "commit" },
+): StreamOutcome {
+  const { head } = edit;
+  const { writer } = head;
+  if (writer === undefined || !isSameCaller(writer.caller, caller)) {
+    if (head.isClosed) return closed(head);
+    return refusal("STREAM_DRAFT_LOST", head, "has no open writer of this invocation");
+  }
+  const past = head.pastDrafts.find((draft) => draft.id === id);
+  const named = writer.draft?.id === id ? writer.draft : past;
+  const isTrimmed = past !== undefined && !past.isKept && past.from < head.start.position;
+  let problem: string | undefined;
+  if (named === undefined || isTrimmed) problem = "does not have the draft that the commit names";
+  else if (count !== undefined && count !== named.count) {
+    problem = `has ${named.count} messages of this draft, and the step has sent ${count}`;
+  }
+  // Either way the writer ends, so that the handler can open another.
+  endWriter(edit, problem === undefined && past === undefined);
+  if (problem !== undefined) return refusal("STREAM_DRAFT_LOST", head, problem);
+  if (past?.isKept === false) appendAgain(edit, past);
+  return success(edit.head, true);
+}
+
+/** @param keepsDraft by default, as the writer was opened */
+export function endWriter(edit: StreamEdit, keepsDraft = edit.head.writer?.keeps): void {
+  if (keepsDraft === undefined) return;
+  endDraft(edit, keepsDraft);
+  change(edit, { writer: undefined, touchedAtMs: edit.turn.nowMs });
+}
+
+function endDraft(edit: StreamEdit, isKept: boolean): void {
+  const { writer, end, pastDrafts } = edit.head;
+  if (writer?.draft === undefined) return;
+  const { id, from = end, count } = writer.draft;
+  const past = { id, from: from.position, to: end.position, count, isKept };
+  change(edit, { pastDrafts: [...pastDrafts.slice(1 - PAST_DRAFTS_MAX), past] });
+  if (!isKept) discard(edit, writer.draft, writer.reset);
+}
+
+/** Appends a reset, and behind it what others have appended during the draft. */
+function discard(edit: StreamEdit, { from, count }: OpenDraft, reset: Uint8Array): void {
+  if (from === undefined) return;
+  const { end, discarded } = edit.head;
+  const drop = end.count - from.count;
+  const others = drop === count ? [] : chunksBetween(edit, from.position, end.position);
+  appendChunk(edit, { data: reset, count: 1, drop });
+  const to = { position: edit.head.end.position, hash: edit.head.end.hash };
+  const last = discarded.at(-1);
+  const ranges =
+    last?.to.position === from.position
+      ? [...discarded.slice(0, -1), { from: last.from, to }]
+      : [...discarded, { from: from.position, to }];
+  change(edit, { discarded: ranges });
+  for (const chunk of others) if (chunk.isDraft !== true) appendChunk(edit, chunk);
+}
+
+function appendAgain(edit: StreamEdit, draft: PastDraft): void {
+  for (const chunk of chunksBetween(edit, draft.from, draft.to)) {
+    if (chunk.isDraft === true) appendChunk(edit, chunk);
+  }
+  const others = edit.head.pastDrafts.filter(({ id }) => id !== draft.id);
+  change(edit, { pastDrafts: [...others, { ...draft, isKept: true }] });
+}
+
+function chunksBetween({ turn, id }: StreamEdit, from: number, to: number): readonly StreamChunk[] {
+  return turn.state.streams.chunks(id, { from, to, bytesMax: Number.POSITIVE_INFINITY });
+}

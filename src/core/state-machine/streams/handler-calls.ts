@@ -1,0 +1,158 @@
+/** Applies a handler's call in the partition of its stream. */
+import {
+  formatOffset,
+  type InvocationId,
+  type InvocationResult,
+  isJsonStream,
+  JSON_STREAM_TYPE,
+  type StreamBounds,
+  type StreamCall,
+  type StreamOutcome,
+  type StreamRequest,
+} from "#core/model/index";
+import type { Turn } from "../turn.ts";
+import { append, closeStream, otherType } from "./append.ts";
+import { commitDraft, endWriter, openWriter } from "./drafts.ts";
+import { findStream, finishEdit, removeStream } from "./lifetime.ts";
+import { change, newHead, notFound, refusal, type StreamEdit, success } from "./stream-edit.ts";
+import { isSameCaller, type StreamCaller } from "./stream-rows.ts";
+import { answer, failedWith, read } from "./waiting-reads.ts";
+
+/** Messages of an outbox to the stream `targetId`. */
+export type StreamMessage =
+  | {
+      readonly kind: "call-stream";
+      readonly targetId: InvocationId;
+      readonly request: StreamRequest;
+      readonly caller: StreamCaller;
+      /** Undefined if the handler does not wait for an answer. */
+      readonly completionId: number | undefined;
+    }
+  /** An invocation has ended that had a writer, or whose end closes the stream. */
+  | {
+      readonly kind: "leave-stream";
+      readonly targetId: InvocationId;
+      readonly caller: StreamCaller;
+    }
+  /** To itself: answers further handlers that wait. */
+  | { readonly kind: "wake-stream"; readonly targetId: InvocationId };
+
+type Call = StreamMessage & { readonly kind: "call-stream" };
+
+const encoder = new TextEncoder();
+const NO_RESULT = { kind: "success", value: encoder.encode("null") } as const;
+
+export function isStreamMessage({ kind }: { readonly kind: string }): boolean {
+  return kind === "call-stream" || kind === "leave-stream" || kind === "wake-stream";
+}
+
+export function applyStreamMessage(turn: Turn, message: StreamMessage): void {
+  const edit = findStream(turn, message.targetId);
+  if (message.kind === "call-stream") {
+    conclude(turn, message, applyCall(turn, message, edit));
+    return;
+  }
+  if (edit === undefined) return;
+  if (message.kind === "leave-stream") {
+    if (isSameCaller(edit.head.writer?.caller, message.caller)) endWriter(edit);
+    if (isSameCaller(edit.head.owner, message.caller)) closeStream(edit);
+  }
+  finishEdit(edit);
+}
+
+/** A handler that has only sent its call cannot be told of a refusal, so operators are. */
+function conclude(turn: Turn, call: Call, result: InvocationResult | undefined): void {
+  const { caller, completionId } = call;
+  if (result === undefined) return;
+  if (completionId !== undefined) answer(turn, { ...caller, completionId }, result);
+  else if (result.kind === "failure") {
+    const { message } = result.failure;
+    turn.effects.push({ kind: "stream-send-refused", senderId: caller.invocationId, message });
+  }
+}
+
+/** @returns undefined if the handler waits */
+function applyCall(
+  turn: Turn,
+  call: Call,
+  found: StreamEdit | undefined,
+): InvocationResult | undefined {
+  const { targetId: id, request, caller, completionId } = call;
+  const { address, action, bounds } = request;
+  if (action.kind === "delete" || (action.kind === "abandon" && found === undefined)) {
+    if (found !== undefined) removeStream(found);
+    return NO_RESULT;
+  }
+  const continues = action.kind === "commit" || (action.kind === "read" && action.from?.position);
+  if (found === undefined && continues) return failedWith(notFound(address));
+  const settings = { contentType: JSON_STREAM_TYPE, retentionMs: bounds.retentionMs };
+  const edit = found ?? { turn, id, head: newHead(turn, address, settings) };
+  const needsJson = action.kind === "read" || action.kind === "open";
+  if (needsJson && !isJsonStream(edit.head.contentType)) return failedWith(otherType(edit.head));
+
+  let result: InvocationResult | undefined;
+  if (action.kind !== "read") result = resultOf(act(edit, { action, caller, bounds }), request);
+  else if (completionId !== undefined)
+    result = read(edit, { ...caller, completionId }, action.from);
+  finishEdit(edit);
+  return result;
+}
+
+interface Act {
+  readonly action: StreamCall;
+  readonly caller: StreamCaller;
+  readonly bounds: StreamBounds;
+}
+
+const PLAIN_APPEND = {
+  kind: "append",
+  contentType: JSON_STREAM_TYPE,
+  closes: false,
+  order: undefined,
+  producer: undefined,
+  draft: undefined,
+} as const;
+
+function act(edit: StreamEdit, { action, caller, bounds }: Act): StreamOutcome {
+  switch (action.kind) {
+    case "append":
+      return append(edit, { ...PLAIN_APPEND, messages: action.messages }, bounds);
+    case "configure":
+      return configure(edit, caller, action);
+    case "open":
+      return openWriter(edit, caller, action);
+    case "commit":
+      return commitDraft(edit, caller, action);
+    case "abandon":
+      if (isSameCaller(edit.head.writer?.caller, caller)) endWriter(edit);
+      break;
+    case "close":
+      closeStream(edit);
+      break;
+    default:
+  }
+  return success(edit.head, true);
+}
+
+function configure(
+  edit: StreamEdit,
+  caller: StreamCaller,
+  { ttlMs, expiresAtMs, keptBytes, closesWithCaller }: StreamCall & { readonly kind: "configure" },
+): StreamOutcome {
+  const { head } = edit;
+  if (closesWithCaller && head.owner !== undefined && !isSameCaller(head.owner, caller)) {
+    const rest = `already closes with the invocation ${head.owner.invocationId}`;
+    return refusal("STREAM_CONFLICT", head, rest);
+  }
+  if (closesWithCaller && !head.isClosed) change(edit, { owner: caller });
+  if (ttlMs !== undefined || expiresAtMs !== undefined) change(edit, { ttlMs, expiresAtMs });
+  if (keptBytes !== undefined) change(edit, { keptBytes });
+  change(edit, { touchedAtMs: edit.turn.nowMs });
+  return success(edit.head, true);
+}
+
+function resultOf(outcome: StreamOutcome, request: StreamRequest): InvocationResult {
+  if (outcome.kind === "refused") return failedWith(outcome);
+  const text = `{"offset":"${formatOffset(outcome.end)}","closed":${outcome.isClosed}}`;
+  return { kind: "success", value: request.answer ?? encoder.encode(text) };
+}

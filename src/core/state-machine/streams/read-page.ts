@@ -1,0 +1,82 @@
+/** What a reader gets after an offset. Clients and handlers read by the same rules. */
+import type { StreamOffset, StreamRefusal } from "#core/model/index";
+import { refusal } from "./stream-edit.ts";
+import type { ChunkRange, StreamChunk, StreamHead } from "./stream-rows.ts";
+
+/** `committed` leaves out discarded drafts and resets, and ends before an open draft. */
+export type StreamView = "all" | "committed";
+
+export interface PageRequest {
+  readonly from: StreamOffset | "start" | "now";
+  readonly view: StreamView;
+  /** The page ends with the append that reaches one of these. */
+  readonly bytesMax: number;
+  readonly appendsMax: number;
+}
+
+export interface ChunkPage {
+  readonly kind: "page";
+  readonly from: StreamOffset;
+  readonly chunks: readonly StreamChunk[];
+  readonly next: StreamOffset;
+  /** The view has nothing after `next` now. */
+  readonly isUpToDate: boolean;
+  /** It never will. */
+  readonly isAtEnd: boolean;
+}
+
+type Fetch = (range: ChunkRange) => readonly StreamChunk[];
+
+export function readPage(
+  head: StreamHead,
+  request: PageRequest,
+  fetch: Fetch,
+): ChunkPage | StreamRefusal {
+  const { view, bytesMax, appendsMax } = request;
+  const limit = (view === "committed" ? head.writer?.draft?.from : undefined) ?? head.end;
+  const named = { start: head.start, now: limit };
+  const { position, hash } = typeof request.from === "string" ? named[request.from] : request.from;
+  const from = { position, hash };
+  if (position < head.start.position) {
+    return refusal("STREAM_OFFSET_GONE", head, "has been trimmed beyond this offset");
+  }
+  if (position > head.end.position) return ofOtherHistory(head);
+  const skip = (at: StreamOffset) => (view === "committed" ? skipDiscarded(head, at) : at);
+  let next = skip(from);
+  const to = Math.min(limit.position, next.position + appendsMax);
+  const fetched = next.position < to ? fetch({ from: next.position, to, bytesMax }) : [];
+  const first = next === from ? fetched[0] : undefined;
+  if (hash !== (first?.before ?? hashAt(head, position, fetch))) return ofOtherHistory(head);
+
+  const chunks: StreamChunk[] = [];
+  const base = next.position;
+  for (let chunk = fetched[0]; chunk !== undefined; chunk = fetched[next.position - base]) {
+    chunks.push(chunk);
+    next = skip({ position: next.position + 1, hash: chunk.after });
+  }
+  const isUpToDate = next.position >= limit.position;
+  return { kind: "page", from, chunks, next, isUpToDate, isAtEnd: isUpToDate && head.isClosed };
+}
+
+function hashAt({ end, writer }: StreamHead, position: number, fetch: Fetch): number | undefined {
+  const known = position === end.position ? end : writer?.draft?.from;
+  if (known?.position === position) return known.hash;
+  return fetch({ from: position, to: position + 1, bytesMax: 1 })[0]?.before;
+}
+
+/** The same offset, or the end of the discarded range that it is in. */
+function skipDiscarded({ discarded }: StreamHead, at: StreamOffset): StreamOffset {
+  let [low, high] = [0, discarded.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((discarded[middle]?.to.position ?? 0) <= at.position) low = middle + 1;
+    else high = middle;
+  }
+  const range = discarded[low];
+  return range !== undefined && range.from <= at.position ? range.to : at;
+}
+
+export function ofOtherHistory(head: StreamHead): StreamRefusal {
+  const cause = "it was created again, or restored to an earlier time";
+  return refusal("STREAM_OFFSET_GONE", head, `never had this offset: ${cause}`);
+}

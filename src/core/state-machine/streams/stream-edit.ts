@@ -1,0 +1,173 @@
+/** A stream while one request changes it. */
+import type { ErrorCode } from "#core/errors/index";
+import {
+  FIRST_OFFSET,
+  formatStreamAddress,
+  type InvocationId,
+  type StreamAddress,
+  type StreamBounds,
+  type StreamMessages,
+  type StreamRefusal,
+  type StreamSuccess,
+} from "#core/model/index";
+import type { Turn } from "../turn.ts";
+import { expiryOf, type StreamChunk, type StreamHead, type StreamPlace } from "./stream-rows.ts";
+
+export interface StreamEdit {
+  readonly turn: Turn;
+  readonly id: InvocationId;
+  /** Steps replace it, and `storeStream` stores the last one. */
+  head: StreamHead;
+}
+
+/** A stream that is trimmed keeps about this much more than it has to. */
+const CUTS_PER_SIZE = 16;
+const FIRST_PLACE: StreamPlace = { ...FIRST_OFFSET, bytes: 0, count: 0 };
+
+export function newHead(
+  { logIndex, nowMs }: Turn,
+  { scope, name }: StreamAddress,
+  { contentType, retentionMs }: Pick<StreamHead, "contentType" | "retentionMs">,
+): StreamHead {
+  return {
+    scope,
+    name,
+    contentType,
+    ttlMs: undefined,
+    expiresAtMs: undefined,
+    producers: [],
+    order: undefined,
+    born: logIndex,
+    createdAtMs: nowMs,
+    touchedAtMs: nowMs,
+    retentionMs,
+    timerMs: 0,
+    start: FIRST_PLACE,
+    end: FIRST_PLACE,
+    isClosed: false,
+    keptBytes: undefined,
+    cuts: [],
+    owner: undefined,
+    writer: undefined,
+    pastDrafts: [],
+    discarded: [],
+    waiting: [],
+  };
+}
+
+export function change(edit: StreamEdit, changes: Partial<StreamHead>): void {
+  edit.head = { ...edit.head, ...changes };
+}
+
+/** Appends without a look at any bound. */
+export function appendChunk(
+  edit: StreamEdit,
+  content: Omit<StreamChunk, "before" | "after">,
+): void {
+  const { turn, id, head } = edit;
+  const { position, hash: before, bytes, count } = head.end;
+  const after = nextHash(before, turn);
+  const { data, isDraft, drop } = content;
+  const chunk = { data, count: content.count, before, after, isDraft, drop };
+  turn.state.streams.addChunk(id, position, chunk);
+  const end = {
+    position: position + 1,
+    hash: after,
+    bytes: bytes + data.length,
+    count: count + chunk.count,
+  };
+  const sinceCut = end.bytes - (head.cuts.at(-1) ?? head.start).bytes;
+  const isCut = head.keptBytes !== undefined && sinceCut * CUTS_PER_SIZE >= head.keptBytes;
+  const cuts = isCut ? [...head.cuts.slice(-4 * CUTS_PER_SIZE), end] : head.cuts;
+  edit.head = { ...head, end, cuts, touchedAtMs: turn.nowMs };
+}
+
+/**
+ * Another history has other times or log indexes. The hash has 52 bits, and does not depend on the
+ * messages, so an offset says nothing about them.
+ */
+export function nextHash(hash: number, { nowMs, logIndex }: Turn): number {
+  const high = mix(Math.floor(hash / 2 ** 32), mix(hash >>> 0, logIndex));
+  const low = mix(hash >>> 0, mix(high, nowMs));
+  return (mix(high, low) >>> 12) * 2 ** 32 + low;
+}
+
+function mix(left: number, right: number): number {
+  let bits = Math.imul(left ^ 0x9e3779b9, 0x85ebca6b) ^ right;
+  bits = Math.imul(bits ^ (bits >>> 15), 0xc2b2ae35);
+  return (bits ^ (bits >>> 13)) >>> 0;
+}
+
+/** Appends and bytes from the first message of an open draft on. One record may copy them all. */
+export const DRAFT_APPENDS_MAX = 200_000;
+export const DRAFT_BYTES_MAX = 32 * 1024 * 1024;
+
+/** The bound that an append would pass. */
+export function findFullness(
+  head: StreamHead,
+  { data }: StreamMessages,
+  bounds: StreamBounds,
+): StreamRefusal | undefined {
+  const bytes = head.end.bytes + data.length;
+  if (bytes - head.start.bytes > bounds.bytesMax) {
+    const bound = `${bounds.bytesMax} bytes (streams.max-stream-size)`;
+    return refusal("STREAM_FULL", head, `can have at most ${bound}`);
+  }
+  const from = head.writer?.draft?.from;
+  if (from === undefined) return undefined;
+  const isLong = head.end.position - from.position >= DRAFT_APPENDS_MAX;
+  if (!isLong && bytes - from.bytes <= DRAFT_BYTES_MAX) return undefined;
+  const bound = `${DRAFT_APPENDS_MAX} appends and ${DRAFT_BYTES_MAX} bytes`;
+  return refusal("STREAM_FULL", head, `takes at most ${bound} while one draft is open`);
+}
+
+/** Trims the front, sets the timer, and stores the head. */
+export function storeStream(edit: StreamEdit): void {
+  trimFront(edit);
+  const { turn, id, head } = edit;
+  const timeMs = expiryOf(head);
+  // A timer that is too early sets the next one when it fires.
+  if (head.timerMs === 0 || timeMs < head.timerMs) {
+    removeTimer(edit);
+    const timer = { kind: "stream", timeMs: Math.max(1, timeMs), streamId: id } as const;
+    turn.state.timers.add(timer);
+    turn.effects.push({ kind: "set-timer", timer });
+    change(edit, { timerMs: timer.timeMs });
+  }
+  turn.state.streams.putHead(id, edit.head);
+}
+
+export function removeTimer({ turn, id, head: { timerMs } }: StreamEdit): void {
+  if (timerMs !== 0) turn.state.timers.remove({ kind: "stream", timeMs: timerMs, streamId: id });
+}
+
+function trimFront(edit: StreamEdit): void {
+  const { keptBytes, cuts, end, writer, discarded } = edit.head;
+  if (keptBytes === undefined) return;
+  const floor = writer?.openedAt ?? end.position;
+  const start = cuts.findLast((cut) => end.bytes - cut.bytes >= keptBytes && cut.position <= floor);
+  if (start === undefined) return;
+  edit.turn.state.streams.removeChunks(edit.id, edit.head.start.position, start.position);
+  change(edit, {
+    start,
+    cuts: cuts.filter(({ position }) => position > start.position),
+    discarded: discarded.filter(({ to }) => to.position > start.position),
+  });
+}
+
+export function success({ end, isClosed }: StreamHead, isNew: boolean): StreamSuccess {
+  return { kind: "done", isNew, end: { position: end.position, hash: end.hash }, isClosed };
+}
+
+/** @param rest continues a sentence that begins with the name of the stream */
+export function refusal(code: ErrorCode, address: StreamAddress, rest: string): StreamRefusal {
+  return { kind: "refused", code, message: `The stream ${formatStreamAddress(address)} ${rest}` };
+}
+
+export function notFound(address: StreamAddress): StreamRefusal {
+  return refusal("STREAM_NOT_FOUND", address, "does not exist");
+}
+
+export function closed(head: StreamHead): StreamRefusal {
+  return { ...refusal("STREAM_CLOSED", head, "is closed"), end: success(head, false).end };
+}

@@ -1,0 +1,113 @@
+/** Handlers that read a stream, and wait if it has nothing for them yet. */
+import { ERRORS } from "#core/errors/index";
+import {
+  concatBytes,
+  ENCRYPTED_KINDS,
+  encryptedKindOf,
+  failureOf,
+  formatOffset,
+  type InvocationResult,
+  NOTIFICATION_TYPES,
+  packParts,
+  type StreamOffset,
+  type StreamRefusal,
+} from "#core/model/index";
+import { send, sendLater } from "../messages.ts";
+import type { Turn } from "../turn.ts";
+import { type ChunkPage, readPage } from "./read-page.ts";
+import { change, refusal, type StreamEdit } from "./stream-edit.ts";
+import { needsTouch, type StreamCaller, type WaitingRead } from "./stream-rows.ts";
+
+/** An answer stays in the journal of its handler. Two parts of it are stored for each append. */
+const PAGE = { view: "committed", bytesMax: 256 * 1024, appendsMax: 400 } as const;
+const WAITING_MAX = 1_000;
+/** If a stream has no room for another wait, those that are this old get an empty answer. */
+const WAIT_MS_MIN = 60_000;
+/** Bytes of the answers to one append. The next record continues. */
+const ANSWERED_BYTES_MAX = 4 * 1024 * 1024;
+
+const encoder = new TextEncoder();
+const [PAGE_START, COMMA] = [encoder.encode('{"messages":['), encoder.encode(",")];
+
+/** A call of a handler that gets an answer. */
+export type Asker = StreamCaller & { readonly completionId: number };
+
+/** @returns undefined if the handler waits */
+export function read(
+  edit: StreamEdit,
+  asker: Asker,
+  from: StreamOffset | undefined,
+): InvocationResult | undefined {
+  const { nowMs } = edit.turn;
+  const page = pageAfter(edit, from ?? "start");
+  if (page.kind === "refused") return failedWith(page);
+  if (needsTouch(edit.head, nowMs)) change(edit, { touchedAtMs: nowMs });
+  if (page.chunks.length > 0 || page.isAtEnd) return resultOf(page);
+  if (edit.head.waiting.length >= WAITING_MAX) releaseWaiting(edit, nowMs - WAIT_MS_MIN);
+  const { head } = edit;
+  if (head.waiting.length >= WAITING_MAX) {
+    const rest = `can have at most ${WAITING_MAX} handlers that wait for it`;
+    return failedWith(refusal("TOO_MANY_REQUESTS", head, rest));
+  }
+  change(edit, { waiting: [...head.waiting, { ...asker, from: page.next, sinceMs: nowMs }] });
+  return undefined;
+}
+
+/** Answers the handlers for which the stream has news. */
+export function wakeWaiting(edit: StreamEdit): void {
+  const { turn, id, head } = edit;
+  if (head.waiting.length === 0) return;
+  const limit = head.writer?.draft?.from ?? head.end;
+  let bytes = 0;
+  const waiting = head.waiting.filter((each) => {
+    if (bytes > ANSWERED_BYTES_MAX) return true;
+    if (each.from.position >= limit.position && !head.isClosed) return true;
+    const page = pageAfter(edit, each.from);
+    if (page.kind === "page" && page.chunks.length === 0 && !page.isAtEnd) return true;
+    const result = page.kind === "page" ? resultOf(page) : failedWith(page);
+    if (result.kind === "success") bytes += result.value.length;
+    answer(turn, each, result);
+    return false;
+  });
+  change(edit, { waiting });
+  if (bytes > ANSWERED_BYTES_MAX) sendLater(turn, { kind: "wake-stream", targetId: id });
+}
+
+/**
+ * Gives an empty answer to those that have waited since a time. A stream does not hear that a
+ * waiting invocation has ended, and those that still run read again.
+ */
+export function releaseWaiting(edit: StreamEdit, sinceMs: number): void {
+  const isOld = (each: WaitingRead) => each.sinceMs <= sinceMs;
+  for (const each of edit.head.waiting.filter(isOld)) {
+    answer(edit.turn, each, resultOf({ chunks: [], next: each.from, isAtEnd: false }));
+  }
+  change(edit, { waiting: edit.head.waiting.filter((each) => !isOld(each)) });
+}
+
+function pageAfter({ turn, id, head }: StreamEdit, from: StreamOffset | "start") {
+  return readPage(head, { ...PAGE, from }, (range) => turn.state.streams.chunks(id, range));
+}
+
+/** Encrypted messages stay as they are, between the parts that the state machine writes. */
+function resultOf(page: Pick<ChunkPage, "chunks" | "next" | "isAtEnd">): InvocationResult {
+  const { chunks, next, isAtEnd } = page;
+  const parts = [
+    PAGE_START,
+    ...chunks.flatMap(({ data }, i) => (i === 0 ? [data] : [COMMA, data])),
+    encoder.encode(`],"offset":"${formatOffset(next)}","closed":${isAtEnd}}`),
+  ];
+  const isPlain = chunks.every(({ data }) => encryptedKindOf(data) === undefined);
+  const value = isPlain ? concatBytes(parts) : packParts(ENCRYPTED_KINDS.spliced, parts);
+  return { kind: "success", value };
+}
+
+export function failedWith({ code, message }: StreamRefusal): InvocationResult {
+  return { kind: "failure", failure: failureOf(ERRORS[code].status, message) };
+}
+
+export function answer(turn: Turn, asker: Asker, result: InvocationResult): void {
+  const { invocationId: targetId, completionId, incarnation } = asker;
+  const notificationType = NOTIFICATION_TYPES.call;
+  send(turn, { kind: "complete", targetId, completionId, notificationType, result, incarnation });
+}

@@ -1,0 +1,42 @@
+import { errorMessage } from "#base/error-message";
+import { deferTurn } from "#cluster";
+import { allows } from "#core/records/formats";
+import { StreamService } from "#runtime/streams/stream-service";
+import type { NodeParts } from "../feature.ts";
+
+/** Writes and reads streams, and makes the keys that sign tokens. */
+export function openStreams(parts: NodeParts) {
+  const { host, world, configuration, cluster, keys } = parts;
+  const service = new StreamService({
+    host,
+    bounds: configuration.streams.bounds,
+    clock: world.clock,
+    scheduler: world.scheduler,
+    random: world.random,
+    defer: world.cluster.platform?.defer ?? deferTurn,
+    format: () => cluster.format,
+    encryption: () => keys?.encryption,
+  });
+  const createKeys = keyMaker(parts);
+  createKeys();
+  return { service, reportConditions: createKeys };
+}
+
+/** A handler's call cannot wait for the metadata, so the keys are made before it needs them. */
+function keyMaker({ signingKeys, cluster, keys, logger }: NodeParts): () => void {
+  let isBusy = false;
+  return () => {
+    if (signingKeys.generation !== undefined || isBusy) return;
+    // A cluster that is about to encrypt must not store them in the clear first.
+    if (!allows(cluster.format, "streams") || keys?.encryption.isActive === false) return;
+    isBusy = true;
+    void signingKeys
+      .create()
+      .catch((error: unknown) => {
+        logger.debug("The signing keys are not stored yet", { error: errorMessage(error) });
+      })
+      .finally(() => {
+        isBusy = false;
+      });
+  };
+}

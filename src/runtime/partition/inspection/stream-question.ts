@@ -1,0 +1,171 @@
+/** How a node reads a stream: from its own replica, or by asking the leader. */
+import type { Clock, Scheduler } from "#base/clock";
+import {
+  bool,
+  type Codec,
+  field,
+  message,
+  optional,
+  repeated,
+  string,
+  uint,
+  union,
+  variant,
+  word,
+} from "#base/wire-codec";
+import type {
+  InvocationId,
+  StreamAddress,
+  StreamExpiry,
+  StreamOffset,
+  StreamRefusal,
+} from "#core/model/index";
+import { invocationIdCodec } from "#core/records/model-codec";
+import {
+  streamAddressCodec,
+  streamChunkCodec,
+  streamOffsetCodec,
+  streamRefusalCase,
+} from "#core/records/stream-codec";
+import {
+  type ChunkPage,
+  ofOtherHistory,
+  readPage,
+  type StreamView,
+} from "#core/state-machine/streams/read-page";
+import { notFound } from "#core/state-machine/streams/stream-edit";
+import { isExpired } from "#core/state-machine/streams/stream-rows";
+import type { PartitionStore } from "#runtime/partition-store/index";
+import { aborted } from "../leadership/refusals.ts";
+import { checkId } from "../routing/incoming-check.ts";
+import { type Asked, type LeaderQuestion, requireLeader } from "./leader-question.ts";
+
+export interface StoredRead {
+  readonly id: InvocationId;
+  readonly address: StreamAddress;
+  /** Without an offset, the read begins at `edge`. */
+  readonly offset: StreamOffset | undefined;
+  readonly edge: "start" | "now";
+  readonly view: StreamView;
+  readonly bytesMax: number;
+  /** How long the answer may wait if there is nothing to read. */
+  readonly waitMs: number;
+  /** From the page before: the reader continues in that stream, and in no later one of its name. */
+  readonly born: number | undefined;
+}
+
+/** What readers are told about a stream. */
+export interface StreamFacts extends StreamExpiry {
+  readonly contentType: string;
+  readonly born: number;
+  readonly touchedAtMs: number;
+}
+
+/** Its contents are as they are stored. */
+export type StoredPage = ChunkPage & StreamFacts;
+
+const APPENDS_MAX = 4_096;
+
+const answerCodec: Codec<StoredPage | StreamRefusal> = union<StoredPage | StreamRefusal>({
+  page: variant(1, {
+    from: field(1, streamOffsetCodec),
+    chunks: repeated(2, streamChunkCodec),
+    next: field(3, streamOffsetCodec),
+    isUpToDate: field(4, bool),
+    isAtEnd: field(5, bool),
+    contentType: field(6, string),
+    born: field(7, uint),
+    touchedAtMs: field(8, uint),
+    ttlMs: optional(9, uint),
+    expiresAtMs: optional(10, uint),
+  }),
+  refused: streamRefusalCase,
+});
+
+export const STREAM: LeaderQuestion<Asked & StoredRead, StoredPage | StreamRefusal> = {
+  service: "partition.stream",
+  request: message({
+    partitionId: field(1, uint),
+    id: field(2, invocationIdCodec),
+    address: field(3, streamAddressCodec),
+    offset: optional(4, streamOffsetCodec),
+    edge: field(5, word("start", "now")),
+    view: field(6, word("all", "committed")),
+    bytesMax: field(7, uint),
+    waitMs: field(8, uint),
+    born: optional(9, uint),
+  }),
+  answer: answerCodec,
+  async find(request, { processor, node, signal }) {
+    checkId(request.id);
+    const { clock, scheduler } = node;
+    const read = () => readStream(processor.store, request, { clock, scheduler, signal });
+    const leader = requireLeader(processor);
+    // Messages are never taken back, so a reader that follows needs the proof only for a refusal.
+    if (request.born !== undefined) {
+      const answer = await read();
+      if (answer.kind === "page") return answer;
+    }
+    await leader.confirm();
+    return await read();
+  },
+};
+
+export interface ReadWorld {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** Reads from any replica. Rejects with `REQUEST_ABORTED` if the signal ends a wait. */
+export async function readStream(
+  store: PartitionStore,
+  request: StoredRead,
+  world: ReadWorld,
+): Promise<StoredPage | StreamRefusal> {
+  const untilMs = world.clock.monotonicMs() + request.waitMs;
+  for (let asked = request; ; ) {
+    // The watch begins before the read, which may have to wait for the disk.
+    const { promise: changed, resolve } = Promise.withResolvers<void>();
+    const unwatch = request.waitMs > 0 ? store.streams.watch(request.id, resolve) : undefined;
+    try {
+      const read = readNow(store, asked, world.clock);
+      const answer = read instanceof Promise ? await read : read;
+      const leftMs = untilMs - world.clock.monotonicMs();
+      if (answer.kind !== "page" || answer.chunks.length > 0 || answer.isAtEnd) return answer;
+      if (leftMs <= 0) return answer;
+      asked = { ...request, offset: answer.from, born: answer.born };
+      await waitFor({ changed, end: resolve, leftMs }, world);
+    } finally {
+      unwatch?.();
+    }
+  }
+}
+
+async function waitFor(
+  { changed, end, leftMs }: { changed: Promise<void>; end: () => void; leftMs: number },
+  { scheduler, signal }: ReadWorld,
+): Promise<void> {
+  if (signal?.aborted !== true) {
+    const timer = scheduler.after(leftMs, end);
+    signal?.addEventListener("abort", end);
+    await changed;
+    timer.cancel();
+    signal?.removeEventListener("abort", end);
+  }
+  if (signal?.aborted === true) throw aborted();
+}
+
+function readNow(store: PartitionStore, request: StoredRead, clock: Clock) {
+  const { id, address, offset, edge, view, bytesMax } = request;
+  const question = store.streams.reader<StoredPage | StreamRefusal>(id, (head, fetch) => {
+    if (head === undefined || isExpired(head, clock.nowMs())) return notFound(address);
+    const { contentType, born, touchedAtMs, ttlMs, expiresAtMs } = head;
+    if (born !== (request.born ?? born)) return ofOtherHistory(head);
+    const from = offset ?? edge;
+    const page = readPage(head, { from, view, bytesMax, appendsMax: APPENDS_MAX }, fetch);
+    if (page.kind !== "page") return page;
+    return Object.assign(page, { contentType, born, touchedAtMs, ttlMs, expiresAtMs });
+  });
+  return store.readStored(question);
+}

@@ -1,0 +1,18 @@
+import type { AddressedWrite } from "#core/model/index";
+import type { Encryption } from "#security/encryption/index";
+import type { PartitionRequest } from "../client.ts";
+
+type Batch = Extract<PartitionRequest, { readonly kind: "write-streams" }>;
+
+/** A write to a scope whose key is destroyed is refused alone, and its batch goes on. */
+export function encryptStreamWrites(batch: Batch, encryption: Encryption): Batch {
+  const encrypt = ({ address: { scope }, write }: AddressedWrite): AddressedWrite["write"] => {
+    const problem = write.kind === "delete" ? undefined : encryption.problemOf(scope);
+    if (problem !== undefined) {
+      return { kind: "refuse", code: problem.code, message: problem.message };
+    }
+    if (!("messages" in write) || write.messages === undefined) return write;
+    return { ...write, messages: encryption.for(scope).messages(write.messages) };
+  };
+  return { ...batch, writes: batch.writes.map((each) => ({ ...each, write: encrypt(each) })) };
+}

@@ -1,0 +1,66 @@
+/** The writers of streams that the beginning of a journal has opened and not ended. */
+import {
+  COMMAND_TYPES,
+  decodeNotification,
+  formatStreamAddress,
+  type InvocationId,
+  type JournalEntry,
+  NOTIFICATION_TYPES,
+  STREAMS_SERVICE,
+  type StreamRequest,
+} from "#core/model/index";
+import { decodeCommand } from "#core/service-protocol/index";
+import type { PartitionState } from "#core/state-machine/index";
+import type { BuiltInCalls } from "#runtime/invoker/index";
+import type { PartitionRequest } from "../client.ts";
+
+type Restart = Extract<PartitionRequest, { readonly kind: "restart-invocation" }>;
+
+/**
+ * The calls that open them again, under the ids that their paths in the journal have.
+ *
+ * @param state with decrypted journals, which replicas do not see when they apply the restart
+ */
+export function findOpenWriters(
+  state: PartitionState,
+  { invocationId, from }: Restart,
+  builtIn: BuiltInCalls,
+): readonly StreamRequest[] {
+  const status = state.invocations.get(invocationId);
+  if (status?.kind !== "completed" || status.journalLength === 0) return [];
+  const { entries } = state.journals.view(invocationId);
+  const { calleeIds, failed } = readCompletions(entries);
+  const open = new Map<string, StreamRequest>();
+  for (const { type, body } of entries.slice(0, from + 1)) {
+    if (type !== COMMAND_TYPES.call && type !== COMMAND_TYPES.oneWayCall) continue;
+    const command = decodeCommand(type, body);
+    if (command?.kind !== "call" && command?.kind !== "one-way-call") continue;
+    const calleeId = calleeIds.get(command.invocationIdCompletionId);
+    const { request } = command;
+    if (request.service !== STREAMS_SERVICE || calleeId === undefined) continue;
+    if (!["open", "commit", "abandon", "close", "delete"].includes(request.handler)) continue;
+    const read = builtIn(request, { isSend: command.kind !== "call", calleeId });
+    if (!("action" in read)) continue;
+    const name = formatStreamAddress(read.address);
+    if (read.action.kind !== "open") open.delete(name);
+    else if (command.kind === "call" && !failed.has(command.completionId)) {
+      open.set(name, { ...read, answer: undefined });
+    }
+  }
+  return [...open.values()];
+}
+
+function readCompletions(entries: readonly JournalEntry[]) {
+  const calleeIds = new Map<number, InvocationId>();
+  const failed = new Set<number>();
+  for (const { type, body } of entries) {
+    if (type !== NOTIFICATION_TYPES.call && type !== NOTIFICATION_TYPES.callInvocationId) continue;
+    const { id, result } = decodeNotification(body);
+    if (id.kind !== "completion") continue;
+    if (result.kind === "failure") failed.add(id.completionId);
+    if (result.kind === "invocation-id") {
+      calleeIds.set(id.completionId, result.invocationId as InvocationId);
+    }
+  }
+  return { calleeIds, failed };
+}

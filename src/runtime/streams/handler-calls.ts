@@ -1,0 +1,185 @@
+/** Reads what a handler asks of the built-in object `stet.streams`. */
+import {
+  findAddressProblem,
+  type InvocationId,
+  parseOffset,
+  parseStreamAddress,
+  readJsonMessages,
+  STREAMS_SERVICE,
+  type StreamAddress,
+  type StreamBounds,
+  type StreamCall,
+  type StreamRequest,
+  streamPathOf,
+  TIME_MS_MAX,
+} from "#core/model/index";
+import type { CallRequest } from "#core/service-protocol/index";
+import type { Grant } from "#security/signing/grant";
+import { type Members, readDuration, readGrantMs, readMembers } from "./parameters.ts";
+
+export interface HandlerCallContext {
+  readonly bounds: StreamBounds;
+  readonly appendBytesMax: number;
+  readonly nowMs: number;
+  /** A fresh id, which names this call. */
+  readonly calleeId: InvocationId;
+  sign(grant: Grant): string;
+}
+
+/** A problem is a text. It is stored in the clear, so it quotes no value. */
+type Read = Pick<StreamRequest, "action"> & { readonly answer?: object };
+type Context = HandlerCallContext & { readonly address: StreamAddress };
+
+interface Handler {
+  /** Shows the parameter; its members are the only ones allowed. */
+  readonly example: Members;
+  /** A send would get no answer, without which the call is useless. */
+  readonly needsAnswer?: true;
+  read(members: Members, context: Context): Read | string;
+}
+
+const RESET_BYTES_MAX = 1024;
+const encoder = new TextEncoder();
+
+const plain = (action: StreamCall): Handler => ({ example: {}, read: () => ({ action }) });
+
+const HANDLERS: Readonly<Record<string, Handler>> = {
+  create: {
+    example: {
+      ttl: "1h",
+      expires_at: "2030-01-01T00:00:00Z",
+      max_bytes: 1_000_000,
+      close_with_caller: true,
+    },
+    read: readCreate,
+  },
+  close: plain({ kind: "close" }),
+  delete: plain({ kind: "delete" }),
+  open: {
+    example: { reset: { type: "reset-step" }, keep: true },
+    needsAnswer: true,
+    read: readOpen,
+  },
+  commit: { example: { draft: "…", messages: 300 }, read: readCommit },
+  abandon: plain({ kind: "abandon" }),
+  read: { example: { offset: "-1" }, needsAnswer: true, read: readRead },
+  share: { example: { access: "read", expires_in: "1h" }, needsAnswer: true, read: readShare },
+};
+
+/** @returns what is wrong with the call otherwise */
+export function readStreamCall(
+  request: CallRequest,
+  isSend: boolean,
+  context: HandlerCallContext,
+): StreamRequest | string {
+  const { handler: name, parameter } = request;
+  const handler = Object.hasOwn(HANDLERS, name) ? HANDLERS[name] : undefined;
+  if (handler === undefined && name !== "append") {
+    return `${STREAMS_SERVICE} has only the handlers append, ${Object.keys(HANDLERS).join(", ")}`;
+  }
+  const wrong = (problem: string) => `${STREAMS_SERVICE}/${name}: ${problem}`;
+  const address = addressOf(request);
+  if (typeof address === "string") return wrong(address);
+  if (isSend && handler?.needsAnswer) return wrong("call it and wait; a send gets no answer");
+  let read: Read | string;
+  if (handler === undefined) read = readAppend(parameter, context);
+  else {
+    const members = readMembers(parameter, handler.example);
+    read = typeof members === "string" ? members : handler.read(members, { ...context, address });
+  }
+  if (typeof read === "string") return wrong(read);
+  const answer = read.answer && encoder.encode(JSON.stringify(read.answer));
+  return { kind: "stream", address, bounds: context.bounds, action: read.action, answer };
+}
+
+/** The key may name the scope, since not every SDK can give its generic call one. */
+function addressOf({ key, scope }: CallRequest): StreamAddress | string {
+  const address = parseStreamAddress(key);
+  if (typeof address === "string" || !scope) return address;
+  if ((address.scope ?? scope) !== scope) return "the key names another scope than the call has";
+  return findAddressProblem({ ...address, scope }) ?? { ...address, scope };
+}
+
+function readAppend(parameter: Uint8Array, { appendBytesMax }: HandlerCallContext): Read | string {
+  if (parameter.length > appendBytesMax) {
+    return `an append can have at most ${appendBytesMax} bytes (streams.max-append-size)`;
+  }
+  const messages = readJsonMessages(parameter);
+  if (typeof messages === "string") return messages;
+  return { action: messages.count === 0 ? { kind: "ensure" } : { kind: "append", messages } };
+}
+
+function readCreate(members: Members, { bounds }: Context): Read | string {
+  const { ttl, expires_at: time, max_bytes: keptBytes, close_with_caller: closes } = members;
+  if (ttl !== undefined && time !== undefined) return 'give "ttl" or "expires_at", and not both';
+  const ttlMs = ttl === undefined ? undefined : readDuration("ttl", ttl);
+  if (typeof ttlMs === "string") return ttlMs;
+  const expiresAtMs = time === undefined ? undefined : parseStreamTime(time);
+  if (time !== undefined && expiresAtMs === undefined) {
+    return '"expires_at" must be a time like "2030-01-01T00:00:00Z"';
+  }
+  const keptMax = Math.floor(bounds.bytesMax / 2);
+  if (keptBytes !== undefined && !(isCount(keptBytes) && keptBytes > 0 && keptBytes <= keptMax)) {
+    return `"max_bytes" must be a whole number from 1 to ${keptMax}, half of streams.max-stream-size`;
+  }
+  if (!isFlag(closes)) return '"close_with_caller" must be true or false';
+  const closesWithCaller = closes === true;
+  return { action: { kind: "configure", ttlMs, expiresAtMs, keptBytes, closesWithCaller } };
+}
+
+/** A time of RFC 3339, which has its offset; undefined for anything else. */
+export function parseStreamTime(text: unknown): number | undefined {
+  const form = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i;
+  const timeMs = typeof text === "string" && form.test(text) ? Date.parse(text) : Number.NaN;
+  return timeMs >= 0 && timeMs <= TIME_MS_MAX ? timeMs : undefined;
+}
+
+function readOpen({ reset = {}, keep }: Members, context: Context): Read | string {
+  const text = JSON.stringify(reset);
+  if (!text.startsWith("{") || "stet" in Object(reset) || "drop" in Object(reset)) {
+    return '"reset" must be an object without the members "stet" and "drop"';
+  }
+  const members = encoder.encode(text.slice(1, -1));
+  if (members.length > RESET_BYTES_MAX) return `"reset" can have at most ${RESET_BYTES_MAX} bytes`;
+  if (!isFlag(keep)) return '"keep" must be true or false';
+  const { address, calleeId: writer } = context;
+  const token = context.sign({ kind: "writer", ...address, writer });
+  return {
+    action: { kind: "open", writer, reset: members, keeps: keep === true },
+    answer: { begin: `${streamPathOf(address)}?token=${token}` },
+  };
+}
+
+function readCommit({ draft, messages: count }: Members): Read | string {
+  if (typeof draft !== "string" || !/^\d{1,16}$/.test(draft)) {
+    return '"draft" must be the id that the step has got when it began its draft, as a text';
+  }
+  if (count !== undefined && !isCount(count)) return '"messages" must be a whole number';
+  return { action: { kind: "commit", draft, count } };
+}
+
+function readRead({ offset = "-1" }: Members): Read | string {
+  const from = typeof offset === "string" ? parseOffset(offset) : undefined;
+  if (from !== undefined || offset === "-1") return { action: { kind: "read", from } };
+  return '"offset" must be "-1" for the start, or an offset that this stream has returned';
+}
+
+function readShare({ access = "read", expires_in }: Members, context: Context): Read | string {
+  if (access !== "read" && access !== "append") return '"access" must be "read" or "append"';
+  const lastsMs = readGrantMs(expires_in);
+  if (typeof lastsMs === "string") return lastsMs;
+  const { address, nowMs } = context;
+  const expiresAtMs = nowMs + lastsMs;
+  const token = context.sign({ kind: access, ...address, expiresAtMs });
+  const path = `${streamPathOf(address)}?token=${token}`;
+  const answer = { path, token, expires_at: new Date(expiresAtMs).toISOString() };
+  return { action: { kind: "ensure" }, answer };
+}
+
+function isCount(value: unknown): value is number {
+  return Number.isSafeInteger(value) && Number(value) >= 0;
+}
+
+function isFlag(value: unknown): boolean {
+  return value === undefined || typeof value === "boolean";
+}

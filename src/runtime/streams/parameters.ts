@@ -1,0 +1,43 @@
+/** Reads the parameters of built-in handlers. A problem is a text that quotes no value. */
+import { formatDuration } from "#base/duration";
+import { parseWholeMs } from "#core/model/rate-text";
+import { GRANT_MS } from "#security/signing/grant";
+
+export type Members = Readonly<Record<string, unknown>>;
+
+const PARAMETER_BYTES_MAX = 8 * 1024;
+/** Expiries stay times that can be printed. */
+export const TTL_MS_MAX = 100 * 366 * 24 * 60 * 60_000;
+const decoder = new TextDecoder();
+
+/** Reads an object with some members of the example. `null` counts as missing, also as a whole. */
+export function readMembers(parameter: Uint8Array, example: Members): Members | string {
+  if (parameter.length > PARAMETER_BYTES_MAX) {
+    return `its parameter can have at most ${PARAMETER_BYTES_MAX} bytes`;
+  }
+  const allowed = Object.keys(example);
+  const problem =
+    allowed.length === 0
+      ? "it takes no parameter"
+      : `send a JSON object with no other members than those of ${JSON.stringify(example)}`;
+  let value: unknown;
+  try {
+    value = (parameter.length === 0 ? null : JSON.parse(decoder.decode(parameter))) ?? {};
+  } catch {
+    return problem;
+  }
+  if (typeof value !== "object" || Array.isArray(value)) return problem;
+  const members = Object.entries(value as Members).filter(([, member]) => member !== null);
+  return members.every(([name]) => allowed.includes(name)) ? Object.fromEntries(members) : problem;
+}
+
+export function readDuration(member: string, text: unknown, msMax = TTL_MS_MAX): number | string {
+  const ms = typeof text === "string" ? parseWholeMs(text) : undefined;
+  if (ms !== undefined && ms > 0 && ms <= msMax) return ms;
+  return `"${member}" must be a duration like "90m" or "7d", of at most ${formatDuration(msMax)}`;
+}
+
+/** How long a signed token lasts. */
+export function readGrantMs(text: unknown): number | string {
+  return text === undefined ? GRANT_MS.usual : readDuration("expires_in", text, GRANT_MS.max);
+}

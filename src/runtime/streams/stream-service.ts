@@ -1,0 +1,201 @@
+import type { Clock, Scheduler } from "#base/clock";
+import type { Random } from "#base/random";
+import { ServerError } from "#core/errors/index";
+import {
+  type AddressedWrite,
+  type InvocationId,
+  resetMessage,
+  type StreamAddress,
+  type StreamBounds,
+  type StreamMessages,
+  type StreamOffset,
+  type StreamOutcome,
+  type StreamRefusal,
+  type StreamWrite,
+  streamBytesOf,
+  streamIdOf,
+} from "#core/model/index";
+import { allows } from "#core/records/formats";
+import type { ChunkPage, StreamView } from "#core/state-machine/streams/read-page";
+import { needsTouch } from "#core/state-machine/streams/stream-rows";
+import type { PartitionHost } from "#runtime/partition/index";
+import {
+  readStream,
+  STREAM,
+  type StoredPage,
+  type StoredRead,
+  type StreamFacts,
+} from "#runtime/partition/inspection/stream-question";
+import type { Encryption } from "#security/encryption/index";
+import { WriteLane } from "./write-lane.ts";
+
+export interface StreamRead {
+  readonly address: StreamAddress;
+  readonly from: StreamOffset | "start" | "now";
+  readonly view: StreamView;
+  /** The page ends with the append that reaches it. */
+  readonly bytesMax: number;
+  /** How long the answer may wait if there is nothing to read. */
+  readonly waitMs: number;
+  /**
+   * From the page before, for a reader that follows the stream. This node's own replica may then
+   * answer, which can be a moment behind the leader.
+   */
+  readonly born?: number | undefined;
+  /** A look at the stream that does not extend its TTL. */
+  readonly isQuiet?: boolean | undefined;
+}
+
+/** One append, or a reset, as readers get it. */
+export interface ReadAppend extends StreamMessages {
+  /** The hash of the offset after it. In the view `all`, positions count on from `from`. */
+  readonly after: number;
+}
+
+export interface StreamPage extends Omit<ChunkPage, "chunks">, StreamFacts {
+  readonly chunks: readonly ReadAppend[];
+}
+
+export interface StreamServiceOptions {
+  readonly host: Pick<PartitionHost, "request" | "partitionOf" | "processor" | "ask">;
+  readonly bounds: StreamBounds;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly random: Random;
+  defer(run: () => void): void;
+  format(): number;
+  encryption(): Encryption | undefined;
+}
+
+/** Writes that wait on one node, or are under way. */
+const WAITING_WRITES_MAX = 50_000;
+const WAITING_BYTES_MAX = 64 * 1024 * 1024;
+const IDS_MAX = 20_000;
+
+/**
+ * Writes and reads streams from any node. What the stream refuses is an answer. Both reject with
+ * `ServerError` if there is no leader, the node is overloaded, or the key of the scope is destroyed.
+ */
+export class StreamService {
+  readonly #options: StreamServiceOptions;
+  readonly #lanes = new Map<number, WriteLane>();
+  readonly #ids = new Map<string, InvocationId>();
+  readonly #touching = new Map<InvocationId, Promise<unknown>>();
+  #sender: string | undefined;
+  #waitingCount = 0;
+  #waitingBytes = 0;
+
+  constructor(options: StreamServiceOptions) {
+    this.#options = options;
+  }
+
+  /** Answers when the write is durable. Writes through one node keep their order. */
+  async write(address: StreamAddress, write: StreamWrite): Promise<StreamOutcome> {
+    this.#requireFormat();
+    const bytes = streamBytesOf(write);
+    const isFull = this.#waitingCount >= WAITING_WRITES_MAX;
+    if (isFull || (this.#waitingCount > 0 && this.#waitingBytes + bytes > WAITING_BYTES_MAX)) {
+      const bound = `${WAITING_WRITES_MAX} appends or ${WAITING_BYTES_MAX} bytes`;
+      throw new ServerError("TOO_MANY_REQUESTS", `At most ${bound} can wait for the log of a node`);
+    }
+    const id = this.#idOf(address);
+    this.#waitingCount++;
+    this.#waitingBytes += bytes;
+    try {
+      return await this.#laneOf(id).write({ id, address, write });
+    } finally {
+      this.#waitingCount--;
+      this.#waitingBytes -= bytes;
+    }
+  }
+
+  /** Also rejects with `REQUEST_ABORTED` if the signal ends a wait. */
+  async read(request: StreamRead, signal?: AbortSignal): Promise<StreamPage | StreamRefusal> {
+    this.#requireFormat();
+    const { address, from, view, bytesMax, waitMs, born } = request;
+    const isEdge = typeof from === "string";
+    const [offset, edge] = isEdge ? [undefined, from] : [from, "start" as const];
+    const id = this.#idOf(address);
+    const stored = { id, address, offset, edge, view, bytesMax, waitMs, born };
+    const page = await this.#find(stored, signal);
+    const encryption = this.#options.encryption();
+    encryption?.requireKey(address.scope);
+    if (page.kind !== "page") return page;
+    if (request.isQuiet !== true && needsTouch(page, this.#options.clock.nowMs())) {
+      await this.#touch(id, address);
+    }
+    return readable(page, encryption);
+  }
+
+  async #find(read: StoredRead, signal: AbortSignal | undefined) {
+    const { host, clock, scheduler } = this.#options;
+    const partitionId = host.partitionOf(read.id);
+    const replica = read.born === undefined ? undefined : host.processor(partitionId);
+    if (replica === undefined || replica.isQuarantined) {
+      return host.ask(STREAM, { partitionId, ...read }, signal);
+    }
+    const startedAtMs = clock.monotonicMs();
+    const page = await readStream(replica.store, read, { clock, scheduler, signal });
+    if (page.kind === "page" && (page.chunks.length > 0 || page.isAtEnd)) return page;
+    // The replica may be behind, or cut off: only the leader can say that there is nothing.
+    const waitMs = Math.max(0, Math.floor(read.waitMs - (clock.monotonicMs() - startedAtMs)));
+    return host.ask(STREAM, { partitionId, ...read, waitMs }, signal);
+  }
+
+  /** The reader gets its page also if the log has no room for the note. */
+  #touch(id: InvocationId, address: StreamAddress): Promise<unknown> {
+    const forget = () => this.#touching.delete(id);
+    const touching =
+      this.#touching.get(id) ?? this.write(address, { kind: "touch" }).then(forget, forget);
+    this.#touching.set(id, touching);
+    return touching;
+  }
+
+  #laneOf(id: InvocationId): WriteLane {
+    const partitionId = this.#options.host.partitionOf(id);
+    let lane = this.#lanes.get(partitionId);
+    if (lane === undefined) {
+      const send = (number: number, writes: readonly AddressedWrite[]) =>
+        this.#send(id, number, writes);
+      lane = new WriteLane({ defer: this.#options.defer, send });
+      this.#lanes.set(partitionId, lane);
+    }
+    return lane;
+  }
+
+  async #send(id: InvocationId, number: number, writes: readonly AddressedWrite[]) {
+    const { host, bounds, random } = this.#options;
+    this.#sender ??= Buffer.from(random.nextBytes(9)).toString("base64url");
+    const batch = { kind: "write-streams", sender: this.#sender, number, bounds, writes } as const;
+    const reply = await host.request(id, batch);
+    return reply.kind === "streams-written" ? reply.outcomes : [];
+  }
+
+  /** Computing an id costs as much as the rest of an append. */
+  #idOf(address: StreamAddress): InvocationId {
+    const name = `${address.scope ?? ""}/${address.name}`;
+    let id = this.#ids.get(name);
+    if (id === undefined) {
+      if (this.#ids.size >= IDS_MAX) this.#ids.clear();
+      id = streamIdOf(address);
+      this.#ids.set(name, id);
+    }
+    return id;
+  }
+
+  #requireFormat(): void {
+    if (allows(this.#options.format(), "streams")) return;
+    const text = 'Streams can be used after "stet cluster finish-upgrade"';
+    throw new ServerError("UPGRADE_UNFINISHED", text);
+  }
+}
+
+/** @throws ServerError `KEY_DESTROYED`, `SEALED_DATA_DAMAGED` */
+function readable(page: StoredPage, encryption: Encryption | undefined): StreamPage {
+  if (encryption === undefined && page.chunks.every(({ drop }) => drop === undefined)) return page;
+  const chunks = page.chunks.map(({ data: stored, count, after, drop }) => {
+    const data = encryption?.decryptor.requireValue(stored) ?? stored;
+    return { data: drop === undefined ? data : resetMessage(drop, data), count, after };
+  });
+  return { ...page, chunks };
+}

@@ -1,0 +1,75 @@
+import { hasCode, ServerError } from "#core/errors/index";
+import { type AddressedWrite, type StreamOutcome, streamBytesOf } from "#core/model/index";
+
+/** One record has at most so many writes and bytes, unless a single append is larger. */
+const BATCH_WRITES_MAX = 512;
+const BATCH_BYTES_MAX = 256 * 1024;
+
+interface Waiting {
+  readonly write: AddressedWrite;
+  readonly resolve: (outcome: StreamOutcome) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+export interface WriteLaneOptions {
+  /** Runs after the event loop has read what has arrived. */
+  defer(run: () => void): void;
+  /** Has the leader apply a batch. Batches are numbered from 1. */
+  send(number: number, writes: readonly AddressedWrite[]): Promise<readonly StreamOutcome[]>;
+}
+
+/**
+ * The writes of one node to one partition. One batch is under way at a time, and the next collects
+ * what comes meanwhile. So writes keep their order, and a busy partition gets few records.
+ */
+export class WriteLane {
+  readonly #options: WriteLaneOptions;
+  #waiting: Waiting[] = [];
+  #number = 0;
+  #isBusy = false;
+
+  constructor(options: WriteLaneOptions) {
+    this.#options = options;
+  }
+
+  write(write: AddressedWrite): Promise<StreamOutcome> {
+    const { promise, resolve, reject } = Promise.withResolvers<StreamOutcome>();
+    this.#waiting.push({ write, resolve, reject });
+    if (!this.#isBusy) this.#sendSoon();
+    return promise;
+  }
+
+  #sendSoon(): void {
+    this.#isBusy = true;
+    this.#options.defer(() => void this.#send());
+  }
+
+  async #send(): Promise<void> {
+    const batch = this.#takeBatch();
+    try {
+      const writes = batch.map(({ write }) => write);
+      const outcomes = await this.#options.send(++this.#number, writes);
+      for (const [i, { resolve, reject }] of batch.entries()) {
+        const outcome = outcomes[i];
+        if (outcome !== undefined) resolve(outcome);
+        else reject(new ServerError("INTERNAL", "A leader has left a write to a stream out"));
+      }
+    } catch (error) {
+      // Each further batch would wait as long again.
+      const others = hasCode(error, "PARTITION_UNAVAILABLE") ? this.#waiting.splice(0) : [];
+      for (const { reject } of [...batch, ...others]) reject(error);
+    }
+    this.#isBusy = false;
+    if (this.#waiting.length > 0) this.#sendSoon();
+  }
+
+  #takeBatch(): readonly Waiting[] {
+    let [count, bytes] = [0, 0];
+    for (const { write } of this.#waiting) {
+      bytes += streamBytesOf(write.write);
+      if (count === BATCH_WRITES_MAX || (count > 0 && bytes > BATCH_BYTES_MAX)) break;
+      count++;
+    }
+    return this.#waiting.splice(0, count);
+  }
+}

@@ -1,0 +1,188 @@
+import { createHmac, timingSafeEqual } from "node:crypto";
+import type { Clock } from "#base/clock";
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import type { Logger } from "#base/logger";
+import type { Random } from "#base/random";
+import { Secret } from "#base/secret";
+import { ServerError } from "#core/errors/index";
+import type { SecretKeeper } from "#platform/documents/secret-keeper";
+import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
+import { type Grant, SIGNED_TOKEN_PREFIX } from "./grant.ts";
+
+const DOCUMENT_NAME = "access/signing-keys";
+const KEY_BYTES = 32;
+const SIGNATURE_BYTES = 18;
+/** The generation, the grant and the signature. */
+const TOKEN = /^stet_signed\.(\d{1,9})\.([\w-]{1,4000})\.([\w-]{24})$/;
+/** A step sends the same token with each append. */
+const CHECKED_MAX = 10_000;
+
+interface Keys {
+  /** Counts the rotations, from 1. */
+  readonly generation: number;
+  readonly rotatedAtMs: number;
+  /** Signs the tokens that expire. */
+  readonly shared: Secret;
+  /** Signs the paths of writers and drafts. It stays, or running steps could never finish. */
+  readonly steps: Secret;
+}
+
+interface Content {
+  readonly keys?: Keys;
+}
+
+export interface SigningKeysOptions {
+  readonly documents: DocumentStore;
+  readonly secrets: SecretKeeper;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+/** Signs grants, and checks tokens without a lookup. All nodes of a cluster have the same keys. */
+export class SigningKeys {
+  readonly #options: SigningKeysOptions;
+  readonly #document: VersionedDocument<Content>;
+  readonly #checked = new Map<string, Grant>();
+  readonly #rotationListeners = new Set<() => void>();
+  #keys: Keys | undefined;
+  #refreshing: Promise<void> | undefined;
+
+  private constructor(options: SigningKeysOptions) {
+    this.#options = options;
+    const codec = options.secrets.codecFor<Content>(DOCUMENT_NAME, ({ keys }, change) => {
+      if (keys === undefined) return {};
+      return { keys: { ...keys, shared: change(keys.shared), steps: change(keys.steps) } };
+    });
+    options.secrets.onRenew(() => this.#document.renew());
+    this.#document = new VersionedDocument<Content>({
+      store: options.documents,
+      logger: options.logger,
+      format: {
+        name: DOCUMENT_NAME,
+        empty: {},
+        bytesMax: 4096,
+        encode: (content) => encodeJson(codec.write(content)),
+        decode: (contents) => codec.read(decodeJson(contents)),
+        settle: codec.settle,
+      },
+      onChange: ({ keys }) => this.#install(keys),
+    });
+  }
+
+  /** Reads the keys, if the cluster has any, and follows every change from then on. */
+  static async open(options: SigningKeysOptions): Promise<SigningKeys> {
+    const keys = new SigningKeys(options);
+    await keys.#document.open();
+    return keys;
+  }
+
+  /** Undefined until the cluster has keys. */
+  get generation(): number | undefined {
+    return this.#keys?.generation;
+  }
+
+  /** Makes the keys, unless another node has. */
+  create(): Promise<void> {
+    return this.#document.change((content) => {
+      return {
+        content: content.keys ? content : { keys: this.#next(undefined) },
+        result: undefined,
+      };
+    });
+  }
+
+  /** Revokes all tokens that expire. Resolves with the new generation. */
+  rotate(): Promise<number> {
+    return this.#document.change(({ keys: before }) => {
+      const keys = this.#next(before);
+      return { content: { keys }, result: keys.generation };
+    });
+  }
+
+  /** @returns a function that removes the listener */
+  onRotation(listener: () => void): () => void {
+    this.#rotationListeners.add(listener);
+    return () => this.#rotationListeners.delete(listener);
+  }
+
+  /** Undefined until the cluster has keys. */
+  sign(grant: Grant): string | undefined {
+    const keys = this.#keys;
+    if (keys === undefined) return undefined;
+    const generation = "expiresAtMs" in grant ? keys.generation : 0;
+    const signed = `${generation}.${Buffer.from(JSON.stringify(grant)).toString("base64url")}`;
+    return `${SIGNED_TOKEN_PREFIX}${signed}.${signatureOf(keys, generation, signed)}`;
+  }
+
+  /**
+   * What a token allows. It waits only if the token names a key that this node has not seen yet.
+   *
+   * @throws ServerError `SIGNED_TOKEN_INVALID`
+   */
+  verify(token: string): Grant | Promise<Grant> {
+    const known = this.#checked.get(token);
+    if (known !== undefined) return this.#requireUnexpired(known);
+    const generation = Number(TOKEN.exec(token)?.[1]);
+    if (!(generation > (this.generation ?? -1))) return this.#check(token);
+    this.#refreshing ??= this.#document.refresh().finally(() => {
+      this.#refreshing = undefined;
+    });
+    return this.#refreshing.then(() => this.#check(token));
+  }
+
+  close(): void {
+    this.#document.close();
+  }
+
+  #check(token: string): Grant {
+    const [, number, encoded = "", signature = ""] = TOKEN.exec(token) ?? [];
+    const [keys, generation] = [this.#keys, Number(number)];
+    if (number === undefined || keys === undefined) throw invalid("is not one of this cluster");
+    if (generation > 0 && generation < keys.generation) throw invalid("has been revoked");
+    const expected = signatureOf(keys, generation, `${number}.${encoded}`);
+    if (!timingSafeEqual(Buffer.from(signature), Buffer.from(expected))) {
+      throw invalid("is not one of this cluster");
+    }
+    const grant = this.#requireUnexpired(JSON.parse(Buffer.from(encoded, "base64url").toString()));
+    if (this.#checked.size >= CHECKED_MAX) this.#checked.clear();
+    // A copy, since a part of a request's text would keep all of that in memory.
+    this.#checked.set(Buffer.from(token).toString(), grant);
+    return grant;
+  }
+
+  #requireUnexpired(grant: Grant): Grant {
+    const isOver = "expiresAtMs" in grant && grant.expiresAtMs <= this.#options.clock.nowMs();
+    if (isOver) throw invalid("has expired");
+    return grant;
+  }
+
+  #next(before: Keys | undefined): Keys {
+    const { random, clock } = this.#options;
+    const newKey = () => {
+      const text = Buffer.from(random.nextBytes(KEY_BYTES)).toString("base64url");
+      return new Secret(() => text);
+    };
+    const generation = (before?.generation ?? 0) + 1;
+    const steps = before?.steps ?? newKey();
+    return { generation, rotatedAtMs: clock.nowMs(), shared: newKey(), steps };
+  }
+
+  #install(keys: Keys | undefined): void {
+    const isRotated = this.#keys !== undefined && keys?.generation !== this.#keys.generation;
+    this.#keys = keys;
+    if (!isRotated) return;
+    this.#checked.clear();
+    for (const listener of this.#rotationListeners) listener();
+  }
+}
+
+function signatureOf(keys: Keys, generation: number, signed: string): string {
+  const key = generation === 0 ? keys.steps : keys.shared;
+  const digest = createHmac("sha256", key.reveal()).update(signed).digest();
+  return digest.toString("base64url", 0, SIGNATURE_BYTES);
+}
+
+function invalid(rest: string): ServerError {
+  return new ServerError("SIGNED_TOKEN_INVALID", `The token ${rest}`);
+}
