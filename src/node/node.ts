@@ -26,6 +26,7 @@ import { openEvents } from "./features/events.ts";
 import { openKafka } from "./features/kafka.ts";
 import { openKeys } from "./features/keys.ts";
 import { openLimits } from "./features/limits.ts";
+import { openObjects } from "./features/objects.ts";
 import { openPause, openRestoreReport } from "./features/restore.ts";
 import { openRules } from "./features/rules.ts";
 import { openSnapshots } from "./features/snapshots.ts";
@@ -93,7 +94,7 @@ async function openFeatures(parts: NodeParts, onOpen: (feature: Feature) => void
     .open({ encryption: openKeys })
     .open({ authority: openCertificates })
     .open({ pause: openPause })
-    .open({ rules: openRules, limits: openLimits, streams: openStreams })
+    .open({ rules: openRules, limits: openLimits, streams: openStreams, objects: openObjects })
     .open({ kafka: openKafka, contracts: openContracts, access: openAccess })
     .open({ subscriptions: openSubscriptions })
     .open({ restoreReport: openRestoreReport })

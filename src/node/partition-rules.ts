@@ -1,7 +1,10 @@
 /** What partitions follow of the rule book, and of the metadata of services. */
+
 import { ANY_CONCURRENCY, readFlowSettings } from "#core/model/index";
+import { KEY_SOURCE } from "#core/model/object-settings";
 import { allows } from "#core/records/formats";
 import { type LimitRule, type PartitionRule, pauseOf } from "#core/state-machine/index";
+import type { ObjectRule } from "#core/state-machine/objects/catalogue";
 import {
   findFlowProblems,
   impliedRules,
@@ -10,6 +13,7 @@ import {
   type SchemaSnapshot,
   zoneOffsets,
 } from "#runtime/schema/index";
+import { objectSettingsOf } from "#runtime/schema/object-settings";
 
 interface Present {
   /** Format that the cluster has released. */
@@ -28,6 +32,19 @@ export function declaredRules(book: RuleBook, schema: SchemaSnapshot): readonly 
   const taken = new Set(book.rules.map(({ pattern }) => pattern));
   const services = schema.latestRevisions().map(({ service }) => service);
   return impliedRules(services).filter(({ pattern }) => !taken.has(pattern));
+}
+
+/** What `stet.expires-after` and `stet.index` ask for. A cluster that encrypts stores no index. */
+export function objectRules(schema: SchemaSnapshot, storesIndex: boolean): readonly ObjectRule[] {
+  return schema.latestRevisions().flatMap(({ service }): ObjectRule | never[] => {
+    const { expiresAfterMs, handler, fields } = objectSettingsOf(service);
+    const isIndexed = storesIndex && fields.length > 0;
+    if (expiresAfterMs === undefined && !isIndexed) return [];
+    const sources = isIndexed
+      ? [...new Set([KEY_SOURCE, ...fields.map(({ source }) => source)])]
+      : [];
+    return { kind: "objects", service: service.name, expiresAfterMs, handler, sources };
+  });
 }
 
 /** Earlier builds registered any metadata; names the first field that is wrong. */

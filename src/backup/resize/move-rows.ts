@@ -62,6 +62,11 @@ const RULES: Readonly<Record<keyof typeof TABLES, TableRule>> = {
   producer: "merged",
   change: "merged",
   changeHead: "merged",
+  objectService: "merged",
+  // The new leaders build them again.
+  objectValues: "dropped",
+  objectEntry: "dropped",
+  objectQueue: "dropped",
   // All messages have been delivered.
   outbox: "dropped",
   deduplication: "dropped",

@@ -1,4 +1,5 @@
 /** Turns the partitions of one consistent cut into another number of partitions. */
+
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { ClusterSeed } from "#cluster";
@@ -10,6 +11,7 @@ import { type Facts, FactsRows } from "#runtime/partition-store/facts";
 import { PartitionImage } from "#runtime/partition-store/index";
 import { tablePrefixes } from "#runtime/partition-store/keys";
 import { deliverMessages } from "./deliver-messages.ts";
+import { mergeCatalogue } from "./merge-catalogue.ts";
 import { type Destinations, mergeChanges, moveChanges, readFeed } from "./merge-changes.ts";
 import { mergeFacts } from "./merge-facts.ts";
 import { mergeProducers } from "./merge-producers.ts";
@@ -124,6 +126,7 @@ async function transferAll(
   }
   for (let target = 0; target < to.partitionCount; target++) {
     await mergeProducers(transfer, target);
+    await mergeCatalogue(transfer, target);
     if (feed !== undefined) await mergeChanges(transfer, target, feed);
     const sources = transfer.sourcesOf(target).map((source) => facts[source] as Facts);
     const merged = mergeFacts(sources, { appliedIndex, sequence: mover.sequence });

@@ -10,6 +10,7 @@ import { type ErrorDefinition, GRPC_STATUSES } from "./error-definition.ts";
 import { EVENT_ERRORS } from "./event-errors.ts";
 import { KAFKA_ERRORS } from "./kafka-errors.ts";
 import { NODE_ERRORS, SNAPSHOT_ERRORS } from "./node-errors.ts";
+import { OBJECT_ERRORS } from "./object-errors.ts";
 import { OPERATION_ERRORS } from "./operation-errors.ts";
 import { REQUEST_ERRORS } from "./request-errors.ts";
 import { SCHEDULE_ERRORS } from "./schedule-errors.ts";
@@ -31,6 +32,7 @@ export const ERRORS = {
   ...CHANGE_FEED_ERRORS,
   ...EVENT_ERRORS,
   ...STREAM_ERRORS,
+  ...OBJECT_ERRORS,
   ...OPERATION_ERRORS,
   ...BOARD_ERRORS,
   ...CONTRACT_ERRORS,

@@ -129,7 +129,13 @@ export type {
 } from "./invocation-status.ts";
 export { resultExpiresAtMs, TIME_MS_MAX } from "./invocation-status.ts";
 export type { HandlerType, InvocationTarget, ServiceType } from "./invocation-target.ts";
-export { formatTarget, instanceOf, isExclusive, isWorkflowRun } from "./invocation-target.ts";
+export {
+  formatTarget,
+  instanceOf,
+  isExclusive,
+  isWorkflowRun,
+  splitInstance,
+} from "./invocation-target.ts";
 export {
   completionIdsOfCommand,
   decodeEagerState,

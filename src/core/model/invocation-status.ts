@@ -67,6 +67,8 @@ export interface InvocationMetadata {
   readonly seat?: GroupSeat | undefined;
   /** It has met a limit, and has a row of claims until it ends. Set at any time, never cleared. */
   readonly hasClaims?: boolean | undefined;
+  /** It runs before its object expires. */
+  readonly isExpiry?: boolean | undefined;
   /** The streams that have to hear of its end. */
   readonly streams?: readonly StreamTie[] | undefined;
 }

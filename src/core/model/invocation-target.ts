@@ -51,3 +51,19 @@ export function instanceOf(target: Pick<InvocationTarget, "scope" | "service" | 
 /** A record asks for one instance several times, and each new string would be hashed again. */
 let lastTarget: object | undefined;
 let lastInstance = "";
+
+/** Scope, service and key of an instance, as `instanceOf` joined them. */
+export function splitInstance(instance: string): {
+  readonly scope: string | undefined;
+  readonly service: string;
+  readonly key: string;
+} {
+  const first = instance.indexOf("/");
+  const second = instance.indexOf("/", first + 1);
+  const scope = instance.slice(0, first);
+  return {
+    scope: scope === "" ? undefined : scope,
+    service: instance.slice(first + 1, second),
+    key: instance.slice(second + 1),
+  };
+}

@@ -161,6 +161,28 @@ const SETTINGS = [
     description: "what a call does while another is unfinished: join, refuse, replace or next",
     hasMaximum: false,
   },
+  {
+    key: "expires_after",
+    type: "text",
+    name: "expires_after",
+    description: "how long after its last write the state of an object is removed, or never",
+    hasMaximum: false,
+  },
+  {
+    key: "on_expiry",
+    type: "text",
+    name: "on_expiry",
+    description: "the handler that runs before an object expires",
+    hasMaximum: false,
+  },
+  {
+    key: "index",
+    type: "text",
+    name: "index",
+    description:
+      "values of the state by which objects can be listed, such as status, city=user.city",
+    hasMaximum: false,
+  },
 ] as const satisfies readonly ServiceSetting[];
 
 type Setting = (typeof SETTINGS)[number];

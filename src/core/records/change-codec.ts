@@ -29,7 +29,7 @@ const positionCodec = message<ChangePosition>(position);
 
 const ofState = {
   instance: field(1, string),
-  cause: field(2, word("handler", "operator", "purge")),
+  cause: field(2, word("handler", "operator", "purge", "expiry")),
   invocationId: optional(3, invocationIdCodec),
 };
 

@@ -29,6 +29,7 @@ import type {
   Timer,
 } from "#core/state-machine/index";
 import { auditBatchFields } from "./audit-codec.ts";
+import { tendStepCodec } from "./catalogue-codec.ts";
 import { configureChangesFields, moveChangeSinkFields } from "./change-codec.ts";
 import { payloadBytesOf } from "./command-kinds.ts";
 import { allows, NEWEST_FORMAT } from "./formats.ts";
@@ -223,6 +224,7 @@ const commandCodec: Codec<Command> = union<Command>({
     claimants: optionalList(2, invocationIdCodec),
     granted: optionalList(3, string),
   }),
+  "tend-objects": variant(32, { step: field(1, tendStepCodec) }),
   "check-digest": variant(18, {}),
   "fire-schedules": variant(19, { turns: repeated(1, scheduleTurnCodec) }),
   "put-schedule": variant(20, {

@@ -88,6 +88,7 @@ const COMMAND_KINDS: { readonly [Kind in Command["kind"]]: CommandKind<CommandOf
   "truncate-outbox": ABOUT_PARTITION,
   "append-audit": ABOUT_PARTITION,
   "update-rules": ABOUT_PARTITION,
+  "tend-objects": ABOUT_PARTITION,
   "wake-limits": ABOUT_PARTITION,
   "fire-schedules": ABOUT_PARTITION,
   "change-schedule": ABOUT_PARTITION,

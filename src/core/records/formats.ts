@@ -81,6 +81,8 @@ const FIRST_FORMATS = {
   "flow-control": 5,
   /** Partitions keep streams, and the cluster has keys for signed tokens. */
   streams: 5,
+  /** Objects can expire, and have an index. */
+  "object-catalogue": 5,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

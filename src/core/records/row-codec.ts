@@ -41,6 +41,8 @@ import {
   type StoredEvent,
   type WorkflowInstance,
 } from "#core/state-machine/index";
+import type { ObjectRule } from "#core/state-machine/objects/catalogue";
+import { objectRuleCodec } from "./catalogue-codec.ts";
 import { callFlowCodec, flowLimitsCodec } from "./flow-codec.ts";
 import { GROUP_MESSAGES, seatCodec } from "./group-codec.ts";
 import {
@@ -90,6 +92,7 @@ const metadataCodec: Codec<InvocationMetadata> = message<InvocationMetadata>({
   hasClaims: optional(17, bool),
   seat: optional(20, seatCodec),
   streams: optionalList(21, streamTieCodec),
+  isExpiry: optional(22, bool),
 });
 
 const journalPositionCodec: Codec<JournalPosition> = message<JournalPosition>({
@@ -297,6 +300,7 @@ export const outboxMessageCodec: Codec<OutboxMessage> = union<OutboxMessage>({
 type StoredRule = Omit<LimitRule, "kind"> & {
   readonly event?: Omit<EventRule, "kind"> | undefined;
   readonly keepsLineages?: boolean | undefined;
+  readonly objects?: Omit<ObjectRule, "kind"> | undefined;
 };
 
 const eventRuleCodec = message<Omit<EventRule, "kind">>({
@@ -316,6 +320,7 @@ const storedRuleCodec = message<StoredRule>({
   event: optional(9, eventRuleCodec),
   keepsLineages: optional(10, bool),
   flow: optional(11, flowLimitsCodec),
+  objects: optional(12, objectRuleCodec),
 });
 
 /** Every build reads a limit: a pause is stored as one of zero, for what no scope can be. */
@@ -327,6 +332,8 @@ function storedRule(rule: PartitionRule): StoredRule {
       return { pattern: rule.path, concurrency: 0 };
     case "event":
       return { pattern: "", concurrency: 0, event: rule };
+    case "objects":
+      return { pattern: "", concurrency: 0, objects: rule };
     case "lineage":
       return { pattern: "", concurrency: 0, keepsLineages: true };
   }
@@ -336,9 +343,10 @@ export const ruleCodec: Codec<PartitionRule> = {
   wireType: 2,
   write: (writer, rule) => storedRuleCodec.write(writer, storedRule(rule)),
   read: (reader) => {
-    const { event, keepsLineages, flow, ...stored } = storedRuleCodec.read(reader);
+    const { event, keepsLineages, flow, objects, ...stored } = storedRuleCodec.read(reader);
     if (keepsLineages === true) return { kind: "lineage" };
     if (event !== undefined) return { kind: "event", ...event };
+    if (objects !== undefined) return { kind: "objects", ...objects };
     const { pattern } = stored;
     return pattern.startsWith(QUEUE_MARK)
       ? { kind: "pause", path: pattern }

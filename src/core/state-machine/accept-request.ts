@@ -30,6 +30,7 @@ export interface Requester {
   readonly sink: DirectSink | undefined;
   /** As in the command; undefined for other invocations and schedules. */
   readonly submission: string | undefined;
+  readonly isExpiry?: true;
 }
 
 /**
@@ -38,7 +39,7 @@ export interface Requester {
 export function acceptRequest(
   turn: Turn,
   request: InvocationRequest,
-  { sink, submission }: Requester,
+  { sink, submission, isExpiry }: Requester,
 ): Acceptance {
   const existing = turn.state.invocations.get(request.id);
   const isOwn = submission !== undefined && existing?.metadata.submission === submission;
@@ -53,7 +54,8 @@ export function acceptRequest(
   }
 
   const { id, executionTimeMs } = request;
-  const metadata = metadataOf(turn, request, submission);
+  const usual = metadataOf(turn, request, submission);
+  const metadata = isExpiry ? { ...usual, isExpiry } : usual;
   const sinks = sink === undefined ? [] : [sink];
   turn.state.journals.create(id);
   turn.state.journals.append(id, 0, {

@@ -21,6 +21,7 @@ import { applyPurgeExpired } from "./commands/purge-expired.ts";
 import { applyPurgeInvocation, applyPurgeJournal } from "./commands/purge-invocation.ts";
 import { applyRestartInvocation } from "./commands/restart-invocation.ts";
 import { applyResumeInvocation } from "./commands/resume-invocation.ts";
+import { applyTendObjects } from "./commands/tend-objects.ts";
 import { applyUpdateRules } from "./commands/update-rules.ts";
 import type { Effect } from "./effect.ts";
 import { eventIdsIn } from "./event-rules.ts";
@@ -152,6 +153,7 @@ type OwnTablesKind =
   | "put-schedule"
   | "change-schedule"
   | "append-audit"
+  | "tend-objects"
   | "wake-limits"
   | "write-streams";
 
@@ -179,6 +181,9 @@ function applyOwnTablesCommand(turn: Turn, command: CommandOf<OwnTablesKind>): v
       return;
     case "write-streams":
       applyWriteStreams(turn, command);
+      return;
+    case "tend-objects":
+      applyTendObjects(turn, command);
       return;
     case "append-audit":
       applyAppendAudit(turn, command);

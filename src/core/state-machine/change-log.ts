@@ -3,7 +3,7 @@ import type { InvocationId, InvocationResult, InvocationTarget } from "#core/mod
 import type { RequestId } from "./command.ts";
 
 /** Who has changed the state. */
-export type ChangeCause = "handler" | "operator" | "purge";
+export type ChangeCause = "handler" | "operator" | "purge" | "expiry";
 
 interface StateChangeBase {
   readonly instance: string;

@@ -23,6 +23,7 @@ import type { ChangeLogCommand } from "./change-log.ts";
 import type { EventRule } from "./event-rules.ts";
 import type { Permit } from "./flow-control/tickets.ts";
 import type { LineageRule } from "./lineage.ts";
+import type { ObjectRule, TendStep } from "./objects/catalogue.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { IngestBatch, ProducerList } from "./producers.ts";
 import type { ScheduleTurn } from "./schedules.ts";
@@ -73,7 +74,7 @@ export interface Expiry {
  * The kinds of rules that partitions follow. Each kind has a stored form that all nodes of the
  * cluster can read (`ruleCodec`).
  */
-export type PartitionRule = LimitRule | PauseRule | EventRule | LineageRule;
+export type PartitionRule = LimitRule | PauseRule | EventRule | ObjectRule | LineageRule;
 
 /** How many invocations of a scope or limit key may run at a time. */
 export interface LimitRule extends RuleLimits {
@@ -239,6 +240,7 @@ export type Command =
       readonly callee?: ResolvedCallee | undefined;
     })
   | (ScheduleOperation<"change-schedule"> & { readonly change: ScheduleChange })
+  | { readonly kind: "tend-objects"; readonly step: TendStep }
   | ChangeLogCommand
   | AppendAudit
   /** Changes nothing; every replica computes a digest of its tables as they are here. */

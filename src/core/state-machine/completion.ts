@@ -26,6 +26,8 @@ import {
 } from "./flow-control/admission.ts";
 import { reportEnd } from "./groups/member.ts";
 import { noteChange, noteCompletion } from "./note-change.ts";
+import { finishExpiry } from "./objects/expiry.ts";
+import { afterChange, beforeChange } from "./objects/state-changes.ts";
 import { noteEnd, REPEATED_WITHIN_MS } from "./repeated-request.ts";
 import { answerAll, forgetLater } from "./sinks.ts";
 import { leaveStreams } from "./streams/callers.ts";
@@ -53,6 +55,7 @@ export function complete(turn: Turn, ending: Ending): void {
   const { id, status, result } = ending;
   const { metadata } = status;
   conclude(turn, ending);
+  if (metadata.isExpiry === true) finishExpiry(turn, metadata, result);
   if (status.kind === "invoked" || metadata.hasClaims === true) {
     releaseLimits(turn, id, metadata, result.kind);
   }
@@ -91,6 +94,7 @@ export function completeRefused(
 ): void {
   const { metadata } = status;
   leaveLimitQueue(turn, id, status);
+  if (metadata.isExpiry === true) finishExpiry(turn, metadata, result);
   // Its id is free at once, so its events are those of a call that never ran.
   conclude(turn, endingWithoutRun(id, status, result), { id, status, result });
   releaseLimits(turn, id, metadata, "failure");
@@ -160,6 +164,7 @@ export function completeUnstarted(
 ): void {
   const { metadata, sinks } = status;
   assert(status.kind === "scheduled" || !hasRun(status), "it never ran");
+  if (metadata.isExpiry === true) finishExpiry(turn, metadata, result);
   // A restart waits with the writers of its prefix.
   if (metadata.streams !== undefined) leaveStreams(turn, { id, metadata });
   noteCompletion(turn, id, metadata, result);
@@ -246,7 +251,9 @@ function deleteJournal(
 /** Clears the data of a workflow. Callers that still wait for its promises get no answer. */
 function clearInstance(turn: Turn, id: InvocationId, target: InvocationTarget): void {
   const instance = instanceOf(target);
+  const tended = beforeChange(turn, target.service, instance);
   turn.state.objects.clearState(instance);
+  if (tended !== undefined) afterChange(turn, tended);
   noteChange(turn, target.service, {
     kind: "clear-all",
     instance,

@@ -48,6 +48,13 @@ export type Effect =
       readonly senderId: InvocationId;
       readonly message: string;
     }
+  /**
+   * The queue of a service's objects has a new entry at this time. With 0, its rule has changed;
+   * without a time, one of its handlers of expiry has ended.
+   */
+  | { readonly kind: "objects-due"; readonly service: string; readonly timeMs: number | undefined }
+  /** For metrics. */
+  | { readonly kind: "object-expired"; readonly service: string }
   /** Push a notification on the live attempt. */
   | {
       readonly kind: "notify";

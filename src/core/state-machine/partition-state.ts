@@ -13,6 +13,7 @@ import type { AnyTimer, PartitionRule, StateMutation } from "./command.ts";
 import type { JournalEvent } from "./effect.ts";
 import type { LimitTables } from "./flow-control/limit-tables.ts";
 import type { GroupTable } from "./groups/group-row.ts";
+import type { CatalogueTables, ObjectTimes } from "./objects/catalogue.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { PartitionReply } from "./partition-reply.ts";
 import type { ProducerTable } from "./producers.ts";
@@ -156,6 +157,12 @@ export interface ObjectTables {
   stateValues(instance: string): ReadonlyMap<string, Uint8Array>;
   setStateValue(instance: string, key: string, value: Uint8Array | undefined): void;
   clearState(instance: string): void;
+  hasState(instance: string): boolean;
+  /** False only if it has neither state nor promises. Unlike `hasState`, it reads no further row. */
+  hasRows(instance: string): boolean;
+  /** Only objects that can expire have times, and only while they have state. */
+  times(instance: string): ObjectTimes | undefined;
+  setTimes(instance: string, times: ObjectTimes | undefined): void;
 
   promise(instance: string, key: string): PromiseStatus | undefined;
   promises(instance: string): ReadonlyMap<string, PromiseStatus>;
@@ -257,6 +264,7 @@ export interface PartitionState {
   readonly limits: LimitTables;
   readonly groups: GroupTable;
   readonly streams: StreamTables;
+  readonly catalogue: CatalogueTables;
   readonly replies: ReplyTable;
   readonly endedRequests: EndedRequestTable;
   readonly audit: AuditTable;

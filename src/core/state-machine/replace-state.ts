@@ -2,6 +2,7 @@ import { instanceOf, stateVersion } from "#core/model/index";
 import type { StateMutation } from "./command.ts";
 import { reply } from "./messages.ts";
 import { noteChange } from "./note-change.ts";
+import { afterChange, beforeChange } from "./objects/state-changes.ts";
 import type { Turn } from "./turn.ts";
 
 /** Instance that a mutation addresses. */
@@ -25,6 +26,7 @@ function replaceExpected(turn: Turn, mutation: StateMutation): boolean {
     // A mismatch is skipped without an error, as the original does.
     if (stateVersion(turn.state.objects.stateValues(instance)) !== expectedVersion) return false;
   }
+  const tended = beforeChange(turn, mutation.service, instance);
   turn.state.objects.clearState(instance);
   const origin = { instance, cause: "operator", invocationId: undefined } as const;
   noteChange(turn, mutation.service, { kind: "clear-all", ...origin });
@@ -32,5 +34,6 @@ function replaceExpected(turn: Turn, mutation: StateMutation): boolean {
     turn.state.objects.setStateValue(instance, name, value);
     noteChange(turn, mutation.service, { kind: "set", ...origin, name, value });
   }
+  if (tended !== undefined) afterChange(turn, tended);
   return true;
 }

@@ -7,7 +7,7 @@ import { ServerError } from "#core/errors/index";
 import { allows } from "#core/records/formats";
 import { type EventRule, LINEAGE_RULE } from "#core/state-machine/index";
 import type { NodeParts } from "../feature.ts";
-import { declaredRules, ignoredMetadata, partitionRules } from "../partition-rules.ts";
+import { declaredRules, ignoredMetadata, objectRules, partitionRules } from "../partition-rules.ts";
 import type { NodeKafka } from "./kafka.ts";
 import { type NodeRules, RULES_INSPECTOR } from "./rules.ts";
 
@@ -51,6 +51,8 @@ class NodeEvents {
     });
     this.#unwatchers.push(unwatch);
     rules.registry.onChange(() => this.#tellPartitions());
+    // A cluster that begins to encrypt drops its indexes of objects.
+    this.#parts.keys?.onChange(() => this.#tellPartitions());
     await this.#opening;
     host.rules.refresh = () => this.#refresh();
     this.#tellPartitions();
@@ -131,14 +133,18 @@ class NodeEvents {
   }
 
   #tellPartitions(): void {
-    const { host, rules, registry, cluster, world, conditions } = this.#parts;
+    const { host, rules, registry, cluster, world, conditions, keys } = this.#parts;
     const { format } = cluster;
     this.#toldFormat = format;
     const limits = partitionRules(rules.registry.view(), { format, nowMs: world.clock.nowMs() });
     const declared = declaredRules(rules.registry.view(), registry.view());
     conditions.replace("METADATA_IGNORED", ignoredMetadata(registry.view()));
     const last = this.#needsLineages() ? [LINEAGE_RULE] : [];
-    host.updateRules([...limits, ...declared, ...this.#rules, ...last]);
+    const storesIndex = keys?.encryption.isActive !== true;
+    const objects = allows(format, "object-catalogue")
+      ? objectRules(registry.view(), storesIndex)
+      : [];
+    host.updateRules([...limits, ...declared, ...objects, ...this.#rules, ...last]);
   }
 
   #needsLineages(): boolean {

@@ -81,7 +81,10 @@ function digestOf(all: readonly PartitionRule[]): string {
       ...rule,
       flow: flow && { ...flow, budgets: flow.budgets.map((one) => ({ ...one, offsets: [] })) },
     }));
-  const digest = createHash("sha256").update(encode(rulesCodec, { rules })).digest("base64");
+  const objects = all.filter((rule) => rule.kind === "objects");
+  const digest = createHash("sha256")
+    .update(encode(rulesCodec, { rules: [...rules, ...objects] }))
+    .digest("base64");
   digests.set(all, digest);
   return digest;
 }

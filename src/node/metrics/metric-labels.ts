@@ -29,6 +29,8 @@ const ACTIONS: Record<Effect["kind"], string> = {
   "limits-due": "LimitsDue",
   "limit-refused": "LimitRefused",
   "stream-send-refused": "StreamSendRefused",
+  "objects-due": "ObjectsDue",
+  "object-expired": "ObjectExpired",
   reply: "IngressResponse",
   "set-timer": "RegisterTimer",
   "schedule-stopped": "ScheduleStopped",

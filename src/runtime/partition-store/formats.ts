@@ -1,9 +1,12 @@
 /** How the statuses of invocations and the rows of keyed instances are cached and stored. */
+
 import { bool, decode, encodeShared, field, message, optional } from "#base/wire-codec";
 import type { InvocationId, InvocationStatus, JournalEntry } from "#core/model/index";
+import { objectTimesCodec } from "#core/records/catalogue-codec";
 import { invocationIdCodec } from "#core/records/model-codec";
 import { inboxItemCodec, promiseCodec, statusCodec } from "#core/records/row-codec";
 import type { InboxItem, PromiseStatus } from "#core/state-machine/index";
+import type { ObjectTimes } from "#core/state-machine/objects/catalogue";
 import type { CacheBudgets } from "./cache-budgets.ts";
 import { encodeEndedRow } from "./ended-rows.ts";
 import type { GroupFormat } from "./group-table.ts";
@@ -21,6 +24,7 @@ export interface InstanceFacts {
   readonly owner: InvocationId | undefined;
   /** State or promises may be stored. */
   readonly hasRows: boolean;
+  readonly times: ObjectTimes | undefined;
   /** Whether an invocation may wait; not stored, and undefined if only the engine knows. */
   readonly hasInbox: boolean | undefined;
 }
@@ -30,6 +34,7 @@ type StoredInstance = Omit<InstanceFacts, "hasInbox">;
 const storedInstanceCodec = message<StoredInstance>({
   owner: optional(1, invocationIdCodec),
   hasRows: field(2, bool),
+  times: optional(3, objectTimesCodec),
 });
 
 /** @param takeJournal returns the entries to store in the row of an ended invocation */
@@ -80,7 +85,8 @@ export function instanceFormat(
     encode: (value) => encodeShared(storedInstanceCodec, value),
     decode: (bytes) => ({ ...decodeInstance(bytes), hasInbox: undefined }),
     // A lock that was taken and given back between two flushes leaves the row as it was.
-    isEqual: (left, right) => left.owner === right.owner && left.hasRows === right.hasRows,
+    isEqual: (left, right) =>
+      left.owner === right.owner && left.hasRows === right.hasRows && left.times === right.times,
   };
 }
 

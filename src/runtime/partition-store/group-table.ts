@@ -122,6 +122,11 @@ export class GroupTable<V> {
     for (const key of [...group.rows.keys()]) this.delete(parent, key);
   }
 
+  /** Reads what `clear` will need. */
+  expectClear(parent: string): void {
+    this.#hasMoreThan(CLEARED_ONE_BY_ONE_MAX, this.#group(parent));
+  }
+
   /** Reads no more rows than it takes to tell. */
   #hasMoreThan(count: number, group: Group<V>): boolean {
     if (group.count > count || group.isWhole) return group.count > count;

@@ -13,8 +13,11 @@ import {
   invocationIdFromBytes,
   keyedPartitionKey,
   scopePartitionKey,
+  splitInstance,
   writeInvocationId,
 } from "#core/model/index";
+
+export { splitInstance };
 
 /** Tables by number; numbers are never reused. */
 export const TABLES = {
@@ -54,6 +57,10 @@ export const TABLES = {
   streamHead: 41,
   streamChunk: 42,
   streamSender: 43,
+  objectService: 44,
+  objectValues: 45,
+  objectEntry: 46,
+  objectQueue: 47,
 } as const;
 
 /**
@@ -193,22 +200,6 @@ export function timeOfKey(key: Uint8Array): number {
 
 export function sequenceKey(prefix: Uint8Array, sequence: number): Uint8Array {
   return timedKey(prefix, sequence, allocateShared(0));
-}
-
-/** Scope, service and key of an instance, as `instanceOf` of the model joined them. */
-export function splitInstance(instance: string): {
-  readonly scope: string | undefined;
-  readonly service: string;
-  readonly key: string;
-} {
-  const first = instance.indexOf("/");
-  const second = instance.indexOf("/", first + 1);
-  const scope = instance.slice(0, first);
-  return {
-    scope: scope === "" ? undefined : scope,
-    service: instance.slice(first + 1, second),
-    key: instance.slice(second + 1),
-  };
 }
 
 export function instancePartitionKey(instance: string): bigint {

@@ -1,5 +1,6 @@
 import type { InvocationId } from "#core/model/index";
 import type { InboxItem, ObjectTables, PromiseStatus, QueuedItem } from "#core/state-machine/index";
+import type { ObjectTimes } from "#core/state-machine/objects/catalogue";
 import type { CurrentFacts } from "./current-facts.ts";
 import {
   type InstanceFacts,
@@ -58,7 +59,7 @@ export class ObjectRows implements ObjectTables {
     // An invocation that finds the key locked queues behind the owner, so a free key has an empty
     // inbox.
     const hasInbox = before?.owner === undefined ? before?.hasInbox === true : before.hasInbox;
-    this.#instances.put(instance, { owner, hasRows, hasInbox });
+    this.#instances.put(instance, { owner, hasRows, times: before?.times, hasInbox });
   }
 
   /** Loads the instances that are not in memory, with one read. */
@@ -75,7 +76,7 @@ export class ObjectRows implements ObjectTables {
     const facts = this.#instances.get(instance);
     if (facts?.hasRows !== true) {
       const { owner, hasInbox } = facts ?? { owner: undefined, hasInbox: false };
-      this.#instances.put(instance, { owner, hasRows: true, hasInbox });
+      this.#instances.put(instance, { owner, hasRows: true, times: undefined, hasInbox });
     }
   }
 
@@ -85,7 +86,7 @@ export class ObjectRows implements ObjectTables {
     if (facts?.hasRows !== true) return;
     if (!this.#states.isEmpty(instance) || !this.#promises.isEmpty(instance)) return;
     if (facts.owner === undefined) this.#instances.delete(instance);
-    else this.#instances.put(instance, { ...facts, hasRows: false });
+    else this.#instances.put(instance, { ...facts, hasRows: false, times: undefined });
   }
 
   /** Marks an instance without rows as empty in a table, which saves a read. */
@@ -149,6 +150,31 @@ export class ObjectRows implements ObjectTables {
     this.#knowEmpty(instance, this.#states);
     this.#states.clear(instance);
     this.#forgetRows(instance);
+  }
+
+  hasState(instance: string): boolean {
+    this.#knowEmpty(instance, this.#states);
+    return !this.#states.isEmpty(instance);
+  }
+
+  hasRows(instance: string): boolean {
+    return this.#instances.get(instance)?.hasRows === true;
+  }
+
+  times(instance: string): ObjectTimes | undefined {
+    return this.#instances.get(instance)?.times;
+  }
+
+  setTimes(instance: string, times: ObjectTimes | undefined): void {
+    const facts = this.#instances.get(instance);
+    if (facts?.hasRows === true) this.#instances.put(instance, { ...facts, times });
+  }
+
+  /** Reads what `clearState` will need. Throws `MissSignal` until all of that is in memory. */
+  expectClear(instance: string): void {
+    if (!this.hasRows(instance)) return;
+    this.#states.expectClear(instance);
+    this.#promises.isEmpty(instance);
   }
 
   promise(instance: string, key: string): PromiseStatus | undefined {

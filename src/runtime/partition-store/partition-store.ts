@@ -3,6 +3,7 @@ import { allows } from "#core/records/formats";
 import type { PartitionRule, PartitionState } from "#core/state-machine/index";
 import type { WriteBatch } from "#engine";
 import { AuditRows } from "./audit-rows.ts";
+import { CatalogueRows } from "./catalogue-rows.ts";
 import { ChangeRows } from "./change-rows.ts";
 import { CurrentFacts } from "./current-facts.ts";
 import { EndedRequests } from "./ended-requests.ts";
@@ -52,6 +53,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
   readonly limits: LimitRows;
   readonly groups: PartitionState["groups"];
   readonly streams: StreamRows;
+  readonly catalogue: CatalogueRows;
   readonly replies: ReplyRows;
   readonly endedRequests: EndedRequests;
   readonly audit: AuditRows;
@@ -111,6 +113,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.limits = new LimitRows(context, this.invocations, (id) => this.isLocal(id));
     this.groups = groupRows(context);
     this.streams = new StreamRows(context);
+    this.catalogue = new CatalogueRows(context);
     this.replies = new ReplyRows(context);
     this.endedRequests = new EndedRequests(context);
     this.audit = new AuditRows(context);

@@ -257,6 +257,17 @@ export class PartitionTables {
     for await (const row of rows) yield readInstanceKey(row.key).instance;
   }
 
+  /** The same, for at most `limit` of them. */
+  async instancePage(after: string | undefined, limit: number): Promise<readonly string[]> {
+    const prefix = tablePrefix(this.#partitionId, TABLES.instance);
+    const start = after === undefined ? prefix : keyAfter(instancePrefix(prefix, after));
+    const rows = await this.#reader.scan(
+      { start, end: prefixEnd(prefix) },
+      { limit, keysOnly: true },
+    );
+    return rows.map(({ key }) => readInstanceKey(key).instance);
+  }
+
   /** This scan and the following ones read the rows of one instance, or of all. */
   async *locks(only?: string): AsyncIterable<InstanceRow<InvocationId>> {
     for await (const row of this.#instanceRows(TABLES.instance, only)) {

@@ -534,7 +534,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
       digestIntervalMs: this.#options.digestIntervalMs ?? DIGEST_INTERVAL_MS,
       metrics: this.#metrics,
       changes: this.#changes,
-      ...leaderBudgets(),
+      ...leaderBudgets(this.#options),
       schema: () => this.#options.schema(),
       format: () => this.#format(),
       released: () => this.#options.released?.(),

@@ -1,6 +1,9 @@
 /** Rows that the events of attempts lead to: read side by side, not one by one while applied. */
+
 import { type AttemptEvent, instanceOf, isExclusive } from "#core/model/index";
+import { stateNameOf } from "#core/model/object-settings";
 import type { Command, CommandOf, PartitionState } from "#core/state-machine/index";
+import type { TendStep } from "#core/state-machine/objects/catalogue";
 import type { PartitionStore } from "#runtime/partition-store/index";
 
 /**
@@ -13,9 +16,33 @@ export async function readAhead(
   store: PartitionStore,
 ): Promise<void> {
   await Promise.all(
-    commands.map((command) =>
-      command.kind === "attempt-event" ? store.readStored((state) => touch(state, command)) : 0,
-    ),
+    commands.map((command) => {
+      if (command.kind === "tend-objects") return readTended(command.step, store);
+      return command.kind === "attempt-event" && store.readStored((state) => touch(state, command));
+    }),
+  );
+}
+
+async function readTended(step: TendStep, store: PartitionStore): Promise<void> {
+  if (step.kind === "follow-rules") return;
+  const { objects, catalogue } = store;
+  const { epoch = 0, fields = [] } = catalogue.services().get(step.service) ?? {};
+  const instances = step.kind === "pass" ? step.instances : step.due.map((each) => each.instance);
+  await objects.preload(instances);
+  const read = (instance: string): void => {
+    if (step.kind === "expire" && step.callee === undefined) objects.expectClear(instance);
+    if (step.kind !== "pass") return;
+    for (const { source } of fields) {
+      const name = stateNameOf(source);
+      if (name !== undefined) objects.stateValue(instance, name);
+    }
+    objects.hasState(instance);
+  };
+  await Promise.all(
+    instances.flatMap((instance) => [
+      store.readStored(() => read(instance)),
+      epoch !== 0 && store.readStored(() => catalogue.values(epoch, instance)),
+    ]),
   );
 }
 
@@ -24,8 +51,11 @@ function touch(state: PartitionState, { invocationId, events }: CommandOf<"attem
   if (status?.kind !== "invoked") return;
   state.journals.index(invocationId);
   const { target } = status.metadata;
-  if (!isExclusive(target) || !events.some(isEnd)) return;
+  if (!isExclusive(target)) return;
   const instance = instanceOf(target);
+  const epoch = state.catalogue.services().get(target.service)?.epoch;
+  if (epoch) state.catalogue.values(epoch, instance);
+  if (!events.some(isEnd)) return;
   state.objects.lock(instance);
   const next = state.objects.inboxHead(instance)?.item;
   if (next?.kind === "invocation") state.invocations.get(next.invocationId);

@@ -9,6 +9,7 @@ import {
   ULID_RANDOM_BYTES,
   ulidFromParts,
 } from "#core/model/index";
+import { OBJECT_METADATA, type ObjectSettingName } from "#core/model/object-settings";
 import { allows } from "#core/records/formats";
 import type { SecretKeeper } from "#platform/documents/secret-keeper";
 import { VersionedDocument } from "#platform/documents/versioned-document";
@@ -228,7 +229,8 @@ export class SchemaRegistry {
    * @throws ServerError `SERVICE_NOT_FOUND`, `INVALID_ARGUMENT`
    */
   modifyService(service: string, modification: ServiceModification): Promise<void> {
-    const field = FLOW_METADATA.find((name) => modification[name] !== undefined);
+    const names = [...FLOW_METADATA, ...(Object.keys(OBJECT_METADATA) as ObjectSettingName[])];
+    const field = names.find((name) => modification[name] !== undefined);
     if (field !== undefined && !this.#allowsFlow()) return Promise.reject(tooEarly(service, field));
     return this.#document.change((document) => ({
       content: modifyService(document, service, modification),

@@ -1,4 +1,5 @@
 /** The flow control that a service and its handlers declare. */
+
 import { ServerError } from "#core/errors/index";
 import {
   compileFlow,
@@ -12,7 +13,9 @@ import {
   readShortForm,
 } from "#core/model/flow-metadata";
 import { ANY_CONCURRENCY, readFlowSettings } from "#core/model/index";
+import { OBJECT_METADATA } from "#core/model/object-settings";
 import type { LimitRule } from "#core/state-machine/index";
+import { objectSettingsOf } from "./object-settings.ts";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
 
 /** Earlier builds stored any metadata, so a field that is wrong has no effect here. */
@@ -79,7 +82,7 @@ export function impliedRules(services: readonly StoredService[]): LimitRule[] {
 export function findFlowProblems(service: StoredService): readonly string[] {
   const general = placeOf(service);
   const own = service.handlers.map((handler) => placeOfHandler(service, handler));
-  const found = new Set<string>();
+  const found = new Set(objectSettingsOf(service).problems);
   for (const handler of [{ name: "", texts: {} }, ...own]) {
     compileFlow(general, handler, (place, field, problem) => {
       const where =
@@ -94,7 +97,8 @@ export function findFlowProblems(service: StoredService): readonly string[] {
 export function refuseEarlyFlow(services: readonly StoredService[]): void {
   for (const service of services) {
     const declared = [service, ...service.handlers].map(({ metadata }) => flowTextsOf(metadata));
-    const [field] = declared.flatMap(Object.keys);
+    const ofObjects = Object.values(OBJECT_METADATA).filter((name) => service.metadata?.[name]);
+    const [field = ofObjects[0]?.replace("stet.", "")] = declared.flatMap(Object.keys);
     if (field !== undefined) throw tooEarly(service.name, field);
   }
 }

@@ -81,6 +81,7 @@ function decryptorsOf(state: PartitionState, decryptor: ContentDecryptor): Decry
     producers: "no contents",
     flow: "no contents",
     limits: "no contents",
+    catalogue: "no contents",
     audit: "no contents",
     changes: "no contents",
   };

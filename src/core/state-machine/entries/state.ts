@@ -1,5 +1,6 @@
 import { instanceOf, NOTIFICATION_TYPES } from "#core/model/index";
 import { noteChange } from "../note-change.ts";
+import { afterChange, beforeChange } from "../objects/state-changes.ts";
 import type { Turn } from "../turn.ts";
 import type { Issuer, JournalCommandOf } from "./issuer.ts";
 
@@ -36,8 +37,7 @@ export function applySetState(
   issuer: Issuer,
   { key, value }: JournalCommandOf<"set-state">,
 ): void {
-  turn.state.objects.setStateValue(instanceOf(issuer.status.metadata.target), key, value);
-  note(turn, issuer, key, value);
+  change(turn, issuer, key, value);
 }
 
 /** Removes one value. */
@@ -46,21 +46,25 @@ export function applyClearState(
   issuer: Issuer,
   { key }: JournalCommandOf<"clear-state">,
 ): void {
-  turn.state.objects.setStateValue(instanceOf(issuer.status.metadata.target), key, undefined);
-  note(turn, issuer, key);
+  change(turn, issuer, key);
 }
 
 /** Removes all values of the key. */
 export function applyClearAllState(turn: Turn, issuer: Issuer): void {
-  turn.state.objects.clearState(instanceOf(issuer.status.metadata.target));
-  note(turn, issuer);
+  change(turn, issuer);
 }
 
-/** Tells the change feed; without a value the name is cleared, without a name all of them are. */
-function note(turn: Turn, { id, status }: Issuer, name?: string, value?: Uint8Array): void {
-  if (turn.state.changes.head === undefined) return;
+/** Without a value the name is cleared, and without a name all of them are. */
+function change(turn: Turn, { id, status }: Issuer, name?: string, value?: Uint8Array): void {
   const { target } = status.metadata;
-  const origin = { instance: instanceOf(target), cause: "handler", invocationId: id } as const;
+  const instance = instanceOf(target);
+  const tended = beforeChange(turn, target.service, instance);
+  if (name === undefined) turn.state.objects.clearState(instance);
+  else turn.state.objects.setStateValue(instance, name, value);
+  if (tended !== undefined) afterChange(turn, tended, name);
+
+  if (turn.state.changes.head === undefined) return;
+  const origin = { instance, cause: "handler", invocationId: id } as const;
   if (name === undefined) noteChange(turn, target.service, { kind: "clear-all", ...origin });
   else if (value === undefined)
     noteChange(turn, target.service, { kind: "clear", ...origin, name });

@@ -12,6 +12,7 @@ import type { DigestVerdict } from "../digest/compare-digests.ts";
 import type { PartitionInspection } from "../inspection/inspectors.ts";
 import type { PartitionMetrics } from "../partition-metrics.ts";
 import type { PartitionTracer } from "../partition-tracer.ts";
+import type { BackgroundPace } from "./background-pace.ts";
 import type { KnownRules } from "./known-rules.ts";
 import type { DeliveryOutcome, Handover } from "./outbox-shuffle.ts";
 
@@ -23,6 +24,7 @@ export interface LeaderServices {
   readonly invoker: NodeInvoker;
   /** Reads the calls of streams in a journal, for a restart. */
   readonly builtIn?: BuiltInCalls | undefined;
+  readonly pace: BackgroundPace;
   readonly cleanupIntervalMs: number;
   readonly metrics: PartitionMetrics;
   /** How contents are encrypted and opened; undefined if the cluster keeps them as they are. */

@@ -51,6 +51,7 @@ import { selectState } from "./select-state.ts";
 import { cleanerTask } from "./tasks/cleaner-task.ts";
 import { digestTask } from "./tasks/digest-task.ts";
 import { LimitTask } from "./tasks/limit-task.ts";
+import { ObjectTask } from "./tasks/object-task.ts";
 import { outboxTask } from "./tasks/outbox-task.ts";
 import { type ScheduleTask, scheduleTask } from "./tasks/schedule-task.ts";
 import { streamTask } from "./tasks/stream-task.ts";
@@ -94,6 +95,7 @@ export class PartitionLeader implements InvokerHost {
   readonly #taskOfEffect = new Map<Effect["kind"], LeaderTask>();
   readonly #timers: TimerTask;
   readonly #limits: LimitTask;
+  readonly #objects: ObjectTask;
   readonly #schedules: ScheduleTask;
   readonly #outbox: OutboxShuffle;
   readonly #digestCheck: DigestCheck;
@@ -125,6 +127,7 @@ export class PartitionLeader implements InvokerHost {
     this.#schedules = scheduleTask(context);
     this.#timers = new TimerTask(context, this.#schedules.runner);
     this.#limits = new LimitTask(context);
+    this.#objects = new ObjectTask(context);
     const cleaner = cleanerTask(context);
     this.#tasks = [
       outbox,
@@ -133,6 +136,7 @@ export class PartitionLeader implements InvokerHost {
       cleaner,
       this.#schedules,
       this.#limits,
+      this.#objects,
       new TicketRepairTask(context),
       streamTask(context, options.logger),
     ];
@@ -146,7 +150,7 @@ export class PartitionLeader implements InvokerHost {
   }
 
   statistics(): LeaderStatistics {
-    const dueTimes = [this.#timers.queue.nextMs, this.#limits.nextMs].filter(
+    const dueTimes = [this.#timers.queue.nextMs, this.#limits.nextMs, this.#objects.nextMs].filter(
       (ms) => ms !== undefined,
     );
     return {

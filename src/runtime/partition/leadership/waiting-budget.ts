@@ -1,4 +1,5 @@
 import { ByteBudget } from "#async/byte-budget";
+import { BackgroundPace } from "./background-pace.ts";
 
 /** Bounds the large requests that wait for room in the log. The leader refuses further ones. */
 const REQUEST_BYTES_MAX = 256 * 1024 * 1024;
@@ -6,8 +7,9 @@ const REQUEST_BYTES_MAX = 256 * 1024 * 1024;
 const OUTBOX_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The budgets that all leaders of a node share. */
-export function leaderBudgets() {
+export function leaderBudgets(time: ConstructorParameters<typeof BackgroundPace>[0]) {
   return {
+    pace: new BackgroundPace(time),
     waitingRequests: new ByteBudget(REQUEST_BYTES_MAX),
     outboxMemory: new ByteBudget(OUTBOX_BYTES_MAX),
   };

@@ -1,0 +1,38 @@
+/** Lists of objects, as handlers, clients, commands and the console ask for them and get them. */
+import type { IndexValue } from "#core/model/object-settings";
+
+/** A range has only values of the type of its bounds. */
+export interface ObjectFilter {
+  readonly eq?: IndexValue;
+  readonly gt?: string | number;
+  readonly gte?: string | number;
+  readonly lt?: string | number;
+  readonly lte?: string | number;
+  readonly prefix?: string;
+}
+
+export interface ObjectListQuery {
+  /** By field. A plain value stands for `eq`. */
+  readonly where?: Readonly<Record<string, IndexValue | ObjectFilter>>;
+  /** A field or `key`, with `-` before it for a descending order. */
+  readonly sort?: string;
+  readonly limit?: number;
+  /** From the page before. */
+  readonly cursor?: string;
+}
+
+export interface ListedObject {
+  readonly scope: string | null;
+  readonly key: string;
+  readonly values: Readonly<Record<string, IndexValue>>;
+}
+
+export interface ObjectList {
+  readonly objects: readonly ListedObject[];
+  /** Null on the last page. A page before the last may be short, or even empty. */
+  readonly cursor: string | null;
+  /** The index is still being built. */
+  readonly building: boolean;
+  /** False if objects may be missing for that reason. */
+  readonly complete: boolean;
+}

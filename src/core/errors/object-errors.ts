@@ -1,0 +1,15 @@
+import { defineErrors } from "./error-definition.ts";
+
+/** Lists of objects. */
+export const OBJECT_ERRORS = defineErrors({
+  INDEX_MISSING: {
+    status: 409,
+    meaning: "The service has declared no fields by which its objects can be listed",
+    advice: 'Add metadata like stet.index = "status, touched" to it, and register it again',
+  },
+  LIST_TOO_LARGE: {
+    status: 413,
+    meaning: "The cluster encrypts, and the state that the list would have to read is too large",
+    advice: "List one scope at a time, or divide the objects among more scopes",
+  },
+});

@@ -1,0 +1,113 @@
+/** What objects say in their metadata about expiry and lists, such as `stet.expires-after`. */
+import { type AboutPath, parseAboutFields } from "./about-fields.ts";
+import type { Parsed } from "./call-template.ts";
+import { parseWholeMs } from "./rate-text.ts";
+import { xxh3 } from "./xxh3.ts";
+
+/** The names of the metadata, by the settings with which operators replace them. */
+export const OBJECT_METADATA = {
+  expires_after: "stet.expires-after",
+  on_expiry: "stet.on-expiry",
+  index: "stet.index",
+} as const;
+
+export type ObjectSettingName = keyof typeof OBJECT_METADATA;
+
+/** A value in the state of an object, by which objects can be listed. */
+export interface IndexField {
+  readonly name: string;
+  /** As JSON: the name in the state, and the path from there. It identifies the field. */
+  readonly source: string;
+}
+
+/** Every index has this field. All objects have the same value in it, so it sorts them by key. */
+export const KEY_SOURCE = "[]";
+
+/** What an index keeps of a value. A missing value, a list and an object are `null`. */
+export type IndexValue = string | number | boolean | null;
+
+const EXPIRY_MS = { min: 1_000, max: 100 * 366 * 24 * 60 * 60_000 };
+/** A longer text is kept as its start and a hash. */
+const TEXT_LENGTH_MAX = 200;
+
+/** `never` is undefined. */
+export function parseExpiresAfter(text: string): Parsed<number | undefined> {
+  if (text === "never") return { ok: true, value: undefined };
+  const ms = parseWholeMs(text) ?? 0;
+  if (ms >= EXPIRY_MS.min && ms <= EXPIRY_MS.max) return { ok: true, value: ms };
+  return { ok: false, problem: "it must be a duration like 30d, from 1s to 100 years, or never" };
+}
+
+export function parseIndex(text: string): Parsed<readonly IndexField[]> {
+  const { fields, problem = findFieldProblem(fields) } = parseAboutFields(text);
+  if (problem !== undefined) return { ok: false, problem };
+  const value = fields.map(({ name, path }) => ({ name, source: JSON.stringify(path) }));
+  return { ok: true, value };
+}
+
+function findFieldProblem(fields: readonly AboutPath[]): string | undefined {
+  for (const [i, { name, path }] of fields.entries()) {
+    if (typeof path[0] !== "string") return `the field ${name} must begin with a name in the state`;
+    if (!/^[\p{L}_][\p{L}\d_-]*$/u.test(name) || name === "key") {
+      return `"${name}" cannot name a field: give it another name, as in kind=$["${path[0]}"]`;
+    }
+    if (fields.findIndex((other) => other.name === name) < i) return `${name} is named twice`;
+  }
+  return undefined;
+}
+
+const decoder = new TextDecoder();
+const encoder = new TextEncoder();
+
+/** Reads fields from the state of one object. It parses each of its values once. */
+export function fieldReader(
+  stateValue: (name: string) => Uint8Array | undefined,
+): (source: string) => IndexValue {
+  const parsed = new Map<string, unknown>();
+  return (source) => {
+    const [name, ...path] = pathOf(source);
+    if (typeof name !== "string") return null;
+    if (!parsed.has(name)) parsed.set(name, parseValue(stateValue(name)));
+    let value = parsed.get(name);
+    for (const step of path) {
+      const isThere = typeof value === "object" && value !== null && Object.hasOwn(value, step);
+      value = isThere ? (value as Record<string | number, unknown>)[step] : undefined;
+    }
+    return asIndexValue(value);
+  };
+}
+
+/** The name in the state from which a field is read; undefined for the key. */
+export function stateNameOf(source: string): string | undefined {
+  return pathOf(source)[0] as string | undefined;
+}
+
+const paths = new Map<string, AboutPath["path"]>();
+const PATHS_MAX = 10_000;
+
+function pathOf(source: string): AboutPath["path"] {
+  const path = paths.get(source) ?? (JSON.parse(source) as AboutPath["path"]);
+  if (paths.size < PATHS_MAX) paths.set(source, path);
+  return path;
+}
+
+function parseValue(bytes: Uint8Array | undefined): unknown {
+  try {
+    return bytes && JSON.parse(decoder.decode(bytes));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Filters go through this as well, so a long text still equals only itself. */
+export function asIndexValue(value: unknown): IndexValue {
+  if (typeof value === "boolean") return value;
+  // Adding zero turns -0 into 0.
+  if (typeof value === "number") return Number.isFinite(value) ? value + 0 : null;
+  if (typeof value !== "string") return null;
+  const text =
+    value.length <= TEXT_LENGTH_MAX
+      ? value
+      : `${value.slice(0, TEXT_LENGTH_MAX)}…${xxh3(encoder.encode(value)).toString(36)}`;
+  return text.replace(/\p{Cs}/gu, "\ufffd");
+}

@@ -1,0 +1,120 @@
+/** Removes the state of objects that have been idle for as long as their service says. */
+import {
+  type InvocationId,
+  type InvocationMetadata,
+  type InvocationResult,
+  instanceOf,
+  splitInstance,
+} from "#core/model/index";
+import { acceptRequest } from "../accept-request.ts";
+import { noteChange } from "../note-change.ts";
+import type { PartitionState } from "../partition-state.ts";
+import type { Turn } from "../turn.ts";
+import {
+  type CataloguedService,
+  type ExpiryCallee,
+  expiresAtMs,
+  type TendStep,
+} from "./catalogue.ts";
+import { afterChange, beforeChange, enqueue } from "./state-changes.ts";
+
+/** Handlers of expiry that one partition runs for one service at a time. */
+export const EXPIRY_HANDLERS_MAX = 8;
+/** An object that is in use gets its next turn after a tenth of its time, within these bounds. */
+const RETRY_MS = { min: 1_000, max: 60 * 60_000 };
+
+const NO_INPUT = new Uint8Array(0);
+
+/** The handlers of expiry that have not ended. */
+export function runningHandlers(
+  { invocations }: Pick<PartitionState, "invocations">,
+  { running }: CataloguedService,
+): readonly InvocationId[] {
+  invocations.expect(running);
+  return running.filter((id) => (invocations.get(id)?.kind ?? "completed") !== "completed");
+}
+
+/** Gives objects their turn. The record decides what is due, and not the leader's list. */
+export function applyExpire(turn: Turn, step: TendStep & { readonly kind: "expire" }): void {
+  const { catalogue, objects } = turn.state;
+  const { service: name, due, callee } = step;
+  const service = catalogue.services().get(name);
+  const afterMs = service?.expiresAfterMs;
+  if (service === undefined || afterMs === undefined || service.handler !== callee?.handler) return;
+  const running = [...runningHandlers(turn.state, service)];
+  for (const { timeMs, instance, callId } of due) {
+    const times = objects.times(instance);
+    catalogue.dequeue(name, { timeMs, instance });
+    if (times?.queuedAtMs !== timeMs) continue;
+    const againAt = (turnAtMs: number) => {
+      const object = { name, service, instance, times };
+      enqueue(turn, object, { ...times, queuedAtMs: Math.max(0, turnAtMs - afterMs) });
+    };
+    const idleAtMs = expiresAtMs(service, times) as number;
+    if (idleAtMs > turn.nowMs) againAt(idleAtMs);
+    else if (objects.lock(instance) !== undefined || running.length >= EXPIRY_HANDLERS_MAX) {
+      againAt(turn.nowMs + Math.min(Math.max(Math.ceil(afterMs / 10), RETRY_MS.min), RETRY_MS.max));
+    } else if (callee === undefined || callId === undefined) expire(turn, name, instance);
+    else {
+      // Unless the handler lets it go, the object stays for another period.
+      againAt(turn.nowMs + afterMs);
+      callHandler(turn, { id: callId, instance }, callee);
+      running.push(callId);
+    }
+  }
+  if (callee !== undefined || service.running.length > 0) {
+    catalogue.putService(name, { ...service, running: callee === undefined ? [] : running });
+  }
+}
+
+function callHandler(
+  turn: Turn,
+  { id, instance }: { readonly id: InvocationId; readonly instance: string },
+  { handler, retention }: ExpiryCallee,
+): void {
+  const { scope, service, key } = splitInstance(instance);
+  const types = { serviceType: "virtual-object", handlerType: "exclusive" } as const;
+  const request = {
+    id,
+    target: { ...types, service, handler, key, scope },
+    headers: [],
+    payload: NO_INPUT,
+    idempotencyKey: undefined,
+    limitKey: undefined,
+    executionTimeMs: undefined,
+    retention,
+    invokedBy: { kind: "ingress" },
+    traceParent: undefined,
+  } as const;
+  turn.state.invocations.markFresh(id);
+  acceptRequest(turn, request, { sink: undefined, submission: undefined, isExpiry: true });
+}
+
+/**
+ * Called when a handler of expiry ends, while it still has the key. The object stays if the
+ * handler has failed or written to it, or if another call waits for it.
+ */
+export function finishExpiry(
+  turn: Turn,
+  { target }: InvocationMetadata,
+  result: InvocationResult,
+): void {
+  const { catalogue, objects } = turn.state;
+  const instance = instanceOf(target);
+  turn.effects.push({ kind: "objects-due", service: target.service, timeMs: undefined });
+  const service = catalogue.services().get(target.service);
+  if (result.kind !== "success" || service === undefined) return;
+  const idleAtMs = expiresAtMs(service, objects.times(instance)) ?? Number.POSITIVE_INFINITY;
+  if (idleAtMs > turn.nowMs || objects.inboxHead(instance) !== undefined) return;
+  expire(turn, target.service, instance);
+}
+
+function expire(turn: Turn, service: string, instance: string): void {
+  const object = beforeChange(turn, service, instance);
+  if (object === undefined || !turn.state.objects.hasState(instance)) return;
+  turn.state.objects.clearState(instance);
+  afterChange(turn, object);
+  const change = { kind: "clear-all", instance, cause: "expiry", invocationId: undefined } as const;
+  noteChange(turn, service, change);
+  turn.effects.push({ kind: "object-expired", service });
+}

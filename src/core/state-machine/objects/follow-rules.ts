@@ -1,0 +1,93 @@
+/** Brings the catalogue in line with the rules, and walks the objects that exist already. */
+import type { PartitionState } from "../partition-state.ts";
+import type { Turn } from "../turn.ts";
+import type { CataloguedService, ObjectRule, TendStep } from "./catalogue.ts";
+import { enqueue, index } from "./state-changes.ts";
+
+type Followed = Pick<PartitionState, "rules" | "catalogue">;
+
+/** The services whose rows differ from their rules. One that has lost its rule has an empty one. */
+export function findUnfollowed(state: Followed): readonly ObjectRule[] {
+  const services = state.catalogue.services();
+  const rules = state.rules().filter((rule) => rule.kind === "objects");
+  const named = new Set(rules.map(({ service }) => service));
+  const lost = [...services.keys()].filter((service) => !named.has(service)).sort();
+  const none = { kind: "objects", expiresAfterMs: undefined, handler: undefined } as const;
+  return [
+    ...rules.filter((rule) => !follows(services.get(rule.service), rule)),
+    ...lost.map((service) => ({ ...none, service, sources: [] })),
+  ];
+}
+
+function follows(service: CataloguedService | undefined, rule: ObjectRule): boolean {
+  return (
+    service !== undefined &&
+    service.expiresAfterMs === rule.expiresAfterMs &&
+    service.handler === rule.handler &&
+    service.fields.length === rule.sources.length &&
+    service.fields.every(({ source }) => rule.sources.includes(source))
+  );
+}
+
+export function followRules(turn: Turn): void {
+  for (const rule of findUnfollowed(turn.state)) {
+    turn.state.catalogue.putService(rule.service, follow(turn, rule));
+    turn.effects.push({ kind: "objects-due", service: rule.service, timeMs: 0 });
+  }
+}
+
+function follow({ state, nowMs }: Turn, rule: ObjectRule): CataloguedService | undefined {
+  const { catalogue } = state;
+  const { service: name, expiresAfterMs, handler, sources } = rule;
+  const before = catalogue.services().get(name);
+  const { fields: oldFields = [], epoch: oldEpoch = 0 } = before ?? {};
+  const removed = oldFields.filter(({ source }) => !sources.includes(source));
+  for (const { number } of removed) catalogue.removeField(number);
+  if (sources.length === 0 && oldEpoch !== 0) catalogue.removeEpoch(oldEpoch);
+  const didExpire = before?.expiresAfterMs !== undefined;
+  if (expiresAfterMs === undefined && didExpire) catalogue.removeQueue(name);
+  if (expiresAfterMs === undefined && sources.length === 0) return undefined;
+
+  const fields = sources.map((source) => {
+    const known = oldFields.find((field) => field.source === source);
+    return known ?? { source, number: state.nextSequence(), isComplete: false };
+  });
+  const beginsToExpire = expiresAfterMs !== undefined && !didExpire;
+  const hasNewFields = fields.some((field) => !oldFields.includes(field));
+  // The walk also takes the values of removed fields out of the rows.
+  const needsPass = beginsToExpire || hasNewFields || (removed.length > 0 && fields.length > 0);
+  const enqueues = beginsToExpire || before?.pass?.enqueues === true;
+  return {
+    expiresAfterMs,
+    handler,
+    sinceMs: didExpire ? before.sinceMs : nowMs,
+    epoch: fields.length === 0 ? 0 : oldEpoch || state.nextSequence(),
+    fields,
+    pass: needsPass ? { number: state.nextSequence(), after: undefined, enqueues } : before?.pass,
+    running: before?.running ?? [],
+  };
+}
+
+/** Objects that come later, or change meanwhile, catalogue themselves when they are written. */
+export function applyPass(turn: Turn, step: TendStep & { readonly kind: "pass" }): void {
+  const { catalogue, objects } = turn.state;
+  const { service: name, number, instances, after } = step;
+  const service = catalogue.services().get(name);
+  if (service?.pass?.number !== number) return;
+  const enqueues = service.pass.enqueues && service.expiresAfterMs !== undefined;
+  for (const instance of instances) {
+    if (!objects.hasState(instance)) continue;
+    const object = { name, service, instance, times: objects.times(instance) };
+    if (service.epoch !== 0) index(turn, object, { hasState: true, isStale: () => false });
+    if (!enqueues) continue;
+    const { writtenAtMs = 0, queuedAtMs } = object.times ?? {};
+    if (queuedAtMs !== undefined) catalogue.dequeue(name, { timeMs: queuedAtMs, instance });
+    enqueue(turn, object, { writtenAtMs, queuedAtMs: Math.max(writtenAtMs, service.sinceMs) });
+  }
+  if (after !== undefined) {
+    catalogue.putService(name, { ...service, pass: { ...service.pass, after } });
+    return;
+  }
+  const fields = service.fields.map((field) => ({ ...field, isComplete: true }));
+  catalogue.putService(name, { ...service, fields, pass: undefined });
+}

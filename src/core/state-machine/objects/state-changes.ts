@@ -1,0 +1,81 @@
+/** Keeps the index and the time of an object in step with its state, in the same record. */
+import { fieldReader, stateNameOf } from "#core/model/object-settings";
+import type { Turn } from "../turn.ts";
+import type { CataloguedService, IndexedValues, ObjectTimes } from "./catalogue.ts";
+
+/** An object of a catalogued service. */
+export interface TendedObject {
+  readonly name: string;
+  readonly service: CataloguedService;
+  readonly instance: string;
+  /** As they were before the change. The store forgets them with the object's last value. */
+  readonly times: ObjectTimes | undefined;
+}
+
+/** Call it before a change of state, and `afterChange` with its result, unless that is undefined. */
+export function beforeChange(turn: Turn, name: string, instance: string): TendedObject | undefined {
+  const { catalogue, objects } = turn.state;
+  const service = catalogue.services().get(name);
+  if (service === undefined) return undefined;
+  if (service.epoch !== 0 && !objects.hasRows(instance))
+    catalogue.markFresh(service.epoch, instance);
+  return { name, service, instance, times: objects.times(instance) };
+}
+
+/** @param changed the name whose value was set or cleared; undefined if any may have changed */
+export function afterChange(turn: Turn, object: TendedObject, changed?: string): void {
+  const { name, service, instance, times } = object;
+  const { catalogue, objects } = turn.state;
+  const hasState = objects.hasState(instance);
+  if (service.epoch !== 0) {
+    index(turn, object, { hasState, isStale: (state) => state === (changed ?? state) });
+  }
+  if (service.expiresAfterMs === undefined) return;
+  if (!hasState) {
+    if (times !== undefined) catalogue.dequeue(name, { timeMs: times.queuedAtMs, instance });
+    objects.setTimes(instance, undefined);
+    return;
+  }
+  // A leader whose clock is behind must not make the object look older.
+  const writtenAtMs = Math.max(turn.nowMs, times?.writtenAtMs ?? 0);
+  if (times === undefined) enqueue(turn, object, { writtenAtMs, queuedAtMs: writtenAtMs });
+  else objects.setTimes(instance, { writtenAtMs, queuedAtMs: times.queuedAtMs });
+}
+
+/** The caller has removed the entry that the object had before. */
+export function enqueue(turn: Turn, { name, instance }: TendedObject, times: ObjectTimes): void {
+  turn.state.objects.setTimes(instance, times);
+  turn.state.catalogue.enqueue(name, { timeMs: times.queuedAtMs, instance });
+  turn.effects.push({ kind: "objects-due", service: name, timeMs: times.queuedAtMs });
+}
+
+interface Reading {
+  readonly hasState: boolean;
+  /** Whether a name in the state may have another value than the index has. */
+  isStale(name: string): boolean;
+}
+
+/** Reads the fields that are stale or new, and moves the entries of those that have changed. */
+export function index(turn: Turn, object: TendedObject, { hasState, isStale }: Reading): void {
+  const { catalogue, objects } = turn.state;
+  const { service, instance } = object;
+  const before = catalogue.values(service.epoch, instance);
+  const read = fieldReader((name) => objects.stateValue(instance, name));
+  const after: [number, IndexedValues[number][1]][] = [];
+  let hasChanged = false;
+  for (const { source, number: field } of service.fields) {
+    const old = before?.find(([number]) => number === field)?.[1];
+    const name = stateNameOf(source);
+    const isKnown = old !== undefined && (name === undefined || !isStale(name));
+    const value = !hasState ? undefined : isKnown ? old : read(source);
+    if (value !== undefined) after.push([field, value]);
+    if (value === old) continue;
+    hasChanged = true;
+    if (old !== undefined) catalogue.removeEntry({ field, value: old, instance });
+    if (value !== undefined) catalogue.addEntry({ field, value, instance });
+  }
+  // The row may also have values of fields that were removed.
+  if (hasChanged || after.length !== (before?.length ?? 0)) {
+    catalogue.putValues(service.epoch, instance, hasState ? after : undefined);
+  }
+}

@@ -1,0 +1,37 @@
+import { ServerError } from "#core/errors/index";
+import type { IndexField } from "#core/model/object-settings";
+import { allows } from "#core/records/formats";
+import { LIST_INSPECTOR, listInspector } from "#runtime/objects/list-inspector";
+import { ObjectLists } from "#runtime/objects/object-lists";
+import { objectSettingsOf } from "#runtime/schema/object-settings";
+import type { NodeParts } from "../feature.ts";
+
+/** Lists objects. Partitions keep their index and let them expire by the rules of `events.ts`. */
+export function openObjects(parts: NodeParts) {
+  const { host, cluster, keys } = parts;
+  const encryption = () => keys?.encryption;
+  const lists = new ObjectLists({
+    partitions: host,
+    fieldsOf: (service) => fieldsOf(parts, service),
+    requireKey: (scope) => encryption()?.requireKey(scope),
+  });
+  const inspector = listInspector({ host, engine: cluster.engine, encryption });
+  return {
+    lists,
+    routeServices: { objectLists: lists },
+    inspectors: { [LIST_INSPECTOR]: inspector },
+  };
+}
+
+function fieldsOf({ registry, cluster }: NodeParts, name: string): readonly IndexField[] {
+  if (!allows(cluster.format, "object-catalogue")) {
+    const text = 'Objects can be listed after "stet cluster finish-upgrade"';
+    throw new ServerError("UPGRADE_UNFINISHED", text);
+  }
+  const service = registry.view().latestRevision(name)?.service;
+  if (service === undefined)
+    throw new ServerError("SERVICE_NOT_FOUND", `There is no service ${name}`);
+  const { fields } = objectSettingsOf(service);
+  if (fields.length > 0) return fields;
+  throw new ServerError("INDEX_MISSING", `The service ${name} has no stet.index in its metadata`);
+}

@@ -1,0 +1,80 @@
+/** How the leader of a partition answers its part of a list. */
+import { Semaphore } from "#async/semaphore";
+import type { KeyValueEngine } from "#engine";
+import type { Inspector, PartitionHost } from "#runtime/partition/index";
+import { notLeader } from "#runtime/partition/inspection/leader-question";
+import type { Encryption } from "#security/encryption/index";
+import type { SpaceAnswer, SpaceQuery } from "./list-query.ts";
+import { scanState } from "./scan-state.ts";
+import { searchIndex } from "./search-index.ts";
+
+export const LIST_INSPECTOR = "objects.list";
+
+const MEBIBYTE = 1024 * 1024;
+/** What a list reads of one partition in a cluster that encrypts. */
+export const ENCRYPTED_SCAN = { rowsMax: 100_000, bytesMax: 64 * MEBIBYTE };
+/** The same while an index is built. Beyond it, the list has what the index has. */
+const BUILDING_SCAN = { rowsMax: 5_000, bytesMax: 8 * MEBIBYTE };
+/** Scans that run on a node at a time. */
+const SCANS_MAX = 2;
+
+export interface ListInspectorOptions {
+  readonly host: Pick<PartitionHost, "processor" | "flush">;
+  readonly engine: Pick<KeyValueEngine, "snapshot">;
+  encryption(): Encryption | undefined;
+}
+
+export function listInspector(options: ListInspectorOptions): Inspector {
+  const scans = new Semaphore(SCANS_MAX);
+  return async ({ partitionId }, request) => {
+    const query = request as SpaceQuery;
+    const store = options.host.processor(partitionId)?.store;
+    if (store === undefined) throw notLeader(partitionId);
+    const serviceNow = () => store.catalogue.services().get(query.service);
+    const service = serviceNow();
+    const isBuilt = query.sources.every((source) =>
+      service?.fields.some((field) => field.source === source && field.isComplete),
+    );
+    const encryption = options.encryption();
+    const isEncrypted = encryption?.isActive === true;
+    if (isEncrypted || !isBuilt) {
+      const bounds = isEncrypted ? ENCRYPTED_SCAN : BUILDING_SCAN;
+      const decrypt = (value: Uint8Array) => encryption?.decryptor.requireValue(value) ?? value;
+      const decryptorOf = (scope?: string) => (encryption?.problemOf(scope) ? undefined : decrypt);
+      await options.host.flush();
+      const scanned = await scans.run(() =>
+        withSnapshot(options, (reader) =>
+          scanState({ partitionId, reader, bounds, decryptorOf }, query),
+        ),
+      );
+      if (scanned !== undefined) return answer(scanned, isEncrypted ? "complete" : "building");
+      if (isEncrypted) return answer({ found: [] }, "too-large");
+    }
+    if (service === undefined) return answer({ found: [] }, "incomplete");
+    if (!store.catalogue.isIndexWritten) await options.host.flush();
+    const page = await withSnapshot(options, (reader) =>
+      searchIndex({ store, reader, service }, query),
+    );
+    // The rule may have changed meanwhile, and taken entries away.
+    const isIntact = service.fields.every(({ number }) =>
+      serviceNow()?.fields.some((field) => field.number === number),
+    );
+    return answer(page, isBuilt && isIntact ? "complete" : "incomplete");
+  };
+}
+
+function answer(page: Omit<SpaceAnswer, "state">, state: SpaceAnswer["state"]): SpaceAnswer {
+  return { ...page, state };
+}
+
+async function withSnapshot<T>(
+  { engine }: ListInspectorOptions,
+  read: (snapshot: ReturnType<KeyValueEngine["snapshot"]>) => Promise<T>,
+): Promise<T> {
+  const snapshot = engine.snapshot();
+  try {
+    return await read(snapshot);
+  } finally {
+    await snapshot.release();
+  }
+}

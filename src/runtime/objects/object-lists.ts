@@ -1,0 +1,113 @@
+import { decodeJson } from "#base/json-bytes";
+import type { ListedObject, ObjectList } from "#core/api-types/object-lists";
+import { ServerError } from "#core/errors/index";
+import { scopePartitionKey, splitInstance } from "#core/model/index";
+import type { IndexField } from "#core/model/object-settings";
+import { findValueProblem } from "#core/model/scope-name";
+import type { PartitionInspection } from "#runtime/partition/index";
+import { ALL_SCOPES, NO_SCOPE } from "#runtime/partition-store/index-keys";
+import { ENCRYPTED_SCAN, LIST_INSPECTOR } from "./list-inspector.ts";
+import { comparePositions, type SpaceAnswer, type SpaceQuery } from "./list-query.ts";
+import { cursorOf, readQuery } from "./read-query.ts";
+
+/** Whose objects are listed. `scope: undefined` are those without one. */
+export type ListRange = { readonly scope: string | undefined } | "all-scopes";
+
+export interface ObjectListsOptions {
+  readonly partitions: PartitionInspection;
+  /** @throws ServerError `SERVICE_NOT_FOUND`, `INDEX_MISSING`, `UPGRADE_UNFINISHED` */
+  fieldsOf(service: string): readonly IndexField[];
+  /** @throws ServerError `KEY_DESTROYED` */
+  requireKey(scope: string): void;
+}
+
+/** Questions to partitions that one node has under way. */
+const ASKED_MAX = 2_000;
+
+/** Lists objects by the fields that their service has declared, from any node. */
+export class ObjectLists {
+  readonly #options: ObjectListsOptions;
+  #askedCount = 0;
+
+  constructor(options: ObjectListsOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * @param asked an `ObjectListQuery` that has not been checked yet
+   * @throws ServerError `INVALID_ARGUMENT`, `LIST_TOO_LARGE`, `TOO_MANY_REQUESTS`, and as the options do
+   */
+  async list(service: string, range: ListRange, asked: unknown): Promise<ObjectList> {
+    const fields = this.#options.fieldsOf(service);
+    const query = readQuery(asked, fields);
+    // One more tells whether there is another page.
+    const answers = await this.#ask(range, { ...query, service, limit: query.limit + 1 });
+    if (answers.some(({ state }) => state === "too-large")) throw tooLarge();
+    const compare = (left: string, right: string) =>
+      comparePositions(left, right, query.isDescending);
+    // Behind the first frontier, one of the partitions may have objects that it has not named.
+    const [frontier] = answers.flatMap((each) => each.frontier ?? []).sort(compare);
+    const certain = answers
+      .flatMap(({ found }) => found)
+      .filter(({ position }) => frontier === undefined || compare(position, frontier) <= 0)
+      .sort((left, right) => compare(left.position, right.position));
+    const page = certain.slice(0, query.limit);
+    const last = certain.length > page.length ? page.at(-1)?.position : frontier;
+    const objects = page.map(({ instance, values }): ListedObject => {
+      const { scope = null, key } = splitInstance(instance);
+      const named = fields.map(({ name, source }) => [name, values[query.sources.indexOf(source)]]);
+      return { scope, key, values: Object.fromEntries(named) };
+    });
+    return {
+      objects,
+      cursor: last === undefined ? null : cursorOf(last, query),
+      building: answers.some(({ state }) => state !== "complete"),
+      complete: answers.every(({ state }) => state !== "incomplete"),
+    };
+  }
+
+  async #ask(range: ListRange, query: Omit<SpaceQuery, "space">): Promise<readonly SpaceAnswer[]> {
+    const places = this.#placesOf(range);
+    if (this.#askedCount >= ASKED_MAX) {
+      throw new ServerError(
+        "TOO_MANY_REQUESTS",
+        "This node is working on too many lists of objects",
+      );
+    }
+    const ask = async ({ partitionId, space }: (typeof places)[number]) => {
+      this.#askedCount++;
+      try {
+        const question = { partitionId, name: LIST_INSPECTOR, request: { ...query, space } };
+        return decodeJson((await this.#options.partitions.inspect(question)) as Uint8Array);
+      } finally {
+        this.#askedCount--;
+      }
+    };
+    return (await Promise.all(places.map(ask))) as SpaceAnswer[];
+  }
+
+  #placesOf(range: ListRange): readonly { readonly partitionId: number; readonly space: string }[] {
+    const { partitions } = this.#options;
+    if (range === "all-scopes" || range.scope === undefined) {
+      const spaces = range === "all-scopes" ? [NO_SCOPE, ALL_SCOPES] : [NO_SCOPE];
+      return partitions.allPartitionIds.flatMap((partitionId) =>
+        spaces.map((space) => ({ partitionId, space })),
+      );
+    }
+    const problem = findValueProblem(range.scope);
+    if (problem !== undefined)
+      throw new ServerError("INVALID_ARGUMENT", `The scope is wrong: ${problem}`);
+    this.#options.requireKey(range.scope);
+    const partitionId = partitions.partitionOfKey(scopePartitionKey(range.scope));
+    return [{ partitionId, space: range.scope }];
+  }
+}
+
+function tooLarge(): ServerError {
+  const { rowsMax, bytesMax } = ENCRYPTED_SCAN;
+  return new ServerError(
+    "LIST_TOO_LARGE",
+    "A cluster that encrypts stores no index, so a list reads the state itself: at most " +
+      `${rowsMax} values and ${bytesMax} bytes of a scope, or of a partition for a list without one`,
+  );
+}

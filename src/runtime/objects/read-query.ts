@@ -1,0 +1,135 @@
+/** Checks what a caller asks of a list. A problem quotes names of fields, and no values. */
+import { ServerError } from "#core/errors/index";
+import { xxh3 } from "#core/model/index";
+import { asIndexValue, type IndexField, KEY_SOURCE } from "#core/model/object-settings";
+import { behind, encodeStart, encodeValue } from "#runtime/partition-store/index-keys";
+import type { Bounds, FieldFilter, SpaceQuery } from "./list-query.ts";
+
+const LIMITS = { usual: 50, max: 1_000 };
+const EVERYTHING: Bounds = { from: "\0", to: "\xff" };
+const CURSOR_LENGTH_MAX = 16 * 1024;
+
+type Members = Readonly<Record<string, unknown>>;
+
+/** @throws ServerError `INVALID_ARGUMENT` */
+export function readQuery(
+  asked: unknown,
+  fields: readonly IndexField[],
+): Omit<SpaceQuery, "service" | "space"> {
+  if (!isObject(asked)) throw invalid("A query is a JSON object");
+  const present = Object.fromEntries(Object.entries(asked).filter(([, each]) => each !== null));
+  const { where = {}, sort, limit = LIMITS.usual, cursor, ...others } = present;
+  const [other] = Object.keys(others);
+  if (other !== undefined)
+    throw invalid(`A query has where, sort, limit and cursor, but no ${other}`);
+  if (!isObject(where)) throw invalid('"where" is an object like {"status": "open"}');
+  if (typeof limit !== "number" || !Number.isInteger(limit) || limit < 1 || limit > LIMITS.max) {
+    throw invalid(`"limit" must be a whole number from 1 to ${LIMITS.max}`);
+  }
+  if (sort !== undefined && typeof sort !== "string") throw invalid('"sort" names a field');
+  const filters = joinFilters(
+    Object.entries(where).map(([name, wanted]) => {
+      return { source: sourceOf(name, fields), ...boundsOf(name, wanted) };
+    }),
+  );
+  const isDescending = sort?.startsWith("-") === true;
+  const sortName = sort?.slice(isDescending ? 1 : 0) ?? "key";
+  const source = sortName === "key" ? KEY_SOURCE : sourceOf(sortName, fields);
+  // The objects of one value are in the order of their keys, and far fewer than all.
+  const single = sortName === "key" ? filters.find(isSingleValue) : undefined;
+  const whole = single ??
+    filters.find((each) => each.source === source) ?? { source, ...EVERYTHING };
+  const sources = [...new Set([KEY_SOURCE, ...fields.map((field) => field.source)])];
+  const query = { sources, filters, order: whole, isDescending, limit };
+  if (cursor === undefined) return query;
+  const last = readCursor(cursor, query);
+  const rest = isDescending ? { ...EVERYTHING, to: last } : { ...EVERYTHING, from: `${last}\0` };
+  return { ...query, order: { ...whole, ...intersect(whole, rest) } };
+}
+
+function sourceOf(name: string, fields: readonly IndexField[]): string {
+  const field = fields.find((each) => each.name === name);
+  if (field !== undefined) return field.source;
+  const names = fields.map((each) => each.name).join(", ");
+  throw invalid(`The index has no field ${JSON.stringify(name.slice(0, 60))}; it has ${names}`);
+}
+
+/** Two names may stand for one source. */
+function joinFilters(filters: readonly FieldFilter[]): readonly FieldFilter[] {
+  const joined = new Map<string, FieldFilter>();
+  for (const filter of filters) {
+    const { source } = filter;
+    joined.set(source, { source, ...intersect(filter, joined.get(source) ?? EVERYTHING) });
+  }
+  return [...joined.values()].sort((left, right) => (left.source < right.source ? -1 : 1));
+}
+
+function boundsOf(name: string, wanted: unknown): Bounds {
+  const conditions = Object.entries(isObject(wanted) ? wanted : { eq: wanted });
+  if (conditions.length === 0) throw invalid(`The filter for ${name} has no condition`);
+  return conditions.map(([how, value]) => conditionOf(name, how, value)).reduce(intersect);
+}
+
+function conditionOf(name: string, how: string, value: unknown): Bounds {
+  const isOrdered = typeof value === "string" || typeof value === "number";
+  const encoded = encodeValue(asIndexValue(value));
+  const type = { from: encoded.charAt(0), to: behind(encoded.charAt(0)) };
+  if (how === "eq" && (isOrdered || value === null || typeof value === "boolean")) {
+    return { from: encoded, to: behind(encoded) };
+  }
+  if (how === "prefix" && typeof value === "string" && asIndexValue(value) === value) {
+    return { from: encodeStart(value), to: behind(encodeStart(value)) };
+  }
+  if (isOrdered && how === "gt") return { ...type, from: behind(encoded) };
+  if (isOrdered && how === "gte") return { ...type, from: encoded };
+  if (isOrdered && how === "lt") return { ...type, to: encoded };
+  if (isOrdered && how === "lte") return { ...type, to: behind(encoded) };
+  throw invalid(
+    `The filter for ${name} is wrong: eq takes a text, a number, true, false or null; gt, gte, lt ` +
+      "and lte take a text or a number; and prefix takes a text of up to 200 characters",
+  );
+}
+
+/** A whole value ends as a prefix of texts never does, or has the length of its type. */
+function isSingleValue({ from, to }: Bounds): boolean {
+  const isWhole = from.startsWith(encodeStart(""))
+    ? from.endsWith("\0\0")
+    : from !== encodeValue(0).charAt(0);
+  return isWhole && to === behind(from);
+}
+
+function intersect(left: Bounds, right: Bounds): Bounds {
+  const [, from = ""] = [left.from, right.from].sort();
+  const [to = ""] = [left.to, right.to].sort();
+  return { from, to };
+}
+
+type Ordered = Pick<SpaceQuery, "order" | "isDescending">;
+
+/** It does not depend on partitions, so it stays valid through a resize. */
+export function cursorOf(position: string, query: Ordered): string {
+  return `${markOf(query)}.${Buffer.from(position, "latin1").toString("base64url")}`;
+}
+
+function readCursor(cursor: unknown, query: Ordered): string {
+  const text = typeof cursor === "string" && cursor.length <= CURSOR_LENGTH_MAX ? cursor : "";
+  const [, mark, position] = /^(\w+)\.([\w-]+)$/.exec(text) ?? [];
+  if (mark === markOf(query) && position !== undefined) {
+    return Buffer.from(position, "base64url").toString("latin1");
+  }
+  throw invalid("The cursor is not from a list with this order; begin again without it");
+}
+
+function markOf({ order, isDescending }: Ordered): string {
+  return xxh3(Buffer.from(`${isDescending} ${order.source}`))
+    .toString(36)
+    .slice(0, 6);
+}
+
+function isObject(value: unknown): value is Members {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+function invalid(text: string): ServerError {
+  return new ServerError("INVALID_ARGUMENT", text);
+}

@@ -1,0 +1,101 @@
+/** Answers a query from the stored index of one partition. */
+import type { CataloguedService } from "#core/state-machine/objects/catalogue";
+import type { KeyValueReader } from "#engine";
+import type { PartitionStore } from "#runtime/partition-store/index";
+import { entryKey, fieldPrefix, instanceAt, positionOf } from "#runtime/partition-store/index-keys";
+import {
+  type FieldFilter,
+  type FoundObject,
+  firstOf,
+  isWithin,
+  matches,
+  type SpaceAnswer,
+  type SpaceQuery,
+} from "./list-query.ts";
+
+/** Entries that one request looks at in its order. A page that they do not fill has a cursor. */
+const WALKED_MAX = 10_000;
+/** If a filter leaves at most this many objects, they are read and sorted. */
+const SORTED_MAX = 1_000;
+const PAGE = 1_000;
+
+export interface IndexPlace {
+  readonly store: PartitionStore;
+  /** A snapshot, so that entries and values agree. */
+  readonly reader: KeyValueReader;
+  readonly service: CataloguedService;
+}
+
+/**
+ * Walks the field that gives the order. If its first entries do not fill the page, matches are rare,
+ * and one of the filters may have few enough entries to read them all.
+ */
+export async function searchIndex(
+  place: IndexPlace,
+  query: SpaceQuery,
+): Promise<Omit<SpaceAnswer, "state">> {
+  const { isDescending, limit } = query;
+  const others = query.filters.filter(({ source }) => source !== query.order.source);
+  const found: FoundObject[] = [];
+  let rest = query.order;
+  let count = Math.min(others.length === 0 ? limit : 2 * limit, PAGE);
+  for (let walked = 0; ; count = Math.min(2 * count, PAGE)) {
+    const positions = await readPositions(place, query, { ...rest, count });
+    found.push(...(await readObjects(place, query, positions)));
+    const last = positions.at(-1);
+    if (found.length > limit) return firstOf(found, query);
+    if (last === undefined || positions.length < count) return { found };
+    if (found.length === limit || walked >= WALKED_MAX) return { found, frontier: last };
+    for (const filter of walked === 0 ? others : []) {
+      const all = await readFew(place, query, filter);
+      if (all !== undefined) return firstOf(all, query);
+    }
+    walked += count;
+    rest = isDescending ? { ...rest, to: last } : { ...rest, from: `${last}\0` };
+  }
+}
+
+/** All objects that match; undefined if the filter leaves too many. */
+async function readFew(place: IndexPlace, query: SpaceQuery, filter: FieldFilter) {
+  const positions = await readPositions(place, query, { ...filter, count: SORTED_MAX });
+  return positions.length < SORTED_MAX ? readObjects(place, query, positions) : undefined;
+}
+
+async function readPositions(
+  { store, reader, service }: IndexPlace,
+  { space, isDescending }: SpaceQuery,
+  { source, from, to, count }: FieldFilter & { readonly count: number },
+): Promise<readonly string[]> {
+  const field = service.fields.find((each) => each.source === source);
+  if (field === undefined || from >= to) return [];
+  const prefix = fieldPrefix(store.partitionId, field.number);
+  const range = { start: entryKey(prefix, space, from), end: entryKey(prefix, space, to) };
+  const rows = await reader.scan(range, { limit: count, reverse: isDescending, keysOnly: true });
+  const skipped = prefix.length + space.length + 1;
+  return rows.map(({ key }) =>
+    Buffer.from(key.buffer, key.byteOffset + skipped, key.length - skipped).toString("latin1"),
+  );
+}
+
+/** Those of the objects at these positions, of any field, that the query asks for. */
+async function readObjects(
+  { store, reader, service }: IndexPlace,
+  query: SpaceQuery,
+  positions: readonly string[],
+): Promise<FoundObject[]> {
+  if (positions.length === 0) return [];
+  const instances = positions.map((position) => instanceAt(position, query.service));
+  const rows = await store.catalogue.readValues(reader, service.epoch, instances);
+  const numberOf = (source: string) =>
+    service.fields.find((each) => each.source === source)?.number;
+  const numbers = query.sources.map(numberOf);
+  const orderAt = query.sources.indexOf(query.order.source);
+  return instances.flatMap((instance, i) => {
+    const row = new Map(rows[i]);
+    // While a field is being built, an object without it is left out, and not shown with `null`.
+    const values = numbers.map((number) => row.get(number ?? 0));
+    if (!values.every((value) => value !== undefined) || !matches(query, values)) return [];
+    const position = positionOf(values[orderAt] ?? null, instance);
+    return isWithin(position, query.order) ? { position, instance, values } : [];
+  });
+}

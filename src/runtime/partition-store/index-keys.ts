@@ -1,0 +1,65 @@
+/**
+ * Keys of the index of objects. Their parts are texts with one character for each byte, which
+ * compare as the keys do, and travel in JSON.
+ */
+import { splitInstance } from "#core/model/index";
+import type { IndexValue } from "#core/model/object-settings";
+import { concat, TABLES, tablePrefix, uint64Key } from "./keys.ts";
+
+/**
+ * The entries of a field are grouped by *space*: a scope, this one for objects without a scope,
+ * and `ALL_SCOPES`, which has every object with a scope a second time.
+ */
+export const NO_SCOPE = "";
+export const ALL_SCOPES = "*";
+
+/** The first byte of a value. Types sort in this order. */
+const TAGS = { null: "\x01", boolean: "\x02", number: "\x03", string: "\x04" } as const;
+const END_OF_TEXT = "\0\0";
+
+const asBytes = (text: string): string => Buffer.from(text).toString("latin1");
+
+/** No value is the beginning of another. */
+export function encodeValue(value: IndexValue): string {
+  if (value === null) return TAGS.null;
+  if (typeof value === "boolean") return TAGS.boolean + (value ? "\x01" : "\0");
+  if (typeof value === "string") return encodeStart(value) + END_OF_TEXT;
+  const bytes = Buffer.allocUnsafe(8);
+  bytes.writeDoubleBE(value);
+  if (value >= 0) bytes[0] = (bytes[0] as number) ^ 0x80;
+  else for (const [i, byte] of bytes.entries()) bytes[i] = ~byte;
+  return TAGS.number + bytes.toString("latin1");
+}
+
+/** What the values of all texts with this start begin with. */
+export function encodeStart(text: string): string {
+  return TAGS.string + asBytes(text).replaceAll("\0", "\0\x01");
+}
+
+/** The first text behind all that begin with this one, which begins with a tag. */
+export function behind(start: string): string {
+  const kept = start.replace(/\xff+$/, "");
+  return kept.slice(0, -1) + String.fromCharCode(kept.charCodeAt(kept.length - 1) + 1);
+}
+
+/** Where an object is in the order of a field. It is the same in every space and partition. */
+export function positionOf(value: IndexValue, instance: string): string {
+  const { scope = "", key } = splitInstance(instance);
+  return `${encodeValue(value)}${scope}\0${asBytes(key)}`;
+}
+
+export function instanceAt(position: string, service: string): string {
+  const lengths: Record<string, number> = { [TAGS.null]: 1, [TAGS.boolean]: 2, [TAGS.number]: 9 };
+  const start = lengths[position.charAt(0)] ?? position.indexOf(END_OF_TEXT) + END_OF_TEXT.length;
+  const end = position.indexOf("\0", start);
+  const key = Buffer.from(position.slice(end + 1), "latin1").toString();
+  return `${position.slice(start, end)}/${service}/${key}`;
+}
+
+export function fieldPrefix(partitionId: number, field: number): Uint8Array {
+  return concat(tablePrefix(partitionId, TABLES.objectEntry), uint64Key(field));
+}
+
+export function entryKey(prefix: Uint8Array, space: string, position: string): Uint8Array {
+  return concat(prefix, Buffer.from(`${space}\0${position}`, "latin1"));
+}

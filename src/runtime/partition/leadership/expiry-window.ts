@@ -1,0 +1,50 @@
+import type { QueuedObject } from "#core/state-machine/objects/catalogue";
+
+const PAGE = 256;
+const NEVER = Number.POSITIVE_INFINITY;
+
+/** The front of one service's queue of expiry. Its times are those of the entries. */
+export class ExpiryWindow {
+  /** All entries up to this one have had their turn. */
+  #after: QueuedObject = { timeMs: 0, instance: "" };
+  #page: QueuedObject[] = [];
+  /** No entry that the page lacks is earlier. */
+  #unknownFromMs = 0;
+
+  /** The time of the first entry, or an earlier one. */
+  get firstMs(): number {
+    return Math.min(this.#page[0]?.timeMs ?? NEVER, this.#unknownFromMs);
+  }
+
+  /** A record has added an entry. */
+  note(timeMs: number): void {
+    if (timeMs <= this.#after.timeMs) this.#after = { timeMs, instance: "" };
+    this.#unknownFromMs = Math.min(this.#unknownFromMs, timeMs);
+    if (timeMs <= (this.#page.at(-1)?.timeMs ?? -1)) {
+      this.#page = this.#page.filter((each) => each.timeMs < timeMs);
+    }
+  }
+
+  /**
+   * Removes and returns the first entries up to a time.
+   *
+   * @param read has everything that was applied before it is called
+   */
+  async take(
+    { upToMs, countMax }: { readonly upToMs: number; readonly countMax: number },
+    read: (after: QueuedObject, limit: number) => Promise<QueuedObject[]>,
+  ): Promise<readonly QueuedObject[]> {
+    if (this.#page.length === 0 && this.#unknownFromMs <= upToMs) {
+      this.#unknownFromMs = NEVER;
+      const page = await read(this.#after, PAGE);
+      // What was noted meanwhile may be missing.
+      this.#page = page.filter(({ timeMs }) => timeMs < this.#unknownFromMs);
+      const endMs = page.length < PAGE ? NEVER : (page.at(-1)?.timeMs ?? NEVER);
+      this.#unknownFromMs = Math.min(this.#unknownFromMs, endMs);
+    }
+    const dueCount = this.#page.findLastIndex(({ timeMs }) => timeMs <= upToMs) + 1;
+    const taken = this.#page.splice(0, Math.min(dueCount, countMax));
+    this.#after = taken.at(-1) ?? this.#after;
+    return taken;
+  }
+}

@@ -1,0 +1,211 @@
+import { sleep } from "#async/sleep";
+import type { ScheduledCall } from "#base/clock";
+import {
+  mintInvocationId,
+  splitInstance,
+  ULID_RANDOM_BYTES,
+  ulidFromParts,
+} from "#core/model/index";
+import type { Effect } from "#core/state-machine/index";
+import type {
+  CataloguedService,
+  ExpiryCallee,
+  TendStep,
+} from "#core/state-machine/objects/catalogue";
+import { EXPIRY_HANDLERS_MAX, runningHandlers } from "#core/state-machine/objects/expiry";
+import { findUnfollowed } from "#core/state-machine/objects/follow-rules";
+import { ExpiryWindow } from "../expiry-window.ts";
+import type { LeaderTask, TaskContext } from "../leader-task.ts";
+
+/** Objects in one record. */
+const STEP_OBJECTS = 32;
+/** Names that a walk reads at a time. */
+const WALK_PAGE = 1_000;
+const RETRY_MS = 100;
+/** Longest delay that one system timer is given. */
+const DELAY_MAX_MS = 60_000;
+const NEVER = Number.POSITIVE_INFINITY;
+
+/** What the leader knows of one service beside its row. */
+class Tended {
+  window = new ExpiryWindow();
+  /** Its handlers have no room, or the registry lacks the handler. */
+  isBlocked = false;
+  /** The walk whose objects are all in the engine, and the next of them. */
+  walk: { readonly number: number; names: string[]; end: string | undefined } | undefined;
+}
+
+/** Walks the objects of services whose rules have changed, and gives idle objects their turn. */
+export class ObjectTask implements LeaderTask {
+  readonly effectKinds = ["objects-due", "object-expired"] as const;
+  readonly #context: TaskContext;
+  readonly #tended = new Map<string, Tended>();
+  readonly #closed = new AbortController();
+  #timer: ScheduledCall | undefined;
+  #armedForMs = NEVER;
+  #isWorking = false;
+
+  constructor(context: TaskContext) {
+    this.#context = context;
+  }
+
+  /** When it has something to do next; undefined if it never will. */
+  get nextMs(): number | undefined {
+    const { clock, pace } = this.#context.services;
+    if (this.#isWorking) return Math.max(clock.nowMs(), pace.restsUntilMs);
+    return this.#armedForMs === NEVER ? undefined : this.#armedForMs;
+  }
+
+  start(): void {
+    const { store } = this.#context;
+    if (store.catalogue.services().size > 0 || findUnfollowed(store).length > 0) this.#work();
+  }
+
+  onEffect(effect: Effect): void {
+    if (effect.kind === "object-expired")
+      this.#context.services.metrics.onExpired?.(effect.service);
+    if (effect.kind !== "objects-due") return;
+    const tended = this.#tendedOf(effect.service);
+    if (effect.timeMs !== undefined) tended.window.note(effect.timeMs);
+    // A handler has ended, or the rule has changed.
+    if (!effect.timeMs) tended.isBlocked = false;
+    this.#arm();
+  }
+
+  onRelease(): void {
+    this.#arm();
+  }
+
+  close(): void {
+    this.#closed.abort();
+    this.#timer?.cancel();
+  }
+
+  #tendedOf(name: string): Tended {
+    const tended = this.#tended.get(name) ?? new Tended();
+    this.#tended.set(name, tended);
+    return tended;
+  }
+
+  #dueMs(name: string, { pass, expiresAfterMs = NEVER }: CataloguedService): number {
+    if (pass !== undefined) return 0;
+    const { window, isBlocked } = this.#tendedOf(name);
+    const isHeld = this.#context.paused()?.released.has(name) === false;
+    return isBlocked || isHeld ? NEVER : window.firstMs + expiresAfterMs;
+  }
+
+  #arm(): void {
+    if (this.#isWorking || this.#closed.signal.aborted) return;
+    const { store, services } = this.#context;
+    let dueMs = NEVER;
+    for (const [name, row] of store.catalogue.services()) {
+      dueMs = Math.min(dueMs, this.#dueMs(name, row));
+    }
+    if (dueMs === this.#armedForMs) return;
+    this.#timer?.cancel();
+    this.#armedForMs = dueMs;
+    const delayMs = Math.min(dueMs - services.clock.nowMs(), DELAY_MAX_MS);
+    if (delayMs <= 0) this.#work();
+    else if (dueMs !== NEVER) this.#timer = services.scheduler.after(delayMs, () => this.#work());
+  }
+
+  #work(): void {
+    this.#isWorking = true;
+    this.#armedForMs = NEVER;
+    // Effects arrive while records are applied, and proposals must not.
+    Promise.resolve()
+      .then(() => this.#takeTurns())
+      .then(() => {
+        this.#isWorking = false;
+        this.#arm();
+      }, this.#context.onError);
+  }
+
+  /** One step for each service that has something to do. */
+  async #takeTurns(): Promise<void> {
+    const { store, services } = this.#context;
+    while (findUnfollowed(store).length > 0) await this.#apply({ kind: "follow-rules" }, 0);
+    for (const name of [...store.catalogue.services().keys()]) {
+      const row = store.catalogue.services().get(name);
+      if (row === undefined || this.#dueMs(name, row) > services.clock.nowMs()) continue;
+      if (row.pass === undefined) await this.#expire(name, row);
+      else await this.#walk(name, row.pass);
+    }
+  }
+
+  async #walk(service: string, { number, after }: NonNullable<CataloguedService["pass"]>) {
+    const { services, partitionId } = this.#context;
+    const tended = this.#tendedOf(service);
+    if (tended.walk?.number !== number) {
+      await services.flush();
+      tended.walk = { number, names: [], end: undefined };
+    }
+    const { walk } = tended;
+    if (walk.names.length === 0) {
+      const page = await services.tables(partitionId).instancePage(after, WALK_PAGE);
+      walk.names = page.filter((instance) => splitInstance(instance).service === service);
+      walk.end = page.length < WALK_PAGE ? undefined : page.at(-1);
+    }
+    const instances = walk.names.slice(0, STEP_OBJECTS);
+    const next = walk.names.length > STEP_OBJECTS ? instances.at(-1) : walk.end;
+    const step = { kind: "pass", service, number, instances, after: next } as const;
+    if (await this.#apply(step, instances.length)) walk.names.splice(0, STEP_OBJECTS);
+  }
+
+  async #expire(service: string, row: CataloguedService): Promise<void> {
+    const { store, services } = this.#context;
+    const tended = this.#tendedOf(service);
+    const callee = row.handler === undefined ? undefined : this.#calleeOf(service, row.handler);
+    if (callee === undefined && row.handler !== undefined) {
+      // The registry of this node is not the one that the rule came from, for a moment.
+      await this.#pause();
+      return;
+    }
+    // Set first, since a handler may end while its row is read.
+    tended.isBlocked = true;
+    const running = await store.readStored((state) => runningHandlers(state, row).length);
+    const countMax = callee === undefined ? STEP_OBJECTS : EXPIRY_HANDLERS_MAX - running;
+    if (countMax <= 0) return;
+    tended.isBlocked = false;
+    const upToMs = services.clock.nowMs() - (row.expiresAfterMs ?? NEVER);
+    const taken = await tended.window.take({ upToMs, countMax }, async (after, limit) => {
+      await services.flush();
+      return store.catalogue.readQueue(service, after, limit);
+    });
+    if (taken[0] === undefined) return;
+    const due = taken.map((each) => ({ ...each, callId: callee && this.#mintId(each.instance) }));
+    const isApplied = await this.#apply({ kind: "expire", service, due, callee }, due.length);
+    const handler = store.catalogue.services().get(service)?.handler;
+    if (!isApplied || handler !== row.handler) tended.window.note(taken[0].timeMs);
+  }
+
+  #calleeOf(service: string, handler: string): ExpiryCallee | undefined {
+    const options = this.#context.services.schema().resolveHandler(service, handler)?.options;
+    const keptMs = options?.journalRetentionMs;
+    if (keptMs === undefined) return undefined;
+    return { handler, retention: { completionMs: keptMs, journalMs: keptMs } };
+  }
+
+  #mintId(instance: string) {
+    const { clock, random } = this.#context.services;
+    const types = { serviceType: "virtual-object", handlerType: "exclusive", handler: "" } as const;
+    const ulid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
+    return mintInvocationId({ ...types, ...splitInstance(instance) }, 0, ulid);
+  }
+
+  /** Resolves with false, after a pause, if the log does not take the step. */
+  async #apply(step: TendStep, objectCount: number): Promise<boolean> {
+    const { signal } = this.#closed;
+    signal.throwIfAborted();
+    const apply = () => this.#context.apply({ kind: "tend-objects", step });
+    const isApplied = await (objectCount === 0
+      ? apply()
+      : this.#context.services.pace.run(apply, signal));
+    if (!isApplied) await this.#pause();
+    return isApplied;
+  }
+
+  #pause(): Promise<void> {
+    return sleep(this.#context.services.scheduler, RETRY_MS, this.#closed.signal);
+  }
+}

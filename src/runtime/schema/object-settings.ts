@@ -1,0 +1,75 @@
+/** The expiry and the index that a service declares, or an operator has given it. */
+import type { Parsed } from "#core/model/call-template";
+import {
+  type IndexField,
+  OBJECT_METADATA,
+  type ObjectSettingName,
+  parseExpiresAfter,
+  parseIndex,
+} from "#core/model/object-settings";
+import type { StoredService } from "./schema-document.ts";
+
+export interface ObjectSettings {
+  readonly expiresAfterMs: number | undefined;
+  /** Runs before an object expires. */
+  readonly handler: string | undefined;
+  readonly fields: readonly IndexField[];
+  /** For each setting that is wrong, a sentence with its place and the reason. */
+  readonly problems: readonly string[];
+}
+
+const known = new WeakMap<StoredService, ObjectSettings>();
+
+/** Earlier builds stored any metadata, so a setting that is wrong has no effect here. */
+export function objectSettingsOf(service: StoredService): ObjectSettings {
+  const settings = known.get(service) ?? readSettings(service);
+  known.set(service, settings);
+  return settings;
+}
+
+/** What an operator has set replaces the metadata, and an empty text removes it. */
+export function objectSettingText(service: StoredService, name: ObjectSettingName) {
+  return (service.options[name] ?? service.metadata?.[OBJECT_METADATA[name]])?.trim() || undefined;
+}
+
+function readSettings(service: StoredService): ObjectSettings {
+  const problems = service.handlers.flatMap(({ name, metadata }) =>
+    Object.values(OBJECT_METADATA)
+      .filter((field) => metadata?.[field] !== undefined)
+      .map((field) => `${field} of the handler ${service.name}/${name} belongs on its service`),
+  );
+  function read<T>(name: ObjectSettingName, parse: (text: string) => Parsed<T>): T | undefined {
+    const text = objectSettingText(service, name);
+    if (text === undefined) return undefined;
+    const parsed = findMisplaced(service, name) ?? parse(text);
+    if (parsed.ok) return parsed.value;
+    problems.push(
+      `${OBJECT_METADATA[name]} of the service ${service.name} is wrong: ${parsed.problem}`,
+    );
+    return undefined;
+  }
+  const fields = read("index", parseIndex) ?? [];
+  const handler = read("on_expiry", (text) => readHandler(service, text));
+  const afterMs = read("expires_after", parseExpiresAfter);
+  // No state goes without the handler that was to see it first.
+  const lacksHandler =
+    handler === undefined && objectSettingText(service, "on_expiry") !== undefined;
+  const expiresAfterMs = lacksHandler ? undefined : afterMs;
+  return { expiresAfterMs, handler: expiresAfterMs ? handler : undefined, fields, problems };
+}
+
+function findMisplaced(
+  { type }: StoredService,
+  name: ObjectSettingName,
+): Parsed<never> | undefined {
+  if (type === "service") return { ok: false, problem: "a plain service has no state" };
+  if (type !== "workflow" || name === "index") return undefined;
+  return { ok: false, problem: "the state of a workflow goes with its retention" };
+}
+
+function readHandler({ handlers }: StoredService, name: string): Parsed<string> {
+  const handler = handlers.find((each) => each.name === name);
+  if (handler?.type === "exclusive") return { ok: true, value: name };
+  const problem = handler ? `${name} is a shared handler` : `the service has no handler ${name}`;
+  return { ok: false, problem: `it must name an exclusive handler, and ${problem}` };
+}
