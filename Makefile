@@ -162,6 +162,7 @@ sql-compat: setup $(ORACLE) test/compat/sql/run.ts ## the same SQL to the origin
 web-ui: setup $(ORACLE) test/compat/web-ui/run.ts ## the original's web UI, in Chromium, with the admin API of Stet
 sdk: setup test/compat/sdk/run.ts ## deployments in Python, Go, Java and Rust; needs those toolchains
 grpc: setup test/compat/grpc/run.ts ## gRPC clients of others call handlers; needs Go, Python, Java with Maven, Chromium
+stream-clients: setup test/compat/streams/run.ts ## clients of others and the chat example follow streams through faults; needs nginx, Python, Chromium
 h2spec: node_modules/.stet-setup test/compat/http2/run.ts ## h2spec against the HTTP/2 server of the ingress; needs it (H2SPEC=path) or Go
 tracing: setup $(ORACLE) test/compat/tracing/run.ts ## a trace over three SDKs in the OpenTelemetry Collector, beside the original
 

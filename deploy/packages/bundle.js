@@ -114,6 +114,9 @@ async function bundleServer() {
     ...PLACED,
     outdir: folder,
   });
+  // For browsers, so without the banner and the timers of Node.
+  const page = { entryPoints: ["src/libraries/client/page.ts"], target: "es2022" };
+  await build({ ...COMMON, ...page, outfile: join(folder, "client-page.mjs") });
   copyFileSync(join(ROOT, "src", "cli", "load-build.js"), join(folder, "stet.mjs"));
   const inputs = { ...server.metafile.inputs, ...modules.metafile.inputs };
   writeFileSync(join(folder, "licences.txt"), licencesOf({ inputs }));

@@ -4,6 +4,7 @@ import { Command, InvalidArgumentError } from "commander";
 export interface TestServerRequest {
   readonly deployments: readonly string[];
   readonly settings: Readonly<Record<string, string>>;
+  readonly ports: { readonly ingress: number };
   readonly alwaysReplay: boolean;
   readonly disableRetries: boolean;
 }
@@ -16,6 +17,7 @@ export function createTestServerCommand(
     .description("run a server for tests: in memory, with its time under control")
     .option("--deployment <url>", "register services; may be repeated", collectUrl, [])
     .option("--setting <name=value>", "such as STET_LOG_FILTER=info; may be repeated", addPair, {})
+    .option("--ingress-port <port>", "for steps that write streams; a free one by default", toPort)
     .option("--always-replay", "run handlers anew after each wait, to find what is not repeatable")
     .option("--disable-retries", "let calls fail with the first failure of their handler")
     .addHelpText(
@@ -31,10 +33,16 @@ export function createTestServerCommand(
       await run({
         deployments,
         settings,
+        ports: { ingress: given.ingressPort ?? 0 },
         alwaysReplay: given.alwaysReplay === true,
         disableRetries: given.disableRetries === true,
       });
     });
+}
+
+function toPort(text: string): number {
+  if (/^\d{1,5}$/.test(text) && Number(text) <= 65_535) return Number(text);
+  throw new InvalidArgumentError("Write it as a number up to 65535.");
 }
 
 function collectUrl(text: string, before: readonly string[]): readonly string[] {

@@ -1,4 +1,17 @@
-/** What programs that call handlers may use of this package, as `stet/client`. */
+/** What programs that call handlers or write streams may use of this package, as `stet/client`. */
 
 export type { IngestOptions, IngestRecord, Refusal } from "./ingest.ts";
 export { ingest } from "./ingest.ts";
+export { applyResets, isReset, type Reset } from "./page.ts";
+export type {
+  Draft,
+  HandlerStream,
+  SharedStream,
+  StreamContext,
+  StreamEnd,
+  StreamedStepOptions,
+  StreamOptions,
+  StreamPage,
+  StreamSettings,
+} from "./stream-types.ts";
+export { streamOf } from "./streams.ts";

@@ -2,6 +2,9 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 
 const GATE = Symbol("answer gate");
+/** A step that writes its draft is not the test, and cannot get as far again without its answers. */
+const STEP_REQUEST = /^POST \/stet\.streams\/\S*[?&]token=/;
+const LINE_BYTES_MAX = 2_048;
 
 /** Options that put a gate before a test server. It is no part of what tests are offered. */
 export function withGate(gate: AnswerGate | undefined): object {
@@ -69,14 +72,17 @@ export class AnswerGate {
 
   #join(client: Socket, node: Socket): void {
     let isAsking = false;
-    client.on("data", () => {
-      if (!isAsking) this.noteRequest();
+    let isOfStep = false;
+    client.on("data", (chunk: Buffer) => {
+      if (!isAsking) isOfStep = STEP_REQUEST.test(chunk.toString("latin1", 0, LINE_BYTES_MAX));
+      if (!isAsking && !isOfStep) this.noteRequest();
       isAsking = true;
     });
     client.pipe(node);
     node.on("data", (chunk) => {
       isAsking = false;
-      this.#pass(() => client.write(chunk));
+      if (isOfStep) client.write(chunk);
+      else this.#pass(() => client.write(chunk));
     });
     node.on("close", () => this.#pass(() => client.end()));
     client.on("close", () => node.destroy());

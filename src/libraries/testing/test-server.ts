@@ -26,6 +26,7 @@ import { CLIENTS, findClients, findSdks } from "./sdk-copies.ts";
 import { shiftTimes } from "./shifted-times.ts";
 import { ServerState } from "./state-proxy.ts";
 import { noteOwnAddresses, stayAwake } from "./stay-awake.ts";
+import { readMessages } from "./stream-messages.ts";
 import { TestMachine } from "./test-machine.ts";
 import { TestTime } from "./test-time.ts";
 import { ServerTime } from "./time-control.ts";
@@ -148,6 +149,18 @@ export class TestServer {
     const adminUrl = this.#machine.node.addresses.admin;
     const state: unknown = new ServerState({ scanner, adminUrl, service, key });
     return state as StateProxy<TState>;
+  }
+
+  /**
+   * The messages that a stream has now. The view `all` has failed runs and their resets as well.
+   *
+   * @throws Error if there is no such stream, as after its expiry
+   */
+  messagesOf<Message = unknown>(
+    stream: string,
+    view: "committed" | "all" = "committed",
+  ): Promise<Message[]> {
+    return readMessages(this.baseUrl(), stream, view) as Promise<Message[]>;
   }
 
   /** Replaces the rules that the test has set so far; they hold when this resolves. */

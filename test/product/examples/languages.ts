@@ -35,7 +35,7 @@ function python(): Language {
       { program: interpreter, parameters: ["-m", "pip", "install", "-qr", "requirements.txt"] },
       { program: interpreter, parameters: ["page.py"] },
     ],
-    examples: ["approval.py", "payment.py", "permit.py"].map((name) => {
+    examples: ["approval.py", "payment.py", "permit.py", "stream.py"].map((name) => {
       const file = join(folder, name);
       return { file, program: interpreter, parameters: [file] };
     }),
@@ -50,7 +50,7 @@ function go(): Language {
     folder,
     page: "page/main.go",
     prepare: [{ program: "go", parameters: ["build", "-o", `${target}/`, "./..."] }],
-    examples: ["approval", "payment", "permit"].map((name) => {
+    examples: ["approval", "payment", "permit", "stream"].map((name) => {
       const file = join(folder, name, "main.go");
       return { file, program: join(target, name), parameters: [] };
     }),
@@ -66,7 +66,7 @@ function java(): Language {
     folder,
     page: "src/main/java/Greeter.java",
     prepare: [{ program: "mvn", parameters: ["-B", "-q", `-Dfolder=${target}`, "package"] }],
-    examples: ["Approval", "Payment", "Permit"].map((name) => ({
+    examples: ["Approval", "Payment", "Permit", "Stream"].map((name) => ({
       file: join(folder, "src/main/java/examples", `${name}.java`),
       program: "java",
       parameters: ["-cp", classPath, `examples.${name}`],
@@ -82,7 +82,7 @@ function kotlin(): Language {
     name: "kotlin",
     folder,
     prepare: [{ program: "mvn", parameters: ["-B", "-q", `-Dfolder=${target}`, "package"] }],
-    examples: ["Approval", "Payment", "Permit"].map((name) => ({
+    examples: ["Approval", "Payment", "Permit", "Stream"].map((name) => ({
       file: join(folder, "src/main/kotlin", `${name}.kt`),
       program: "java",
       parameters: ["-cp", classPath, `${name.toLowerCase()}.${name}Kt`],
@@ -98,7 +98,7 @@ function rust(): Language {
     folder,
     page: "src/bin/page.rs",
     prepare: [{ program: "cargo", parameters: ["build", "--target-dir", target] }],
-    examples: ["approval", "payment", "permit"].map((name) => ({
+    examples: ["approval", "payment", "permit", "stream"].map((name) => ({
       file: join(folder, "src/bin", `${name}.rs`),
       program: join(target, "debug", name),
       parameters: [],

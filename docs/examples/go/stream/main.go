@@ -1,0 +1,112 @@
+// Streams the answer of a model from a step. The first run fails halfway, and Stet takes it back.
+// Set STET_URL if the ingress is not at http://localhost:8080.
+//
+//   curl localhost:8080/Writer/Answer --json '"ada"'    # "Ship it today"
+//   curl localhost:8080/stet.streams/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"," it",
+//   curl 'localhost:8080/stet.streams/ada?view=committed'    # ["Ship"," it"," today"]
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"os"
+	"sync/atomic"
+
+	restate "github.com/restatedev/sdk-go"
+	"github.com/restatedev/sdk-go/server"
+)
+
+var stetURL = cmp.Or(os.Getenv("STET_URL"), "http://localhost:8080")
+var runs atomic.Int32
+
+// Simulates a model whose first answer breaks off.
+func askModel(onToken func(string) error) error {
+	tokens, failure := []string{"Ship", " it", " today"}, error(nil)
+	if runs.Add(1) == 1 {
+		tokens, failure = []string{"Do", " not"}, errors.New("the model has hung up")
+	}
+	for _, token := range tokens {
+		if err := onToken(token); err != nil {
+			return err
+		}
+	}
+	return failure
+}
+
+// Fails if Stet refuses, which also ends a run that a later one has replaced.
+func post(ctx context.Context, path string, messages ...string) ([]byte, error) {
+	body, _ := json.Marshal(messages)
+	request, err := http.NewRequestWithContext(ctx, "POST", stetURL+path, bytes.NewReader(body))
+	if err != nil {
+		return nil, errors.New("STET_URL is not a URL")
+	}
+	request.Header.Set("content-type", "application/json")
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return nil, errors.Unwrap(err) // The outer error quotes the path, with its token.
+	}
+	defer response.Body.Close()
+	answer, err := io.ReadAll(response.Body)
+	if response.StatusCode >= 300 {
+		return nil, fmt.Errorf("the stream answers %d: %s", response.StatusCode, answer)
+	}
+	return answer, err
+}
+
+type Written struct {
+	Text, Draft string
+	Messages    int
+}
+
+func writeDraft(ctx context.Context, begin string) (written Written, err error) {
+	var draft struct{ ID, Path string }
+	answer, err := post(ctx, begin)
+	if err != nil {
+		return written, err
+	}
+	if err = json.Unmarshal(answer, &draft); err != nil {
+		return written, err
+	}
+	err = askModel(func(token string) error {
+		written.Text += token
+		written.Messages++
+		_, err := post(ctx, draft.Path, token)
+		return err
+	})
+	written.Draft = draft.ID
+	return written, err
+}
+
+type Writer struct{}
+
+func (Writer) Answer(ctx restate.Context, user string) (string, error) {
+	stream := func(handler string, parameter map[string]any) (struct{ Begin string }, error) {
+		client := restate.Object[struct{ Begin string }](ctx, "stet.streams", user, handler)
+		return client.Request(parameter)
+	}
+	opened, err := stream("open", nil)
+	if err != nil {
+		return "", err
+	}
+	written, err := restate.Run(ctx, func(step restate.RunContext) (Written, error) {
+		return writeDraft(step, opened.Begin)
+	}, restate.WithName("ask model"))
+	if err != nil {
+		return "", err // The end of the invocation discards the draft.
+	}
+	_, err = stream("commit", map[string]any{"draft": written.Draft, "messages": written.Messages})
+	return written.Text, err
+}
+
+func main() {
+	address := ":" + cmp.Or(os.Getenv("PORT"), "9080")
+	endpoint := server.NewRestate().Bind(restate.Reflect(Writer{}))
+	log.Fatal(endpoint.Start(context.Background(), address))
+}

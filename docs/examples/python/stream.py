@@ -1,0 +1,59 @@
+# Streams the answer of a model from a step. The first run fails halfway, and Stet takes it back.
+# Set STET_URL if the ingress is not at http://localhost:8080.
+#
+#   curl localhost:8080/Writer/answer --json '"ada"'    # "Ship it today"
+#   curl localhost:8080/stet.streams/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"," it",
+#   curl 'localhost:8080/stet.streams/ada?view=committed'    # ["Ship"," it"," today"]
+import json
+import os
+import urllib.request
+from typing import Any, Iterator
+
+import serving
+from restate import Context, Service
+
+STET_URL = os.environ.get("STET_URL", "http://localhost:8080")
+writer = Service("Writer")
+runs = 0
+
+
+def ask_model() -> Iterator[str]:
+    """Simulates a model whose first answer breaks off."""
+    global runs
+    runs += 1
+    yield from ["Do", " not"] if runs == 1 else ["Ship", " it", " today"]
+    if runs == 1:
+        raise ConnectionError("the model has hung up")
+
+
+def post(path: str, messages: list) -> bytes:
+    """Raises an error if Stet refuses, which also ends a run that a later one has replaced."""
+    headers = {"content-type": "application/json"}
+    request = urllib.request.Request(STET_URL + path, json.dumps(messages).encode(), headers)
+    with urllib.request.urlopen(request, timeout=60) as response:
+        return response.read()
+
+
+def write_draft(begin: str) -> dict:
+    draft = json.loads(post(begin, []))
+    tokens = []
+    for token in ask_model():
+        post(draft["path"], [token])
+        tokens.append(token)
+    return {"text": "".join(tokens), "commit": {"draft": draft["id"], "messages": len(tokens)}}
+
+
+@writer.handler()
+async def answer(context: Context, user: str) -> str:
+    async def stream(handler: str, parameter: dict) -> Any:
+        given = json.dumps(parameter).encode()
+        return json.loads(await context.generic_call("stet.streams", handler, given, key=user))
+
+    opened = await stream("open", {})
+    # If the step fails for good, the end of the invocation discards its draft.
+    written = await context.run_typed("ask model", write_draft, begin=opened["begin"])
+    await stream("commit", written["commit"])
+    return written["text"]
+
+
+serving.run(writer)

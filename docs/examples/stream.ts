@@ -1,0 +1,36 @@
+// Streams the answer of a model from a step. The first run fails halfway, and Stet takes it back.
+// Set STET_URL if the ingress is not at http://localhost:8080.
+//
+//   curl localhost:8080/Writer/answer --json '"ada"'    # "Ship it today"
+//   curl localhost:8080/stet.streams/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"," it",
+//   curl 'localhost:8080/stet.streams/ada?view=committed'    # ["Ship"," it"," today"]
+import * as restate from "@restatedev/restate-sdk";
+import { streamOf } from "stet/client";
+
+/** Simulates a model whose first answer breaks off. */
+let runs = 0;
+async function* askModel(): AsyncIterable<string> {
+  runs += 1;
+  yield* runs === 1 ? ["Do", " not"] : ["Ship", " it", " today"];
+  if (runs === 1) throw new Error("the model has hung up");
+}
+
+const writer = restate.service({
+  name: "Writer",
+  handlers: {
+    answer: async (context: restate.Context, user: string): Promise<string> => {
+      const url = process.env["STET_URL"] ?? "http://localhost:8080";
+      return streamOf(context, user, { url }).run("ask model", async ({ append, flush }) => {
+        let text = "";
+        for await (const token of askModel()) {
+          append(token);
+          text += token;
+          await flush(); // Only so that the failed tokens are sure to be in the stream above.
+        }
+        return text;
+      });
+    },
+  },
+});
+
+restate.serve({ services: [writer] });

@@ -1,0 +1,168 @@
+/** Sends the messages of one run of a step: in order, in batches, and each of them once. */
+import { backoffMs } from "#async/backoff";
+import { sleep } from "#async/sleep";
+import { systemScheduler } from "#async/timers";
+import { errorMessage } from "#base/error-message";
+import { utf8Length } from "#base/utf8";
+
+const BATCH_BYTES_MAX = 64 * 1024;
+const QUEUED_BYTES_MAX = 16 * 1024 * 1024;
+/** A node waits 30 s for a leader before it refuses. */
+const REQUEST_MS_MAX = 35_000;
+/** Appends outlast a restart of some 20 s, so that the model need not be asked again. */
+const RETRIES = { count: 14, firstMs: 50, maxMs: 2_000 };
+const REASON_CHARACTERS_MAX = 300;
+/** The writer has ended, its token is revoked, or its stream is gone. */
+const FINAL_FOR_BEGIN = [401, 403, 404, 409, 413];
+/** A message is not allowed, or does not fit. */
+const FINAL_FOR_APPEND = [400, 413];
+
+/** Stet would refuse each further run of the step as well. */
+export class FinalRefusal extends Error {}
+
+interface Answer {
+  /** 0 if no answer has come. */
+  readonly status: number;
+  readonly text: string;
+}
+
+export class DraftWriter {
+  /** Its reason is the first failure. */
+  readonly signal: AbortSignal;
+  /** Of all messages that were appended. */
+  count = 0;
+  readonly #url: string;
+  readonly #ending = new AbortController();
+  readonly #queue: { readonly json: string; readonly bytes: number }[] = [];
+  #queuedBytes = 0;
+  #batchBytesMax = BATCH_BYTES_MAX;
+  #path = "";
+  #sequence = 0;
+  #sending: Promise<void> | undefined;
+
+  constructor(url: string, signal: AbortSignal) {
+    this.#url = url;
+    this.signal = AbortSignal.any([signal, this.#ending.signal]);
+  }
+
+  /** Returns the id of the draft. Nothing is lost yet if this fails, so the step's retry serves. */
+  async begin(path: string): Promise<string> {
+    const answer = await this.#post(path, "{}");
+    const { id, path: own } = membersOf(answer);
+    if (typeof id !== "string" || typeof own !== "string") {
+      throw this.#failureOf(answer, FINAL_FOR_BEGIN);
+    }
+    this.#path = own;
+    return id;
+  }
+
+  readonly append = (message: unknown): void => {
+    this.signal.throwIfAborted();
+    const json: string | undefined = JSON.stringify(message);
+    if (json === undefined) throw new TypeError("A message of a stream must be a JSON value");
+    if (this.#queuedBytes > QUEUED_BYTES_MAX) {
+      const bound = `At most ${QUEUED_BYTES_MAX} bytes of messages can wait for Stet`;
+      throw new Error(`${bound}: await flush() between appends`);
+    }
+    const bytes = utf8Length(json) + 1;
+    this.#queue.push({ json, bytes });
+    this.#queuedBytes += bytes;
+    this.count++;
+    this.#sending ??= this.#sendAll();
+  };
+
+  readonly flush = async (): Promise<void> => {
+    while (this.#sending !== undefined) await this.#sending;
+    this.signal.throwIfAborted();
+  };
+
+  end(): void {
+    this.#ending.abort(new Error("This run of the step has ended, and its draft takes no more"));
+  }
+
+  /** One request is under way at a time, and the next takes all that has come meanwhile. */
+  async #sendAll(): Promise<void> {
+    try {
+      while (this.#queue.length > 0) await this.#sendBatch();
+    } catch (error) {
+      this.#ending.abort(error);
+    }
+    this.#sending = undefined;
+  }
+
+  async #sendBatch(): Promise<void> {
+    const batch: string[] = [];
+    let bytes = 0;
+    for (const message of this.#queue) {
+      if (batch.length > 0 && bytes + message.bytes > this.#batchBytesMax) break;
+      batch.push(message.json);
+      bytes += message.bytes;
+    }
+    const answer = await this.#deliver(`[${batch.join(",")}]`);
+    if (answer.status === 413 && batch.length > 1) {
+      // `streams.max-append-size` may be below the size of a batch.
+      this.#batchBytesMax = bytes / 2;
+      return;
+    }
+    if (answer.status < 200 || answer.status > 299) throw this.#failureOf(answer, FINAL_FOR_APPEND);
+    this.#sequence++;
+    this.#queue.splice(0, batch.length);
+    this.#queuedBytes -= bytes;
+  }
+
+  /** By the producer's headers, Stet recognises a batch whose answer was lost. */
+  async #deliver(body: string): Promise<Answer> {
+    const sequence = `${this.#sequence}`;
+    const headers = { "producer-id": "step", "producer-epoch": "0", "producer-seq": sequence };
+    for (let retries = 0; ; retries++) {
+      const answer = await this.#post(this.#path, body, headers);
+      const mayPass = [0, 408, 429].includes(answer.status) || answer.status >= 500;
+      if (!mayPass || retries === RETRIES.count) return answer;
+      await sleep(systemScheduler, backoffMs(RETRIES, retries), this.signal);
+    }
+  }
+
+  async #post(path: string, body: string, headers = {}): Promise<Answer> {
+    const late = new AbortController();
+    const timer = systemScheduler.after(REQUEST_MS_MAX, () =>
+      late.abort(new Error(`no answer in ${REQUEST_MS_MAX / 1_000} s`)),
+    );
+    try {
+      const response = await fetch(this.#url + path, {
+        method: "POST",
+        headers: { "content-type": "application/json", ...headers },
+        body,
+        signal: AbortSignal.any([this.signal, late.signal]),
+      });
+      return { status: response.status, text: await response.text() };
+    } catch (error) {
+      this.signal.throwIfAborted();
+      return { status: 0, text: errorMessage((error as Error).cause ?? error) };
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  /**
+   * Only Stet's own refusal is final: an operator can mend a wrong address or a proxy. Other
+   * servers' answers are not quoted, since they may repeat the path with its token.
+   */
+  #failureOf(answer: Answer, finalStatuses: readonly number[]): Error {
+    const { status, text } = answer;
+    if (status === 0) return new Error(`The step cannot reach Stet at ${this.#url}: ${text}`);
+    const { source, message } = membersOf(answer);
+    if (source !== "ingress") {
+      return new Error(`${this.#url} answers the step with ${status}, and not as Stet's ingress`);
+    }
+    const reason = `Stet refuses the step: ${String(message).slice(0, REASON_CHARACTERS_MAX)}`;
+    return finalStatuses.includes(status) ? new FinalRefusal(reason) : new Error(reason);
+  }
+}
+
+function membersOf({ text }: Answer): Readonly<Record<string, unknown>> {
+  try {
+    return Object(JSON.parse(text));
+  } catch {
+    return {};
+  }
+}
