@@ -40,10 +40,11 @@ async function askModel(messages, { append, signal }) {
 
 async function refund(context, stream, { order }) {
   const approval = context.awakeable();
+  const title = `Refund order ${order}?`;
   const { path } = await context.genericCall({
     service: "stet.links",
     method: "resolve",
-    parameter: { awakeable: approval.id, value: true, expires_in: "15m" },
+    parameter: { awakeable: approval.id, value: true, title, expires_in: "15m" },
     inputSerde: restate.serde.json,
     outputSerde: restate.serde.json,
   });
