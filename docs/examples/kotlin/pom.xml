@@ -15,6 +15,11 @@
       <artifactId>sdk-kotlin-http</artifactId>
       <version>2.4.0</version>
     </dependency>
+    <dependency>
+      <groupId>org.jetbrains.kotlinx</groupId>
+      <artifactId>kotlinx-coroutines-core-jvm</artifactId>
+      <version>1.10.2</version>
+    </dependency>
   </dependencies>
   <build>
     <directory>${folder}</directory>
