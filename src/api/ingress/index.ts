@@ -19,3 +19,4 @@ export type {
   OpenApiService,
 } from "./openapi.ts";
 export { openApiOf } from "./openapi.ts";
+export type { StreamOptions } from "./streams/stream-options.ts";

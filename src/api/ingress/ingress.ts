@@ -35,6 +35,7 @@ import { Http2Server } from "./http2/http2-server.ts";
 import type { IngressMetrics } from "./ingress-metrics.ts";
 import { ProbeWatch } from "./probe-watch.ts";
 import { HEALTH_PATH, RequestHandler } from "./request-handler.ts";
+import type { StreamOptions } from "./streams/stream-options.ts";
 import { NodeHttp2Server } from "./transport/node-http2-server.ts";
 
 export interface IngressLimits {
@@ -88,6 +89,8 @@ export interface IngressOptions {
   readonly audit?: Audit | undefined;
   /** Records readers of the change feed, with or without an authorizer. */
   readonly feedAudit?: Audit | undefined;
+  /** Called with the first request for a stream. Without it, there are none. */
+  readonly openStreams?: (() => StreamOptions) | undefined;
   /** Which HTTP/2 server to use: the own one, or that of Node. */
   readonly http2?: "own" | "node";
   /** Lets an address speak TLS, too. */
@@ -121,6 +124,7 @@ export class Ingress {
    */
   readonly handle: ExchangeHandler;
   readonly #options: IngressOptions;
+  readonly #handler: RequestHandler;
   readonly #servers: readonly ConnectionServer[];
   readonly #http1: ConnectionServer;
   readonly #http2: ConnectionServer;
@@ -142,10 +146,12 @@ export class Ingress {
       handler.handle(exchange);
     };
     this.handle = onExchange;
+    this.#handler = handler;
     this.#heldByRequests = () => ({
       requests: handler.inFlight,
       bodyBytes: budget.heldBytes,
       answerBytes: answers.heldBytes,
+      ...handler.streamReaders?.held,
     });
     const bodies = { requestBytesMax: limits.requestBytesMax, budget };
     this.#http1 = new Http1Server({ onExchange, bodies, answers, clock: options.clock });
@@ -169,11 +175,15 @@ export class Ingress {
     };
   }
 
-  /** Starts to listen; port 0 picks one. Rejects if the address cannot be bound. */
-  listen(address: ListenAddress): Promise<BoundAddress> {
+  /**
+   * Starts to listen; port 0 picks one. Rejects if the address cannot be bound.
+   *
+   * @param port `streams` serves only streams there, and always asks for a token
+   */
+  listen(address: ListenAddress, port: "ingress" | "streams" = "ingress"): Promise<BoundAddress> {
     const { metrics } = this.#options;
     const listener = new Listener({
-      port: "ingress",
+      port,
       servers: {
         http1: this.#http1,
         http2: this.#http2,
@@ -213,6 +223,7 @@ export class Ingress {
     this.#stopping.abort();
     this.#options.dialIns?.retire();
     for (const server of this.#servers) server.retire();
+    this.#handler.streamReaders?.dismiss({ isFinal: false });
   }
 
   /** Stops accepting, finishes what is in flight for up to 5 s, then refuses it. Idempotent. */
@@ -226,6 +237,7 @@ export class Ingress {
     await Promise.all(this.#listeners.map((listener) => listener.stopAccepting()));
     const drained = Promise.all(this.#listeners.map((listener) => listener.drained));
     for (const server of this.#servers) server.drain();
+    this.#handler.streamReaders?.dismiss({ isFinal: true });
     // A client that has just connected is about to send a request.
     await withTimeout(systemScheduler, SILENT_MS, drained);
     await Promise.all(this.#listeners.map((listener) => listener.dropSilent()));
@@ -260,6 +272,7 @@ function requestHandlerOf(
     answers,
     isStopping: () => stopping.aborted,
     route: answerRequest,
+    openStreams: options.openStreams,
     environment: {
       handlers: new HandlerCache(schema),
       partitions,

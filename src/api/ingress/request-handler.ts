@@ -6,7 +6,7 @@ import { clientOf } from "#platform/listener/client-counts";
 import type { IngressResponse, ServerExchange } from "#platform/listener/server-exchange";
 import type { StreamedResponse } from "#platform/listener/streamed-response";
 import { findHeader } from "#runtime/submit/header-fields";
-import { IngressError } from "#runtime/submit/ingress-error";
+import { IngressError, notFound } from "#runtime/submit/ingress-error";
 import { overloaded, shuttingDown } from "#runtime/submit/routing-failure";
 import { refuseRequest } from "./answer-request.ts";
 import { allowCrossOrigin, preflightResponse, withCrossOrigin } from "./cross-origin.ts";
@@ -14,7 +14,11 @@ import { isOfDialIns } from "./grpc/dial-in.ts";
 import type { Route, RouteEnvironment, RouteResponse } from "./http/environment.ts";
 import type { CallFacts, IngressRequest } from "./http/ingress-request.ts";
 import { parseRequestPath } from "./http/request-path.ts";
+import { emptyResponse } from "./http/responses.ts";
 import { type IngressMetrics, outcomeOf } from "./ingress-metrics.ts";
+import type { StreamOptions } from "./streams/stream-options.ts";
+import { StreamRequests } from "./streams/stream-requests.ts";
+import { STREAMS_PATH } from "./streams/stream-target.ts";
 
 export interface RequestHandlerOptions {
   /** Answers what is admitted. */
@@ -28,6 +32,8 @@ export interface RequestHandlerOptions {
   /** Counts a request of a client address, as `RequestRates` does; undefined: no limit. */
   readonly waitMsOf?: ((client: string) => number) | undefined;
   readonly answers: ByteBudget;
+  /** Called with the first request for a stream. Without it, there are none. */
+  readonly openStreams?: (() => StreamOptions) | undefined;
   /** The node is about to stop: probes hear it while requests are still served. */
   readonly isStopping: () => boolean;
   readonly metrics: IngressMetrics;
@@ -48,6 +54,7 @@ export const HEALTH_PATH = "/restate/health";
 export class RequestHandler {
   readonly #options: RequestHandlerOptions;
   #inFlight = 0;
+  #streams: StreamRequests | undefined;
 
   constructor(options: RequestHandlerOptions) {
     this.#options = options;
@@ -58,8 +65,43 @@ export class RequestHandler {
     return this.#inFlight;
   }
 
+  /** Undefined until a client has asked for a stream. */
+  get streamReaders(): StreamRequests["readers"] | undefined {
+    return this.#streams?.readers;
+  }
+
   /** Answers one exchange; never throws. */
   handle(exchange: ServerExchange): void {
+    const { openStreams } = this.#options;
+    if (openStreams !== undefined && exchange.target.startsWith(STREAMS_PATH)) {
+      this.#handleStream(exchange, openStreams);
+    } else if (exchange.connection.port === "streams") this.#handleStranger(exchange);
+    else this.#handleCall(exchange);
+  }
+
+  #handleStream(exchange: ServerExchange, openStreams: () => StreamOptions): void {
+    const { environment, metrics, answers, logger } = this.#options;
+    if (exchange.method === "OPTIONS") {
+      exchange.respond(preflightResponse(exchange.headers));
+    } else if (answers.isExceeded) {
+      metrics.onRequestRateLimited();
+      exchange.respond(allowCrossOrigin(refuseRequest(exchange, overloaded()), exchange.headers));
+    } else if (!this.#isInRate(exchange)) {
+      metrics.onRequestRateLimited();
+    } else {
+      this.#streams ??= new StreamRequests(openStreams(), environment, logger);
+      void this.#streams.handle(exchange);
+    }
+  }
+
+  /** The port of streams is public. It answers probes, without the names of services. */
+  #handleStranger(exchange: ServerExchange): void {
+    const isProbe = exchange.target === HEALTH_PATH;
+    if (isProbe && !this.#options.isStopping()) exchange.respond(emptyResponse(200));
+    else exchange.respond(refuseRequest(exchange, isProbe ? shuttingDown() : notFound()));
+  }
+
+  #handleCall(exchange: ServerExchange): void {
     const { environment, metrics } = this.#options;
     const { headers, contentLength } = exchange;
     const isOfCaller = !isOfDialIns(exchange.target);

@@ -24,7 +24,7 @@ const OF_ANOTHER_START = [
 
 const OF_PRODUCTION = [
   /^(base-dir|roles|force-node-id|default-replication|worker\.threads)$/,
-  /^(admin\.|ingress\.)?(bind-|advertised-|listen-mode$|use-random-ports$)/,
+  /^(admin\.|ingress\.|streams\.)?(bind-|advertised-|listen-mode$|use-random-ports$)/,
   // Certificates name other hosts, and their files may be missing here.
   /^(tls\.|require-protection$|(admin|ingress)\.require-tls$|admin\.certificate-roles)/,
   // A later restore from there must not find the copies of a drill.

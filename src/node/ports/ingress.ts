@@ -1,4 +1,5 @@
-import { Ingress } from "#api/ingress/index";
+import { Ingress, type StreamOptions } from "#api/ingress/index";
+import type { Authorizer } from "#security/auth/authorizer";
 import { openDialInService } from "../deployments/dial-in-service.ts";
 import { openAuthorizer } from "../features/access.ts";
 import { ingressObserver } from "../metrics/metrics.ts";
@@ -11,6 +12,7 @@ export function openIngress(parts: OpenNode): Ingress {
   const { world, logger, configuration, metrics, conditions, host, registry, cluster } = parts;
   const { keys, deployments, contracts, access, audit, changeFeed } = parts;
   const { ingress } = configuration;
+  const authorizer = ingress.requiresToken ? openAuthorizer(parts, "ingress") : undefined;
   return new Ingress({
     features: flowFeatures(configuration),
     takesIngestion: ingress.takesIngestion,
@@ -39,9 +41,33 @@ export function openIngress(parts: OpenNode): Ingress {
     changeFeed: changeFeed.load,
     tracer: parts.tracer,
     problemOfScope: keys && ((scope) => keys.encryption.problemOf(scope)),
-    authorizer: ingress.requiresToken ? openAuthorizer(parts, "ingress") : undefined,
+    authorizer,
+    openStreams: () => streamOptions(parts, authorizer ?? openAuthorizer(parts, "ingress")),
     findProviderToken: access.oidc?.findToken,
     audit: configuration.audit.includesCalls ? audit.log : undefined,
     feedAudit: audit.log,
   });
+}
+
+function streamOptions(parts: OpenNode, authorizer: Authorizer): StreamOptions {
+  const { appendBytesMax, readersMax, longPollMs } = parts.configuration.streams;
+  const { appends, appendedBytes, refusals, readers, feeds } = parts.metrics.streams;
+  return {
+    service: parts.streams.service,
+    signingKeys: parts.signingKeys,
+    authorizer,
+    scheduler: parts.world.scheduler,
+    appendBytesMax,
+    readersMax,
+    longPollMs,
+    metrics: {
+      onAppended(bytes) {
+        appends.add();
+        appendedBytes.add(bytes);
+      },
+      onRefused: (code) => refusals.with(code).add(),
+      onReaders: (change) => readers.add(change),
+      onFeeds: (change) => feeds.add(change),
+    },
+  };
 }

@@ -14,7 +14,7 @@ type Protected = Pick<NodeOptions, "configuration" | "certificates">;
 /** TLS for one address of a port; undefined without a certificate. */
 export function portTls(
   { configuration, certificates }: Protected,
-  port: PortName,
+  port: Exclude<PortName, "streams">,
 ): PortTls | undefined {
   if (certificates === undefined) return undefined;
   const { tls, admin, ingress } = configuration;

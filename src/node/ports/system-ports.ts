@@ -7,7 +7,7 @@ import type { PortServers } from "#platform/listener/connection-server";
 import { HttpServer } from "#platform/listener/http-server";
 import { unread } from "#platform/listener/http2-connection";
 import { Listener } from "#platform/listener/listener";
-import { Port, type SocketFolder } from "#platform/listener/port";
+import { type Listening, Port, type SocketFolder } from "#platform/listener/port";
 import { WaitingRoom } from "#platform/listener/waiting-room";
 import type { NodePorts, NodePortsOptions } from "../world.ts";
 import { createNodeEndpoint } from "./node-endpoint.ts";
@@ -86,7 +86,18 @@ export class SystemPorts implements NodePorts {
     await port.openTcp();
     await port.openSocket(this.#folder);
     ingress.advertise(port.advertisedUrl);
+    await this.#serveStreams(ingress);
     return port.url;
+  }
+
+  async #serveStreams(ingress: Ingress): Promise<void> {
+    const { configuration, logger } = this.#options;
+    const { listener } = configuration.streams;
+    if (listener === undefined) return;
+    const listening: Listening = { listen: (address) => ingress.listen(address, "streams") };
+    const port = new Port("streams", listener, listening, schemeOf(configuration.ingress));
+    await port.openTcp();
+    logger.info("The port of streams is open", { url: port.url });
   }
 
   async serveNode(): Promise<string> {

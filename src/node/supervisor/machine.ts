@@ -60,9 +60,10 @@ class Machine {
 
   async run(): Promise<0 | 1> {
     const { configuration, logger, stopped } = this.#options;
-    const { node, ingress, worker } = configuration;
+    const { node, ingress, streams, worker } = configuration;
     const ports = {
       ingressPort: await findPort("ingress", ingress.listener),
+      streamsPort: streams.listener && (await findPort("streams", streams.listener)),
       nodePort: await findPort("node", node.listener),
     };
     void stopped.then(() => this.#stop());

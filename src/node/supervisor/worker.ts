@@ -11,6 +11,8 @@ export interface WorkerPlace {
   readonly count: number;
   /** The port that all of them share. */
   readonly ingressPort: number;
+  /** They share the port of streams too, if there is one. */
+  readonly streamsPort?: number | undefined;
   /** The node port of the first one. */
   readonly nodePort: number;
 }
@@ -31,9 +33,9 @@ export function workerFolderOf(
 /** The configuration of one node of several, from that of the machine. */
 export function configureWorker(
   configuration: StetConfiguration,
-  { index, count, ingressPort, nodePort }: WorkerPlace,
+  { index, count, ingressPort, streamsPort = 0, nodePort }: WorkerPlace,
 ): StetConfiguration {
-  const { node, ingress, admin, invoker, snapshots } = configuration;
+  const { node, ingress, admin, invoker, snapshots, streams } = configuration;
   const { sharesPorts } = operatingSystem;
   const shared = {
     ...configuration,
@@ -42,6 +44,13 @@ export function configureWorker(
       ...ingress,
       listener: { ...ingress.listener, port: ingressPort, isShared: sharesPorts },
       concurrentRequestsMax: shareOf(ingress.concurrentRequestsMax, sharesPorts ? count : 1),
+    },
+    streams: {
+      ...streams,
+      listener:
+        streams.listener !== undefined && (sharesPorts || index === 1)
+          ? { ...streams.listener, port: streamsPort, isShared: sharesPorts }
+          : undefined,
     },
     invoker: {
       ...invoker,

@@ -6,7 +6,7 @@ export const LISTEN_MODES = ["all", "tcp", "unix"] as const;
 
 const BIND_ADDRESS = "an interface and a port, such as 127.0.0.1:8080";
 
-const bindAddress = leaf(BIND_ADDRESS, (value): string => {
+export const bindAddress = leaf(BIND_ADDRESS, (value): string => {
   if (typeof value === "string" && parseBindAddress(value) !== undefined) return value;
   throw new ValueError(BIND_ADDRESS, value);
 });

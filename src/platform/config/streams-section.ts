@@ -1,5 +1,7 @@
 import { z } from "zod";
 import { byteSize, duration, integer } from "./leaf.ts";
+import { resolveListener } from "./listener.ts";
+import { bindAddress } from "./listener-section.ts";
 
 const MEBIBYTE = 1024 * 1024;
 const DAY_MS = 24 * 60 * 60_000;
@@ -7,6 +9,18 @@ const DAY_MS = 24 * 60 * 60_000;
 /** `[streams]`: messages from handlers to browsers. */
 export const streamsSection = z
   .strictObject({
+    "bind-address": bindAddress
+      .optional()
+      .describe(
+        "Interface and port that serve only streams, and always ask for a token: the port to " +
+          "publish. It has the TLS of the ingress. Off when unset.",
+      ),
+    "max-readers": integer({ min: 1 })
+      .default(20_000)
+      .describe("Clients that read streams at each node; it refuses more with status 429."),
+    "long-poll-timeout": duration({ min: 100, max: 10 * 60_000 })
+      .default(20_000)
+      .describe("How long a long poll waits for an append. Keep it below the timeouts of proxies."),
     "max-append-size": byteSize({ min: 1024, max: 16 * MEBIBYTE })
       .default(MEBIBYTE)
       .describe("Size of one append to a stream."),
@@ -23,7 +37,14 @@ export const streamsSection = z
   .prefault({});
 
 export function toStreams(values: z.output<typeof streamsSection>) {
+  const address = values["bind-address"];
   return {
+    listener:
+      address === undefined
+        ? undefined
+        : resolveListener({ "bind-address": address, "listen-mode": "tcp" }, 0),
+    readersMax: values["max-readers"],
+    longPollMs: values["long-poll-timeout"],
     appendBytesMax: values["max-append-size"],
     bounds: {
       bytesMax: values["max-stream-size"],

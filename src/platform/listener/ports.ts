@@ -26,6 +26,15 @@ export const PORTS = {
     connectionsMin: 1,
     connectionsMax: 65_536,
   },
+  streams: {
+    socketName: "streams.sock",
+    setting: "streams.bind-address",
+    silenceMsMax: 60_000,
+    // Strangers reach it, and must leave files for the other ports and the stores.
+    filesShare: 0.15,
+    connectionsMin: 1,
+    connectionsMax: 65_536,
+  },
   admin: {
     socketName: "admin.sock",
     setting: "admin.bind-port",

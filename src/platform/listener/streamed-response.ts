@@ -8,6 +8,8 @@ export interface StreamedResponse {
    * `signal` aborts: then the client does not listen any more.
    */
   parts(signal: AbortSignal): AsyncIterable<Uint8Array>;
+  /** Waits in place of `room` for a client that reads slowly. A rejection cuts the response. */
+  readonly untilRoom?: (room: Promise<void>) => Promise<void>;
   /** Headers behind the body, like `headers`; asked for when the last part has left. */
   readonly trailers?: () => readonly string[];
 }
@@ -26,6 +28,7 @@ export async function sendParts(response: StreamedResponse, sink: PartSink): Pro
   for await (const part of response.parts(signal)) {
     if (signal.aborted) return;
     // Framings take an empty part for the end.
-    if (part.length > 0) await sink.send(part);
+    const room = part.length > 0 ? sink.send(part) : undefined;
+    if (room !== undefined) await (response.untilRoom?.(room) ?? room);
   }
 }

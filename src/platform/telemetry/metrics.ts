@@ -9,6 +9,7 @@ import { nodeFamilies } from "./families/node.ts";
 import { partitionFamilies } from "./families/partition.ts";
 import { snapshotFamilies } from "./families/snapshots.ts";
 import { storageFamilies } from "./families/storage.ts";
+import { streamFamilies } from "./families/streams.ts";
 import { subscriptionFamilies } from "./families/subscriptions.ts";
 import { tracingFamilies } from "./families/tracing.ts";
 import { addProcessMetrics } from "./process-metrics.ts";
@@ -44,6 +45,7 @@ export function createMetrics(options: MetricsOptions) {
     node: nodeFamilies(registry),
     partition: partitionFamilies(registry),
     ingress: ingressFamilies(registry),
+    streams: streamFamilies(registry),
     subscriptions: subscriptionFamilies(registry),
     invoker: invokerFamilies(registry),
     limits: limitFamilies(registry),

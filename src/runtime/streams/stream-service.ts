@@ -127,6 +127,10 @@ export class StreamService {
     return readable(page, encryption);
   }
 
+  partitionOf(address: StreamAddress): number {
+    return this.#options.host.partitionOf(this.#idOf(address));
+  }
+
   async #find(read: StoredRead, signal: AbortSignal | undefined) {
     const { host, clock, scheduler } = this.#options;
     const partitionId = host.partitionOf(read.id);

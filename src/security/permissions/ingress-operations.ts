@@ -1,4 +1,4 @@
-import { change, type Operation, read, readPayloads } from "#base/operation";
+import { change, type Operation, type OperationFacts, read, readPayloads } from "#base/operation";
 
 const TABLE = {
   call: change(
@@ -33,3 +33,14 @@ export const INGRESS_OPERATIONS = Object.fromEntries(
     return [name, { port: "ingress", name, ...row, keepsLimits }];
   }),
 ) as Readonly<Record<IngressOperationName, Operation>>;
+
+function ofStreams(name: string, facts: OperationFacts): Operation {
+  return { port: "ingress", name, ...facts, keepsLimits: true };
+}
+
+/** What clients can ask of a stream. A signed token allows some of it without a role. */
+export const STREAM_OPERATIONS = {
+  read: ofStreams("read_stream", readPayloads("state", "Read or follow a stream")),
+  write: ofStreams("write_stream", change("state", "Create a stream, append to it or close it")),
+  delete: ofStreams("delete_stream", change("state", "Delete a stream")),
+} as const;

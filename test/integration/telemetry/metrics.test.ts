@@ -35,6 +35,7 @@ const UNMOVED: Readonly<Record<string, readonly RegExp[]>> = {
   "needs a destination of events": [/^stet_event_/],
   "needs a token with a rate": [/^stet_identity_rate_limited_total$/],
   "needs a rule of flow control": [/^stet_limit_/],
+  "needs a stream": [/^stet_stream_/],
   "needs an overload": [/^stet_ingress_(?:waiting_calls|overload_refusals_total)$/],
   "needs the change feed": [/^stet_change_feed_/],
   "needs an object store": [

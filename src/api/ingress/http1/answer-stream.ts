@@ -9,6 +9,10 @@ import { encodeResponseHead, mayHaveBody } from "./response-encoder.ts";
 /** Writes to the connection; false if the client has to read before there is more. */
 export type Write = (part: string | Uint8Array) => boolean;
 
+/** Copying a part up to this size is cheaper than three writes. */
+const COPY_BYTES_MAX = 16_384;
+const LINE_END = Buffer.from("\r\n");
+
 /** A response that is made while it is sent: in chunks, or up to the end of the connection. */
 export class AnswerStream implements PartSink {
   readonly #response: StreamedResponse;
@@ -56,9 +60,7 @@ export class AnswerStream implements PartSink {
   }
 
   send(part: Uint8Array): Promise<void> | undefined {
-    if (!this.endsConnection) this.#write(`${part.length.toString(16)}\r\n`);
-    const hasRoom = this.#write(part);
-    if (!this.endsConnection) this.#write("\r\n");
+    const hasRoom = this.endsConnection ? this.#write(part) : this.#writeChunk(part);
     if (hasRoom || this.signal.aborted) return undefined;
     return new Promise((resolve) => {
       this.#onRoom = resolve;
@@ -75,6 +77,20 @@ export class AnswerStream implements PartSink {
     this.#client.abort();
     this.#onRoom?.();
     this.#sent.resolve();
+  }
+
+  #writeChunk(part: Uint8Array): boolean {
+    const size = `${part.length.toString(16)}\r\n`;
+    if (part.length > COPY_BYTES_MAX) {
+      this.#write(size);
+      const hasRoom = this.#write(part);
+      this.#write("\r\n");
+      return hasRoom;
+    }
+    const chunk = Buffer.allocUnsafe(size.length + part.length + LINE_END.length);
+    chunk.set(part, chunk.write(size, "latin1"));
+    chunk.set(LINE_END, size.length + part.length);
+    return this.#write(chunk);
   }
 
   async #sendBody(): Promise<void> {

@@ -321,7 +321,8 @@ class Http2Exchange implements ServerExchange {
       onRead() {
         stalledMs = 0;
       },
-      stop: () => stream.setTimeout(0),
+      // Node removes the listener only if it is named.
+      stop: () => stream.setTimeout(0, onSilence),
     };
   }
 

@@ -1,0 +1,83 @@
+import { formatOffset, isJsonStream, mediaTypeOf, type StreamOffset } from "#core/model/index";
+import type { StreamPage } from "#runtime/streams/stream-service";
+
+const [OPEN, COMMA, CLOSE] = [Buffer.from("["), Buffer.from(","), Buffer.from("]")];
+const DATA_EVENT = Buffer.from("event: data\ndata:");
+
+/** Whether server-sent events carry the messages of a stream as base64. */
+export function isBinary(contentType: string): boolean {
+  return !isJsonStream(contentType) && !mediaTypeOf(contentType).startsWith("text/");
+}
+
+/** A page of a stream as it goes to readers. It is encoded once, however many get it. */
+export class Batch {
+  readonly page: StreamPage;
+  #body: Buffer | undefined;
+  #events: Buffer | undefined;
+  #cursor: number | undefined;
+
+  constructor(page: StreamPage) {
+    this.page = page;
+  }
+
+  /** The messages, as a JSON array or one after the other. */
+  get body(): Buffer {
+    this.#body ??= Buffer.concat(this.#parts());
+    return this.#body;
+  }
+
+  /** A data event if there are messages, and a control event. Both say where to resume. */
+  events(cursor: number): Buffer {
+    if (this.#events !== undefined && cursor === this.#cursor) return this.#events;
+    const { chunks, next, isUpToDate, isAtEnd } = this.page;
+    const offset = formatOffset(next);
+    const state = isAtEnd ? '"streamClosed":true' : `"streamCursor":"${cursor}"`;
+    const facts = `"streamNextOffset":"${offset}",${state}${isUpToDate ? ',"upToDate":true' : ""}`;
+    const [control, id] = [`event: control\ndata:{${facts}}`, `\nid:${offset}\n\n`];
+    this.#cursor = cursor;
+    this.#events =
+      chunks.length === 0
+        ? Buffer.from(control + id, "latin1")
+        : Buffer.concat([
+            DATA_EVENT,
+            ...this.#data(),
+            Buffer.from(`${id}${control}\n\n`, "latin1"),
+          ]);
+    return this.#events;
+  }
+
+  /** What of it follows an offset; undefined if that is none of its own. */
+  after(from: StreamOffset): Batch | undefined {
+    const { page } = this;
+    if (from.position === page.from.position) return this;
+    const isLast = from.position === page.next.position;
+    const start = isLast
+      ? page.chunks.length
+      : page.chunks.findIndex(({ after }) => after === from.hash) + 1;
+    if (start === 0 && !isLast) return undefined;
+    return new Batch({ ...page, from, chunks: page.chunks.slice(start) });
+  }
+
+  #parts(): Uint8Array[] {
+    const { chunks, contentType } = this.page;
+    if (!isJsonStream(contentType)) return chunks.map(({ data }) => data);
+    const parts: Uint8Array[] = [OPEN];
+    for (const { data } of chunks) {
+      if (parts.length > 1) parts.push(COMMA);
+      parts.push(data);
+    }
+    parts.push(CLOSE);
+    return parts;
+  }
+
+  /** Stored JSON has no line breaks. In text, each line gets a field of its own. */
+  #data(): Uint8Array[] {
+    const { contentType } = this.page;
+    if (isJsonStream(contentType)) return this.#parts();
+    if (isBinary(contentType)) return [Buffer.from(this.body.toString("base64"), "latin1")];
+    const lines = this.body.toString("latin1").split(/\r\n|\r|\n/);
+    // Readers drop one space after the colon.
+    const kept = lines.map((line) => (line.startsWith(" ") ? ` ${line}` : line));
+    return [Buffer.from(kept.join("\ndata:"), "latin1")];
+  }
+}

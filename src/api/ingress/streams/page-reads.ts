@@ -1,0 +1,71 @@
+import { hasCode } from "#core/errors/index";
+import { formatOffset, formatStreamAddress } from "#core/model/index";
+import type { StreamRead } from "#runtime/streams/stream-service";
+import { IngressError } from "#runtime/submit/ingress-error";
+import { Batch } from "./batch.ts";
+import type { StreamOptions } from "./stream-options.ts";
+
+export type PageRead = Omit<StreamRead, "waitMs">;
+
+/** Reads of one partition that run at a time. It bounds the pages that are being loaded. */
+const RUNNING_MAX = 4;
+
+interface Queue {
+  running: number;
+  readonly waiting: Map<string, PromiseWithResolvers<Batch> & { readonly read: PageRead }>;
+}
+
+/**
+ * The reads that do not wait for an append: first reads, and those of readers that are behind.
+ * Equal ones that wait for their turn become one. None joins a read that has begun, since that may
+ * miss what the reader has just written.
+ */
+export class PageReads {
+  readonly #service: StreamOptions["service"];
+  readonly #queues = new Map<number, Queue>();
+
+  constructor(service: StreamOptions["service"]) {
+    this.#service = service;
+  }
+
+  /** Rejects with `IngressError` if the stream refuses, and as `StreamService` does. */
+  read(read: PageRead): Promise<Batch> {
+    const partitionId = this.#service.partitionOf(read.address);
+    const queue = this.#queues.get(partitionId) ?? { running: 0, waiting: new Map() };
+    this.#queues.set(partitionId, queue);
+    if (queue.running < RUNNING_MAX) return this.#run(queue, read);
+    const key = keyOf(read);
+    const waiting = queue.waiting.get(key) ?? { read, ...Promise.withResolvers<Batch>() };
+    queue.waiting.set(key, waiting);
+    return waiting.promise;
+  }
+
+  async #run(queue: Queue, read: PageRead): Promise<Batch> {
+    queue.running++;
+    try {
+      const page = await this.#service.read({ ...read, waitMs: 0 });
+      if (page.kind === "refused") throw new IngressError(page.code, page.message);
+      return new Batch(page);
+    } catch (error) {
+      // Each of the others would wait as long again.
+      if (hasCode(error, "PARTITION_UNAVAILABLE")) {
+        for (const { reject } of queue.waiting.values()) reject(error);
+        queue.waiting.clear();
+      }
+      throw error;
+    } finally {
+      queue.running--;
+      const [next] = queue.waiting;
+      if (next !== undefined) {
+        const [key, { read: waited, resolve }] = next;
+        queue.waiting.delete(key);
+        resolve(this.#run(queue, waited));
+      }
+    }
+  }
+}
+
+function keyOf({ address, from, view, bytesMax, born, isQuiet }: PageRead): string {
+  const offset = typeof from === "string" ? from : formatOffset(from);
+  return `${offset} ${view} ${bytesMax} ${born} ${isQuiet} ${formatStreamAddress(address)}`;
+}

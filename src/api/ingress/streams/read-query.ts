@@ -1,0 +1,45 @@
+/** Reads what a `GET` asks for. */
+import { parseOffset } from "#core/model/index";
+import type { StreamRead } from "#runtime/streams/stream-service";
+import { findHeader } from "#runtime/submit/header-fields";
+import { invalidArgument } from "#runtime/submit/ingress-error";
+import type { StreamAsked } from "./stream-access.ts";
+import { findParameter } from "./stream-target.ts";
+
+export interface ReadQuery extends Pick<StreamRead, "address" | "from" | "view"> {
+  readonly live: "long-poll" | "sse" | undefined;
+  /** An `EventSource` connects again, and the offset is from its `Last-Event-ID`. */
+  readonly isResumed: boolean;
+  /** From the client's last answer; 0 without one. */
+  readonly cursor: number;
+}
+
+const CURSOR_MS = 20_000;
+
+/** @throws IngressError */
+export function readQuery({ exchange, target: { address, query } }: StreamAsked): ReadQuery {
+  const live = findParameter(query, "live");
+  if (live !== undefined && live !== "long-poll" && live !== "sse") {
+    throw invalidArgument('"live" must be long-poll or sse');
+  }
+  const view = findParameter(query, "view") ?? "all";
+  if (view !== "all" && view !== "committed") {
+    throw invalidArgument('"view" must be all or committed');
+  }
+  const lastId = (live === "sse" && findHeader(exchange.headers, "last-event-id")) || undefined;
+  const offset = lastId ?? findParameter(query, "offset") ?? (live ? undefined : "-1");
+  if (offset === undefined) throw invalidArgument('a live read needs an "offset"; the start is -1');
+  const from = offset === "-1" ? "start" : offset === "now" ? offset : parseOffset(offset);
+  if (from === undefined) {
+    const name = lastId === undefined ? '"offset"' : "Last-Event-ID";
+    throw invalidArgument(`${name} must be -1, now, or an offset that this stream has returned`);
+  }
+  const cursor = findParameter(query, "cursor") ?? "";
+  const isResumed = lastId !== undefined;
+  return { address, from, view, live, isResumed, cursor: /^\d{1,15}$/.test(cursor) ? +cursor : 0 };
+}
+
+/** Clients put the cursor into their next URL. It always grows, so no cache answers them twice. */
+export function nextCursor(nowMs: number, last = 0): number {
+  return Math.max(Math.floor(nowMs / CURSOR_MS), last + 1);
+}

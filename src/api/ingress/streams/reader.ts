@@ -1,0 +1,177 @@
+import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
+import { ERRORS, ServerError } from "#core/errors/index";
+import { FIRST_OFFSET, type StreamOffset } from "#core/model/index";
+import type { Batch } from "./batch.ts";
+import { BATCH_BYTES, type Feed, type Followed, type Waiter } from "./feed.ts";
+import type { PageRead, PageReads } from "./page-reads.ts";
+
+/** What the readers of a node share. */
+export interface ReaderHost {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly pages: PageReads;
+  join(followed: Followed): Feed;
+  /** The reader has ended, and is no member of that feed any more. */
+  leave(reader: Reader, followed: Followed | undefined): void;
+}
+
+/** Thrown to cut the connection of a client that does not read the end of its response. */
+export class ReaderStalled extends Error {}
+
+const RETRY_MS = 250;
+/** A response that has to end gives its client this long to read what is under way. */
+const LAST_READ_MS = 250;
+
+/**
+ * One client that reads a stream. It has an offset and no queue: what it misses while its client
+ * does not read, it gets from the store.
+ */
+export class Reader implements Waiter {
+  offset: StreamOffset = FIRST_OFFSET;
+  /** When its signed token expires; undefined if it has none. */
+  readonly expiresAtMs: number | undefined;
+  readonly #host: ReaderHost;
+  #followed: Followed | undefined;
+  #feed: Feed | undefined;
+  #isUpToDate = false;
+  /** It waits for the feed or the store. */
+  #isAsking = false;
+  #isEnded = false;
+  #next: PromiseWithResolvers<Batch | undefined> | undefined;
+  #timer: ScheduledCall | undefined;
+  #cut: (() => void) | undefined;
+
+  constructor(host: ReaderHost, expiresAtMs: number | undefined) {
+    this.#host = host;
+    this.expiresAtMs = expiresAtMs;
+  }
+
+  get isEnded(): boolean {
+    return this.#isEnded;
+  }
+
+  /** Asks the leader, so that a writer finds its own append. */
+  async first(read: PageRead): Promise<Batch> {
+    const batch = await this.#host.pages.read(read);
+    const { born, ttlMs, next, isUpToDate } = batch.page;
+    this.#followed = { address: read.address, view: read.view, born, ttlMs };
+    this.offset = next;
+    this.#isUpToDate = isUpToDate;
+    return batch;
+  }
+
+  /** Has `next` return without a batch at this interval. Also ends the reader with its token. */
+  wakeEvery(intervalMs: number): void {
+    if (this.#isEnded) return;
+    const delayMs = Math.min(intervalMs, this.#leftMs());
+    this.#timer = this.#host.scheduler.after(Math.max(0, delayMs), () => {
+      if (this.#leftMs() <= 0) this.end();
+      this.#settle()?.resolve(undefined);
+      this.wakeEvery(intervalMs);
+    });
+  }
+
+  /**
+   * What follows the offset; undefined if the reader is woken, or has ended. It outlasts a time
+   * without a leader, and rejects if the stream or the offset is gone.
+   */
+  next(): Promise<Batch | undefined> {
+    if (this.#isEnded) return Promise.resolve(undefined);
+    const next = Promise.withResolvers<Batch | undefined>();
+    this.#next = next;
+    if (!this.#isAsking) this.#ask();
+    return next.promise;
+  }
+
+  take(whole: Batch): void {
+    this.#isAsking = false;
+    if (this.#leftMs() <= 0) this.end();
+    if (this.#next === undefined) return;
+    const batch = whole.after(this.offset);
+    if (batch === undefined) {
+      this.#catchUp();
+      return;
+    }
+    this.offset = batch.page.next;
+    // The feed may be behind the stream as well, and is then the cheaper way to catch up.
+    this.#isUpToDate ||= batch.page.isUpToDate;
+    this.#settle()?.resolve(batch);
+  }
+
+  fail(error: unknown): void {
+    if (error instanceof ServerError && ERRORS[error.code].retryable) this.#askLater();
+    else {
+      this.#isAsking = false;
+      this.#settle()?.reject(error);
+    }
+  }
+
+  /** Waits until the client has room. Rejects with `ReaderStalled` if the reader ends meanwhile. */
+  untilRoom(room: Promise<void>): Promise<void> {
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    let timer: ScheduledCall | undefined;
+    this.#cut = () => {
+      timer = this.#host.scheduler.after(LAST_READ_MS, () => reject(new ReaderStalled()));
+    };
+    if (this.#isEnded) this.#cut();
+    void room.then(() => {
+      this.#cut = undefined;
+      timer?.cancel();
+      resolve();
+    });
+    return promise;
+  }
+
+  /** Idempotent. */
+  end(): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.#timer?.cancel();
+    this.#feed?.remove(this);
+    this.#host.leave(this, this.#feed && this.#followed);
+    this.#settle()?.resolve(undefined);
+    this.#cut?.();
+  }
+
+  #ask(): void {
+    this.#isAsking = true;
+    if (this.#isUpToDate) this.#feed ??= this.#host.join(this.#followed as Followed);
+    if (!this.#isUpToDate || this.#feed?.add(this) !== true) this.#catchUp();
+  }
+
+  #catchUp(): void {
+    const { address, view, born } = this.#followed as Followed;
+    this.#isAsking = true;
+    this.#isUpToDate = false;
+    this.#host.pages.read({ address, view, born, from: this.offset, bytesMax: BATCH_BYTES }).then(
+      (batch) => {
+        const { from, next, isAtEnd, isUpToDate } = batch.page;
+        if (next.position > from.position || isAtEnd) return this.take(batch);
+        // A new leader has not applied yet what the feed has seen.
+        this.#isUpToDate = isUpToDate;
+        return this.#askLater();
+      },
+      (error: unknown) => this.fail(error),
+    );
+  }
+
+  #askLater(): void {
+    if (this.#isEnded) return;
+    this.#host.scheduler.after(RETRY_MS, () => {
+      this.#isAsking = false;
+      if (this.#next !== undefined) this.#ask();
+    });
+  }
+
+  #settle(): PromiseWithResolvers<Batch | undefined> | undefined {
+    const next = this.#next;
+    this.#next = undefined;
+    return next;
+  }
+
+  #leftMs(): number {
+    const { expiresAtMs } = this;
+    if (expiresAtMs === undefined) return Number.POSITIVE_INFINITY;
+    return expiresAtMs - this.#host.clock.nowMs();
+  }
+}

@@ -1,0 +1,77 @@
+import type { Clock, Scheduler } from "#base/clock";
+import { formatStreamAddress } from "#core/model/index";
+import { IngressError } from "#runtime/submit/ingress-error";
+import { Feed, type Followed } from "./feed.ts";
+import { PageReads } from "./page-reads.ts";
+import { Reader, type ReaderHost } from "./reader.ts";
+import type { StreamOptions } from "./stream-options.ts";
+
+/** The readers of a node, and the feeds that they share. */
+export class Readers implements ReaderHost {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly pages: PageReads;
+  readonly #options: StreamOptions;
+  readonly #readers = new Set<Reader>();
+  readonly #feeds = new Map<string, Feed>();
+  #isClosed = false;
+
+  constructor(options: StreamOptions, clock: Clock) {
+    this.#options = options;
+    this.clock = clock;
+    this.scheduler = options.scheduler;
+    this.pages = new PageReads(options.service);
+    options.signingKeys.onRotation(() => {
+      for (const reader of this.#readers) if (reader.expiresAtMs !== undefined) reader.end();
+    });
+  }
+
+  get held(): Readonly<Record<string, number>> {
+    return { streamReaders: this.#readers.size, streamFeeds: this.#feeds.size };
+  }
+
+  /** The caller has to end the reader. @throws IngressError if the node has too many */
+  open(expiresAtMs: number | undefined): Reader {
+    const { readersMax, metrics } = this.#options;
+    if (this.#readers.size >= readersMax) {
+      const text = `a node serves at most ${readersMax} readers of streams (streams.max-readers)`;
+      throw new IngressError("TOO_MANY_REQUESTS", text, ["retry-after", "1"]);
+    }
+    const reader = new Reader(this, expiresAtMs);
+    this.#readers.add(reader);
+    metrics.onReaders(1);
+    // It still gets its first page.
+    if (this.#isClosed) reader.end();
+    return reader;
+  }
+
+  /** Ends all responses, so that their clients resume at another node. */
+  dismiss({ isFinal }: { readonly isFinal: boolean }): void {
+    this.#isClosed ||= isFinal;
+    for (const reader of this.#readers) reader.end();
+  }
+
+  join(followed: Followed): Feed {
+    const key = keyOf(followed);
+    const feed = this.#feeds.get(key) ?? new Feed(this.#options, followed);
+    this.#feeds.set(key, feed);
+    if (feed.members++ === 0) this.#options.metrics.onFeeds(1);
+    return feed;
+  }
+
+  leave(reader: Reader, followed: Followed | undefined): void {
+    const { metrics } = this.#options;
+    this.#readers.delete(reader);
+    metrics.onReaders(-1);
+    const key = followed === undefined ? "" : keyOf(followed);
+    const feed = this.#feeds.get(key);
+    if (feed === undefined || --feed.members > 0) return;
+    this.#feeds.delete(key);
+    feed.close();
+    metrics.onFeeds(-1);
+  }
+}
+
+function keyOf({ address, view, born }: Followed): string {
+  return `${view} ${born} ${formatStreamAddress(address)}`;
+}

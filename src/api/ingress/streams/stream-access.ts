@@ -1,0 +1,155 @@
+/** Decides who may use a stream: by a signed token, or as a caller of the ingress. */
+import type { Operation } from "#base/operation";
+import { ServerError } from "#core/errors/index";
+import { STREAMS_SERVICE, type StreamAddress } from "#core/model/index";
+import type { ServerExchange } from "#platform/listener/server-exchange";
+import { findHeader } from "#runtime/submit/header-fields";
+import { IngressError } from "#runtime/submit/ingress-error";
+import type { Identity } from "#security/auth/identity";
+import { STREAM_OPERATIONS } from "#security/permissions/ingress-operations";
+import { describeRefusal, isWithin } from "#security/permissions/limits";
+import { type Grant, SIGNED_TOKEN_PREFIX } from "#security/signing/grant";
+import { admitRequest, credentialsOf, describeEnd } from "../admit-request.ts";
+import type { RouteAnswer, RouteEnvironment } from "../http/environment.ts";
+import type { IngressRequest } from "../http/ingress-request.ts";
+import type { StreamOptions } from "./stream-options.ts";
+import { findParameter, type StreamTarget } from "./stream-target.ts";
+
+/** A request for a stream. */
+export interface StreamAsked {
+  readonly exchange: ServerExchange;
+  readonly target: StreamTarget;
+  readonly operation: Operation;
+}
+
+/** With what a request was let in; an open port asks for neither. */
+export interface StreamPass {
+  readonly grant?: Grant;
+  /** Whether the token of a caller is still valid. */
+  readonly isStillValid?: () => Promise<boolean>;
+}
+
+type Answer = (pass: StreamPass) => RouteAnswer;
+
+/** How the audit log names the holder of a signed token. No token of a caller has this name. */
+const HOLDER: Identity = { name: "signed token", proof: "token", roles: [] };
+const BEARER = /^bearer +/i;
+
+export class StreamAccess {
+  readonly #options: StreamOptions;
+  readonly #environment: RouteEnvironment;
+
+  constructor(options: StreamOptions, environment: RouteEnvironment) {
+    this.#options = options;
+    this.#environment = environment;
+  }
+
+  /** @throws IngressError also as a rejection */
+  admit(asked: StreamAsked, answer: Answer): RouteAnswer {
+    const token = findSignedToken(asked);
+    if (token === undefined) {
+      return this.#asksForToken(asked) ? this.#admitCaller(asked, answer) : answer({});
+    }
+    const grant = this.#verify(asked, token);
+    if (!(grant instanceof Promise)) return this.#admitHolder(asked, grant, answer);
+    return grant.then((known) => this.#admitHolder(asked, known, answer));
+  }
+
+  #asksForToken({ exchange }: StreamAsked): boolean {
+    return this.#environment.authorizer !== undefined || exchange.connection.port === "streams";
+  }
+
+  #verify(asked: StreamAsked, token: string): Grant | Promise<Grant> {
+    const refuse = (error: unknown): never => {
+      if (!(error instanceof ServerError) || error.code !== "SIGNED_TOKEN_INVALID") throw error;
+      const challenge = ["www-authenticate", "Bearer"];
+      throw this.#told(asked, undefined, new IngressError(error.code, error.message, challenge));
+    };
+    try {
+      const grant = this.#options.signingKeys.verify(token);
+      return grant instanceof Promise ? grant.catch(refuse) : grant;
+    } catch (error) {
+      return refuse(error);
+    }
+  }
+
+  #admitHolder(asked: StreamAsked, grant: Grant, answer: Answer): RouteAnswer {
+    const { exchange, target, operation } = asked;
+    const problem = findGrantProblem(grant, asked);
+    if (problem !== undefined) {
+      throw this.#told(asked, HOLDER, new IngressError("ROLE_INSUFFICIENT", problem));
+    }
+    const { audit } = this.#environment;
+    if (audit === undefined || !this.#asksForToken(asked)) return answer({ grant });
+    const address = exchange.connection.remoteAddress;
+    const event = { operation, identity: HOLDER, target: target.path, address };
+    return audit.record(event, () => answer({ grant }), describeEnd);
+  }
+
+  #admitCaller({ exchange, target, operation }: StreamAsked, answer: Answer): RouteAnswer {
+    const { authorizer } = this.#options;
+    const { path, address } = target;
+    const request: IngressRequest = {
+      ...{ path, query: undefined, segments: [], exchange, operation },
+      ...{ pass: undefined, call: undefined },
+    };
+    const isStillValid = async () =>
+      (await authorizer.peek(operation, credentialsOf(exchange, operation))) !== undefined;
+    return admitRequest(request, authorizer, this.#environment, {
+      operation,
+      answer({ limits, onOutside }) {
+        const belongings = { service: STREAMS_SERVICE, scope: address.scope, key: address.name };
+        if (limits === undefined || isWithin(limits, belongings)) return answer({ isStillValid });
+        onOutside?.();
+        throw new IngressError("ROLE_INSUFFICIENT", describeRefusal(limits));
+      },
+    });
+  }
+
+  /** Tells the audit log of a refusal, and returns it. */
+  #told(asked: StreamAsked, identity: Identity | undefined, error: IngressError): IngressError {
+    const { exchange, target, operation } = asked;
+    const credentials = { headers: {}, connection: exchange.connection, target: target.path };
+    this.#options.authorizer.tellRefusal({ operation, credentials, identity, code: error.code });
+    return error;
+  }
+}
+
+/** Whatever is in the query counts as a signed token: those of callers do not belong in URLs. */
+function findSignedToken({ exchange, target }: StreamAsked): string | undefined {
+  const inQuery = findParameter(target.query, "token");
+  if (inQuery !== undefined) return inQuery;
+  const token = findHeader(exchange.headers, "authorization")?.replace(BEARER, "");
+  return token?.startsWith(SIGNED_TOKEN_PREFIX) ? token : undefined;
+}
+
+function findGrantProblem(grant: Grant, asked: StreamAsked): string | undefined {
+  const { method } = asked.exchange;
+  if (!covers(grant, asked.target.address)) return "The token is not for this stream";
+  switch (grant.kind) {
+    case "read":
+      return asked.operation === STREAM_OPERATIONS.read ? undefined : "The token can only read";
+    case "append":
+      return method === "DELETE" ? "The token cannot delete a stream" : undefined;
+    case "writer":
+      return method === "POST" ? undefined : "The path of a writer only takes a POST";
+    default:
+      return method === "POST" || method === "HEAD" ? undefined : "A draft can only append";
+  }
+}
+
+function covers(grant: Grant, { scope, name }: StreamAddress): boolean {
+  switch (grant.kind) {
+    case "read":
+    case "append":
+      return (
+        grant.scope === scope &&
+        (grant.isPrefix ? name.startsWith(grant.name) : grant.name === name)
+      );
+    case "writer":
+    case "draft":
+      return grant.scope === scope && grant.name === name;
+    default:
+      return false;
+  }
+}

@@ -1,0 +1,191 @@
+/** Answers `GET` and `HEAD`. */
+import type { Clock } from "#base/clock";
+import { ServerError } from "#core/errors/index";
+import { formatOffset } from "#core/model/index";
+import { EMPTY_BODY, type IngressResponse } from "#platform/listener/server-exchange";
+import type { StreamedResponse } from "#platform/listener/streamed-response";
+import type { StreamPage } from "#runtime/streams/stream-service";
+import { findHeader } from "#runtime/submit/header-fields";
+import { IngressError } from "#runtime/submit/ingress-error";
+import type { RouteResponse } from "../http/environment.ts";
+import { type Batch, isBinary } from "./batch.ts";
+import { BATCH_BYTES } from "./feed.ts";
+import { nextCursor, type ReadQuery, readQuery } from "./read-query.ts";
+import type { Reader } from "./reader.ts";
+import type { Readers } from "./readers.ts";
+import type { StreamAsked, StreamPass } from "./stream-access.ts";
+
+/** An answer that is not live ends with the append that reaches this size. */
+const PAGE_BYTES = 1024 * 1024;
+/** Proxies cut a response that is silent for long. */
+const COMMENT_MS = 15_000;
+const COMMENT = Buffer.from(":\n\n");
+/** Browsers would wait three seconds before they connect again. */
+const RETRY = Buffer.from("retry:500\n\n");
+const NOT_STORED = ["cache-control", "private, no-store"];
+
+/** Its methods reject with `IngressError`, and with `ServerError` as `StreamService` does. */
+export class StreamReads {
+  readonly #readers: Readers;
+  readonly #clock: Clock;
+  readonly #longPollMs: number;
+
+  constructor(readers: Readers, longPollMs: number) {
+    this.#readers = readers;
+    this.#clock = readers.clock;
+    this.#longPollMs = longPollMs;
+  }
+
+  async head(asked: StreamAsked): Promise<IngressResponse> {
+    const { address, view } = readQuery(asked);
+    const reader = this.#readers.open(undefined);
+    const read = { address, view, from: "now", bytesMax: 1, isQuiet: true } as const;
+    const { page } = await reader.first(read).finally(() => reader.end());
+    const { contentType, next, isAtEnd, ttlMs, expiresAtMs } = page;
+    const headers = ["content-type", contentType, "stream-next-offset", formatOffset(next)];
+    if (isAtEnd) headers.push("stream-closed", "true");
+    if (ttlMs !== undefined) headers.push("stream-ttl", `${Math.ceil(ttlMs / 1_000)}`);
+    if (expiresAtMs !== undefined) {
+      headers.push("stream-expires-at", new Date(expiresAtMs).toISOString());
+    }
+    return { status: 200, headers: [...headers, ...NOT_STORED], body: EMPTY_BODY };
+  }
+
+  /** Returns its reader too if the response is streamed. The caller then has to end it. */
+  async get(asked: StreamAsked, pass: StreamPass): Promise<RouteResponse | EventResponse> {
+    const query = readQuery(asked);
+    const { address, from, view, live } = query;
+    const { grant } = pass;
+    const expiresAtMs = grant && "expiresAtMs" in grant ? grant.expiresAtMs : undefined;
+    const reader = this.#readers.open(expiresAtMs);
+    asked.exchange.onAbandoned(() => reader.end());
+    let events: EventResponse | undefined;
+    try {
+      const bytesMax = live === "sse" ? BATCH_BYTES : PAGE_BYTES;
+      let batch = await reader.first({ address, from, view, bytesMax });
+      const isEmpty = batch.page.chunks.length === 0;
+      // Only this status keeps an `EventSource` from connecting again.
+      const isOver = query.isResumed && isEmpty && batch.page.isAtEnd;
+      if (live === "sse" && !isOver) {
+        events = this.#events(reader, batch, { query, pass });
+        return events;
+      }
+      if (live === "long-poll" && isEmpty && !batch.page.isAtEnd) {
+        reader.wakeEvery(this.#longPollMs);
+        const next = await reader.next();
+        if (next !== undefined && (await pass.isStillValid?.()) !== false) batch = next;
+      }
+      return this.#answer(batch, query, findHeader(asked.exchange.headers, "if-none-match"));
+    } finally {
+      if (events === undefined) reader.end();
+    }
+  }
+
+  #answer(batch: Batch, query: ReadQuery, known: string | undefined): IngressResponse {
+    const { page } = batch;
+    const headers = ["stream-next-offset", formatOffset(page.next)];
+    if (page.isUpToDate) headers.push("stream-up-to-date", "true");
+    if (page.isAtEnd) headers.push("stream-closed", "true");
+    else if (query.live !== undefined) {
+      headers.push("stream-cursor", `${nextCursor(this.#clock.nowMs(), query.cursor)}`);
+    }
+    if (query.live !== undefined && page.chunks.length === 0) {
+      return { status: 204, headers: [...headers, ...NOT_STORED], body: EMPTY_BODY };
+    }
+    headers.push("content-type", page.contentType);
+    if (query.from === "now") {
+      return { status: 200, headers: [...headers, ...NOT_STORED], body: batch.body };
+    }
+    // A browser has to ask each time: the token may have expired, or the stream may be gone.
+    const tag = tagOf(page);
+    headers.push("etag", tag, "cache-control", "private, no-cache");
+    if (known?.includes(tag)) return { status: 304, headers, body: EMPTY_BODY };
+    return { status: 200, headers, body: batch.body };
+  }
+
+  #events(
+    reader: Reader,
+    first: Batch,
+    { query, pass }: { readonly query: ReadQuery; readonly pass: StreamPass },
+  ): EventResponse {
+    const { contentType, isAtEnd } = first.page;
+    const headers = ["content-type", "text/event-stream", "x-accel-buffering", "no"];
+    headers.push("cache-control", "private, no-cache, no-store, no-transform");
+    if (isBinary(contentType)) headers.push("stream-sse-data-encoding", "base64");
+    const opening = Buffer.concat([
+      first.events(nextCursor(this.#clock.nowMs(), query.cursor)),
+      RETRY,
+    ]);
+    const events = new Events({ reader, clock: this.#clock, pass }, opening, isAtEnd);
+    return eventResponse(headers, reader, events);
+  }
+}
+
+export interface EventResponse extends StreamedResponse {
+  readonly reader: Reader;
+}
+
+/** A function of its own, so that the response keeps no page alive. */
+function eventResponse(headers: readonly string[], reader: Reader, events: Events): EventResponse {
+  return {
+    status: 200,
+    headers,
+    reader,
+    untilRoom: (room) => reader.untilRoom(room),
+    parts(signal) {
+      if (signal.aborted) reader.end();
+      signal.addEventListener("abort", () => reader.end());
+      reader.wakeEvery(COMMENT_MS);
+      return events;
+    },
+  };
+}
+
+interface Following {
+  readonly reader: Reader;
+  readonly clock: Clock;
+  readonly pass: StreamPass;
+}
+
+const DONE = { done: true, value: undefined } as const;
+
+/** The parts of a response. Unlike a generator, it holds nothing of a part that has left. */
+class Events implements AsyncIterableIterator<Uint8Array> {
+  readonly #source: Following;
+  #opening: Uint8Array | undefined;
+  #isOver: boolean;
+
+  constructor(source: Following, opening: Uint8Array, isOver: boolean) {
+    this.#isOver = isOver;
+    this.#source = source;
+    this.#opening = opening;
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  async next(): Promise<IteratorResult<Uint8Array>> {
+    const { reader, clock, pass } = this.#source;
+    const opening = this.#opening;
+    this.#opening = undefined;
+    if (opening !== undefined) return { done: false, value: opening };
+    if (this.#isOver) return DONE;
+    try {
+      const batch = await reader.next();
+      if (pass.isStillValid !== undefined && !(await pass.isStillValid())) return DONE;
+      if (batch === undefined) return reader.isEnded ? DONE : { done: false, value: COMMENT };
+      this.#isOver = batch.page.isAtEnd;
+      return { done: false, value: batch.events(nextCursor(clock.nowMs())) };
+    } catch (error) {
+      // The client connects again, and then gets the refusal with its status.
+      if (error instanceof IngressError || error instanceof ServerError) return DONE;
+      throw error;
+    }
+  }
+}
+
+function tagOf({ born, from, next, isUpToDate, isAtEnd }: StreamPage): string {
+  const state = isAtEnd ? "closed" : isUpToDate ? "current" : "part";
+  return `"${born}-${from.position}-${next.position}-${next.hash}-${state}"`;
+}

@@ -1,0 +1,130 @@
+import type { Logger } from "#base/logger";
+import type { Operation } from "#base/operation";
+import { ServerError } from "#core/errors/index";
+import { JSON_STREAM_TYPE } from "#core/model/index";
+import {
+  EMPTY_BODY,
+  type IngressResponse,
+  type ServerExchange,
+} from "#platform/listener/server-exchange";
+import { IngressError, methodNotAllowed } from "#runtime/submit/ingress-error";
+import { STREAM_OPERATIONS } from "#security/permissions/ingress-operations";
+import { withCrossOrigin } from "../cross-origin.ts";
+import type { RouteAnswer, RouteEnvironment, RouteResponse } from "../http/environment.ts";
+import { ingressErrorResponse } from "../http/responses.ts";
+import { ReaderStalled } from "./reader.ts";
+import { Readers } from "./readers.ts";
+import { StreamAccess, type StreamAsked, type StreamPass } from "./stream-access.ts";
+import type { StreamOptions } from "./stream-options.ts";
+import { type EventResponse, StreamReads } from "./stream-reads.ts";
+import { parseStreamTarget } from "./stream-target.ts";
+import { StreamWrites } from "./stream-writes.ts";
+
+const OPERATIONS: ReadonlyMap<string, Operation> = new Map([
+  ["GET", STREAM_OPERATIONS.read],
+  ["HEAD", STREAM_OPERATIONS.read],
+  ["PUT", STREAM_OPERATIONS.write],
+  ["POST", STREAM_OPERATIONS.write],
+  ["DELETE", STREAM_OPERATIONS.delete],
+]);
+
+/** Users choose the content type of a stream, so a browser must never run what it gets here. */
+const PROTECTION = [
+  ...["x-content-type-options", "nosniff"],
+  ...["content-security-policy", "sandbox; default-src 'none'"],
+  ...["cross-origin-resource-policy", "same-origin"],
+];
+
+/** Clients ask for the content type before they append. A draft learns nothing else. */
+const DRAFT_HEAD: IngressResponse = {
+  status: 200,
+  headers: ["content-type", JSON_STREAM_TYPE, "cache-control", "no-store"],
+  body: EMPTY_BODY,
+};
+
+/** Answers the requests for streams. They are no calls, and have bounds of their own. */
+export class StreamRequests {
+  readonly readers: Readers;
+  readonly #options: StreamOptions;
+  readonly #logger: Logger;
+  readonly #access: StreamAccess;
+  readonly #reads: StreamReads;
+  readonly #writes: StreamWrites;
+
+  constructor(options: StreamOptions, environment: RouteEnvironment, logger: Logger) {
+    this.#options = options;
+    this.#logger = logger;
+    this.readers = new Readers(options, environment.clock);
+    this.#access = new StreamAccess(options, environment);
+    this.#reads = new StreamReads(this.readers, options.longPollMs);
+    this.#writes = new StreamWrites(options);
+  }
+
+  /** Never rejects. */
+  async handle(exchange: ServerExchange): Promise<void> {
+    let response: RouteResponse | EventResponse;
+    try {
+      const operation = OPERATIONS.get(exchange.method);
+      if (operation === undefined) throw methodNotAllowed([...OPERATIONS.keys()].join(","));
+      const asked = { exchange, target: parseStreamTarget(exchange.target), operation };
+      response = await this.#access.admit(asked, (pass) => this.#answer(asked, pass));
+    } catch (error) {
+      response = this.#refusal(exchange, error);
+    }
+    const headers = withCrossOrigin(response.headers, exchange.headers);
+    headers.push(...PROTECTION);
+    try {
+      if ("parts" in response) await exchange.stream({ ...response, headers });
+      else exchange.respond({ status: response.status, headers, body: response.body });
+    } catch (error) {
+      if (error instanceof ReaderStalled) return;
+      this.#logger.error("Response could not be sent", { ...factsOf(exchange), error });
+    } finally {
+      if ("reader" in response) response.reader.end();
+    }
+  }
+
+  #answer(asked: StreamAsked, pass: StreamPass): RouteAnswer {
+    const { grant } = pass;
+    const draft = grant?.kind === "draft" ? grant.draft : undefined;
+    switch (asked.exchange.method) {
+      case "POST":
+        if (grant?.kind === "writer") return this.#writes.begin(asked, grant.writer);
+        return this.#writes.append(asked, draft);
+      case "GET":
+        return this.#reads.get(asked, pass);
+      case "HEAD":
+        return draft === undefined ? this.#reads.head(asked) : DRAFT_HEAD;
+      case "PUT":
+        return this.#writes.create(asked);
+      default:
+        return this.#writes.delete(asked);
+    }
+  }
+
+  #refusal(exchange: ServerExchange, error: unknown): IngressResponse {
+    const refusal = asRefusal(error);
+    const { code, message: reason } = refusal;
+    const facts = { code, ...factsOf(exchange) };
+    if (code !== "INTERNAL") this.#logger.debug("Request refused", { ...facts, reason });
+    else this.#logger.error("Request failed inside the ingress", { ...facts, error });
+    this.#options.metrics.onRefused(code);
+    const response = ingressErrorResponse(refusal);
+    // Caches may keep a 404 or a 410 without being told to.
+    return { ...response, headers: [...response.headers, "cache-control", "no-store"] };
+  }
+}
+
+function asRefusal(error: unknown): IngressError {
+  if (error instanceof IngressError) return error;
+  if (!(error instanceof ServerError) || error.code === "INTERNAL") {
+    return new IngressError("INTERNAL", "internal server error");
+  }
+  const headers = error.status === 429 ? ["retry-after", "1"] : [];
+  return new IngressError(error.code, error.message, headers);
+}
+
+/** For the log, which never gets the query: it may have a token. */
+function factsOf({ method, target }: ServerExchange) {
+  return { method, target: target.split("?", 1)[0] };
+}

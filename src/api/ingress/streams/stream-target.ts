@@ -1,0 +1,58 @@
+/** Reads the path and the query of a request for a stream. */
+import { parseStreamAddress, STREAMS_SERVICE, type StreamAddress } from "#core/model/index";
+import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
+
+export const STREAMS_PATH = `/${STREAMS_SERVICE}/`;
+
+export interface StreamTarget {
+  /** Without the query, which may have a token. */
+  readonly path: string;
+  readonly address: StreamAddress;
+  readonly query: string;
+}
+
+/** The protocol reserves this part of a path for its subscriptions. */
+const RESERVED = /(?:^|\/)__ds(?:\/|$)/;
+const NOT_ASCII = /[^\0-\x7f]/g;
+
+/** @throws IngressError */
+export function parseStreamTarget(target: string): StreamTarget {
+  const mark = target.indexOf("?");
+  const path = mark < 0 ? target : target.slice(0, mark);
+  const address = parseStreamAddress(decodeName(path.slice(STREAMS_PATH.length)));
+  if (typeof address === "string") throw new IngressError("INVALID_PATH", `bad path, ${address}`);
+  if (RESERVED.test(address.name)) {
+    throw unsupported("subscriptions", "follow the stream with live=sse, or read it in a handler");
+  }
+  return { path, address, query: mark < 0 ? "" : target.slice(mark + 1) };
+}
+
+/** Clients of the protocol would repeat a request forever that gets 501, so this is a 400. */
+export function unsupported(feature: string, advice: string): IngressError {
+  return invalidArgument(`Stet does not have the ${feature} of Durable Streams: ${advice}`);
+}
+
+/** The value of a parameter. @throws IngressError if the query has it twice */
+export function findParameter(query: string, name: string): string | undefined {
+  let found: string | undefined;
+  for (const pair of query.split("&")) {
+    if (!pair.startsWith(name) || (pair.length > name.length && pair[name.length] !== "=")) {
+      continue;
+    }
+    if (found !== undefined) throw invalidArgument(`the query has "${name}" more than once`);
+    // No valid value has a character that needs an escape.
+    found = pair.slice(name.length + 1);
+  }
+  return found;
+}
+
+/** @param text one character for each byte */
+function decodeName(text: string): string {
+  const escaped = text.replace(NOT_ASCII, (byte) => `%${byte.charCodeAt(0).toString(16)}`);
+  try {
+    return escaped.includes("%") ? decodeURIComponent(escaped) : escaped;
+  } catch {
+    const problem = "bad path, the name of the stream is not percent-encoded UTF-8";
+    throw new IngressError("INVALID_PATH", problem);
+  }
+}

@@ -1,0 +1,179 @@
+/** Answers `PUT`, `POST` and `DELETE`. */
+import {
+  formatOffset,
+  isJsonStream,
+  JSON_STREAM_TYPE,
+  readJsonMessages,
+  type StreamMessages,
+  type StreamProducer,
+  type StreamRefusal,
+  type StreamSuccess,
+  type StreamWrite,
+  streamBytesOf,
+  streamPathOf,
+} from "#core/model/index";
+import {
+  BodyError,
+  EMPTY_BODY,
+  type IngressResponse,
+  type ServerExchange,
+} from "#platform/listener/server-exchange";
+import { findHeader } from "#runtime/submit/header-fields";
+import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
+import { bodyRefusal } from "../http/ingress-request.ts";
+import { emptyResponse, jsonResponse } from "../http/responses.ts";
+import type { StreamAsked } from "./stream-access.ts";
+import type { StreamOptions } from "./stream-options.ts";
+import {
+  readCloses,
+  readContentType,
+  readExpiry,
+  readOrder,
+  readProducer,
+  refuseFork,
+} from "./write-headers.ts";
+
+const HOST = /^[\w.:[\]-]{1,260}$/;
+/**
+ * A producer that claims its epoch by itself answers a 403 with the next epoch, without end. There
+ * is none after this one, so it gets a 400 and stops.
+ */
+const LAST_EPOCH = ["producer-epoch", `${Number.MAX_SAFE_INTEGER}`];
+
+/** Its methods reject with `IngressError`, and with `ServerError` as `StreamService` does. */
+export class StreamWrites {
+  readonly #options: StreamOptions;
+
+  constructor(options: StreamOptions) {
+    this.#options = options;
+  }
+
+  async create(asked: StreamAsked): Promise<IngressResponse> {
+    const { headers } = asked.exchange;
+    refuseFork(headers);
+    const contentType = readContentType(headers) ?? "application/octet-stream";
+    const settings = { contentType, closes: readCloses(headers), ...readExpiry(headers) };
+    const messages = messagesOf(await this.#readBody(asked.exchange), contentType);
+    const done = await this.#write(asked, { kind: "create", messages, ...settings });
+    const answer = ["content-type", contentType, ...endHeaders(done)];
+    if (done.isNew) answer.push("location", locationOf(asked));
+    return { status: done.isNew ? 201 : 200, headers: answer, body: EMPTY_BODY };
+  }
+
+  async append(asked: StreamAsked, draft: string | undefined): Promise<IngressResponse> {
+    const { headers } = asked.exchange;
+    const [producer, order, closes] = [
+      readProducer(headers),
+      readOrder(headers),
+      readCloses(headers),
+    ];
+    if (draft !== undefined && closes) {
+      const text = "A draft cannot close its stream: flush the producer, and let the handler close";
+      throw new IngressError("ROLE_INSUFFICIENT", text, producer && LAST_EPOCH);
+    }
+    const body = await this.#readBody(asked.exchange);
+    const contentType = body.length === 0 ? "" : requireContentType(headers, draft);
+    const messages = messagesOf(body, contentType);
+    if (messages === undefined && (body.length > 0 || !closes)) {
+      throw invalidArgument("an append needs at least one message, or Stream-Closed: true");
+    }
+    const write = {
+      kind: "append",
+      contentType,
+      messages,
+      closes,
+      order,
+      producer,
+      draft,
+    } as const;
+    const done = await this.#write(asked, write, producer);
+    const answer = endHeaders(done);
+    if (producer === undefined) return { status: 204, headers: answer, body: EMPTY_BODY };
+    answer.push("producer-epoch", `${producer.epoch}`, "producer-seq", `${done.sequence}`);
+    const status = done.isNew && messages !== undefined ? 200 : 204;
+    return { status, headers: answer, body: EMPTY_BODY };
+  }
+
+  /** Begins a draft, and answers with its id and its path. */
+  async begin(asked: StreamAsked, writer: string): Promise<IngressResponse> {
+    const { address } = asked.target;
+    const { draft = "" } = await this.#write(asked, { kind: "begin", writer });
+    const token = this.#options.signingKeys.sign({ kind: "draft", ...address, draft });
+    const answer = jsonResponse({ id: draft, path: `${streamPathOf(address)}?token=${token}` });
+    return { ...answer, headers: [...answer.headers, "cache-control", "no-store"] };
+  }
+
+  async delete(asked: StreamAsked): Promise<IngressResponse> {
+    await this.#write(asked, { kind: "delete" });
+    return emptyResponse(204);
+  }
+
+  async #write({ target }: StreamAsked, write: StreamWrite, producer?: StreamProducer) {
+    const { service, metrics } = this.#options;
+    const outcome = await service.write(target.address, write);
+    if (outcome.kind === "refused") {
+      throw new IngressError(outcome.code, outcome.message, refusalHeaders(outcome, producer));
+    }
+    const bytes = streamBytesOf(write);
+    if (outcome.isNew && bytes > 0) metrics.onAppended(bytes);
+    return outcome;
+  }
+
+  #readBody(exchange: ServerExchange): Uint8Array | Promise<Uint8Array> {
+    const { appendBytesMax } = this.#options;
+    const tooLarge = () => {
+      const text = `an append can have at most ${appendBytesMax} bytes (streams.max-append-size)`;
+      return new IngressError("PAYLOAD_TOO_LARGE", text);
+    };
+    if ((exchange.contentLength ?? 0) > appendBytesMax) throw tooLarge();
+    const take = (body: Uint8Array): Uint8Array => {
+      if (body.length > appendBytesMax) throw tooLarge();
+      return body;
+    };
+    const body = exchange.readBody();
+    if (!(body instanceof Promise)) return take(body);
+    return body.then(take, (error: unknown) => {
+      throw error instanceof BodyError ? bodyRefusal(error) : error;
+    });
+  }
+}
+
+function requireContentType(headers: readonly string[], draft: string | undefined): string {
+  const type = readContentType(headers);
+  if (type === undefined) throw invalidArgument("an append needs the Content-Type of its stream");
+  if (draft === undefined || isJsonStream(type)) return type;
+  // A producer would take the usual 409 for a gap in its sequence.
+  throw invalidArgument(`a draft takes only the Content-Type ${JSON_STREAM_TYPE}`);
+}
+
+function messagesOf(body: Uint8Array, contentType: string): StreamMessages | undefined {
+  if (body.length === 0) return undefined;
+  if (!isJsonStream(contentType)) return { data: body, count: 1 };
+  const messages = readJsonMessages(body);
+  if (typeof messages === "string") throw invalidArgument(messages);
+  return messages.count === 0 ? undefined : messages;
+}
+
+function endHeaders({ end, isClosed }: Pick<StreamSuccess, "end" | "isClosed">): string[] {
+  const headers = ["stream-next-offset", formatOffset(end)];
+  if (isClosed) headers.push("stream-closed", "true");
+  return headers;
+}
+
+function refusalHeaders(refusal: StreamRefusal, producer: StreamProducer | undefined): string[] {
+  const { code, end, expected = 0 } = refusal;
+  if (end !== undefined) return endHeaders({ end, isClosed: true });
+  if (producer === undefined) return [];
+  if (code === "STREAM_PRODUCER_FENCED") return ["producer-epoch", `${expected}`];
+  if (code === "STREAM_WRITER_ENDED") return LAST_EPOCH;
+  if (code !== "STREAM_PRODUCER_GAP") return [];
+  return ["producer-expected-seq", `${expected}`, "producer-received-seq", `${producer.sequence}`];
+}
+
+/** The whole URL where the request names its host; over HTTP/2, only the path. */
+function locationOf({ exchange: { headers, connection }, target }: StreamAsked): string {
+  const [path, host = ""] = [streamPathOf(target.address), findHeader(headers, "host")];
+  if (!HOST.test(host)) return path;
+  const isSecure = connection.isEncrypted || findHeader(headers, "x-forwarded-proto") === "https";
+  return `${isSecure ? "https" : "http"}://${host}${path}`;
+}

@@ -1,0 +1,20 @@
+import type { Registry } from "../registry.ts";
+
+/** What clients do with streams over HTTP. */
+export function streamFamilies(registry: Registry) {
+  return {
+    appends: registry.counter("stet_stream_appends_total", "Appends that came over HTTP."),
+    appendedBytes: registry.counter(
+      "stet_stream_appended_bytes_total",
+      "Bytes of the appends that came over HTTP.",
+    ),
+    /** Labels: code = the code of the error. */
+    refusals: registry.counter(
+      "stet_stream_refusals_total",
+      "Requests for streams that were refused.",
+      ["code"],
+    ),
+    readers: registry.gauge("stet_stream_readers", "Clients that read a stream at this node."),
+    feeds: registry.gauge("stet_stream_feeds", "Streams that this node follows for its readers."),
+  };
+}
