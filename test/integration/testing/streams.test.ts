@@ -211,6 +211,7 @@ test("after every crash the stream has the journal's answer, also for a test tha
 
     await own.ingress.serviceSendClient(writer).write("answer");
     const runsWhenAnswered = runs;
+    await expect.poll(() => recorded, WAIT).toBeDefined();
     await own.time.settle();
 
     const all = await own.messagesOf("answer", "all");
