@@ -149,6 +149,8 @@ export interface ClusterOptions {
   readonly isStarting?: () => boolean;
   /** Fields that the program around this node adds to the answer of `cluster.status`. */
   readonly describeProgram?: () => Promise<object>;
+  /** Documents that `metadata.get` refuses to show. */
+  readonly secretDocuments?: readonly string[];
   /**
    * Asked again and again at the leader of a partition that is to lose a replica. New replicas
    * start from a snapshot, so the one that leaves may have the only copy of earlier entries.

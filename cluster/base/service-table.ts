@@ -103,6 +103,7 @@ const FOR_MEMBERS = {
   "partition.watch": readPayloads("invocations", "Wait for results of invocations"),
   "partition.progress": readPayloads("invocations", "Follow the steps of an invocation"),
   "partition.stream": readPayloads("everything", "Read the messages of a stream"),
+  "partition.link": read("invocations", "Tell whether a signed link can still be used"),
   "partition.inspection": readPayloads(
     "everything",
     "Answer a question of the admin API about a partition",

@@ -317,8 +317,8 @@ export class ClusterNode implements Cluster {
       await machinery.replicaKeeper.recoverAlone(partitionId, voters);
       return encodeJson({});
     });
-    const { clusterName, scheduler, describeProgram } = this.#foundation.options;
-    const given = { clusterName, scheduler, describeProgram };
+    const { clusterName, scheduler, describeProgram, secretDocuments } = this.#foundation.options;
+    const given = { clusterName, scheduler, describeProgram, secretDocuments };
     this.#operators = new OperatorServices({ cluster: this, controller, ...given });
     this.#operators.register(this.transport);
   }

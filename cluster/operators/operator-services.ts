@@ -42,6 +42,7 @@ export interface OperatorOptions {
   readonly clusterName: string;
   readonly scheduler: Scheduler;
   readonly describeProgram?: (() => Promise<object>) | undefined;
+  readonly secretDocuments?: readonly string[] | undefined;
 }
 
 /** How often, and how long apart, it is asked whether a node has given up its vote. */
@@ -242,6 +243,9 @@ export class OperatorServices {
   /** A document: own formats as values, others as base64. */
   async #getMetadata(request: JsonRequest): Promise<DocumentReply> {
     const name = textOf(request, "name");
+    if (this.#options.secretDocuments?.includes(name)) {
+      throw new ClusterError("INVALID_REQUEST", `"${name}" holds keys, which no node shows`);
+    }
     const document = await this.#options.cluster.metadata.getLatest(name);
     if (document === undefined) return { name, version: 0 };
     const { version, contents } = document;

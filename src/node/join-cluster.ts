@@ -14,6 +14,7 @@ export type ClusterParts = Pick<
   | "seed"
   | "isStarting"
   | "describeProgram"
+  | "secretDocuments"
   | "mayShrink"
   | "onTransport"
   | "createStateMachine"

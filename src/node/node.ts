@@ -7,6 +7,7 @@ import type { Cluster } from "#cluster";
 import type { RestoredContents } from "#core/api-types/backups";
 import { ServerError } from "#core/errors/index";
 import { ContentCaches } from "#core/model/index";
+import { SECRET_DOCUMENTS } from "#platform/documents/document-table";
 import { urlOf } from "#platform/listener/port";
 import type { NodeInvoker } from "#runtime/invoker/index";
 import type { PartitionHost } from "#runtime/partition/index";
@@ -26,6 +27,7 @@ import { openEvents } from "./features/events.ts";
 import { openKafka } from "./features/kafka.ts";
 import { openKeys } from "./features/keys.ts";
 import { openLimits } from "./features/limits.ts";
+import { openLinks } from "./features/links.ts";
 import { openPause, openRestoreReport } from "./features/restore.ts";
 import { openRules } from "./features/rules.ts";
 import { openSnapshots } from "./features/snapshots.ts";
@@ -94,7 +96,7 @@ async function openFeatures(parts: NodeParts, onOpen: (feature: Feature) => void
     .open({ authority: openCertificates })
     .open({ pause: openPause })
     .open({ rules: openRules, limits: openLimits, streams: openStreams })
-    .open({ kafka: openKafka, contracts: openContracts, access: openAccess })
+    .open({ kafka: openKafka, contracts: openContracts, access: openAccess, links: openLinks })
     .open({ subscriptions: openSubscriptions })
     .open({ restoreReport: openRestoreReport })
     .open({ events: openEvents }).opened;
@@ -241,6 +243,7 @@ class StetNode {
       advertisedAddress,
       isStarting: () => !this.#isServing,
       describeProgram: () => this.#status.describeBackups(),
+      secretDocuments: SECRET_DOCUMENTS,
       mayShrink: (partitionId, change) => backups?.mayShrink(partitionId, change) ?? true,
       onTransport: (transport) => this.#ports.use(transport),
       onFatal: (error) => this.#end(error),

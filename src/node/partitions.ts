@@ -2,6 +2,7 @@ import { ClusterPause } from "#backup/restore/pause";
 import { assertPresent } from "#base/assert";
 import { type Cluster, type ClusterOptions, deferTurn, type StartedParts } from "#cluster";
 import { SecretKeeper } from "#platform/documents/secret-keeper";
+import { HandlerCache } from "#runtime/calls/handler-cache";
 import type { BuiltInCalls, NodeInvoker } from "#runtime/invoker/index";
 import { Admission, PartitionHost } from "#runtime/partition/index";
 import { SchemaRegistry, type SchemaSnapshot } from "#runtime/schema/index";
@@ -54,7 +55,9 @@ export class NodePartitions {
     this.#node = node;
     this.#options = options;
     const { world, metrics, conditions } = node;
+    const handlers = new HandlerCache(() => this.schema());
     this.builtIn = builtInCalls({
+      isWorkflow: (name) => handlers.service(name)?.type === "workflow",
       ...node.configuration.streams,
       clock: world.clock,
       format: () => assertPresent(this.#started, "no handler runs before the host is made").format,

@@ -1,5 +1,5 @@
 import { ERRORS, type ErrorCode, type ErrorDefinition, type RestateCode } from "#core/errors/index";
-import { shortenText } from "#core/model/index";
+import { hideSignedTokens, shortenText } from "#core/model/index";
 
 /** Messages quote what was sent, which may be of any size. */
 const MESSAGE_LENGTH_MAX = 8 * 1024;
@@ -20,7 +20,7 @@ export class AdminError extends Error {
 
   constructor(code: ErrorCode, message: string, options: AdminErrorOptions = {}) {
     super(
-      shortenText(message, MESSAGE_LENGTH_MAX),
+      hideSignedTokens(shortenText(message, MESSAGE_LENGTH_MAX)),
       options.cause === undefined ? undefined : { cause: options.cause },
     );
     this.code = code;

@@ -30,6 +30,7 @@ import type { EventServices } from "./routes/events.ts";
 import type { KafkaServices } from "./routes/kafka-clusters.ts";
 import type { LimitUsageServices } from "./routes/limit-usage.ts";
 import type { RuleServices } from "./routes/rules.ts";
+import type { SigningServices } from "./routes/signed-tokens.ts";
 import type { SubscriptionServices } from "./routes/subscriptions.ts";
 import type { CauseTrends } from "./views/cause-trends.ts";
 import type { StreamPlaces } from "./views/event-stream.ts";
@@ -115,6 +116,7 @@ export type AllServices = AdminServices &
   KafkaServices &
   LimitUsageServices &
   RuleServices &
+  SigningServices &
   SubscriptionServices & {
     /** Without it, the server records no requests. */
     readonly audit?: Audit | undefined;

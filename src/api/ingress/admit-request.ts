@@ -118,7 +118,7 @@ function within(
 }
 
 /** What the audit log says of an answer. */
-function describeEnd(
+export function describeEnd(
   outcome: { readonly value: RouteResponse } | { readonly error: unknown },
 ): AuditEnd {
   if ("error" in outcome) {

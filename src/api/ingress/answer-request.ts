@@ -10,6 +10,7 @@ import type { RouteAnswer, RouteEnvironment } from "./http/environment.ts";
 import { findHttpRoute } from "./http/find-http-route.ts";
 import type { IngressRequest } from "./http/ingress-request.ts";
 import { ingressErrorResponse } from "./http/responses.ts";
+import { answerLink, isLinkRequest } from "./links/answer-link.ts";
 
 /**
  * Answers a request in the protocol that its content type names. What it asks for is known before
@@ -18,6 +19,7 @@ import { ingressErrorResponse } from "./http/responses.ts";
  * @throws IngressError also as a rejection
  */
 export function answerRequest(request: IngressRequest, environment: RouteEnvironment): RouteAnswer {
+  if (isLinkRequest(request)) return answerLink(request, environment);
   const format = grpcFormatOf(findHeader(request.exchange.headers, "content-type"));
   if (format === undefined) {
     const route = findHttpRoute(request.segments);

@@ -72,6 +72,7 @@ export interface IngressOptions {
   readonly changeFeed?: RouteEnvironment["changeFeed"];
   /** Messages that users have given their services. */
   readonly contracts?: ContractSource;
+  readonly links?: RouteEnvironment["links"];
   /** Both on unless switched off. */
   readonly features?: Partial<FlowFeatures>;
   /** Integrations of Restate may push records; they may unless that is switched off. */
@@ -274,6 +275,7 @@ function requestHandlerOf(
       dialIns: options.dialIns,
       changeFeed: options.changeFeed,
       contracts: options.contracts,
+      links: options.links,
       authorizer: options.authorizer,
       findProviderToken: options.findProviderToken,
       audit: options.audit,

@@ -15,6 +15,7 @@ import {
   replaceAuthority,
   revokeCertificates,
 } from "./certificates.ts";
+import { rotateSigningKeyCommand } from "./links.ts";
 import { roleOption, rolesText } from "./role-option.ts";
 
 const TOKENS = "/stet/access/tokens";
@@ -27,6 +28,7 @@ export function accessCommands(): Command {
     createCommand(),
     listCommand(),
     revokeCommand(),
+    rotateSigningKeyCommand(),
     authorityCommands(),
   ]);
 }

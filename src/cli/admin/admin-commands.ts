@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { commandGroup } from "../command.ts";
 import { accessCommands } from "./access.ts";
 import { auditCommands } from "./audit/audit-commands.ts";
 import { callCommand } from "./calls/call-command.ts";
@@ -10,12 +11,14 @@ import { eventsCommands } from "./events/events-commands.ts";
 import { invocationsCommands } from "./invocations/invocations-commands.ts";
 import { tailCommand } from "./invocations/tail-command.ts";
 import { kafkaClusterCommands } from "./kafka-clusters.ts";
+import { linksCommands } from "./links.ts";
 import { loginCommand, logoutCommand } from "./login.ts";
 import { replayCommand } from "./replay-command.ts";
 import { rulesCommands } from "./rules/rules-commands.ts";
 import { schedulesCommands } from "./schedules/schedules-commands.ts";
 import { searchCommand } from "./search.ts";
 import { servicesCommands } from "./services/services-commands.ts";
+import { shareStreamCommand } from "./share-stream.ts";
 import { sqlCommand } from "./sql-command.ts";
 import { stateCommands } from "./state/state-commands.ts";
 import { subscriptionsCommands } from "./subscriptions.ts";
@@ -31,9 +34,11 @@ export function createAdminCommands(): Command[] {
     callCommand(),
     resolveCommand(),
     rejectCommand(),
+    linksCommands(),
     invocationsCommands(),
     causesCommands(),
     stateCommands(),
+    commandGroup("streams", "messages from handlers to browsers", [shareStreamCommand()]),
     schedulesCommands(),
     eventsCommands(),
     sqlCommand(),

@@ -42,6 +42,14 @@ stet resolve Order/one/approval '"yes"'
 stet resolve inv_1… '"r-4711"' --step "call bank"
 stet reject Order/one/approval "too expensive"
 stet reject sign_1…
+stet links resolve Order/one/approval '"yes"' --title "Ship order one?" --expires 7d
+stet links resolve sign_1… --from-body
+stet links reject Order/one/approval "too expensive" --button Decline
+stet links reject sign_1… --json
+stet links result Order/one --expires 1d
+stet links result inv_1…
+stet streams share chat/7 --expires 2h
+stet streams share @acme/chat/ --prefix --json
 stet services list
 stet services list --extra
 stet services describe Orders
@@ -219,6 +227,8 @@ stet access list
 stet access list --json
 stet access revoke ci
 stet access revoke stet-2 --certificate
+stet access rotate-signing-key
+stet access rotate-signing-key --yes
 stet access authority status
 stet access authority status --json
 stet access authority renew

@@ -72,6 +72,8 @@ const FIRST_COMMANDS: ReadonlySet<string> = new Set([
 
 /** Abbreviations of a release that later commands would make ambiguous, after their parent. */
 const KEPT: ReadonlyMap<string, string> = new Map([
+  ["access r", "revoke"],
+  ["stet st", "state"],
   ["stet r", "rules"],
   ["stet v", "vqueues"],
   ["stet k", "kafka-clusters"],

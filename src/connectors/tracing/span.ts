@@ -1,6 +1,7 @@
 /** Spans as this folder makes them, and what all spans of an invocation have in common. */
 import {
   formatTarget,
+  hideSignedTokens,
   type InvocationId,
   type InvocationTarget,
   type SpanReference,
@@ -51,8 +52,9 @@ export interface TracedInvocation {
 /** Keys, names and messages of users may have any length. */
 const TEXT_LENGTH_MAX = 1_000;
 
-/** A text of a user, short enough for a span, and valid UTF-8. */
-export function clip(text: string): string {
+/** A text of a user, short enough for a span, valid UTF-8, and without signed tokens. */
+export function clip(given: string): string {
+  const text = hideSignedTokens(given);
   // Copied: a slice would keep the whole of a long text in the queue.
   return text.length <= TEXT_LENGTH_MAX
     ? text.toWellFormed()

@@ -94,3 +94,22 @@ export interface CreatedCertificate {
   readonly certificate: string;
   readonly roles?: readonly Role[] | undefined;
 }
+
+/** `POST /stet/streams/tokens` */
+export interface SharedStream {
+  readonly token: string;
+  /** The path of the stream with the token; missing for a prefix. */
+  readonly path?: string | undefined;
+  readonly expires_at: string;
+}
+
+/** `POST /stet/links` */
+export interface CreatedLink {
+  readonly path: string;
+  readonly expires_at: string;
+}
+
+/** `POST /stet/access/signing-key/rotate` */
+export interface RotatedSigningKey {
+  readonly generation: number;
+}

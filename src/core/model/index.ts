@@ -235,6 +235,7 @@ export {
   wakeTimeOf,
   withMember,
 } from "./schedule.ts";
+export { findValueProblem } from "./scope-name.ts";
 export type {
   ConfiguredOptions,
   OptionMaxima,
@@ -245,6 +246,7 @@ export type {
 export { mapSettings, SERVICE_SETTINGS } from "./service-settings.ts";
 export { sha256 } from "./sha256.ts";
 export { shortenText } from "./shorten-text.ts";
+export { hideSignedTokens, SIGNED_TOKEN_PREFIX } from "./signed-token.ts";
 export { compareBytes, stateVersion } from "./state-version.ts";
 export {
   FIRST_OFFSET,

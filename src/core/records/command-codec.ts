@@ -186,6 +186,7 @@ const commandCodec: Codec<Command> = union<Command>({
     requestId: optional(2, requestIdCodec),
     signal: field(3, signalIdCodec),
     result: field(4, notificationResultCodec),
+    ifOpen: optional(5, bool),
     deduplicationId: optional(15, string),
   }),
   "cancel-invocation": variant(8, operation),
@@ -247,6 +248,7 @@ const commandCodec: Codec<Command> = union<Command>({
     instance: field(3, workflowInstanceCodec),
     promise: field(4, string),
     result: field(5, invocationResultCodec),
+    ifOpen: optional(6, bool),
   }),
   "configure-changes": variant(28, {
     ...configureChangesFields,

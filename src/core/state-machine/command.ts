@@ -169,6 +169,8 @@ export type Command =
       readonly invocationId: InvocationId;
       readonly signal: SignalId;
       readonly result: NotificationResult;
+      /** Refuses it if the invocation has ended, or has the result already. Needs `streams`. */
+      readonly ifOpen?: boolean | undefined;
       readonly requestId: RequestId | undefined;
       readonly deduplicationId?: string | undefined;
     }
@@ -218,6 +220,8 @@ export type Command =
       readonly instance: WorkflowInstance;
       readonly promise: string;
       readonly result: InvocationResult;
+      /** Refuses it if the invocation has ended, or has the result already. Needs `streams`. */
+      readonly ifOpen?: boolean | undefined;
     })
   | { readonly kind: "update-rules"; readonly rules: readonly PartitionRule[] }
   /** Something is due at a limit. `idle` names meters that may count nothing any more. */

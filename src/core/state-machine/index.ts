@@ -16,6 +16,7 @@ export type {
   BegunChange,
   OpenChange,
 } from "./audit.ts";
+export { type AwaitedState, stateOfAwaited } from "./awaited.ts";
 export {
   type Change,
   type ChangeLogHead,

@@ -36,6 +36,7 @@ export function openIngress(parts: OpenNode): Ingress {
       deployments.dialIns,
     ),
     contracts: contracts.registry,
+    links: { keys: parts.links.keys, inspect: parts.links.inspect, audit: audit.log },
     changeFeed: changeFeed.load,
     tracer: parts.tracer,
     problemOfScope: keys && ((scope) => keys.encryption.problemOf(scope)),

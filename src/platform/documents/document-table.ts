@@ -31,6 +31,9 @@ const ON_RESTORE = {
 
 export type DocumentName = keyof typeof ON_RESTORE;
 
+/** No route or command shows these, not even to an admin: the reader could sign anything. */
+export const SECRET_DOCUMENTS: readonly DocumentName[] = ["access/signing-keys"];
+
 /** The registry of deployments. */
 export const SCHEMA_DOCUMENT_NAME = "schema/registry";
 

@@ -1,6 +1,7 @@
 import type { DestinationStream } from "pino";
 import { pino } from "pino";
 import type { LogFields, Logger } from "#base/logger";
+import { hideSignedTokens } from "#core/model/index";
 import type { LogFilter, LogLevel } from "./log-filter.ts";
 import { LOG_LEVELS, parseLogFilter } from "./log-filter.ts";
 import type { LogFormat, LogLine } from "./log-line.ts";
@@ -54,7 +55,7 @@ export function createLogger(options: LoggerOptions): Logger {
     write(json: string): void {
       const level = LOG_LEVELS[LEVEL_NUMBERS.indexOf(destination.lastLevel ?? 0)] ?? "info";
       options.onLine?.(level);
-      write(level, print(json));
+      write(level, print(hideSignedTokens(json)));
     },
   };
   const sink = pino(

@@ -52,6 +52,8 @@ export type PartitionRequest =
       readonly invocationId: InvocationId;
       readonly signal: SignalId;
       readonly result: NotificationResult;
+      /** Answers `already-completed` or `not-found` unless a handler can still get the result. */
+      readonly ifOpen?: boolean | undefined;
     }
   | { readonly kind: "cancel-invocation"; readonly invocationId: InvocationId }
   | { readonly kind: "kill-invocation"; readonly invocationId: InvocationId }
@@ -78,7 +80,12 @@ export type PartitionRequest =
   /** Answered with `result`, or with `not-completed`. */
   | (PromiseRequest & { readonly kind: "peek-promise" })
   /** Answered with `done`, or with `already-completed`. */
-  | (PromiseRequest & { readonly kind: "complete-promise"; readonly result: InvocationResult })
+  | (PromiseRequest & {
+      readonly kind: "complete-promise";
+      readonly result: InvocationResult;
+      /** Answers `not-found` if the run has ended, or there is none. */
+      readonly ifOpen?: boolean | undefined;
+    })
   | {
       readonly kind: "patch-state";
       readonly service: string;

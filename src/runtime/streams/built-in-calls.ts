@@ -1,22 +1,37 @@
-/** Turns calls of `stet.streams` into what the state machine applies. */
+/** Turns calls of `stet.streams` and `stet.links` into what the state machine applies. */
 import type { Clock } from "#base/clock";
-import type { StreamBounds } from "#core/model/index";
+import { encodeJson } from "#base/json-bytes";
+import { type BuiltInRequest, LINKS_SERVICE, type StreamBounds } from "#core/model/index";
 import { allows } from "#core/records/formats";
+import type { CallRequest } from "#core/service-protocol/index";
 import type { BuiltInCalls } from "#runtime/invoker/index";
 import type { Grant } from "#security/signing/grant";
 import type { SigningKeys } from "#security/signing/signing-keys";
 import { readStreamCall } from "./handler-calls.ts";
+import { printLink, readLinkCall } from "./link-grants.ts";
 
 export interface BuiltInCallsOptions {
   readonly bounds: StreamBounds;
   readonly appendBytesMax: number;
   readonly clock: Clock;
   format(): number;
+  /** Without it, a link may name any workflow. */
+  readonly isWorkflow?: (name: string) => boolean;
   signingKeys(): Pick<SigningKeys, "sign"> | undefined;
 }
 
 export function builtInCalls(options: BuiltInCallsOptions): BuiltInCalls {
-  const { bounds, appendBytesMax, clock } = options;
+  const { bounds, appendBytesMax, clock, isWorkflow = () => true } = options;
+  const answerLink = (
+    request: CallRequest,
+    isSend: boolean,
+    sign: (grant: Grant) => string,
+  ): BuiltInRequest | string => {
+    const grant = readLinkCall(request, isSend, { nowMs: clock.nowMs(), isWorkflow });
+    if (typeof grant === "string") return grant;
+    const value = encodeJson(printLink(grant, sign(grant)));
+    return { kind: "answered", result: { kind: "success", value } };
+  };
   return (request, { isSend, calleeId }) => {
     const { service } = request;
     if (!allows(options.format(), "streams")) {
@@ -32,7 +47,10 @@ export function builtInCalls(options: BuiltInCallsOptions): BuiltInCalls {
       return token ?? "";
     };
     const context = { bounds, appendBytesMax, nowMs: clock.nowMs(), calleeId, sign };
-    const read = readStreamCall(request, isSend, context);
+    const read =
+      service === LINKS_SERVICE
+        ? answerLink(request, isSend, sign)
+        : readStreamCall(request, isSend, context);
     if (lacksKeys) return { notYet: "the cluster has not made its keys for signed tokens yet" };
     return typeof read === "string" ? { problem: read } : read;
   };

@@ -1,4 +1,4 @@
-import { type Header, traceContextOf } from "#core/model/index";
+import { type Header, hideSignedTokens, traceContextOf } from "#core/model/index";
 import { type KnownCredentials, withoutCredentials } from "#security/auth/without-credentials";
 import { badHeader } from "./ingress-error.ts";
 
@@ -42,10 +42,11 @@ export function recordHeaders(
   credentials: KnownCredentials,
 ): Header[] {
   const headers = withoutCredentials(sent, credentials);
-  const recorded: Header[] = [["x-restate-ingress-path", ingressPath]];
+  const recorded: Header[] = [["x-restate-ingress-path", hideSignedTokens(ingressPath)]];
   for (let i = 0; i + 1 < headers.length; i += 2) {
     const name = headers[i] as string;
-    const value = headers[i + 1] as string;
+    // A page that was opened with a token names it in `referer`, and proxies copy paths.
+    const value = hideSignedTokens(headers[i + 1] as string);
     switch (name) {
       case "connection":
       case "host":
@@ -84,5 +85,5 @@ export function findTraceParent(headers: readonly string[]): string | undefined 
   const parent = findHeader(headers, "traceparent");
   if (parent === undefined) return undefined;
   const states = headers.filter((_, i) => i % 2 === 1 && headers[i - 1] === "tracestate");
-  return traceContextOf(parent, states.join(","));
+  return traceContextOf(parent, hideSignedTokens(states.join(",")));
 }

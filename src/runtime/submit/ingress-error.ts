@@ -1,4 +1,5 @@
 import { ERRORS, type ErrorCode } from "#core/errors/index";
+import { hideSignedTokens } from "#core/model/index";
 
 /**
  * A refusal by the ingress itself, answered as JSON with source `ingress`. The texts are part of
@@ -11,7 +12,8 @@ export class IngressError extends Error {
   readonly headers: readonly string[];
 
   constructor(code: ErrorCode, message: string, headers: readonly string[] = []) {
-    super(message);
+    // A message may quote a path or a header, and those may have a signed token.
+    super(hideSignedTokens(message));
     this.code = code;
     this.headers = headers;
   }

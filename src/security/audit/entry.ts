@@ -1,4 +1,5 @@
 import type { Operation } from "#base/operation";
+import { hideSignedTokens } from "#core/model/index";
 import type { Identity } from "#security/auth/identity";
 import { type PrintedFacts, TEXT_LENGTH_MAX } from "./facts.ts";
 
@@ -91,7 +92,7 @@ function membersOf(values: Readonly<Record<string, unknown>>): string {
       ? `${value.slice(0, TEXT_LENGTH_MAX)}…`
       : value,
   ]);
-  const text = JSON.stringify(Object.fromEntries(members));
+  const text = hideSignedTokens(JSON.stringify(Object.fromEntries(members)));
   // Terminals would escape the rest of the controls when they print the line, which has a hash.
   return text.slice(1, -1).replace(CONTROLS, escapeControl);
 }

@@ -20,6 +20,15 @@ export function isWithin(limits: TokenRestrictions | undefined, belongings: Belo
   return anyOf === undefined || anyOf.some((each) => isWithin(each, belongings));
 }
 
+/** Whether all keys that begin with `key` are within the limits. */
+export function isPrefixWithin(limits: TokenRestrictions, belongings: Belongings): boolean {
+  const { anyOf, keys, ...others } = limits;
+  // A pattern with an open end that fits the prefix also fits whatever follows it.
+  const open = keys?.filter((pattern) => pattern.endsWith("*"));
+  if (!isWithin({ ...others, keys: open }, belongings)) return false;
+  return anyOf === undefined || anyOf.some((each) => isPrefixWithin(each, belongings));
+}
+
 /** Limits within which is exactly what is within one of the given ones. */
 export function uniteLimits(all: readonly Patterns[]): TokenRestrictions {
   const unite = (kind: keyof Patterns) =>

@@ -1,8 +1,7 @@
 /** What a signed token allows. */
 import type { StreamAddress } from "#core/model/index";
 
-/** Every signed token begins with this, and no token of a caller does. */
-export const SIGNED_TOKEN_PREFIX = "stet_signed.";
+export { SIGNED_TOKEN_PREFIX } from "#core/model/index";
 
 /** How long a token lasts unless its maker says otherwise, and at most. */
 export const GRANT_MS = { usual: 60 * 60_000, max: 366 * 24 * 60 * 60_000 } as const;
@@ -19,4 +18,35 @@ export type Grant =
   /** A step may begin drafts. It is in a journal, so it lasts until the writer ends. */
   | (StreamAddress & { readonly kind: "writer"; readonly writer: string })
   /** A run of a step may append, until its draft ends. */
-  | (StreamAddress & { readonly kind: "draft"; readonly draft: string });
+  | (StreamAddress & { readonly kind: "draft"; readonly draft: string })
+  | LinkGrant;
+
+export type LinkAction = "resolve" | "reject" | "result";
+
+export type LinkTarget =
+  | { readonly awakeable: string }
+  | { readonly invocation: string }
+  | {
+      readonly workflow: string;
+      readonly key: string;
+      readonly scope?: string | undefined;
+      /** Missing in a link to the result. */
+      readonly promise?: string | undefined;
+    };
+
+/** A signed link. One that resolves or rejects has either `fixed`, or `body` and `bytesMax`. */
+export interface LinkGrant {
+  readonly kind: "link";
+  readonly action: LinkAction;
+  readonly target: LinkTarget;
+  /** The value as JSON, or the message of the failure. */
+  readonly fixed?: string | undefined;
+  /** What the body of the POST has to be. */
+  readonly body?: "json" | "bytes" | undefined;
+  readonly bytesMax?: number | undefined;
+  /** Texts of the page. */
+  readonly title?: string | undefined;
+  readonly button?: string | undefined;
+  readonly madeAtMs: number;
+  readonly expiresAtMs: number;
+}

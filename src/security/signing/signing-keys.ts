@@ -118,21 +118,34 @@ export class SigningKeys {
   /**
    * What a token allows. It waits only if the token names a key that this node has not seen yet.
    *
-   * @throws ServerError `SIGNED_TOKEN_INVALID`
+   * @throws ServerError `SIGNED_TOKEN_INVALID`, or `KEYS_UNKNOWN` if the node cannot tell
    */
   verify(token: string): Grant | Promise<Grant> {
     const known = this.#checked.get(token);
     if (known !== undefined) return this.#requireUnexpired(known);
     const generation = Number(TOKEN.exec(token)?.[1]);
     if (!(generation > (this.generation ?? -1))) return this.#check(token);
-    this.#refreshing ??= this.#document.refresh().finally(() => {
-      this.#refreshing = undefined;
-    });
-    return this.#refreshing.then(() => this.#check(token));
+    // A read that is under way may have begun before the rotation, so another one follows it.
+    const read = this.#refreshing?.then(() => this.#refresh()) ?? this.#refresh();
+    return read.then(() => this.#check(token));
   }
 
   close(): void {
     this.#document.close();
+  }
+
+  /** One read at a time, however many tokens name unknown keys. */
+  #refresh(): Promise<void> {
+    this.#refreshing ??= this.#document
+      .refresh()
+      .catch((cause: unknown) => {
+        const text = "This node cannot read the newest signing key at the moment. Try again";
+        throw new ServerError("KEYS_UNKNOWN", text, { cause });
+      })
+      .finally(() => {
+        this.#refreshing = undefined;
+      });
+    return this.#refreshing;
   }
 
   #check(token: string): Grant {

@@ -18,6 +18,7 @@ import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
 import { ContentCaches } from "#core/model/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
+import { SecretKeeper } from "#platform/documents/secret-keeper";
 import type { DocumentStore, StoredDocument } from "#platform/documents/versioned-document";
 import { HttpServer } from "#platform/listener/http-server";
 import { Listener } from "#platform/listener/listener";
@@ -28,6 +29,7 @@ import { TokenRegistry } from "#security/auth/token-registry";
 import { AccessFolder } from "#security/ca/access-folder";
 import { CertificateService } from "#security/ca/certificate-service";
 import type { Oidc } from "#security/oidc/oidc";
+import { SigningKeys } from "#security/signing/signing-keys";
 
 type PostRequest = Parameters<Post>[0];
 
@@ -226,6 +228,16 @@ export async function startAdmin(
     contracts,
     kafkaClusters: await KafkaClusters.open({ documents, configured: [], clock, logger }),
     tokens: await TokenRegistry.open({ documents, clock, logger }),
+    signing: {
+      keys: await SigningKeys.open({
+        documents,
+        secrets: new SecretKeeper(),
+        clock,
+        random,
+        logger,
+      }),
+      streams: { write: () => Promise.reject(new Error("No streams are kept here")) },
+    },
     copies: { follow: async () => ({ pending: [], notReached: [] }) },
     certificates: new CertificateService({
       folder: new AccessFolder(join(tmpdir(), "stet-admin-without-certificates")),

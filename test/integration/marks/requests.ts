@@ -79,6 +79,11 @@ function casesOf(
     create_subscription: [{ id: undefined, source: "kafka://hook/a", sink: "service://Shop/put" }],
     create_join_token: [{ node: "node-2" }],
     create_certificate: [{ request: "none" }],
+    create_stream_token: [{ name: key }, { name: undefined, prefix: key }],
+    create_link: [
+      { action: "result", key: undefined, scope: undefined },
+      { action: "result", invocation: undefined, workflow: "ShopFlow" },
+    ],
     revoke_token: [{ name: "spare" }],
   };
 }

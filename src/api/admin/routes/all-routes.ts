@@ -40,6 +40,7 @@ import {
   modifyService,
 } from "./services.ts";
 import { signInRoutes } from "./sign-in.ts";
+import { signedTokenRoutes } from "./signed-tokens.ts";
 import { subscriptionRoutes } from "./subscriptions.ts";
 import { putDeployment, updateDeployment } from "./update-deployment.ts";
 
@@ -82,6 +83,7 @@ export const ALL_ROUTES: readonly Route[] = [
   ...changeFeedRoutes,
   ...contractRoutes,
   ...accessRoutes,
+  ...signedTokenRoutes,
   ...certificateRoutes,
   ...authorityRenewalRoutes,
   ...auditRoutes,

@@ -7,6 +7,7 @@ import {
   CANCEL_SIGNAL,
   type Failure,
   formatTime,
+  hideSignedTokens,
   type InvocationId,
   type InvocationMetadata,
   type InvocationStatus,
@@ -214,7 +215,8 @@ export function attemptFailureView(
 }
 
 function failureView({ code, message, stacktrace }: Failure): FailureView {
-  return { code, message, stack: stacktrace ?? null, step_index: null, step: null };
+  const stack = stacktrace === undefined ? null : hideSignedTokens(stacktrace);
+  return { code, message: hideSignedTokens(message), stack, step_index: null, step: null };
 }
 
 function stepCountOf(status: InvocationStatus): number {

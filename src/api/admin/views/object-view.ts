@@ -3,6 +3,7 @@
 import type { ObjectView, PromiseView, QueuedView, StateValue } from "#core/api-types/views";
 import {
   formatTime,
+  hideSignedTokens,
   type InvocationStatus,
   instanceOf,
   type ResponseSink,
@@ -127,7 +128,9 @@ function promisesOf(
       name,
       state: result === undefined ? "open" : isRejected ? "rejected" : "resolved",
       value: result?.kind === "success" ? previewOf(result.value, previewBytes).text : null,
-      failure: isRejected ? { code: result.failure.code, message: result.failure.message } : null,
+      failure: isRejected
+        ? { code: result.failure.code, message: hideSignedTokens(result.failure.message) }
+        : null,
       waiting: listeners.length + listenersOn(state, listenerPage),
     };
   });

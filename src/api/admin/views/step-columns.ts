@@ -2,7 +2,7 @@
 
 import type { StepColumns } from "#core/api-types/views";
 import type { Step } from "#core/journal/index";
-import { formatTime, shortenText } from "#core/model/index";
+import { formatTime, hideSignedTokens, shortenText } from "#core/model/index";
 import { previewOf } from "./payload-preview.ts";
 
 /** Longest message of a failure; stack traces of handlers may stand in it. */
@@ -29,7 +29,10 @@ export function columnsOf(
     result_bytes: results.map(({ bytes }) => bytes),
     failures: rowsWith(steps, ({ failure }) => {
       if (failure === undefined) return undefined;
-      return { code: failure.code, message: shortenText(failure.message, MESSAGE_LENGTH_MAX) };
+      return {
+        code: failure.code,
+        message: shortenText(hideSignedTokens(failure.message), MESSAGE_LENGTH_MAX),
+      };
     }),
     called: rowsWith(steps, ({ called }) => called),
     until: rowsWith(steps, ({ untilMs }) => {

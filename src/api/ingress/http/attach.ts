@@ -79,7 +79,7 @@ function targetOf(reply: PartitionReply): ResultSubject["handler"] {
   return reply.kind === "result" ? reply.target : undefined;
 }
 
-function formatOf(named: ResultSubject["handler"], handlers: HandlerCache): ResultFormat {
+export function formatOf(named: ResultSubject["handler"], handlers: HandlerCache): ResultFormat {
   if (named === undefined) return DEFAULT_FORMAT;
   const service = handlers.service(named.service);
   const entry = service === undefined ? undefined : handlers.handler(service, named.handler);

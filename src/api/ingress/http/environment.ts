@@ -11,10 +11,12 @@ import type { CallTracer } from "#runtime/calls/call-tracer";
 import type { HandlerCache } from "#runtime/calls/handler-cache";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { Admission, PartitionClient } from "#runtime/partition/index";
+import type { LinkFacts, LinkSubject } from "#runtime/partition/inspection/link-question";
 import type { Audit } from "#security/audit/no-audit";
 import type { Authorizer } from "#security/auth/authorizer";
 import type { FindProviderToken } from "#security/auth/without-credentials";
 import type { TokenRestrictions } from "#security/permissions/limits";
+import type { SigningKeys } from "#security/signing/signing-keys";
 import type { IngressRequest } from "./ingress-request.ts";
 
 /** Takes handlers that dial in, instead of being reached. */
@@ -48,6 +50,14 @@ export interface DialInService {
 /** Finds contracts by the protobuf service that they are for. */
 export type ContractSource = Pick<ContractRegistry, "find" | "all">;
 
+/** What the route of signed links needs besides the partitions. */
+export interface LinkServices {
+  readonly keys: Pick<SigningKeys, "verify">;
+  /** Records refused links, also if it records no calls. */
+  readonly audit: Pick<Audit, "refuse">;
+  inspect(subject: LinkSubject): Promise<LinkFacts>;
+}
+
 export interface RouteEnvironment {
   readonly handlers: HandlerCache;
   readonly partitions: PartitionClient;
@@ -63,6 +73,7 @@ export interface RouteEnvironment {
   readonly changeFeed?: (() => Promise<ChangeFeed>) | undefined;
   /** Messages that users have given their services. */
   readonly contracts: ContractSource | undefined;
+  readonly links?: LinkServices | undefined;
   /** Largest body, and what a packed one may become. */
   readonly requestBytesMax: number;
   /** What arrives, over all connections. */

@@ -67,7 +67,7 @@ export function failureResponse(
  * HTTP status of a failure code. Codes 100 to 199 are valid statuses but mean that an answer is
  * still to come; a client would wait for it, so they become 500 as well.
  */
-function statusOf(code: number): number {
+export function statusOf(code: number): number {
   const valid = Number.isInteger(code) && code >= CODE_MIN && code <= STATUS_MAX;
   return valid && code >= STATUS_MIN ? code : 500;
 }

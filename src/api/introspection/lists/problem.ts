@@ -1,4 +1,4 @@
-import { type Failure, isExclusive } from "#core/model/index";
+import { type Failure, hideSignedTokens, isExclusive } from "#core/model/index";
 import type { InvocationRow } from "#runtime/partition/index";
 
 const ERROR_CHARACTERS_MAX = 300;
@@ -17,7 +17,7 @@ export function holdsKey({ status, target }: InvocationRow): boolean {
 export function errorOf(row: InvocationRow): string | undefined {
   const failure = failureOf(row);
   if (failure === undefined) return undefined;
-  const line = failure.message.split("\n", 1)[0] ?? "";
+  const line = hideSignedTokens(failure.message.split("\n", 1)[0] ?? "");
   return line.slice(0, ERROR_CHARACTERS_MAX).toWellFormed();
 }
 

@@ -1,3 +1,4 @@
+import { refusalUnlessOpen } from "../awaited.ts";
 import type { CommandOf } from "../command.ts";
 import { reply } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
@@ -5,10 +6,11 @@ import type { Turn } from "../turn.ts";
 
 /**
  * Appends a signal that came from outside, such as the result of an awakeable. The sender succeeds
- * even if no handler waits for it.
+ * even if no handler waits for it, unless it has asked for `ifOpen`.
  */
 export function applyAppendSignal(turn: Turn, command: CommandOf<"append-signal">): void {
   const { invocationId, signal, result, requestId } = command;
-  appendNotification(turn, invocationId, { kind: "signal", signal, result });
-  reply(turn, requestId, { kind: "done" });
+  const refusal = command.ifOpen ? refusalUnlessOpen(turn.state, command) : undefined;
+  if (!refusal) appendNotification(turn, invocationId, { kind: "signal", signal, result });
+  reply(turn, requestId, refusal ?? { kind: "done" });
 }

@@ -1,4 +1,5 @@
 import { instanceOf } from "#core/model/index";
+import { refusalUnlessOpen } from "../awaited.ts";
 import type { CommandOf } from "../command.ts";
 import { completePromise } from "../entries/promise.ts";
 import { reply } from "../messages.ts";
@@ -7,6 +8,11 @@ import type { Turn } from "../turn.ts";
 /** Completes a promise of a workflow from outside: once, and also before its run has begun. */
 export function applyCompletePromise(turn: Turn, command: CommandOf<"complete-promise">): void {
   const { invocationId: id, instance, promise: key, result, requestId } = command;
+  const refusal = command.ifOpen ? refusalUnlessOpen(turn.state, command) : undefined;
+  if (refusal !== undefined) {
+    reply(turn, requestId, refusal);
+    return;
+  }
   const isCompleted = completePromise(turn, { id, instance: instanceOf(instance), key, result });
   reply(turn, requestId, { kind: isCompleted ? "done" : "already-completed" });
 }

@@ -4,6 +4,7 @@ import {
   commandTypeName,
   type Failure,
   type Future,
+  hideSignedTokens,
   shortenText,
 } from "#core/model/index";
 import {
@@ -77,12 +78,13 @@ export function advanceErrorMessage(attempt: Attempt, body: Uint8Array): readonl
 }
 
 function causeOfErrorMessage(error: ErrorMessage): AttemptFailure {
+  // The error of a failed request often quotes its address, and all roles see errors.
+  const shown = (text: string) => hideSignedTokens(shortenText(text, TEXT_LENGTH_MAX));
   const failure: Failure = {
     code: error.code === 0 ? 500 : error.code,
-    message: shortenText(error.message, TEXT_LENGTH_MAX),
+    message: shown(error.message),
     metadata: undefined,
-    stacktrace:
-      error.stacktrace === undefined ? undefined : shortenText(error.stacktrace, TEXT_LENGTH_MAX),
+    stacktrace: error.stacktrace === undefined ? undefined : shown(error.stacktrace),
   };
   const { relatedCommandIndex, relatedCommandName, relatedCommandType } = error;
   return {

@@ -14,6 +14,7 @@ import {
 import { PROGRESS } from "../following/progress-question.ts";
 import { findInspected, type InspectionRequest } from "./inspectors.ts";
 import type { Asked, LeaderQuestion } from "./leader-question.ts";
+import { LINK } from "./link-question.ts";
 import { ROWS } from "./rows-question.ts";
 import { STREAM } from "./stream-question.ts";
 
@@ -78,6 +79,7 @@ export const INSPECTION: LeaderQuestion<
 export const LEADER_QUESTIONS: readonly LeaderQuestion<Asked, unknown>[] = [
   ATTEMPTS,
   INSPECTION,
+  LINK,
   PROGRESS,
   ROWS,
   SCOPES,

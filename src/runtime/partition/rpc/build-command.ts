@@ -98,10 +98,7 @@ export function buildCommand(
     case "move-change-sink":
     case "append-audit":
       return ({ requestId }) => ({ ...request, requestId });
-    case "append-signal": {
-      const { kind, invocationId, signal, result } = request;
-      return (origin) => ({ kind, invocationId, signal, result, ...origin });
-    }
+    case "append-signal":
     case "complete-promise":
       return (origin) => ({ ...request, ...origin });
     case "resume-invocation":

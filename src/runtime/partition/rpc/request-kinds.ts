@@ -63,6 +63,7 @@ const PLAIN_CHANGE = { ...CHANGE, contents: "none", format: "first" } as const;
 const PROMISES = needs("outside-promises", "Promises can be used from outside");
 const SUBSCRIPTIONS = needs("subscriptions", "Subscriptions can be used");
 const CHANGE_FEED = needs("change-feed", "The change feed can be used");
+const LINKS: Need = ["streams", "Signed links can be used"];
 const BY_HAND: Need = ["given-results", "Inputs and results can be entered by hand"];
 const CHECKED_RERUN: Need = ["checked-reruns", "A rerun can check the state at its start"];
 
@@ -97,7 +98,12 @@ const REQUEST_KINDS: { readonly [Kind in PartitionRequest["kind"]]: RequestKind<
     },
     "attach-invocation": { ...PLAIN_CHANGE, isHeld: true, isRepeatable: yes },
     "get-invocation-output": { ...PLAIN_CHANGE, isRepeatable: yes },
-    "append-signal": { ...CHANGE, contents: encryptSignal, format: "first", isHeld: true },
+    "append-signal": {
+      ...CHANGE,
+      contents: encryptSignal,
+      format: ({ ifOpen }) => (ifOpen ? LINKS : undefined),
+      isHeld: true,
+    },
     "cancel-invocation": PLAIN_CHANGE,
     "kill-invocation": PLAIN_CHANGE,
     "pause-invocation": PLAIN_CHANGE,
@@ -123,7 +129,7 @@ const REQUEST_KINDS: { readonly [Kind in PartitionRequest["kind"]]: RequestKind<
     "complete-promise": {
       ...CHANGE,
       contents: encryptPromise,
-      format: PROMISES,
+      format: ({ ifOpen }) => (ifOpen ? LINKS : PROMISES()),
       owner: ({ instance }) => instance,
       isHeld: true,
     },

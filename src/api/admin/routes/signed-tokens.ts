@@ -1,0 +1,216 @@
+/** Tokens for streams, signed links, and the key that signs both. */
+import { z } from "zod";
+import { assertPresent } from "#base/assert";
+import { printJson } from "#base/json-text";
+import type { CreatedLink, RotatedSigningKey, SharedStream } from "#core/api-types/access";
+import {
+  findAddressProblem,
+  formatStreamAddress,
+  STREAMS_SERVICE,
+  type StreamAddress,
+  streamPathOf,
+} from "#core/model/index";
+import { allows } from "#core/records/formats";
+import { requireFollowed } from "#platform/documents/document-copies";
+import { HandlerCache } from "#runtime/calls/handler-cache";
+import { outsideLimits } from "#runtime/partition/index";
+import { nameOfLink, printLink, readLink, subjectOfLink } from "#runtime/streams/link-grants";
+import { readGrantMs } from "#runtime/streams/parameters";
+import type { StreamService } from "#runtime/streams/stream-service";
+import type { Identity } from "#security/auth/identity";
+import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
+import { isPrefixWithin, isWithin } from "#security/permissions/limits";
+import { mayUse } from "#security/permissions/roles";
+import type { Grant } from "#security/signing/grant";
+import type { SigningKeys } from "#security/signing/signing-keys";
+import { AdminError, invalidField } from "../admin-error.ts";
+import type { AdminServices } from "../admin-services.ts";
+import { routeWith } from "../route.ts";
+import type { AccessServices } from "./access.ts";
+
+export interface SigningServices {
+  readonly signing: {
+    readonly keys: Pick<SigningKeys, "sign" | "rotate" | "generation">;
+    readonly streams: Pick<StreamService, "write">;
+  };
+}
+
+type Services = SigningServices & AdminServices & Pick<AccessServices, "tokens">;
+
+const route = routeWith<Services>();
+const text = z.string().optional();
+const expiresIn = text.describe("Such as 90m or 7d; an hour if left out, and at most 366 days");
+/** Operators see all payloads, and complete awakeables and promises. */
+const minting = { access: "change", subject: "invocations", keepsLimits: true } as const;
+
+const createStreamToken = route({
+  ...minting,
+  tag: "access",
+  method: "POST",
+  path: "/stet/streams/tokens",
+  operationId: "create_stream_token",
+  summary: "Sign a token for one stream, which it creates, or for all streams with a prefix",
+  body: z.strictObject({
+    name: text,
+    prefix: text.describe("Instead of a name. The empty prefix is for all streams of the scope"),
+    scope: text,
+    access: z.enum(["read", "append"]).default("read"),
+    expires_in: expiresIn,
+  }),
+  replies: { 201: "The token, its expiry, and for one stream its path on the ingress" },
+  errors: [400, 403, 409, 410, 503],
+  records: ({ body: { name, prefix, scope, access, expires_in = "1h" } }) => ({
+    target: [formatStreamAddress({ scope, name: name ?? `${prefix ?? ""}*` })],
+    allows: access,
+    expires_in,
+  }),
+
+  async handle({ body, identity }, services) {
+    const { access: kind, prefix } = body;
+    const address = addressOf(body);
+    const lastsMs = readGrantMs(body.expires_in);
+    if (typeof lastsMs === "string") throw new AdminError("INVALID_ARGUMENT", lastsMs);
+    const { limits, roles } = identity;
+    const owner = { service: STREAMS_SERVICE, scope: address.scope, key: address.name };
+    const fits = prefix === undefined ? isWithin : isPrefixWithin;
+    if (limits !== undefined && !fits(limits, owner)) throw outsideLimits(limits);
+    if (kind === "append" && !mayUse(roles, INGRESS_OPERATIONS.call)) {
+      const text = "A token that appends needs the role admin, or operator together with caller";
+      throw new AdminError("ROLE_INSUFFICIENT", text);
+    }
+    const expiresAtMs = Math.min(services.clock.nowMs() + lastsMs, endOf(identity, services));
+    const isPrefix = prefix !== undefined || undefined;
+    const token = sign({ kind, ...address, isPrefix, expiresAtMs }, services);
+    const json: SharedStream = { token, expires_at: new Date(expiresAtMs).toISOString() };
+    if (isPrefix) return { status: 201, json };
+    await ensureStream(address, services);
+    return { status: 201, json: { path: `${streamPathOf(address)}?token=${token}`, ...json } };
+  },
+});
+
+function addressOf(body: Partial<Record<"name" | "prefix" | "scope", string | undefined>>) {
+  const { name, prefix, scope } = body;
+  if ((name === undefined) === (prefix === undefined)) {
+    throw new AdminError("INVALID_ARGUMENT", "Give either a 'name' or a 'prefix'");
+  }
+  // A prefix is right if some name begins with it.
+  const problem = findAddressProblem({ scope, name: name ?? `${prefix}x` });
+  if (problem !== undefined) throw invalidField(name === undefined ? "prefix" : "name", problem);
+  return { scope, name: name ?? prefix ?? "" };
+}
+
+/** A reader that comes before the first message then waits for it. */
+async function ensureStream(address: StreamAddress, { signing }: Services): Promise<void> {
+  const outcome = await signing.streams.write(address, { kind: "ensure" });
+  if (outcome.kind === "refused") throw new AdminError(outcome.code, outcome.message);
+}
+
+const createLink = route({
+  ...minting,
+  tag: "access",
+  method: "POST",
+  path: "/stet/links",
+  operationId: "create_link",
+  summary: "Sign a link that completes one awakeable or promise, or reads one result",
+  body: z.strictObject({
+    action: z.enum(["resolve", "reject", "result"]),
+    awakeable: text,
+    invocation: text,
+    workflow: text,
+    key: text,
+    scope: text,
+    promise: text,
+    value: z.unknown().optional().describe("Any JSON. The holder of the link can read it"),
+    reason: text.describe("Message of the failure that the handler sees"),
+    from_body: z.literal([true, false, "bytes"]).optional(),
+    max_bytes: z.int().optional(),
+    title: text,
+    button: text,
+    expires_in: expiresIn,
+  }),
+  keeps: ["value"],
+  replies: { 201: "The path of the link on the ingress, and its expiry" },
+  errors: [400, 403, 404, 409, 503],
+  records: ({ body }) => ({
+    target: [body.awakeable, body.invocation, body.workflow, body.key, body.promise],
+    scope: body.scope,
+    link: body.action,
+    expires_in: body.expires_in ?? "1h",
+  }),
+
+  async handle({ body: { action, value, ...members }, identity }, services) {
+    const { limits } = identity;
+    const { workflow: service, key, scope } = members;
+    if (limits && service !== undefined && !isWithin(limits, { service, key, scope })) {
+      throw outsideLimits(limits);
+    }
+    const handlers = new HandlerCache(() => services.registry.view());
+    const asked = readLink(
+      action,
+      { ...members, value: value === undefined ? undefined : printJson(value) },
+      {
+        nowMs: services.clock.nowMs(),
+        isWorkflow: (name) => handlers.service(name)?.type === "workflow",
+      },
+    );
+    if (typeof asked === "string") throw new AdminError("INVALID_ARGUMENT", asked);
+    // For a token with limits, this also refuses an invocation that is outside of them.
+    const { invocationId } = subjectOfLink(asked.target);
+    const found = await services.partitions.progress({ invocationId, known: undefined });
+    const name = nameOfLink(asked.target);
+    if (found === undefined) {
+      throw new AdminError("INVOCATION_NOT_FOUND", `There is no invocation for '${name}'`);
+    }
+    if (found.state === "completed" && action !== "result") {
+      throw new AdminError("INVOCATION_ALREADY_COMPLETED", `The invocation of '${name}' has ended`);
+    }
+    const grant = { ...asked, expiresAtMs: Math.min(asked.expiresAtMs, endOf(identity, services)) };
+    return { status: 201, json: printLink(grant, sign(grant, services)) satisfies CreatedLink };
+  },
+});
+
+const rotateSigningKey = route({
+  tag: "access",
+  method: "POST",
+  path: "/stet/access/signing-key/rotate",
+  operationId: "rotate_signing_key",
+  access: "change",
+  subject: "everything",
+  summary: "Replace the signing key, which revokes all signed links and all tokens for streams",
+  replies: { 200: "The generation of the new key" },
+  errors: [409, 503],
+  records: "path",
+
+  async handle(_request, services) {
+    requireKeys(services);
+    const generation = await services.signing.keys.rotate();
+    const copies = await services.copies.follow("access/signing-keys");
+    requireFollowed(copies, "Signed links and tokens are revoked");
+    const json: RotatedSigningKey = { generation };
+    return { status: 200, json, recorded: { facts: { generation } } };
+  },
+});
+
+export const signedTokenRoutes = [createStreamToken, createLink, rotateSigningKey];
+
+/** What a token signs ends no later than that token. */
+function endOf({ secret }: Identity, { tokens }: Services): number {
+  return (secret && tokens.find(secret.reveal())?.expiresAtMs) ?? Number.POSITIVE_INFINITY;
+}
+
+function sign(grant: Grant, services: Services): string {
+  requireKeys(services);
+  return assertPresent(services.signing.keys.sign(grant), "the cluster has keys");
+}
+
+function requireKeys({ format, signing }: Services): void {
+  if (!allows(format(), "streams")) {
+    const text = 'Tokens and links can be signed after "stet cluster finish-upgrade"';
+    throw new AdminError("UPGRADE_UNFINISHED", text);
+  }
+  if (signing.keys.generation !== undefined) return;
+  const headers = { "retry-after": "1" };
+  throw new AdminError("KEYS_UNKNOWN", "The cluster has not made its signing keys yet", {
+    headers,
+  });
+}

@@ -1,0 +1,190 @@
+/** Turns what a handler or an operator asks for into the grant of a signed link. */
+import { assert } from "#base/assert";
+import { layOutJson, splitObject } from "#base/json-text";
+import { utf8Length } from "#base/utf8";
+import {
+  findValueProblem,
+  LINKS_SERVICE,
+  parseAwakeableId,
+  parseInvocationId,
+} from "#core/model/index";
+import type { CallRequest } from "#core/service-protocol/index";
+import { invocationIdOf } from "#runtime/calls/call-subject";
+import type { LinkSubject } from "#runtime/partition/inspection/link-question";
+import type { LinkAction, LinkGrant, LinkTarget } from "#security/signing/grant";
+import { type Members, readGrantMs, readMembers } from "./parameters.ts";
+
+export interface LinkContext {
+  readonly nowMs: number;
+  isWorkflow(name: string): boolean;
+}
+
+/** How large the body of a POST may be, unless the link says otherwise, and at most. */
+const BODY_BYTES = { usual: 64 * 1024, max: 1024 * 1024 } as const;
+/** The link contains these texts, and has to fit into a mail. */
+const TEXT_BYTES_MAX = { value: 512, reason: 512, title: 200, button: 40 } as const;
+const GRANT_BYTES_MAX = 2_000;
+
+const OF_WORKFLOW = { workflow: "Order", key: "7", scope: "acme" };
+const OF_COMPLETION = {
+  ...{ awakeable: "sign_1…", ...OF_WORKFLOW, promise: "approval" },
+  ...{ from_body: true, max_bytes: 1000, title: "Ship order 7?", button: "OK", expires_in: "7d" },
+};
+/** The members of an example are the only ones allowed. */
+const EXAMPLES: Readonly<Record<LinkAction, Members>> = {
+  resolve: { ...OF_COMPLETION, value: "approved" },
+  reject: { ...OF_COMPLETION, reason: "declined" },
+  result: { invocation: "inv_1…", ...OF_WORKFLOW, expires_in: "7d" },
+};
+
+/** Reads a call of `stet.links`. A problem is a text that quotes no value. */
+export function readLinkCall(
+  request: CallRequest,
+  isSend: boolean,
+  context: LinkContext,
+): LinkGrant | string {
+  const { handler: action, parameter, key, scope } = request;
+  if (action !== "resolve" && action !== "reject" && action !== "result") {
+    return `${LINKS_SERVICE} has only the handlers resolve, reject and result`;
+  }
+  const wrong = (problem: string) => `${LINKS_SERVICE}/${action}: ${problem}`;
+  if (isSend) return wrong("call it and wait; a send gets no answer");
+  if (key !== "") return wrong("it is a service, so call it without a key");
+  const read = readMembers(parameter, EXAMPLES[action]);
+  if (typeof read === "string") return wrong(read);
+  const isScoped = Boolean(scope) && read["workflow"] !== undefined;
+  if (isScoped && (read["scope"] ?? scope) !== scope) {
+    return wrong('"scope" names another scope than the call has');
+  }
+  // Long numbers would not survive parsing.
+  const written = splitObject(Buffer.from(parameter).toString());
+  const value = written.findLast(([name]) => name === "value")?.[1];
+  const grant = readLink(action, { ...read, ...(isScoped && { scope }), value }, context);
+  return typeof grant === "string" ? wrong(grant) : grant;
+}
+
+/** @param members has `value` as JSON text; those that are undefined count as missing */
+export function readLink(
+  action: LinkAction,
+  members: Members,
+  { nowMs, isWorkflow }: LinkContext,
+): LinkGrant | string {
+  const stray = Object.keys(members).find(
+    (name) => members[name] !== undefined && !Object.hasOwn(EXAMPLES[action], name),
+  );
+  if (stray !== undefined) return `a link of the action ${action} takes no "${stray}"`;
+  const target = readTarget(action, members);
+  if (typeof target === "string") return target;
+  if ("workflow" in target && !isWorkflow(target.workflow)) {
+    return '"workflow" must name a workflow that is registered';
+  }
+  const lastsMs = readGrantMs(members["expires_in"]);
+  if (typeof lastsMs === "string") return lastsMs;
+  const content = action === "result" ? {} : readContent(action, members);
+  if (typeof content === "string") return content;
+  const times = { madeAtMs: nowMs, expiresAtMs: nowMs + lastsMs };
+  const grant = { kind: "link", action, target, ...content, ...times } as const;
+  if (utf8Length(JSON.stringify(grant)) <= GRANT_BYTES_MAX) return grant;
+  return `the names and texts of a link can have at most ${GRANT_BYTES_MAX} bytes together`;
+}
+
+function readTarget(action: LinkAction, members: Members): LinkTarget | string {
+  const { awakeable, invocation, workflow, key, scope, promise } = members;
+  const problem =
+    action === "result"
+      ? 'give either "invocation", or "workflow" and "key", as texts'
+      : 'give either "awakeable", or "workflow", "key" and "promise", as texts';
+  if ((awakeable ?? invocation) !== undefined) {
+    if ((workflow ?? key ?? scope ?? promise) !== undefined) return problem;
+    if (typeof invocation === "string") {
+      return parseInvocationId(invocation).ok
+        ? { invocation }
+        : '"invocation" is no id like inv_1…';
+    }
+    if (typeof awakeable !== "string") return problem;
+    const id = parseAwakeableId(awakeable);
+    const isId = id.ok && id.value.kind !== "legacy" && id.value.index >= AWAKEABLE_INDEX_MIN;
+    return isId ? { awakeable } : '"awakeable" is no id like sign_1…';
+  }
+  if (typeof workflow !== "string" || typeof key !== "string") return problem;
+  if (scope !== undefined && typeof scope !== "string") return '"scope" must be a text';
+  const ofScope = scope === undefined ? undefined : findValueProblem(scope);
+  if (ofScope !== undefined) return `"scope" is wrong: ${ofScope}`;
+  if (action === "result") return { workflow, key, scope };
+  return typeof promise === "string" && promise !== ""
+    ? { workflow, key, scope, promise }
+    : problem;
+}
+
+/** The signals below are those of the protocol, such as the one that cancels. */
+const AWAKEABLE_INDEX_MIN = 17;
+
+type Content = Pick<LinkGrant, "fixed" | "body" | "bytesMax" | "title" | "button">;
+
+function readContent(action: LinkAction, members: Members): Content | string {
+  const texts: Partial<Record<keyof typeof TEXT_BYTES_MAX, string>> = {};
+  for (const name of ["value", "reason", "title", "button"] as const) {
+    const given = members[name];
+    if (given === undefined) continue;
+    if (typeof given !== "string" || given === "") return `"${name}" must be a text`;
+    const text = name === "value" ? layOutJson(given) : given;
+    if (utf8Length(text) > TEXT_BYTES_MAX[name]) {
+      return `"${name}" can have at most ${TEXT_BYTES_MAX[name]} bytes, since the link contains it`;
+    }
+    texts[name] = text;
+  }
+  const { value = "null", reason, title, button } = texts;
+  const { from_body: fromBody = false, max_bytes: bytesMax } = members;
+  if (fromBody === false) {
+    if (bytesMax !== undefined) return '"max_bytes" needs "from_body"';
+    return {
+      fixed: action === "resolve" ? value : (reason ?? "rejected by a link"),
+      title,
+      button,
+    };
+  }
+  if (fromBody !== true && fromBody !== "bytes") return '"from_body" must be true or "bytes"';
+  if (value !== "null" || (reason ?? title ?? button) !== undefined) {
+    return 'a link with "from_body" has no "value", "reason", "title" or "button"';
+  }
+  const bound = bytesMax ?? BODY_BYTES.usual;
+  if (
+    typeof bound !== "number" ||
+    !Number.isInteger(bound) ||
+    bound < 1 ||
+    bound > BODY_BYTES.max
+  ) {
+    return `"max_bytes" must be a whole number from 1 to ${BODY_BYTES.max}`;
+  }
+  return { body: fromBody === true && action === "resolve" ? "json" : "bytes", bytesMax: bound };
+}
+
+/** What the partition calls the target of a link. */
+export function subjectOfLink(target: LinkTarget): LinkSubject {
+  if ("workflow" in target) {
+    const { workflow, key, scope, promise } = target;
+    const invocationId = invocationIdOf({ kind: "workflow", workflow, key, scope });
+    return { invocationId, signal: undefined, promise };
+  }
+  const id = "awakeable" in target ? parseAwakeableId(target.awakeable) : undefined;
+  if (id?.ok) {
+    return { invocationId: id.value.invocationId, signal: id.value.index, promise: undefined };
+  }
+  const parsed = parseInvocationId("invocation" in target ? target.invocation : "");
+  assert(parsed.ok, "a link is signed only with a valid id");
+  return { invocationId: parsed.value, signal: undefined, promise: undefined };
+}
+
+/** Names the target in the audit log. */
+export function nameOfLink(target: LinkTarget): string {
+  if (!("workflow" in target)) return "awakeable" in target ? target.awakeable : target.invocation;
+  const { workflow, key, scope, promise } = target;
+  const parts = [scope && `@${scope}`, workflow, key, promise];
+  return parts.filter((part) => part !== undefined).join("/");
+}
+
+/** What the maker of a link gets. The path ends in a word, which no mail program cuts off. */
+export function printLink({ action, expiresAtMs }: LinkGrant, token: string) {
+  const path = `/${LINKS_SERVICE}/${token}/${action}`;
+  return { path, expires_at: new Date(expiresAtMs).toISOString() };
+}
