@@ -74,7 +74,8 @@ BUNDLED_WITH = node_modules/.stet-setup package.json deploy/packages/bundle.js
 	$(BUNDLE) server
 
 .build/ui: $(BUNDLED_WITH) deploy/packages/manual.js \
-  $(shell find src/console src/core cluster/base docs README.md deploy/README.md -type f)
+  $(shell find src/console src/core cluster/base docs README.md deploy/README.md \
+    -name node_modules -prune -o -type f -print)
 	@echo "Building the console"
 	$(BUNDLE) console
 

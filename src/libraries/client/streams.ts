@@ -48,9 +48,8 @@ function checkUrl(url: string | undefined): string {
   if (url !== undefined && /^https?:\/\/[^@?#]+$/.test(url) && URL.canParse(url)) {
     return url.replace(/\/+$/, "");
   }
-  throw new TypeError(
-    'A streamed step needs the address of Stet, such as streamOf(context, name, { url: "http://localhost:8080" })',
-  );
+  const example = 'streamOf(context, name, { url: "http://localhost:8080" })';
+  throw new TypeError(`A streamed step needs the address of Stet, as in ${example}`);
 }
 
 interface Step<Message, T> {

@@ -104,7 +104,8 @@ export async function startNginx(cluster: TestCluster, port: number, pagesPort: 
       ${temporary.map((name) => `${name}_temp_path nginx-${name};`).join(" ")}
       upstream stet { ${servers.join(" ")} }
       server { listen 127.0.0.1:${port}; location / { proxy_pass http://stet; } }
-      server { listen 127.0.0.1:${pagesPort}; root .; types { text/html html; text/javascript js mjs; } }
+      types { text/html html; text/javascript js mjs; }
+      server { listen 127.0.0.1:${pagesPort}; root .; }
     }`;
   writeFileSync(join(FOLDER, "nginx.conf"), text);
   const PATH = [process.env["PATH"], "/usr/sbin"].join(delimiter);

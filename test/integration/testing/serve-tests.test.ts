@@ -7,6 +7,8 @@ import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { findFreePorts } from "#fixtures/free-ports";
+import { streamOf } from "#libraries/client/index";
 
 const DAY_MS = 86_400_000;
 
@@ -22,14 +24,26 @@ const sleeper = restate.service({
     },
   },
 });
-const deployment = createServer(restate.createEndpointHandler({ services: [sleeper] }));
+const [ingressPort] = await findFreePorts(1);
+let runs = 0;
+const writer = restate.service({
+  name: "Writer",
+  handlers: {
+    write: (context: restate.Context) => {
+      const stream = streamOf(context, "answer", { url: `http://127.0.0.1:${ingressPort}` });
+      return stream.run("ask", async ({ append }) => append(++runs));
+    },
+  },
+});
+const deployment = createServer(restate.createEndpointHandler({ services: [sleeper, writer] }));
 let server: ChildProcess;
 let urls: Readonly<Record<"ingress" | "admin" | "control", string>>;
 
 beforeAll(async () => {
   await once(deployment.listen(0, "127.0.0.1"), "listening");
   const uri = `http://127.0.0.1:${(deployment.address() as AddressInfo).port}`;
-  server = spawn(process.execPath, ["src/main.ts", "test-server", "--deployment", uri], {
+  const flags = ["--deployment", uri, "--ingress-port", `${ingressPort}`];
+  server = spawn(process.execPath, ["src/main.ts", "test-server", ...flags], {
     stdio: ["ignore", "pipe", "inherit"],
   });
   const lines = createInterface({ input: server.stdout as NodeJS.ReadableStream });
@@ -85,6 +99,24 @@ test("a wrong question is answered with the right ones", async () => {
   expect(await ask("time", { advance: "soon" })).toMatchObject({
     message: expect.stringContaining("duration"),
   });
+});
+
+test("a streamed step finds the chosen port, and an interruption leaves one answer", async () => {
+  const write = () => fetch(`${urls.ingress}/Writer/write`, { method: "POST" });
+  const read = async (view: string) =>
+    (await fetch(`${urls.ingress}/stet.streams/answer?view=${view}`)).json();
+  await ask("reset", {});
+  await write();
+  const steps = (await ask("faults"))["steps"] as string[];
+  await ask("reset", {});
+  await ask("faults", {
+    interrupt: steps.findIndex((step) => step.includes("result of the step")),
+  });
+
+  await write();
+
+  expect(await read("all")).toEqual([2, { stet: "reset", drop: 1 }, 3]);
+  expect(await read("committed")).toEqual([3]);
 });
 
 test.each([

@@ -40,7 +40,7 @@ beforeEach(() => {
   url = server.baseUrl();
 });
 
-function play(name: string, given: Script): Promise<unknown> {
+async function play(name: string, given: Script): Promise<unknown> {
   script = given;
   return server.client(writer).write(name);
 }
@@ -161,6 +161,17 @@ test.each([
   await expect(play(name, (stream) => stream.run("ask", ask))).rejects.toThrow(reason);
 
   expect([runs, await server.messagesOf(name)]).toEqual([1, []]);
+});
+
+test("a step whose writer a rotation has revoked fails for good", async () => {
+  const ask = async ({ append }: Draft<unknown>) => {
+    await fetch(`${server.adminAPIBaseUrl()}/stet/access/signing-key/rotate`, { method: "POST" });
+    append("too late");
+  };
+
+  const asked = play("rotated", (stream) => stream.run("ask", ask));
+
+  await expect(asked).rejects.toThrow(/Stet refuses the step: .*token/);
 });
 
 test("a step without Stet's address, or with a wrong one, says so and shows no token", async () => {

@@ -17,7 +17,9 @@ const BLOCK = /^```(\w*)\n(.*?)^```$/gms;
 
 /** All blocks of the README, `docs/` and the page about deploying, in their order. */
 export function readCodeBlocks(): readonly CodeBlock[] {
-  const pages = ["README.md", ...globSync("docs/**/*.md", { cwd: ROOT }).sort(), DEPLOYING];
+  const exclude = (path: string) => path.includes("node_modules");
+  const manual = globSync("docs/**/*.md", { cwd: ROOT, exclude }).sort();
+  const pages = ["README.md", ...manual, DEPLOYING];
   return pages.flatMap((page) => {
     const content = readFileSync(join(ROOT, page), "utf8");
     return [...content.matchAll(BLOCK)].map(({ 1: language = "", 2: text = "", index }) => {
