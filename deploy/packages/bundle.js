@@ -115,8 +115,8 @@ async function bundleServer() {
     outdir: folder,
   });
   // For browsers, so without the banner and the timers of Node.
-  const page = { entryPoints: ["src/libraries/client/page.ts"], target: "es2022" };
-  await build({ ...COMMON, ...page, outfile: join(folder, "client-page.mjs") });
+  const page = { entryPoints: ["src/libraries/page/index.ts"], target: "es2022" };
+  await build({ ...COMMON, ...page, outfile: join(folder, "page.mjs") });
   copyFileSync(join(ROOT, "src", "cli", "load-build.js"), join(folder, "stet.mjs"));
   const inputs = { ...server.metafile.inputs, ...modules.metafile.inputs };
   writeFileSync(join(folder, "licences.txt"), licencesOf({ inputs }));
@@ -162,7 +162,7 @@ function describeTypes() {
   const types = join(OUTPUT, "types");
   rmSync(types, { recursive: true, force: true });
   // The compiler describes the whole server, which only the tests of services lead to.
-  const left = ["client", "endpoint", "testing"].map((name) => join(name, "index"));
+  const left = ["client", "endpoint", "page", "testing"].map((name) => join(name, "index"));
   const copied = new Set();
   for (let name = left.pop(); name !== undefined; name = left.pop()) {
     if (copied.has(name)) continue;

@@ -14,7 +14,7 @@ const WINGS: Readonly<Record<string, string>> = {
   backup: "snapshots backups resize restore",
   api: "contracts ingress introspection admin",
   node: "",
-  libraries: "client endpoint testing",
+  libraries: "page client endpoint testing",
   cli: "",
   console: "",
 };

@@ -12,8 +12,8 @@ const REQUEST_MS_MAX = 35_000;
 /** Appends outlast a restart of some 20 s, so that the model need not be asked again. */
 const RETRIES = { count: 14, firstMs: 50, maxMs: 2_000 };
 const REASON_CHARACTERS_MAX = 300;
-/** The writer has ended, its token is revoked, or its stream is gone. */
-const FINAL_FOR_BEGIN = [401, 403, 404, 409, 413];
+/** The writer has ended, or its stream is gone or full. A 401 means another cluster's address. */
+const FINAL_FOR_BEGIN = [403, 404, 409, 413];
 /** A message is not allowed, or does not fit. */
 const FINAL_FOR_APPEND = [400, 413];
 

@@ -1,8 +1,8 @@
 /** What programs that call handlers or write streams may use of this package, as `stet/client`. */
 
+export { applyResets, isReset, type Reset } from "../page/index.ts";
 export type { IngestOptions, IngestRecord, Refusal } from "./ingest.ts";
 export { ingest } from "./ingest.ts";
-export { applyResets, isReset, type Reset } from "./page.ts";
 export type {
   Draft,
   HandlerStream,

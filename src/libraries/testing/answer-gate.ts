@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 
 const GATE = Symbol("answer gate");
-/** A step that writes its draft is not the test, and cannot get as far again without its answers. */
+/** A step that writes its draft is not the test, and needs its answers to get as far again. */
 const STEP_REQUEST = /^POST \/stet\.streams\/\S*[?&]token=/;
 const LINE_BYTES_MAX = 2_048;
 

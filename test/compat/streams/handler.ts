@@ -1,4 +1,4 @@
-// A deployment whose step passes on the words of a model. It is a process, so that it can be killed.
+// A deployment whose step passes on the words of a model. It runs apart, to be killed.
 import process from "node:process";
 import * as restate from "@restatedev/restate-sdk";
 import { streamOf } from "stet/client";

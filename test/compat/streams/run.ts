@@ -13,7 +13,7 @@ import { install, killAll, startNginx } from "./stage.ts";
 
 const HELP = `Usage: node test/compat/streams/run.ts [options]
 
-Starts three nodes behind nginx with its default settings. The Durable Streams clients for JavaScript
+Starts three nodes behind nginx with default settings. The Durable Streams clients for JavaScript
 and Python, Chromium's EventSource and the page of docs/examples/web-chat follow answers while they
 are reloaded, and while handlers and nodes are killed. Logs and pictures go to .build/streams.
 

@@ -85,7 +85,7 @@ export async function install(): Promise<void> {
   writeFileSync(join(FOLDER, "programs.log"), "");
   const [readers, chat] = [join(FOLDER, "readers"), join(FOLDER, "web-chat")];
   cpSync(join(import.meta.dirname, "readers"), readers, { recursive: true });
-  cpSync(join(ROOT, ".build", "client-page.mjs"), join(readers, "client-page.mjs"));
+  cpSync(join(ROOT, ".build", "page.mjs"), join(readers, "page.mjs"));
   const filter = (path: string) => !path.endsWith("node_modules");
   cpSync(join(ROOT, "docs/examples/web-chat"), chat, { recursive: true, filter });
   for (const cwd of [readers, chat]) await run("npm", ["install", "--ignore-scripts"], { cwd });

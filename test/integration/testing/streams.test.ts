@@ -163,15 +163,15 @@ test.each([
   expect([runs, await server.messagesOf(name)]).toEqual([1, []]);
 });
 
-test("a step whose writer a rotation has revoked fails for good", async () => {
+test("a step whose stream is deleted fails for good", async () => {
   const ask = async ({ append }: Draft<unknown>) => {
-    await fetch(`${server.adminAPIBaseUrl()}/stet/access/signing-key/rotate`, { method: "POST" });
+    await fetch(`${url}/stet.streams/gone`, { method: "DELETE" });
     append("too late");
   };
 
-  const asked = play("rotated", (stream) => stream.run("ask", ask));
+  const asked = play("gone", (stream) => stream.run("ask", ask));
 
-  await expect(asked).rejects.toThrow(/Stet refuses the step: .*token/);
+  await expect(asked).rejects.toThrow(/Stet refuses the step: .*gone/);
 });
 
 test("a step without Stet's address, or with a wrong one, says so and shows no token", async () => {

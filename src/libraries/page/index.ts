@@ -1,4 +1,4 @@
-/** What pages may use of this package, as `stet/client/page`. It imports nothing. */
+/** What pages may use of this package, as `stet/page`. It imports nothing. */
 
 /** Tells readers to forget the last messages. It also has the members that the step has chosen. */
 export interface Reset {
