@@ -8,13 +8,20 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as restate from "@restatedev/restate-sdk";
 import { expect } from "vitest";
+import { eventually } from "#fixtures/eventually";
 import { NodeProcess } from "#fixtures/node-process";
 import { OtlpCollector } from "#fixtures/otlp-collector";
 import { exchange, PATIENTLY } from "#fixtures/webhooks";
 
 export type Asked = readonly [method: string, parameter: object];
 
-const json = { inputSerde: restate.serde.json, outputSerde: restate.serde.json };
+const serde = restate.serde.json as restate.Serde<object>;
+const json = { inputSerde: serde, outputSerde: serde };
+const html: restate.Serde<Uint8Array> = {
+  contentType: "text/html",
+  serialize: (bytes) => bytes,
+  deserialize: (bytes) => bytes,
+};
 /** The paths that handlers have "mailed", by the key of their workflow. */
 const mails = new Map<string, readonly string[]>();
 
@@ -52,9 +59,8 @@ const tools = restate.service({
   handlers: {
     link: linkOf,
     headers: async (context: restate.Context) => Object.fromEntries(context.request().headers),
-    page: restate.handlers.handler(
-      { output: { ...restate.serde.binary, contentType: "text/html" } },
-      async () => Buffer.from("<script>alert(1)</script>"),
+    page: restate.handlers.handler({ output: html }, async () =>
+      Buffer.from("<script>alert(1)</script>"),
     ),
     /** Quotes a link in the error of an attempt, of a step, and of the invocation. */
     async stumble(context: restate.Context, asked: Asked) {
@@ -98,7 +104,7 @@ export async function startLinkedNode() {
       await node.whenListening();
       secret = await createToken({ name: "root", roles: ["admin"] });
       const share = async () => (await admin("/stet/streams/tokens", { prefix: "" })).status;
-      await expect.poll(share, PATIENTLY).toBe(201);
+      await eventually(async () => expect(await share()).toBe(201));
       const { port } = deployment.address() as AddressInfo;
       await admin("/deployments", { uri: `http://127.0.0.1:${port}` });
       return secret;

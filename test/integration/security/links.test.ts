@@ -261,6 +261,8 @@ test("a reader sees no token in journals and errors", async () => {
         cluster.admin("/query", { query: `SELECT * FROM ${table} WHERE id = '${id}'` }, token),
       ),
     ]);
+    const ofJournal = token === reader ? 403 : 200;
+    expect(answers.map(({ status }) => status)).toEqual([200, ofJournal, 200, 200, 200, 200]);
     return JSON.stringify(answers);
   };
 
@@ -273,6 +275,9 @@ test("a reader sees no token in journals and errors", async () => {
 
 test("the audit log has each use, and no token is in it, in metrics, traces or the log", async () => {
   const { node, collector } = cluster;
+  // A node that encrypts leaves errors out of its spans, but not keys.
+  const { token } = (await cluster.admin("/stet/streams/tokens", { name: "a" })).json;
+  await cluster.begin(token, []);
   const { rows } = (await cluster.admin("/query", { query: "SELECT * FROM sys_audit" })).json;
   const metrics = await (await fetch(`${node.node}/metrics`)).text();
   await node.end();

@@ -436,7 +436,7 @@ const commands: Cases<Command> = {
   },
   "truncate-outbox": { upTo: uint, cut: optional(uint) },
   "attach-invocation": { invocationId, requestId },
-  "append-signal": { ...operation, signal, result: notification },
+  "append-signal": { ...operation, signal, result: notification, ifOpen: optional(fc.boolean()) },
   "cancel-invocation": operation,
   "kill-invocation": operation,
   "pause-invocation": { ...operation, afterStep: optional(fc.boolean()) },
@@ -484,6 +484,7 @@ const commands: Cases<Command> = {
     instance: fc.record({ service: text, key: text, scope: optional(text) }),
     promise: text,
     result,
+    ifOpen: optional(fc.boolean()),
   },
   "configure-changes": {
     revision: uint,

@@ -35,9 +35,6 @@ async function open(
 function unwatched(documents: MemoryDocuments) {
   const link = { reads: 0, before: async () => {} };
   const store: DocumentStore = {
-    get: (name) => documents.get(name),
-    list: (prefix) => documents.list(prefix),
-    delete: (...all) => documents.delete(...all),
     put: (...all) => documents.put(...all),
     watch: () => () => undefined,
     async getLatest(name) {

@@ -67,6 +67,7 @@ const REQUESTS: Readonly<Record<PartitionRequest["kind"], PartitionRequest>> = {
     kind: "append-signal",
     invocationId,
     signal: 17,
+    ifOpen: true,
     result: { kind: "success", value: bytes("value") },
   },
   "cancel-invocation": { kind: "cancel-invocation", invocationId },
@@ -104,6 +105,7 @@ const REQUESTS: Readonly<Record<PartitionRequest["kind"], PartitionRequest>> = {
   "peek-promise": { kind: "peek-promise", ...PROMISE },
   "complete-promise": {
     kind: "complete-promise",
+    ifOpen: true,
     ...PROMISE,
     result: { kind: "success", value: bytes("yes") },
   },

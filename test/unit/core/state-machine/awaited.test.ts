@@ -1,0 +1,55 @@
+// Signed links send their results with `ifOpen`, and get a reply that says what has happened.
+import { expect, test } from "vitest";
+import type { Command } from "#core/state-machine/index";
+import { CRAMPED, effectsOf, ROOMY, TestPartition } from "#fixtures/partition";
+import {
+  bytes,
+  END,
+  invoke,
+  local,
+  output,
+  PIN,
+  workflowTarget,
+} from "#fixtures/partition-commands";
+
+const id = local("asked");
+const target = workflowTarget("one");
+const common = {
+  invocationId: id,
+  requestId: { epoch: 1, sequence: 1 },
+  result: { kind: "success", value: bytes("yes") },
+  ifOpen: true,
+} as const;
+const { service, key = "", scope } = target;
+const signal = (index: number): Command => ({ kind: "append-signal", ...common, signal: index });
+const promise = (index: number): Command => {
+  const instance = { service, key, scope };
+  return { kind: "complete-promise", ...common, instance, promise: `promise ${index}` };
+};
+
+test.each([
+  ["an awakeable", signal, ROOMY],
+  ["an awakeable whose journal is not in memory", signal, CRAMPED],
+  ["a promise", promise, CRAMPED],
+])("%s takes one result, and only while its invocation runs", async (_what, answer, sizes) => {
+  const partition = await TestPartition.open(sizes);
+  const replies: unknown[] = [];
+  const send = async (index: number) => {
+    await partition.flush();
+    replies.push(effectsOf(await partition.apply(answer(index)), "reply")[0]?.reply.kind);
+  };
+
+  await send(17);
+  await partition.apply(invoke(id, { target }));
+  await partition.attempt(id, PIN);
+  await send(17);
+  const journal = await partition.journal(id);
+  await send(17);
+  expect(await partition.journal(id)).toEqual(journal);
+  await partition.attempt(id, output());
+  await send(18);
+  await partition.attempt(id, END);
+  await send(18);
+
+  expect(replies).toEqual(["not-found", "done", "already-completed", "not-found", "not-found"]);
+});
