@@ -1,5 +1,5 @@
 // Streams the answer of a model from a step. The first run fails halfway, and Stet takes it back.
-// Set STET_URL if the ingress is not at http://localhost:8080.
+// Set INGRESS_URL if the ingress is not at http://localhost:8080.
 //
 //   curl localhost:8080/Writer/answer --json '"ada"'    # "Ship it today"
 //   curl localhost:8080/stet.streams/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"," it",
@@ -19,7 +19,7 @@ const writer = restate.service({
   name: "Writer",
   handlers: {
     answer: async (context: restate.Context, user: string): Promise<string> => {
-      const url = process.env["STET_URL"] ?? "http://localhost:8080";
+      const url = process.env["INGRESS_URL"] ?? "http://localhost:8080";
       return streamOf(context, user, { url }).run("ask model", async ({ append, flush }) => {
         let text = "";
         for await (const token of askModel()) {

@@ -1,5 +1,5 @@
 # Streams the answer of a model from a step. The first run fails halfway, and Stet takes it back.
-# Set STET_URL if the ingress is not at http://localhost:8080.
+# Set INGRESS_URL if the ingress is not at http://localhost:8080.
 #
 #   curl localhost:8080/Writer/answer --json '"ada"'    # "Ship it today"
 #   curl localhost:8080/stet.streams/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"," it",
@@ -12,7 +12,7 @@ from typing import Any, Iterator
 import serving
 from restate import Context, Service
 
-STET_URL = os.environ.get("STET_URL", "http://localhost:8080")
+INGRESS_URL = os.environ.get("INGRESS_URL", "http://localhost:8080")
 writer = Service("Writer")
 runs = 0
 
@@ -29,7 +29,7 @@ def ask_model() -> Iterator[str]:
 def post(path: str, messages: list) -> bytes:
     """Raises an error if Stet refuses, which also ends a run that a later one has replaced."""
     headers = {"content-type": "application/json"}
-    request = urllib.request.Request(STET_URL + path, json.dumps(messages).encode(), headers)
+    request = urllib.request.Request(INGRESS_URL + path, json.dumps(messages).encode(), headers)
     with urllib.request.urlopen(request, timeout=60) as response:
         return response.read()
 

@@ -6,7 +6,7 @@ import { streamOf } from "stet/client";
 import { z } from "zod";
 
 const {
-  STET_URL = "http://localhost:8080",
+  INGRESS_URL = "http://localhost:8080",
   MODEL_URL = "http://127.0.0.1:3001/v1",
   MODEL = "mock",
   MODEL_KEY,
@@ -80,7 +80,7 @@ async function converse(context, stream, history, { id, parts }) {
 
 /** Each answer has a stream of its own. */
 function streamOfAnswer(context, answerId) {
-  return streamOf(context, `answers/${answerId}`, { url: STET_URL });
+  return streamOf(context, `answers/${answerId}`, { url: INGRESS_URL });
 }
 
 async function follow(context) {

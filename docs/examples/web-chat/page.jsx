@@ -3,12 +3,12 @@ import { useChat } from "@ai-sdk/react";
 import { createDurableChatTransport } from "@durable-streams/aisdk-transport";
 import { createRoot } from "react-dom/client";
 
-const STET_URL = "http://localhost:8080";
+const INGRESS_URL = "http://localhost:8080";
 
 // The chat is in the address, so a reload finds it again.
 location.hash ||= crypto.randomUUID();
 const id = location.hash.slice(1);
-const chatUrl = `${STET_URL}/Chat/${encodeURIComponent(id)}`;
+const chatUrl = `${INGRESS_URL}/Chat/${encodeURIComponent(id)}`;
 const transport = createDurableChatTransport({
   api: `${chatUrl}/ask`,
   reconnectApi: `${chatUrl}/follow`,
@@ -19,7 +19,7 @@ function Part({ part }) {
   if (part.type === "data-approval" && part.data.path) {
     return (
       <p>
-        <a href={STET_URL + part.data.path} target="_blank" rel="noreferrer">
+        <a href={INGRESS_URL + part.data.path} target="_blank" rel="noreferrer">
           Approve the refund
         </a>
       </p>

@@ -1,6 +1,5 @@
 /** What programs that call handlers or write streams may use of this package, as `stet/client`. */
 
-export { applyResets, isReset, type Reset } from "../page/index.ts";
 export type { IngestOptions, IngestRecord, Refusal } from "./ingest.ts";
 export { ingest } from "./ingest.ts";
 export type {

@@ -40,7 +40,7 @@ async function talk(stage: Stage, page: Page, say: (line: string) => void): Prom
   const [port = 0, modelPort = 0] = await findFreePorts(2);
   const model = start([process.execPath, "web-chat/mock-model.js"], { MODEL_PORT: `${modelPort}` });
   const MODEL_URL = `http://127.0.0.1:${modelPort}/v1`;
-  const settings = { PORT: `${port}`, STET_URL: stage.url, MODEL_URL };
+  const settings = { PORT: `${port}`, INGRESS_URL: stage.url, MODEL_URL };
   const serve = () => start([process.execPath, "web-chat/agent.js"], settings);
   const agent = serve();
   await register(stage, port);

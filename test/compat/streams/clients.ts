@@ -8,7 +8,7 @@ import process from "node:process";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { findFreePorts } from "#fixtures/free-ports";
-import { applyResets, isReset } from "#libraries/client/index";
+import { applyResets, isReset } from "#libraries/page/index";
 import { kill, killLeader, register, type Stage, start, until } from "./stage.ts";
 
 const WORD_MS = 40;
@@ -88,7 +88,11 @@ export async function checkClients(stage: Stage, say: (line: string) => void): P
   const { cluster, url } = stage;
   const [port = 0, modelPort = 0] = await findFreePorts(2);
   const requests = await startModel(modelPort);
-  const settings = { PORT: `${port}`, STET_URL: url, MODEL_URL: `http://127.0.0.1:${modelPort}` };
+  const settings = {
+    PORT: `${port}`,
+    INGRESS_URL: url,
+    MODEL_URL: `http://127.0.0.1:${modelPort}`,
+  };
   const serve = () => start([process.execPath, join(import.meta.dirname, "handler.ts")], settings);
   let handler = serve();
   await register(stage, port);

@@ -3,7 +3,7 @@ import process from "node:process";
 import * as restate from "@restatedev/restate-sdk";
 import { streamOf } from "stet/client";
 
-const { STET_URL: url, MODEL_URL: modelUrl = "" } = process.env;
+const { INGRESS_URL: url, MODEL_URL: modelUrl = "" } = process.env;
 
 const writer = restate.object({
   name: "Writer",

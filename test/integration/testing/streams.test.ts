@@ -5,13 +5,8 @@ import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
-import {
-  applyResets,
-  type Draft,
-  type HandlerStream,
-  isReset,
-  streamOf,
-} from "#libraries/client/index";
+import { type Draft, type HandlerStream, streamOf } from "#libraries/client/index";
+import { applyResets, isReset } from "#libraries/page/index";
 import { everyCrash, TestServer } from "#libraries/testing/index";
 
 type Script = (stream: HandlerStream<unknown>, context: restate.Context) => Promise<unknown>;

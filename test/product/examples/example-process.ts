@@ -29,7 +29,7 @@ export async function withExample(
   port: number,
   act: () => Promise<void>,
 ): Promise<void> {
-  const env = { ...process.env, ...environment, PORT: String(port), STET_URL: node.ingress };
+  const env = { ...process.env, ...environment, PORT: String(port), INGRESS_URL: node.ingress };
   const example = spawn(program, [...parameters], { env, stdio: ["ignore", "pipe", "pipe"] });
   let output = "";
   for (const stream of [example.stdout, example.stderr]) {

@@ -1,5 +1,5 @@
 // Streams the answer of a model from a step. The first run fails halfway, and Stet takes it back.
-// Set STET_URL if the ingress is not at http://localhost:8080.
+// Set INGRESS_URL if the ingress is not at http://localhost:8080.
 //
 //   curl localhost:8080/Writer/Answer --json '"ada"'    # "Ship it today"
 //   curl localhost:8080/stet.streams/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"," it",
@@ -23,7 +23,7 @@ import (
 	"github.com/restatedev/sdk-go/server"
 )
 
-var stetURL = cmp.Or(os.Getenv("STET_URL"), "http://localhost:8080")
+var stetURL = cmp.Or(os.Getenv("INGRESS_URL"), "http://localhost:8080")
 var runs atomic.Int32
 
 // Simulates a model whose first answer breaks off.
@@ -45,7 +45,7 @@ func post(ctx context.Context, path string, messages ...string) ([]byte, error) 
 	body, _ := json.Marshal(messages)
 	request, err := http.NewRequestWithContext(ctx, "POST", stetURL+path, bytes.NewReader(body))
 	if err != nil {
-		return nil, errors.New("STET_URL is not a URL")
+		return nil, errors.New("INGRESS_URL is not a URL")
 	}
 	request.Header.Set("content-type", "application/json")
 	response, err := http.DefaultClient.Do(request)

@@ -1,5 +1,5 @@
 // Streams the answer of a model from a step. The first run fails halfway, and Stet takes it back.
-// Set STET_URL if the ingress is not at http://localhost:8080.
+// Set INGRESS_URL if the ingress is not at http://localhost:8080.
 //
 //   curl localhost:8080/Writer/answer --json '"ada"'    # "Ship it today"
 //   curl localhost:8080/stet.streams/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"," it",
@@ -23,7 +23,7 @@ fn ask_model() -> Vec<Result<&'static str, &'static str>> {
 
 /// Fails if Stet refuses, which also ends a run that a later one has replaced.
 async fn post(path: &Value, messages: &[&str]) -> HandlerResult<reqwest::Response> {
-    let stet_url = std::env::var("STET_URL").unwrap_or("http://localhost:8080".into());
+    let stet_url = std::env::var("INGRESS_URL").unwrap_or("http://localhost:8080".into());
     let url = stet_url + path.as_str().ok_or("Stet has sent no path")?;
     let response = HTTP.post(url).json(messages).send().await;
     // The URL has a token, which errors must not quote.

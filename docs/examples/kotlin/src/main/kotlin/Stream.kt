@@ -1,5 +1,5 @@
 // Streams the answer of a model from a step. The first run fails halfway, and Stet takes it back.
-// Set STET_URL if the ingress is not at http://localhost:8080.
+// Set INGRESS_URL if the ingress is not at http://localhost:8080.
 //
 //   curl localhost:8080/Writer/answer --json '"ada"'    # "Ship it today"
 //   curl localhost:8080/stet.streams/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"," it",
@@ -28,7 +28,7 @@ import java.util.concurrent.atomic.AtomicInteger
 import kotlinx.coroutines.future.await
 import kotlinx.serialization.json.*
 
-private val stetUrl = System.getenv("STET_URL") ?: "http://localhost:8080"
+private val stetUrl = System.getenv("INGRESS_URL") ?: "http://localhost:8080"
 private val http = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build()
 private val runs = AtomicInteger()
 

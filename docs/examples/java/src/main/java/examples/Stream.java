@@ -1,5 +1,5 @@
 // Streams the answer of a model from a step. The first run fails halfway, and Stet takes it back.
-// Set STET_URL if the ingress is not at http://localhost:8080.
+// Set INGRESS_URL if the ingress is not at http://localhost:8080.
 //
 //   curl localhost:8080/Writer/answer --json '"ada"'    # "Ship it today"
 //   curl localhost:8080/stet.streams/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"," it",
@@ -30,8 +30,8 @@ import java.util.concurrent.atomic.AtomicInteger;
 @Service
 @Name("Writer")
 public class Stream {
-  private static final String STET_URL =
-      System.getenv().getOrDefault("STET_URL", "http://localhost:8080");
+  private static final String INGRESS_URL =
+      System.getenv().getOrDefault("INGRESS_URL", "http://localhost:8080");
   private static final HttpClient HTTP =
       HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
   private static final ObjectMapper JSON = new ObjectMapper();
@@ -42,7 +42,7 @@ public class Stream {
   /** Throws if Stet refuses, which also ends a run that a later one has replaced. */
   private static String post(String path, List<String> messages) throws Exception {
     HttpRequest request =
-        HttpRequest.newBuilder(URI.create(STET_URL + path))
+        HttpRequest.newBuilder(URI.create(INGRESS_URL + path))
             .header("content-type", "application/json")
             .timeout(Duration.ofMinutes(1))
             .POST(HttpRequest.BodyPublishers.ofString(JSON.writeValueAsString(messages)))
