@@ -97,6 +97,7 @@ function metadataOf(
     flow: request.flow,
     hasClaims: undefined,
     seat: undefined,
+    streams: undefined,
   };
 }
 

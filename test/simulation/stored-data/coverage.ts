@@ -6,6 +6,8 @@ import type {
   InvokedBy,
   JournalCommand,
   NotificationResult,
+  StreamCall,
+  StreamWrite,
 } from "#core/model/index";
 import { COMMAND_TYPES, NOTIFICATION_TYPES } from "#core/model/index";
 import type {
@@ -50,6 +52,7 @@ const COMMANDS: Every<Command["kind"]> = {
   "append-audit": true,
   "configure-changes": true,
   "move-change-sink": true,
+  "write-streams": true,
 };
 const EVENTS: Every<AttemptEvent["kind"]> = {
   pin: true,
@@ -81,6 +84,7 @@ const ENTRIES: Every<JournalCommand["kind"]> = {
   "attach-invocation": true,
   "get-invocation-output": true,
   permit: true,
+  "built-in": true,
 };
 const MESSAGES: Every<OutboxMessage["kind"]> = {
   invoke: true,
@@ -100,6 +104,29 @@ const MESSAGES: Every<OutboxMessage["kind"]> = {
   "join-group": true,
   "leave-group": true,
   "group-order": true,
+  "call-stream": true,
+  "leave-stream": true,
+  "wake-stream": true,
+};
+const STREAM_WRITES: Every<StreamWrite["kind"]> = {
+  create: true,
+  append: true,
+  delete: true,
+  ensure: true,
+  begin: true,
+  touch: true,
+  refuse: true,
+};
+const STREAM_CALLS: Every<StreamCall["kind"]> = {
+  append: true,
+  configure: true,
+  ensure: true,
+  open: true,
+  read: true,
+  close: true,
+  delete: true,
+  commit: true,
+  abandon: true,
 };
 const PIN_CHANGES: Every<PinChange["kind"]> = { keep: true, unpin: true, move: true };
 const RULES: Every<PartitionRule["kind"]> = {
@@ -108,7 +135,13 @@ const RULES: Every<PartitionRule["kind"]> = {
   event: true,
   lineage: true,
 };
-const TIMERS: Every<Timer["kind"]> = { sleep: true, start: true, schedule: true, group: true };
+const TIMERS: Every<Timer["kind"]> = {
+  sleep: true,
+  start: true,
+  schedule: true,
+  group: true,
+  stream: true,
+};
 const STATUSES: Every<InvocationStatus["kind"]> = {
   scheduled: true,
   inboxed: true,
@@ -133,7 +166,7 @@ const RESULTS: Every<NotificationResult["kind"]> = {
 };
 const BY_HAND = ["input", "result of resume-invocation", "result of restart-invocation"];
 /** Optional fields that some row has to have in the end. */
-const METADATA_FIELDS = ["lineage", "senderScope", "checkedCommands", "seat"] as const;
+const METADATA_FIELDS = ["lineage", "senderScope", "checkedCommands", "seat", "streams"] as const;
 /** Results that never leave an invocation. */
 const INNER_RESULTS: ReadonlySet<string> = new Set(["invocation-id", "state-keys"]);
 
@@ -161,6 +194,8 @@ function requirements(): string[] {
     ...every("event", EVENTS),
     ...every("entry", ENTRIES),
     ...every("message", MESSAGES),
+    ...every("stream write", STREAM_WRITES),
+    ...every("stream call", STREAM_CALLS),
     ...every("pin change", PIN_CHANGES),
     ...BY_HAND.map((what) => `by hand ${what}`),
     ...every("rule", RULES),
@@ -189,6 +224,9 @@ function seeCommand(command: Command, see: See): void {
     case "deliver":
       for (const { message } of command.items) seeMessage(message, see);
       return;
+    case "write-streams":
+      for (const { write } of command.writes) see("stream write", write.kind);
+      return;
     case "update-rules":
       for (const { kind } of command.rules) see("rule", kind);
       return;
@@ -204,6 +242,7 @@ function seeCommand(command: Command, see: See): void {
 
 function seeMessage(message: OutboxMessage, see: See): void {
   see("message", message.kind);
+  if (message.kind === "call-stream") see("stream call", message.request.action.kind);
   if (message.kind === "complete") see("result", message.result.kind);
 }
 

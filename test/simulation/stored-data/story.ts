@@ -40,6 +40,7 @@ import { groups } from "./group-story.ts";
 import { limits, tickets } from "./limit-story.ts";
 import { checkedReruns, repairs } from "./repair-story.ts";
 import { audit, subscriptions } from "./side-chapters.ts";
+import { streams } from "./stream-story.ts";
 
 /** Partition that messages come from. */
 const OTHER_PARTITION = 8;
@@ -94,6 +95,7 @@ export async function liveStory(partition: TestPartition): Promise<void> {
     events,
     lineages,
     tickets,
+    streams,
     atRandom,
     whatStaysOpen,
   ];

@@ -5,9 +5,9 @@ import { describe, expect, test } from "vitest";
 import type {
   AttemptEvent,
   AttemptFailure,
+  BuiltInRequest,
   Failure,
   Future,
-  InvocationId,
   InvocationRequest,
   InvocationResult,
   InvocationTarget,
@@ -21,7 +21,7 @@ import type {
   ScheduleTiming,
   SignalId,
 } from "#core/model/index";
-import { deploymentIdFromUlid, invocationIdFromBytes } from "#core/model/index";
+import { deploymentIdFromUlid } from "#core/model/index";
 import { decodeRecord, encodeRecord } from "#core/records/command-codec";
 import type { TicketOutcome } from "#core/state-machine/flow-control/tickets";
 import type {
@@ -37,35 +37,23 @@ import type {
   StateMutation,
   Timer,
 } from "#core/state-machine/index";
+import {
+  type Cases,
+  invocationId,
+  list,
+  optional,
+  payload,
+  text,
+  uint,
+  union,
+} from "./arbitraries.ts";
+import {
+  streamBatch,
+  streamMessages,
+  streamRequest,
+  streamRequestFields,
+} from "./stream-arbitraries.ts";
 
-/** A generator for each case of a union: leaving one out does not compile. */
-type Cases<T extends { readonly kind: string }> = {
-  [Kind in T["kind"]]: Omit<Extract<T, { readonly kind: Kind }>, "kind"> extends infer Fields
-    ? { [Name in keyof Fields]: fc.Arbitrary<Fields[Name]> }
-    : never;
-};
-
-function union<T extends { readonly kind: string }>(cases: Cases<T>): fc.Arbitrary<T> {
-  const arbitraries = Object.entries(cases).map(([kind, fields]) =>
-    fc.record({ kind: fc.constant(kind), ...(fields as Record<string, fc.Arbitrary<unknown>>) }),
-  );
-  return fc.oneof(...arbitraries) as unknown as fc.Arbitrary<T>;
-}
-
-function optional<T>(arbitrary: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> {
-  return fc.option(arbitrary, { nil: undefined });
-}
-
-function list<T>(arbitrary: fc.Arbitrary<T>): fc.Arbitrary<T[]> {
-  return fc.array(arbitrary, { maxLength: 3 });
-}
-
-const uint = fc.oneof(fc.nat(), fc.maxSafeNat());
-const text = fc.string({ unit: "grapheme", maxLength: 12 });
-const payload = fc.uint8Array({ maxLength: 40 });
-const invocationId: fc.Arbitrary<InvocationId> = fc
-  .uint8Array({ minLength: 24, maxLength: 24 })
-  .map(invocationIdFromBytes);
 const deploymentId = fc.uint8Array({ minLength: 16, maxLength: 16 }).map(deploymentIdFromUlid);
 
 const target: fc.Arbitrary<InvocationTarget> = fc.record({
@@ -166,6 +154,12 @@ const journalCommand = union<JournalCommand>({
     invocationIdCompletionId: uint,
     completionId: optional(uint),
   },
+  "built-in": {
+    request: union<BuiltInRequest>({ stream: streamRequestFields, answered: { result } }),
+    calleeId: invocationId,
+    invocationIdCompletionId: uint,
+    completionId: optional(uint),
+  },
 });
 const cause: fc.Arbitrary<AttemptFailure> = fc.record({
   failure,
@@ -207,6 +201,7 @@ const timer = union<Timer>({
   start: { timeMs: uint, invocationId },
   schedule: { timeMs: uint, scheduleId: invocationId },
   group: { timeMs: uint, groupId: invocationId },
+  stream: { timeMs: uint, streamId: invocationId },
 });
 const expiry: fc.Arbitrary<Expiry> = fc.record({
   timeMs: uint,
@@ -232,6 +227,7 @@ const group = fc.record({
   parts: fc.array(uint, { maxLength: 3 }),
 });
 const message = union<OutboxMessage>({
+  ...streamMessages,
   "join-group": { targetId: invocationId, service: text, group, member },
   "leave-group": { targetId: invocationId, member, result: optional(result), hasRun: fc.boolean() },
   "group-order": {
@@ -448,6 +444,7 @@ const commands: Cases<Command> = {
     pinChange,
     retention,
     input: optional(fc.uint8Array()),
+    writers: optional(fc.array(streamRequest, { minLength: 1, maxLength: 2 })),
     given,
   },
   "purge-invocation": operation,
@@ -461,6 +458,7 @@ const commands: Cases<Command> = {
     granted: optional(list(text)),
   },
   "check-digest": {},
+  "write-streams": { ...streamBatch, requestId: optional(requestId) },
   "mark-cut": { cut: uint },
   "fire-schedules": { turns: list(scheduleTurn) },
   "put-schedule": {

@@ -4,6 +4,7 @@ import { decode, encode } from "#base/wire-codec";
 import { ServerError } from "#core/errors/index";
 import { partitionReplyCodec } from "#core/records/reply-codec";
 import { bytes, DEPLOYMENT, local, request, schedule } from "#fixtures/partition-commands";
+import { appendOf, batchOf } from "#fixtures/stream-commands";
 import type { InvokerStatus } from "#runtime/invoker/index";
 import type { PartitionReply, PartitionRequest } from "#runtime/partition/index";
 import { ATTEMPTS } from "#runtime/partition/inspection/leader-questions";
@@ -61,6 +62,7 @@ const REQUESTS: Readonly<Record<PartitionRequest["kind"], PartitionRequest>> = {
     keepFromMs: 5,
     bytesMax: 6,
   },
+  "write-streams": { kind: "write-streams", ...batchOf([appendOf(["a"], { order: "1" })], 7) },
   "attach-invocation": { kind: "attach-invocation", invocationId },
   "get-invocation-output": { kind: "get-invocation-output", invocationId },
   "append-signal": {
@@ -117,6 +119,19 @@ const REPLIES: Readonly<Record<PartitionReply["kind"], PartitionReply>> = {
     resumeOffset: 1,
     landmark: "l",
     streams: [],
+  },
+  "streams-written": {
+    kind: "streams-written",
+    outcomes: [
+      {
+        kind: "done",
+        isNew: true,
+        end: { position: 1, hash: 2 ** 51 },
+        isClosed: false,
+        draft: "7",
+      },
+      { kind: "refused", code: "STREAM_PRODUCER_GAP", message: "no", expected: 0 },
+    ],
   },
   fenced: { kind: "fenced" },
   result: {
