@@ -56,6 +56,7 @@ export interface RunningNode {
   readonly cluster: Cluster;
   readonly partitions: PartitionHost;
   readonly invoker: NodeInvoker;
+  readonly streams: OpenNode["streams"]["service"];
   /** True until a cluster that was restored paused is released. */
   isPaused(): boolean;
   /** Reads all partitions; takes as long as that does. */
@@ -209,6 +210,7 @@ class StetNode {
       cluster,
       partitions: host,
       invoker: this.#deployments.invoker,
+      streams: node.streams.service,
       isPaused,
       countContents: () => countContents(host, registry.view()),
       close: () => this.close(),

@@ -49,6 +49,10 @@ const CHECKS: readonly Check[] = [
     command: [SIMULATION, "--kind", "limits", "--from", "2", "--seeds", "40", "--once"],
   },
   {
+    name: "simulated streams",
+    command: [SIMULATION, "--kind", "streams", "--seeds", "20", "--once"],
+  },
+  {
     name: "simulated backups",
     command: [SIMULATION, "--kind", "backups", "--seeds", "1"],
   },
@@ -183,6 +187,7 @@ async function plant(copy: string, defect: PlantedDefect): Promise<readonly stri
 
 function closestTo(file: string): string {
   if (file.includes("schedule")) return "simulated schedules";
+  if (file.includes("/streams/")) return "simulated streams";
   if (/flow-control|attempt-starter/.test(file)) return "simulated limits";
   if (/backup|change-feed|encryption|kafka|document-table/.test(file)) return "simulated features";
   return file.startsWith("cluster/") ? "simulated groups" : "simulated nodes";

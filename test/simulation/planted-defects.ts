@@ -437,4 +437,28 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     from: "metadata.flow?.isScopeFirst === true",
     to: "false",
   },
+  {
+    name: "a stream keeps nothing of a journaled draft that a late run has discarded",
+    file: "src/core/state-machine/streams/drafts.ts",
+    from: "if (past?.isKept === false) appendAgain(edit, past);",
+    to: "",
+  },
+  {
+    name: "a stream's reset leaves out what others have appended during the draft",
+    file: "src/core/state-machine/streams/drafts.ts",
+    from: "appendChunk(edit, { data: reset, count: 1, drop });",
+    to: "appendChunk(edit, { data: reset, count: 1, drop: count });",
+  },
+  {
+    name: "a stream takes a batch again that a new leader gets once more",
+    file: "src/core/state-machine/streams/client-writes.ts",
+    from: "last !== undefined && number <= last.number",
+    to: "last !== undefined && number < last.number",
+  },
+  {
+    name: "a stream does not hear that the invocation of its writer has ended",
+    file: "src/core/state-machine/streams/callers.ts",
+    from: 'send(turn, { kind: "leave-stream", targetId, caller });',
+    to: "",
+  },
 ];

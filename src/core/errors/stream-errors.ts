@@ -27,7 +27,7 @@ export const STREAM_ERRORS = defineErrors({
   STREAM_FULL: {
     status: 413,
     meaning: "The stream or its draft has reached a bound, which the message names",
-    advice: "Continue in another stream, set max_bytes to trim this one, or raise the setting",
+    advice: "Continue in another stream, which max_bytes can keep short, or raise the setting",
   },
   STREAM_PRODUCER_FENCED: {
     status: 403,

@@ -16,6 +16,7 @@ export function openStreams(parts: NodeParts) {
     defer: world.cluster.platform?.defer ?? deferTurn,
     format: () => cluster.format,
     encryption: () => keys?.encryption,
+    isHeld: () => parts.released()?.size === 0,
   });
   const createKeys = keyMaker(parts);
   createKeys();

@@ -130,8 +130,11 @@ function readCreate(members: Members, { bounds }: Context): Read | string {
 /** A time of RFC 3339, which has its offset; undefined for anything else. */
 export function parseStreamTime(text: unknown): number | undefined {
   const form = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i;
-  const timeMs = typeof text === "string" && form.test(text) ? Date.parse(text) : Number.NaN;
-  return timeMs >= 0 && timeMs <= TIME_MS_MAX ? timeMs : undefined;
+  if (typeof text !== "string" || !form.test(text)) return undefined;
+  // JavaScript would take 30 February for a day in March.
+  const isDay = new Date(text.slice(0, 10)).getUTCDate() === Number(text.slice(8, 10));
+  const timeMs = Date.parse(text);
+  return isDay && timeMs >= 0 && timeMs <= TIME_MS_MAX ? timeMs : undefined;
 }
 
 function readOpen({ reset = {}, keep }: Members, context: Context): Read | string {

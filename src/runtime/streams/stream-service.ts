@@ -1,5 +1,6 @@
 import type { Clock, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
+import { utf8Length } from "#base/utf8";
 import { ServerError } from "#core/errors/index";
 import {
   type AddressedWrite,
@@ -26,6 +27,7 @@ import {
   type StoredRead,
   type StreamFacts,
 } from "#runtime/partition/inspection/stream-question";
+import { pausedRefusal } from "#runtime/partition/leadership/refusals";
 import type { Encryption } from "#security/encryption/index";
 import { WriteLane } from "./write-lane.ts";
 
@@ -65,16 +67,21 @@ export interface StreamServiceOptions {
   defer(run: () => void): void;
   format(): number;
   encryption(): Encryption | undefined;
+  /** Whether the cluster is paused and no service is released, whose steps would have to write. */
+  isHeld?(): boolean;
 }
 
 /** Writes that wait on one node, or are under way. */
 const WAITING_WRITES_MAX = 50_000;
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 const IDS_MAX = 20_000;
+/** The head of a stream keeps these headers, and is written again after each append. */
+const HEADER_BYTES_MAX = 256;
 
 /**
  * Writes and reads streams from any node. What the stream refuses is an answer. Both reject with
- * `ServerError` if there is no leader, the node is overloaded, or the key of the scope is destroyed.
+ * `ServerError` if there is no leader or the node is overloaded; a write also in a paused cluster,
+ * and a read if the key of the scope is destroyed.
  */
 export class StreamService {
   readonly #options: StreamServiceOptions;
@@ -92,6 +99,11 @@ export class StreamService {
   /** Answers when the write is durable. Writes through one node keep their order. */
   async write(address: StreamAddress, write: StreamWrite): Promise<StreamOutcome> {
     this.#requireFormat();
+    if (write.kind !== "delete" && this.#options.isHeld?.() === true) {
+      throw pausedRefusal(this.#options.host.partitionOf(this.#idOf(address)), undefined);
+    }
+    const refusal = findLongHeader(write);
+    if (refusal !== undefined) return refusal;
     const bytes = streamBytesOf(write);
     const isFull = this.#waitingCount >= WAITING_WRITES_MAX;
     if (isFull || (this.#waitingCount > 0 && this.#waitingBytes + bytes > WAITING_BYTES_MAX)) {
@@ -188,6 +200,18 @@ export class StreamService {
     const text = 'Streams can be used after "stet cluster finish-upgrade"';
     throw new ServerError("UPGRADE_UNFINISHED", text);
   }
+}
+
+function findLongHeader(write: StreamWrite): StreamRefusal | undefined {
+  if (write.kind !== "create" && write.kind !== "append") return undefined;
+  const isLong = (text = "") => utf8Length(text) > HEADER_BYTES_MAX;
+  let name: string;
+  if (isLong(write.contentType)) name = "Content-Type";
+  else if (write.kind === "append" && isLong(write.producer?.id)) name = "Producer-Id";
+  else if (write.kind === "append" && isLong(write.order)) name = "Stream-Seq";
+  else return undefined;
+  const message = `${name} can have at most ${HEADER_BYTES_MAX} bytes`;
+  return { kind: "refused", code: "INVALID_ARGUMENT", message };
 }
 
 /** @throws ServerError `KEY_DESTROYED`, `SEALED_DATA_DAMAGED` */

@@ -6,6 +6,7 @@ import { explainUsage, readFlags, UsageError, wholeNumber } from "../../fixtures
 import { FeatureSimulation } from "../features/feature-simulation.ts";
 import { LimitSimulation } from "../limits/limit-simulation.ts";
 import { RaftSimulation } from "../raft-simulation.ts";
+import { StreamSimulation } from "../streams/stream-simulation.ts";
 import { DISASTERS, type Disaster, DisasterSimulation } from "./disaster-simulation.ts";
 import { NodeSimulation } from "./node-simulation.ts";
 import { RecoverySimulation } from "./recovery-simulation.ts";
@@ -26,7 +27,8 @@ Options:
                  majorities lost for good, and operators who recover the rest; features:
                  encryption, Kafka, events and the change feed through faults and restores;
                  backups: the same, with drills of 100 random moments; subscriptions: a Kafka that
-                 changes; limits: rates, budgets, turns and permits (default: nodes and raft)
+                 changes; limits: rates, budgets, turns and permits; streams: drafts of steps that
+                 are retried, and their readers (default: nodes and raft)
   --whole        with --kind schedules: 1,000 schedules a minute for an hour, 20 a day for a year;
                  one seed unless --seeds says more; takes some minutes, and says how far it is
   --part N/M     with --whole: only the Nth of M parts, of both the hour and the year
@@ -49,6 +51,7 @@ const MACHINE_KINDS = new Set([
   "backups",
   "subscriptions",
   "limits",
+  "streams",
 ]);
 const PROGRESS_SEEDS = 100;
 
@@ -155,6 +158,7 @@ function simulationsOf({
     ["backups", (seed) => new FeatureSimulation(seed, { ...paired, drills: 100 }).run()],
     ["subscriptions", (seed) => new SubscriptionSimulation(seed, paired).run()],
     ["limits", (seed) => new LimitSimulation(seed, paired).run()],
+    ["streams", (seed) => new StreamSimulation(seed, paired).run()],
     ["schedules", (seed) => new ScheduleSimulation(seed + number - 1, load, options).run()],
   ];
   const chosen = all.filter(([name]) => (kind ?? "nodes raft").split(" ").includes(name));

@@ -59,15 +59,18 @@ export function wakeWaiting(edit: StreamEdit): void {
   if (head.waiting.length === 0) return;
   const limit = head.writer?.draft?.from ?? head.end;
   let bytes = 0;
-  const waiting = head.waiting.filter((each) => {
-    if (bytes > ANSWERED_BYTES_MAX) return true;
-    if (each.from.position >= limit.position && !head.isClosed) return true;
+  const waiting = head.waiting.flatMap((each) => {
+    if (bytes > ANSWERED_BYTES_MAX) return each;
+    if (each.from.position >= limit.position && !head.isClosed) return each;
     const page = pageAfter(edit, each.from);
-    if (page.kind === "page" && page.chunks.length === 0 && !page.isAtEnd) return true;
+    // It moves past discarded drafts, which may be trimmed before the next message comes.
+    if (page.kind === "page" && page.chunks.length === 0 && !page.isAtEnd) {
+      return { ...each, from: page.next };
+    }
     const result = page.kind === "page" ? resultOf(page) : failedWith(page);
     if (result.kind === "success") bytes += result.value.length;
     answer(turn, each, result);
-    return false;
+    return [];
   });
   change(edit, { waiting });
   if (bytes > ANSWERED_BYTES_MAX) sendLater(turn, { kind: "wake-stream", targetId: id });

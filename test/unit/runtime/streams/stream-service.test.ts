@@ -1,0 +1,119 @@
+// Method: the service of a node sends its batches to a real partition.
+import { beforeEach, expect, test } from "vitest";
+import { ServerError } from "#core/errors/index";
+import type { StreamBatch, StreamWrite } from "#core/model/index";
+import { TestPartition } from "#fixtures/partition";
+import { appendOf, BOUNDS, batchOf, CHAT, createOf } from "#fixtures/stream-commands";
+import { StreamPartition } from "#fixtures/stream-partition";
+import { requireFormat } from "#runtime/partition/rpc/request-kinds";
+import { StreamService, type StreamServiceOptions } from "#runtime/streams/stream-service";
+import { SimRandom } from "../../../simulation/sim-random.ts";
+
+let streams: StreamPartition;
+/** The number of writes in each batch. */
+let sizes: number[];
+let failures: ServerError[];
+beforeEach(async () => {
+  streams = new StreamPartition(await TestPartition.open());
+  await streams.write(createOf());
+  [sizes, failures] = [[], []];
+});
+
+function serviceOf(change: Partial<StreamServiceOptions> = {}): StreamService {
+  const request = async (_id: unknown, { writes, number, sender }: StreamBatch) => {
+    sizes.push(writes.length);
+    if (failures.length > 0) throw failures.shift();
+    const outcomes = await streams.batch(
+      writes.map(({ write }) => write),
+      number,
+      sender,
+    );
+    return { kind: "streams-written", outcomes };
+  };
+  return new StreamService({
+    host: { request, partitionOf: () => 0 } as unknown as StreamServiceOptions["host"],
+    bounds: BOUNDS,
+    clock: { nowMs: () => 0, monotonicMs: () => 0 },
+    scheduler: { after: () => ({ cancel: () => undefined }) },
+    random: new SimRandom(1),
+    defer: queueMicrotask,
+    format: () => 5,
+    encryption: () => undefined,
+    ...change,
+  });
+}
+
+/** The kind of each outcome, or the code of its refusal or error. */
+function writeAll(service: StreamService, writes: readonly StreamWrite[]): Promise<string[]> {
+  const codeOf = ({ kind, code }: { kind?: string; code?: string }) => `${code ?? kind}`;
+  return Promise.all(writes.map((write) => service.write(CHAT, write).then(codeOf, codeOf)));
+}
+
+const numbers = (count: number) => Array.from({ length: count }, (_, i) => i);
+
+test("writes go in batches of bounded count and size, and keep their order", async () => {
+  const values = [...numbers(513), ...["a", "b", "c"].map((letter) => letter.repeat(200_000))];
+
+  await writeAll(
+    serviceOf(),
+    values.map((value) => appendOf([value])),
+  );
+
+  expect(sizes).toEqual([512, 2, 1, 1]);
+  expect(await streams.values("all")).toEqual(values);
+});
+
+test.each([
+  ["PARTITION_OVERLOADED", "done"],
+  ["PARTITION_UNAVAILABLE", "PARTITION_UNAVAILABLE"],
+] as const)(
+  "after a batch has failed with %s, the writes behind it get %s",
+  async (code, behind) => {
+    const service = serviceOf();
+    failures.push(new ServerError(code, "no"));
+
+    const outcomes = await writeAll(
+      service,
+      numbers(513).map((i) => appendOf([i])),
+    );
+
+    expect(outcomes.slice(-2)).toEqual([code, behind]);
+    expect(await writeAll(service, [appendOf([1])])).toEqual(["done"]);
+  },
+);
+
+test("a node refuses more bytes than may wait, and takes them again afterwards", async () => {
+  const service = serviceOf();
+  const large = appendOf([], { messages: { data: new Uint8Array(16 * 2 ** 20), count: 1 } });
+
+  const outcomes = await writeAll(service, Array(5).fill(large));
+
+  expect(outcomes).toEqual([...Array(4).fill("done"), "TOO_MANY_REQUESTS"]);
+  expect(await writeAll(service, [large])).toEqual(["done"]);
+});
+
+test.each<[string, (text: string) => StreamWrite]>([
+  ["Producer-Id", (id) => appendOf([1], { producer: { id, epoch: 0, sequence: 0 } })],
+  ["Stream-Seq", (order) => appendOf([1], { order })],
+  ["Content-Type", (text) => createOf({ contentType: `application/json;${text.slice(17)}` })],
+])("%s, which the stream would keep, has a bound", async (header, writeOf) => {
+  const service = serviceOf();
+
+  expect(await service.write(CHAT, writeOf("x".repeat(256)))).toMatchObject({ kind: "done" });
+  expect(await service.write(CHAT, writeOf("x".repeat(257)))).toMatchObject({
+    code: "INVALID_ARGUMENT",
+    message: `${header} can have at most 256 bytes`,
+  });
+  expect(sizes).toEqual([1]);
+});
+
+test("before the upgrade is finished, neither the node nor a leader takes anything", async () => {
+  const service = serviceOf({ format: () => 4 });
+  const read = { address: CHAT, from: "start", view: "all", bytesMax: 1, waitMs: 0 } as const;
+  const batch = { kind: "write-streams", ...batchOf([], 1) } as const;
+
+  await expect(service.write(CHAT, createOf())).rejects.toThrow("stet cluster finish-upgrade");
+  await expect(service.read(read)).rejects.toThrow("stet cluster finish-upgrade");
+  expect(() => requireFormat(batch, 4)).toThrow("stet cluster finish-upgrade");
+  expect(sizes).toEqual([]);
+});
