@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { StreamSimulation } from "./streams/stream-simulation.ts";
 
-test.each([2, 4])("all readers end with the journaled answers, with the seed %i", async (seed) => {
+test.each([2, 4])("all readers end with the journaled answers: seed %i", async (seed) => {
   const { commits, resets } = await new StreamSimulation(seed).run();
 
   expect(Math.min(commits, resets)).toBeGreaterThan(0);

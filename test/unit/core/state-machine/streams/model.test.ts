@@ -241,5 +241,5 @@ test("readers agree with the model, and replicas with each other", async () => {
     expect(await replica.digest()).toBe(await streams.partition.digest());
   });
 
-  await fc.assert(property, { numRuns: 8 });
+  await fc.assert(property, { numRuns: 10 });
 });
