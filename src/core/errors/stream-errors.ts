@@ -20,8 +20,8 @@ export const STREAM_ERRORS = defineErrors({
   STREAM_OFFSET_GONE: {
     status: 410,
     meaning:
-      "The messages at this offset were trimmed, or belong to a stream that was deleted or that a " +
-      "restore has set back",
+      "The messages at this offset were trimmed, or belong to a stream that was deleted or that " +
+      "a restore has set back",
     advice: "Forget what you have read, and read again from offset -1",
   },
   STREAM_FULL: {

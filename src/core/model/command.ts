@@ -133,7 +133,7 @@ export type JournalCommand =
       readonly completionId: number | undefined;
     }
   | {
-      /** A call of `stet.streams` or `stet.links`. Like one for a permit, it starts no invocation. */
+      /** A call of `stet.streams` or `stet.links`. It starts no invocation. */
       readonly kind: "built-in";
       readonly request: BuiltInRequest;
       readonly calleeId: InvocationId;

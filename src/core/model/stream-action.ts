@@ -59,7 +59,7 @@ export type StreamWrite =
   /** Stands in a batch for a write that its leader has refused. */
   | { readonly kind: "refuse"; readonly code: ErrorCode; readonly message: string };
 
-/** What handlers ask of the built-in object. Most of these create a JSON stream if there is none. */
+/** What handlers ask of the built-in object. Most calls create a missing JSON stream. */
 export type StreamCall =
   | { readonly kind: "append"; readonly messages: StreamMessages }
   /** What it leaves out stays as it is. */

@@ -23,7 +23,7 @@ const RANGE_ROWS_MIN = 64;
 /** Bytes that one read of the engine asks for. */
 const SCAN_BYTES_MAX = 1024 * 1024;
 
-/** The appends of all streams of a partition. The newest ones are in memory until they are written. */
+/** The appends of all streams of a partition. The newest are in memory until they are written. */
 export class StreamChunks implements StoredTable {
   readonly #prefix: Uint8Array;
   readonly #reader: KeyValueReader;

@@ -120,7 +120,8 @@ function readCreate(members: Members, { bounds }: Context): Read | string {
   }
   const keptMax = Math.floor(bounds.bytesMax / 2);
   if (keptBytes !== undefined && !(isCount(keptBytes) && keptBytes > 0 && keptBytes <= keptMax)) {
-    return `"max_bytes" must be a whole number from 1 to ${keptMax}, half of streams.max-stream-size`;
+    const bound = `${keptMax}, half of streams.max-stream-size`;
+    return `"max_bytes" must be a whole number from 1 to ${bound}`;
   }
   if (!isFlag(closes)) return '"close_with_caller" must be true or false';
   const closesWithCaller = closes === true;

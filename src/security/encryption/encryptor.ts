@@ -136,7 +136,7 @@ export class Encryptor {
     return bytes;
   }
 
-  /** The input or result of a batch, or a page of a stream, whose parts were encrypted one by one. */
+  /** A batch's input or result, or a stream's page, whose parts were encrypted one by one. */
   #decryptParts(kind: number, bytes: Uint8Array): Uint8Array | undefined {
     const { joined, divided, spliced, input } = ENCRYPTED_KINDS;
     const isPacked = (each: number | undefined) =>

@@ -62,9 +62,9 @@ test("every row of the story survives a split and a merge, except what only old 
   expect({ changed: tablesWhere(differs), gone: tablesWhere(lacks) }).toEqual({
     changed: [
       ...["facts", "invocation", "deduplication", "request", "sinkPage", "ends"],
-      ...["change", "changeHead"],
+      ...["change", "changeHead", "streamSender"],
     ],
-    gone: ["deduplication", "request", "ends"],
+    gone: ["deduplication", "request", "ends", "streamSender"],
   });
   await assertPartitionInvariants(merged);
 });
