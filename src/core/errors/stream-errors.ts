@@ -20,14 +20,14 @@ export const STREAM_ERRORS = defineErrors({
   STREAM_OFFSET_GONE: {
     status: 410,
     meaning:
-      "The messages at this offset were trimmed, or belong to a stream that was deleted or that a " +
-      "restore has set back",
+      "The messages at this offset were trimmed, or belong to a stream that was deleted or that " +
+      "a restore has set back",
     advice: "Forget what you have read, and read again from offset -1",
   },
   STREAM_FULL: {
     status: 413,
     meaning: "The stream or its draft has reached a bound, which the message names",
-    advice: "Continue in another stream, set max_bytes to trim this one, or raise the setting",
+    advice: "Continue in another stream, which max_bytes can keep short, or raise the setting",
   },
   STREAM_PRODUCER_FENCED: {
     status: 403,

@@ -120,7 +120,8 @@ function readCreate(members: Members, { bounds }: Context): Read | string {
   }
   const keptMax = Math.floor(bounds.bytesMax / 2);
   if (keptBytes !== undefined && !(isCount(keptBytes) && keptBytes > 0 && keptBytes <= keptMax)) {
-    return `"max_bytes" must be a whole number from 1 to ${keptMax}, half of streams.max-stream-size`;
+    const bound = `${keptMax}, half of streams.max-stream-size`;
+    return `"max_bytes" must be a whole number from 1 to ${bound}`;
   }
   if (!isFlag(closes)) return '"close_with_caller" must be true or false';
   const closesWithCaller = closes === true;
@@ -130,8 +131,11 @@ function readCreate(members: Members, { bounds }: Context): Read | string {
 /** A time of RFC 3339, which has its offset; undefined for anything else. */
 export function parseStreamTime(text: unknown): number | undefined {
   const form = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i;
-  const timeMs = typeof text === "string" && form.test(text) ? Date.parse(text) : Number.NaN;
-  return timeMs >= 0 && timeMs <= TIME_MS_MAX ? timeMs : undefined;
+  if (typeof text !== "string" || !form.test(text)) return undefined;
+  // JavaScript would take 30 February for a day in March.
+  const isDay = new Date(text.slice(0, 10)).getUTCDate() === Number(text.slice(8, 10));
+  const timeMs = Date.parse(text);
+  return isDay && timeMs >= 0 && timeMs <= TIME_MS_MAX ? timeMs : undefined;
 }
 
 function readOpen({ reset = {}, keep }: Members, context: Context): Read | string {
