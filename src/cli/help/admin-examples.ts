@@ -42,7 +42,7 @@ stet resolve Order/one/approval '"yes"'
 stet resolve inv_1… '"r-4711"' --step "call bank"
 stet reject Order/one/approval "too expensive"
 stet reject sign_1…
-stet links resolve Order/one/approval '"yes"' --title "Ship order one?" --expires 7d
+stet links resolve Order/one/approval '"yes"' --title "Ship it?"
 stet links resolve sign_1… --from-body
 stet links reject Order/one/approval "too expensive" --button Decline
 stet links reject sign_1… --json
