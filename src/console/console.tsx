@@ -19,6 +19,7 @@ import { ObjectsPage } from "./pages/objects/objects-page.tsx";
 import { SchedulesPage } from "./pages/schedules/schedules-page.tsx";
 import { ServicesPage } from "./pages/services/services-page.tsx";
 import { SqlPage } from "./pages/sql/sql-page.tsx";
+import { StreamsPage } from "./pages/streams/streams-page.tsx";
 import { SubscriptionsPage } from "./pages/subscriptions/subscriptions-page.tsx";
 import { ViewsPage } from "./pages/views/views-page.tsx";
 import { formatTime } from "./parts/time.tsx";
@@ -37,6 +38,7 @@ const PAGES: readonly Page[] = [
   { name: "audit", title: "Audit", view: AuditPage },
   { name: "subscriptions", title: "Subscriptions", view: SubscriptionsPage },
   { name: "events", title: "Events", view: EventsPage },
+  { name: "streams", title: "Streams", view: StreamsPage },
   { name: "views", title: "Views", view: ViewsPage },
 ];
 

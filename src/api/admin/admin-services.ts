@@ -31,6 +31,7 @@ import type { KafkaServices } from "./routes/kafka-clusters.ts";
 import type { LimitUsageServices } from "./routes/limit-usage.ts";
 import type { RuleServices } from "./routes/rules.ts";
 import type { SubscriptionServices } from "./routes/subscriptions.ts";
+import type { StreamViewServices } from "./routes/view-streams.ts";
 import type { CauseTrends } from "./views/cause-trends.ts";
 import type { StreamPlaces } from "./views/event-stream.ts";
 import type { LiveAnswers } from "./views/live-answers.ts";
@@ -115,6 +116,7 @@ export type AllServices = AdminServices &
   KafkaServices &
   LimitUsageServices &
   RuleServices &
+  StreamViewServices &
   SubscriptionServices & {
     /** Without it, the server records no requests. */
     readonly audit?: Audit | undefined;

@@ -153,6 +153,12 @@ function limitInspection(
           return inspection.inspect(asked);
         case "console.objects":
           return listWithin(inspection, asked, limits);
+        case "console.streams":
+          return inspection.inspect({ ...asked, request: { ...(asked.request as Named), limits } });
+        // Their routes have checked the name of the stream.
+        case "console.stream":
+        case "console.last-appends":
+          return inspection.inspect(asked);
         // Their ids are from lists, which keep to the limits.
         case "console.lines":
         case "console.about":

@@ -16,6 +16,7 @@ import { sysRuleLimits, sysRules } from "./tables/sys-rules.ts";
 import { sysSchedule } from "./tables/sys-schedule.ts";
 import { sysService } from "./tables/sys-service.ts";
 import { sysStep } from "./tables/sys-step.ts";
+import { sysStreamMessages, sysStreams } from "./tables/sys-streams.ts";
 
 /** Every table that can be queried, by name. */
 export const TABLES: ReadonlyMap<string, AnyTable> = new Map(
@@ -36,6 +37,8 @@ export const TABLES: ReadonlyMap<string, AnyTable> = new Map(
     sysLimitAmounts,
     sysLimitWaits,
     sysSchedule,
+    sysStreams,
+    sysStreamMessages,
     sysAudit,
     sysInbox,
     sysKeyedServiceStatus,

@@ -10,6 +10,7 @@ import {
   seesLimit,
   type TokenRestrictions,
 } from "#security/permissions/limits";
+import { seesStream } from "#security/permissions/stream-limits";
 import type { TableSources } from "./table.ts";
 
 /** Invocations of which a scan remembers whether they are within the limits. */
@@ -65,6 +66,15 @@ function limitScanner(scanner: PartitionScanner, limits: TokenRestrictions): Par
     async *audit() {},
     state: (filter) => filtered(scanner.state(filter), ownsState),
     promises: (filter) => filtered(scanner.promises(filter), ownsState),
+    async *streams(filter) {
+      for await (const page of filtered(scanner.streams(filter), (row) =>
+        seesStream(limits, row),
+      )) {
+        yield page.map((row) => ({ ...row, hidesIds: true as const }));
+      }
+    },
+    streamMessages: (filter) =>
+      filtered(scanner.streamMessages(filter), (row) => seesStream(limits, row)),
     schedules: (filter: ScheduleFilter) =>
       filtered(scanner.schedules(filter), ({ definition }) => within(definition.call)),
   };

@@ -67,6 +67,8 @@ export interface PushedColumns {
   readonly serviceKey?: string;
   /** Both, as service/key. */
   readonly lockName?: string;
+  readonly scope?: string;
+  readonly stream?: string;
 }
 
 /** True if only rows of one key are wanted. */

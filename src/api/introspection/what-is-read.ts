@@ -21,7 +21,7 @@ const KNOWN: ReadonlySet<string> = new Set([
   "*",
   ...[...TABLES.values()].flatMap((table) => [table, ...table.columns].map(({ name }) => name)),
 ]);
-const NAMING = /^(?:id|scope|(?:target_)?(?:service_name|service_key|handler_name))$/;
+const NAMING = /^(?:id|scope|stream|(?:target_)?(?:service_name|service_key|handler_name))$/;
 /** With these flags, `\w` has all letters whose lower case is one of ASCII. */
 const WORD = /\w+|\*(?!\))/giu;
 const LITERAL = /'((?:[^']|''){0,256})'(?!')/g;

@@ -48,6 +48,8 @@ export interface AdminRequest {
   readonly onPiece?: (piece: Buffer) => void;
   /** Asked from time to time; if it resolves, the node is at work, and has more time to answer. */
   readonly isAtWork?: () => Promise<void>;
+  /** Ends the request, which then fails. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 const JSON_TYPE = "application/json";
@@ -163,6 +165,7 @@ export class AdminClient {
     const startedAt = performance.now();
     const request = await this.#open(target, {
       method,
+      signal: given.signal,
       headers: {
         accept,
         ...(body === undefined ? {} : { "content-type": JSON_TYPE }),

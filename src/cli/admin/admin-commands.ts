@@ -18,6 +18,7 @@ import { searchCommand } from "./search.ts";
 import { servicesCommands } from "./services/services-commands.ts";
 import { sqlCommand } from "./sql-command.ts";
 import { stateCommands } from "./state/state-commands.ts";
+import { streamsCommands } from "./streams/streams-commands.ts";
 import { subscriptionsCommands } from "./subscriptions.ts";
 import { viewsCommands } from "./views.ts";
 import { vqueuesCommands } from "./vqueues.ts";
@@ -34,6 +35,7 @@ export function createAdminCommands(): Command[] {
     invocationsCommands(),
     causesCommands(),
     stateCommands(),
+    streamsCommands(),
     schedulesCommands(),
     eventsCommands(),
     sqlCommand(),

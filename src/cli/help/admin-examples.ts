@@ -76,6 +76,14 @@ stet state patch Basket/7 -p '[{"op":"remove","path":"/coupon"}]'
 stet state patch Basket/7 -p '[{"op":"add","path":"/items/-","value":"tea"}]'
 stet state clear Basket/7
 stet state clear Basket --dry-run
+stet streams list
+stet streams list @acme/chat/ --json
+stet streams describe chat/7
+stet streams describe @acme/chat/7 --watch
+stet streams tail chat/7
+stet streams tail @acme/chat/7 --committed --json
+stet streams delete chat/7
+stet streams delete @acme/chat/7 --dry-run
 stet schedules create nightly --call Reports/build --cron "0 3 * * *"
 stet schedules create sync --call Stock/sync --every 15m --input '"all"'
 stet schedules change nightly --cron "30 4 * * *" --zone Europe/Berlin

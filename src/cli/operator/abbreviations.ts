@@ -74,6 +74,7 @@ const FIRST_COMMANDS: ReadonlySet<string> = new Set([
 const KEPT: ReadonlyMap<string, string> = new Map([
   ["stet r", "rules"],
   ["stet v", "vqueues"],
+  ["stet st", "state"],
   ["stet k", "kafka-clusters"],
   ["rules e", "enable"],
   ["subscriptions c", "create"],

@@ -16,7 +16,7 @@ export interface Page {
 }
 
 /** Pages that are in a menu, unless they are open. */
-const RARE = new Set(["audit", "subscriptions", "events", "views"]);
+const RARE = new Set(["audit", "subscriptions", "events", "streams", "views"]);
 
 /** One bar on top: the width belongs to data. */
 export function Bar({ pages }: { readonly pages: readonly Page[] }) {

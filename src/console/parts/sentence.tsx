@@ -52,6 +52,12 @@ function Part({ part, tone }: { readonly part: SentencePart } & Pick<PartsProps,
     );
   }
   if (is === "invocation") return <a href={to(["invocations", id ?? ""])}>{oneLine(text)}</a>;
+  if (is === "stream")
+    return (
+      <a class="users" href={to(["streams", id ?? ""])}>
+        {oneLine(text)}
+      </a>
+    );
   if (at === undefined) return <>{text}</>;
   const differenceMs = is === "until" ? Date.parse(at) - now.value : now.value - Date.parse(at);
   return <time title={at}>{formatAge(differenceMs)}</time>;

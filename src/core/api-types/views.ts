@@ -34,9 +34,10 @@ export interface SentencePart {
   readonly text: string;
   /**
    * `strong`: what matters most. `quoted`: words of a user. `invocation`: a link to `id`. `until`,
-   * `since`: a duration such as `3 s`, to `at` or from it; it goes on changing.
+   * `since`: a duration such as `3 s`, to `at` or from it; it goes on changing. `stream`: a link
+   * to the stream `id`.
    */
-  readonly is?: "strong" | "quoted" | "invocation" | "until" | "since";
+  readonly is?: "strong" | "quoted" | "invocation" | "stream" | "until" | "since";
   readonly id?: string;
   readonly at?: string;
 }
@@ -146,6 +147,8 @@ export type WaitingFor = {
   | { readonly kind: "signal"; readonly signal: string }
   /** The result of another invocation. */
   | { readonly kind: "call"; readonly called: InvocationLink }
+  /** A message in a stream, which is named as `name` or `@scope/name`. */
+  | { readonly kind: "stream"; readonly stream: string }
   /** Code of the handler itself, between `run` and its end. */
   | { readonly kind: "run"; readonly name: string | null }
   /** Its key. `position` is 1 if it is next. */

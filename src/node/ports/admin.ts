@@ -80,6 +80,7 @@ export async function openAdmin(
     caches: parts.caches,
     changes: host.clusterChanges,
     schedules: createScanner(host).schedules,
+    streamService: parts.streams.service,
     introspection,
     discover,
     post,

@@ -9,6 +9,7 @@ import {
   type JournalEntry,
   type ResponseSink,
   type ScheduleStatus,
+  streamIdOf,
 } from "#core/model/index";
 import {
   inboxItemCodec,
@@ -17,6 +18,7 @@ import {
   statusCodec,
   storedEventCodec,
 } from "#core/records/row-codec";
+import { streamChunkCodec } from "#core/records/stream-codec";
 import type {
   AuditSegment,
   DeliveredMessage,
@@ -26,6 +28,7 @@ import type {
   StoredEvent,
   Timer,
 } from "#core/state-machine/index";
+import type { StreamChunk, StreamHead } from "#core/state-machine/streams/stream-rows";
 import { type KeyValueReader, type KeyValueRow, SCAN_LIMIT_MAX, type ScanOptions } from "#engine";
 import { AUDIT_SEGMENTS } from "./audit-rows.ts";
 import { type NotedState, readChangedIds, readNotedState } from "./change-notes.ts";
@@ -53,6 +56,7 @@ import {
   TABLE_PREFIX_BYTES,
   TABLES,
   tablePrefix,
+  uint64Key,
 } from "./keys.ts";
 import { PageSize, readRange } from "./large-rows.ts";
 import { OUTBOX } from "./outbox-rows.ts";
@@ -60,6 +64,7 @@ import { readFirstEntries, readPayloads, type StoredPayloads } from "./payload-r
 import { encodedRows, prefixOf, type RowLayout } from "./row-layout.ts";
 import { SCHEDULES } from "./schedule-rows.ts";
 import { SINK_PAGES } from "./sink-page-rows.ts";
+import { STREAM_HEADS } from "./stream-rows.ts";
 import { readTimerKey, timerKey } from "./timer-keys.ts";
 
 /** The status of an invocation as bytes. */
@@ -78,6 +83,9 @@ const OPENED_ENTRIES = 2_000;
 const LATEST_CHUNKS = 4;
 /** For tables with contents of users, whose rows may have megabytes. */
 const UNEVEN = { bytesMax: 4 * 1024 * 1024 };
+
+/** An id begins with its partition key. */
+const PARTITION_KEY_BYTES = 8;
 
 /** A row of a table that is named by a keyed instance. */
 export interface InstanceRow<V> {
@@ -340,6 +348,53 @@ export class PartitionTables {
     const start = after === undefined ? prefix : keyAfter(SCHEDULES.key(prefix, after));
     const rows = this.#reader.iterate({ start, end: prefixEnd(prefix) }, UNEVEN);
     for await (const row of rows) yield this.#schedule(SCHEDULES.decode(row.value));
+  }
+
+  async stream(id: InvocationId): Promise<StreamHead | undefined> {
+    const prefix = prefixOf(STREAM_HEADS, this.#partitionId);
+    const row = await this.#reader.get(STREAM_HEADS.key(prefix, id));
+    return row === undefined ? undefined : STREAM_HEADS.decode(row);
+  }
+
+  /**
+   * Heads of streams by their ids, also expired ones. With a scope, only those of its partition
+   * key, which a stream without a scope may have as well.
+   */
+  async *streams(range: {
+    readonly scope: string | undefined;
+    readonly after?: InvocationId | undefined;
+  }): AsyncIterable<readonly [InvocationId, StreamHead]> {
+    const { scope, after } = range;
+    const prefix = prefixOf(STREAM_HEADS, this.#partitionId);
+    const first =
+      scope === undefined
+        ? prefix
+        : STREAM_HEADS.key(prefix, streamIdOf({ scope, name: "" })).subarray(
+            0,
+            prefix.length + PARTITION_KEY_BYTES,
+          );
+    const behind = after === undefined ? first : keyAfter(STREAM_HEADS.key(prefix, after));
+    const [start, end] = [Buffer.compare(behind, first) > 0 ? behind : first, prefixEnd(first)];
+    if (Buffer.compare(start, end) >= 0) return;
+    for await (const { key, value } of this.#reader.iterate({ start, end }, UNEVEN)) {
+      yield [STREAM_HEADS.readKey(key), STREAM_HEADS.decode(value)];
+    }
+  }
+
+  /** Appends of a stream with their positions, from `from` to before `to`. */
+  async *streamAppends(
+    id: InvocationId,
+    from: number,
+    to: number,
+  ): AsyncIterable<readonly [number, StreamChunk]> {
+    if (from >= to) return;
+    const prefix = invocationKey(tablePrefix(this.#partitionId, TABLES.streamChunk), id);
+    const range = { start: concat(prefix, uint64Key(from)), end: concat(prefix, uint64Key(to)) };
+    for await (const { key, value } of this.#reader.iterate(range, UNEVEN)) {
+      const chunk = decode(streamChunkCodec, value);
+      const data = this.#contents?.value(chunk.data) ?? chunk.data;
+      yield [readUint64(key, prefix.length), { ...chunk, data }];
+    }
   }
 
   /** Lines of the audit log behind an entry. */

@@ -254,11 +254,29 @@ export interface LockRow {
   readonly invocationId: InvocationId;
 }
 
+export type StreamRow = import("#core/state-machine/streams/stream-rows").StreamHead & {
+  /** The client may not learn which invocations use the stream. */
+  readonly hidesIds?: true;
+};
+
+export interface StreamMessageRow {
+  readonly scope: string | undefined;
+  readonly name: string;
+  /** The offset after its append, and its place in that append. */
+  readonly next: import("#core/model/index").StreamOffset;
+  readonly part: number;
+  readonly state: "committed" | "pending" | "discarded" | "reset";
+  readonly message: Uint8Array;
+}
+
 /** Equality filters that a scan can use; anything else is filtered by the caller. */
 export interface ScanFilter {
   readonly invocationId?: InvocationId;
   readonly service?: string;
   readonly serviceKey?: string;
+  /** Of streams: their scope, or one of them as `name` or `@scope/name`. */
+  readonly scope?: string;
+  readonly stream?: string;
   /** Of events: each failed attempt, also if it failed like the one before. */
   readonly withRepeats?: true;
   /** Of journals and events: from the replica of this node, if it has one, and not the leader. */
@@ -284,6 +302,8 @@ export interface PartitionScanner {
   inbox(filter: ScanFilter): AsyncIterable<readonly InboxRow[]>;
   locks(filter: ScanFilter): AsyncIterable<readonly LockRow[]>;
   schedules(filter: ScheduleFilter): AsyncIterable<readonly ScheduleStatus[]>;
+  streams(filter: ScanFilter): AsyncIterable<readonly StreamRow[]>;
+  streamMessages(filter: ScanFilter): AsyncIterable<readonly StreamMessageRow[]>;
   /** The levels of limits that are in use. There is no page unless rules have turns. */
   limitLevels(): AsyncIterable<readonly LevelUse[]>;
   limitWaits(): AsyncIterable<readonly LimitWaitRow[]>;

@@ -29,6 +29,8 @@ export type {
   ScheduleRefusal,
   ScheduleRequest,
   StateRow,
+  StreamMessageRow,
+  StreamRow,
 } from "./client.ts";
 export type { DigestVerdict } from "./digest/compare-digests.ts";
 export type { InvocationFeed } from "./feed/invocation-feed.ts";

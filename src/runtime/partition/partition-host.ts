@@ -394,6 +394,10 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     for (const processor of this.#processors.values()) processor.leader?.release();
   }
 
+  nowMs(): number {
+    return this.#options.clock.nowMs();
+  }
+
   /** Writes the stores; what is applied so far can then be read from the engine. */
   flush(): Promise<void> {
     return this.#flushes.flush();

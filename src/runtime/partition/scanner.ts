@@ -24,6 +24,7 @@ import { eventJson } from "./event-json.ts";
 import { invocationRow } from "./invocation-row.ts";
 import { scanLevels, scanWaits } from "./limit-usage/limit-questions.ts";
 import type { PartitionHost, PartitionView } from "./partition-host.ts";
+import { streamMessageRows, streamRows } from "./scan-streams.ts";
 
 const PAGE_ROWS = 500;
 /** A page ends with the row that makes its contents this large. */
@@ -44,6 +45,8 @@ export function createScanner(host: PartitionHost): PartitionScanner {
     locks: (filter) => pages(lockRows(host, filter)),
     schedules: (filter) =>
       pages(scheduleRows(host, filter), (row) => row.definition.call.payload.length),
+    streams: (filter) => pages(streamRows(host, filter)),
+    streamMessages: (filter) => pages(streamMessageRows(host, filter), (row) => row.message.length),
     limitLevels: () => scanLevels(host),
     limitWaits: () => scanWaits(host),
     audit: () => pages(openAuditStore(host).lines(0)),

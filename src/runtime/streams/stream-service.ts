@@ -50,6 +50,8 @@ export interface StreamRead {
 export interface ReadAppend extends StreamMessages {
   /** The hash of the offset after it. In the view `all`, positions count on from `from`. */
   readonly after: number;
+  /** Only of a reset: the messages that readers forget. */
+  readonly drop?: number | undefined;
 }
 
 export interface StreamPage extends Omit<ChunkPage, "chunks">, StreamFacts {
@@ -195,7 +197,7 @@ function readable(page: StoredPage, encryption: Encryption | undefined): StreamP
   if (encryption === undefined && page.chunks.every(({ drop }) => drop === undefined)) return page;
   const chunks = page.chunks.map(({ data: stored, count, after, drop }) => {
     const data = encryption?.decryptor.requireValue(stored) ?? stored;
-    return { data: drop === undefined ? data : resetMessage(drop, data), count, after };
+    return { data: drop === undefined ? data : resetMessage(drop, data), count, after, drop };
   });
   return { ...page, chunks };
 }

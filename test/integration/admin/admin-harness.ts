@@ -270,6 +270,10 @@ export async function startAdmin(
       subscribe: () => ({ hasNews: false, next: async () => undefined, close: () => undefined }),
     },
     schedules: async function* () {},
+    streamService: {
+      read: () => Promise.reject(new Error("No stream is read here")),
+      write: () => Promise.reject(new Error("No stream is written here")),
+    },
     introspection: options.introspection,
     async discover({ uri, headers }) {
       discoveries.push({ uri, headers: Object.fromEntries(headers) });

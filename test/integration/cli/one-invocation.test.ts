@@ -9,8 +9,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import type { HandlerSteps, PathStep, StateHistory } from "#core/api-types/views";
+import { chat } from "#fixtures/chat-service";
 import { NodeProcess } from "#fixtures/node-process";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
+import { describeStreams, tailAcrossRestart } from "./stream-cases.ts";
 
 /** The steps that have run, and the awakeables that were made. */
 const done: string[] = [];
@@ -73,7 +75,7 @@ let node: NodeProcess;
 let uri: string;
 
 beforeAll(async () => {
-  const services = [bank, shop, basket];
+  const services = [bank, shop, basket, chat];
   deployment = createServer(restate.createEndpointHandler({ services, logger: () => {} }));
   await once(deployment.listen(0, "127.0.0.1"), "listening");
   uri = `http://127.0.0.1:${(deployment.address() as AddressInfo).port}`;
@@ -289,12 +291,15 @@ test("SQL has steps with their attempts, and payloads as text", async () => {
   expect(payloads).toEqual([2, 3].map((index) => ({ index, payload_utf8: '"ok"' })));
 });
 
+describeStreams(() => node);
+
 // The last test: it restarts the node.
-test("with search turned off, the index with payloads is gone before any query", async () => {
+test("a restart without search removes the index with payloads, and a tail survives it", async () => {
   const indexFiles = async () =>
     (await readdir(node.folder, { recursive: true })).filter((name) => /sql.*\.db$/.test(name));
   await json("call Basket/secret/name 4711");
   expect((await stet("search 4711")).printed).toContain("Basket/secret");
+  const checkTail = await tailAcrossRestart();
   await node.end();
   expect(await indexFiles()).not.toEqual([]);
 
@@ -303,4 +308,5 @@ test("with search turned off, the index with payloads is gone before any query",
 
   expect(await indexFiles()).toEqual([]);
   expect((await stet("search 4711")).noted).toContain("admin.disable-payload-search");
+  await checkTail();
 }, 120_000);

@@ -104,6 +104,8 @@ export class FakeScanner implements PartitionScanner {
   lockRows: readonly LockRow[] = [];
   async *limitLevels() {}
   async *limitWaits() {}
+  async *streams() {}
+  async *streamMessages() {}
   /** Runs before each page. */
   onPage: () => Promise<void> | undefined = () => undefined;
   /** Thrown by the next scan. */

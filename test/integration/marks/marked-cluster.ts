@@ -41,7 +41,12 @@ export const OTHERS = [
   tenant({ scope: mark("scope") }),
   tenant({ key: mark("key") }),
 ];
-const LIMITS = { services: ["Shop*"], scopes: ["acme"], keys: ["own-*"] };
+const LIMITS = { services: ["Shop*", "stet.streams"], scopes: ["acme"], keys: ["own-*"] };
+
+/** A stream of the tenant, with its mark in the scope or the name. */
+export function streamOf({ service, scope, key }: Tenant): string {
+  return `@${scope}/${service === OWN.service ? key : service}`;
+}
 
 /** Payloads that deployers see as well, since they write them. */
 export const OF_SCHEDULE = mark("scheduled");
@@ -225,6 +230,15 @@ export class MarkedCluster {
       expect([path, answer.ok, await answer.text()]).toEqual([path, true, expect.any(String)]);
       return answer.headers.get("x-restate-id") ?? "";
     };
+    const stream = await fetch(`${this.node.ingress}/stet.streams/${streamOf(owner)}`, {
+      method: "PUT",
+      headers: {
+        authorization: `Bearer ${this.tokens.get("admin")}`,
+        "content-type": "application/json",
+      },
+      body: JSON.stringify(payload),
+    });
+    expect(stream.status).toBe(201);
     await call("provider", `call/${service}/${key}/put`);
     owner.ended = await call("caller", `call/${service}/${key}/put`);
     owner.waiting = await call("admin", `send/${service}/${key}/wait`);

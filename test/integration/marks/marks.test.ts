@@ -191,6 +191,13 @@ test("the requests were good enough to get all that a client may see", () => {
 
   expect(seenBy("admin", all)).toEqual([...new Set(all)].sort());
   expect(seenBy("limited", [OWN.payload])).toEqual([OWN.payload]);
+  for (const asked of ["/messages", "sys_stream_messages"]) {
+    const own = answered.filter(
+      ({ client, request }) =>
+        client === "limited" && `${request.path}${request.body}`.includes(asked),
+    );
+    expect(findMarks(Buffer.concat(own.map(({ answer }) => answer)), all)).toEqual([OWN.payload]);
+  }
   expect(`${healthOf("limited")?.answer}`).toContain('{"services":["Shop","ShopFlow"]}');
   expect(new Set(unanswered.map(({ operation }) => operation.name))).toEqual(
     new Set(Object.keys(NEVER_ANSWERED)),
@@ -211,6 +218,7 @@ test(
 
     expect(before.rows).toHaveLength(9);
     expect(await cluster.ask("POST", "/query", { query })).toEqual(before);
+    expect((await cluster.ask("GET", "/stet/streams")).streams).toHaveLength(OTHERS.length + 1);
   },
   TIMEOUT_MS,
 );

@@ -10,7 +10,13 @@ import type { Operation } from "#base/operation";
 import { EMPTY_MESSAGE, GRPC_WEB } from "#fixtures/grpc-web-status";
 import ingress from "#proto/ingress.json" with { type: "json" };
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
-import { kafkaOf, type MarkedCluster, OF_SCHEDULE, type Tenant } from "./marked-cluster.ts";
+import {
+  kafkaOf,
+  type MarkedCluster,
+  OF_SCHEDULE,
+  streamOf,
+  type Tenant,
+} from "./marked-cluster.ts";
 
 export interface Request {
   readonly operation: Pick<Operation, "port" | "name" | "access">;
@@ -65,6 +71,13 @@ function casesOf(
     })),
     // Each page has the cursor of the next.
     list_objects: [{ limit: 1 }, { limit: 1, scope: undefined }, { prefix: key.slice(0, 2) }],
+    list_streams: [{ limit: 1 }, { limit: 1, scope: undefined }, { scope: undefined }],
+    ...Object.fromEntries(
+      ["view_stream", "read_stream", "delete_stream"].map((name) => [
+        name,
+        [{ stream: encodeURIComponent(streamOf(owner)) }],
+      ]),
+    ),
     get_state_value: [{ name: "value" }],
     get_step_input: [{ index: 1 }, { index: 4 }],
     get_step_result: [{ index: 2 }, { index: 3 }],

@@ -1,6 +1,7 @@
 /** What people do in passing, and what must not come of it. */
 import type { Page } from "playwright-core";
 import type { Deed } from "./deeds.ts";
+import { WATCH_STREAM } from "./streams.ts";
 
 const press = (page: Page, name: string) => page.getByRole("button", { name, exact: true }).click();
 const stays = (page: Page, path: string) => {
@@ -108,4 +109,5 @@ export const SLIPS: readonly Deed[] = [
       await page.getByRole("status").getByText("Resuming").waitFor();
     },
   },
+  WATCH_STREAM,
 ];

@@ -126,6 +126,7 @@ export function viewsOf(shop: Shop): readonly View[] {
     },
     { name: "limits-empty", path: "limits", says: ["No limit is reached", "stet rules set"] },
     { name: "events-empty", path: "events", says: ["No destination for events yet"] },
+    { name: "streams-empty", path: "streams", says: ["0 streams"] },
     { name: "views-empty", path: "views", says: ["No saved view yet", "stet views save"] },
     { name: "deployments", path: "deployments", says: ["1 deployment", "new calls of 6 services"] },
     {

@@ -42,6 +42,7 @@ import {
 import { signInRoutes } from "./sign-in.ts";
 import { subscriptionRoutes } from "./subscriptions.ts";
 import { putDeployment, updateDeployment } from "./update-deployment.ts";
+import { streamViewRoutes } from "./view-streams.ts";
 
 export const ALL_ROUTES: readonly Route[] = [
   health,
@@ -77,6 +78,7 @@ export const ALL_ROUTES: readonly Route[] = [
   ...operationRoutes,
   ...invocationLists,
   ...consoleRoutes,
+  ...streamViewRoutes,
   ...boardRoutes,
   ...kafkaClusterRoutes,
   ...changeFeedRoutes,

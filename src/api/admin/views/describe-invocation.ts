@@ -187,6 +187,7 @@ const HOW_WAITS_END: Readonly<Partial<Record<WaitingFor["kind"], string>>> = {
   awakeable: " It goes on when a client or a handler completes it.",
   signal: " It goes on when a client or a handler sends it.",
   promise: " It goes on when a client or a handler completes it.",
+  stream: " It goes on when a message is committed, or the stream is closed.",
   call: " It goes on when that has ended.",
 };
 
@@ -221,6 +222,12 @@ function nameOf(wait: WaitingFor): Parts {
       return [plain("promise “"), quoted(wait.promise), plain("”")];
     case "signal":
       return [plain("signal “"), quoted(wait.signal), plain("”")];
+    case "stream":
+      return [
+        plain("stream “"),
+        { ...quoted(wait.stream), is: "stream", id: wait.stream },
+        plain("”"),
+      ];
     case "call": {
       const { id, service, handler } = wait.called;
       return [{ text: service === "" ? id : `${service} / ${handler}`, is: "invocation", id }];

@@ -1,6 +1,7 @@
 /** What an invocation cannot go on without. */
 
 import type { WaitingFor } from "#core/api-types/views";
+import { calledStream } from "#core/journal/called-stream";
 import { nameOfSignal, type Step, stepsIn } from "#core/journal/index";
 import {
   CANCEL_SIGNAL,
@@ -190,6 +191,8 @@ function waitForStep(
   if (kind === "get-promise") return { kind: "promise", promise: name, ...facts };
   const id = called?.id as InvocationId | null | undefined;
   const target = called?.target ?? null;
+  const stream = target?.handler === "read" ? calledStream(target) : undefined;
+  if (stream !== undefined) return { kind: "stream", stream, ...facts };
   if (target !== null && isInvocationless(target.service)) {
     return { kind: "run", name: name || `${target.service}/${target.handler}`, ...facts };
   }

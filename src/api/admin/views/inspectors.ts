@@ -25,6 +25,13 @@ import {
   viewObject,
 } from "./object-view.ts";
 import { type HistoryQuestion, viewStateHistory } from "./state-history.ts";
+import {
+  findLastAppends,
+  type LastAppendsQuestion,
+  listStreams,
+  type StreamsQuestion,
+  viewStream,
+} from "./stream-view.ts";
 import { readTimeSpent, type TimesQuestion } from "./time-spent.ts";
 import { type PayloadsQuestion, readWholePayloads } from "./whole-payloads.ts";
 
@@ -45,6 +52,9 @@ export interface Questions {
   readonly "console.objects": ObjectsQuestion;
   readonly "console.object": ObjectQuestion;
   readonly "console.state-value": StateValueQuestion;
+  readonly "console.streams": StreamsQuestion;
+  readonly "console.stream": { readonly id: InvocationId };
+  readonly "console.last-appends": LastAppendsQuestion;
 }
 
 type Answers = {
@@ -71,6 +81,9 @@ const ANSWERS: Answers = {
   "console.objects": listObjects,
   "console.object": viewObject,
   "console.state-value": readStateValue,
+  "console.streams": listStreams,
+  "console.stream": viewStream,
+  "console.last-appends": findLastAppends,
 };
 
 /** All of them, as the partitions of a node take them. */

@@ -114,6 +114,8 @@ function filtersOf(pushed: PushedColumns, equalities: readonly Equality[]): read
     else if (values.length !== 1 || value === undefined) continue;
     else if (column === pushed.service) filter = { ...filter, service: value };
     else if (column === pushed.serviceKey) filter = { ...filter, serviceKey: value };
+    else if (column === pushed.scope) filter = { ...filter, scope: value };
+    else if (column === pushed.stream) filter = { ...filter, stream: value };
     else if (column === pushed.lockName) {
       const [service = "", ...key] = value.split("/");
       filter = { ...filter, service, serviceKey: key.join("/") };

@@ -160,6 +160,8 @@ export function nameOf(wait: WaitingFor): string {
       return `promise ${wait.promise}`;
     case "signal":
       return `signal ${wait.signal}`;
+    case "stream":
+      return `stream ${wait.stream}`;
     case "call":
       return printTarget(wait.called);
     case "timer":

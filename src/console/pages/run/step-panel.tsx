@@ -1,4 +1,5 @@
 import type { InvocationView, UsualStep } from "#core/api-types/views";
+import { calledStream } from "#core/journal/called-stream";
 import { show, to } from "../../frame/place.ts";
 import { counted, formatDuration, oneLine, shortenIds, visible } from "../../model/format.ts";
 import type { Step } from "../../model/step.ts";
@@ -22,6 +23,7 @@ interface StepPanelProps {
 export function StepPanel({ run, line, steps, usual }: StepPanelProps) {
   const { step, kind, name, attempts, wait } = line;
   const own = line.depth === 0 ? steps.find(({ index }) => index === step?.index) : undefined;
+  const stream = calledStream(step?.called);
   return (
     <aside class="sheet detail run-panel" aria-label="Chosen step">
       <p class="small soft">
@@ -39,6 +41,11 @@ export function StepPanel({ run, line, steps, usual }: StepPanelProps) {
       {step?.calledId !== undefined && (
         <p>
           <a href={to(["invocations", step.calledId])}>Open the run that it called</a>
+        </p>
+      )}
+      {stream !== undefined && (
+        <p>
+          <a href={to(["streams", stream])}>Open the stream</a>
         </p>
       )}
       {step?.failure !== undefined && (

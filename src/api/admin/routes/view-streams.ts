@@ -1,0 +1,283 @@
+/** What operators see of streams. Clients read and write them on the ingress. */
+import { isUtf8 } from "node:buffer";
+import { z } from "zod";
+import { decodeJson } from "#base/json-bytes";
+import type {
+  ListedStream,
+  ShownMessage,
+  StreamDetails,
+  StreamList,
+  StreamMessagePage,
+} from "#core/api-types/streams";
+import {
+  formatOffset,
+  type InvocationId,
+  isJsonStream,
+  parseInvocationId,
+  parseOffset,
+  parseStreamAddress,
+  type StreamAddress,
+  type StreamOffset,
+  type StreamRefusal,
+  scopePartitionKey,
+  streamIdOf,
+} from "#core/model/index";
+import { findValueProblem } from "#core/model/scope-name";
+import { splitMessages } from "#core/model/split-messages";
+import { allows } from "#core/records/formats";
+import { notFound } from "#core/state-machine/streams/stream-edit";
+import { outsideLimits } from "#runtime/partition/index";
+import type { ReadAppend, StreamRead, StreamService } from "#runtime/streams/stream-service";
+import { seesStream } from "#security/permissions/stream-limits";
+import { AdminError, invalidField } from "../admin-error.ts";
+import type { AdminServices } from "../admin-services.ts";
+import { durationSchema } from "../duration-schema.ts";
+import { queryNumber } from "../request-body.ts";
+import { type RouteRequest, routeWith } from "../route.ts";
+import { ask } from "../views/inspectors.ts";
+import type { StreamsAnswer, StreamsQuestion } from "../views/stream-view.ts";
+
+export interface StreamViewServices {
+  readonly streamService: Pick<StreamService, "read" | "write">;
+}
+
+const route = routeWith<AdminServices & StreamViewServices>();
+const about = { subject: "state", keepsLimits: true, tag: "stream" } as const;
+/** Any word can be the name of a stream, so names have a path of their own. */
+const ONE = "/stet/streams/by-name/{stream}";
+const PAGE_DEFAULT = 100;
+const PAGE_MAX = 500;
+/** A page that has found little by then is answered as it is. */
+const SEARCH_MS_MAX = 250;
+const PAGE_BYTES = 256 * 1024;
+const WAIT_MS_MAX = 60_000;
+
+const listStreams = route({
+  ...about,
+  method: "GET",
+  path: "/stet/streams",
+  operationId: "list_streams",
+  access: "read",
+  summary: "List streams, in no order",
+  query: z.object({
+    prefix: z.string().default("").describe("Beginning of the name"),
+    scope: z.string().optional().describe("Only streams of this scope"),
+    after: z.string().optional().describe("The next_page of the page before"),
+    limit: queryNumber(1).max(PAGE_MAX).default(PAGE_DEFAULT),
+  }),
+  replies: { 200: "Streams, and next_page unless these are the last; a page may be empty" },
+  errors: [400, 500, 503],
+  records: "nothing",
+
+  async handle({ query, identity: { limits }, signal }, services) {
+    const { inspection, clock } = services;
+    const { prefix, scope } = query;
+    requireFormat(services);
+    const problem = scope === undefined ? undefined : findValueProblem(scope);
+    if (problem !== undefined) throw invalidField("scope", problem);
+    const all =
+      scope === undefined
+        ? inspection.allPartitionIds
+        : [inspection.partitionOfKey(scopePartitionKey(scope))];
+    let { partitionIds, after } = placeOf(query.after, all);
+    const startMs = clock.monotonicMs();
+    const streams: ListedStream[] = [];
+    const reply = (next_page: string | null) => {
+      return { status: 200, json: { streams, next_page } satisfies StreamList };
+    };
+    for (const partitionId of partitionIds) {
+      const limit = query.limit - streams.length;
+      const isLate =
+        partitionId !== partitionIds[0] && clock.monotonicMs() > startMs + SEARCH_MS_MAX;
+      if (limit === 0 || isLate) return reply(`${partitionId}.`);
+      const question = { partitionId, prefix, scope, after, limit, limits };
+      const page = await readPage(question, services, { signal, startMs });
+      streams.push(...page.streams);
+      if (page.next !== undefined) return reply(`${partitionId}.${page.next}`);
+      after = undefined;
+    }
+    return reply(null);
+  },
+});
+
+/** A `next_page` is the hash of a name, so a token with limits gets only one of its own. */
+async function readPage(
+  question: StreamsQuestion & { readonly partitionId: number },
+  { inspection, clock, queryTimeoutMs }: AdminServices,
+  { signal, startMs }: { readonly signal: AbortSignal; readonly startMs: number },
+): Promise<StreamsAnswer> {
+  for (let { after } = question; ; ) {
+    if (signal.aborted) throw new AdminError("REQUEST_ABORTED", "The client has left");
+    const found = await ask(inspection, "console.streams", { ...question, after });
+    const page = found === undefined ? { streams: [] } : decodeJson<StreamsAnswer>(found);
+    if (question.limits === undefined || page.next === undefined) return page;
+    const last = page.streams.at(-1);
+    if (last !== undefined) {
+      return { ...page, next: streamIdOf({ scope: last.scope ?? undefined, name: last.name }) };
+    }
+    if (clock.monotonicMs() > startMs + queryTimeoutMs) {
+      const text = "The search for streams took longer than admin.query-engine.timeout";
+      throw new AdminError("QUERY_FAILED", `${text}: name a scope`);
+    }
+    after = page.next;
+  }
+}
+
+/** Partitions that are still to be read, and where in the first of them. */
+function placeOf(text: string | undefined, all: readonly number[]) {
+  if (text === undefined) return { partitionIds: all, after: undefined };
+  const [, partition = -1, id = ""] = /^(\d+)\.(\w*)$/.exec(text) ?? [];
+  const [at, parsed] = [all.indexOf(Number(partition)), parseInvocationId(id)];
+  if (at < 0 || (id !== "" && !parsed.ok)) throw invalidField("after", "it is no next_page");
+  return { partitionIds: all.slice(at), after: parsed.ok ? parsed.value : undefined };
+}
+
+const viewStream = route({
+  ...about,
+  method: "GET",
+  path: ONE,
+  operationId: "view_stream",
+  access: "read",
+  summary: "Get a stream by its name or @scope/name: size, expiry, writer, waiting handlers",
+  replies: { 200: "The stream, without its messages" },
+  errors: [400, 404, 503],
+  records: "nothing",
+
+  async handle(request, services) {
+    const { inspection, partitions } = services;
+    const address = addressOf(request, services);
+    const id = streamIdOf(address);
+    const partitionId = inspection.partitionOf(id);
+    const found = await ask(inspection, "console.stream", { partitionId, id });
+    if (found === undefined) throw refused(notFound(address));
+    const stream = decodeJson<StreamDetails>(found);
+    if (request.identity.limits === undefined) return { status: 200, json: stream };
+    // These partitions know only the invocations within the limits.
+    const ifSeen = async (id: string | null) => {
+      const asked = { invocationId: id as InvocationId, known: undefined };
+      return id !== null && (await partitions.progress(asked)) !== undefined ? id : null;
+    };
+    const { writer } = stream;
+    const waiting = await Promise.all(stream.waiting_invocations.map(ifSeen));
+    const json: StreamDetails = {
+      ...stream,
+      writer: writer && { ...writer, invocation: await ifSeen(writer.invocation) },
+      closes_with: await ifSeen(stream.closes_with),
+      waiting_invocations: waiting.filter((each) => each !== null),
+    };
+    return { status: 200, json };
+  },
+});
+
+const readMessages = route({
+  ...about,
+  method: "GET",
+  path: `${ONE}/messages`,
+  operationId: "read_stream",
+  access: "read-payloads",
+  summary: "Read messages of a stream, or wait for them, without extending its TTL",
+  query: z.object({
+    offset: z.string().optional().describe("The next_offset of the page before; -1 or now"),
+    last: queryNumber().optional().describe("In place of an offset: begin so many appends back"),
+    view: z
+      .enum(["all", "committed"])
+      .default("all")
+      .describe("committed leaves out resets, and drafts that are discarded or open"),
+    wait: durationSchema().describe(
+      "How long to wait for a message, such as 30s; a minute at most",
+    ),
+  }),
+  replies: { 200: "Messages, and the offset after them; a page may be empty" },
+  errors: [400, 404, 410, 503],
+  records: "path",
+
+  async handle(request, services) {
+    const { view, wait = 0 } = request.query;
+    const address = addressOf(request, services);
+    const from = await startOf(request.query, address, services);
+    const waitMs = Math.ceil(Math.min(wait, WAIT_MS_MAX));
+    const read = { address, from, view, bytesMax: PAGE_BYTES, waitMs, isQuiet: true };
+    const page = await services.streamService.read(read, request.signal);
+    if (page.kind === "refused") throw refused(page);
+    const isJson = isJsonStream(page.contentType);
+    const json: StreamMessagePage = {
+      is_json: isJson,
+      is_first: page.from.position === 0,
+      messages: page.chunks.flatMap((append) => showAppend(append, isJson)),
+      next_offset: formatOffset(page.next),
+      is_up_to_date: page.isUpToDate,
+      is_at_end: page.isAtEnd,
+    };
+    return { status: 200, json, headers: { "cache-control": "no-store" } };
+  },
+});
+
+async function startOf(
+  { offset, last }: { readonly offset?: string | undefined; readonly last?: number | undefined },
+  address: StreamAddress,
+  { inspection }: AdminServices,
+): Promise<StreamRead["from"]> {
+  if (last !== undefined) {
+    if (offset !== undefined) throw invalidField("last", "give it or an offset, and not both");
+    const id = streamIdOf(address);
+    const question = { partitionId: inspection.partitionOf(id), id, count: last };
+    const found = await ask(inspection, "console.last-appends", question);
+    return found === undefined ? "start" : decodeJson<StreamOffset>(found);
+  }
+  if (offset === undefined || offset === "-1") return "start";
+  const from = offset === "now" ? offset : parseOffset(offset);
+  if (from !== undefined) return from;
+  throw invalidField("offset", "expected -1, now, or an offset that this stream has returned");
+}
+
+function showAppend({ data, count, drop }: ReadAppend, isJson: boolean): ShownMessage[] {
+  return (isJson && count > 1 ? splitMessages(data) : [data]).map((message) => {
+    const bytes = Buffer.from(message.buffer, message.byteOffset, message.length);
+    if (!isUtf8(bytes)) return { base64: bytes.toString("base64") };
+    return drop === undefined ? { text: bytes.toString() } : { text: bytes.toString(), drop };
+  });
+}
+
+const deleteStream = route({
+  ...about,
+  method: "DELETE",
+  path: ONE,
+  operationId: "delete_stream",
+  access: "change",
+  summary: "Delete a stream with its messages",
+  replies: { 204: "It is deleted. Its readers, also handlers that wait, get 404" },
+  errors: [400, 404, 503],
+  records: "path",
+
+  async handle(request, services) {
+    const address = addressOf(request, services);
+    const outcome = await services.streamService.write(address, { kind: "delete" });
+    if (outcome.kind === "refused") throw refused(outcome);
+    return { status: 204 };
+  },
+});
+
+/** Every route of one stream begins here, which keeps it within the limits of the token. */
+function addressOf(
+  { params, identity: { limits } }: RouteRequest<unknown, unknown>,
+  services: AdminServices,
+): StreamAddress {
+  requireFormat(services);
+  const address = parseStreamAddress(params["stream"] ?? "");
+  if (typeof address === "string") throw invalidField("stream", address);
+  if (limits !== undefined && !seesStream(limits, address)) throw outsideLimits(limits);
+  return address;
+}
+
+/** Leaders of the earlier release would not answer at all. */
+function requireFormat({ format }: AdminServices): void {
+  if (allows(format(), "streams")) return;
+  const text = 'Streams can be used after "stet cluster finish-upgrade"';
+  throw new AdminError("UPGRADE_UNFINISHED", text);
+}
+
+function refused({ code, message }: StreamRefusal): AdminError {
+  return new AdminError(code, message);
+}
+
+export const streamViewRoutes = [listStreams, viewStream, readMessages, deleteStream];

@@ -1,0 +1,101 @@
+/** Streams, read where their partition is led. */
+import type { ListedStream, StreamDetails } from "#core/api-types/streams";
+import { formatOffset, type InvocationId, type StreamOffset } from "#core/model/index";
+import { listedStream } from "#core/state-machine/streams/describe-stream";
+import { isExpired } from "#core/state-machine/streams/stream-rows";
+import type { InspectedPartition } from "#runtime/partition/index";
+import type { TokenRestrictions } from "#security/permissions/limits";
+import { seesStream } from "#security/permissions/stream-limits";
+
+export interface StreamsQuestion {
+  /** Beginning of the name. */
+  readonly prefix: string;
+  /** Left out: all scopes, and none. */
+  readonly scope: string | undefined;
+  readonly after: InvocationId | undefined;
+  readonly limit: number;
+  /** Of the token that asks. */
+  readonly limits: TokenRestrictions | undefined;
+}
+
+export interface StreamsAnswer {
+  readonly streams: readonly ListedStream[];
+  /** The last stream that was looked at; left out if nothing follows in this partition. */
+  readonly next?: InvocationId | undefined;
+}
+
+interface Now {
+  readonly nowMs: number;
+}
+
+/** The work for one answer, of which a head with long lists is more than one unit. */
+const LOOKS_MAX = 5_000;
+const ITEMS_PER_LOOK = 10;
+const WAITING_SHOWN = 20;
+
+export async function listStreams(
+  partition: Pick<InspectedPartition, "tables">,
+  { prefix, scope, after, limit, limits }: StreamsQuestion,
+  { nowMs }: Now,
+): Promise<StreamsAnswer> {
+  const tables = await partition.tables();
+  const streams: ListedStream[] = [];
+  let [looks, next] = [0, after];
+  for await (const [id, head] of tables.streams({ scope, after })) {
+    if (streams.length >= limit || looks >= LOOKS_MAX) return { streams, next };
+    next = id;
+    const items = head.producers.length + head.discarded.length + head.waiting.length;
+    looks += 1 + items / ITEMS_PER_LOOK;
+    const isWanted = head.name.startsWith(prefix) && (scope ?? head.scope) === head.scope;
+    if (isWanted && !isExpired(head, nowMs) && seesStream(limits, head)) {
+      streams.push(listedStream(head));
+    }
+  }
+  return { streams };
+}
+
+/** Undefined if there is no such stream. */
+export async function viewStream(
+  partition: InspectedPartition,
+  { id }: { readonly id: InvocationId },
+  { nowMs }: Now,
+): Promise<StreamDetails | undefined> {
+  const head = await partition.read((state) => state.streams.head(id));
+  if (head === undefined || isExpired(head, nowMs)) return undefined;
+  const { writer, owner, waiting } = head;
+  const waiters = new Set(waiting.map(({ invocationId }) => invocationId));
+  return {
+    ...listedStream(head),
+    first_offset: formatOffset(head.start),
+    next_offset: formatOffset(head.end),
+    ttl_ms: head.ttlMs ?? null,
+    max_bytes: head.keptBytes ?? null,
+    writer:
+      writer === undefined
+        ? null
+        : { invocation: writer.caller.invocationId, draft_messages: writer.draft?.count ?? null },
+    closes_with: owner?.invocationId ?? null,
+    waiting_invocations: [...waiters].slice(0, WAITING_SHOWN),
+  };
+}
+
+export interface LastAppendsQuestion {
+  readonly id: InvocationId;
+  readonly count: number;
+}
+
+/** The offset before the last appends; undefined if the stream has no others. */
+export async function findLastAppends(
+  partition: InspectedPartition,
+  { id, count }: LastAppendsQuestion,
+): Promise<StreamOffset | undefined> {
+  const head = await partition.read((state) => state.streams.head(id));
+  if (head === undefined || head.end.position - count <= head.start.position) return undefined;
+  if (count === 0) return { position: head.end.position, hash: head.end.hash };
+  const from = head.end.position - count;
+  const tables = await partition.tables();
+  for await (const [position, { before }] of tables.streamAppends(id, from, from + 1)) {
+    return { position, hash: before };
+  }
+  return undefined;
+}

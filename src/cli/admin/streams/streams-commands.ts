@@ -1,0 +1,13 @@
+import type { Command } from "commander";
+import { commandGroup } from "../../command.ts";
+import { tailStreamCommand } from "./tail-stream.ts";
+import { deleteCommand, describeCommand, listCommand } from "./view-streams.ts";
+
+export function streamsCommands(): Command {
+  return commandGroup("streams", "messages from handlers to browsers", [
+    listCommand(),
+    describeCommand(),
+    tailStreamCommand(),
+    deleteCommand(),
+  ]);
+}

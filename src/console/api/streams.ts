@@ -1,0 +1,61 @@
+import type {
+  ListedStream,
+  StreamDetails,
+  StreamList,
+  StreamMessagePage,
+} from "#core/api-types/streams";
+import { isCrowded } from "../frame/neighbours.ts";
+import { type StreamText, withPage } from "../model/stream-text.ts";
+import { Refusal, request } from "./client.ts";
+
+/** Pages of one look. A search among very many streams goes on when the person asks for more. */
+const PAGES_PER_HUNDRED = 10;
+const LAST_APPENDS = "2000";
+
+const pathOf = (stream: string) => ["stet", "streams", "by-name", stream];
+
+/** @param words the beginning of names, perhaps behind `@scope/` */
+export async function listStreams(
+  words: string,
+  hundreds: number,
+  signal: AbortSignal,
+): Promise<StreamList> {
+  const [, scope, prefix = words] = /^@([^/]*)\/?(.*)$/s.exec(words) ?? [];
+  const streams: ListedStream[] = [];
+  let [after, pages]: [string | undefined, number] = [undefined, hundreds * PAGES_PER_HUNDRED];
+  do {
+    const query = { scope, prefix, after };
+    const page: StreamList = await request(["stet", "streams"], { query, signal });
+    streams.push(...page.streams);
+    after = page.next_page ?? undefined;
+  } while (after !== undefined && streams.length < hundreds * 100 && --pages > 0);
+  streams.sort((left, right) => (left.stream < right.stream ? -1 : 1));
+  return { streams, next_page: after ?? null };
+}
+
+export function getStream(stream: string, signal: AbortSignal): Promise<StreamDetails> {
+  return request(pathOf(stream), { signal });
+}
+
+export function deleteStream(stream: string): Promise<void> {
+  return request(pathOf(stream), { method: "DELETE" });
+}
+
+/** Waits for what follows the known text; without one, reads the end of the stream. */
+export async function followStream(
+  stream: string,
+  signal: AbortSignal,
+  known?: StreamText,
+): Promise<StreamText> {
+  const wait = isCrowded() ? "1s" : "30s";
+  const query = known ? { offset: known.page.next_offset, wait } : { last: LAST_APPENDS };
+  try {
+    const path = [...pathOf(stream), "messages"];
+    return withPage(known, await request<StreamMessagePage>(path, { query, signal }));
+  } catch (error) {
+    // It was trimmed, or created again.
+    const isGone = error instanceof Refusal && error.code === "STREAM_OFFSET_GONE";
+    if (known && isGone) return followStream(stream, signal);
+    throw error;
+  }
+}

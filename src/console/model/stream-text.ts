@@ -1,0 +1,57 @@
+/** The end of a stream as a page holds it, with its resets applied. */
+import type { StreamMessagePage } from "#core/api-types/streams";
+import { bothEnds, visible } from "./format.ts";
+
+export interface Piece {
+  /** The message as it is written. */
+  readonly raw: string;
+  /** Its words, if it is a text or has one as `delta` or `text`. */
+  readonly words?: string | undefined;
+  readonly is?: "discarded" | "reset" | undefined;
+}
+
+export interface StreamText {
+  readonly pieces: readonly Piece[];
+  /** Whether earlier messages are left out. */
+  readonly isCut: boolean;
+  readonly page: Omit<StreamMessagePage, "messages">;
+}
+
+const PIECES_MAX = 2_000;
+const PIECE_CHARACTERS_MAX = 5_000;
+const CHARACTERS_MAX = 300_000;
+
+export function withPage(
+  known: StreamText | undefined,
+  { messages, ...page }: StreamMessagePage,
+): StreamText {
+  const pieces = [...(known?.pieces ?? [])];
+  for (const { base64, text = `base64:${base64}`, drop } of messages.slice(-PIECES_MAX)) {
+    for (let at = Math.max(0, pieces.length - (drop ?? 0)); at < pieces.length; at++) {
+      pieces[at] = { ...(pieces[at] as Piece), is: "discarded" };
+    }
+    const words = page.is_json ? wordsOf(text) : base64 ? undefined : text;
+    const is = drop === undefined ? undefined : "reset";
+    pieces.push({
+      raw: shown(text),
+      words: is || words === undefined ? undefined : shown(words),
+      is,
+    });
+  }
+  let [from, room] = [pieces.length, CHARACTERS_MAX];
+  while (from > 0 && room > 0 && pieces.length - from < PIECES_MAX) {
+    room -= pieces[--from]?.raw.length ?? 0;
+  }
+  const isCut = from > 0 || messages.length > PIECES_MAX || (known?.isCut ?? !page.is_first);
+  return { pieces: pieces.slice(from), isCut, page };
+}
+
+/** A copy, since a part of a text would keep all of it in memory. */
+function shown(text: string): string {
+  return structuredClone(visible(bothEnds(text, PIECE_CHARACTERS_MAX)));
+}
+
+function wordsOf(json: string): string | undefined {
+  const value = JSON.parse(json);
+  return [value, value?.delta, value?.text].find((each) => typeof each === "string");
+}

@@ -1,0 +1,132 @@
+import { useLayoutEffect, useRef } from "preact/hooks";
+import type { StreamDetails } from "#core/api-types/streams";
+import { deleteStream, followStream, getStream } from "../../api/streams.ts";
+import { place, show, to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { counted, formatBytes, shortId, visible } from "../../model/format.ts";
+import type { StreamText } from "../../model/stream-text.ts";
+import { Deed } from "../../parts/deed.tsx";
+import { Problem } from "../../parts/sentence.tsx";
+import { Ago } from "../../parts/time.tsx";
+
+const EVERY_MS = 2_000;
+/** Messages gather meanwhile. */
+const PAUSE_MS = 150;
+/** Pixels from the end within which the text scrolls along. */
+const NEAR_END = 40;
+
+interface StreamPanelProps {
+  readonly stream: string;
+  readonly onDeleted: () => void;
+}
+
+export function StreamPanel({ stream, onDeleted }: StreamPanelProps) {
+  const { value, problem } = useResource(
+    stream,
+    (signal) => getStream(stream, signal),
+    () => EVERY_MS,
+  ).state.value;
+  return (
+    <aside class="sheet detail preview" aria-label="Selected stream" aria-busy={!value && !problem}>
+      <h2 class="users">{visible(stream)}</h2>
+      <Problem problem={problem} />
+      {value !== undefined && (
+        <>
+          <Facts {...value} />
+          {/* A stream that is created again starts anew. */}
+          <Messages key={value.created_at} stream={stream} known={problem} />
+          <div class="buttons">
+            <Deed
+              name="Delete"
+              warning="Its messages are lost, and its readers get errors."
+              isGrave
+              run={() => deleteStream(stream).then(onDeleted)}
+            />
+          </div>
+        </>
+      )}
+    </aside>
+  );
+}
+
+function Facts(stream: StreamDetails) {
+  const runs = (title: string, ids: readonly (string | null | undefined)[]) =>
+    ids[0] && (
+      <>
+        <dt>{title}</dt>
+        <dd>
+          {ids.map((id) => (
+            <a key={id} href={to(["invocations", id ?? ""])}>
+              {shortId(id ?? "")}{" "}
+            </a>
+          ))}
+        </dd>
+      </>
+    );
+  return (
+    <dl class="pairs">
+      <dt>State</dt>
+      <dd>
+        {stream.state}, {counted(stream.messages, "message")}, {formatBytes(stream.bytes)}
+      </dd>
+      <dt>Expires</dt>
+      <dd>
+        <Ago at={stream.expires_at} />
+      </dd>
+      {runs("Writer", [stream.writer?.invocation])}
+      {runs("Closes with", [stream.closes_with])}
+      {runs("Waiting", stream.waiting_invocations)}
+    </dl>
+  );
+}
+
+/** @param known a problem that the panel shows already */
+function Messages({ stream, known }: { stream: string; known: string | undefined }) {
+  const { value, problem } = useResource<StreamText>(
+    stream,
+    (signal, text) => followStream(stream, signal, text),
+    ({ page }) => (page.is_at_end ? undefined : page.is_up_to_date ? PAUSE_MS : 0),
+  ).state.value;
+  const { query } = place.value;
+  const box = useRef<HTMLPreElement>(null);
+  const before = box.current;
+  const isAtEnd =
+    !before || before.scrollHeight - before.scrollTop - before.clientHeight < NEAR_END;
+  useLayoutEffect(() => {
+    if (isAtEnd) box.current?.scrollTo(0, box.current.scrollHeight);
+  });
+  if (value === undefined) return <Problem problem={problem} waitsFor="messages" />;
+  const choice = (name: string, label: string) => (
+    <label>
+      <input
+        type="checkbox"
+        checked={query.has(name)}
+        onChange={() => show({ [name]: query.has(name) ? undefined : "yes" })}
+      />{" "}
+      {label}
+    </label>
+  );
+  return (
+    <>
+      <Problem problem={known ? undefined : problem} />
+      <p class="buttons">
+        {choice("discarded", "Show discarded text")}
+        {choice("raw", "Show raw messages")}
+      </p>
+      <pre class="excerpt users" ref={box} role="log" aria-label="Messages" tabIndex={0}>
+        {value.isCut && <div class="soft">Earlier messages are left out.</div>}
+        {value.pieces.map(({ raw, words, is }, index) => {
+          const text = query.has("raw") ? undefined : words;
+          const Tag = text === undefined ? "div" : "span";
+          return (
+            (!is || query.has("discarded")) && (
+              <Tag key={index} class={is === "discarded" ? "gone tone-failed" : is && "soft"}>
+                {text ?? raw}
+              </Tag>
+            )
+          );
+        })}
+      </pre>
+    </>
+  );
+}

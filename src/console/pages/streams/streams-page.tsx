@@ -1,0 +1,110 @@
+import { useSignal } from "@preact/signals";
+import type { ListedStream } from "#core/api-types/streams";
+import { listStreams } from "../../api/streams.ts";
+import { go, place, show, to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { bothEnds, counted, formatBytes, visible } from "../../model/format.ts";
+import { Mark } from "../../parts/mark.tsx";
+import { PageHead } from "../../parts/page-head.tsx";
+import { Rows } from "../../parts/rows.tsx";
+import { Problem } from "../../parts/sentence.tsx";
+import { StreamPanel } from "./stream-panel.tsx";
+
+const ROW = 34;
+const MS_PER_HUNDRED = 5_000;
+const NAME_ROOM = 44;
+const MARKS = { open: "waiting", writing: "running", closed: "succeeded" } as const;
+
+/** The streams, and beside them the chosen one as it is written. */
+export function StreamsPage() {
+  const { path, query } = place.value;
+  const [, stream] = path;
+  const prefix = query.get("prefix") ?? "";
+  const hundreds = useSignal(1);
+  const { state, refresh } = useResource(
+    prefix,
+    (signal) => listStreams(prefix, hundreds.peek(), signal),
+    () => hundreds.peek() * MS_PER_HUNDRED,
+  );
+  const { value, problem } = state.value;
+  const streams = value?.streams ?? [];
+  const open = (name?: string) => {
+    go(to(name ? ["streams", name] : ["streams"], { prefix }), { replace: true });
+  };
+  const readOn = (): void => {
+    hundreds.value++;
+    refresh();
+  };
+  return (
+    <>
+      <PageHead
+        strong={value ? counted(streams.length, "stream") : "Streams"}
+        rest={value?.next_page ? " so far." : "."}
+        tone="plain"
+        lead="Handlers append to streams, and browsers follow them. Choose one to watch it."
+      >
+        {value?.next_page ? (
+          <button type="button" onClick={readOn}>
+            More streams
+          </button>
+        ) : undefined}
+      </PageHead>
+      <div class="sheet ask keys-ask" role="search">
+        <input
+          key={prefix}
+          aria-label="Name begins with"
+          placeholder="Name begins with …, or @scope/…"
+          defaultValue={prefix}
+          onChange={(event) => show({ prefix: event.currentTarget.value }, false)}
+        />
+      </div>
+      <Problem problem={problem} {...(value === undefined ? { waitsFor: "streams" } : {})} />
+      <div class="split fills object-list streams">
+        {streams.length > 0 && (
+          <Rows
+            label="Streams"
+            class="keyed"
+            rows={streams}
+            height={ROW}
+            headHeight={ROW}
+            chosen={streams.findIndex((each) => each.stream === stream)}
+            choose={(each) => open(each.stream)}
+            head={
+              <>
+                <span>Stream</span>
+                <span>State</span>
+                <span class="number">Size</span>
+              </>
+            }
+            row={(each) => <StreamRow {...each} />}
+          />
+        )}
+        {stream !== undefined && (
+          <StreamPanel
+            key={stream}
+            stream={stream}
+            onDeleted={() => {
+              open();
+              refresh();
+            }}
+          />
+        )}
+      </div>
+    </>
+  );
+}
+
+function StreamRow({ stream, state, messages, bytes }: ListedStream) {
+  return (
+    <>
+      <span class="users" title={visible(stream)}>
+        <b>{visible(bothEnds(stream, NAME_ROOM))}</b>
+      </span>
+      <span>
+        <Mark state={MARKS[state]} label="" /> {state}{" "}
+        <span class="soft">{counted(messages, "message")}</span>
+      </span>
+      <span class="number soft">{formatBytes(bytes)}</span>
+    </>
+  );
+}

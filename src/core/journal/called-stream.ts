@@ -1,0 +1,12 @@
+import type { TargetView } from "#core/api-types/views";
+import type { STREAMS_SERVICE } from "#core/model/index";
+
+/** The console uses this file, and must not load the model for one word. */
+const SERVICE: typeof STREAMS_SERVICE = "stet.streams";
+
+/** The stream that a step calls, as `name` or `@scope/name`; undefined for other targets. */
+export function calledStream(target: TargetView | null | undefined): string | undefined {
+  if (target?.service !== SERVICE || !target.key) return undefined;
+  const { scope, key } = target;
+  return !scope || key.startsWith("@") ? key : `@${scope}/${key}`;
+}

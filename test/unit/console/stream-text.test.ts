@@ -1,0 +1,41 @@
+import { expect, test } from "vitest";
+import type { ShownMessage } from "#core/api-types/streams";
+import { type StreamText, withPage } from "../../../src/console/model/stream-text.ts";
+
+const FACTS = { is_json: true, is_first: true, is_up_to_date: true, is_at_end: false };
+const say = (value: unknown): ShownMessage => ({ text: JSON.stringify(value) });
+const reset = (drop: number): ShownMessage => ({ ...say({ stet: "reset", text: "x" }), drop });
+
+function textOf(...pages: readonly ShownMessage[][]): StreamText {
+  let text: StreamText | undefined;
+  for (const messages of pages) text = withPage(text, { ...FACTS, next_offset: "", messages });
+  return text as StreamText;
+}
+
+test("a reset discards messages of earlier pages, and no more than it says", () => {
+  const { pieces, isCut } = textOf([say("a"), say({ delta: "b" })], [say(1), reset(2), say("c")]);
+
+  expect(pieces.map(({ words, is }) => [words, is])).toEqual([
+    ["a", undefined],
+    ["b", "discarded"],
+    [undefined, "discarded"],
+    [undefined, "reset"],
+    ["c", undefined],
+  ]);
+  expect(isCut).toBe(false);
+});
+
+test("a page keeps only the end of a stream, which a longer reset discards whole", () => {
+  const many = Array.from({ length: 1_500 }, (_, index) => say(index));
+  const large = Array.from({ length: 100 }, () => say("x".repeat(20_000)));
+
+  const { pieces, isCut } = textOf(many, many, [reset(3_000)]);
+
+  expect([pieces.length, isCut]).toEqual([2_000, true]);
+  expect(pieces.filter(({ is }) => is === undefined)).toEqual([]);
+  expect(
+    textOf(large)
+      .pieces.flatMap(({ raw }) => raw)
+      .join("").length,
+  ).toBeLessThan(310_000);
+});
