@@ -360,3 +360,15 @@ describe("queries", () => {
     ]);
   });
 });
+
+test.each([
+  ["GET", ""],
+  ["GET", "/by-name/a"],
+  ["GET", "/by-name/a/messages?last=1"],
+  ["DELETE", "/by-name/a"],
+])("%s /stet/streams%s says that the upgrade is not finished", async (method, path) => {
+  const { headers, json } = await admin.call(method, `/stet/streams${path}`);
+
+  expect(headers.get("stet-error")).toBe("UPGRADE_UNFINISHED");
+  expect(json.message).toContain("stet cluster finish-upgrade");
+});

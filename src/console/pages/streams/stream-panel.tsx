@@ -113,7 +113,7 @@ function Messages({ stream, known }: { stream: string; known: string | undefined
         {choice("discarded", "Show discarded text")}
         {choice("raw", "Show raw messages")}
       </p>
-      <pre class="excerpt users" ref={box} role="log" aria-label="Messages" tabIndex={0}>
+      <pre class="excerpt users" ref={box} role="log" aria-label="Messages">
         {value.isCut && <div class="soft">Earlier messages are left out.</div>}
         {value.pieces.map(({ raw, words, is }, index) => {
           const text = query.has("raw") ? undefined : words;
