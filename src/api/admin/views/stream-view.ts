@@ -1,8 +1,18 @@
 /** Streams, read where their partition is led. */
 import type { ListedStream, StreamDetails } from "#core/api-types/streams";
-import { formatOffset, type InvocationId, type StreamOffset } from "#core/model/index";
-import { listedStream } from "#core/state-machine/streams/describe-stream";
-import { isExpired } from "#core/state-machine/streams/stream-rows";
+import {
+  formatOffset,
+  formatStreamAddress,
+  formatTime,
+  type InvocationId,
+  type StreamOffset,
+} from "#core/model/index";
+import {
+  expiryOf,
+  isExpired,
+  type StreamHead,
+  stateOfStream,
+} from "#core/state-machine/streams/stream-rows";
 import type { InspectedPartition } from "#runtime/partition/index";
 import type { TokenRestrictions } from "#security/permissions/limits";
 import { seesStream } from "#security/permissions/stream-limits";
@@ -52,6 +62,23 @@ export async function listStreams(
     }
   }
   return { streams };
+}
+
+function listedStream(head: StreamHead): ListedStream {
+  const { scope = null, name, start, end } = head;
+  return {
+    stream: formatStreamAddress(head),
+    scope,
+    name,
+    content_type: head.contentType,
+    state: stateOfStream(head),
+    messages: end.count - start.count,
+    bytes: end.bytes - start.bytes,
+    waiting: head.waiting.length,
+    created_at: formatTime(head.createdAtMs),
+    used_at: formatTime(head.touchedAtMs),
+    expires_at: formatTime(expiryOf(head)),
+  };
 }
 
 /** Undefined if there is no such stream. */

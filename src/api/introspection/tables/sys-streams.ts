@@ -1,6 +1,5 @@
 import { formatOffset, formatStreamAddress, type StreamAddress } from "#core/model/index";
-import { stateOfStream } from "#core/state-machine/streams/describe-stream";
-import { expiryOf } from "#core/state-machine/streams/stream-rows";
+import { expiryOf, stateOfStream } from "#core/state-machine/streams/stream-rows";
 import type { StreamMessageRow, StreamRow } from "#runtime/partition/index";
 import { utf8OrAbsent } from "../results/utf8-text.ts";
 import { type ColumnLine, columnsOf, table } from "../table.ts";

@@ -144,6 +144,12 @@ export interface StreamTables {
 /** A read of a stream with a TTL is noted at most once in this part of the TTL. */
 const TOUCH_SHARE = 0.1;
 
+/** The word for operators. */
+export function stateOfStream({ isClosed, writer }: StreamHead): "open" | "writing" | "closed" {
+  if (isClosed) return "closed";
+  return writer === undefined ? "open" : "writing";
+}
+
 /** When a stream expires unless it is used before. */
 export function expiryOf(head: StreamHead): number {
   const { expiresAtMs, ttlMs, touchedAtMs, retentionMs } = head;
