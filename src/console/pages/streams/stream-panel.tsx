@@ -1,9 +1,10 @@
 import { useLayoutEffect, useRef } from "preact/hooks";
 import type { StreamDetails } from "#core/api-types/streams";
 import { deleteStream, followStream, getStream } from "../../api/streams.ts";
+import { useKeys } from "../../frame/keys.ts";
 import { place, show, to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { counted, formatBytes, shortId, visible } from "../../model/format.ts";
+import { bothEnds, counted, formatBytes, shortId, visible } from "../../model/format.ts";
 import type { StreamText } from "../../model/stream-text.ts";
 import { Deed } from "../../parts/deed.tsx";
 import { Problem } from "../../parts/sentence.tsx";
@@ -14,13 +15,16 @@ const EVERY_MS = 2_000;
 const PAUSE_MS = 150;
 /** Pixels from the end within which the text scrolls along. */
 const NEAR_END = 40;
+const TITLE_CHARACTERS = 100;
 
 interface StreamPanelProps {
   readonly stream: string;
+  readonly close: () => void;
   readonly onDeleted: () => void;
 }
 
-export function StreamPanel({ stream, onDeleted }: StreamPanelProps) {
+export function StreamPanel({ stream, close, onDeleted }: StreamPanelProps) {
+  useKeys([{ key: "Escape", does: "hide the stream", run: close }]);
   const { value, problem } = useResource(
     stream,
     (signal) => getStream(stream, signal),
@@ -28,7 +32,14 @@ export function StreamPanel({ stream, onDeleted }: StreamPanelProps) {
   ).state.value;
   return (
     <aside class="sheet detail preview" aria-label="Selected stream" aria-busy={!value && !problem}>
-      <h2 class="users">{visible(stream)}</h2>
+      <header>
+        <h2 class="users" title={visible(stream)}>
+          {visible(bothEnds(stream, TITLE_CHARACTERS))}
+        </h2>
+        <button type="button" onClick={close}>
+          Hide <kbd>Esc</kbd>
+        </button>
+      </header>
       <Problem problem={problem} />
       {value !== undefined && (
         <>
@@ -109,7 +120,7 @@ function Messages({ stream, known }: { stream: string; known: string | undefined
   return (
     <>
       <Problem problem={known ? undefined : problem} />
-      <p class="buttons">
+      <p class="choices">
         {choice("discarded", "Show discarded text")}
         {choice("raw", "Show raw messages")}
       </p>

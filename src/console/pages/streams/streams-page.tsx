@@ -11,7 +11,9 @@ import { Problem } from "../../parts/sentence.tsx";
 import { StreamPanel } from "./stream-panel.tsx";
 
 const ROW = 34;
-const MS_PER_HUNDRED = 5_000;
+/** Between two looks, for each hundred streams. */
+const EVERY_MS = 5_000;
+const SLOW_MS = 60_000;
 const NAME_ROOM = 44;
 const MARKS = { open: "waiting", writing: "running", closed: "succeeded" } as const;
 
@@ -24,7 +26,8 @@ export function StreamsPage() {
   const { state, refresh } = useResource(
     prefix,
     (signal) => listStreams(prefix, hundreds.peek(), signal),
-    () => hundreds.peek() * MS_PER_HUNDRED,
+    // A search that has given up has cost the node much.
+    (list) => (list.next_page && list.streams.length < 100 ? SLOW_MS : EVERY_MS) * hundreds.peek(),
   );
   const { value, problem } = state.value;
   const streams = value?.streams ?? [];
@@ -83,6 +86,7 @@ export function StreamsPage() {
           <StreamPanel
             key={stream}
             stream={stream}
+            close={() => open()}
             onDeleted={() => {
               open();
               refresh();
@@ -101,8 +105,8 @@ function StreamRow({ stream, state, messages, bytes }: ListedStream) {
         <b>{visible(bothEnds(stream, NAME_ROOM))}</b>
       </span>
       <span>
-        <Mark state={MARKS[state]} label="" /> {state}{" "}
-        <span class="soft">{counted(messages, "message")}</span>
+        <Mark state={MARKS[state]} label="" /> {state}
+        <span class="soft">, {counted(messages, "message")}</span>
       </span>
       <span class="number soft">{formatBytes(bytes)}</span>
     </>
