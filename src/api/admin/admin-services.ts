@@ -32,6 +32,7 @@ import type { LimitUsageServices } from "./routes/limit-usage.ts";
 import type { RuleServices } from "./routes/rules.ts";
 import type { SigningServices } from "./routes/signed-tokens.ts";
 import type { SubscriptionServices } from "./routes/subscriptions.ts";
+import type { StreamViewServices } from "./routes/view-streams.ts";
 import type { CauseTrends } from "./views/cause-trends.ts";
 import type { StreamPlaces } from "./views/event-stream.ts";
 import type { LiveAnswers } from "./views/live-answers.ts";
@@ -117,6 +118,7 @@ export type AllServices = AdminServices &
   LimitUsageServices &
   RuleServices &
   SigningServices &
+  StreamViewServices &
   SubscriptionServices & {
     /** Without it, the server records no requests. */
     readonly audit?: Audit | undefined;

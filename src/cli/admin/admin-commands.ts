@@ -1,5 +1,4 @@
 import type { Command } from "commander";
-import { commandGroup } from "../command.ts";
 import { accessCommands } from "./access.ts";
 import { auditCommands } from "./audit/audit-commands.ts";
 import { callCommand } from "./calls/call-command.ts";
@@ -18,9 +17,9 @@ import { rulesCommands } from "./rules/rules-commands.ts";
 import { schedulesCommands } from "./schedules/schedules-commands.ts";
 import { searchCommand } from "./search.ts";
 import { servicesCommands } from "./services/services-commands.ts";
-import { shareStreamCommand } from "./share-stream.ts";
 import { sqlCommand } from "./sql-command.ts";
 import { stateCommands } from "./state/state-commands.ts";
+import { streamsCommands } from "./streams/streams-commands.ts";
 import { subscriptionsCommands } from "./subscriptions.ts";
 import { viewsCommands } from "./views.ts";
 import { vqueuesCommands } from "./vqueues.ts";
@@ -38,7 +37,7 @@ export function createAdminCommands(): Command[] {
     invocationsCommands(),
     causesCommands(),
     stateCommands(),
-    commandGroup("streams", "messages from handlers to browsers", [shareStreamCommand()]),
+    streamsCommands(),
     schedulesCommands(),
     eventsCommands(),
     sqlCommand(),

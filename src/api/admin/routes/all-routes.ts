@@ -43,6 +43,7 @@ import { signInRoutes } from "./sign-in.ts";
 import { signedTokenRoutes } from "./signed-tokens.ts";
 import { subscriptionRoutes } from "./subscriptions.ts";
 import { putDeployment, updateDeployment } from "./update-deployment.ts";
+import { streamViewRoutes } from "./view-streams.ts";
 
 export const ALL_ROUTES: readonly Route[] = [
   health,
@@ -78,6 +79,7 @@ export const ALL_ROUTES: readonly Route[] = [
   ...operationRoutes,
   ...invocationLists,
   ...consoleRoutes,
+  ...streamViewRoutes,
   ...boardRoutes,
   ...kafkaClusterRoutes,
   ...changeFeedRoutes,
