@@ -76,7 +76,6 @@ const KEPT: ReadonlyMap<string, string> = new Map([
   ["stet st", "state"],
   ["stet r", "rules"],
   ["stet v", "vqueues"],
-  ["stet st", "state"],
   ["stet k", "kafka-clusters"],
   ["rules e", "enable"],
   ["subscriptions c", "create"],
