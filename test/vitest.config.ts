@@ -23,6 +23,7 @@ const IDLE = [
   "test/integration/cluster/nodes/{formation,machines,membership,operations,seed}.test.ts",
   "test/integration/{cluster/transport/peers,listener/waiting-room,testing/mistakes}.test.ts",
   "test/integration/{change-feed/one-node,snapshots/{beside-original,store-troubles}}.test.ts",
+  "test/integration/streams/protocol-*.test.ts",
 ];
 /** The files that each value of `INTEGRATION` takes, and those of them that it leaves out. */
 const CHOICES: Readonly<Record<string, readonly [include: string[], exclude: string[]]>> = {

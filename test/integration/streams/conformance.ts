@@ -1,0 +1,26 @@
+import { runConformanceTests } from "@durable-streams/server-conformance-tests";
+import { beforeEach, describe } from "vitest";
+import type { NodeProcess } from "#fixtures/node-process";
+
+/** Two tests of the suite wait for a long poll to end. */
+export const SUITE_SETTINGS = { STET_STREAMS__LONG_POLL_TIMEOUT: "1s" };
+
+/** Declares the tests of the conformance suite of Durable Streams, but for forks. */
+export function describeConformance(nodes: readonly NodeProcess[]): void {
+  // The suite has TTLs and timeouts of a second or two, which a machine that stalls can miss.
+  describe("the conformance suite", { retry: 3 }, () => {
+    let asked = 0;
+    beforeEach(({ task, skip }) => {
+      skip(task.suite?.name.startsWith("Fork - ") === true, "Stet has no forks");
+    });
+    runConformanceTests({
+      /** Each request goes to the next node, so a reader seldom asks where the writer has. */
+      get baseUrl() {
+        return `${nodes[asked++ % nodes.length]?.ingress}/stet.streams`;
+      },
+      longPollTimeoutMs: 60_000,
+      // Never switch these on: one of them names an address outside this machine.
+      subscriptions: false,
+    });
+  });
+}
