@@ -21,7 +21,8 @@ let published: string;
 const step = { begin: Promise.withResolvers<string>(), draft: Promise.withResolvers<string>() };
 
 function callStream<T>(context: restate.Context, key: string, method: string, parameter: object) {
-  const serdes = { inputSerde: restate.serde.json, outputSerde: restate.serde.json };
+  const json = restate.serde.json as restate.Serde<unknown>;
+  const serdes = { inputSerde: json, outputSerde: json };
   const call = { service: "stet.streams", key, method, parameter, ...serdes };
   return context.genericCall(call) as Promise<T>;
 }
@@ -208,7 +209,7 @@ describe("the port of streams", () => {
     const limits = { services: ["stet.streams"], scopes: ["acme"], keys: ["chat/*"] };
     const limited = await create("limited", { limits });
     const [slow, viewer] = [
-      await create("slow", { rate: "1/h" }),
+      await create("slow", { limits: { rate: "1/h" } }),
       await create("viewer", { roles: ["reader"] }),
     ];
     const ask = (method: string, name: string, as: object) =>
@@ -310,5 +311,5 @@ test("a node that stops ends its responses properly", async () => {
 
 async function leads({ node }: NodeProcess): Promise<boolean> {
   const text = await (await fetch(`${node}/metrics`)).text();
-  return /^restate_partition_is_effective_leader\{.*\} 1$/m.test(text);
+  return /^restate_num_active_partition_leaders\{.*\} [12]$/m.test(text);
 }

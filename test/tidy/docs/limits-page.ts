@@ -383,6 +383,40 @@ const ADMIN: readonly Limit[] = [
   ],
 ];
 
+const STREAMS: readonly Limit[] = [
+  ["an append", "streams.max-append-size", "PAYLOAD_TOO_LARGE"],
+  ["a stream", "streams.max-stream-size", "STREAM_FULL"],
+  ["its name, in bytes", ["src/core/model/stream.ts", "NAME_BYTES_MAX"], "INVALID_PATH"],
+  ["its producers", "streams.max-producers", "STREAM_FULL"],
+  [
+    "`Producer-Id` and `Stream-Seq`, in characters",
+    ["src/api/ingress/streams/write-headers.ts", "LABEL_LENGTH_MAX"],
+    "INVALID_ARGUMENT",
+  ],
+  [
+    "a content type, in characters",
+    ["src/api/ingress/streams/write-headers.ts", "CONTENT_TYPE_LENGTH_MAX"],
+    "INVALID_ARGUMENT",
+  ],
+  [
+    "appends while one draft is open",
+    ["src/core/state-machine/streams/stream-edit.ts", "DRAFT_APPENDS_MAX"],
+    "STREAM_FULL",
+  ],
+  [
+    "their size",
+    ["src/core/state-machine/streams/stream-edit.ts", "DRAFT_BYTES_MAX"],
+    "STREAM_FULL",
+  ],
+  [
+    "appends that wait for the log, on one node",
+    ["src/runtime/streams/stream-service.ts", "WAITING_WRITES_MAX"],
+    "TOO_MANY_REQUESTS",
+  ],
+  ["readers at one node", "streams.max-readers", "TOO_MANY_REQUESTS"],
+  ["time after the last append, without a TTL", "streams.retention", "the stream is deleted"],
+];
+
 const BACKUPS: readonly Limit[] = [
   ["backups that are kept, without `keep-for`", "backup.keep-last", "the oldest are removed"],
   [
@@ -421,6 +455,7 @@ export function limitsPage(): string {
     print("Flow control", FLOW_CONTROL),
     print("Subscriptions", SUBSCRIPTIONS),
     print("Outgoing events", EVENTS),
+    print("Streams", STREAMS),
     print("Backups", BACKUPS),
     print("Admin API", ADMIN),
   ].join("\n\n");

@@ -1,5 +1,5 @@
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
-import { ERRORS, ServerError } from "#core/errors/index";
+import { ERRORS, type ErrorCode, ServerError } from "#core/errors/index";
 import { FIRST_OFFSET, type StreamOffset } from "#core/model/index";
 import type { Batch } from "./batch.ts";
 import { BATCH_BYTES, type Feed, type Followed, type Waiter } from "./feed.ts";
@@ -99,7 +99,7 @@ export class Reader implements Waiter {
   }
 
   fail(error: unknown): void {
-    if (error instanceof ServerError && ERRORS[error.code].retryable) this.#askLater();
+    if (error instanceof ServerError && ERRORS[error.code as ErrorCode].retryable) this.#askLater();
     else {
       this.#isAsking = false;
       this.#settle()?.reject(error);

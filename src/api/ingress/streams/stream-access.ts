@@ -12,6 +12,7 @@ import { type Grant, SIGNED_TOKEN_PREFIX } from "#security/signing/grant";
 import { admitRequest, credentialsOf, describeEnd } from "../admit-request.ts";
 import type { RouteAnswer, RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
+import type { Reader } from "./reader.ts";
 import type { StreamOptions } from "./stream-options.ts";
 import { findParameter, type StreamTarget } from "./stream-target.ts";
 
@@ -20,6 +21,8 @@ export interface StreamAsked {
   readonly exchange: ServerExchange;
   readonly target: StreamTarget;
   readonly operation: Operation;
+  /** Set by a read. It ends with the request, however that ends. */
+  reader: Reader | undefined;
 }
 
 /** With what a request was let in; an open port asks for neither. */
@@ -32,7 +35,7 @@ export interface StreamPass {
 type Answer = (pass: StreamPass) => RouteAnswer;
 
 /** How the audit log names the holder of a signed token. No token of a caller has this name. */
-const HOLDER: Identity = { name: "signed token", proof: "token", roles: [] };
+const HOLDER: Identity = { name: "a signed token", proof: "token", roles: [] };
 const BEARER = /^bearer +/i;
 
 export class StreamAccess {

@@ -38,9 +38,8 @@ export class StreamReads {
 
   async head(asked: StreamAsked): Promise<IngressResponse> {
     const { address, view } = readQuery(asked);
-    const reader = this.#readers.open(undefined);
     const read = { address, view, from: "now", bytesMax: 1, isQuiet: true } as const;
-    const { page } = await reader.first(read).finally(() => reader.end());
+    const { page } = await this.#open(asked, {}).first(read);
     const { contentType, next, isAtEnd, ttlMs, expiresAtMs } = page;
     const headers = ["content-type", contentType, "stream-next-offset", formatOffset(next)];
     if (isAtEnd) headers.push("stream-closed", "true");
@@ -51,34 +50,30 @@ export class StreamReads {
     return { status: 200, headers: [...headers, ...NOT_STORED], body: EMPTY_BODY };
   }
 
-  /** Returns its reader too if the response is streamed. The caller then has to end it. */
-  async get(asked: StreamAsked, pass: StreamPass): Promise<RouteResponse | EventResponse> {
+  async get(asked: StreamAsked, pass: StreamPass): Promise<RouteResponse> {
     const query = readQuery(asked);
     const { address, from, view, live } = query;
-    const { grant } = pass;
+    const reader = this.#open(asked, pass);
+    const bytesMax = live === "sse" ? BATCH_BYTES : PAGE_BYTES;
+    let batch = await reader.first({ address, from, view, bytesMax });
+    const isEmpty = batch.page.chunks.length === 0;
+    // Only a 204 keeps an `EventSource` from connecting again.
+    const isOver = query.isResumed && isEmpty && batch.page.isAtEnd;
+    if (live === "sse" && !isOver) return this.#events(reader, batch, { query, pass });
+    if (live === "long-poll" && isEmpty && !batch.page.isAtEnd) {
+      reader.wakeEvery(this.#longPollMs);
+      const next = await reader.next();
+      if (next !== undefined && (await pass.isStillValid?.()) !== false) batch = next;
+    }
+    return this.#answer(batch, query, findHeader(asked.exchange.headers, "if-none-match"));
+  }
+
+  #open(asked: StreamAsked, { grant }: StreamPass): Reader {
     const expiresAtMs = grant && "expiresAtMs" in grant ? grant.expiresAtMs : undefined;
     const reader = this.#readers.open(expiresAtMs);
+    asked.reader = reader;
     asked.exchange.onAbandoned(() => reader.end());
-    let events: EventResponse | undefined;
-    try {
-      const bytesMax = live === "sse" ? BATCH_BYTES : PAGE_BYTES;
-      let batch = await reader.first({ address, from, view, bytesMax });
-      const isEmpty = batch.page.chunks.length === 0;
-      // Only this status keeps an `EventSource` from connecting again.
-      const isOver = query.isResumed && isEmpty && batch.page.isAtEnd;
-      if (live === "sse" && !isOver) {
-        events = this.#events(reader, batch, { query, pass });
-        return events;
-      }
-      if (live === "long-poll" && isEmpty && !batch.page.isAtEnd) {
-        reader.wakeEvery(this.#longPollMs);
-        const next = await reader.next();
-        if (next !== undefined && (await pass.isStillValid?.()) !== false) batch = next;
-      }
-      return this.#answer(batch, query, findHeader(asked.exchange.headers, "if-none-match"));
-    } finally {
-      if (events === undefined) reader.end();
-    }
+    return reader;
   }
 
   #answer(batch: Batch, query: ReadQuery, known: string | undefined): IngressResponse {
@@ -107,7 +102,7 @@ export class StreamReads {
     reader: Reader,
     first: Batch,
     { query, pass }: { readonly query: ReadQuery; readonly pass: StreamPass },
-  ): EventResponse {
+  ): StreamedResponse {
     const { contentType, isAtEnd } = first.page;
     const headers = ["content-type", "text/event-stream", "x-accel-buffering", "no"];
     headers.push("cache-control", "private, no-cache, no-store, no-transform");
@@ -121,16 +116,15 @@ export class StreamReads {
   }
 }
 
-export interface EventResponse extends StreamedResponse {
-  readonly reader: Reader;
-}
-
 /** A function of its own, so that the response keeps no page alive. */
-function eventResponse(headers: readonly string[], reader: Reader, events: Events): EventResponse {
+function eventResponse(
+  headers: readonly string[],
+  reader: Reader,
+  events: Events,
+): StreamedResponse {
   return {
     status: 200,
     headers,
-    reader,
     untilRoom: (room) => reader.untilRoom(room),
     parts(signal) {
       if (signal.aborted) reader.end();

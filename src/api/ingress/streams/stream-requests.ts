@@ -16,7 +16,7 @@ import { ReaderStalled } from "./reader.ts";
 import { Readers } from "./readers.ts";
 import { StreamAccess, type StreamAsked, type StreamPass } from "./stream-access.ts";
 import type { StreamOptions } from "./stream-options.ts";
-import { type EventResponse, StreamReads } from "./stream-reads.ts";
+import { StreamReads } from "./stream-reads.ts";
 import { parseStreamTarget } from "./stream-target.ts";
 import { StreamWrites } from "./stream-writes.ts";
 
@@ -62,12 +62,12 @@ export class StreamRequests {
 
   /** Never rejects. */
   async handle(exchange: ServerExchange): Promise<void> {
-    let response: RouteResponse | EventResponse;
+    let asked: StreamAsked | undefined;
+    let response: RouteResponse;
     try {
-      const operation = OPERATIONS.get(exchange.method);
-      if (operation === undefined) throw methodNotAllowed([...OPERATIONS.keys()].join(","));
-      const asked = { exchange, target: parseStreamTarget(exchange.target), operation };
-      response = await this.#access.admit(asked, (pass) => this.#answer(asked, pass));
+      const known = askedIn(exchange);
+      asked = known;
+      response = await this.#access.admit(known, (pass) => this.#answer(known, pass));
     } catch (error) {
       response = this.#refusal(exchange, error);
     }
@@ -80,7 +80,7 @@ export class StreamRequests {
       if (error instanceof ReaderStalled) return;
       this.#logger.error("Response could not be sent", { ...factsOf(exchange), error });
     } finally {
-      if ("reader" in response) response.reader.end();
+      asked?.reader?.end();
     }
   }
 
@@ -113,6 +113,13 @@ export class StreamRequests {
     // Caches may keep a 404 or a 410 without being told to.
     return { ...response, headers: [...response.headers, "cache-control", "no-store"] };
   }
+}
+
+/** @throws IngressError */
+function askedIn(exchange: ServerExchange): StreamAsked {
+  const operation = OPERATIONS.get(exchange.method);
+  if (operation === undefined) throw methodNotAllowed([...OPERATIONS.keys()].join(","));
+  return { exchange, target: parseStreamTarget(exchange.target), operation, reader: undefined };
 }
 
 function asRefusal(error: unknown): IngressError {
