@@ -18,7 +18,7 @@ const CONNECTORS = [
   "test/integration/{backups,encryption,marks,sign-on,snapshots}/*.test.ts",
   "test/integration/{cluster/outbox,manual/examples}.test.ts",
 ];
-/** These wait for real timers and use a quarter of a core at most, for `make integration-idle`. */
+/** These wait for real timers and use about half a core at most, for `make integration-idle`. */
 const IDLE = [
   "test/integration/cluster/nodes/{formation,machines,membership,operations,seed}.test.ts",
   "test/integration/{cluster/transport/peers,listener/waiting-room,testing/mistakes}.test.ts",

@@ -9,14 +9,17 @@ export const SUITE_SETTINGS = { STET_STREAMS__LONG_POLL_TIMEOUT: "1s" };
 export function describeConformance(nodes: readonly NodeProcess[]): void {
   // The suite has TTLs and timeouts of a second or two, which a machine that stalls can miss.
   describe("the conformance suite", { retry: 3 }, () => {
-    let asked = 0;
+    let [asked, step] = [0, 1];
     beforeEach(({ task, skip }) => {
       skip(task.suite?.name.startsWith("Fork - ") === true, "Stet has no forks");
+      // This test compares two URLs.
+      step = task.name === "should create a stream" ? 0 : 1;
     });
     runConformanceTests({
       /** Each request goes to the next node, so a reader seldom asks where the writer has. */
       get baseUrl() {
-        return `${nodes[asked++ % nodes.length]?.ingress}/stet.streams`;
+        asked += step;
+        return `${nodes[asked % nodes.length]?.ingress}/stet.streams`;
       },
       longPollTimeoutMs: 60_000,
       // Never switch these on: one of them names an address outside this machine.

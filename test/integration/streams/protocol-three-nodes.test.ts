@@ -267,6 +267,7 @@ test.each([
   session.close();
 
   expect([quick.messages, stalled.messages]).toEqual([sent, sent]);
+  expect(nodes[node]?.log).not.toContain("MaxListeners");
 });
 
 // These two end nodes, so they come last.
