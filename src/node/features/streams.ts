@@ -1,19 +1,21 @@
 import { errorMessage } from "#base/error-message";
 import { deferTurn } from "#cluster";
 import { allows } from "#core/records/formats";
+import { batchPace } from "#runtime/streams/batch-pace";
 import { StreamService } from "#runtime/streams/stream-service";
 import type { NodeParts } from "../feature.ts";
 
 /** Writes and reads streams, and makes the keys that sign tokens. */
 export function openStreams(parts: NodeParts) {
   const { host, world, configuration, cluster, keys } = parts;
+  const defer = world.cluster.platform?.defer ?? deferTurn;
   const service = new StreamService({
     host,
     bounds: configuration.streams.bounds,
     clock: world.clock,
     scheduler: world.scheduler,
     random: world.random,
-    defer: world.cluster.platform?.defer ?? deferTurn,
+    defer: batchPace({ clock: world.clock, scheduler: world.scheduler, defer }),
     format: () => cluster.format,
     encryption: () => keys?.encryption,
   });

@@ -3,7 +3,6 @@ import { folderOf } from "./leaf.ts";
 import { PORTS, resolveListener } from "./listener.ts";
 import { accessFolderOf } from "./own-certificate.ts";
 import type { FileValues } from "./schema.ts";
-import { toStreams } from "./streams-section.ts";
 
 /** The whole configuration, frozen: numbers with units in their names, nothing left to parse. */
 export type StetConfiguration = ReturnType<typeof toConfiguration>;
@@ -44,7 +43,7 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
       shutdownDelayMs: values.ingress["shutdown-delay"],
     },
     admin: toAdmin(values),
-    streams: toStreams(values.streams),
+    streams: toStreams(values),
     audit: {
       // Undefined: as soon as the cluster has tokens.
       isEnabled: values.audit.enable,
@@ -72,6 +71,24 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
     },
     messageBytesMax: messageBytesMax(values),
   });
+}
+
+function toStreams({ streams: values }: FileValues) {
+  const address = values["bind-address"];
+  return {
+    listener:
+      address === undefined
+        ? undefined
+        : resolveListener({ "bind-address": address, "listen-mode": "tcp" }, 0),
+    readersMax: values["max-readers"],
+    longPollMs: values["long-poll-timeout"],
+    appendBytesMax: values["max-append-size"],
+    bounds: {
+      bytesMax: values["max-stream-size"],
+      producersMax: values["max-producers"],
+      retentionMs: Math.ceil(values.retention),
+    },
+  };
 }
 
 function toAdmin(values: FileValues) {

@@ -1,6 +1,5 @@
 import { z } from "zod";
 import { byteSize, duration, integer } from "./leaf.ts";
-import { resolveListener } from "./listener.ts";
 import { bindAddress } from "./listener-section.ts";
 
 const MEBIBYTE = 1024 * 1024;
@@ -35,21 +34,3 @@ export const streamsSection = z
       .describe("How long a stream without an expiry of its own is kept after its last append."),
   })
   .prefault({});
-
-export function toStreams(values: z.output<typeof streamsSection>) {
-  const address = values["bind-address"];
-  return {
-    listener:
-      address === undefined
-        ? undefined
-        : resolveListener({ "bind-address": address, "listen-mode": "tcp" }, 0),
-    readersMax: values["max-readers"],
-    longPollMs: values["long-poll-timeout"],
-    appendBytesMax: values["max-append-size"],
-    bounds: {
-      bytesMax: values["max-stream-size"],
-      producersMax: values["max-producers"],
-      retentionMs: Math.ceil(values.retention),
-    },
-  };
-}

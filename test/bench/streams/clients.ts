@@ -64,7 +64,7 @@ export interface Following {
   readonly closed: Promise<void>;
 }
 
-/** Follows a stream, and resolves at its first event. It notes the delay of each token in a list. */
+/** Follows a stream, and resolves at its first event. It notes the delay of each token. */
 export async function follow(port: number, name: string, delaysMs?: number[]): Promise<Following> {
   const socket = connect({ host: "127.0.0.1", port });
   socket.write(`GET /stet.streams/${name}?offset=-1&live=sse HTTP/1.1\r\nhost: bench\r\n\r\n`);

@@ -9,6 +9,7 @@ import { nodeFamilies } from "#platform/telemetry/families/node";
 import { partitionFamilies } from "#platform/telemetry/families/partition";
 import { snapshotFamilies } from "#platform/telemetry/families/snapshots";
 import { storageFamilies } from "#platform/telemetry/families/storage";
+import { streamFamilies } from "#platform/telemetry/families/streams";
 import { subscriptionFamilies } from "#platform/telemetry/families/subscriptions";
 import { tracingFamilies } from "#platform/telemetry/families/tracing";
 import type { FamilyDescription } from "#platform/telemetry/index";
@@ -54,6 +55,7 @@ const GROUPS: readonly (readonly [title: string, declare: (registry: Registry) =
   ["The log", logFamilies],
   ["Documents of the cluster", metadataFamilies],
   ["Change feed", changeFeedFamilies],
+  ["Streams", streamFamilies],
   ["Backups", backupFamilies],
   ["Snapshots", snapshotFamilies],
   ["Traces", tracingFamilies],

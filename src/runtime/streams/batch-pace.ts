@@ -1,0 +1,38 @@
+import type { Clock, Scheduler } from "#base/clock";
+
+/** A node is busy once its lanes begin so many batches within the window. */
+const BUSY_BATCHES = 10;
+const WINDOW_MS = 10;
+const GATHER_MS = 4;
+
+export interface BatchPaceOptions {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  defer(run: () => void): void;
+}
+
+/**
+ * Says when the lanes of a node send their batches. A write of the log costs more than several
+ * appends, so on a busy node all lanes wait a moment, and then share one.
+ */
+export function batchPace({
+  clock,
+  scheduler,
+  defer,
+}: BatchPaceOptions): (run: () => void) => void {
+  const gathered: (() => void)[] = [];
+  let [windowEndMs, count, lastCount] = [0, 0, 0];
+  const runAll = (): void => {
+    for (const run of gathered.splice(0)) run();
+  };
+  return (run) => {
+    const nowMs = clock.monotonicMs();
+    if (nowMs >= windowEndMs) {
+      lastCount = nowMs < windowEndMs + WINDOW_MS ? count : 0;
+      [windowEndMs, count] = [nowMs + WINDOW_MS, 0];
+    }
+    count++;
+    if (lastCount < BUSY_BATCHES) defer(run);
+    else if (gathered.push(run) === 1) scheduler.after(GATHER_MS, runAll);
+  };
+}
