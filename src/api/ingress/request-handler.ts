@@ -16,6 +16,7 @@ import type { CallFacts, IngressRequest } from "./http/ingress-request.ts";
 import { parseRequestPath } from "./http/request-path.ts";
 import { emptyResponse } from "./http/responses.ts";
 import { type IngressMetrics, outcomeOf } from "./ingress-metrics.ts";
+import { LINKS_PATH } from "./links/answer-link.ts";
 import type { StreamOptions } from "./streams/stream-options.ts";
 import { StreamRequests } from "./streams/stream-requests.ts";
 import { STREAMS_PATH } from "./streams/stream-target.ts";
@@ -75,8 +76,9 @@ export class RequestHandler {
     const { openStreams } = this.#options;
     if (openStreams !== undefined && exchange.target.startsWith(STREAMS_PATH)) {
       this.#handleStream(exchange, openStreams);
-    } else if (exchange.connection.port === "streams") this.#handleStranger(exchange);
-    else this.#handleCall(exchange);
+    } else if (exchange.connection.port === "streams" && !exchange.target.startsWith(LINKS_PATH)) {
+      this.#handleStranger(exchange);
+    } else this.#handleCall(exchange);
   }
 
   #handleStream(exchange: ServerExchange, openStreams: () => StreamOptions): void {

@@ -1,5 +1,6 @@
 /** Names and offsets of streams. `state-machine/streams/` keeps the streams themselves. */
 
+import { isSegment, joinSegments } from "#base/url-path";
 import { utf8Length } from "#base/utf8";
 import { LIMITS_SERVICE } from "./flow.ts";
 import type { InvocationId } from "./ids.ts";
@@ -52,7 +53,7 @@ export function findAddressProblem({ scope, name }: StreamAddress): string | und
   if (name.startsWith("@")) return 'only a scope can begin with "@", as in @acme/chat/7';
   if (/[\p{Cc}\p{Cs}]/u.test(name)) return "the name of a stream cannot have control characters";
   // Browsers and proxies would rewrite such a path.
-  if (name.split("/").some((part) => part === "" || part === "." || part === "..")) {
+  if (!name.split("/").every(isSegment)) {
     return 'no part of the name of a stream can be empty, "." or ".."';
   }
   return undefined;
@@ -64,7 +65,7 @@ export function formatStreamAddress({ scope, name }: StreamAddress): string {
 
 /** Where the ingress serves a stream. */
 export function streamPathOf({ scope, name }: StreamAddress): string {
-  const encoded = name.split("/").map(encodeURIComponent).join("/");
+  const encoded = joinSegments(name.split("/"));
   return `/${STREAMS_SERVICE}/${formatStreamAddress({ scope, name: encoded })}`;
 }
 

@@ -191,9 +191,10 @@ describe("the port of streams", () => {
       readerAppends: await statusOf("POST", published + path, 1),
       deleted: await statusOf("DELETE", published + appending.path),
       call: await statusOf("POST", `${published}/Chat/share`, { key: "a" }),
+      wrongLink: await statusOf("POST", `${published}/stet.links/${token}/resolve`),
     }).toEqual({
       ...{ query: 200, header: 200, appended: 204, probe: 200, call: 404 },
-      ...{ none: 401, altered: 401, alteredAtOpenPort: 401 },
+      ...{ none: 401, wrongLink: 401, altered: 401, alteredAtOpenPort: 401 },
       ...{ other: 403, scoped: 403, readerAppends: 403, deleted: 403 },
     });
   });

@@ -14,6 +14,7 @@ import { NODE_ERRORS, SNAPSHOT_ERRORS } from "#core/errors/node-errors";
 import { OPERATION_ERRORS } from "#core/errors/operation-errors";
 import { REQUEST_ERRORS } from "#core/errors/request-errors";
 import { SCHEDULE_ERRORS } from "#core/errors/schedule-errors";
+import { STREAM_ERRORS } from "#core/errors/stream-errors";
 import { SUBSCRIPTION_ERRORS } from "#core/errors/subscription-errors";
 import { sentence, table, wrap } from "./markdown.ts";
 
@@ -32,6 +33,7 @@ const ANSWERS: readonly Group[] = [
   ["Contracts", CONTRACT_ERRORS],
   ["Kafka", KAFKA_ERRORS],
   ["Outgoing events", EVENT_ERRORS],
+  ["Streams and signed links", STREAM_ERRORS],
   ["Tokens", ACCESS_ERRORS],
   ["Encryption", ENCRYPTION_ERRORS],
   ["Partitions and nodes", NODE_ERRORS],

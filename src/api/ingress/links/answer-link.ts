@@ -34,6 +34,9 @@ interface Use {
   readonly wantsPage: boolean;
 }
 
+/** Every target that begins with this is a request for a link, and reaches no other route. */
+export const LINKS_PATH = `/${LINKS_SERVICE}/`;
+
 export function isLinkRequest({ segments }: IngressRequest): boolean {
   return segments[0] === LINKS_SERVICE;
 }

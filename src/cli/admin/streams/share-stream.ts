@@ -1,8 +1,8 @@
 /** `stet streams share`: a token with which a browser reads streams, or appends to them. */
 import type { Command } from "commander";
 import type { SharedStream } from "#core/api-types/access";
-import { adminCommand, runs } from "../command.ts";
-import { usageError } from "../operator/operator-error.ts";
+import { adminCommand, runs } from "../../command.ts";
+import { usageError } from "../../operator/operator-error.ts";
 
 interface ShareOptions {
   readonly scope?: string;

@@ -1,6 +1,6 @@
-import { shareStreamCommand } from "./share-stream.ts";
 import type { Command } from "commander";
 import { commandGroup } from "../../command.ts";
+import { shareStreamCommand } from "./share-stream.ts";
 import { tailStreamCommand } from "./tail-stream.ts";
 import { deleteCommand, describeCommand, listCommand } from "./view-streams.ts";
 
