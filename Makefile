@@ -74,7 +74,8 @@ BUNDLED_WITH = node_modules/.stet-setup package.json deploy/packages/bundle.js
 	$(BUNDLE) server
 
 .build/ui: $(BUNDLED_WITH) deploy/packages/manual.js \
-  $(shell find src/console src/core cluster/base docs README.md deploy/README.md -type f)
+  $(shell find src/console src/core cluster/base docs README.md deploy/README.md \
+    -name node_modules -prune -o -type f -print)
 	@echo "Building the console"
 	$(BUNDLE) console
 
@@ -162,6 +163,7 @@ sql-compat: setup $(ORACLE) test/compat/sql/run.ts ## the same SQL to the origin
 web-ui: setup $(ORACLE) test/compat/web-ui/run.ts ## the original's web UI, in Chromium, with the admin API of Stet
 sdk: setup test/compat/sdk/run.ts ## deployments in Python, Go, Java and Rust; needs those toolchains
 grpc: setup test/compat/grpc/run.ts ## gRPC clients of others call handlers; needs Go, Python, Java with Maven, Chromium
+stream-clients: setup test/compat/streams/run.ts ## clients of others and the chat example follow streams through faults; needs nginx, Python, Chromium
 h2spec: node_modules/.stet-setup test/compat/http2/run.ts ## h2spec against the HTTP/2 server of the ingress; needs it (H2SPEC=path) or Go
 tracing: setup $(ORACLE) test/compat/tracing/run.ts ## a trace over three SDKs in the OpenTelemetry Collector, beside the original
 
@@ -205,6 +207,7 @@ ui: setup test/product/console/run.ts ## open every page of the console in Chrom
 ##@ Benchmarks
 
 bench: setup $(ORACLE) test/bench/run.ts ## the original server and Stet in alternating rounds on this machine
+streams-bench: setup test/bench/streams/run.ts ## delay and CPU time of a token, with 5,000 readers and with 5,000 streams
 
 ##@ Tidy: format, types and layout
 

@@ -7,6 +7,7 @@ import type { Cluster } from "#cluster";
 import type { RestoredContents } from "#core/api-types/backups";
 import { ServerError } from "#core/errors/index";
 import { ContentCaches } from "#core/model/index";
+import { SECRET_DOCUMENTS } from "#platform/documents/document-table";
 import { urlOf } from "#platform/listener/port";
 import type { NodeInvoker } from "#runtime/invoker/index";
 import type { PartitionHost } from "#runtime/partition/index";
@@ -26,6 +27,7 @@ import { openEvents } from "./features/events.ts";
 import { openKafka } from "./features/kafka.ts";
 import { openKeys } from "./features/keys.ts";
 import { openLimits } from "./features/limits.ts";
+import { openLinks } from "./features/links.ts";
 import { openObjects } from "./features/objects.ts";
 import { openPause, openRestoreReport } from "./features/restore.ts";
 import { openRules } from "./features/rules.ts";
@@ -57,6 +59,7 @@ export interface RunningNode {
   readonly cluster: Cluster;
   readonly partitions: PartitionHost;
   readonly invoker: NodeInvoker;
+  readonly streams: OpenNode["streams"]["service"];
   /** True until a cluster that was restored paused is released. */
   isPaused(): boolean;
   /** Reads all partitions; takes as long as that does. */
@@ -95,7 +98,7 @@ async function openFeatures(parts: NodeParts, onOpen: (feature: Feature) => void
     .open({ authority: openCertificates })
     .open({ pause: openPause })
     .open({ rules: openRules, limits: openLimits, streams: openStreams, objects: openObjects })
-    .open({ kafka: openKafka, contracts: openContracts, access: openAccess })
+    .open({ kafka: openKafka, contracts: openContracts, access: openAccess, links: openLinks })
     .open({ subscriptions: openSubscriptions })
     .open({ restoreReport: openRestoreReport })
     .open({ events: openEvents }).opened;
@@ -210,6 +213,7 @@ class StetNode {
       cluster,
       partitions: host,
       invoker: this.#deployments.invoker,
+      streams: node.streams.service,
       isPaused,
       countContents: () => countContents(host, registry.view()),
       close: () => this.close(),
@@ -242,6 +246,7 @@ class StetNode {
       advertisedAddress,
       isStarting: () => !this.#isServing,
       describeProgram: () => this.#status.describeBackups(),
+      secretDocuments: SECRET_DOCUMENTS,
       mayShrink: (partitionId, change) => backups?.mayShrink(partitionId, change) ?? true,
       onTransport: (transport) => this.#ports.use(transport),
       onFatal: (error) => this.#end(error),

@@ -30,7 +30,9 @@ import type { EventServices } from "./routes/events.ts";
 import type { KafkaServices } from "./routes/kafka-clusters.ts";
 import type { LimitUsageServices } from "./routes/limit-usage.ts";
 import type { RuleServices } from "./routes/rules.ts";
+import type { SigningServices } from "./routes/signed-tokens.ts";
 import type { SubscriptionServices } from "./routes/subscriptions.ts";
+import type { StreamViewServices } from "./routes/view-streams.ts";
 import type { CauseTrends } from "./views/cause-trends.ts";
 import type { StreamPlaces } from "./views/event-stream.ts";
 import type { LiveAnswers } from "./views/live-answers.ts";
@@ -115,6 +117,8 @@ export type AllServices = AdminServices &
   KafkaServices &
   LimitUsageServices &
   RuleServices &
+  SigningServices &
+  StreamViewServices &
   SubscriptionServices & {
     /** Without it, the server records no requests. */
     readonly audit?: Audit | undefined;

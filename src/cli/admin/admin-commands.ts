@@ -10,6 +10,7 @@ import { eventsCommands } from "./events/events-commands.ts";
 import { invocationsCommands } from "./invocations/invocations-commands.ts";
 import { tailCommand } from "./invocations/tail-command.ts";
 import { kafkaClusterCommands } from "./kafka-clusters.ts";
+import { linksCommands } from "./links.ts";
 import { loginCommand, logoutCommand } from "./login.ts";
 import { replayCommand } from "./replay-command.ts";
 import { rulesCommands } from "./rules/rules-commands.ts";
@@ -18,6 +19,7 @@ import { searchCommand } from "./search.ts";
 import { servicesCommands } from "./services/services-commands.ts";
 import { sqlCommand } from "./sql-command.ts";
 import { stateCommands } from "./state/state-commands.ts";
+import { streamsCommands } from "./streams/streams-commands.ts";
 import { subscriptionsCommands } from "./subscriptions.ts";
 import { viewsCommands } from "./views.ts";
 import { vqueuesCommands } from "./vqueues.ts";
@@ -31,9 +33,11 @@ export function createAdminCommands(): Command[] {
     callCommand(),
     resolveCommand(),
     rejectCommand(),
+    linksCommands(),
     invocationsCommands(),
     causesCommands(),
     stateCommands(),
+    streamsCommands(),
     schedulesCommands(),
     eventsCommands(),
     sqlCommand(),

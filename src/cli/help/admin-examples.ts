@@ -42,6 +42,14 @@ stet resolve Order/one/approval '"yes"'
 stet resolve inv_1… '"r-4711"' --step "call bank"
 stet reject Order/one/approval "too expensive"
 stet reject sign_1…
+stet links resolve Order/one/approval '"yes"' --title "Ship it?"
+stet links resolve sign_1… --from-body
+stet links reject Order/one/approval "too expensive" --button Decline
+stet links reject sign_1… --json
+stet links result Order/one --expires 1d
+stet links result inv_1…
+stet streams share chat/7 --expires 2h
+stet streams share @acme/chat/ --prefix --json
 stet services list
 stet services list --extra
 stet services describe Orders
@@ -76,6 +84,14 @@ stet state patch Basket/7 -p '[{"op":"remove","path":"/coupon"}]'
 stet state patch Basket/7 -p '[{"op":"add","path":"/items/-","value":"tea"}]'
 stet state clear Basket/7
 stet state clear Basket --dry-run
+stet streams list
+stet streams list @acme/chat/ --json
+stet streams describe chat/7
+stet streams describe @acme/chat/7 --watch
+stet streams tail chat/7
+stet streams tail @acme/chat/7 --committed --json
+stet streams delete chat/7
+stet streams delete @acme/chat/7 --dry-run
 stet schedules create nightly --call Reports/build --cron "0 3 * * *"
 stet schedules create sync --call Stock/sync --every 15m --input '"all"'
 stet schedules change nightly --cron "30 4 * * *" --zone Europe/Berlin
@@ -219,6 +235,8 @@ stet access list
 stet access list --json
 stet access revoke ci
 stet access revoke stet-2 --certificate
+stet access rotate-signing-key
+stet access rotate-signing-key --yes
 stet access authority status
 stet access authority status --json
 stet access authority renew

@@ -241,6 +241,7 @@ export {
   wakeTimeOf,
   withMember,
 } from "./schedule.ts";
+export { findValueProblem } from "./scope-name.ts";
 export type {
   ConfiguredOptions,
   OptionMaxima,
@@ -251,6 +252,7 @@ export type {
 export { mapSettings, SERVICE_SETTINGS } from "./service-settings.ts";
 export { sha256 } from "./sha256.ts";
 export { shortenText } from "./shorten-text.ts";
+export { hideSignedTokens, SIGNED_TOKEN_PREFIX } from "./signed-token.ts";
 export { compareBytes, stateVersion } from "./state-version.ts";
 export {
   FIRST_OFFSET,

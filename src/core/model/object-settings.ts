@@ -13,6 +13,10 @@ export const OBJECT_METADATA = {
 
 export type ObjectSettingName = keyof typeof OBJECT_METADATA;
 
+export function isObjectSetting(name: string): name is ObjectSettingName {
+  return Object.hasOwn(OBJECT_METADATA, name);
+}
+
 /** A value in the state of an object, by which objects can be listed. */
 export interface IndexField {
   readonly name: string;

@@ -30,7 +30,7 @@ export interface Requester {
   readonly sink: DirectSink | undefined;
   /** As in the command; undefined for other invocations and schedules. */
   readonly submission: string | undefined;
-  readonly isExpiry?: true;
+  readonly isExpiry?: true | undefined;
 }
 
 /**
@@ -54,8 +54,7 @@ export function acceptRequest(
   }
 
   const { id, executionTimeMs } = request;
-  const usual = metadataOf(turn, request, submission);
-  const metadata = isExpiry ? { ...usual, isExpiry } : usual;
+  const metadata = metadataOf(turn, request, { submission, isExpiry });
   const sinks = sink === undefined ? [] : [sink];
   turn.state.journals.create(id);
   turn.state.journals.append(id, 0, {
@@ -78,7 +77,7 @@ export function acceptRequest(
 function metadataOf(
   turn: Turn,
   request: InvocationRequest,
-  submission: string | undefined,
+  { submission, isExpiry }: Omit<Requester, "sink">,
 ): InvocationMetadata {
   return {
     target: request.target,
@@ -99,6 +98,8 @@ function metadataOf(
     flow: request.flow,
     hasClaims: undefined,
     seat: undefined,
+    streams: undefined,
+    isExpiry,
   };
 }
 

@@ -52,7 +52,7 @@ class NodeEvents {
     this.#unwatchers.push(unwatch);
     rules.registry.onChange(() => this.#tellPartitions());
     // A cluster that begins to encrypt drops its indexes of objects.
-    this.#parts.keys?.onChange(() => this.#tellPartitions());
+    this.#parts.keys?.onActive(() => this.#tellPartitions());
     await this.#opening;
     host.rules.refresh = () => this.#refresh();
     this.#tellPartitions();

@@ -74,6 +74,7 @@ export class ClusterKeys {
   readonly #options: ClusterKeysOptions;
   readonly #document: VersionedDocument<Stored>;
   readonly #listeners = new Set<() => void>();
+  readonly #activeListeners = new Set<() => void>();
   #book: KeyBook | undefined;
   #version = 0;
   /** Without keys nothing is encrypted. Nobody gets it before this node is certain of that. */
@@ -177,6 +178,11 @@ export class ClusterKeys {
     this.#listeners.add(listener);
   }
 
+  /** Calls back when the cluster begins to encrypt. */
+  onActive(listener: () => void): void {
+    this.#activeListeners.add(listener);
+  }
+
   #install(book: KeyBook | undefined, version: number): void {
     const before = this.#book;
     this.#book = book;
@@ -185,6 +191,7 @@ export class ClusterKeys {
     this.#encryption = new Encryption(book && ringOf(book), book?.isActive === true);
     const hasChanged = book?.destroyed.length !== before?.destroyed.length;
     if (hasChanged) for (const listener of this.#listeners) listener();
+    if (book?.isActive && !before?.isActive) for (const listener of this.#activeListeners) listener();
   }
 
   /** Makes and uses keys as soon as all nodes can; resolves when it is done, or has to wait. */

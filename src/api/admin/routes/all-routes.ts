@@ -40,8 +40,10 @@ import {
   modifyService,
 } from "./services.ts";
 import { signInRoutes } from "./sign-in.ts";
+import { signedTokenRoutes } from "./signed-tokens.ts";
 import { subscriptionRoutes } from "./subscriptions.ts";
 import { putDeployment, updateDeployment } from "./update-deployment.ts";
+import { streamViewRoutes } from "./view-streams.ts";
 
 export const ALL_ROUTES: readonly Route[] = [
   health,
@@ -77,11 +79,13 @@ export const ALL_ROUTES: readonly Route[] = [
   ...operationRoutes,
   ...invocationLists,
   ...consoleRoutes,
+  ...streamViewRoutes,
   ...boardRoutes,
   ...kafkaClusterRoutes,
   ...changeFeedRoutes,
   ...contractRoutes,
   ...accessRoutes,
+  ...signedTokenRoutes,
   ...certificateRoutes,
   ...authorityRenewalRoutes,
   ...auditRoutes,

@@ -3,6 +3,7 @@ import { formatDuration } from "#base/duration";
 import type { ServiceSetting } from "#core/api-types/views";
 import { type FlowMetadataName, isFlowMetadata } from "#core/model/flow-metadata";
 import { type ManifestOptions, SERVICE_SETTINGS, type SetOptions } from "#core/model/index";
+import { isObjectSetting, OBJECT_METADATA, type ObjectSettingName } from "#core/model/object-settings";
 import {
   limited,
   resolveServiceOptions,
@@ -28,7 +29,7 @@ export function settingsOf(revision: ServiceRevision, defaults: SchemaDefaults):
     ({ isForWorkflows }) => !isForWorkflows || type === "workflow",
   ).flatMap(({ key, name, type }): ServiceSetting | ServiceSetting[] => {
     if (key === "about") return metadataSetting(service, key);
-    if (isFlowMetadata(key)) {
+    if (isFlowMetadata(key) || isObjectSetting(key)) {
       const setting = metadataSetting(service, key);
       return setting.from === "server" && setting.handlers.length === 0 ? [] : setting;
     }
@@ -67,10 +68,11 @@ export function settingsOf(revision: ServiceRevision, defaults: SchemaDefaults):
 /** Code sets it in its metadata, for the service or for single handlers. */
 function metadataSetting(
   { options, metadata, handlers }: ServiceRevision["service"],
-  key: "about" | FlowMetadataName,
+  key: "about" | FlowMetadataName | ObjectSettingName,
 ): ServiceSetting {
-  const own = metadata?.[`stet.${key}`];
-  const naming = handlers.filter((each) => each.metadata?.[`stet.${key}`] !== undefined);
+  const field = isObjectSetting(key) ? OBJECT_METADATA[key] : `stet.${key}`;
+  const own = metadata?.[field];
+  const naming = handlers.filter((each) => each.metadata?.[field] !== undefined);
   return {
     name: key,
     value: options[key] ?? own ?? "",
