@@ -1,6 +1,7 @@
 /** Tells whether an awakeable or a promise can still get its result, as a signed link must know. */
 import { type InvocationId, instanceOf, type SignalId } from "#core/model/index";
 import { signalKey } from "./notification-head.ts";
+import { startedFacts, takesNotifications } from "./notifications.ts";
 import type { PartitionReply } from "./partition-reply.ts";
 import type { PartitionState } from "./partition-state.ts";
 
@@ -23,15 +24,12 @@ export function stateOfAwaited(state: PartitionState, awaited: Awaited): Awaited
     if (found?.result !== undefined) return "answered";
   }
   if (status.kind === "completed") return "ended";
-  const started = status.kind === "inboxed" ? status.resumed : status;
   // A promise keeps its result for a run that has not begun, but nothing keeps a signal.
-  if (started === undefined || !("journal" in started)) {
-    return signal === undefined ? "open" : "unknown";
-  }
+  if (!takesNotifications(status)) return signal === undefined ? "open" : "unknown";
   if (signal !== undefined && state.journals.index(id).notifications.has(signalKey(signal))) {
     return "answered";
   }
-  return started.journal.outputIndex === undefined ? "open" : "ended";
+  return startedFacts(status).journal.outputIndex === undefined ? "open" : "ended";
 }
 
 /** The reply to a command with `ifOpen` that must not take effect. */

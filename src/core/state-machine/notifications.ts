@@ -71,13 +71,13 @@ function isOfEarlierRun(notification: Notification, { metadata }: InvocationStat
 }
 
 /** True if notifications are appended to the journal in this status. */
-function takesNotifications(status: InvocationStatus): status is StartedStatus | ResumedStatus {
+export function takesNotifications(status: InvocationStatus): status is StartedStatus | ResumedStatus {
   if (status.kind === "inboxed") return hasRun(status);
   return status.kind !== "scheduled" && status.kind !== "completed";
 }
 
 /** Journal, pin and times of an invocation that has run. */
-function startedFacts(status: StartedStatus | ResumedStatus): StartedFacts {
+export function startedFacts(status: StartedStatus | ResumedStatus): StartedFacts {
   return status.kind === "inboxed" ? status.resumed : status;
 }
 

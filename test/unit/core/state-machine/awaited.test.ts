@@ -6,7 +6,9 @@ import {
   bytes,
   END,
   invoke,
+  KEPT,
   local,
+  objectTarget,
   output,
   PIN,
   workflowTarget,
@@ -52,4 +54,23 @@ test.each([
   await send(18);
 
   expect(replies).toEqual(["not-found", "done", "already-completed", "not-found", "not-found"]);
+});
+
+test("an awakeable of a restart that waits for its first start takes no result", async () => {
+  const partition = await TestPartition.open();
+  const [old, object] = [local("old"), { target: objectTarget() }];
+  await partition.apply(invoke(old, object));
+  await partition.attempt(old, PIN, output(), END);
+  await partition.apply(invoke(local("holder"), object));
+  await partition.apply({
+    kind: "restart-invocation",
+    ...{ invocationId: old, newInvocationId: id, from: 0, retention: KEPT },
+    ...{ pinChange: { kind: "keep" }, requestId: undefined, deduplicationId: undefined },
+  });
+  const journal = await partition.journal(id);
+
+  const [answer] = effectsOf(await partition.apply(signal(17)), "reply");
+
+  expect(await partition.journal(id)).toEqual(journal);
+  expect(answer?.reply.kind).toBe("not-found");
 });
