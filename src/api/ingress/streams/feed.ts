@@ -11,11 +11,13 @@ export interface Followed extends Pick<StreamRead, "address" | "view"> {
   readonly ttlMs: number | undefined;
 }
 
-/** A reader that has read all there is. The feed calls one of the two, once. */
+/** A reader that has read all there is. The feed calls one of the three, once. */
 export interface Waiter {
   readonly offset: StreamOffset;
   take(batch: Batch): void;
   fail(error: unknown): void;
+  /** It has to read from the store by itself. */
+  catchUp(): void;
 }
 
 /** What a reader that follows a stream gets at once, and so the most that it can leave unread. */
@@ -77,8 +79,13 @@ export class Feed {
       }
       this.#offset = undefined;
     } catch (error) {
+      // What is refused at the feed's offset may be there at a later one.
+      const lastRefused = error instanceof IngressError ? this.#offset?.position : undefined;
       this.#offset = undefined;
-      for (const waiter of this.#takeWaiters()) waiter.fail(error);
+      for (const waiter of this.#takeWaiters()) {
+        if (lastRefused !== undefined && waiter.offset.position > lastRefused) waiter.catchUp();
+        else waiter.fail(error);
+      }
     }
   }
 

@@ -89,7 +89,7 @@ export class Reader implements Waiter {
     if (this.#next === undefined) return;
     const batch = whole.after(this.offset);
     if (batch === undefined) {
-      this.#catchUp();
+      this.catchUp();
       return;
     }
     this.offset = batch.page.next;
@@ -136,10 +136,10 @@ export class Reader implements Waiter {
   #ask(): void {
     this.#isAsking = true;
     if (this.#isUpToDate) this.#feed ??= this.#host.join(this.#followed as Followed);
-    if (!this.#isUpToDate || this.#feed?.add(this) !== true) this.#catchUp();
+    if (!this.#isUpToDate || this.#feed?.add(this) !== true) this.catchUp();
   }
 
-  #catchUp(): void {
+  catchUp(): void {
     const { address, view, born } = this.#followed as Followed;
     this.#isAsking = true;
     this.#isUpToDate = false;

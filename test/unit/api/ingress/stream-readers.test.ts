@@ -45,6 +45,8 @@ class MemoryStream {
   readonly reads: StreamRead[] = [];
   contentType = "application/json";
   failure: ServerError | undefined;
+  /** Appends before it are trimmed. */
+  start = 0;
   readonly #chunks: StreamChunk[] = [];
   #changed = Promise.withResolvers<void>();
 
@@ -61,8 +63,17 @@ class MemoryStream {
       typeof request.from !== "string" && request.from.position === this.#chunks.length;
     if (isAtEnd && request.waitMs > 0) await this.#changed.promise;
     if (this.failure !== undefined) throw this.failure;
-    const [start, end] = [0, this.#chunks.length].map((position) => ({ position, hash: position }));
-    const head = { start, end, isClosed: false, discarded: [] } as unknown as StreamHead;
+    const [start, end] = [this.start, this.#chunks.length].map((at) => ({
+      position: at,
+      hash: at,
+    }));
+    const head = {
+      name: "chat",
+      start,
+      end,
+      discarded: [],
+      isClosed: false,
+    } as never as StreamHead;
     const page = readPage(head, { ...request, appendsMax: 100 }, ({ from, to }) =>
       this.#chunks.slice(from, to),
     );
@@ -189,6 +200,22 @@ test("a reader that comes during a pause gets only the rest of the next batch", 
   await time.pass(5);
 
   expect(late.batches).toEqual([[1, 2], [3]]);
+});
+
+test("trimming ends readers that have missed something, and not those ahead of them", async () => {
+  const { time, stream, get, append } = await open();
+  const [behind] = Array.from({ length: 100 }, () => get());
+  await time.pass();
+  await append("1", "2", "3");
+  stream.start = 2;
+
+  const ahead = get();
+  await time.pass(5);
+  await append("4");
+  await time.pass(250);
+
+  expect([behind?.batches, behind?.end]).toEqual([[[1]], "proper"]);
+  expect([ahead.batches, ahead.end]).toEqual([[[3], [4]], undefined]);
 });
 
 test("nothing is read or sent for a stalled reader, which then catches up from the store", async () => {
