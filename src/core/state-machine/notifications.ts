@@ -71,7 +71,9 @@ function isOfEarlierRun(notification: Notification, { metadata }: InvocationStat
 }
 
 /** True if notifications are appended to the journal in this status. */
-export function takesNotifications(status: InvocationStatus): status is StartedStatus | ResumedStatus {
+export function takesNotifications(
+  status: InvocationStatus,
+): status is StartedStatus | ResumedStatus {
   if (status.kind === "inboxed") return hasRun(status);
   return status.kind !== "scheduled" && status.kind !== "completed";
 }

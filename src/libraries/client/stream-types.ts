@@ -95,7 +95,7 @@ export interface SharedStream {
 export interface HandlerStream<Message> {
   /**
    * Runs a step whose messages readers get at once. If the step runs again, Stet takes back those
-   * of the earlier run. Its result is recorded as JSON.
+   * of the earlier run. Its result is recorded as JSON. Await it before you await anything else.
    */
   run<T>(
     name: string,

@@ -11,7 +11,7 @@ import type {
 /** What the journal has of a streamed step. */
 type Written<T> =
   | { readonly result: T; readonly draft: string; readonly messages: number }
-  | { readonly refusal: string };
+  | { readonly refusal: string; readonly hasBegun: boolean };
 
 type Call = <T>(method: string, parameter?: object) => Promise<T>;
 
@@ -20,6 +20,12 @@ const JSON_SERDE = {
   serialize: (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value)),
   deserialize: <T>(bytes: Uint8Array): T => JSON.parse(new TextDecoder().decode(bytes)) as T,
 };
+
+/** No stream has this offset, so a read from it changes nothing and never waits. */
+const NO_OFFSET = "9000000000000000_0000000000000000";
+
+/** The name of the streamed step that an attempt runs. */
+const running = new WeakMap<StreamContext, string>();
 
 /** The stream of a name, such as `chat/7`, or `@acme/chat/7` in a scope. */
 export function streamOf<Message = unknown>(
@@ -34,7 +40,7 @@ export function streamOf<Message = unknown>(
   };
   return {
     run: async (step, action, options = {}) =>
-      runStep({ context, call, url: checkUrl(url), name: step, action }, options),
+      runAlone({ context, call, url: checkUrl(url), name: step, action }, options),
     append: (...messages) => call("append", messages),
     create: (settings) => call("create", settings),
     close: () => call("close"),
@@ -60,6 +66,25 @@ interface Step<Message, T> {
   action(draft: Draft<Message>): Promise<T>;
 }
 
+/** The SDK fails an attempt that awaits twice at a time, and its error does not say why. */
+async function runAlone<Message, T>(
+  step: Step<Message, T>,
+  options: StreamedStepOptions,
+): Promise<T> {
+  const { context, name } = step;
+  const other = running.get(context);
+  if (other !== undefined) {
+    const advice = "await one after the other, or run each in an invocation of its own";
+    throw new TypeError(`The streamed step "${name}" cannot run beside "${other}": ${advice}`);
+  }
+  running.set(context, name);
+  try {
+    return await runStep(step, options);
+  } finally {
+    running.delete(context);
+  }
+}
+
 async function runStep<Message, T>(
   step: Step<Message, T>,
   { reset, keep, ...retries }: StreamedStepOptions,
@@ -68,7 +93,7 @@ async function runStep<Message, T>(
   const { begin } = await call<{ begin: string }>("open", { reset, keep }).catch(
     async (error: Error) => {
       // A cancelled call still opens its writer. After a refusal, the open writer is another one.
-      if (error.name === "CancelledError") await call("abandon");
+      if (isCancelled(error)) await call("abandon");
       throw error;
     },
   );
@@ -78,7 +103,13 @@ async function runStep<Message, T>(
   let written: Written<T>;
   try {
     const options = { ...retries, serde: JSON_SERDE };
-    written = await context.run<Written<T>>(name, () => writeDraft(step, begin, signal), options);
+    const write = () =>
+      context.run<Written<T>>(name, () => writeDraft(step, begin, signal), options);
+    written = await write();
+    if ("refusal" in written && !written.hasBegun) {
+      await untilWriterIsKnown(call);
+      written = await write();
+    }
     if ("refusal" in written) return await failForGood(context, name, written.refusal);
   } catch (error) {
     ending.abort(error);
@@ -89,14 +120,29 @@ async function runStep<Message, T>(
   return written.result;
 }
 
+/**
+ * A restart from a prefix opens its writer again, and runs the step without waiting for that.
+ * The stream answers any later call only after it has heard of the writer.
+ */
+async function untilWriterIsKnown(call: Call): Promise<void> {
+  await call("read", { offset: NO_OFFSET }).catch((error: Error) => {
+    if (isCancelled(error)) throw error;
+  });
+}
+
+function isCancelled(error: Error): boolean {
+  return error.name === "CancelledError";
+}
+
 async function writeDraft<Message, T>(
   { url, action }: Step<Message, T>,
   begin: string,
   signal: AbortSignal,
 ): Promise<Written<T>> {
   const writer = new DraftWriter(url, signal);
+  let draft: string | undefined;
   try {
-    const draft = await writer.begin(begin);
+    draft = await writer.begin(begin);
     const result = await action(writer);
     // This also fails if the action has answered an abort with half a result.
     await writer.flush();
@@ -104,8 +150,8 @@ async function writeDraft<Message, T>(
   } catch (error) {
     const cause: unknown = writer.signal.aborted ? writer.signal.reason : error;
     // Another run would pay the model again, and get the same refusal.
-    if (cause instanceof FinalRefusal) return { refusal: cause.message };
-    throw cause;
+    if (!(cause instanceof FinalRefusal)) throw cause;
+    return { refusal: cause.message, hasBegun: draft !== undefined };
   } finally {
     writer.end();
   }

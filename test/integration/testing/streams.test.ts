@@ -4,10 +4,13 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import * as restate from "@restatedev/restate-sdk";
-import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { rpc } from "@restatedev/restate-sdk-clients";
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { type Draft, type HandlerStream, streamOf } from "#libraries/client/index";
 import { applyResets, isReset } from "#libraries/page/index";
 import { everyCrash, TestServer } from "#libraries/testing/index";
+import { PartitionRouter } from "#runtime/partition/routing/partition-router";
+import { StreamService } from "#runtime/streams/stream-service";
 
 type Script = (stream: HandlerStream<unknown>, context: restate.Context) => Promise<unknown>;
 
@@ -25,6 +28,7 @@ const writer = restate.service({
 let server: TestServer;
 beforeAll(async () => {
   const settings = {
+    STET_DEFAULT_NUM_PARTITIONS: "2",
     STET_STREAMS__MAX_APPEND_SIZE: "1024",
     STET_DEFAULT_RETRY_POLICY__INITIAL_INTERVAL: "1ms",
   };
@@ -230,4 +234,39 @@ test("after every crash the stream has the journal's answer, also for a test tha
     if (runs === 2) expect(runsWhenAnswered).toBe(2);
   });
   expect(resets).toBe(1);
+});
+
+test("a step is refused while another one of its invocation runs", async () => {
+  const seen = await play("first", async (stream, context) => {
+    const first = stream.run("first", async () => 1);
+    const other = streamOf(context, "second", { url });
+    const refusal = await other.run("second", async () => 2).catch(String);
+    return [refusal, await first, await other.run("second", async () => 2)];
+  });
+
+  expect(seen).toEqual([expect.stringContaining('"second" cannot run beside "first"'), 1, 2]);
+});
+
+test("a restarted step that is faster than the news of its writer still writes", async () => {
+  let runs = 0;
+  // This key and this name are in different partitions.
+  const name = "again";
+  script = (stream) => stream.run("ask", async ({ append }) => append(++runs));
+  const options = rpc.sendOpts({ idempotencyKey: "reopened" });
+  const sent = await server.ingress.serviceSendClient(writer).write(name, options);
+  await server.ingress.result(sent);
+  // The stream hears nothing from other partitions until it has refused the step.
+  const deliver = vi.spyOn(PartitionRouter.prototype, "deliver").mockReturnValue("refused");
+  onTestFinished(() => void vi.restoreAllMocks());
+  const { write } = StreamService.prototype;
+  const writes = vi.spyOn(StreamService.prototype, "write");
+  writes.mockImplementationOnce(function (this: StreamService, ...asked) {
+    return write.apply(this, asked).finally(() => deliver.mockRestore());
+  });
+
+  const restart = `/invocations/${sent.invocationId}/restart-as-new?from=1`;
+  await fetch(server.adminAPIBaseUrl() + restart, { method: "PATCH" });
+
+  await expect.poll(() => server.messagesOf(name), WAIT).toEqual([1, 2]);
+  expect(writes.mock.settledResults[0]?.value).toMatchObject({ code: "STREAM_WRITER_ENDED" });
 });
