@@ -140,6 +140,21 @@ test("an EventSource resumes after its last id, and gets 204 at the end", async 
   expect([(await resume(reader.lastId)).status, (await resume("7")).status]).toEqual([204, 400]);
 });
 
+test("an EventSource that has missed only the close is told of it, and then gets 204", async () => {
+  const url = urlOf("missed");
+  const end = (await send("PUT", url, [1])).headers.get("stream-next-offset");
+  await send("POST", url, undefined, { "stream-closed": "true" });
+  const resume = (id: string | null) =>
+    send("GET", `${url}?${SSE}`, undefined, { "last-event-id": id });
+
+  const events = await (await resume(end)).text();
+
+  expect(events).toContain('"streamClosed":true');
+  const id = /^id:(.*)$/m.exec(events)?.[1] ?? "";
+  expect((await resume(id)).status).toBe(204);
+  expect(await (await send("GET", `${url}?offset=${id}`)).json()).toEqual([]);
+});
+
 test("a page of another origin sees the headers, and no answer can run in a browser", async () => {
   const url = urlOf("page");
   await send("PUT", url, "<script>", { "content-type": "text/html" });

@@ -4,6 +4,9 @@ import type { StreamPage } from "#runtime/streams/stream-service";
 const [OPEN, COMMA, CLOSE] = [Buffer.from("["), Buffer.from(","), Buffer.from("]")];
 const DATA_EVENT = Buffer.from("event: data\ndata:");
 
+/** Follows the offset in the id of the event that says that a stream is closed. */
+export const CLOSED_MARK = "_closed";
+
 /** Whether server-sent events carry the messages of a stream as base64. */
 export function isBinary(contentType: string): boolean {
   return !isJsonStream(contentType) && !mediaTypeOf(contentType).startsWith("text/");
@@ -33,16 +36,15 @@ export class Batch {
     const offset = formatOffset(next);
     const state = isAtEnd ? '"streamClosed":true' : `"streamCursor":"${cursor}"`;
     const facts = `"streamNextOffset":"${offset}",${state}${isUpToDate ? ',"upToDate":true' : ""}`;
-    const [control, id] = [`event: control\ndata:{${facts}}`, `\nid:${offset}\n\n`];
+    const id = `\nid:${offset}\n\n`;
+    let controlEnd = chunks.length === 0 ? id : "\n\n";
+    if (isAtEnd) controlEnd = `\nid:${offset}${CLOSED_MARK}\n\n`;
+    const control = `event: control\ndata:{${facts}}${controlEnd}`;
     this.#cursor = cursor;
     this.#events =
       chunks.length === 0
-        ? Buffer.from(control + id, "latin1")
-        : Buffer.concat([
-            DATA_EVENT,
-            ...this.#data(),
-            Buffer.from(`${id}${control}\n\n`, "latin1"),
-          ]);
+        ? Buffer.from(control, "latin1")
+        : Buffer.concat([DATA_EVENT, ...this.#data(), Buffer.from(id + control, "latin1")]);
     return this.#events;
   }
 

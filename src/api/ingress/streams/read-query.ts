@@ -3,13 +3,14 @@ import { parseOffset } from "#core/model/index";
 import type { StreamRead } from "#runtime/streams/stream-service";
 import { findHeader } from "#runtime/submit/header-fields";
 import { invalidArgument } from "#runtime/submit/ingress-error";
+import { CLOSED_MARK } from "./batch.ts";
 import type { StreamAsked } from "./stream-access.ts";
 import { findParameter } from "./stream-target.ts";
 
 export interface ReadQuery extends Pick<StreamRead, "address" | "from" | "view"> {
   readonly live: "long-poll" | "sse" | undefined;
-  /** An `EventSource` connects again, and the offset is from its `Last-Event-ID`. */
-  readonly isResumed: boolean;
+  /** An `EventSource` connects again after the event that said that the stream is closed. */
+  readonly knowsClose: boolean;
   /** From the client's last answer; 0 without one. */
   readonly cursor: number;
 }
@@ -29,14 +30,17 @@ export function readQuery({ exchange, target: { address, query } }: StreamAsked)
   const lastId = (live === "sse" && findHeader(exchange.headers, "last-event-id")) || undefined;
   const offset = lastId ?? findParameter(query, "offset") ?? (live ? undefined : "-1");
   if (offset === undefined) throw invalidArgument('a live read needs an "offset"; the start is -1');
-  const from = offset === "-1" ? "start" : offset === "now" ? offset : parseOffset(offset);
+  // Pages also pass the id of their last event as the offset.
+  const isMarked = offset.endsWith(CLOSED_MARK);
+  const bare = isMarked ? offset.slice(0, -CLOSED_MARK.length) : offset;
+  const from = offset === "-1" ? "start" : offset === "now" ? offset : parseOffset(bare);
   if (from === undefined) {
     const name = lastId === undefined ? '"offset"' : "Last-Event-ID";
     throw invalidArgument(`${name} must be -1, now, or an offset that this stream has returned`);
   }
   const cursor = findParameter(query, "cursor") ?? "";
-  const isResumed = lastId !== undefined;
-  return { address, from, view, live, isResumed, cursor: /^\d{1,15}$/.test(cursor) ? +cursor : 0 };
+  const knowsClose = isMarked && lastId !== undefined;
+  return { address, from, view, live, knowsClose, cursor: /^\d{1,15}$/.test(cursor) ? +cursor : 0 };
 }
 
 /** Clients put the cursor into their next URL. It always grows, so no cache answers them twice. */

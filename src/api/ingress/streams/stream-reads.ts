@@ -58,7 +58,7 @@ export class StreamReads {
     let batch = await reader.first({ address, from, view, bytesMax });
     const isEmpty = batch.page.chunks.length === 0;
     // Only a 204 keeps an `EventSource` from connecting again.
-    const isOver = query.isResumed && isEmpty && batch.page.isAtEnd;
+    const isOver = query.knowsClose && isEmpty && batch.page.isAtEnd;
     if (live === "sse" && !isOver) return this.#events(reader, batch, { query, pass });
     if (live === "long-poll" && isEmpty && !batch.page.isAtEnd) {
       reader.wakeEvery(this.#longPollMs);
