@@ -252,7 +252,7 @@ test("a restarted step that is faster than the news of its writer still writes",
   // This key and this name are in different partitions.
   const name = "again";
   script = (stream) => stream.run("ask", async ({ append }) => append(++runs));
-  const options = rpc.sendOpts({ idempotencyKey: "reopened" });
+  const options = rpc.sendOpts<string>({ idempotencyKey: "reopened" });
   const sent = await server.ingress.serviceSendClient(writer).write(name, options);
   await server.ingress.result(sent);
   // The stream hears nothing from other partitions until it has refused the step.
