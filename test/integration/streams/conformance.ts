@@ -1,5 +1,5 @@
 import { runConformanceTests } from "@durable-streams/server-conformance-tests";
-import { beforeEach, describe } from "vitest";
+import { beforeAll, beforeEach, describe, expect } from "vitest";
 import type { NodeProcess } from "#fixtures/node-process";
 
 /** Two tests of the suite wait for a long poll to end. */
@@ -7,8 +7,15 @@ export const SUITE_SETTINGS = { STET_STREAMS__LONG_POLL_TIMEOUT: "1s" };
 
 /** Declares the tests of the conformance suite of Durable Streams, but for forks. */
 export function describeConformance(nodes: readonly NodeProcess[]): void {
-  // The suite has TTLs and timeouts of a second or two, which a machine that stalls can miss.
-  describe("the conformance suite", { retry: 3 }, () => {
+  describe("the conformance suite", () => {
+    // Only these may try again: a machine that stalls can miss their TTLs of a second or two.
+    // biome-ignore lint/correctness/noEmptyPattern: Vitest requires a pattern here.
+    beforeAll(({}, { tasks }) => {
+      const timed = tasks.find(({ name }) => name === "TTL Expiration Behavior");
+      const tests = timed?.type === "suite" ? timed.tasks : [];
+      expect(tests).not.toEqual([]);
+      for (const test of tests) test.retry = 3;
+    });
     let [asked, step] = [0, 1];
     beforeEach(({ task, skip }) => {
       skip(task.suite?.name.startsWith("Fork - ") === true, "Stet has no forks");
