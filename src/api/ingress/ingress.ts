@@ -34,8 +34,9 @@ import { Http1Server } from "./http1/http1-server.ts";
 import { Http2Server } from "./http2/http2-server.ts";
 import type { IngressMetrics } from "./ingress-metrics.ts";
 import { ProbeWatch } from "./probe-watch.ts";
-import { HEALTH_PATH, RequestHandler } from "./request-handler.ts";
+import { HEALTH_PATH, RequestHandler, type RequestHandlerOptions } from "./request-handler.ts";
 import type { StreamOptions } from "./streams/stream-options.ts";
+import { StreamRequests } from "./streams/stream-requests.ts";
 import { NodeHttp2Server } from "./transport/node-http2-server.ts";
 
 export interface IngressLimits {
@@ -101,13 +102,13 @@ export interface IngressOptions {
 /** What load balancers ask. */
 const PROBES: ReadonlySet<string> = new Set([HEALTH_PATH, `/${HEALTH_SERVICE}/Check`, "/"]);
 /**
- * Bounds the request bodies that are still arriving, over all connections. Without it, every client
- * that sends most of a large body and then stalls would hold that much memory. Once a body is
+ * Bounds the request bodies that are still arriving at one port. Without it, every client that
+ * sends most of a large body and then stalls would hold that much memory. Once a body is
  * complete, its partition bounds it.
  */
 const BODIES_BYTES_MAX = 512 * 1024 * 1024;
 /**
- * Bounds the answers that clients have not read yet, over all connections. A client that stops
+ * Bounds the answers that clients have not read yet, at one port. A client that stops
  * reading keeps its answer in memory. Above half of this limit the ingress drops stalled answers,
  * and above the limit it refuses new requests.
  */
@@ -118,6 +119,18 @@ const SILENT_MS = 200;
 /** Time in which the refusals of what was not finished may leave. */
 const ABANDON_MS = 200;
 
+type IngressPort = "ingress" | "streams";
+
+/** Each port has servers and budgets of its own, so the public one takes no room from calls. */
+interface Serving {
+  readonly handle: ExchangeHandler;
+  readonly http1: ConnectionServer;
+  readonly http2: ConnectionServer;
+  readonly handler: RequestHandler;
+  readonly bodies: ByteBudget;
+  readonly answers: ByteBudget;
+}
+
 /** The HTTP ingress: serves client requests on any number of addresses. */
 export class Ingress {
   /**
@@ -125,51 +138,62 @@ export class Ingress {
    */
   readonly handle: ExchangeHandler;
   readonly #options: IngressOptions;
-  readonly #handler: RequestHandler;
-  readonly #servers: readonly ConnectionServer[];
-  readonly #http1: ConnectionServer;
-  readonly #http2: ConnectionServer;
+  readonly #ports = new Map<IngressPort, Serving>();
+  readonly #servers: ConnectionServer[] = [];
   readonly #listeners: Listener[] = [];
-  readonly #heldByRequests: () => Readonly<Record<string, number>>;
   readonly #stopping = new AbortController();
   readonly #probes = new ProbeWatch();
+  /** Undefined until a client has asked for a stream. */
+  #streams: StreamRequests | undefined;
   #closing: Promise<void> | undefined;
 
   constructor(options: IngressOptions) {
     this.#options = options;
-    const { limits } = options;
+    this.handle = this.#serve("ingress").handle;
+  }
+
+  #serve(port: IngressPort): Serving {
+    const { limits, clock, logger, openStreams } = this.#options;
     const answers = new ByteBudget(limits.answersBytesMax ?? ANSWERS_BYTES_MAX);
     const budget = new ByteBudget(limits.bodiesBytesMax ?? BODIES_BYTES_MAX);
-    const { signal: stopping } = this.#stopping;
-    const handler = requestHandlerOf(options, { answers, bodies: budget, stopping });
+    const handler = requestHandlerOf(this.#options, {
+      answers,
+      bodies: budget,
+      stopping: this.#stopping.signal,
+      streams:
+        openStreams &&
+        ((environment) => {
+          this.#streams ??= new StreamRequests(openStreams(), environment, logger);
+          return this.#streams;
+        }),
+    });
     const onExchange: ExchangeHandler = (exchange) => {
       if (PROBES.has(exchange.target)) this.#noteProbe();
       handler.handle(exchange);
     };
-    this.handle = onExchange;
-    this.#handler = handler;
-    this.#heldByRequests = () => ({
-      requests: handler.inFlight,
-      bodyBytes: budget.heldBytes,
-      answerBytes: answers.heldBytes,
-      ...handler.streamReaders?.held,
-    });
     const bodies = { requestBytesMax: limits.requestBytesMax, budget };
-    this.#http1 = new Http1Server({ onExchange, bodies, answers, clock: options.clock });
+    const http1 = new Http1Server({ onExchange, bodies, answers, clock });
     const concurrentStreamsMax = limits.http2ConcurrentStreamsMax;
-    const http2 = { onExchange, bodies, answers, concurrentStreamsMax };
-    this.#http2 =
-      options.http2 === "node"
-        ? new NodeHttp2Server(http2)
-        : new Http2Server({ ...http2, clock: options.clock });
-    this.#servers = [this.#http1, this.#http2];
+    const shared = { onExchange, bodies, answers, concurrentStreamsMax };
+    const http2 =
+      this.#options.http2 === "node"
+        ? new NodeHttp2Server(shared)
+        : new Http2Server({ ...shared, clock });
+    const serving = { handle: onExchange, http1, http2, handler, bodies: budget, answers };
+    this.#servers.push(http1, http2);
+    this.#ports.set(port, serving);
+    return serving;
   }
 
   /** How much of everything is held for clients now; all 0 when there are none. */
   held(): Readonly<Record<string, number>> {
     const counts = this.#listeners.map((listener) => listener.counts);
+    const ports = [...this.#ports.values()];
     return {
-      ...this.#heldByRequests(),
+      requests: sum(ports.map(({ handler }) => handler.inFlight)),
+      bodyBytes: sum(ports.map(({ bodies }) => bodies.heldBytes)),
+      answerBytes: sum(ports.map(({ answers }) => answers.heldBytes)),
+      ...this.#streams?.readers.held,
       openConnections: sum(counts.map(({ open }) => open)),
       silentConnections: sum(counts.map(({ silent }) => silent)),
       servedConnections: sum(this.#servers.map(({ connectionCount }) => connectionCount)),
@@ -179,17 +203,14 @@ export class Ingress {
   /**
    * Starts to listen; port 0 picks one. Rejects if the address cannot be bound.
    *
-   * @param port `streams` serves only streams there, and always asks for a token
+   * @param port `streams` serves only streams and links there, and always asks for a token
    */
-  listen(address: ListenAddress, port: "ingress" | "streams" = "ingress"): Promise<BoundAddress> {
+  listen(address: ListenAddress, port: IngressPort = "ingress"): Promise<BoundAddress> {
     const { metrics } = this.#options;
+    const { http1, http2 } = this.#ports.get(port) ?? this.#serve(port);
     const listener = new Listener({
       port,
-      servers: {
-        http1: this.#http1,
-        http2: this.#http2,
-        idle: () => this.#servers.flatMap((server) => server.idle()),
-      },
+      servers: { http1, http2, idle: () => [http1, http2].flatMap((server) => server.idle()) },
       conditions: this.#options.conditions,
       tls: this.#options.openTls?.(),
       connectionsMax: this.#options.limits.connectionsMax,
@@ -224,7 +245,7 @@ export class Ingress {
     this.#stopping.abort();
     this.#options.dialIns?.retire();
     for (const server of this.#servers) server.retire();
-    this.#handler.streamReaders?.dismiss({ isFinal: false });
+    this.#streams?.readers.dismiss({ isFinal: false });
   }
 
   /** Stops accepting, finishes what is in flight for up to 5 s, then refuses it. Idempotent. */
@@ -238,7 +259,7 @@ export class Ingress {
     await Promise.all(this.#listeners.map((listener) => listener.stopAccepting()));
     const drained = Promise.all(this.#listeners.map((listener) => listener.drained));
     for (const server of this.#servers) server.drain();
-    this.#handler.streamReaders?.dismiss({ isFinal: true });
+    this.#streams?.readers.dismiss({ isFinal: true });
     // A client that has just connected is about to send a request.
     await withTimeout(systemScheduler, SILENT_MS, drained);
     await Promise.all(this.#listeners.map((listener) => listener.dropSilent()));
@@ -254,8 +275,7 @@ function sum(counts: readonly number[]): number {
   return counts.reduce((total, count) => total + count, 0);
 }
 
-interface IngressState {
-  readonly answers: ByteBudget;
+interface IngressState extends Pick<RequestHandlerOptions, "answers" | "streams"> {
   readonly bodies: ByteBudget;
   /** Aborts when the node is about to stop. */
   readonly stopping: AbortSignal;
@@ -263,7 +283,7 @@ interface IngressState {
 
 function requestHandlerOf(
   options: IngressOptions,
-  { answers, bodies, stopping }: IngressState,
+  { answers, bodies, stopping, streams }: IngressState,
 ): RequestHandler {
   const { schema, partitions, random, clock, logger, limits, features, metrics } = options;
   const { requestsPerSecondPerClientMax: count } = limits;
@@ -273,7 +293,7 @@ function requestHandlerOf(
     answers,
     isStopping: () => stopping.aborted,
     route: answerRequest,
-    openStreams: options.openStreams,
+    streams,
     environment: {
       handlers: new HandlerCache(schema),
       partitions,

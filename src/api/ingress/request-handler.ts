@@ -17,8 +17,7 @@ import { parseRequestPath } from "./http/request-path.ts";
 import { emptyResponse } from "./http/responses.ts";
 import { type IngressMetrics, outcomeOf } from "./ingress-metrics.ts";
 import { LINKS_PATH } from "./links/answer-link.ts";
-import type { StreamOptions } from "./streams/stream-options.ts";
-import { StreamRequests } from "./streams/stream-requests.ts";
+import type { StreamRequests } from "./streams/stream-requests.ts";
 import { STREAMS_PATH } from "./streams/stream-target.ts";
 
 export interface RequestHandlerOptions {
@@ -33,8 +32,8 @@ export interface RequestHandlerOptions {
   /** Counts a request of a client address, as `RequestRates` does; undefined: no limit. */
   readonly waitMsOf?: ((client: string) => number) | undefined;
   readonly answers: ByteBudget;
-  /** Called with the first request for a stream. Without it, there are none. */
-  readonly openStreams?: (() => StreamOptions) | undefined;
+  /** Called with each request for a stream. Without it, there are none. */
+  readonly streams?: ((environment: RouteEnvironment) => StreamRequests) | undefined;
   /** The node is about to stop: probes hear it while requests are still served. */
   readonly isStopping: () => boolean;
   readonly metrics: IngressMetrics;
@@ -55,7 +54,6 @@ export const HEALTH_PATH = "/restate/health";
 export class RequestHandler {
   readonly #options: RequestHandlerOptions;
   #inFlight = 0;
-  #streams: StreamRequests | undefined;
 
   constructor(options: RequestHandlerOptions) {
     this.#options = options;
@@ -66,23 +64,18 @@ export class RequestHandler {
     return this.#inFlight;
   }
 
-  /** Undefined until a client has asked for a stream. */
-  get streamReaders(): StreamRequests["readers"] | undefined {
-    return this.#streams?.readers;
-  }
-
   /** Answers one exchange; never throws. */
   handle(exchange: ServerExchange): void {
-    const { openStreams } = this.#options;
-    if (openStreams !== undefined && exchange.target.startsWith(STREAMS_PATH)) {
-      this.#handleStream(exchange, openStreams);
+    const { streams, environment } = this.#options;
+    if (streams !== undefined && exchange.target.startsWith(STREAMS_PATH)) {
+      this.#handleStream(exchange, streams(environment));
     } else if (exchange.connection.port === "streams" && !exchange.target.startsWith(LINKS_PATH)) {
       this.#handleStranger(exchange);
     } else this.#handleCall(exchange);
   }
 
-  #handleStream(exchange: ServerExchange, openStreams: () => StreamOptions): void {
-    const { environment, metrics, answers, logger } = this.#options;
+  #handleStream(exchange: ServerExchange, streams: StreamRequests): void {
+    const { metrics, answers } = this.#options;
     if (exchange.method === "OPTIONS") {
       exchange.respond(preflightResponse(exchange.headers));
     } else if (answers.isExceeded) {
@@ -91,8 +84,7 @@ export class RequestHandler {
     } else if (!this.#isInRate(exchange)) {
       metrics.onRequestRateLimited();
     } else {
-      this.#streams ??= new StreamRequests(openStreams(), environment, logger);
-      void this.#streams.handle(exchange);
+      void streams.handle(exchange);
     }
   }
 

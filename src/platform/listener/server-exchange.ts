@@ -33,8 +33,10 @@ export interface ServerExchange {
    * The whole body, at once if it has arrived with the head. The caller may keep it.
    *
    * Rejects with `BodyError`. Called at most once; a body that is not read is discarded.
+   *
+   * @param bytesMax a lower bound than that of the port
    */
-  readBody(): Uint8Array | Promise<Uint8Array>;
+  readBody(bytesMax?: number): Uint8Array | Promise<Uint8Array>;
   /**
    * The body as it arrives, in place of `readBody`; over HTTP/1 it comes in one part. To be called
    * before the response is begun, which ends a body that is not read.

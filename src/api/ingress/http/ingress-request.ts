@@ -56,6 +56,29 @@ export function withBody<T>(
   return body instanceof Promise ? body.catch(refuseBody).then(take) : take(body);
 }
 
+/**
+ * Reads a body that has a bound of its own, and refuses it as soon as it passes that.
+ *
+ * @param problem names the bound
+ * @throws IngressError also as a rejection
+ */
+export function readBoundedBody(
+  exchange: ServerExchange,
+  bytesMax: number,
+  problem: string,
+): Uint8Array | Promise<Uint8Array> {
+  if ((exchange.contentLength ?? 0) > bytesMax)
+    throw new IngressError("PAYLOAD_TOO_LARGE", problem);
+  const body = exchange.readBody(bytesMax);
+  if (!(body instanceof Promise)) return body;
+  return body.catch((error: unknown) => {
+    // A body that says it fits has passed the bound of the port.
+    const isOver = error instanceof BodyError && error.reason === "too-large";
+    if (!isOver || exchange.contentLength !== undefined) return refuseBody(error);
+    throw new IngressError("PAYLOAD_TOO_LARGE", problem);
+  });
+}
+
 function requireSmall(body: Uint8Array): Uint8Array {
   if (body.length <= READ_BYTES_MAX) return body;
   throw new IngressError("PAYLOAD_TOO_LARGE", "a request without a payload has at most 1 MiB");

@@ -73,12 +73,12 @@ export class Http1Exchange extends Abandonable implements ServerExchange {
     return this.#continueWanted && !this.body.settled && !this.isAnswered;
   }
 
-  readBody(): Uint8Array | Promise<Uint8Array> {
+  readBody(bytesMax?: number): Uint8Array | Promise<Uint8Array> {
     if (!this.body.settled) {
       this.#continueWanted = this.head.expectsContinue;
       this.#owner.onBodyWanted(this);
     }
-    return this.body.read();
+    return this.body.read(bytesMax);
   }
 
   readParts(): AsyncIterable<Uint8Array> {

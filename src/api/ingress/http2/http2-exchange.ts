@@ -110,11 +110,11 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
 
   // --- the request ------------------------------------------------------------------------------
 
-  readBody(): Uint8Array | Promise<Uint8Array> {
+  readBody(bytesMax?: number): Uint8Array | Promise<Uint8Array> {
     this.#isBodyWanted = true;
     this.#movedAtMs = this.#owner.nowMs();
     this.#sendContinue();
-    return this.#body.read();
+    return this.#body.read(bytesMax);
   }
 
   readParts(): AsyncIterable<Uint8Array> {

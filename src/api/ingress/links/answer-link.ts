@@ -15,7 +15,7 @@ import type { LinkGrant } from "#security/signing/grant";
 import { describeEnd } from "../admit-request.ts";
 import { formatOf } from "../http/attach.ts";
 import type { LinkServices, RouteAnswer, RouteEnvironment } from "../http/environment.ts";
-import { type IngressRequest, withBody } from "../http/ingress-request.ts";
+import { type IngressRequest, readBoundedBody } from "../http/ingress-request.ts";
 import { doneAnswer, openAnswer, refusalAnswer, resultAnswer } from "./link-answers.ts";
 
 /** The code of the failure that the handler sees, as for any awakeable that is rejected. */
@@ -148,13 +148,8 @@ async function complete(use: Use): Promise<IngressResponse> {
 async function readContent({ request, grant }: Use): Promise<Uint8Array> {
   const { fixed, body, bytesMax = 0 } = grant;
   if (fixed !== undefined) return Buffer.from(fixed);
-  const requireFit = (length: number) => {
-    if (length <= bytesMax) return;
-    throw new IngressError("PAYLOAD_TOO_LARGE", `This link takes at most ${bytesMax} bytes`);
-  };
-  requireFit(request.exchange.contentLength ?? 0);
-  const content = await withBody(request, (all) => all);
-  requireFit(content.length);
+  const problem = `This link takes at most ${bytesMax} bytes`;
+  const content = await readBoundedBody(request.exchange, bytesMax, problem);
   // A handler that cannot parse the value would fail in every attempt.
   if (body === "json" && !(isUtf8(content) && isJson(Buffer.from(content).toString()))) {
     throw new IngressError("INVALID_ARGUMENT", "This link takes a body of JSON");

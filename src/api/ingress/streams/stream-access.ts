@@ -1,13 +1,14 @@
 /** Decides who may use a stream: by a signed token, or as a caller of the ingress. */
 import type { Operation } from "#base/operation";
 import { ServerError } from "#core/errors/index";
-import { STREAMS_SERVICE, type StreamAddress } from "#core/model/index";
+import type { StreamAddress } from "#core/model/index";
 import type { ServerExchange } from "#platform/listener/server-exchange";
 import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError } from "#runtime/submit/ingress-error";
 import type { Identity } from "#security/auth/identity";
 import { STREAM_OPERATIONS } from "#security/permissions/ingress-operations";
-import { describeRefusal, isWithin } from "#security/permissions/limits";
+import { describeRefusal } from "#security/permissions/limits";
+import { seesStream } from "#security/permissions/stream-limits";
 import { type Grant, SIGNED_TOKEN_PREFIX } from "#security/signing/grant";
 import { admitRequest, credentialsOf, describeEnd } from "../admit-request.ts";
 import type { RouteAnswer, RouteEnvironment } from "../http/environment.ts";
@@ -101,8 +102,7 @@ export class StreamAccess {
     return admitRequest(request, authorizer, this.#environment, {
       operation,
       answer({ limits, onOutside }) {
-        const belongings = { service: STREAMS_SERVICE, scope: address.scope, key: address.name };
-        if (limits === undefined || isWithin(limits, belongings)) return answer({ isStillValid });
+        if (limits === undefined || seesStream(limits, address)) return answer({ isStillValid });
         onOutside?.();
         throw new IngressError("ROLE_INSUFFICIENT", describeRefusal(limits));
       },

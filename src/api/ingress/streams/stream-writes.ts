@@ -13,14 +13,13 @@ import {
   streamPathOf,
 } from "#core/model/index";
 import {
-  BodyError,
   EMPTY_BODY,
   type IngressResponse,
   type ServerExchange,
 } from "#platform/listener/server-exchange";
 import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
-import { bodyRefusal } from "../http/ingress-request.ts";
+import { readBoundedBody } from "../http/ingress-request.ts";
 import { emptyResponse, jsonResponse } from "../http/responses.ts";
 import type { StreamAsked } from "./stream-access.ts";
 import type { StreamOptions } from "./stream-options.ts";
@@ -121,20 +120,8 @@ export class StreamWrites {
 
   #readBody(exchange: ServerExchange): Uint8Array | Promise<Uint8Array> {
     const { appendBytesMax } = this.#options;
-    const tooLarge = () => {
-      const text = `an append can have at most ${appendBytesMax} bytes (streams.max-append-size)`;
-      return new IngressError("PAYLOAD_TOO_LARGE", text);
-    };
-    if ((exchange.contentLength ?? 0) > appendBytesMax) throw tooLarge();
-    const take = (body: Uint8Array): Uint8Array => {
-      if (body.length > appendBytesMax) throw tooLarge();
-      return body;
-    };
-    const body = exchange.readBody();
-    if (!(body instanceof Promise)) return take(body);
-    return body.then(take, (error: unknown) => {
-      throw error instanceof BodyError ? bodyRefusal(error) : error;
-    });
+    const text = `an append can have at most ${appendBytesMax} bytes (streams.max-append-size)`;
+    return readBoundedBody(exchange, appendBytesMax, text);
   }
 }
 

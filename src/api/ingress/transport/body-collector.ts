@@ -17,6 +17,7 @@ export interface BodyLimits {
 export class BodyCollector {
   readonly #limits: BodyLimits;
   readonly #gathered = new ByteGatherer();
+  #bytesMax: number;
   #complete = false;
   #failure: BodyErrorReason | undefined;
   #waiter: PromiseWithResolvers<Uint8Array> | undefined;
@@ -27,6 +28,7 @@ export class BodyCollector {
 
   constructor(limits: BodyLimits) {
     this.#limits = limits;
+    this.#bytesMax = limits.requestBytesMax;
   }
 
   /** True once nothing more is expected. */
@@ -37,13 +39,12 @@ export class BodyCollector {
   /** Adds a chunk, which must not change afterwards. False if a limit is exceeded. */
   add(chunk: Uint8Array): boolean {
     if (this.settled) return this.#failure === undefined;
-    const { requestBytesMax, budget } = this.#limits;
     const bytes = this.#gathered.byteCount + chunk.length;
-    if (bytes > requestBytesMax && !this.#isReadInParts) {
+    if (bytes > this.#bytesMax && !this.#isReadInParts) {
       this.fail("too-large");
       return false;
     }
-    if (!budget.take(chunk.length)) {
+    if (!this.#limits.budget.take(chunk.length)) {
       this.fail("overloaded");
       return false;
     }
@@ -75,7 +76,12 @@ export class BodyCollector {
   }
 
   /** The body, at once if it is complete; to be called once. */
-  read(): Uint8Array | Promise<Uint8Array> {
+  read(bytesMax = this.#bytesMax): Uint8Array | Promise<Uint8Array> {
+    this.#bytesMax = Math.min(this.#bytesMax, bytesMax);
+    if (this.#gathered.byteCount > bytesMax) {
+      this.#complete = false;
+      this.fail("too-large");
+    }
     if (this.#complete) return this.#take();
     if (this.#failure !== undefined) return Promise.reject(new BodyError(this.#failure));
     this.#waiter = Promise.withResolvers<Uint8Array>();

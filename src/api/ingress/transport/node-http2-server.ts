@@ -176,7 +176,7 @@ class Http2Exchange implements ServerExchange {
     this.contentLength = length === undefined ? undefined : Number(length);
   }
 
-  readBody(): Uint8Array | Promise<Uint8Array> {
+  readBody(bytesMax?: number): Uint8Array | Promise<Uint8Array> {
     const stream = this.#stream;
     this.#sendContinue();
     const collector = new BodyCollector(this.#bodies);
@@ -193,7 +193,7 @@ class Http2Exchange implements ServerExchange {
       this.respond({ status: 408, headers: [], body: EMPTY_BODY });
       collector.fail("aborted");
     });
-    return collector.read();
+    return collector.read(bytesMax);
   }
 
   readParts(): AsyncIterable<Uint8Array> {
