@@ -282,6 +282,7 @@ export {
 export {
   concatBytes,
   isJsonStream,
+  isTextStream,
   JSON_STREAM_TYPE,
   mediaTypeOf,
   readJsonMessages,

@@ -22,6 +22,10 @@ export function isJsonStream(contentType: string): boolean {
   return mediaTypeOf(contentType) === JSON_STREAM_TYPE;
 }
 
+export function isTextStream(contentType: string): boolean {
+  return mediaTypeOf(contentType).startsWith("text/");
+}
+
 /**
  * Reads a message, or a list of them, which may be empty. The result has no line breaks.
  *

@@ -1,10 +1,10 @@
 import type { Clock, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
-import { utf8Length } from "#base/utf8";
 import { ServerError } from "#core/errors/index";
 import {
   type AddressedWrite,
   type InvocationId,
+  isTextStream,
   resetMessage,
   type StreamAddress,
   type StreamBounds,
@@ -29,6 +29,11 @@ import {
 } from "#runtime/partition/inspection/stream-question";
 import { pausedRefusal } from "#runtime/partition/leadership/refusals";
 import type { Encryption } from "#security/encryption/index";
+import {
+  continuesCharacter,
+  UNFINISHED_BYTES_MAX,
+  unfinishedCharacter,
+} from "./split-character.ts";
 import { WriteLane } from "./write-lane.ts";
 
 export interface StreamRead {
@@ -58,6 +63,8 @@ export interface ReadAppend extends StreamMessages {
 
 export interface StreamPage extends Omit<ChunkPage, "chunks">, StreamFacts {
   readonly chunks: readonly ReadAppend[];
+  /** If a text begins in the middle of a character: the bytes of it in earlier appends. */
+  readonly lead?: Uint8Array | undefined;
 }
 
 export interface StreamServiceOptions {
@@ -77,8 +84,6 @@ export interface StreamServiceOptions {
 const WAITING_WRITES_MAX = 50_000;
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 const IDS_MAX = 20_000;
-/** The head of a stream keeps these headers, and is written again after each append. */
-const HEADER_BYTES_MAX = 256;
 
 /**
  * Writes and reads streams from any node. What the stream refuses is an answer. Both reject with
@@ -104,8 +109,6 @@ export class StreamService {
     if (write.kind !== "delete" && this.#options.isHeld?.() === true) {
       throw pausedRefusal(this.#options.host.partitionOf(this.#idOf(address)), undefined);
     }
-    const refusal = findLongHeader(write);
-    if (refusal !== undefined) return refusal;
     const bytes = streamBytesOf(write);
     const isFull = this.#waitingCount >= WAITING_WRITES_MAX;
     if (isFull || (this.#waitingCount > 0 && this.#waitingBytes + bytes > WAITING_BYTES_MAX)) {
@@ -138,7 +141,23 @@ export class StreamService {
     if (request.isQuiet !== true && needsTouch(page, this.#options.clock.nowMs())) {
       await this.#touch(id, address);
     }
-    return readable(page, encryption);
+    const clear = readable(page, encryption);
+    const isSplit = continuesCharacter(clear.chunks[0]?.data[0]) && isTextStream(page.contentType);
+    return isSplit ? { ...clear, lead: await this.#findLead(stored, page) } : clear;
+  }
+
+  /** Reads backwards, to the append in which the first character of a page begins. */
+  async #findLead(read: StoredRead, { from, born }: StoredPage): Promise<Uint8Array> {
+    const parts: Uint8Array[] = [];
+    const first = Math.max(0, from.position - UNFINISHED_BYTES_MAX);
+    for (let position = from.position - 1; position >= first; position--) {
+      const page = await this.#find({ ...read, position, born, bytesMax: 1, waitMs: 0 }, undefined);
+      const [chunk] = page.kind === "page" ? readable(page, this.#options.encryption()).chunks : [];
+      if (chunk === undefined) break;
+      parts.unshift(chunk.data);
+      if (!chunk.data.subarray(-UNFINISHED_BYTES_MAX).every(continuesCharacter)) break;
+    }
+    return unfinishedCharacter(parts);
   }
 
   partitionOf(address: StreamAddress): number {
@@ -206,18 +225,6 @@ export class StreamService {
     const text = 'Streams can be used after "stet cluster finish-upgrade"';
     throw new ServerError("UPGRADE_UNFINISHED", text);
   }
-}
-
-function findLongHeader(write: StreamWrite): StreamRefusal | undefined {
-  if (write.kind !== "create" && write.kind !== "append") return undefined;
-  const isLong = (text = "") => utf8Length(text) > HEADER_BYTES_MAX;
-  let name: string;
-  if (isLong(write.contentType)) name = "Content-Type";
-  else if (write.kind === "append" && isLong(write.producer?.id)) name = "Producer-Id";
-  else if (write.kind === "append" && isLong(write.order)) name = "Stream-Seq";
-  else return undefined;
-  const message = `${name} can have at most ${HEADER_BYTES_MAX} bytes`;
-  return { kind: "refused", code: "INVALID_ARGUMENT", message };
 }
 
 /** @throws ServerError `KEY_DESTROYED`, `SEALED_DATA_DAMAGED` */

@@ -1,4 +1,6 @@
-import { formatOffset, isJsonStream, mediaTypeOf, type StreamOffset } from "#core/model/index";
+import { formatOffset, isJsonStream, isTextStream, type StreamOffset } from "#core/model/index";
+import { EMPTY_BODY } from "#platform/listener/server-exchange";
+import { unfinishedCharacter } from "#runtime/streams/split-character";
 import type { StreamPage } from "#runtime/streams/stream-service";
 
 const [OPEN, COMMA, CLOSE] = [Buffer.from("["), Buffer.from(","), Buffer.from("]")];
@@ -6,7 +8,7 @@ const DATA_EVENT = Buffer.from("event: data\ndata:");
 
 /** Whether server-sent events carry the messages of a stream as base64. */
 export function isBinary(contentType: string): boolean {
-  return !isJsonStream(contentType) && !mediaTypeOf(contentType).startsWith("text/");
+  return !isJsonStream(contentType) && !isTextStream(contentType);
 }
 
 /** A page of a stream as it goes to readers. It is encoded once, however many get it. */
@@ -55,7 +57,14 @@ export class Batch {
       ? page.chunks.length
       : page.chunks.findIndex(({ after }) => after === from.hash) + 1;
     if (start === 0 && !isLast) return undefined;
-    return new Batch({ ...page, from, chunks: page.chunks.slice(start) });
+    const lead = isTextStream(page.contentType) ? this.#unfinishedAt(start) : undefined;
+    return new Batch({ ...page, from, lead, chunks: page.chunks.slice(start) });
+  }
+
+  /** The beginning of a character that the first `count` appends leave unfinished. */
+  #unfinishedAt(count: number): Uint8Array {
+    const { lead = EMPTY_BODY, chunks } = this.page;
+    return unfinishedCharacter([lead, ...chunks.slice(0, count).map(({ data }) => data)]);
   }
 
   #parts(): Uint8Array[] {
@@ -72,10 +81,13 @@ export class Batch {
 
   /** Stored JSON has no line breaks. In text, each line gets a field of its own. */
   #data(): Uint8Array[] {
-    const { contentType } = this.page;
+    const { contentType, chunks, lead = EMPTY_BODY, isAtEnd } = this.page;
     if (isJsonStream(contentType)) return this.#parts();
     if (isBinary(contentType)) return [Buffer.from(this.body.toString("base64"), "latin1")];
-    const lines = this.body.toString("latin1").split(/\r\n|\r|\n/);
+    // Readers decode each event by itself, so a character goes with the append that finishes it.
+    const text = Buffer.concat([lead, this.body]);
+    const end = text.length - (isAtEnd ? 0 : this.#unfinishedAt(chunks.length).length);
+    const lines = text.toString("latin1", 0, end).split(/\r\n|\r|\n/);
     // Readers drop one space after the colon.
     const kept = lines.map((line) => (line.startsWith(" ") ? ` ${line}` : line));
     return [Buffer.from(kept.join("\ndata:"), "latin1")];

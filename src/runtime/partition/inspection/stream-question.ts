@@ -52,6 +52,8 @@ export interface StoredRead {
   readonly waitMs: number;
   /** From the page before: the reader continues in that stream, and in no later one of its name. */
   readonly born: number | undefined;
+  /** Begins at this append instead, whatever the hash of its offset is. */
+  readonly position?: number | undefined;
 }
 
 /** What readers are told about a stream. */
@@ -94,6 +96,7 @@ export const STREAM: LeaderQuestion<Asked & StoredRead, StoredPage | StreamRefus
     bytesMax: field(7, uint),
     waitMs: field(8, uint),
     born: optional(9, uint),
+    position: optional(10, uint),
   }),
   answer: answerCodec,
   async find(request, { processor, node, signal }) {
@@ -157,12 +160,15 @@ async function waitFor(
 }
 
 function readNow(store: PartitionStore, request: StoredRead, clock: Clock) {
-  const { id, address, offset, edge, view, bytesMax } = request;
+  const { id, address, offset, edge, view, bytesMax, position } = request;
   const question = store.streams.reader<StoredPage | StreamRefusal>(id, (head, fetch) => {
     if (head === undefined || isExpired(head, clock.nowMs())) return notFound(address);
     const { contentType, born, touchedAtMs, ttlMs, expiresAtMs } = head;
     if (born !== (request.born ?? born)) return ofOtherHistory(head);
-    const from = offset ?? edge;
+    const isKept =
+      position !== undefined && position >= head.start.position && position < head.end.position;
+    const [chunk] = isKept ? fetch({ from: position, to: position + 1, bytesMax: 1 }) : [];
+    const from = position === undefined ? (offset ?? edge) : { position, hash: chunk?.before ?? 0 };
     const page = readPage(head, { from, view, bytesMax, appendsMax: APPENDS_MAX }, fetch);
     if (page.kind !== "page") return page;
     return Object.assign(page, { contentType, born, touchedAtMs, ttlMs, expiresAtMs });

@@ -92,21 +92,6 @@ test("a node refuses more bytes than may wait, and takes them again afterwards",
   expect(await writeAll(service, [large])).toEqual(["done"]);
 });
 
-test.each<[string, (text: string) => StreamWrite]>([
-  ["Producer-Id", (id) => appendOf([1], { producer: { id, epoch: 0, sequence: 0 } })],
-  ["Stream-Seq", (order) => appendOf([1], { order })],
-  ["Content-Type", (text) => createOf({ contentType: `application/json;${text.slice(17)}` })],
-])("%s, which the stream would keep, has a bound", async (header, writeOf) => {
-  const service = serviceOf();
-
-  expect(await service.write(CHAT, writeOf("x".repeat(256)))).toMatchObject({ kind: "done" });
-  expect(await service.write(CHAT, writeOf("x".repeat(257)))).toMatchObject({
-    code: "INVALID_ARGUMENT",
-    message: `${header} can have at most 256 bytes`,
-  });
-  expect(sizes).toEqual([1]);
-});
-
 test("before the upgrade is finished, neither the node nor a leader takes anything", async () => {
   const service = serviceOf({ format: () => 4 });
   const read = { address: CHAT, from: "start", view: "all", bytesMax: 1, waitMs: 0 } as const;
