@@ -6,7 +6,7 @@ import { clientOf } from "#platform/listener/client-counts";
 import type { IngressResponse, ServerExchange } from "#platform/listener/server-exchange";
 import type { StreamedResponse } from "#platform/listener/streamed-response";
 import { findHeader } from "#runtime/submit/header-fields";
-import { IngressError, notFound } from "#runtime/submit/ingress-error";
+import { IngressError } from "#runtime/submit/ingress-error";
 import { overloaded, shuttingDown } from "#runtime/submit/routing-failure";
 import { refuseRequest } from "./answer-request.ts";
 import { allowCrossOrigin, preflightResponse, withCrossOrigin } from "./cross-origin.ts";
@@ -49,6 +49,7 @@ const LENGTH_LIMIT_EXCEEDED: IngressResponse = {
 
 /** What probes ask; it has to be answered when nothing else is. */
 export const HEALTH_PATH = "/restate/health";
+const ONLY_STREAMS = "this port serves only streams and signed links; call handlers at the ingress";
 
 /** Answers exchanges, in this order: body limit, preflight, probe, overload, route. */
 export class RequestHandler {
@@ -90,9 +91,14 @@ export class RequestHandler {
 
   /** The port of streams is public. It answers probes, without the names of services. */
   #handleStranger(exchange: ServerExchange): void {
-    const isProbe = exchange.target === HEALTH_PATH;
-    if (isProbe && !this.#options.isStopping()) exchange.respond(emptyResponse(200));
-    else exchange.respond(refuseRequest(exchange, isProbe ? shuttingDown() : notFound()));
+    const { method, target, headers } = exchange;
+    const isProbe = target === HEALTH_PATH;
+    if (method === "OPTIONS") exchange.respond(preflightResponse(headers));
+    else if (isProbe && !this.#options.isStopping()) exchange.respond(emptyResponse(200));
+    else {
+      const error = isProbe ? shuttingDown() : new IngressError("NOT_FOUND", ONLY_STREAMS);
+      exchange.respond(allowCrossOrigin(refuseRequest(exchange, error), headers));
+    }
   }
 
   #handleCall(exchange: ServerExchange): void {

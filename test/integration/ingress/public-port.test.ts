@@ -52,6 +52,19 @@ test("nor does its body take the room of their bodies", async () => {
   await eventually(() => expect(node.ingress.held()).toMatchObject({ bodyBytes: 1_800 }));
 });
 
+test("a page that calls a handler there can read why that fails", async () => {
+  const client = await open({});
+  const rest = "/Chat/ask HTTP/1.1\r\nhost: a\r\norigin: http://shop.example\r\n\r\n";
+
+  client.send(`OPTIONS ${rest}POST ${rest}`);
+
+  const headers = { "access-control-allow-origin": "http://shop.example" };
+  expect(await client.responses(2)).toMatchObject([
+    { statusLine: expect.stringContaining("200"), headers },
+    { body: expect.stringContaining("only streams and signed links"), headers },
+  ]);
+});
+
 test("a body of unknown length is refused as soon as it passes the bound of its link", async () => {
   const client = await open({});
 
