@@ -11,8 +11,8 @@ export const streamsSection = z
     "bind-address": bindAddress
       .optional()
       .describe(
-        "Interface and port that serve only streams, and always ask for a token: the port to " +
-          "publish. It has the TLS of the ingress. Off when unset.",
+        "Interface and port that serve only streams and signed links, and always ask for a " +
+          "token: the port to publish. It has the TLS of the ingress. Off when unset.",
       ),
     "max-readers": integer({ min: 1 })
       .default(20_000)
