@@ -207,6 +207,7 @@ ui: setup test/product/console/run.ts ## open every page of the console in Chrom
 ##@ Benchmarks
 
 bench: setup $(ORACLE) test/bench/run.ts ## the original server and Stet in alternating rounds on this machine
+objects-bench: setup test/bench/objects/run.ts ## lists and expiry beside a million objects, and what they add to a write
 streams-bench: setup test/bench/streams/run.ts ## delay and CPU time of a token, with 5,000 readers and with 5,000 streams
 
 ##@ Tidy: format, types and layout

@@ -242,6 +242,15 @@ export const CONDITION_KINDS = {
       '"stet schedules trigger"',
     alertAfter: "1m",
   },
+  EXPIRY_STUCK: {
+    component: "partition",
+    severity: "warning",
+    meaning: "Idle objects do not expire, since the handlers that run before them do not end",
+    action:
+      '"stet invocations describe" tells why they fail, wait or are paused; correct that and ' +
+      "resume them, or kill them, which keeps their objects for another period",
+    alertAfter: "10m",
+  },
   LIMIT_BACKING_OFF: {
     component: "partition",
     severity: "warning",

@@ -58,6 +58,8 @@ stet services status
 stet services status Stock --watch
 stet services timing Orders/ship
 stet services timing Orders/ship --json
+stet services expiry Chat
+stet services expiry Chat --expires-after 7d
 stet services config view Orders
 stet services config view Orders --json
 stet services config edit Orders

@@ -1,5 +1,6 @@
 /** Services and deployments, as the admin API answers them. */
 
+import { type ExpiryForecast, finishForecast } from "#core/api-types/expiry";
 import type {
   DeploymentList,
   DeploymentReply,
@@ -32,12 +33,22 @@ export function getSettings(service: string, signal: AbortSignal): Promise<Servi
   return request(["stet", "services", service, "settings"], { signal });
 }
 
-export function changeSetting(
-  service: string,
-  name: string,
-  value: string | number | boolean,
-): Promise<unknown> {
-  return request(["services", service], { method: "PATCH", json: { [name]: value } });
+/** What a dry run says of the objects that would expire sooner. */
+type Foreseen = Pick<RegisteredDeployment, "expiry">;
+
+export function changeSettings(service: string, json: object): Promise<Foreseen> {
+  return request(["services", service], { method: "PATCH", json });
+}
+
+/** Counts the objects that a dry run has not reached. */
+export function foresee({ expiry = [] }: Foreseen): Promise<readonly ExpiryForecast[]> {
+  return Promise.all(
+    expiry.map((first) =>
+      finishForecast(first, (query) =>
+        request(["stet", "services", first.service, "expiry"], { query }),
+      ),
+    ),
+  );
 }
 
 /** The newest first. */

@@ -1,4 +1,5 @@
 /** The replies of `/deployments` and `/services`. */
+import type { ExpiryForecast } from "./expiry.ts";
 
 /** A handler. Its other members are the settings that it overrides. */
 export interface HandlerReply {
@@ -40,6 +41,8 @@ export interface RegisteredDeployment<Service = ServiceReply> {
   readonly max_protocol_version: number;
   readonly sdk_version?: string | undefined;
   readonly services: readonly Service[];
+  /** The first page of a count for each service whose objects the change lets expire sooner. */
+  readonly expiry?: readonly ExpiryForecast[] | undefined;
 }
 
 /** A deployment. Lists only name its services; `GET /deployments/{id}` describes them. */

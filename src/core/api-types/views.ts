@@ -25,6 +25,7 @@
 
 import type { State } from "#core/filter-words/index";
 import type { StepKind } from "#core/journal/step-kinds";
+import type { ObjectExpiry } from "./expiry.ts";
 import type { LimitPlace } from "./limits.ts";
 import type { UsualRun } from "./lists.ts";
 
@@ -93,7 +94,7 @@ export interface InvocationView extends TargetView {
   readonly idempotency_key: string | null;
   readonly limit_key: string | null;
   readonly called_by: InvocationLink | null;
-  /** How it came, if no handler called it: `ingress`, or the name of a subscription or schedule. */
+  /** How it came, if no handler called it: `ingress`, `expiry`, or the id of a subscription. */
   readonly came_by: string | null;
   readonly restarted_from: string | null;
   /** Left out if it belongs to no trace. */
@@ -366,6 +367,8 @@ export interface ObjectView {
   /** The first 100 of them. */
   readonly queue: readonly QueuedView[];
   readonly promises: readonly PromiseView[];
+  /** Left out unless it has state that can expire. */
+  readonly expiry?: ObjectExpiry | undefined;
 }
 
 export interface StateValue {

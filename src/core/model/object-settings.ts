@@ -13,6 +13,9 @@ export const OBJECT_METADATA = {
 
 export type ObjectSettingName = keyof typeof OBJECT_METADATA;
 
+/** What an operator sets of these outlasts new revisions, until an operator withdraws it. */
+export const LASTING_SETTINGS = ["expires_after", "on_expiry"] as const;
+
 export function isObjectSetting(name: string): name is ObjectSettingName {
   return Object.hasOwn(OBJECT_METADATA, name);
 }

@@ -13,6 +13,8 @@ const REST_AFTER_MS = 50;
 const LOOK_MS_MAX = 20;
 /** How long handlers may do something while time is to pass. */
 const PATIENCE_MS = 30_000;
+/** `next-timer` passes this many turns of objects at which none expires, and then stops at one. */
+const IDLE_TURNS_MAX = 1_000;
 const NEVER = Number.POSITIVE_INFINITY;
 
 export interface TimeParts {
@@ -67,18 +69,32 @@ export class ServerTime implements TimeControl {
     this.#hangs.onWatched.add(letRun);
     try {
       await this.#settleStopped(reason);
-      let leftMs = spanMs ?? this.#nextTimerMs() - this.#time.nowMs();
-      if (leftMs === NEVER) throw new Error("There is no timer: nothing waits for a time");
-      while (leftMs > 0) {
-        const leapMs = Math.max(0, Math.min(leftMs, this.#nextDueMs() - this.#time.nowMs()));
-        await this.#time.leap(leapMs);
-        await this.#settleStopped(reason);
-        leftMs -= leapMs;
-      }
+      await (spanMs === undefined ? this.#passToTimer(reason) : this.#pass(spanMs, reason));
       return this.now();
     } finally {
       this.#hangs.onWatched.delete(letRun);
       letRun();
+    }
+  }
+
+  async #pass(spanMs: number, reason: object): Promise<void> {
+    for (let leftMs = spanMs; leftMs > 0; ) {
+      const leapMs = Math.max(0, Math.min(leftMs, this.#nextDueMs() - this.#time.nowMs()));
+      await this.#time.leap(leapMs);
+      await this.#settleStopped(reason);
+      leftMs -= leapMs;
+    }
+  }
+
+  /** The turn of an object is no timer if the object turns out to be written again, or in use. */
+  async #passToTimer(reason: object): Promise<void> {
+    const { doneCount } = this.#expiry();
+    for (let turns = 0; turns < IDLE_TURNS_MAX; turns++) {
+      const timerMs = this.#nextTimerMs();
+      const nextMs = Math.min(timerMs, this.#expiry().nextMs);
+      if (nextMs === NEVER) throw new Error("There is no timer: nothing waits for a time");
+      await this.#pass(nextMs - this.#time.nowMs(), reason);
+      if (nextMs === timerMs || this.#expiry().doneCount !== doneCount) return;
     }
   }
 
@@ -117,13 +133,15 @@ export class ServerTime implements TimeControl {
 
   /** When something happens next that waits for a time, timeouts of attempts included. */
   #nextDueMs(): number {
-    return Math.min(this.#nextStoredMs(), this.#nextDeadlineMs());
+    return Math.min(this.#nextStoredMs(), this.#nextDeadlineMs(), this.#expiry().nextMs);
   }
 
-  /** The same for tests, which count the timeouts of attempts only while a handler hangs. */
+  /** The same without objects, for tests, which count timeouts only while a handler hangs. */
   #nextTimerMs(): number {
     const { invoker } = this.#machine.node;
-    if (invoker.atWork(false).length > 0) return this.#nextDueMs();
+    if (invoker.atWork(false).length > 0) {
+      return Math.min(this.#nextStoredMs(), this.#nextDeadlineMs());
+    }
     const retryMs = Iterator.from(invoker.attempts()).reduce(
       (first, attempt) => Math.min(first, attempt.status().nextRetryAtMs ?? NEVER),
       NEVER,
@@ -136,6 +154,14 @@ export class ServerTime implements TimeControl {
   #nextStoredMs(): number {
     const leaders = [...this.#machine.node.partitions.leaderStatistics().values()];
     return Math.min(...leaders.map(({ nextTimerMs = NEVER }) => nextTimerMs));
+  }
+
+  #expiry(): { readonly nextMs: number; readonly doneCount: number } {
+    const leaders = [...this.#machine.node.partitions.leaderStatistics().values()];
+    return {
+      nextMs: Math.min(...leaders.map(({ expiry }) => expiry?.nextMs ?? NEVER)),
+      doneCount: leaders.reduce((sum, { expiry }) => sum + (expiry?.doneCount ?? 0), 0),
+    };
   }
 
   #nextDeadlineMs(): number {

@@ -18,9 +18,18 @@ export function openObjects(parts: NodeParts) {
   const inspector = listInspector({ host, engine: cluster.engine, encryption });
   return {
     lists,
+    reportConditions: () => reportStuckExpiry(parts),
     routeServices: { objectLists: lists },
     inspectors: { [LIST_INSPECTOR]: inspector },
   };
+}
+
+function reportStuckExpiry({ host, conditions }: NodeParts): void {
+  const findings = host.partitionIds.flatMap((partition) => {
+    const stuck = host.processor(partition)?.leader?.stuckExpiry() ?? [];
+    return stuck.length === 0 ? [] : { partition, detail: stuck.join("; ") };
+  });
+  conditions.replace("EXPIRY_STUCK", findings);
 }
 
 function fieldsOf({ registry, cluster }: NodeParts, name: string): readonly IndexField[] {

@@ -145,6 +145,7 @@ export function partitionMetrics(
   const actions = byText((kind) => partition.leaderActions.with(actionLabel(kind)));
   const entries = byNumber((type) => partition.journalEntries.with(entryLabel(type)));
   const shuffled = byNumber((id) => partition.shuffledMessages.with(`${id}`));
+  const expired = byText((service) => partition.expiredObjects.with(service));
   const requests = byText((status) =>
     byNumber((id) => ingress.partitionRequests.with(`${id}`, status)),
   );
@@ -156,6 +157,7 @@ export function partitionMetrics(
     onShuffled: (id, count) => shuffled(id).add(count),
     onRequest: (id, status) => requests(status)(id).add(),
     onLimitRefused,
+    onExpired: (service) => expired(service).add(),
     onReplicaStarted: (id) => partition.starts.with(`${id}`).add(),
     onReplicaStopped: (id, type) => partition.stops.with(`${id}`, type).add(),
     timerFireDelay: partition.timerFireDelay,

@@ -276,6 +276,17 @@ export class PartitionTables {
     return rows.map(({ key }) => readInstanceKey(key).instance);
   }
 
+  /** The same page with the rows. */
+  async instanceRows(after: string | undefined, limit: number) {
+    const prefix = tablePrefix(this.#partitionId, TABLES.instance);
+    const start = after === undefined ? prefix : keyAfter(instancePrefix(prefix, after));
+    const rows = await this.#reader.scan({ start, end: prefixEnd(prefix) }, { limit });
+    return rows.map(({ key, value }) => ({
+      instance: readInstanceKey(key).instance,
+      value: decodeInstance(value),
+    }));
+  }
+
   /** This scan and the following ones read the rows of one instance, or of all. */
   async *locks(only?: string): AsyncIterable<InstanceRow<InvocationId>> {
     for await (const row of this.#instanceRows(TABLES.instance, only)) {

@@ -9,7 +9,7 @@ export type RequestStatus = "completed" | "routing_error" | "overloaded_error";
 export interface PartitionMetrics {
   onApplied(kind: Command["kind"], isLeader: boolean, durationMs: number): void;
   /** A leader has seen the state of an object expire. */
-  onExpired?(service: string): void;
+  onExpired(service: string): void;
   /** A leader has carried out an effect. */
   onLeaderAction(kind: Effect["kind"]): void;
   /** A leader has appended a journal entry of this wire type. */

@@ -2,6 +2,7 @@ import { ServerError } from "#core/errors/index";
 import type { DeploymentId, Manifest } from "#core/model/index";
 import { matcherOf } from "./deployment-address.ts";
 import { guardUri, revealUri } from "./deployment-secrets.ts";
+import { carrySettings } from "./lasting-settings.ts";
 import { checkServices } from "./manifest-check.ts";
 import type {
   RemovedDeployment,
@@ -124,8 +125,7 @@ export function registerDeployment(
     services,
   };
   return {
-    document: withDeployment(document, deployment),
-    deployment,
+    ...withRegistered(document, deployment),
     outcome: present === undefined ? "created" : "overwritten",
   };
 }
@@ -163,7 +163,12 @@ export function updateDeployment(
     ...storedConnection(update, discovered),
     services,
   };
-  return { document: withDeployment(document, deployment), deployment };
+  return withRegistered(document, deployment);
+}
+
+function withRegistered(before: SchemaDocument, deployment: StoredDeployment) {
+  const document = carrySettings(before, withDeployment(before, deployment), "registration");
+  return { document, deployment: requireDeployment(document, deployment.id) };
 }
 
 /**
@@ -184,11 +189,12 @@ export function deleteDeployment(
     services: deployment.services.map(withoutDescription),
     removedAtMs: nowMs,
   };
-  return {
+  const rest = {
     ...document,
     deployments: document.deployments.filter((other) => other !== deployment),
     removed: [...document.removed, removed],
   };
+  return carrySettings(document, rest, "removal");
 }
 
 function withoutDescription(service: StoredService): StoredService {

@@ -224,18 +224,26 @@ export class SchemaRegistry {
   }
 
   /**
-   * Sets options of the latest revision of a service, until the next revision.
+   * Sets options of the latest revision of a service, until the next revision. Those of expiry
+   * last until they are withdrawn. Resolves with the registry as it is then, or would be.
    *
    * @throws ServerError `SERVICE_NOT_FOUND`, `INVALID_ARGUMENT`
    */
-  modifyService(service: string, modification: ServiceModification): Promise<void> {
+  modifyService(
+    service: string,
+    modification: ServiceModification,
+    {
+      withdrawn = [],
+      isDryRun = false,
+    }: { withdrawn?: readonly string[]; isDryRun?: boolean } = {},
+  ): Promise<SchemaSnapshot> {
     const names = [...FLOW_METADATA, ...(Object.keys(OBJECT_METADATA) as ObjectSettingName[])];
     const field = names.find((name) => modification[name] !== undefined);
     if (field !== undefined && !this.#allowsFlow()) return Promise.reject(tooEarly(service, field));
-    return this.#document.change((document) => ({
-      content: modifyService(document, service, modification),
-      result: undefined,
-    }));
+    return this.#document.change((document, version) => {
+      const changed = modifyService(document, service, modification, withdrawn);
+      return { content: isDryRun ? document : changed, result: this.#snapshotOf(changed, version) };
+    });
   }
 
   /** Nodes of the release before would take the ARN of a function for a URI. */

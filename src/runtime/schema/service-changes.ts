@@ -1,6 +1,7 @@
 import { ServerError } from "#core/errors/index";
 import type { SetOptions } from "#core/model/index";
 import { withDeployment } from "./deployment-changes.ts";
+import { withoutSettings } from "./lasting-settings.ts";
 import type { SchemaDocument, StoredService } from "./schema-document.ts";
 import { findFlowProblems } from "./service-flow.ts";
 
@@ -10,12 +11,14 @@ export type ServiceModification = SetOptions;
 /**
  * Sets options of the latest revision of a service; the revision number stays.
  *
+ * @param withdrawn settings of an operator that end, so that the metadata holds again
  * @throws ServerError `SERVICE_NOT_FOUND`, `INVALID_ARGUMENT`
  */
 export function modifyService(
   document: SchemaDocument,
   name: string,
   modification: ServiceModification,
+  withdrawn: readonly string[] = [],
 ): SchemaDocument {
   let latest: { deploymentIndex: number; service: StoredService } | undefined;
   document.deployments.forEach((deployment, deploymentIndex) => {
@@ -41,10 +44,11 @@ export function modifyService(
     );
   }
   const changes = Object.entries(modification).filter(([, value]) => value !== undefined);
-  const names = new Set([...(service.operatorOptions ?? []), ...changes.map(([option]) => option)]);
+  const { options, operatorOptions = [] } = withoutSettings(service, withdrawn);
+  const names = new Set([...operatorOptions, ...changes.map(([option]) => option)]);
   const modified: StoredService = {
     ...service,
-    options: { ...service.options, ...Object.fromEntries(changes) },
+    options: { ...options, ...Object.fromEntries(changes) },
     operatorOptions: [...names],
   };
   // Wrong metadata that an earlier build has stored must not stand in the way of other changes.

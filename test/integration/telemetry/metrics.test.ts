@@ -36,6 +36,7 @@ const UNMOVED: Readonly<Record<string, readonly RegExp[]>> = {
   "needs a token with a rate": [/^stet_identity_rate_limited_total$/],
   "needs a rule of flow control": [/^stet_limit_/],
   "needs a stream": [/^stet_stream_/],
+  "needs an object that expires": [/^stet_objects_expired_total$/],
   "needs an overload": [/^stet_ingress_(?:waiting_calls|overload_refusals_total)$/],
   "needs the change feed": [/^stet_change_feed_/],
   "needs an object store": [

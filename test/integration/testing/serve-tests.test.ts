@@ -35,7 +35,17 @@ const writer = restate.service({
     },
   },
 });
-const deployment = createServer(restate.createEndpointHandler({ services: [sleeper, writer] }));
+const chat = restate.object({
+  name: "Chat",
+  metadata: { "stet.expires-after": "30d" },
+  handlers: {
+    say: async (context: restate.ObjectContext) => context.set("text", "hello"),
+    read: (context: restate.ObjectContext) => context.get("text"),
+  },
+});
+const deployment = createServer(
+  restate.createEndpointHandler({ services: [sleeper, writer, chat] }),
+);
 let server: ChildProcess;
 let urls: Readonly<Record<"ingress" | "admin" | "control", string>>;
 
@@ -92,6 +102,18 @@ test("a reset leaves the addresses and the services, and nothing else", async ()
   expect((await ask("faults"))["steps"]).toContain(
     'the result of the step "before" of Sleeper/sleep',
   );
+});
+
+test("state expires when its time has passed", async () => {
+  const call = async (handler: string) =>
+    (await fetch(`${urls.ingress}/Chat/ada/${handler}`, { method: "POST" })).text();
+  await ask("reset", {});
+  await call("say");
+
+  await ask("time", { advance: "29d" });
+  expect(await call("read")).toBe('"hello"');
+  await ask("time", { advance: "1d" });
+  expect(await call("read")).toBe("null");
 });
 
 test("a wrong question is answered with the right ones", async () => {

@@ -383,6 +383,29 @@ const ADMIN: readonly Limit[] = [
   ],
 ];
 
+const EXPIRY: readonly Limit[] = [
+  [
+    "handlers of expiry at a time, for each service and partition",
+    ["src/core/state-machine/objects/expiry.ts", "EXPIRY_HANDLERS_MAX"],
+    "further objects wait",
+  ],
+  [
+    "time in which none of them ends",
+    ["src/runtime/partition/leadership/tasks/object-task.ts", "STUCK_MS"],
+    "the condition `EXPIRY_STUCK`",
+  ],
+  [
+    "objects that one page of a count reads, about",
+    ["src/api/admin/expiry-forecast.ts", "PAGE_ROWS_MAX"],
+    "the page has a `next_page`",
+  ],
+  [
+    "time of such a page, about",
+    ["src/api/admin/expiry-forecast.ts", "PAGE_MS_MAX"],
+    "the page has a `next_page`",
+  ],
+];
+
 const STREAMS: readonly Limit[] = [
   ["an append", "streams.max-append-size", "PAYLOAD_TOO_LARGE"],
   ["a stream", "streams.max-stream-size", "STREAM_FULL"],
@@ -456,6 +479,7 @@ export function limitsPage(): string {
     print("Subscriptions", SUBSCRIPTIONS),
     print("Outgoing events", EVENTS),
     print("Streams", STREAMS),
+    print("State that expires", EXPIRY),
     print("Backups", BACKUPS),
     print("Admin API", ADMIN),
   ].join("\n\n");

@@ -19,6 +19,7 @@ import {
   listNeeds,
 } from "./deployments.ts";
 import { eventRoutes } from "./events.ts";
+import { viewExpiry } from "./expiry.ts";
 import { invocationLists } from "./invocation-lists.ts";
 import { kafkaClusterRoutes } from "./kafka-clusters.ts";
 import { viewLimitUsage } from "./limit-usage.ts";
@@ -63,6 +64,7 @@ export const ALL_ROUTES: readonly Route[] = [
   listServices,
   getService,
   modifyService,
+  viewExpiry,
   modifyState,
   getServiceOpenApi,
   ...serdes,

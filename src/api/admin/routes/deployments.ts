@@ -6,6 +6,7 @@ import { mayUse } from "#security/permissions/roles";
 import { deploymentNotFound, unforcedDeletion } from "../admin-error.ts";
 import { batchSchema, checkBatchSize } from "../batch.ts";
 import { findNeeds, requireDrained } from "../code-needs.ts";
+import { followExpiry } from "../declared-limits.ts";
 import { deploymentDetails, deploymentSummary } from "../deployment-body.ts";
 import { deploymentIdOf, invocationIdOf } from "../path-parameters.ts";
 import { queryBoolean } from "../request-body.ts";
@@ -88,7 +89,7 @@ export const deleteDeployment = route({
     require_drained: queryBoolean().describe(REQUIRE_DRAINED),
   }),
   replies: { 202: "Removed for new calls; those accepted before still finish there" },
-  errors: [400, 404, 409, 501],
+  errors: [400, 404, 409, 501, 503],
   records: "path",
 
   async handle(request, services) {
@@ -97,8 +98,10 @@ export const deleteDeployment = route({
     const id = deploymentIdOf(params["deployment"]);
     if (query.require_drained === true) await requireDrained(services, request, [id]);
     else if (query.force !== true) throw unforcedDeletion();
+    const before = registry.view();
     await registry.deleteDeployment(id);
     noteDeploymentChange();
+    await followExpiry(services, before);
     return { status: 202 };
   },
 });
@@ -117,7 +120,7 @@ export const bulkDeleteDeployments = route({
   }),
   refusesBodyIn: "json",
   replies: { 200: "What was removed, and what was not with the reason" },
-  errors: [400, 409, 501],
+  errors: [400, 409, 501, 503],
   bodySize: "lists",
   records: ({ body }) => ({ target: [body.deployment_ids] }),
 
@@ -129,8 +132,10 @@ export const bulkDeleteDeployments = route({
     if (!body.force && !body.require_drained) throw unforcedDeletion();
     checkBatchSize(body.deployment_ids);
     if (body.require_drained) await requireDrained(services, request, ids);
+    const before = registry.view();
     const removed = await registry.deleteDeployments(ids);
     noteDeploymentChange();
+    await followExpiry(services, before);
     const failed = ids
       .filter((id) => !removed.has(id))
       .map((id) => ({

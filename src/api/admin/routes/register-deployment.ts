@@ -1,9 +1,9 @@
 import { z } from "zod";
 import type { RegisteredDeployment } from "#core/api-types/registry";
-import { findDeployment, type SchemaSnapshot } from "#runtime/schema/index";
+import { findDeployment } from "#runtime/schema/index";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { followDeclaredLimits } from "../declared-limits.ts";
+import { followDeclaredLimits, followExpiry } from "../declared-limits.ts";
 import { servicesOf } from "../deployment-body.ts";
 import {
   additionalHeadersSchema,
@@ -11,6 +11,7 @@ import {
   requireReplaySchema,
 } from "../deployment-request.ts";
 import { discoverDeployment } from "../discovery.ts";
+import { changeWithForecast } from "../expiry-forecast.ts";
 import { requireReplay } from "../replay-check.ts";
 import { type RouteReply, route } from "../route.ts";
 import { connectionFacts } from "../route-facts.ts";
@@ -83,15 +84,19 @@ export const registerDeployment = route({
       isForced,
       isBreakingAllowed: body.breaking,
     };
-    const outcome = await registry.registerDeployment(registration, body.dry_run);
+    const plan = { isDryRun: body.dry_run, names: discovered.services.map(({ name }) => name) };
+    const outcome = await changeWithForecast(services, plan, (isDryRun) =>
+      registry.registerDeployment(registration, isDryRun),
+    );
     services.noteDeploymentChange();
     if (!body.dry_run) await followDeclaredLimits(services, outcome.deployment.services);
+    if (!body.dry_run) await followExpiry(services, snapshot);
     return reply(outcome, apiVersion);
   },
 });
 
 function reply(
-  { outcome, deployment, snapshot }: Outcome & { readonly snapshot: SchemaSnapshot },
+  { outcome, deployment, snapshot, expiry }: Outcome & Pick<RegisteredDeployment, "expiry">,
   apiVersion: number,
 ): RouteReply {
   if (outcome === "unchanged" && apiVersion === 2) {
@@ -109,6 +114,7 @@ function reply(
       min_protocol_version: deployment.minProtocolVersion,
       max_protocol_version: deployment.maxProtocolVersion,
       sdk_version: deployment.sdkVersion,
+      expiry,
     } satisfies RegisteredDeployment,
   };
 }

@@ -7,13 +7,16 @@ import {
   SERVICE_SETTINGS,
   type SettingValue,
 } from "#core/model/index";
-import { AdminError } from "../admin-error.ts";
+import { LASTING_SETTINGS } from "#core/model/object-settings";
+import { AdminError, invalidField } from "../admin-error.ts";
 import { followDeclaredLimits } from "../declared-limits.ts";
 import { durationSchema } from "../duration-schema.ts";
+import { forecastChange } from "../expiry-forecast.ts";
 import { findService } from "../find-service.ts";
 import { route } from "../route.ts";
 import { handlerBody, serviceBody } from "../service-body.ts";
 import { settingsOf } from "../views/service-settings.ts";
+import { requireFollowed } from "./rules.ts";
 
 const FIELDS_CHARACTERS_MAX = 2_000;
 const PATH = "/services/{service}";
@@ -91,21 +94,46 @@ export const modifyService = route({
   access: "change",
   keepsLimits: false,
   summary: "Modify a service",
-  body: z.object(settings),
+  body: z.object({
+    ...settings,
+    withdraw: z
+      .array(z.enum(LASTING_SETTINGS))
+      .optional()
+      .describe("Settings that end, so that the metadata of the service holds again"),
+    dry_run: z
+      .boolean()
+      .optional()
+      .describe("Store nothing; `expiry` in the reply counts the objects that would expire sooner"),
+  }),
+  dryRun: { in: "body", as: "dry_run" },
   replies: { 200: "The service with the changes; its revision stays" },
   errors: [400, 404, 422, 503],
-  records: ({ body }) => body,
+  records: ({ body: { dry_run, ...changes } }) => changes,
 
   async handle({ params, body }, services) {
     const { registry } = services;
     const name = params["service"] ?? "";
     const modification = mapSettings(({ name }) => body[name]);
-    if (Object.values(modification).some((value) => value !== undefined)) {
-      await registry.modifyService(name, modification);
+    const { withdraw: withdrawn = [], dry_run: isDryRun = false } = body;
+    const both = withdrawn.find((each) => body[each] !== undefined);
+    if (both !== undefined) throw invalidField("withdraw", `the request also sets ${both}`);
+    const before = registry.view();
+    const changed =
+      withdrawn.length > 0 || Object.values(modification).some((value) => value !== undefined)
+        ? await registry.modifyService(name, modification, { withdrawn, isDryRun })
+        : before;
+    if (isDryRun) {
+      const planned = serviceBody(findService(changed, name), changed);
+      const expiry = await forecastChange(services, before, changed);
+      return { status: 200, json: { ...planned, expiry } };
     }
     const snapshot = registry.view();
     const latest = findService(snapshot, name);
-    await followDeclaredLimits(services, [latest.service]);
+    // Also the end of an expiry has to be in force when it is answered.
+    const namesExpiry =
+      withdrawn.length > 0 || LASTING_SETTINGS.some((each) => body[each] !== undefined);
+    if (namesExpiry) await requireFollowed(services.awaitLimits);
+    else await followDeclaredLimits(services, [latest.service]);
     return { status: 200, json: serviceBody(latest, snapshot) };
   },
 });

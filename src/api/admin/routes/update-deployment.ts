@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { AdminError, deploymentNotFound } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { followDeclaredLimits } from "../declared-limits.ts";
+import { followDeclaredLimits, followExpiry } from "../declared-limits.ts";
 import { deploymentDetails } from "../deployment-body.ts";
 import {
   additionalHeadersSchema,
@@ -9,6 +9,7 @@ import {
   requireReplaySchema,
 } from "../deployment-request.ts";
 import { discoverDeployment } from "../discovery.ts";
+import { changeWithForecast } from "../expiry-forecast.ts";
 import { deploymentIdOf } from "../path-parameters.ts";
 import { requireReplay } from "../replay-check.ts";
 import { type RouteReply, type RouteRequest, route } from "../route.ts";
@@ -92,7 +93,12 @@ async function update(
     await requireReplay(services, { ...connection, discovered, ...calls }, request);
   }
   const change = { ...connection, id, discovered, isOverwriting: body.overwrite };
-  const updated = await registry.updateDeployment(change, body.dry_run);
+  const plan = { isDryRun: body.dry_run, names: discovered.services.map(({ name }) => name) };
+  const updated = await changeWithForecast(services, plan, (isDryRun) =>
+    registry.updateDeployment(change, isDryRun),
+  );
   if (!body.dry_run) await followDeclaredLimits(services, updated.deployment.services);
-  return { status: 200, json: deploymentDetails(updated.deployment, updated.snapshot) };
+  if (!body.dry_run) await followExpiry(services, snapshot);
+  const details = deploymentDetails(updated.deployment, updated.snapshot);
+  return { status: 200, json: { ...details, expiry: updated.expiry } };
 }

@@ -17,6 +17,7 @@ import {
 } from "./journal-view.ts";
 import { compareKeptState, type KeptStateQuestion } from "./kept-state.ts";
 import { KeyQueues } from "./key-queue.ts";
+import { countExpiring, type ExpiryQuestion } from "./object-expiry.ts";
 import { listObjects, type ObjectsQuestion } from "./object-list.ts";
 import {
   type ObjectQuestion,
@@ -39,6 +40,7 @@ import { type PayloadsQuestion, readWholePayloads } from "./whole-payloads.ts";
 export interface Questions {
   readonly "console.invocation": { readonly id: InvocationId };
   readonly "console.lines": { readonly ids: readonly InvocationId[] };
+  readonly "console.expiry": ExpiryQuestion;
   readonly "console.timers": TimersQuestion;
   readonly "console.about": AboutQuestion;
   readonly "console.journal": JournalQuestion;
@@ -68,6 +70,7 @@ type Answers = {
 const ANSWERS: Answers = {
   "console.invocation": (partition, { id }, moment) => viewInvocation(partition, id, moment),
   "console.lines": describeLines,
+  "console.expiry": countExpiring,
   "console.timers": countTimers,
   "console.about": readAboutLines,
   "console.journal": viewJournal,

@@ -142,14 +142,16 @@ function factsOf(
             target: targetOf(invokedBy.target),
           }) ?? null)
         : null,
-    came_by: invokedBy.kind === "subscription" ? invokedBy.subscriptionId : cameBy(invokedBy.kind),
+    came_by: cameBy(metadata),
     restarted_from: restartedFrom ?? null,
     ...(trace && { trace }),
   };
 }
 
-function cameBy(kind: string): string | null {
-  return kind === "ingress" ? kind : null;
+function cameBy({ invokedBy, isExpiry }: InvocationStatus["metadata"]): string | null {
+  if (isExpiry === true) return "expiry";
+  if (invokedBy.kind === "subscription") return invokedBy.subscriptionId;
+  return invokedBy.kind === "ingress" ? invokedBy.kind : null;
 }
 
 function timeOrNull(timeMs: number | undefined): string | null {

@@ -13,6 +13,7 @@ import type { InspectedPartition, PartitionState } from "#runtime/partition/inde
 import type { SchemaSnapshot } from "#runtime/schema/index";
 import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
 import { type Moment, missingCodeOf } from "./invocation-view.ts";
+import { expiryOf } from "./object-expiry.ts";
 import { previewOf } from "./payload-preview.ts";
 
 interface NamedObject {
@@ -71,6 +72,7 @@ export async function viewObject(
       waiting,
       queue: queueOf(state, instance, attemptOf),
       promises: promisesOf(state, instance, previewBytes),
+      expiry: expiryOf(state, instance),
     };
   });
 }

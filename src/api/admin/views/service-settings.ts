@@ -3,7 +3,11 @@ import { formatDuration } from "#base/duration";
 import type { ServiceSetting } from "#core/api-types/views";
 import { type FlowMetadataName, isFlowMetadata } from "#core/model/flow-metadata";
 import { type ManifestOptions, SERVICE_SETTINGS, type SetOptions } from "#core/model/index";
-import { isObjectSetting, OBJECT_METADATA, type ObjectSettingName } from "#core/model/object-settings";
+import {
+  isObjectSetting,
+  OBJECT_METADATA,
+  type ObjectSettingName,
+} from "#core/model/object-settings";
 import {
   limited,
   resolveServiceOptions,
@@ -11,6 +15,7 @@ import {
   type ServiceRevision,
   statePreloadOf,
 } from "#runtime/schema/index";
+import { objectSettingsOf } from "#runtime/schema/object-settings";
 import { printSetting } from "../service-body.ts";
 
 export function settingsOf(revision: ServiceRevision, defaults: SchemaDefaults): ServiceSetting[] {
@@ -31,7 +36,8 @@ export function settingsOf(revision: ServiceRevision, defaults: SchemaDefaults):
     if (key === "about") return metadataSetting(service, key);
     if (isFlowMetadata(key) || isObjectSetting(key)) {
       const setting = metadataSetting(service, key);
-      return setting.from === "server" && setting.handlers.length === 0 ? [] : setting;
+      const isUnset = setting.from === "server" && setting.handlers.length === 0;
+      return isUnset && !isOffered(service, key) ? [] : setting;
     }
     const wanted = options[key] ?? fallbacks[key];
     const isUnused = key === "inactivityTimeoutMs" && deployment.protocolMode !== "bidi-stream";
@@ -63,6 +69,12 @@ export function settingsOf(revision: ServiceRevision, defaults: SchemaDefaults):
       ...fixed,
     },
   ];
+}
+
+/** Operators may give any object an expiry, and a handler to one that has an expiry. */
+function isOffered(service: ServiceRevision["service"], key: string): boolean {
+  if (key === "on_expiry") return objectSettingsOf(service).expiresAfterMs !== undefined;
+  return key === "expires_after" && service.type === "virtual-object";
 }
 
 /** Code sets it in its metadata, for the service or for single handlers. */

@@ -5,6 +5,7 @@ import { changingCommand, type Run, runs } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { kindOf, readDeployments, readServices } from "../registry.ts";
 import { describeReplay, hasPassed, replayOnNode } from "../replay-calls.ts";
+import { foresee, noteLasting } from "../services/service-expiry.ts";
 import { readNeeds } from "./deployment-states.ts";
 
 interface RegisterOptions {
@@ -84,10 +85,12 @@ async function register(run: Run<RegisterOptions>): Promise<0 | 1> {
   if (options.requireReplay === true && !(await understandsCalls(run, body))) return 1;
   const list = () => printChanges(changes, run);
   await tellOfNeeds(run, changes);
-  const question = `Register ${run.parameters[0]}?`;
-  if (!(await run.agreeTo({ ...plan, changes }, list, question))) return 0;
+  for (const service of plan.services) noteLasting(run, service);
+  const { expiry, warning } = await foresee(run, plan.expiry);
+  const question = `${warning}Register ${run.parameters[0]}?`;
+  if (!(await run.agreeTo({ ...plan, expiry, changes }, list, question))) return 0;
   const done = await client.call<RegisteredDeployment>("/deployments", { method: "POST", body });
-  run.report({ ...done, changes }, `${done.id} is registered: new calls go there`);
+  run.report({ ...done, expiry, changes }, `${done.id} is registered: new calls go there`);
   return 0;
 }
 

@@ -2,7 +2,8 @@ import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import { changingCommand, runs } from "../../command.ts";
 import { OperatorError } from "../../operator/operator-error.ts";
-import { addressOf, readDeployment } from "../registry.ts";
+import { addressOf, readDeployment, readServices } from "../registry.ts";
+import { noteLasting } from "../services/service-expiry.ts";
 import { readStates } from "./deployment-states.ts";
 
 export function removeDeploymentsCommand(): Command {
@@ -52,5 +53,9 @@ export function removeDeploymentsCommand(): Command {
       await client.call(path, { method: "DELETE", query });
     }
     run.report({ deployments }, `Removed ${found.map((each) => each.id).join(", ")}`);
+    if (needed.length === 0) return;
+    // An earlier revision may have taken over, and kept the expiry of the removed one.
+    const names = new Set(found.flatMap(({ services }) => services.map(({ name }) => name)));
+    for (const each of await readServices(client)) if (names.has(each.name)) noteLasting(run, each);
   });
 }

@@ -1,4 +1,6 @@
 import type { Command } from "commander";
+import { urlPath } from "#base/url-path";
+import type { InvocationView } from "#core/api-types/views";
 import { type Run, runs, watchedCommand } from "../../command.ts";
 import { notFound } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
@@ -28,7 +30,7 @@ export function describeInvocationCommand(): Command {
     .option("--payloads", "show its input and its result as well; --json has them anyway")
     .option("--no-payloads", "leave them out of --json");
   return runs<{ readonly payloads?: boolean }>(command, async (run) => {
-    const row = await findInvocation(run);
+    const row = await withExpiry(run, await findInvocation(run));
     const steps = await readJournal(run, row.id, STEPS_SHOWN);
     const { state = stateOfStatus(row.status), reason } =
       (await explainAll([row], run)).get(row.id) ?? {};
@@ -72,6 +74,13 @@ export async function findInvocation({ client, parameters }: Run): Promise<Invoc
   );
   if (row !== undefined) return row;
   throw notFound(`There is no invocation ${query}`, undefined, "INVOCATION_NOT_FOUND");
+}
+
+/** SQL says `ingress` of a handler that runs because its object expires. */
+async function withExpiry({ client }: Run, row: InvocationRow): Promise<InvocationRow> {
+  if (row.invoked_by !== "ingress" || row.target_service_key === undefined) return row;
+  const view = await client.find<InvocationView>(urlPath`/stet/invocations/${row.id}`);
+  return view?.came_by === "expiry" ? { ...row, invoked_by: "expiry" } : row;
 }
 
 async function readJournal(

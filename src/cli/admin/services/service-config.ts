@@ -1,13 +1,16 @@
 import { Argument, type Command, Option } from "commander";
 import { parse as parseToml, stringify as printToml } from "smol-toml";
 import { urlPath } from "#base/url-path";
+import type { ExpiryForecast } from "#core/api-types/expiry";
 import type { ServiceReply } from "#core/api-types/registry";
 import { SERVICE_SETTINGS } from "#core/model/index";
+import { LASTING_SETTINGS } from "#core/model/object-settings";
 import { adminCommand, changingCommand, commandGroup, type Run, runs } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { editText } from "../editor.ts";
 import { readService } from "../registry.ts";
+import { foresee, noteLasting } from "./service-expiry.ts";
 
 /** Settings that only the deployment decides. */
 const SHOWN_ONLY: readonly (readonly [name: string, description: string])[] = [
@@ -28,7 +31,10 @@ export function serviceConfigCommands(): Command {
     const choices = type === "boolean" ? ["true", "false"] : words;
     patch.addOption(choices === undefined ? option : option.choices(choices));
   }
-  return commandGroup("config", "settings of a service; registering it again resets them", [
+  const withdraw = new Option("--withdraw <setting...>", "follow the service's metadata again");
+  patch.addOption(withdraw.choices(LASTING_SETTINGS));
+  const about = "settings of a service; registering it again resets all but those of expiry";
+  return commandGroup("config", about, [
     runs(view, async (run) => {
       const service = await readService(run.client, run.parameters[0] ?? "");
       const changeable = SERVICE_SETTINGS.map(
@@ -42,6 +48,7 @@ export function serviceConfigCommands(): Command {
       run.report({ name: service.name, ...picked }, () =>
         run.table(["SETTING", "VALUE", "WHAT IT IS"], rows),
       );
+      noteLasting(run, service);
     }),
     runs(edit, async (run) => {
       const service = await readService(run.client, run.parameters[0] ?? "");
@@ -64,9 +71,11 @@ export function serviceConfigCommands(): Command {
         const count = type === "count" ? parseCount(value, { min: 0, name }) : undefined;
         return [[name, count ?? (type === "boolean" ? value === "true" : value)] as const];
       });
-      if (given.length === 0) throw usageError("Nothing to change: name a setting");
+      const withdrawn = (run.options as { readonly withdraw?: string[] }).withdraw ?? [];
+      if (given.length + withdrawn.length === 0)
+        throw usageError("Nothing to change: name a setting");
       const service = await readService(run.client, run.parameters[0] ?? "");
-      return applyChanges(run, service, Object.fromEntries(given));
+      return applyChanges(run, service, Object.fromEntries(given), withdrawn);
     }),
   ]);
 }
@@ -75,20 +84,30 @@ async function applyChanges(
   run: Run,
   service: ServiceReply,
   wanted: Readonly<Record<string, unknown>>,
+  withdrawn: readonly string[] = [],
 ): Promise<0> {
   const changes = Object.entries(wanted).filter(([name, value]) => service[name] !== value);
-  const rows = changes.map(([name, value]) => [name, printed(service[name]), printed(value)]);
-  const body = Object.fromEntries(changes);
-  if (changes.length === 0 || run.options.dryRun === true) {
+  const withdraw = withdrawn.filter((name) => service[name] !== undefined);
+  const rows = [
+    ...changes.map(([name, value]) => [name, printed(service[name]), printed(value)]),
+    ...withdraw.map((name) => [name, printed(service[name]), "as its metadata says"]),
+  ];
+  const body = { ...Object.fromEntries(changes), ...(withdraw.length > 0 && { withdraw }) };
+  const path = urlPath`/services/${service.name}`;
+  const dryRun = { method: "PATCH", body: { ...body, dry_run: true } } as const;
+  const plan = ["withdraw", ...LASTING_SETTINGS].some((name) => name in body)
+    ? await run.client.call<{ readonly expiry?: ExpiryForecast[] }>(path, dryRun)
+    : {};
+  const { expiry, warning } = await foresee(run, plan.expiry);
+  if (rows.length === 0 || run.options.dryRun === true) {
     const isDry = run.options.dryRun === true;
-    run.report({ changes: body, dry_run: isDry }, () =>
-      changes.length === 0 ? "Nothing changes" : run.table(["SETTING", "NOW", "WOULD BE"], rows),
+    run.report({ changes: body, dry_run: isDry, expiry }, () =>
+      rows.length === 0 ? "Nothing changes" : run.table(["SETTING", "NOW", "WOULD BE"], rows),
     );
     return 0;
   }
   run.show(run.table(["SETTING", "NOW", "THEN"], rows));
-  await run.confirm(`Change ${service.name}?`);
-  const path = urlPath`/services/${service.name}`;
+  await run.confirm(`${warning}Change ${service.name}?`);
   const changed = await run.client.call<ServiceReply>(path, { method: "PATCH", body });
   // A server that knows such a setting shows it once it is set, even if it is empty.
   const ignored = SERVICE_SETTINGS.filter(
@@ -100,6 +119,7 @@ async function applyChanges(
     throw new OperatorError("UPGRADE_UNFINISHED", text);
   }
   run.report(changed, `${service.name} is changed`);
+  noteLasting(run, changed);
   return 0;
 }
 

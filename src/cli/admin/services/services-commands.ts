@@ -3,6 +3,7 @@ import { commandGroup } from "../../command.ts";
 import { handlerTimingCommand } from "../invocations/timing.ts";
 import { describeServiceCommand, listServicesCommand } from "./list-services.ts";
 import { serviceConfigCommands } from "./service-config.ts";
+import { serviceExpiryCommand } from "./service-expiry.ts";
 import { serviceStatusCommand } from "./service-status.ts";
 
 export function servicesCommands(): Command {
@@ -11,6 +12,7 @@ export function servicesCommands(): Command {
     describeServiceCommand(),
     serviceStatusCommand(),
     handlerTimingCommand(),
+    serviceExpiryCommand(),
     serviceConfigCommands(),
   ]).alias("svc");
 }

@@ -4,6 +4,7 @@ import { changingCommand, commandGroup, type Run, runs, watchedCommand } from ".
 import { describeFailure, notFound, usageError } from "../../operator/operator-error.ts";
 import { printPayload, typedJson } from "../calls/payloads.ts";
 import { editText } from "../editor.ts";
+import { noteExpiry } from "../services/service-expiry.ts";
 import { patchJson } from "./patch-json.ts";
 import { setValueCommand } from "./set-value.ts";
 import { stateBeforeCommand } from "./state-before.ts";
@@ -74,6 +75,7 @@ function getCommand(): Command {
     });
     rows.sort(([left = ""], [right = ""]) => (left < right ? -1 : 1));
     run.show(run.table(["KEY", "VALUE"], rows));
+    if (stored.size > 0) await noteExpiry(run, targetOf(run));
   });
 }
 

@@ -1,6 +1,7 @@
 import { type Signal, useSignal } from "@preact/signals";
+import { describeForecast } from "#core/api-types/expiry";
 import type { ServiceReply } from "#core/api-types/registry";
-import { type Address, registerDeployment } from "../../api/services.ts";
+import { type Address, foresee, registerDeployment } from "../../api/services.ts";
 import { counted, visible } from "../../model/format.ts";
 import { ReplayCheck } from "./replay-check.tsx";
 
@@ -11,6 +12,7 @@ type Stage =
       readonly kind: "found";
       readonly address: Address;
       readonly services: readonly ServiceReply[];
+      readonly expiry: readonly string[];
     }
   | { readonly kind: "problem"; readonly problem: string };
 
@@ -21,8 +23,10 @@ export function Register({ onDone }: { readonly onDone: () => void }) {
   const ask = async (address: Address, isDryRun: boolean): Promise<void> => {
     stage.value = { kind: "asks" };
     try {
-      const { services } = await registerDeployment(address, isDryRun);
-      stage.value = isDryRun ? { kind: "found", address, services } : { kind: "idle" };
+      const reply = await registerDeployment(address, isDryRun);
+      const { services } = reply;
+      const expiry = isDryRun ? (await foresee(reply)).map(describeForecast) : [];
+      stage.value = isDryRun ? { kind: "found", address, services, expiry } : { kind: "idle" };
       if (!isDryRun) onDone();
     } catch (error) {
       stage.value = { kind: "problem", problem: (error as Error).message };
@@ -56,6 +60,11 @@ export function Register({ onDone }: { readonly onDone: () => void }) {
               .join(", ")}
             . Nothing is changed yet.
           </p>
+          {value.expiry.map((text) => (
+            <p key={text} class="users">
+              <b>{visible(text)}</b>
+            </p>
+          ))}
           <ReplayCheck name="Which runs would break?" code={value.address} />
           <button type="button" class="main" onClick={() => void ask(value.address, false)}>
             Register

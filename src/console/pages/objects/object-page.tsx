@@ -11,6 +11,7 @@ import type { Sentence } from "../../model/sentence.ts";
 import { Card } from "../../parts/card.tsx";
 import { Mark } from "../../parts/mark.tsx";
 import { Problem, SentenceLine } from "../../parts/sentence.tsx";
+import { Ago } from "../../parts/time.tsx";
 import { InvocationTable } from "../invocations/invocation-table.tsx";
 import { KeyLine, wordsFor } from "./key-line.tsx";
 import { StateTable } from "./state-table.tsx";
@@ -48,6 +49,7 @@ export function ObjectPage({ name }: ObjectProps) {
           <Title name={name} />
         </h1>
         <SentenceLine {...describe(value)} />
+        <Expiry {...value} />
         <div class="tools">
           <a
             class="button"
@@ -100,6 +102,7 @@ export function ObjectPanel({ name }: ObjectProps) {
       {value !== undefined && (
         <>
           <SentenceLine {...describe(value)} />
+          <Expiry {...value} />
           {value.holder !== null && <KeyLine object={value} />}
           {value.promises.length > 0 && <h3 class="caption">Promises</h3>}
           <Promises {...value} />
@@ -119,6 +122,18 @@ function Title({ name: { service, key, scope } }: ObjectProps) {
       {bothEnds(oneLine(key), TITLE_CHARACTERS) || "(empty)"}{" "}
       {scope !== null && <span class="tag">scope {oneLine(scope)}</span>}
     </span>
+  );
+}
+
+function Expiry({ expiry, as_of }: ObjectView) {
+  if (expiry === undefined) return null;
+  return (
+    <p class="small soft users">
+      Its state expires {expiry.at > as_of ? <Ago at={expiry.at} /> : "soon"}, unless it is written
+      again.
+      {expiry.handler !== null && ` ${oneLine(expiry.handler)} runs first.`}
+      {expiry.is_walking && " Stet is still going through the objects after a change."}
+    </p>
   );
 }
 

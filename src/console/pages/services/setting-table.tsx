@@ -1,6 +1,7 @@
 import { useSignal } from "@preact/signals";
+import { describeForecast } from "#core/api-types/expiry";
 import type { ServiceSetting } from "#core/api-types/views";
-import { changeSetting, getSettings } from "../../api/services.ts";
+import { changeSettings, foresee, getSettings } from "../../api/services.ts";
 import { flip } from "../../frame/flip.ts";
 import { takeFocus } from "../../frame/focus.ts";
 import { useResource } from "../../frame/resource.ts";
@@ -17,10 +18,28 @@ const SOURCES: Readonly<Record<ServiceSetting["from"], string>> = {
   transport: "does not apply: its deployment answers whole requests",
 };
 
+const EXAMPLES: Readonly<Record<string, string>> = {
+  about: "order=$.order.id, amount",
+  on_expiry: "archive",
+};
+
 /** What holds for calls of a service, and who said so; most of it can be changed here. */
 export function SettingTable({ service }: { readonly service: string }) {
   const { state, refresh } = useResource(service, (signal) => getSettings(service, signal));
   const { value, problem } = state.value;
+  const asked = useSignal<{ readonly changes: object; readonly text: string } | null>(null);
+  const apply = async (changes: object): Promise<void> => {
+    await changeSettings(service, changes);
+    asked.value = null;
+    refresh();
+  };
+  const change = async (changes: object): Promise<void> => {
+    asked.value = null;
+    const [forecast] = await foresee(await changeSettings(service, { ...changes, dry_run: true }));
+    if (forecast === undefined) await apply(changes);
+    else asked.value = { changes, text: describeForecast(forecast) };
+  };
+  const question = asked.value;
   return (
     <>
       <Problem problem={problem} />
@@ -31,23 +50,40 @@ export function SettingTable({ service }: { readonly service: string }) {
               <Row
                 key={setting.name}
                 setting={setting}
-                change={async (next) => {
-                  await changeSetting(service, setting.name, next);
-                  refresh();
-                }}
+                change={isOfExpiry(setting) ? change : apply}
               />
             ))}
           </tbody>
         </table>
       </div>
-      <p class="small soft">A change lasts until a new revision is registered.</p>
+      {question && (
+        <p class="notice users" role="alert">
+          {visible(question.text)} Nothing is changed yet.{" "}
+          <Deed name="Let them expire" isGrave run={() => apply(question.changes)} />{" "}
+          <button
+            type="button"
+            onClick={() => {
+              asked.value = null;
+            }}
+          >
+            No
+          </button>
+        </p>
+      )}
+      <p class="small soft">
+        A change lasts until a new revision is registered; one of expiry, until it is withdrawn.
+      </p>
     </>
   );
 }
 
+function isOfExpiry({ name }: ServiceSetting): boolean {
+  return name === "expires_after" || name === "on_expiry";
+}
+
 interface RowProps {
   readonly setting: ServiceSetting;
-  readonly change: (value: ServiceSetting["value"]) => Promise<void>;
+  readonly change: (changes: object) => Promise<void>;
 }
 
 function Row({ setting, change }: RowProps) {
@@ -62,7 +98,7 @@ function Row({ setting, change }: RowProps) {
             name={name}
             value={String(value)}
             save={async (next) => {
-              await change(typeof value === "number" ? Number(next) : next);
+              await change({ [name]: typeof value === "number" ? Number(next) : next });
               isOpen.value = false;
             }}
           />
@@ -77,8 +113,11 @@ function Row({ setting, change }: RowProps) {
         {handlers.length > 0 && `; of their own: ${visible(handlers.join(", "))}`}
       </td>
       <td>
+        {from === "operator" && isOfExpiry(setting) && (
+          <Deed name="Withdraw" run={() => change({ withdraw: [name] })} />
+        )}
         {typeof value === "boolean" ? (
-          <Deed {...deedOf(name, value)} run={() => change(!value)} />
+          <Deed {...deedOf(name, value)} run={() => change({ [name]: !value })} />
         ) : (
           can_change && (
             <button
@@ -111,7 +150,7 @@ interface ValueFieldProps {
 }
 
 function ValueField({ name, value, save }: ValueFieldProps) {
-  const example = name === "about" ? "order=$.order.id, amount" : "2h or 30 days";
+  const example = EXAMPLES[name] ?? "2h or 30 days";
   return (
     <Form
       action="Save"

@@ -57,6 +57,11 @@ function leaderFamilies(registry: Registry) {
       "Messages from invocations to other partitions that have arrived.",
       ["partition"],
     ),
+    expiredObjects: registry.counter(
+      "stet_objects_expired_total",
+      "Objects whose state has expired, in the partitions that this node leads.",
+      ["service"],
+    ),
     shuffleInflight: registry.readGauge(
       "partition_shuffle_inflight",
       "Messages to other partitions that are on their way.",

@@ -12,8 +12,6 @@ export class BackgroundPace {
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
   readonly #turns = new Semaphore();
-  /** The end of the present rest, as a time of the clock; 0 between rests. */
-  restsUntilMs = 0;
 
   constructor({ clock, scheduler }: { readonly clock: Clock; readonly scheduler: Scheduler }) {
     this.#clock = clock;
@@ -28,9 +26,7 @@ export class BackgroundPace {
     const rest = async (): Promise<void> => {
       const tookMs = this.#clock.monotonicMs() - startedAtMs;
       const restMs = Math.floor(Math.min(REST.factor * tookMs, REST.msMax));
-      this.restsUntilMs = this.#clock.nowMs() + restMs + 1;
       if (restMs > 0) await sleep(this.#scheduler, restMs, signal);
-      this.restsUntilMs = 0;
       release();
     };
     void withTimeout(this.#scheduler, STEP_MS_MAX, work, signal).then(rest, rest);

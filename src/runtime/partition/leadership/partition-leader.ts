@@ -150,13 +150,14 @@ export class PartitionLeader implements InvokerHost {
   }
 
   statistics(): LeaderStatistics {
-    const dueTimes = [this.#timers.queue.nextMs, this.#limits.nextMs, this.#objects.nextMs].filter(
+    const dueTimes = [this.#timers.queue.nextMs, this.#limits.nextMs].filter(
       (ms) => ms !== undefined,
     );
     return {
       requestsPending: this.#replies.count,
       timersLoaded: this.#timers.queue.loadedCount,
       nextTimerMs: dueTimes.length === 0 ? undefined : Math.min(...dueTimes),
+      expiry: this.#objects.progress,
       outboxInFlight: this.#outbox.inFlightCount,
       outboxWaiting: this.#outbox.waitingCount,
       retained: this.#options.store.invocations.retained.value,
@@ -166,6 +167,11 @@ export class PartitionLeader implements InvokerHost {
   /** Schedules that make no calls though they should, by name. */
   get scheduleTroubles(): ReadonlyMap<string, ScheduleTrouble> {
     return this.#schedules.troubles.byName;
+  }
+
+  /** Names the services whose objects wait for handlers of expiry that do not end. */
+  stuckExpiry(): readonly string[] {
+    return this.#objects.findStuck();
   }
 
   /** Takes up what a former leader left: attempts, timers, outbox. */

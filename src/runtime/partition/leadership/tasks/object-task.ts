@@ -15,6 +15,7 @@ import type {
 import { EXPIRY_HANDLERS_MAX, runningHandlers } from "#core/state-machine/objects/expiry";
 import { findUnfollowed } from "#core/state-machine/objects/follow-rules";
 import { ExpiryWindow } from "../expiry-window.ts";
+import type { ExpiryProgress } from "../leader-statistics.ts";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 
 /** Objects in one record. */
@@ -24,13 +25,15 @@ const WALK_PAGE = 1_000;
 const RETRY_MS = 100;
 /** Longest delay that one system timer is given. */
 const DELAY_MAX_MS = 60_000;
+/** Expiry is stuck when objects have waited this long without the end of any handler. */
+const STUCK_MS = 5 * 60_000;
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** What the leader knows of one service beside its row. */
 class Tended {
   window = new ExpiryWindow();
-  /** Its handlers have no room, or the registry lacks the handler. */
-  isBlocked = false;
+  /** Since when its handlers have had no room, on the monotonic clock. */
+  blockedAtMs: number | undefined;
   /** The walk whose objects are all in the engine, and the next of them. */
   walk: { readonly number: number; names: string[]; end: string | undefined } | undefined;
 }
@@ -44,16 +47,26 @@ export class ObjectTask implements LeaderTask {
   #timer: ScheduledCall | undefined;
   #armedForMs = NEVER;
   #isWorking = false;
+  #doneCount = 0;
 
   constructor(context: TaskContext) {
     this.#context = context;
   }
 
-  /** When it has something to do next; undefined if it never will. */
-  get nextMs(): number | undefined {
-    const { clock, pace } = this.#context.services;
-    if (this.#isWorking) return Math.max(clock.nowMs(), pace.restsUntilMs);
-    return this.#armedForMs === NEVER ? undefined : this.#armedForMs;
+  get progress(): ExpiryProgress | undefined {
+    if (this.#tended.size === 0 && !this.#isWorking) return undefined;
+    const nextMs = this.#isWorking ? 0 : this.#armedForMs;
+    return { nextMs: nextMs === NEVER ? undefined : nextMs, doneCount: this.#doneCount };
+  }
+
+  /** Each service whose expiry is stuck, with one of the invocations that it waits for. */
+  findStuck(): readonly string[] {
+    const { store, services } = this.#context;
+    return [...this.#tended].flatMap(([name, { blockedAtMs = NEVER }]) => {
+      if (services.clock.monotonicMs() - blockedAtMs < STUCK_MS) return [];
+      const { handler, running = [] } = store.catalogue.services().get(name) ?? {};
+      return handler === undefined ? [] : `${name}/${handler}, such as ${running[0]}`;
+    });
   }
 
   start(): void {
@@ -62,13 +75,15 @@ export class ObjectTask implements LeaderTask {
   }
 
   onEffect(effect: Effect): void {
-    if (effect.kind === "object-expired")
-      this.#context.services.metrics.onExpired?.(effect.service);
+    if (effect.kind === "object-expired") {
+      this.#doneCount++;
+      this.#context.services.metrics.onExpired(effect.service);
+    }
     if (effect.kind !== "objects-due") return;
     const tended = this.#tendedOf(effect.service);
     if (effect.timeMs !== undefined) tended.window.note(effect.timeMs);
     // A handler has ended, or the rule has changed.
-    if (!effect.timeMs) tended.isBlocked = false;
+    if (!effect.timeMs) tended.blockedAtMs = undefined;
     this.#arm();
   }
 
@@ -89,9 +104,9 @@ export class ObjectTask implements LeaderTask {
 
   #dueMs(name: string, { pass, expiresAfterMs = NEVER }: CataloguedService): number {
     if (pass !== undefined) return 0;
-    const { window, isBlocked } = this.#tendedOf(name);
+    const { window, blockedAtMs } = this.#tendedOf(name);
     const isHeld = this.#context.paused()?.released.has(name) === false;
-    return isBlocked || isHeld ? NEVER : window.firstMs + expiresAfterMs;
+    return blockedAtMs !== undefined || isHeld ? NEVER : window.firstMs + expiresAfterMs;
   }
 
   #arm(): void {
@@ -162,11 +177,11 @@ export class ObjectTask implements LeaderTask {
       return;
     }
     // Set first, since a handler may end while its row is read.
-    tended.isBlocked = true;
+    tended.blockedAtMs = services.clock.monotonicMs();
     const running = await store.readStored((state) => runningHandlers(state, row).length);
     const countMax = callee === undefined ? STEP_OBJECTS : EXPIRY_HANDLERS_MAX - running;
     if (countMax <= 0) return;
-    tended.isBlocked = false;
+    tended.blockedAtMs = undefined;
     const upToMs = services.clock.nowMs() - (row.expiresAfterMs ?? NEVER);
     const taken = await tended.window.take({ upToMs, countMax }, async (after, limit) => {
       await services.flush();
@@ -175,7 +190,8 @@ export class ObjectTask implements LeaderTask {
     if (taken[0] === undefined) return;
     const due = taken.map((each) => ({ ...each, callId: callee && this.#mintId(each.instance) }));
     const isApplied = await this.#apply({ kind: "expire", service, due, callee }, due.length);
-    const handler = store.catalogue.services().get(service)?.handler;
+    const { handler, running: called = [] } = store.catalogue.services().get(service) ?? {};
+    this.#doneCount += due.filter(({ callId }) => callId && called.includes(callId)).length;
     if (!isApplied || handler !== row.handler) tended.window.note(taken[0].timeMs);
   }
 

@@ -1,0 +1,109 @@
+/** Counts how many objects an expiry would remove, and when. It changes nothing. */
+import { formatDuration } from "#base/duration";
+import { decodeJson } from "#base/json-bytes";
+import { addCounts, type ExpiryCounts, type ExpiryForecast } from "#core/api-types/expiry";
+import { allows } from "#core/records/formats";
+import type { SchemaSnapshot } from "#runtime/schema/index";
+import { type ObjectSettings, objectSettingsOf } from "#runtime/schema/object-settings";
+import { AdminError, invalidField } from "./admin-error.ts";
+import type { AdminServices } from "./admin-services.ts";
+import { ask } from "./views/inspectors.ts";
+import type { ExpiryAnswer } from "./views/object-expiry.ts";
+
+/** A page ends when it has read this many rows, of any service, or has taken this long. */
+const PAGE_ROWS_MAX = 100_000;
+const PAGE_MS_MAX = 1_000;
+
+type Services = Pick<AdminServices, "inspection" | "clock" | "format">;
+
+export interface ForecastQuestion extends Pick<ObjectSettings, "expiresAfterMs" | "handler"> {
+  readonly service: string;
+  /** The `next_page` of the page before. */
+  readonly after?: string | undefined;
+}
+
+/** @throws AdminError `UPGRADE_UNFINISHED`, `INVALID_ARGUMENT`, or as partitions do */
+export async function forecastExpiry(
+  { inspection, clock, format }: Services,
+  { service, expiresAfterMs, handler, after }: ForecastQuestion,
+): Promise<ExpiryForecast> {
+  if (!allows(format(), "object-catalogue")) {
+    const text = 'Objects can expire after "stet cluster finish-upgrade"';
+    throw new AdminError("UPGRADE_UNFINISHED", text);
+  }
+  const { allPartitionIds } = inspection;
+  const endMs = clock.monotonicMs() + PAGE_MS_MAX;
+  let { index, next } = placeOf(after, allPartitionIds);
+  let counts: ExpiryCounts = { objects: 0, at_once: 0, later: [], is_walking: false };
+  let partitionId = allPartitionIds[index];
+  for (let rowCount = 0; partitionId !== undefined && rowCount < PAGE_ROWS_MAX; ) {
+    const question = { partitionId, service, expiresAfterMs: expiresAfterMs ?? null, after: next };
+    const bytes = await ask(inspection, "console.expiry", question);
+    const answer = decodeJson<ExpiryAnswer>(bytes as Uint8Array);
+    counts = addCounts(counts, answer);
+    rowCount += answer.rowCount;
+    next = answer.next;
+    if (next === null) partitionId = allPartitionIds[++index];
+    if (clock.monotonicMs() > endMs) break;
+  }
+  const place = `${partitionId}.${Buffer.from(next ?? "").toString("base64url")}`;
+  return {
+    service,
+    expires_after: expiresAfterMs === undefined ? null : formatDuration(expiresAfterMs),
+    on_expiry: handler ?? null,
+    ...counts,
+    next_page: partitionId === undefined ? null : place,
+  };
+}
+
+function placeOf(text: string | undefined, partitionIds: readonly number[]) {
+  if (text === undefined) return { index: 0, next: null };
+  const [, id, name = ""] = /^(\d+)\.([\w-]*)$/.exec(text) ?? [];
+  const index = partitionIds.indexOf(Number(id ?? -1));
+  if (index < 0) throw invalidField("after", "it is no next_page");
+  return { index, next: Buffer.from(name, "base64url").toString() || null };
+}
+
+/** The time after which the objects of a service expire, in this state of the registry. */
+export function expiryMsOf(snapshot: SchemaSnapshot, name: string): number | undefined {
+  const service = snapshot.latestRevision(name)?.service;
+  return service && objectSettingsOf(service).expiresAfterMs;
+}
+
+/**
+ * The first page of a forecast for each service whose objects would expire sooner after a change
+ * of the registry. Undefined if there are no such objects.
+ */
+export async function forecastChange(
+  services: Services,
+  before: SchemaSnapshot,
+  after: SchemaSnapshot,
+): Promise<readonly ExpiryForecast[] | undefined> {
+  const forecasts: ExpiryForecast[] = [];
+  for (const { service } of after.latestRevisions()) {
+    const { expiresAfterMs, handler } = objectSettingsOf(service);
+    const beforeMs = expiryMsOf(before, service.name) ?? Number.POSITIVE_INFINITY;
+    if (expiresAfterMs === undefined || expiresAfterMs >= beforeMs) continue;
+    const page = await forecastExpiry(services, { service: service.name, expiresAfterMs, handler });
+    if (page.objects > 0 || page.next_page !== null) forecasts.push(page);
+  }
+  return forecasts.length === 0 ? undefined : forecasts;
+}
+
+/**
+ * Makes a change of deployments, or its dry run, and says which objects it lets expire sooner.
+ * It counts before the change, since they begin to go with it.
+ */
+export async function changeWithForecast<Outcome extends { readonly snapshot: SchemaSnapshot }>(
+  services: Services & Pick<AdminServices, "registry">,
+  { isDryRun, names }: { readonly isDryRun: boolean; readonly names: readonly string[] },
+  change: (isDryRun: boolean) => Promise<Outcome>,
+): Promise<Outcome & { readonly expiry?: readonly ExpiryForecast[] | undefined }> {
+  const before = services.registry.view();
+  // A first expiry removes nothing at once.
+  const mayRemove = names.some((name) => expiryMsOf(before, name) !== undefined);
+  if (!isDryRun && !mayRemove) return change(false);
+  const planned = await change(true);
+  const expiry = await forecastChange(services, before, planned.snapshot);
+  return { ...(isDryRun ? planned : await change(false)), expiry };
+}

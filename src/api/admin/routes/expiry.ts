@@ -1,0 +1,40 @@
+import { z } from "zod";
+import { parseExpiresAfter } from "#core/model/object-settings";
+import { objectSettingsOf } from "#runtime/schema/object-settings";
+import { AdminError, invalidField } from "../admin-error.ts";
+import { forecastExpiry } from "../expiry-forecast.ts";
+import { findService } from "../find-service.ts";
+import { route } from "../route.ts";
+
+/** Not for tokens with limits: it counts the objects of all scopes. */
+export const viewExpiry = route({
+  method: "GET",
+  path: "/stet/services/{service}/expiry",
+  operationId: "view_expiry",
+  access: "read",
+  subject: "state",
+  tag: "service",
+  summary: "Count the objects of a service by when they expire, or would with another time",
+  query: z.object({
+    expires_after: z.string().optional().describe("Count as if the service had this time"),
+    after: z.string().optional().describe("The next_page of the page before"),
+  }),
+  replies: { 200: "The counts of one page, and next_page unless it is the last; pages add up" },
+  errors: [400, 404, 503],
+  records: "nothing",
+
+  async handle({ params, query }, services) {
+    const { service } = findService(services.registry.view(), params["service"]);
+    if (service.type !== "virtual-object") {
+      const text = `'${service.name}' is no virtual object, and only those expire`;
+      throw new AdminError("INVALID_ARGUMENT", text);
+    }
+    const { handler, expiresAfterMs: ownMs } = objectSettingsOf(service);
+    const asked =
+      query.expires_after === undefined ? undefined : parseExpiresAfter(query.expires_after);
+    if (asked?.ok === false) throw invalidField("expires_after", asked.problem);
+    const expiresAfterMs = asked === undefined ? ownMs : asked.value;
+    const question = { service: service.name, expiresAfterMs, handler, after: query.after };
+    return { status: 200, json: await forecastExpiry(services, question) };
+  },
+});

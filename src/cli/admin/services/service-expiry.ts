@@ -1,0 +1,85 @@
+/** What commands say about objects that expire. */
+import type { Command } from "commander";
+import { urlPath } from "#base/url-path";
+import { describeForecast, type ExpiryForecast, finishForecast } from "#core/api-types/expiry";
+import type { ServiceReply } from "#core/api-types/registry";
+import type { ObjectView } from "#core/api-types/views";
+import { LASTING_SETTINGS } from "#core/model/object-settings";
+import { adminCommand, type Run, runs } from "../../command.ts";
+import { readService } from "../registry.ts";
+
+const WALKING = "Stet is going through the objects after a change, and none expires until then";
+
+export function serviceExpiryCommand(): Command {
+  const command = adminCommand("expiry", "count the objects of a service by when they expire")
+    .argument("<service>", "name of the virtual object")
+    .option("--expires-after <duration>", "count as if it had this time; changes nothing");
+  return runs<{ readonly expiresAfter?: string }>(command, async (run) => {
+    const service = await readService(run.client, run.parameters[0] ?? "");
+    const { expiresAfter } = run.options;
+    const query = expiresAfter === undefined ? {} : { expires_after: expiresAfter };
+    const first = await run.client.call<ExpiryForecast>(pathOf(service.name), { query });
+    const forecast = await countOn(run, first);
+    run.report(forecast, () => describeForecast(forecast));
+    if (forecast.is_walking) run.note(WALKING);
+    noteLasting(run, service);
+  });
+}
+
+function pathOf(service: string) {
+  return urlPath`/stet/services/${service}/expiry`;
+}
+
+async function countOn({ client, terminal }: Run, first: ExpiryForecast): Promise<ExpiryForecast> {
+  try {
+    return await finishForecast(first, (query, objects) => {
+      terminal.status(`Counting the objects of ${first.service}: ${objects} so far`);
+      return client.call(pathOf(first.service), { query });
+    });
+  } finally {
+    if (first.next_page !== null) terminal.status("");
+  }
+}
+
+/**
+ * Finishes and shows the forecasts of a dry run.
+ *
+ * @returns them, and the start of the question, which is empty unless state would go at once
+ */
+export async function foresee(run: Run, firstPages: readonly ExpiryForecast[] | undefined) {
+  const forecasts: ExpiryForecast[] = [];
+  for (const first of firstPages ?? []) forecasts.push(await countOn(run, first));
+  for (const forecast of forecasts) run.note(describeForecast(forecast));
+  const count = forecasts.reduce((sum, { at_once }) => sum + at_once, 0);
+  const objects = count === 1 ? "1 object expires" : `${count} objects expire`;
+  const warning = count === 0 ? "" : `${objects} at once, which cannot be undone. `;
+  return { expiry: firstPages && forecasts, warning };
+}
+
+/** Says which settings hold in place of the metadata. A service shows only those of operators. */
+export function noteLasting(run: Run, service: ServiceReply): void {
+  for (const name of LASTING_SETTINGS) {
+    if (typeof service[name] !== "string") continue;
+    run.note(
+      `${service.name} keeps the setting ${name} = "${service[name]}" through all deployments. ` +
+        `To follow its metadata: stet services config patch ${service.name} --withdraw ${name}`,
+    );
+  }
+}
+
+/** Says when an object expires, if its service has an expiry. */
+export async function noteExpiry(
+  run: Run,
+  { service, key, scope }: Record<"service" | "key", string> & { scope?: string | undefined },
+): Promise<void> {
+  const { expires_after: set, metadata } = await readService(run.client, service);
+  if (!(set ?? (metadata as Record<string, string> | undefined)?.["stet.expires-after"])) return;
+  const query = { preview: 0, ...(scope !== undefined && { scope }) };
+  const path = urlPath`/stet/objects/${service}/${key}`;
+  const { expiry, as_of } = await run.client.call<ObjectView>(path, { query });
+  if (expiry === undefined) return;
+  const when = expiry.at <= as_of ? "is due to expire" : `expires at ${expiry.at}`;
+  const first = expiry.handler === null ? "" : `; the handler ${expiry.handler} runs first`;
+  run.note(`This state ${when}, unless it is written again${first}`);
+  if (expiry.is_walking) run.note(WALKING);
+}

@@ -1,0 +1,80 @@
+/** An operator's expiry outlasts deployments, which would otherwise remove state unasked. */
+import { formatDuration } from "#base/duration";
+import { ServerError } from "#core/errors/index";
+import { LASTING_SETTINGS } from "#core/model/object-settings";
+import { objectSettingsOf } from "./object-settings.ts";
+import type { SchemaDocument, StoredService } from "./schema-document.ts";
+
+/** The service without these settings of an operator, so that its metadata holds again. */
+export function withoutSettings(service: StoredService, names: readonly string[]): StoredService {
+  const options = Object.entries(service.options).filter(([name]) => !names.includes(name));
+  const operatorOptions = service.operatorOptions?.filter((name) => !names.includes(name));
+  return { ...service, options: Object.fromEntries(options), operatorOptions };
+}
+
+/**
+ * Passes the lasting settings on to the revisions that a change makes the latest. When a removal
+ * brings back a revision with a shorter time, the present time stays, as a setting.
+ *
+ * @throws ServerError `INVALID_ARGUMENT` if a registration lacks the handler that an operator named
+ */
+export function carrySettings(
+  before: SchemaDocument,
+  after: SchemaDocument,
+  change: "registration" | "removal",
+): SchemaDocument {
+  const earlier = latestOf(before);
+  const replaced = new Map<StoredService, StoredService>();
+  for (const [name, service] of latestOf(after)) {
+    const old = earlier.get(name);
+    if (old === undefined || old === service || service.type !== "virtual-object") continue;
+    const carried = withSettings(service, old.options);
+    if (change === "registration") requireHandler(carried);
+    const kept = change === "removal" ? withLongerTime(carried, old) : carried;
+    if (kept !== service) replaced.set(service, kept);
+  }
+  if (replaced.size === 0) return after;
+  const deployments = after.deployments.map((deployment) =>
+    deployment.services.some((each) => replaced.has(each))
+      ? { ...deployment, services: deployment.services.map((each) => replaced.get(each) ?? each) }
+      : deployment,
+  );
+  return { ...after, deployments };
+}
+
+function withSettings(service: StoredService, wanted: StoredService["options"]): StoredService {
+  if (LASTING_SETTINGS.every((name) => service.options[name] === wanted[name])) return service;
+  const names = LASTING_SETTINGS.filter((name) => wanted[name] !== undefined);
+  const { options, operatorOptions = [] } = withoutSettings(service, LASTING_SETTINGS);
+  return {
+    ...service,
+    options: { ...options, ...Object.fromEntries(names.map((name) => [name, wanted[name]])) },
+    operatorOptions: [...operatorOptions, ...names],
+  };
+}
+
+function withLongerTime(service: StoredService, old: StoredService): StoredService {
+  const [ms, oldMs] = [service, old].map((each) => objectSettingsOf(each).expiresAfterMs);
+  if (ms === undefined || oldMs === undefined || ms >= oldMs) return service;
+  return withSettings(service, { ...service.options, expires_after: formatDuration(oldMs) });
+}
+
+function requireHandler({ name, options, handlers }: StoredService): void {
+  const wanted = options.on_expiry?.trim();
+  if (!wanted || handlers.some((each) => each.name === wanted && each.type === "exclusive")) return;
+  throw new ServerError(
+    "INVALID_ARGUMENT",
+    `An operator has set on_expiry of ${name} to ${wanted}, and the deployment has no such ` +
+      `exclusive handler. Run "stet services config patch ${name} --withdraw on_expiry" first`,
+  );
+}
+
+function latestOf({ deployments }: SchemaDocument): ReadonlyMap<string, StoredService> {
+  const latest = new Map<string, StoredService>();
+  for (const service of deployments.flatMap(({ services }) => services)) {
+    const other = latest.get(service.name);
+    if (other === undefined || other.revision <= service.revision)
+      latest.set(service.name, service);
+  }
+  return latest;
+}

@@ -1,0 +1,52 @@
+/** The CPU time of a page of 50, by `ObjectLists` on the store of a node that does not run. */
+import process from "node:process";
+import { encodeJson } from "#base/json-bytes";
+import { parseIndex } from "#core/model/object-settings";
+import type { KeyValueEngine } from "#engine";
+import { equalPartitionOf } from "#partitioning";
+import { type ListInspectorOptions, listInspector } from "#runtime/objects/list-inspector";
+import { ObjectLists } from "#runtime/objects/object-lists";
+import type { InspectedPartition, PartitionInspection } from "#runtime/partition/index";
+import { COUNT_KEY, SERVICES } from "../deployment/services.ts";
+import { openStores, PARTITION_IDS } from "./stored-objects.ts";
+
+const PAGES = 200;
+const QUERIES = {
+  "by key": {},
+  "a range, sorted": { where: { [COUNT_KEY]: { gte: 50 } }, sort: `-${COUNT_KEY}` },
+  "a range, by key": { where: { [COUNT_KEY]: { gte: 90 } } },
+};
+
+/** Each page is of another tenant, as far as there are enough of them. */
+export async function measureLists(engine: KeyValueEngine, tenantCount: number): Promise<void> {
+  const lists = await openLists(engine);
+  for (const [name, query] of Object.entries(QUERIES)) {
+    const before = process.cpuUsage();
+    for (let page = 0; page < PAGES; page++) {
+      const scope = `t${(page * 37) % tenantCount}`;
+      const { objects } = await lists.list(SERVICES.counter, { scope }, query);
+      if (objects.length !== 50) throw new Error(`A page has ${objects.length} objects`);
+    }
+    const { user, system } = process.cpuUsage(before);
+    console.log(`page of 50, ${name}: ${((user + system) / 1_000 / PAGES).toFixed(2)} ms of CPU`);
+  }
+}
+
+async function openLists(engine: KeyValueEngine): Promise<ObjectLists> {
+  const stores = await openStores(engine);
+  const host = { processor: (id: number) => ({ store: stores[id] }), flush: async () => undefined };
+  const options = { host, engine, encryption: () => undefined };
+  const inspector = listInspector(options as unknown as ListInspectorOptions);
+  const partitions: Partial<PartitionInspection> = {
+    allPartitionIds: PARTITION_IDS,
+    partitionOfKey: (key) => equalPartitionOf(key, PARTITION_IDS.length),
+    inspect: async ({ partitionId, request }) =>
+      encodeJson(await inspector({ partitionId } as InspectedPartition, request)),
+  };
+  const fields = parseIndex(COUNT_KEY);
+  return new ObjectLists({
+    partitions: partitions as PartitionInspection,
+    fieldsOf: () => (fields.ok ? fields.value : []),
+    requireKey: () => undefined,
+  });
+}
