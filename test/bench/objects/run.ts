@@ -90,7 +90,7 @@ async function measureWrites(): Promise<void> {
 }
 
 async function expiredCount(): Promise<number> {
-  const text = await (await fetch(`http://127.0.0.1:${server.adminPort}/metrics`)).text();
+  const text = await (await fetch(`http://127.0.0.1:${place.portBase + 2}/metrics`)).text();
   return Number(/^stet_objects_expired_total\S* (\S+)$/m.exec(text)?.[1] ?? 0);
 }
 

@@ -95,6 +95,7 @@ describe("services", () => {
       ["inactivity_timeout", "0s", "transport"],
       ["abort_timeout", "10m", "server"],
       ["about", "", "server"],
+      ["expires_after", "", "server"],
       ["retry_policy", expect.stringContaining("70 times, then pause"), "server"],
       ["state_sent_at_start", "all", "server"],
     ]);

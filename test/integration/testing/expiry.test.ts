@@ -10,10 +10,10 @@ import { expect, onTestFinished, test } from "vitest";
 import type { ExpiryForecast } from "#core/api-types/expiry";
 import type { RegisteredDeployment, ServiceReply } from "#core/api-types/registry";
 import type { ObjectView } from "#core/api-types/views";
-import type { NodeProcess } from "#fixtures/node-process";
+import { NodeProcess } from "#fixtures/node-process";
 import { everyCrash, TestServer } from "#libraries/testing/index";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
-import { followOverGrpc, readAll, readParquet } from "../change-feed/feed-clients.ts";
+import { followOverGrpc, readAll, readParquet, send } from "../change-feed/feed-clients.ts";
 
 const DAY_MS = 86_400_000;
 const PATIENCE = { timeout: 30_000 };
@@ -86,14 +86,24 @@ test("next-timer goes to the expiry that the last write has set, also after a re
   expect(await has("ada")).toBe(false);
 });
 
-test("state expires in real time as well, and a metric counts it", async () => {
-  const { server, time, say, has } = await start(chatOf("1s"));
+test("state expires in a test that runs in real time", async () => {
+  const { time, say, has } = await start(chatOf("1s"));
   await say("ada", "bob");
   time.run();
 
   await expect.poll(async () => (await has("ada")) || has("bob"), PATIENCE).toBe(false);
-  const metrics = await (await fetch(`${server.adminAPIBaseUrl()}/metrics`)).text();
-  expect(metrics).toMatch(/^stet_objects_expired_total\{.*service="Chat".*\} 2$/m);
+});
+
+test("a real node counts expired objects in a metric", async () => {
+  const node = await NodeProcess.start({ settings: { DEFAULT_NUM_PARTITIONS: "1" } });
+  onTestFinished(() => node.stop());
+  await send(`${node.admin}/deployments`, { uri: await serve(chatOf("1s")) });
+
+  for (const key of ["ada", "bob"]) await fetch(`${node.ingress}/Chat/${key}/say`, { method: "POST" });
+
+  await expect
+    .poll(async () => (await fetch(`${node.node}/metrics`)).text(), PATIENCE)
+    .toMatch(/^stet_objects_expired_total\{.*service="Chat".*\} 2$/m);
 });
 
 test("the handler of expiry runs first and may keep its object, wherever it crashes", async () => {
@@ -235,19 +245,19 @@ test("handlers of expiry show who called them, and a condition when none ends", 
     ids.add(context.request().id);
     await context.sleep({ hours: 1 });
   });
-  const { time, say, admin, stet } = await start(chat, ONE_PARTITION);
-  const health = async () => JSON.stringify(await admin("health"));
+  const { server, time, say, admin, stet } = await start(chat, ONE_PARTITION);
+  const health = async () => (await stet(`cluster health --admin ${server.adminAPIBaseUrl()}`)).printed;
   await say(..."abcdefghi");
   await time.advance("1d 4m");
   const [id] = ids;
   expect(await admin(`stet/invocations/${id}`)).toMatchObject({ came_by: "expiry" });
   expect((await stet(`invocations describe ${id}`)).printed).toMatch(/called by +expiry/);
-  expect(await health()).not.toContain("EXPIRY_STUCK");
+  expect(await health()).not.toContain("do not expire");
 
   await time.advance("2m");
-  await expect.poll(health, PATIENCE).toMatch(/EXPIRY_STUCK.*Chat\/archive, such as inv_/);
+  await expect.poll(health, PATIENCE).toMatch(/do not expire.*Chat\/archive, such as inv_/);
   await time.advance("2h");
-  await expect.poll(health, PATIENCE).not.toContain("EXPIRY_STUCK");
+  await expect.poll(health, PATIENCE).not.toContain("do not expire");
   expect((await admin<ExpiryForecast>("stet/services/Chat/expiry")).objects).toBe(0);
 });
 
