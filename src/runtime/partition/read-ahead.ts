@@ -23,7 +23,12 @@ export async function readAhead(
   );
 }
 
-async function readTended(step: TendStep, store: PartitionStore): Promise<void> {
+/** @param together objects whose rows are read at a time; each takes up to two scans */
+export async function readTended(
+  step: TendStep,
+  store: PartitionStore,
+  together = Number.POSITIVE_INFINITY,
+): Promise<void> {
   if (step.kind === "follow-rules") return;
   const { objects, catalogue } = store;
   const { epoch = 0, fields = [] } = catalogue.services().get(step.service) ?? {};
@@ -38,12 +43,16 @@ async function readTended(step: TendStep, store: PartitionStore): Promise<void> 
     }
     objects.hasState(instance);
   };
-  await Promise.all(
-    instances.flatMap((instance) => [
-      store.readStored(() => read(instance)),
-      epoch !== 0 && store.readStored(() => catalogue.values(epoch, instance)),
-    ]),
-  );
+  for (let first = 0; first < instances.length; first += together) {
+    await Promise.all(
+      instances
+        .slice(first, first + together)
+        .flatMap((instance) => [
+          store.readStored(() => read(instance)),
+          epoch !== 0 && store.readStored(() => catalogue.values(epoch, instance)),
+        ]),
+    );
+  }
 }
 
 function touch(state: PartitionState, { invocationId, events }: CommandOf<"attempt-event">): void {

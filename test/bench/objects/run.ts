@@ -75,7 +75,8 @@ function median(numbers: readonly number[]): number {
 async function measureWrites(): Promise<void> {
   const costs = new Map(Object.keys(SETTINGS).map((name) => [name, [] as number[]]));
   for (let round = 0; round < Number(options["write-rounds"]); round++) {
-    if (round === 0) await call({ clients: 32, durationMs: 3_000 });
+    // Every key gets its state, and the code is compiled.
+    if (round === 0) await call({ clients: 32, durationMs: 8_000 });
     for (const [name, settings] of Object.entries(SETTINGS)) {
       await configure(settings);
       const { serverCpuMs, answers } = await call({ clients: 32, durationMs: 1_500 });
@@ -99,10 +100,10 @@ async function measureExpiry(): Promise<void> {
   const startMs = performance.now();
   console.log(describeForecast(await forecast("30d")));
   console.log(`counted in ${((performance.now() - startMs) / 1_000).toFixed(1)} s`);
-  const load = { clients: 16, everyMs: 16, durationMs: ROUND_MS };
-  await call({ ...load, everyMs: 2 });
+  const load = { clients: 8, everyMs: 16, durationMs: ROUND_MS };
+  await call({ clients: 32, durationMs: 2 * ROUND_MS });
   const print = ({ p50Ms, p99Ms }: JobResult) =>
-    `p50 ${p50Ms.toFixed(1)} ms, p99 ${p99Ms.toFixed(1)} ms, ${Math.round(server.residentBytes / 2 ** 20)} MiB`;
+    `p50 ${p50Ms.toFixed(1)} ms, p99 ${p99Ms.toFixed(1)} ms, ${memory()}`;
   const ratios: number[] = [];
   for (let round = 0, before = 0; round < Number(options.rounds); round++) {
     const calm = await call(load);
@@ -112,15 +113,33 @@ async function measureExpiry(): Promise<void> {
     await admin(`services/${SERVICES.counter}`, { expires_after: "100d" });
     const expired = await expiredCount();
     const perSecond = (expired - before) / (busy.seconds + 0.3);
-    const cpuUs = ((busy.serverCpuMs - calm.serverCpuMs) * 1_000) / (perSecond * busy.seconds);
-    const pace = `${Math.round(perSecond)} objects a second, ${Math.round(cpuUs)} µs of CPU each`;
-    console.log(`with expiry:    ${print(busy)}; ${pace}`);
+    console.log(`with expiry:    ${print(busy)}; ${Math.round(perSecond)} objects a second`);
     before = expired;
     // The round in which they run out does not count.
     if (expired >= COUNT) break;
     ratios.push(busy.p99Ms / calm.p99Ms);
   }
   console.log(`p99 with expiry: ${median(ratios).toFixed(2)} times, median of ${ratios.length}`);
+}
+
+/** What expiry costs is clearer on a node that does nothing else. */
+async function measureAlone(): Promise<void> {
+  const [before, startCpuMs] = [await expiredCount(), server.cpuMs];
+  await admin(`services/${SERVICES.counter}`, { expires_after: "30d" });
+  for (let round = 1; round <= Number(options.rounds); round++) {
+    await sleep(ROUND_MS);
+    const count = (await expiredCount()) - before;
+    if (before + count >= COUNT) return;
+    const perSecond = Math.round((count * 1_000) / (round * ROUND_MS));
+    const cpuUs = Math.round(((server.cpuMs - startCpuMs) * 1_000) / count);
+    console.log(
+      `without calls: ${perSecond} objects a second, ${cpuUs} µs of CPU each, ${memory()}`,
+    );
+  }
+}
+
+function memory(): string {
+  return `${Math.round(server.residentBytes / 2 ** 20)} MiB`;
 }
 
 try {
@@ -135,6 +154,7 @@ try {
   await engine.close();
   server = await Server.start({ ...place, keepsData: true });
   await measureExpiry();
+  await measureAlone();
 } finally {
   await server.stop();
   generator.stop();

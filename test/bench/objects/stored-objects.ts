@@ -74,7 +74,7 @@ function writerOf(partitionId: number, { epoch, fields }: CataloguedService, sin
     const times = { writtenAtMs: atMs, queuedAtMs: atMs };
     const facts = { owner: undefined, hasRows: true, hasInbox: false, times };
     const value = encodeJson(index % 100);
-    batch.put(instances.key(instance), instances.encode(facts));
+    batch.put(instances.key(instance), instances.encode(facts, instance));
     batch.put(concat(instancePrefix(prefix(TABLES.state), instance), textKey(COUNT_KEY)), value);
     batch.put(concat(queue, uint64Key(atMs), textKey(instance)), EMPTY);
     const read = fieldReader(() => value);

@@ -96,10 +96,11 @@ test("state expires in a test that runs in real time", async () => {
 
 test("a real node counts expired objects in a metric", async () => {
   const node = await NodeProcess.start({ settings: { DEFAULT_NUM_PARTITIONS: "1" } });
-  onTestFinished(() => node.stop());
+  onTestFinished(() => node.dispose());
   await send(`${node.admin}/deployments`, { uri: await serve(chatOf("1s")) });
 
-  for (const key of ["ada", "bob"]) await fetch(`${node.ingress}/Chat/${key}/say`, { method: "POST" });
+  for (const key of ["ada", "bob"])
+    await fetch(`${node.ingress}/Chat/${key}/say`, { method: "POST" });
 
   await expect
     .poll(async () => (await fetch(`${node.node}/metrics`)).text(), PATIENCE)
@@ -246,7 +247,8 @@ test("handlers of expiry show who called them, and a condition when none ends", 
     await context.sleep({ hours: 1 });
   });
   const { server, time, say, admin, stet } = await start(chat, ONE_PARTITION);
-  const health = async () => (await stet(`cluster health --admin ${server.adminAPIBaseUrl()}`)).printed;
+  const health = async () =>
+    (await stet(`cluster health --admin ${server.adminAPIBaseUrl()}`)).printed;
   await say(..."abcdefghi");
   await time.advance("1d 4m");
   const [id] = ids;

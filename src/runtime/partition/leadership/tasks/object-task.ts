@@ -14,12 +14,15 @@ import type {
 } from "#core/state-machine/objects/catalogue";
 import { EXPIRY_HANDLERS_MAX, runningHandlers } from "#core/state-machine/objects/expiry";
 import { findUnfollowed } from "#core/state-machine/objects/follow-rules";
+import { readTended } from "../../read-ahead.ts";
 import { ExpiryWindow } from "../expiry-window.ts";
 import type { ExpiryProgress } from "../leader-statistics.ts";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 
 /** Objects in one record. */
 const STEP_OBJECTS = 32;
+/** Of them, those whose rows are read in one turn of the event loop. */
+const READ_OBJECTS = 4;
 /** Names that a walk reads at a time. */
 const WALK_PAGE = 1_000;
 const RETRY_MS = 100;
@@ -212,6 +215,9 @@ export class ObjectTask implements LeaderTask {
   /** Resolves with false, after a pause, if the log does not take the step. */
   async #apply(step: TendStep, objectCount: number): Promise<boolean> {
     const { signal } = this.#closed;
+    signal.throwIfAborted();
+    // Once it is in the log, the calls behind the step would wait for these reads.
+    await readTended(step, this.#context.store, READ_OBJECTS);
     signal.throwIfAborted();
     const apply = () => this.#context.apply({ kind: "tend-objects", step });
     const isApplied = await (objectCount === 0
