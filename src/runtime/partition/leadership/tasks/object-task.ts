@@ -22,7 +22,7 @@ import type { LeaderTask, TaskContext } from "../leader-task.ts";
 /** Objects in one record. */
 const STEP_OBJECTS = 32;
 /** Of them, those whose rows are read in one turn of the event loop. */
-const READ_OBJECTS = 4;
+const READ_OBJECTS = 8;
 /** Names that a walk reads at a time. */
 const WALK_PAGE = 1_000;
 const RETRY_MS = 100;
@@ -216,10 +216,12 @@ export class ObjectTask implements LeaderTask {
   async #apply(step: TendStep, objectCount: number): Promise<boolean> {
     const { signal } = this.#closed;
     signal.throwIfAborted();
-    // Once it is in the log, the calls behind the step would wait for these reads.
-    await readTended(step, this.#context.store, READ_OBJECTS);
-    signal.throwIfAborted();
-    const apply = () => this.#context.apply({ kind: "tend-objects", step });
+    const apply = async () => {
+      // Once the step is in the log, the calls behind it would wait for these reads.
+      await readTended(step, this.#context.store, READ_OBJECTS);
+      signal.throwIfAborted();
+      return this.#context.apply({ kind: "tend-objects", step });
+    };
     const isApplied = await (objectCount === 0
       ? apply()
       : this.#context.services.pace.run(apply, signal));
