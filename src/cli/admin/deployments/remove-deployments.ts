@@ -3,7 +3,7 @@ import { urlPath } from "#base/url-path";
 import { changingCommand, runs } from "../../command.ts";
 import { OperatorError } from "../../operator/operator-error.ts";
 import { addressOf, readDeployment, readServices } from "../registry.ts";
-import { noteLasting } from "../services/service-expiry.ts";
+import { namesExpiry, noteLasting } from "../services/service-expiry.ts";
 import { readStates } from "./deployment-states.ts";
 
 export function removeDeploymentsCommand(): Command {
@@ -53,9 +53,10 @@ export function removeDeploymentsCommand(): Command {
       await client.call(path, { method: "DELETE", query });
     }
     run.report({ deployments }, `Removed ${found.map((each) => each.id).join(", ")}`);
-    if (needed.length === 0) return;
     // An earlier revision may have taken over, and kept the expiry of the removed one.
-    const names = new Set(found.flatMap(({ services }) => services.map(({ name }) => name)));
+    const expiring = found.flatMap(({ services }) => services.filter(namesExpiry));
+    const names = new Set(expiring.map(({ name }) => name));
+    if (needed.length === 0 || names.size === 0) return;
     for (const each of await readServices(client)) if (names.has(each.name)) noteLasting(run, each);
   });
 }

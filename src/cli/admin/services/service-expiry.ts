@@ -4,7 +4,7 @@ import { urlPath } from "#base/url-path";
 import { describeForecast, type ExpiryForecast, finishForecast } from "#core/api-types/expiry";
 import type { ServiceReply } from "#core/api-types/registry";
 import type { ObjectView } from "#core/api-types/views";
-import { LASTING_SETTINGS } from "#core/model/object-settings";
+import { LASTING_SETTINGS, OBJECT_METADATA } from "#core/model/object-settings";
 import { adminCommand, type Run, runs } from "../../command.ts";
 import { readService } from "../registry.ts";
 
@@ -67,13 +67,17 @@ export function noteLasting(run: Run, service: ServiceReply): void {
   }
 }
 
+/** Whether an operator or the metadata says anything about the expiry of its objects. */
+export function namesExpiry({ expires_after: set, metadata = {} }: ServiceReply): boolean {
+  return set !== undefined || OBJECT_METADATA.expires_after in (metadata as object);
+}
+
 /** Says when an object expires, if its service has an expiry. */
 export async function noteExpiry(
   run: Run,
   { service, key, scope }: Record<"service" | "key", string> & { scope?: string | undefined },
 ): Promise<void> {
-  const { expires_after: set, metadata } = await readService(run.client, service);
-  if (!(set ?? (metadata as Record<string, string> | undefined)?.["stet.expires-after"])) return;
+  if (!namesExpiry(await readService(run.client, service))) return;
   const query = { preview: 0, ...(scope !== undefined && { scope }) };
   const path = urlPath`/stet/objects/${service}/${key}`;
   const { expiry, as_of } = await run.client.call<ObjectView>(path, { query });
