@@ -108,6 +108,21 @@ export const DEEDS: readonly Deed[] = [
     },
   },
   {
+    does: "sees what an expiry would remove, sets it, and withdraws it",
+    async run(page, _, ui) {
+      await page.goto(`${ui}services/Inventory`);
+      await page.getByRole("button", { name: "Change expires after" }).click();
+      await page.getByLabel("New expires after").fill("20d");
+      await press(page, "Save");
+      await says(page, /0 would expire at once, \d+ within 30 days/);
+      await press(page, "Let them expire");
+      const row = page.getByRole("row", { name: "expires after" });
+      await row.getByText("changed by an operator").waitFor();
+      await press(page, "Withdraw");
+      await row.getByText("none", { exact: true }).waitFor();
+    },
+  },
+  {
     does: "resolves an awakeable",
     async run(page, { runs }, ui) {
       await page.goto(`${ui}invocations/${runs.waiting}`);
