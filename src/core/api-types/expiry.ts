@@ -1,6 +1,6 @@
 /** When objects expire, as the admin API, the commands and the console say it. */
 
-/** A forecast counts the objects that expire within each of these times, and those after the last. */
+/** A forecast counts the objects that expire within each of these times, and the rest. */
 export const EXPIRY_SPANS = [
   ["an hour", 60 * 60_000],
   ["a day", 24 * 60 * 60_000],
@@ -67,12 +67,14 @@ export async function finishForecast(
 export function describeForecast(forecast: ExpiryForecast): string {
   const { service, objects, at_once, later, expires_after, on_expiry } = forecast;
   const number = (count: number) => count.toLocaleString("en");
-  const has = `${service} has ${number(objects)} ${objects === 1 ? "object" : "objects"} with state.`;
+  const noun = objects === 1 ? "object" : "objects";
+  const has = `${service} has ${number(objects)} ${noun} with state.`;
   if (expires_after === null || objects === 0) return `${has} None expires.`;
   const others = later.flatMap((count, i) => {
     const span = EXPIRY_SPANS[i]?.[0];
     return count === 0 ? [] : `, ${number(count)} ${span ? `within ${span}` : "later"}`;
   });
   const first = on_expiry === null ? "" : ` The handler ${on_expiry} runs first for each.`;
-  return `${has} After ${expires_after} without a write, ${number(at_once)} would expire at once${others.join("")}.${first}`;
+  const when = `${number(at_once)} would expire at once${others.join("")}`;
+  return `${has} After ${expires_after} without a write, ${when}.${first}`;
 }

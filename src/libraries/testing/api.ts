@@ -90,8 +90,8 @@ export interface TimeControl {
   stop(): void;
   run(): void;
   /**
-   * Lets time pass, from one timer to the next: each sleep, delayed call, retry, schedule and expiry
-   * takes place at its own moment, and has done what it can when this resolves.
+   * Lets time pass, from one timer to the next: each sleep, delayed call, retry, schedule and
+   * expiry takes place at its own moment, and has done what it can when this resolves.
    *
    * @param span how much; `next-timer` goes as far as the next of them
    * @returns what time it is then

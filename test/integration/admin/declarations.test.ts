@@ -16,6 +16,7 @@ const DRY_RUNS = new Map([
   ["update_deployment", "body dry_run"],
   ["update_deployment_deprecated", "body dry_run"],
   ["start_operation", "body dry_run"],
+  ["modify_service", "body dry_run"],
   ["put_contract", "query dry_run"],
   ["put_rule_set", "query dry_run"],
   ["put_schedule_set", "query dry_run"],

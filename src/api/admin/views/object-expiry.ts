@@ -23,7 +23,7 @@ export interface ExpiryAnswer extends ExpiryCounts {
 const READ_ROWS = 500;
 const ANSWER_ROWS_MAX = 10_000;
 
-/** An object that was in use at its turn, or whose handler has failed, is queued for a later one. */
+/** An object that was in use at its turn, or whose handler failed, is queued for a later one. */
 function idleSinceMs(sinceMs: number, times: ObjectTimes | undefined): number {
   return Math.max(sinceMs, times?.writtenAtMs ?? 0, times?.queuedAtMs ?? 0);
 }

@@ -193,7 +193,7 @@ function OneService({ service, summary }: ServiceProps) {
           <CallForm service={service} />
         </Card>
         <Card title="Settings">
-          <SettingTable service={name} />
+          <SettingTable key={name} service={name} />
         </Card>
       </div>
     </>

@@ -62,6 +62,7 @@ export function SettingTable({ service }: { readonly service: string }) {
           <Deed name="Let them expire" isGrave run={() => apply(question.changes)} />{" "}
           <button
             type="button"
+            ref={takeFocus}
             onClick={() => {
               asked.value = null;
             }}
