@@ -298,7 +298,9 @@ export class NodeFaults {
       .flatMap(({ cluster }) => cluster?.groups() ?? [])
       .filter(({ replicaId, confState }) => confState.voters.includes(replicaId));
     const areApart = new Set(votes.map(({ group }) => group)).size === votes.length;
-    return areApart ? machine : [server];
+    // A neighbour may have the only copy of a partition.
+    const areSpare = machine.every((each) => !each.cluster?.groups().length || this.#isSpare(each));
+    return areApart && areSpare ? machine : [server];
   }
 
   /** Whether every group can do without a machine: all of three or more voters hold everything. */
@@ -324,9 +326,10 @@ export class NodeFaults {
   /** Loses a whole machine, which comes back empty; or one bit of its log. */
   #lose(kind: "wipe" | "flip-bit", server: SimServer): void {
     if (!this.#isSpare(server)) return;
+    const lost = this.#lostWith(server);
     this.#hasLost = true;
     if (kind === "wipe") {
-      for (const each of this.#lostWith(server)) {
+      for (const each of lost) {
         each.crash();
         each.wipe();
       }
