@@ -71,7 +71,7 @@ const UNMOVED: Readonly<Record<string, readonly RegExp[]>> = {
   ],
 };
 
-const PARTITIONS = 8;
+const PARTITIONS = 12;
 const folder = mkdtempSync(join(tmpdir(), "stet-metrics-"));
 let node: RunningNode;
 let metrics: Metrics;
