@@ -71,7 +71,7 @@ function boundsOf(name: string, wanted: unknown): Bounds {
 }
 
 function conditionOf(name: string, how: string, value: unknown): Bounds {
-  const isOrdered = typeof value === "string" || typeof value === "number";
+  const isOrdered = typeof value === "string" || Number.isFinite(value);
   const encoded = encodeValue(asIndexValue(value));
   const type = { from: encoded.charAt(0), to: behind(encoded.charAt(0)) };
   if (how === "eq" && (isOrdered || value === null || typeof value === "boolean")) {
@@ -92,9 +92,10 @@ function conditionOf(name: string, how: string, value: unknown): Bounds {
 
 /** A whole value ends as a prefix of texts never does, or has the length of its type. */
 function isSingleValue({ from, to }: Bounds): boolean {
+  const zero = encodeValue(0);
   const isWhole = from.startsWith(encodeStart(""))
     ? from.endsWith("\0\0")
-    : from !== encodeValue(0).charAt(0);
+    : !from.startsWith(zero.charAt(0)) || from.length === zero.length;
   return isWhole && to === behind(from);
 }
 

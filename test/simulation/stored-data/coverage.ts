@@ -53,6 +53,7 @@ const COMMANDS: Every<Command["kind"]> = {
   "configure-changes": true,
   "move-change-sink": true,
   "write-streams": true,
+  "tend-objects": true,
 };
 const EVENTS: Every<AttemptEvent["kind"]> = {
   pin: true,
@@ -133,6 +134,7 @@ const RULES: Every<PartitionRule["kind"]> = {
   limit: true,
   pause: true,
   event: true,
+  objects: true,
   lineage: true,
 };
 const TIMERS: Every<Timer["kind"]> = {

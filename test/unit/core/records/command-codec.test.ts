@@ -37,6 +37,7 @@ import type {
   StateMutation,
   Timer,
 } from "#core/state-machine/index";
+import type { TendStep } from "#core/state-machine/objects/catalogue";
 import {
   type Cases,
   invocationId,
@@ -336,6 +337,12 @@ const rule = union<PartitionRule>({
     destination: text,
     retentionMs: uint,
   },
+  objects: {
+    service: text,
+    expiresAfterMs: optional(uint),
+    handler: optional(text),
+    sources: list(text),
+  },
   lineage: {},
 });
 
@@ -402,6 +409,16 @@ const changeSink = fc.record({
   plannedUpTo: optional(uint),
 });
 
+const tendStep = union<TendStep>({
+  "follow-rules": {},
+  pass: { service: text, number: uint, instances: list(text), after: optional(text) },
+  expire: {
+    service: text,
+    due: list(fc.record({ timeMs: uint, instance: text, callId: optional(invocationId) })),
+    callee: optional(fc.record({ handler: text, retention })),
+  },
+});
+
 const commands: Cases<Command> = {
   ingest: {
     ...producer,
@@ -457,6 +474,7 @@ const commands: Cases<Command> = {
     claimants: optional(list(invocationId)),
     granted: optional(list(text)),
   },
+  "tend-objects": { step: tendStep },
   "check-digest": {},
   "write-streams": { ...streamBatch, requestId: optional(requestId) },
   "mark-cut": { cut: uint },
