@@ -60,6 +60,7 @@ export interface RunningNode {
   readonly partitions: PartitionHost;
   readonly invoker: NodeInvoker;
   readonly streams: OpenNode["streams"]["service"];
+  readonly objectLists: OpenNode["objects"]["lists"];
   /** True until a cluster that was restored paused is released. */
   isPaused(): boolean;
   /** Reads all partitions; takes as long as that does. */
@@ -214,6 +215,7 @@ class StetNode {
       partitions: host,
       invoker: this.#deployments.invoker,
       streams: node.streams.service,
+      objectLists: node.objects.lists,
       isPaused,
       countContents: () => countContents(host, registry.view()),
       close: () => this.close(),

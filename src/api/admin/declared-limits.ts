@@ -1,4 +1,4 @@
-import { impliedRules, type StoredService } from "#runtime/schema/index";
+import { impliedRules, type SchemaSnapshot, type StoredService } from "#runtime/schema/index";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
 import { type RuleServices, requireFollowed } from "./routes/rules.ts";
 
@@ -6,14 +6,22 @@ import { type RuleServices, requireFollowed } from "./routes/rules.ts";
  * Waits until partitions follow what these services ask for with `stet.concurrency`,
  * `stet.rate`, `stet.expires-after` and `stet.index`, so that it holds for the first calls too.
  *
+ * @param before the registry before the change: an expiry that it has removed must have ended too
  * @throws ServerError `PARTITION_UNAVAILABLE`
  */
 export async function followDeclaredLimits(
   { awaitLimits }: Pick<RuleServices, "awaitLimits">,
   declaring: readonly StoredService[],
+  before: SchemaSnapshot,
 ): Promise<void> {
-  const tendsObjects = declaring
-    .map(objectSettingsOf)
-    .some((each) => each.expiresAfterMs || each.fields.length > 0);
+  const names = new Set(declaring.map(({ name }) => name));
+  const earlier = before.document.deployments
+    .flatMap(({ services }) => services)
+    .filter(({ name }) => names.has(name));
+  const tendsObjects = [...declaring, ...earlier].some((service) => {
+    const { expiresAfterMs, fields } = objectSettingsOf(service);
+    // A request that sets `never` may be a repeated one.
+    return expiresAfterMs || fields.length > 0 || service.options.expires_after !== undefined;
+  });
   if (tendsObjects || impliedRules(declaring).length > 0) await requireFollowed(awaitLimits);
 }

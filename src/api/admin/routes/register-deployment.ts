@@ -71,7 +71,7 @@ export const registerDeployment = route({
     const snapshot = registry.view();
     const known = findDeployment(snapshot.document, connection, registry.routingHeaders);
     if (known !== undefined && !isForced) {
-      if (!body.dry_run) await followDeclaredLimits(services, known.services);
+      if (!body.dry_run) await followDeclaredLimits(services, known.services, snapshot);
       return reply({ outcome: "unchanged", deployment: known, snapshot }, apiVersion);
     }
     const discovered = await discoverDeployment(services, connection, request);
@@ -85,7 +85,7 @@ export const registerDeployment = route({
     };
     const outcome = await registry.registerDeployment(registration, body.dry_run);
     services.noteDeploymentChange();
-    if (!body.dry_run) await followDeclaredLimits(services, outcome.deployment.services);
+    if (!body.dry_run) await followDeclaredLimits(services, outcome.deployment.services, snapshot);
     return reply(outcome, apiVersion);
   },
 });

@@ -100,12 +100,13 @@ export const modifyService = route({
     const { registry } = services;
     const name = params["service"] ?? "";
     const modification = mapSettings(({ name }) => body[name]);
+    const before = registry.view();
     if (Object.values(modification).some((value) => value !== undefined)) {
       await registry.modifyService(name, modification);
     }
     const snapshot = registry.view();
     const latest = findService(snapshot, name);
-    await followDeclaredLimits(services, [latest.service]);
+    await followDeclaredLimits(services, [latest.service], before);
     return { status: 200, json: serviceBody(latest, snapshot) };
   },
 });

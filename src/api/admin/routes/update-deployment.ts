@@ -93,6 +93,6 @@ async function update(
   }
   const change = { ...connection, id, discovered, isOverwriting: body.overwrite };
   const updated = await registry.updateDeployment(change, body.dry_run);
-  if (!body.dry_run) await followDeclaredLimits(services, updated.deployment.services);
+  if (!body.dry_run) await followDeclaredLimits(services, updated.deployment.services, snapshot);
   return { status: 200, json: deploymentDetails(updated.deployment, updated.snapshot) };
 }

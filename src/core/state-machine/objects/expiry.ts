@@ -96,7 +96,7 @@ function callHandler(
  */
 export function finishExpiry(
   turn: Turn,
-  { target }: InvocationMetadata,
+  { target, createdAtMs }: InvocationMetadata,
   result: InvocationResult,
 ): void {
   const { catalogue, objects } = turn.state;
@@ -104,7 +104,10 @@ export function finishExpiry(
   turn.effects.push({ kind: "objects-due", service: target.service, timeMs: undefined });
   const service = catalogue.services().get(target.service);
   if (result.kind !== "success" || service === undefined) return;
-  const idleAtMs = expiresAtMs(service, objects.times(instance)) ?? Number.POSITIVE_INFINITY;
+  const times = objects.times(instance);
+  // A handler may take longer than the period after it has written.
+  if (times !== undefined && times.writtenAtMs >= createdAtMs) return;
+  const idleAtMs = expiresAtMs(service, times) ?? Number.POSITIVE_INFINITY;
   if (idleAtMs > turn.nowMs || objects.inboxHead(instance) !== undefined) return;
   expire(turn, target.service, instance);
 }

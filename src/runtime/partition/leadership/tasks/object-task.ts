@@ -44,6 +44,7 @@ export class ObjectTask implements LeaderTask {
   #timer: ScheduledCall | undefined;
   #armedForMs = NEVER;
   #isWorking = false;
+  #refreshed: Promise<boolean> | undefined;
 
   constructor(context: TaskContext) {
     this.#context = context;
@@ -155,8 +156,9 @@ export class ObjectTask implements LeaderTask {
   async #expire(service: string, row: CataloguedService): Promise<void> {
     const { store, services } = this.#context;
     const tended = this.#tendedOf(service);
+    const isCurrent = await this.#isCurrent(service, row);
     const callee = row.handler === undefined ? undefined : this.#calleeOf(service, row.handler);
-    if (callee === undefined && row.handler !== undefined) {
+    if (!isCurrent || (callee === undefined && row.handler !== undefined)) {
       // The registry of this node is not the one that the rule came from, for a moment.
       await this.#pause();
       return;
@@ -177,6 +179,24 @@ export class ObjectTask implements LeaderTask {
     const isApplied = await this.#apply({ kind: "expire", service, due, callee }, due.length);
     const handler = store.catalogue.services().get(service)?.handler;
     if (!isApplied || handler !== row.handler) tended.window.note(taken[0].timeMs);
+  }
+
+  /**
+   * Whether the registry still asks for this expiry. The partition may have missed a change while
+   * it had no leader, and a node that is behind may have proposed an older rule.
+   */
+  async #isCurrent(service: string, row: CataloguedService): Promise<boolean> {
+    const { rules } = this.#context.services;
+    this.#refreshed ??= rules.refresh();
+    if (!(await this.#refreshed)) return false;
+    this.#closed.signal.throwIfAborted();
+    return (rules.known ?? []).some(
+      (rule) =>
+        rule.kind === "objects" &&
+        rule.service === service &&
+        rule.expiresAfterMs === row.expiresAfterMs &&
+        rule.handler === row.handler,
+    );
   }
 
   #calleeOf(service: string, handler: string): ExpiryCallee | undefined {
