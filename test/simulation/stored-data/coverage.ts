@@ -17,6 +17,7 @@ import type {
   PinChange,
   Timer,
 } from "#core/state-machine/index";
+import type { TendStep } from "#core/state-machine/objects/catalogue";
 import type { TestPartition } from "#fixtures/partition";
 import { TABLES } from "#runtime/partition-store/keys";
 
@@ -129,6 +130,7 @@ const STREAM_CALLS: Every<StreamCall["kind"]> = {
   commit: true,
   abandon: true,
 };
+const TEND_STEPS: Every<TendStep["kind"]> = { "follow-rules": true, pass: true, expire: true };
 const PIN_CHANGES: Every<PinChange["kind"]> = { keep: true, unpin: true, move: true };
 const RULES: Every<PartitionRule["kind"]> = {
   limit: true,
@@ -168,7 +170,14 @@ const RESULTS: Every<NotificationResult["kind"]> = {
 };
 const BY_HAND = ["input", "result of resume-invocation", "result of restart-invocation"];
 /** Optional fields that some row has to have in the end. */
-const METADATA_FIELDS = ["lineage", "senderScope", "checkedCommands", "seat", "streams"] as const;
+const METADATA_FIELDS = [
+  "lineage",
+  "senderScope",
+  "checkedCommands",
+  "seat",
+  "streams",
+  "isExpiry",
+] as const;
 /** Results that never leave an invocation. */
 const INNER_RESULTS: ReadonlySet<string> = new Set(["invocation-id", "state-keys"]);
 
@@ -198,6 +207,8 @@ function requirements(): string[] {
     ...every("message", MESSAGES),
     ...every("stream write", STREAM_WRITES),
     ...every("stream call", STREAM_CALLS),
+    ...every("tend step", TEND_STEPS),
+    ...["append-signal", "complete-promise"].map((kind) => `if open ${kind}`),
     ...every("pin change", PIN_CHANGES),
     ...BY_HAND.map((what) => `by hand ${what}`),
     ...every("rule", RULES),
@@ -228,6 +239,13 @@ function seeCommand(command: Command, see: See): void {
       return;
     case "write-streams":
       for (const { write } of command.writes) see("stream write", write.kind);
+      return;
+    case "tend-objects":
+      see("tend step", command.step.kind);
+      return;
+    case "append-signal":
+    case "complete-promise":
+      if (command.ifOpen === true) see("if open", command.kind);
       return;
     case "update-rules":
       for (const { kind } of command.rules) see("rule", kind);

@@ -38,9 +38,10 @@ import { changeFeed } from "./change-feed-story.ts";
 import { events, lineages } from "./event-story.ts";
 import { groups } from "./group-story.ts";
 import { limits, tickets } from "./limit-story.ts";
+import { catalogue, STORY_RULE } from "./object-story.ts";
 import { checkedReruns, repairs } from "./repair-story.ts";
 import { audit, subscriptions } from "./side-chapters.ts";
-import { streams } from "./stream-story.ts";
+import { links, streams } from "./stream-story.ts";
 
 /** Partition that messages come from. */
 const OTHER_PARTITION = 8;
@@ -96,7 +97,9 @@ export async function liveStory(partition: TestPartition): Promise<void> {
     lineages,
     tickets,
     streams,
+    links,
     atRandom,
+    catalogue,
     whatStaysOpen,
   ];
   for (const chapter of chapters) {
@@ -551,7 +554,7 @@ async function atRandom(partition: TestPartition): Promise<void> {
 /** Leaves something behind in every table, in every status. */
 async function whatStaysOpen(partition: TestPartition): Promise<void> {
   const limit = { kind: "limit", pattern: "open", concurrency: 1 } as const;
-  const rules = [limit, { kind: "pause", path: "#1" } as const, LINEAGE_RULE];
+  const rules = [limit, { kind: "pause", path: "#1" } as const, STORY_RULE, LINEAGE_RULE];
   await partition.apply({ kind: "update-rules", rules });
   const scoped = { target: target({ scope: "open" }), limitKey: "team" };
   const [running, waiting] = [local("open-running"), local("open-waiting")];

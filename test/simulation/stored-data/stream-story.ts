@@ -1,7 +1,19 @@
 /** The chapter of the story about streams. */
 import { failureOf, streamIdOf } from "#core/model/index";
 import type { TestPartition } from "#fixtures/partition";
-import { command, END, KEPT, local, output, remote } from "#fixtures/partition-commands";
+import {
+  bytes,
+  command,
+  END,
+  invoke,
+  KEPT,
+  local,
+  output,
+  PIN,
+  remote,
+  requestId,
+  workflowTarget,
+} from "#fixtures/partition-commands";
 import {
   appendOf,
   BOUNDS,
@@ -30,6 +42,24 @@ export async function streams(partition: TestPartition): Promise<void> {
   const ids = { calleeId: remote("answered"), invocationIdCompletionId: 900, completionId: 901 };
   const answered = command({ kind: "built-in", request: { kind: "answered", result }, ...ids });
   await streams.attempt("closer", answered, output(), END);
+}
+
+/** A link answers an awakeable or a promise only once, and not after the end. */
+export async function links(partition: TestPartition): Promise<void> {
+  const invocationId = local("linked");
+  await partition.apply(invoke(invocationId, { target: workflowTarget("linked") }));
+  await partition.attempt(invocationId, PIN);
+  const result = { kind: "success", value: bytes("yes") } as const;
+  const instance = { service: "Flow", key: "linked", scope: undefined };
+  const answer = async (signal: number, promise: string) => {
+    const once = { invocationId, result, ifOpen: true, requestId: requestId(21) };
+    await partition.apply({ kind: "append-signal", ...once, signal });
+    await partition.apply({ kind: "complete-promise", ...once, instance, promise });
+  };
+  await answer(17, "first");
+  await answer(17, "first");
+  await partition.attempt(invocationId, output(), END);
+  await answer(18, "second");
 }
 
 /** A late run overtakes a draft, an invocation ends with one, and its restart leaves one open. */

@@ -1,0 +1,59 @@
+// Method: the model is a sorted list. Entries come at any time, also while a page is read.
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import type { QueuedObject } from "#core/state-machine/objects/catalogue";
+import { ExpiryWindow } from "#runtime/partition/leadership/expiry-window";
+
+const time = fc.nat(12);
+/** Some batches are larger than a page. */
+const batch = fc.record({ timeMs: time, count: fc.constantFrom(1, 1, 1, 2, 300) });
+const batches = fc.array(batch, { maxLength: 2 });
+const turn = fc.record({
+  before: batches,
+  during: batches,
+  upToMs: time,
+  countMax: fc.constantFrom(1, 32, 1_000),
+});
+
+function compare(left: QueuedObject, right: QueuedObject): number {
+  if (left.timeMs !== right.timeMs) return left.timeMs - right.timeMs;
+  return left.instance === right.instance ? 0 : left.instance < right.instance ? -1 : 1;
+}
+
+test("a window gives out the first entries of its queue, each once, and misses none", async () => {
+  const property = fc.asyncProperty(fc.array(turn, { minLength: 5 }), async (turns) => {
+    const window = new ExpiryWindow();
+    const queue: QueuedObject[] = [];
+    let number = 0;
+    const add = (added: readonly { timeMs: number; count: number }[]) => {
+      for (const { timeMs, count } of added) {
+        // A later entry may sort before or behind the earlier ones of its time.
+        for (let i = 0; i < count; i++)
+          queue.push({ timeMs, instance: `${++number % 7}-${number}` });
+        window.note(timeMs);
+      }
+      queue.sort(compare);
+    };
+    const take = async ({ during, ...wish }: Omit<(typeof turns)[number], "before">) => {
+      const taken = await window.take(wish, async (after, limit) => {
+        const page = queue.filter((each) => compare(each, after) > 0).slice(0, limit);
+        add(during);
+        return page;
+      });
+      expect(taken).toEqual(queue.splice(0, taken.length));
+      expect(taken.length).toBeLessThanOrEqual(wish.countMax);
+      expect(taken.at(-1)?.timeMs ?? 0).toBeLessThanOrEqual(wish.upToMs);
+      expect(window.firstMs).toBeLessThanOrEqual(queue[0]?.timeMs ?? Number.POSITIVE_INFINITY);
+    };
+
+    for (const { before, ...rest } of turns) {
+      add(before);
+      await take(rest);
+    }
+    for (let i = 0; i < 100; i++) await take({ during: [], upToMs: 12, countMax: 1_000 });
+
+    expect([queue, window.firstMs]).toEqual([[], Number.POSITIVE_INFINITY]);
+  });
+
+  await fc.assert(property, { numRuns: 20 });
+});
