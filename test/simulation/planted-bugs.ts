@@ -53,6 +53,10 @@ const CHECKS: readonly Check[] = [
     command: [SIMULATION, "--kind", "streams", "--seeds", "20", "--once"],
   },
   {
+    name: "simulated objects",
+    command: [SIMULATION, "--kind", "objects", "--seeds", "20", "--once"],
+  },
+  {
     name: "simulated backups",
     command: [SIMULATION, "--kind", "backups", "--seeds", "1"],
   },
@@ -188,6 +192,7 @@ async function plant(copy: string, defect: PlantedDefect): Promise<readonly stri
 function closestTo(file: string): string {
   if (file.includes("schedule")) return "simulated schedules";
   if (file.includes("/streams/")) return "simulated streams";
+  if (/\/objects\/|merge-catalogue/.test(file)) return "simulated objects";
   if (/flow-control|attempt-starter/.test(file)) return "simulated limits";
   if (/backup|change-feed|encryption|kafka|document-table/.test(file)) return "simulated features";
   return file.startsWith("cluster/") ? "simulated groups" : "simulated nodes";

@@ -461,4 +461,28 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     from: 'send(turn, { kind: "leave-stream", targetId, caller });',
     to: "",
   },
+  {
+    name: "an object expires while a call holds it",
+    file: "src/core/state-machine/objects/expiry.ts",
+    from: "objects.lock(instance) !== undefined || ",
+    to: "",
+  },
+  {
+    name: "an object expires by the time of its first write",
+    file: "src/core/state-machine/objects/state-changes.ts",
+    from: "Math.max(turn.nowMs, times?.writtenAtMs ?? 0)",
+    to: "times?.writtenAtMs ?? turn.nowMs",
+  },
+  {
+    name: "a list reads the index before the last changes are written",
+    file: "src/runtime/objects/list-inspector.ts",
+    from: "if (!store.catalogue.isIndexWritten) await options.host.flush();",
+    to: "",
+  },
+  {
+    name: "objects never expire after a resize",
+    file: "src/backup/resize/merge-catalogue.ts",
+    from: "enqueues: true",
+    to: "enqueues: false",
+  },
 ];

@@ -36,6 +36,8 @@ export interface BankOptions {
   readonly receiver?: Receiver;
   /** In place of those of the bank. */
   readonly handlers?: ReadonlyMap<string, Handler>;
+  /** Entries of the manifest, beside those of the bank. */
+  readonly services?: readonly object[];
 }
 
 /** A transfer that a client has asked for, with the true times of what it was told. */
@@ -84,11 +86,12 @@ export class BackedUpBank {
     const ledger = new SimLedger(world);
     [this.#options, this.world, this.ledger, this.store] = [options, world, ledger, store];
     const retention = { journalRetention: DAY_MS, idempotencyRetention: DAY_MS };
-    const manifest = manifestOf({
+    const usual = manifestOf({
       protocolMax: 7,
       options: { ...retention, retryPolicyInitialInterval: 50, retryPolicyMaxInterval: 2_000 },
       workflowCompletionRetentionMs: DAY_MS,
-    });
+    }) as { readonly services: readonly object[] };
+    const manifest = { ...usual, services: [...usual.services, ...(options.services ?? [])] };
     const handlers = new Map<string, Handler>();
     for (const [name, handler] of given) {
       handlers.set(name, (attempt, input) => {

@@ -5,6 +5,7 @@ import { parseArgs } from "node:util";
 import { explainUsage, readFlags, UsageError, wholeNumber } from "../../fixtures/usage-error.ts";
 import { FeatureSimulation } from "../features/feature-simulation.ts";
 import { LimitSimulation } from "../limits/limit-simulation.ts";
+import { ObjectSimulation } from "../objects/object-simulation.ts";
 import { RaftSimulation } from "../raft-simulation.ts";
 import { StreamSimulation } from "../streams/stream-simulation.ts";
 import { DISASTERS, type Disaster, DisasterSimulation } from "./disaster-simulation.ts";
@@ -28,7 +29,8 @@ Options:
                  encryption, Kafka, events and the change feed through faults and restores;
                  backups: the same, with drills of 100 random moments; subscriptions: a Kafka that
                  changes; limits: rates, budgets, turns and permits; streams: drafts of steps that
-                 are retried, and their readers (default: nodes and raft)
+                 are retried, and their readers; objects: lists and expiry through changed
+                 settings, restores and resizes (default: nodes and raft)
   --whole        with --kind schedules: 1,000 schedules a minute for an hour, 20 a day for a year;
                  one seed unless --seeds says more; takes some minutes, and says how far it is
   --part N/M     with --whole: only the Nth of M parts, of both the hour and the year
@@ -52,6 +54,7 @@ const MACHINE_KINDS = new Set([
   "subscriptions",
   "limits",
   "streams",
+  "objects",
 ]);
 const PROGRESS_SEEDS = 100;
 
@@ -159,6 +162,7 @@ function simulationsOf({
     ["subscriptions", (seed) => new SubscriptionSimulation(seed, paired).run()],
     ["limits", (seed) => new LimitSimulation(seed, paired).run()],
     ["streams", (seed) => new StreamSimulation(seed, paired).run()],
+    ["objects", (seed) => new ObjectSimulation(seed, paired).run()],
     ["schedules", (seed) => new ScheduleSimulation(seed + number - 1, load, options).run()],
   ];
   const chosen = all.filter(([name]) => (kind ?? "nodes raft").split(" ").includes(name));
