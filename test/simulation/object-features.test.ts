@@ -13,6 +13,12 @@ import { SCHEMA_DOCUMENT_NAME } from "#platform/documents/document-table";
 import type { ListRange } from "#runtime/objects/object-lists";
 import { TABLES } from "#runtime/partition-store/keys";
 import { DataDirectory } from "../../cluster/membership/data-directory.ts";
+import {
+  decodeNodes,
+  encodeNodes,
+  NODES_DOCUMENT,
+} from "../../cluster/membership/nodes-document.ts";
+import { editDocument } from "../../cluster/metadata/edit-document.ts";
 import type { BackedUpBank, BankOptions } from "./nodes/backed-up-bank.ts";
 import type { Handler } from "./nodes/sim-attempt.ts";
 import type { SimServer } from "./nodes/sim-server.ts";
@@ -61,8 +67,11 @@ async function storedRows(bank: BackedUpBank) {
 
 async function countRows(bank: BackedUpBank, ...tables: (keyof typeof TABLES)[]): Promise<number> {
   const numbers: readonly unknown[] = tables.map((table) => TABLES[table]);
-  const isOfPartition = (key: Uint8Array) => bank.cluster.partitionIds.includes(Buffer.from(key).readUInt16BE());
-  return (await storedRows(bank)).filter(({ key }) => isOfPartition(key) && numbers.includes(key[2])).length;
+  const isOfPartition = (key: Uint8Array) =>
+    bank.cluster.partitionIds.includes(Buffer.from(key).readUInt16BE());
+  return (await storedRows(bank)).filter(
+    ({ key }) => isOfPartition(key) && numbers.includes(key[2]),
+  ).length;
 }
 
 /** The marks that the log and the store of the node show. */
@@ -70,7 +79,13 @@ async function secretsOf(bank: BackedUpBank): Promise<string[]> {
   const parts = (await storedRows(bank)).flatMap(({ key, value }) => [key, value]);
   const disk = serverOf(bank).log.mount(bank.world.process());
   for (const { name, bytes } of disk.list()) parts.push(disk.open(name).read(0, bytes));
-  return [...new Set(Buffer.concat(parts).toString("latin1").match(/hush-[a-z]{4}/g))].sort();
+  return [
+    ...new Set(
+      Buffer.concat(parts)
+        .toString("latin1")
+        .match(/hush-[a-z]{4}/g),
+    ),
+  ].sort();
 }
 
 async function restart(bank: BackedUpBank): Promise<void> {
@@ -86,26 +101,40 @@ test("an encrypting node lists and expires objects, and stores no indexed value"
   await write(bank, "acme", "b", "hush-head");
   await write(bank, undefined, "c", "hush-none");
 
-  expect(await list(bank, { scope: "acme" }, { sort: "status" })).toEqual(["b hush-head", "a hush-last"]);
-  expect(await list(bank, "all-scopes", { where: { status: "hush-none" } })).toEqual(["c hush-none"]);
-  expect([await secretsOf(bank), await countRows(bank, "objectValues", "objectEntry")]).toEqual([[], 0]);
+  expect(await list(bank, { scope: "acme" }, { sort: "status" })).toEqual([
+    "b hush-head",
+    "a hush-last",
+  ]);
+  expect(await list(bank, "all-scopes", { where: { status: "hush-none" } })).toEqual([
+    "c hush-none",
+  ]);
+  expect([await secretsOf(bank), await countRows(bank, "objectValues", "objectEntry")]).toEqual([
+    [],
+    0,
+  ]);
 
   await bank.world.runFor(62_000);
   expect([await list(bank), await secretsOf(bank), bank.attempted.size]).toEqual([[], [], 6]);
 });
 
-test.each([EXPIRING, HANDLED])("objects of a destroyed key are not listed, and hold up no others: %j", async (metadata) => {
-  const bank = await start(metadata, { encryption: { masterKeyFile }, settings: { partitionCount: 1 } });
-  for (let i = 0; i < 10; i++) await write(bank, "acme", `${i}`);
-  await write(bank, "bolt", "other");
+test.each([EXPIRING, HANDLED])(
+  "objects of a destroyed key are not listed, and hold up no others: %j",
+  async (metadata) => {
+    const bank = await start(metadata, {
+      encryption: { masterKeyFile },
+      settings: { partitionCount: 1 },
+    });
+    for (let i = 0; i < 10; i++) await write(bank, "acme", `${i}`);
+    await write(bank, "bolt", "other");
 
-  await bank.operate("keys.destroy", { scope: "acme" });
+    await bank.operate("keys.destroy", { scope: "acme" });
 
-  await expect(list(bank, { scope: "acme" })).rejects.toMatchObject({ code: "KEY_DESTROYED" });
-  expect(await list(bank)).toEqual(["other open"]);
-  await bank.world.runFor(70_000);
-  expect([await list(bank), await countRows(bank, "state", "objectQueue")]).toEqual([[], 0]);
-});
+    await expect(list(bank, { scope: "acme" })).rejects.toMatchObject({ code: "KEY_DESTROYED" });
+    expect(await list(bank)).toEqual(["other open"]);
+    await bank.world.runFor(70_000);
+    expect([await list(bank), await countRows(bank, "state", "objectQueue")]).toEqual([[], 0]);
+  },
+);
 
 test("a cluster that begins to encrypt drops its index, and idleness goes on counting", async () => {
   const encryption = {};
@@ -130,7 +159,9 @@ test("after a resize, lists and cursors work, and idleness goes on counting", as
   for (const key of ["a", "b"]) await write(bank, undefined, key);
   await bank.world.runFor(30_000);
   await write(bank, "acme", "c");
-  const first = await bank.world.settle(askList(serverOf(bank), "Note", "all-scopes", { limit: 1 }));
+  const first = await bank.world.settle(
+    askList(serverOf(bank), "Note", "all-scopes", { limit: 1 }),
+  );
   await bank.backUp();
 
   const copy = await bank.restored({ restoreBackup: "latest", restorePartitions: 3 });
@@ -172,15 +203,28 @@ test("metadata from an earlier build has no effect until the upgrade is finished
     const part = await metadata.getLatest(`schema/deployments/${registry.deployments[0]}`);
     const text = `${gunzipSync(assertPresent(part, "it is stored").contents)}`;
     const deployments = [JSON.parse(text.replaceAll("later.", "stet."))];
-    await metadata.put(SCHEMA_DOCUMENT_NAME, encodeJson({ ...registry, deployments }), root.version);
+    await metadata.put(
+      SCHEMA_DOCUMENT_NAME,
+      encodeJson({ ...registry, deployments }),
+      root.version,
+    );
   };
   await bank.world.settle(rename());
   await write(bank, "acme", "a");
   await bank.world.runFor(90_000);
 
   await expect(list(bank)).rejects.toMatchObject({ code: "UPGRADE_UNFINISHED" });
-  expect(await countRows(bank, "objectService", "objectValues", "objectEntry", "objectQueue")).toBe(0);
+  expect(await countRows(bank, "objectService", "objectValues", "objectEntry", "objectQueue")).toBe(
+    0,
+  );
 
+  // The cluster was made by this build, so its document has no upgrade to finish yet.
+  const unfinishing = editDocument(
+    metadata,
+    NODES_DOCUMENT,
+    (stored) => stored && encodeNodes({ ...decodeNodes(stored.contents), format: 4 }),
+  );
+  await bank.world.settle(unfinishing);
   format.mockRestore();
   await bank.operate("cluster.finishUpgrade");
   await bank.world.runFor(58_000);
@@ -208,13 +252,18 @@ test("a leader whose node is behind lets nothing expire under the older rule", a
   expect(await list(bank)).toEqual(["a open"]);
 });
 
-test.each(["never", ""])("an expiry that becomes %j has ended when the operator is told", async (text) => {
-  const bank = await start({ "stet.expires-after": "60s" });
-  serverOf(bank).log.faults.latencyMs = [50, 50];
-  const host = hostOf(bank);
+test.each(["never", ""])(
+  "an expiry that becomes %j has ended when the operator is told",
+  async (text) => {
+    const bank = await start({ "stet.expires-after": "60s" });
+    serverOf(bank).log.faults.latencyMs = [50, 50];
+    const host = hostOf(bank);
 
-  const { status } = await bank.manage("PATCH", "/services/Note", { expires_after: text });
+    const { status } = await bank.manage("PATCH", "/services/Note", { expires_after: text });
 
-  const counts = host.allPartitionIds.map((id) => host.processor(id)?.store.catalogue.services().size);
-  expect([status, counts]).toEqual([200, [0, 0]]);
-});
+    const counts = host.allPartitionIds.map(
+      (id) => host.processor(id)?.store.catalogue.services().size,
+    );
+    expect([status, counts]).toEqual([200, [0, 0]]);
+  },
+);

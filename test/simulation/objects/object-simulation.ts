@@ -7,7 +7,15 @@ import type { BackedUpBank, BankOptions } from "../nodes/backed-up-bank.ts";
 import type { FaultKind } from "../nodes/node-faults.ts";
 import type { NodeSimulationOptions } from "../nodes/node-simulation.ts";
 import { SimRandom } from "../sim-random.ts";
-import { askList, callWrite, type ObjectName, readStates, SERVICES, servicesWith, startNotes } from "./note-cluster.ts";
+import {
+  askList,
+  callWrite,
+  type ObjectName,
+  readStates,
+  SERVICES,
+  servicesWith,
+  startNotes,
+} from "./note-cluster.ts";
 import { type Listing, ObjectLedger } from "./object-ledger.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;
@@ -61,7 +69,10 @@ export class ObjectSimulation {
       await this.#compare();
       await first.backUp();
       const restorePartitions = this.#random.between(1, 4);
-      this.#bank = await first.restored({ restoreBackup: "latest", restorePartitions }, this.#options);
+      this.#bank = await first.restored(
+        { restoreBackup: "latest", restorePartitions },
+        this.#options,
+      );
       await this.#play();
       await this.#compare();
       await this.#expireAll();
@@ -99,7 +110,11 @@ export class ObjectSimulation {
     cluster.startAll();
     await world.runFor(3_000);
     this.#isDisturbed = false;
-    await cluster.until(() => isDone, REST_MS, () => "a client does not end");
+    await cluster.until(
+      () => isDone,
+      REST_MS,
+      () => "a client does not end",
+    );
   }
 
   async #write(name: ObjectName): Promise<void> {

@@ -106,7 +106,7 @@ export type TendStep =
     };
 
 export interface DueObject extends QueuedObject {
-  /** A fresh id for the call of the handler. */
+  /** A fresh id for the call of the handler. Without one, the object goes unasked. */
   readonly callId: InvocationId | undefined;
 }
 

@@ -72,8 +72,15 @@ test("a workflow can only have an index, and a plain service or a handler nothin
 
   const workflow = settingsOf(ALL, { type: "workflow" });
 
-  expect(workflow).toMatchObject({ expiresAfterMs: undefined, fields: { length: 2 }, problems: { length: 2 } });
-  expect(settingsOf(ALL, { type: "service" })).toMatchObject({ fields: [], problems: { length: 3 } });
+  expect(workflow).toMatchObject({
+    expiresAfterMs: undefined,
+    fields: { length: 2 },
+    problems: { length: 2 },
+  });
+  expect(settingsOf(ALL, { type: "service" })).toMatchObject({
+    fields: [],
+    problems: { length: 3 },
+  });
   expect(settingsOf({}, { handlers }).problems).toEqual([
     "stet.index of the handler Note/save belongs on its service",
   ]);

@@ -175,7 +175,7 @@ export class ObjectTask implements LeaderTask {
       return store.catalogue.readQueue(service, after, limit);
     });
     if (taken[0] === undefined) return;
-    const due = taken.map((each) => ({ ...each, callId: callee && this.#mintId(each.instance) }));
+    const due = taken.map((each) => ({ ...each, callId: callee && this.#callIdOf(each.instance) }));
     const isApplied = await this.#apply({ kind: "expire", service, due, callee }, due.length);
     const handler = store.catalogue.services().get(service)?.handler;
     if (!isApplied || handler !== row.handler) tended.window.note(taken[0].timeMs);
@@ -206,8 +206,11 @@ export class ObjectTask implements LeaderTask {
     return { handler, retention: { completionMs: keptMs, journalMs: keptMs } };
   }
 
-  #mintId(instance: string) {
-    const { clock, random } = this.#context.services;
+  /** An object whose key is destroyed goes without its handler, which could only fail. */
+  #callIdOf(instance: string) {
+    const { services } = this.#context;
+    const { clock, random } = services;
+    if (services.encryption?.()?.problemOf(splitInstance(instance).scope)) return undefined;
     const types = { serviceType: "virtual-object", handlerType: "exclusive", handler: "" } as const;
     const ulid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
     return mintInvocationId({ ...types, ...splitInstance(instance) }, 0, ulid);
