@@ -35,7 +35,8 @@ export class ObjectLists {
 
   /**
    * @param asked an `ObjectListQuery` that has not been checked yet
-   * @throws ServerError `INVALID_ARGUMENT`, `LIST_TOO_LARGE`, `TOO_MANY_REQUESTS`, and as the options do
+   * @throws ServerError `INVALID_ARGUMENT`, `LIST_TOO_LARGE`, `TOO_MANY_REQUESTS`,
+   *   and as the options do
    */
   async list(service: string, range: ListRange, asked: unknown): Promise<ObjectList> {
     const fields = this.#options.fieldsOf(service);
@@ -108,6 +109,7 @@ function tooLarge(): ServerError {
   return new ServerError(
     "LIST_TOO_LARGE",
     "A cluster that encrypts stores no index, so a list reads the state itself: at most " +
-      `${rowsMax} values and ${bytesMax} bytes of a scope, or of a partition for a list without one`,
+      `${rowsMax} values and ${bytesMax} bytes of a scope, or of a partition for a list ` +
+      "without one",
   );
 }

@@ -85,8 +85,8 @@ function conditionOf(name: string, how: string, value: unknown): Bounds {
   if (isOrdered && how === "lt") return { ...type, to: encoded };
   if (isOrdered && how === "lte") return { ...type, to: behind(encoded) };
   throw invalid(
-    `The filter for ${name} is wrong: eq takes a text, a number, true, false or null; gt, gte, lt ` +
-      "and lte take a text or a number; and prefix takes a text of up to 200 characters",
+    `The filter for ${name} is wrong: eq takes a text, a number, true, false or null; gt, gte, ` +
+      "lt and lte take a text or a number; and prefix takes a text of up to 200 characters",
   );
 }
 

@@ -27,8 +27,8 @@ export interface IndexPlace {
 }
 
 /**
- * Walks the field that gives the order. If its first entries do not fill the page, matches are rare,
- * and one of the filters may have few enough entries to read them all.
+ * Walks the field that gives the order. If its first entries do not fill the page, matches are
+ * rare, and one of the filters may have few enough entries to read them all.
  */
 export async function searchIndex(
   place: IndexPlace,

@@ -12,7 +12,7 @@ export interface TendedObject {
   readonly times: ObjectTimes | undefined;
 }
 
-/** Call it before a change of state, and `afterChange` with its result, unless that is undefined. */
+/** Call it before a change of state, and `afterChange` with its result, if it has one. */
 export function beforeChange(turn: Turn, name: string, instance: string): TendedObject | undefined {
   const { catalogue, objects } = turn.state;
   const service = catalogue.services().get(name);
