@@ -158,7 +158,7 @@ export interface ObjectTables {
   setStateValue(instance: string, key: string, value: Uint8Array | undefined): void;
   clearState(instance: string): void;
   hasState(instance: string): boolean;
-  /** False only if it has neither state nor promises. Unlike `hasState`, it reads no further row. */
+  /** False only without state and promises. Unlike `hasState`, it reads only one row. */
   hasRows(instance: string): boolean;
   /** Only objects that can expire have times, and only while they have state. */
   times(instance: string): ObjectTimes | undefined;
