@@ -44,6 +44,7 @@ export class ObjectTask implements LeaderTask {
   #timer: ScheduledCall | undefined;
   #armedForMs = NEVER;
   #isWorking = false;
+  #refreshed: Promise<boolean> | undefined;
 
   constructor(context: TaskContext) {
     this.#context = context;
@@ -155,8 +156,9 @@ export class ObjectTask implements LeaderTask {
   async #expire(service: string, row: CataloguedService): Promise<void> {
     const { store, services } = this.#context;
     const tended = this.#tendedOf(service);
+    const isCurrent = await this.#isCurrent(service, row);
     const callee = row.handler === undefined ? undefined : this.#calleeOf(service, row.handler);
-    if (callee === undefined && row.handler !== undefined) {
+    if (!isCurrent || (callee === undefined && row.handler !== undefined)) {
       // The registry of this node is not the one that the rule came from, for a moment.
       await this.#pause();
       return;
@@ -173,10 +175,28 @@ export class ObjectTask implements LeaderTask {
       return store.catalogue.readQueue(service, after, limit);
     });
     if (taken[0] === undefined) return;
-    const due = taken.map((each) => ({ ...each, callId: callee && this.#mintId(each.instance) }));
+    const due = taken.map((each) => ({ ...each, callId: callee && this.#callIdOf(each.instance) }));
     const isApplied = await this.#apply({ kind: "expire", service, due, callee }, due.length);
     const handler = store.catalogue.services().get(service)?.handler;
     if (!isApplied || handler !== row.handler) tended.window.note(taken[0].timeMs);
+  }
+
+  /**
+   * Whether the registry still asks for this expiry. The partition may have missed a change while
+   * it had no leader, and a node that is behind may have proposed an older rule.
+   */
+  async #isCurrent(service: string, row: CataloguedService): Promise<boolean> {
+    const { rules } = this.#context.services;
+    this.#refreshed ??= rules.refresh();
+    if (!(await this.#refreshed)) return false;
+    this.#closed.signal.throwIfAborted();
+    return (rules.known ?? []).some(
+      (rule) =>
+        rule.kind === "objects" &&
+        rule.service === service &&
+        rule.expiresAfterMs === row.expiresAfterMs &&
+        rule.handler === row.handler,
+    );
   }
 
   #calleeOf(service: string, handler: string): ExpiryCallee | undefined {
@@ -186,8 +206,11 @@ export class ObjectTask implements LeaderTask {
     return { handler, retention: { completionMs: keptMs, journalMs: keptMs } };
   }
 
-  #mintId(instance: string) {
-    const { clock, random } = this.#context.services;
+  /** An object whose key is destroyed goes without its handler, which could only fail. */
+  #callIdOf(instance: string) {
+    const { services } = this.#context;
+    const { clock, random } = services;
+    if (services.encryption?.()?.problemOf(splitInstance(instance).scope)) return undefined;
     const types = { serviceType: "virtual-object", handlerType: "exclusive", handler: "" } as const;
     const ulid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
     return mintInvocationId({ ...types, ...splitInstance(instance) }, 0, ulid);
