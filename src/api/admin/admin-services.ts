@@ -28,6 +28,7 @@ import type { ChangeFeedServices } from "./routes/change-feed.ts";
 import type { ContractServices } from "./routes/contracts.ts";
 import type { EventServices } from "./routes/events.ts";
 import type { KafkaServices } from "./routes/kafka-clusters.ts";
+import type { ObjectListServices } from "./routes/find-objects.ts";
 import type { LimitUsageServices } from "./routes/limit-usage.ts";
 import type { RuleServices } from "./routes/rules.ts";
 import type { SigningServices } from "./routes/signed-tokens.ts";
@@ -116,6 +117,7 @@ export type AllServices = AdminServices &
   EventServices &
   KafkaServices &
   LimitUsageServices &
+  ObjectListServices &
   RuleServices &
   SigningServices &
   StreamViewServices &

@@ -22,7 +22,7 @@ export function answerRequest(request: IngressRequest, environment: RouteEnviron
   if (isLinkRequest(request)) return answerLink(request, environment);
   const format = grpcFormatOf(findHeader(request.exchange.headers, "content-type"));
   if (format === undefined) {
-    const route = findHttpRoute(request.segments);
+    const route = findHttpRoute(request.segments, environment.handlers);
     const { operation } = route;
     request.operation = operation;
     const { authorizer } = environment;

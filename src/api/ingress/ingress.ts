@@ -75,6 +75,7 @@ export interface IngressOptions {
   /** Messages that users have given their services. */
   readonly contracts?: ContractSource;
   readonly links?: RouteEnvironment["links"];
+  readonly objects?: RouteEnvironment["objects"];
   /** Both on unless switched off. */
   readonly features?: Partial<FlowFeatures>;
   /** Integrations of Restate may push records; they may unless that is switched off. */
@@ -309,6 +310,7 @@ function requestHandlerOf(
       changeFeed: options.changeFeed,
       contracts: options.contracts,
       links: options.links,
+      objects: options.objects,
       authorizer: options.authorizer,
       findProviderToken: options.findProviderToken,
       audit: options.audit,

@@ -2,6 +2,7 @@
 import type { HandlerType, ServiceType } from "#core/model/index";
 import { componentRef, PARAMETERS, RESPONSES, SCHEMAS, TAGS } from "./openapi-components.ts";
 import { INVOCATION_PATHS } from "./openapi-invocations.ts";
+import { listPathsOf } from "./openapi-lists.ts";
 
 type JsonObject = Readonly<Record<string, unknown>>;
 
@@ -37,10 +38,13 @@ export interface OpenApiService {
 export interface OpenApiOptions {
   /** Advertised address of the ingress. */
   readonly ingressUrl: string;
+  /** The names of the fields in its index. */
+  readonly indexFields?: readonly string[];
 }
 
 /** Builds the OpenAPI document of a service; plain data, ready to be printed as JSON. */
-export function openApiOf(service: OpenApiService, { ingressUrl }: OpenApiOptions): JsonObject {
+export function openApiOf(service: OpenApiService, options: OpenApiOptions): JsonObject {
+  const { ingressUrl, indexFields = [] } = options;
   const handlers = service.handlers.filter((handler) => isListed(service, handler));
   const calls = Object.assign({}, ...handlers.map((handler) => pathsOf(service, handler)));
   const schemas = Object.assign({ ...SCHEMAS }, ...handlers.map(schemasOf));
@@ -54,7 +58,7 @@ export function openApiOf(service: OpenApiService, { ingressUrl }: OpenApiOption
     },
     servers: [{ url: ingressUrl, description: "Ingress URL" }],
     tags: TAGS,
-    paths: { ...calls, ...INVOCATION_PATHS },
+    paths: { ...calls, ...listPathsOf(service.name, indexFields), ...INVOCATION_PATHS },
     components: { parameters: PARAMETERS, responses: RESPONSES, schemas },
   };
 }

@@ -84,6 +84,8 @@ stet state patch Basket/7 -p '[{"op":"remove","path":"/coupon"}]'
 stet state patch Basket/7 -p '[{"op":"add","path":"/items/-","value":"tea"}]'
 stet state clear Basket/7
 stet state clear Basket --dry-run
+stet state list Chat --scope acme --where status=open --sort -touched
+stet state list Basket --where 'size>=10' --limit 500 --json
 stet streams list
 stet streams list @acme/chat/ --json
 stet streams describe chat/7

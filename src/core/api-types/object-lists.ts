@@ -36,3 +36,8 @@ export interface ObjectList {
   /** False if objects may be missing for that reason. */
   readonly complete: boolean;
 }
+
+/** What the admin API answers. */
+export interface ObjectListWithFields extends ObjectList {
+  readonly fields: readonly string[];
+}

@@ -261,6 +261,7 @@ export {
   formatStreamAddress,
   isInvocationless,
   LINKS_SERVICE,
+  OBJECTS_SERVICE,
   parseOffset,
   parseStreamAddress,
   STREAMS_SERVICE,

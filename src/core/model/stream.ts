@@ -12,10 +12,14 @@ import { sha256 } from "./sha256.ts";
 export const STREAMS_SERVICE = "stet.streams";
 /** The built-in service that makes signed links. */
 export const LINKS_SERVICE = "stet.links";
+/** The built-in service that lists objects. */
+export const OBJECTS_SERVICE = "stet.objects";
+
+const INVOCATIONLESS = [STREAMS_SERVICE, LINKS_SERVICE, LIMITS_SERVICE, OBJECTS_SERVICE];
 
 /** Whether calls of a service start no invocation. The id that their handler is told names none. */
 export function isInvocationless(service: string | undefined): boolean {
-  return service === STREAMS_SERVICE || service === LINKS_SERVICE || service === LIMITS_SERVICE;
+  return service !== undefined && INVOCATIONLESS.includes(service);
 }
 
 const NAME_BYTES_MAX = 512;

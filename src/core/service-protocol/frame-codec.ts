@@ -66,6 +66,13 @@ export class FrameDecoder {
     this.#position = 0;
   }
 
+  /** A copy of what `next` has not read of the chunk, for a reader that pauses after a frame. */
+  takeRest(): Uint8Array {
+    const rest = copyBytes(this.#chunk, this.#position, this.#chunk.length);
+    this.push(EMPTY);
+    return rest;
+  }
+
   /** The next complete frame of what was pushed. */
   next(): Frame | OversizeFrame | undefined {
     if (!this.#fillHeader()) return undefined;

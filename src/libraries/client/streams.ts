@@ -15,7 +15,7 @@ type Written<T> =
 
 type Call = <T>(method: string, parameter?: object) => Promise<T>;
 
-const JSON_SERDE = {
+export const JSON_SERDE = {
   contentType: "application/json",
   serialize: (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value)),
   deserialize: <T>(bytes: Uint8Array): T => JSON.parse(new TextDecoder().decode(bytes)) as T,

@@ -26,6 +26,8 @@ import { CLIENTS, findClients, findSdks } from "./sdk-copies.ts";
 import { shiftTimes } from "./shifted-times.ts";
 import { ServerState } from "./state-proxy.ts";
 import { noteOwnAddresses, stayAwake } from "./stay-awake.ts";
+import type { ListPage, ListQuery } from "../client/object-lists.ts";
+import { readObjects } from "./listed-objects.ts";
 import { readMessages } from "./stream-messages.ts";
 import { TestMachine } from "./test-machine.ts";
 import { TestTime } from "./test-time.ts";
@@ -161,6 +163,14 @@ export class TestServer {
     view: "committed" | "all" = "committed",
   ): Promise<Message[]> {
     return readMessages(this.baseUrl(), stream, view) as Promise<Message[]>;
+  }
+
+  /** All objects of one scope, or else those without one, that match. Needs `stet.index`. */
+  objectsOf(
+    { name }: { readonly name: string },
+    query: Pick<ListQuery, "scope" | "where" | "sort"> = {},
+  ): Promise<ListPage["objects"]> {
+    return readObjects(this.adminAPIBaseUrl(), name, query);
   }
 
   /** Replaces the rules that the test has set so far; they hold when this resolves. */

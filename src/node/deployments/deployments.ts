@@ -1,3 +1,4 @@
+import { OBJECTS_SERVICE } from "#core/model/index";
 import { join } from "node:path";
 import type { Discover, Post } from "#api/admin/index";
 import type { EventService } from "#connectors/events/index";
@@ -32,6 +33,8 @@ export class Deployments {
   readonly connectTo: (origin: string) => Transport;
   /** Serves the deployments that are built in, once there are any. */
   builtIn: Pick<EventService, "transportTo" | "concurrencyOf"> | undefined;
+  /** Answers calls of `stet.objects`. It is set before partitions start. */
+  lists: BuiltInCalls = () => ({ notYet: "the node is starting" });
   readonly #transports: DeploymentTransports<Transport>;
 
   /**
@@ -84,7 +87,8 @@ export class Deployments {
       tracer: options.tracer,
       schema,
       partitions,
-      builtIn: partitions.builtIn,
+      builtIn: (request, call) =>
+        (request.service === OBJECTS_SERVICE ? this.lists : partitions.builtIn)(request, call),
       transports: (deployment) => this.#transports.of(deployment),
       slotsMaxOf: (service) => this.builtIn?.concurrencyOf(service),
       identity,

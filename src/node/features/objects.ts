@@ -1,6 +1,7 @@
 import { ServerError } from "#core/errors/index";
 import type { IndexField } from "#core/model/object-settings";
 import { allows } from "#core/records/formats";
+import { handlerLists } from "#runtime/objects/handler-lists";
 import { LIST_INSPECTOR, listInspector } from "#runtime/objects/list-inspector";
 import { ObjectLists } from "#runtime/objects/object-lists";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
@@ -15,6 +16,7 @@ export function openObjects(parts: NodeParts) {
     fieldsOf: (service) => fieldsOf(parts, service),
     requireKey: (scope) => encryption()?.requireKey(scope),
   });
+  parts.deployments.lists = handlerLists(lists);
   const inspector = listInspector({ host, engine: cluster.engine, encryption });
   return {
     lists,

@@ -4,6 +4,7 @@ import type { Admin, AskService, Peers } from "#api/admin/index";
 import { createCaller, openApiOf } from "#api/ingress/index";
 import type { Introspection } from "#api/introspection/index";
 import { sleep } from "#async/sleep";
+import { objectSettingsOf } from "#runtime/schema/object-settings";
 import type { Cluster } from "#cluster";
 import { RESTATE_VERSION } from "#platform/version";
 import { createScanner } from "#runtime/partition/index";
@@ -85,7 +86,10 @@ export async function openAdmin(
     discover,
     post,
     pause: (durationMs) => sleep(world.scheduler, durationMs),
-    openApiOf: ({ service }) => openApiOf(service, { ingressUrl: ingressUrl() }),
+    openApiOf: ({ service }) => {
+      const indexFields = objectSettingsOf(service).fields.map(({ name }) => name);
+      return openApiOf(service, { ingressUrl: ingressUrl(), indexFields });
+    },
     versionInfo,
     clusterHealth: () => ({
       clusterName: node.clusterName,

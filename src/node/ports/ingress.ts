@@ -39,6 +39,10 @@ export function openIngress(parts: OpenNode): Ingress {
     ),
     contracts: contracts.registry,
     links: { keys: parts.links.keys, inspect: parts.links.inspect, audit: audit.log },
+    objects: {
+      lists: parts.objects.lists,
+      isPublic: (name) => registry.view().latestRevision(name)?.service.options.public !== false,
+    },
     changeFeed: changeFeed.load,
     tracer: parts.tracer,
     problemOfScope: keys && ((scope) => keys.encryption.problemOf(scope)),

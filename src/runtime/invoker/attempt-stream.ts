@@ -28,6 +28,15 @@ import type {
 /** Messages from here on are read in turns when there are many; smaller ones never wait. */
 const LARGE_BYTES = 1024 * 1024;
 
+/** A command that waits for its answer. */
+type HeldCommand = Extract<AttemptAction, { readonly kind: "look-up" }> & {
+  /** What has arrived behind it. Reading is paused, so that is little. */
+  readonly chunks: Uint8Array[];
+  isAsked: boolean;
+  /** The response has ended meanwhile. */
+  isLast: boolean;
+};
+
 /** Hears what a stream reports. Called at most once per received chunk. */
 export interface AttemptOwner {
   /** Events in stream order; with the outcome, the attempt is over. */
@@ -101,6 +110,7 @@ export class AttemptStream
   /** What it has taken, or waits for, of the room for large messages. */
   #largeBytes = 0;
   #awaitsMemory = false;
+  #held: HeldCommand | undefined;
 
   // Fields of `Deadline`, written by `Deadlines`.
   dueMs = 0;
@@ -208,6 +218,7 @@ export class AttemptStream
   onReportApplied(): void {
     this.#unappliedBytes -= this.#reportBytes.shift() ?? 0;
     if (!this.#isClosed) this.#hold(this.#decoder.bufferedBytes + this.#unappliedBytes);
+    if (this.#held !== undefined) this.#lookUp(this.#held);
     if (!this.#isPaused || this.#unappliedBytes > this.#environment.limits.unappliedBytesMax)
       return;
     this.#isPaused = false;
@@ -265,12 +276,17 @@ export class AttemptStream
   onData(chunk: Uint8Array): void {
     this.#environment.observer.onBytesReceived?.(chunk.length, this.#mode);
     if (this.#attempt.phase === "over") return;
+    if (this.#held === undefined) this.#readMessages(chunk);
+    else this.#held.chunks.push(Buffer.from(chunk));
+  }
+
+  #readMessages(chunk: Uint8Array): void {
     this.#decoder.push(chunk);
     let isActive = false;
     let suspects: Suspects | undefined;
     const { awaitingOn } = this.#attempt;
     // The outcome ends the loop: what follows a terminal or a failing message is discarded.
-    while (this.#outcome === undefined) {
+    while (this.#outcome === undefined && this.#held === undefined) {
       const frame = this.#decoder.next();
       if (frame === undefined) break;
       isActive = true;
@@ -291,10 +307,31 @@ export class AttemptStream
     this.#settle();
     if (this.#attempt.awaitingOn !== awaitingOn) this.#owner.onAwaiting(this);
     suspects?.hasRead(this.#invocationId);
-    this.#makeRoom();
+    if (this.#held === undefined) this.#makeRoom();
+    else this.#lookUp(this.#held);
+  }
+
+  /** Waits until the earlier commands are applied, so that the handler sees its own changes. */
+  #lookUp(held: HeldCommand): void {
+    if (held.isAsked || this.#reportBytes.length > 0 || this.#attempt.phase === "over") return;
+    held.isAsked = true;
+    void held.late.lookUp().then((resolved) => {
+      this.#held = undefined;
+      if (this.#attempt.phase !== "over") {
+        this.#advance({ kind: "looked-up", frame: held.frame, resolved });
+        this.#noteActivity();
+        this.#readMessages(Buffer.concat(held.chunks));
+      }
+      if (held.isLast) this.onEnd();
+      else if (!this.#isClosed) this.#readOn();
+    });
   }
 
   onEnd(): void {
+    if (this.#held !== undefined && this.#attempt.phase !== "over") {
+      this.#held.isLast = true;
+      return;
+    }
     this.isDeparting = false;
     this.#advanceAndSettle({ kind: "end-of-stream" });
     this.#finishStream();
@@ -388,6 +425,11 @@ export class AttemptStream
         this.#lastActivityMs = this.#environment.clock.monotonicMs();
         this.#arm();
         return;
+      case "look-up":
+        this.#held = { ...action, chunks: [this.#decoder.takeRest()], isAsked: false, isLast: false };
+        this.#giveRoomBack();
+        this.#request?.pauseReading();
+        return;
       case "finish":
         this.#outcome = action.outcome;
         return;
@@ -419,7 +461,7 @@ export class AttemptStream
   }
 
   #readOn(): void {
-    if (!this.#isPaused && !this.#awaitsMemory) this.#request?.resumeReading();
+    if (!this.#isPaused && !this.#awaitsMemory && !this.#held) this.#request?.resumeReading();
   }
 
   /**
@@ -454,7 +496,7 @@ export class AttemptStream
   #drain(): void {
     const { deadlines, limits } = this.#environment;
     this.#hold(0);
-    const wasHeldUp = this.#isPaused || this.#awaitsMemory;
+    const wasHeldUp = this.#isPaused || this.#awaitsMemory || this.#held !== undefined;
     this.#giveRoomBack();
     this.#endRequest();
     this.line?.remove(this);

@@ -29,7 +29,7 @@ import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
 import { type IdSources, resolveCall, resolveTarget } from "#runtime/calls/resolve-call";
 import type { FlowFeatures, FlowProblem } from "#runtime/calls/scope-checks";
 import type { SchemaView } from "#runtime/schema/index";
-import type { CommandRefusal, ResolvedCommand } from "./attempt/attempt.ts";
+import type { CommandRefusal, LateCommand, ResolvedCommand } from "./attempt/attempt.ts";
 import { readPermitRequest } from "./permit-request.ts";
 
 type CallCommand = Extract<WireCommand, { readonly kind: "call" | "one-way-call" }>;
@@ -43,14 +43,17 @@ const PERMITS_TARGET: InvocationTarget = {
   scope: undefined,
 };
 
-/**
- * Reads a call of `stet.streams` or `stet.links`. A `problem` is the handler's mistake; after
- * `notYet`, the same call may succeed later.
- */
+/** A `problem` is the handler's mistake; after `notYet`, the same call may succeed later. */
+export type BuiltInAnswer =
+  | BuiltInRequest
+  | { readonly problem: string }
+  | { readonly notYet: string };
+
+/** Reads a call of `stet.streams`, `stet.links` or `stet.objects`. `lookUp` never rejects. */
 export type BuiltInCalls = (
   request: CallRequest,
   call: { readonly isSend: boolean; readonly calleeId: InvocationId },
-) => BuiltInRequest | { readonly problem: string } | { readonly notYet: string };
+) => BuiltInAnswer | { lookUp(): Promise<BuiltInAnswer> };
 
 export interface CallResolverOptions extends IdSources {
   readonly builtIn?: BuiltInCalls | undefined;
@@ -69,7 +72,7 @@ export class CallResolver {
   }
 
   /** Turns ids and names of a decoded command into what the partition needs. */
-  resolve(command: WireCommand): ResolvedCommand {
+  resolve(command: WireCommand): ResolvedCommand | LateCommand {
     switch (command.kind) {
       case "call":
       case "one-way-call":
@@ -86,7 +89,7 @@ export class CallResolver {
     }
   }
 
-  #resolveAnyCall(command: CallCommand): ResolvedCommand {
+  #resolveAnyCall(command: CallCommand): ResolvedCommand | LateCommand {
     const { request, invocationIdCompletionId } = command;
     const entry = this.#findHandler(request.service, request.handler);
     if (entry === undefined) return this.#resolveUnregistered(command);
@@ -121,7 +124,7 @@ export class CallResolver {
     return { ...call, flow, calleeId: mintInvocationId(target, bucketOfGroup(flow.group), uuid) };
   }
 
-  #resolveUnregistered(command: CallCommand): ResolvedCommand {
+  #resolveUnregistered(command: CallCommand): ResolvedCommand | LateCommand {
     const { service, handler } = command.request;
     const { schema, clock, builtIn } = this.#options;
     const isLater = command.kind === "one-way-call" && command.invokeTimeMs > clock.nowMs();
@@ -141,15 +144,19 @@ export class CallResolver {
     return accepted({ kind: "permit", request, ...this.#withoutCallee(command) });
   }
 
-  #builtIn(command: CallCommand, builtIn: BuiltInCalls): ResolvedCommand {
+  #builtIn(command: CallCommand, builtIn: BuiltInCalls): ResolvedCommand | LateCommand {
     const ids = this.#withoutCallee(command);
     const isSend = command.kind !== "call";
-    const read = builtIn(command.request, { isSend, calleeId: ids.calleeId });
+    const resolve = (read: BuiltInAnswer): ResolvedCommand => {
     if ("notYet" in read) return refused(precondition("RT0018", read.notYet));
     if (!("problem" in read)) return accepted({ kind: "built-in", request: read, ...ids });
     if (isSend) return refused(precondition("RT0017", read.problem));
     const result = { kind: "failure", failure: failureOf(400, read.problem) } as const;
     return accepted({ kind: "built-in", request: { kind: "answered", result }, ...ids });
+    };
+    const read = builtIn(command.request, { isSend, calleeId: ids.calleeId });
+    if (!("lookUp" in read)) return resolve(read);
+    return { lookUp: () => read.lookUp().then(resolve) };
   }
 
   /** The ids of a call that the state machine answers itself, and that starts no invocation. */

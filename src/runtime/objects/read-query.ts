@@ -5,11 +5,25 @@ import { asIndexValue, type IndexField, KEY_SOURCE } from "#core/model/object-se
 import { behind, encodeStart, encodeValue } from "#runtime/partition-store/index-keys";
 import type { Bounds, FieldFilter, SpaceQuery } from "./list-query.ts";
 
-const LIMITS = { usual: 50, max: 1_000 };
+export const PAGE_SIZES = { usual: 50, max: 1_000 };
 const EVERYTHING: Bounds = { from: "\0", to: "\xff" };
-const CURSOR_LENGTH_MAX = 16 * 1024;
+/** A cursor has a key in it, and that may be as long as the path of a call. */
+export const QUERY_BYTES_MAX = 128 * 1024;
 
 type Members = Readonly<Record<string, unknown>>;
+
+/** The members of a query that has come as JSON. @throws ServerError `INVALID_ARGUMENT` */
+export function parseQuery(bytes: Uint8Array): Members {
+  if (bytes.length > QUERY_BYTES_MAX) throw invalid(`A query has at most ${QUERY_BYTES_MAX} bytes`);
+  let asked: unknown;
+  try {
+    asked = bytes.length === 0 ? {} : JSON.parse(new TextDecoder().decode(bytes));
+  } catch {
+    // The message of the parser would quote the query.
+  }
+  if (!isObject(asked)) throw invalid("A query is a JSON object");
+  return asked;
+}
 
 /** @throws ServerError `INVALID_ARGUMENT` */
 export function readQuery(
@@ -18,13 +32,13 @@ export function readQuery(
 ): Omit<SpaceQuery, "service" | "space"> {
   if (!isObject(asked)) throw invalid("A query is a JSON object");
   const present = Object.fromEntries(Object.entries(asked).filter(([, each]) => each !== null));
-  const { where = {}, sort, limit = LIMITS.usual, cursor, ...others } = present;
+  const { where = {}, sort, limit = PAGE_SIZES.usual, cursor, ...others } = present;
   const [other] = Object.keys(others);
   if (other !== undefined)
     throw invalid(`A query has where, sort, limit and cursor, but no ${other}`);
   if (!isObject(where)) throw invalid('"where" is an object like {"status": "open"}');
-  if (typeof limit !== "number" || !Number.isInteger(limit) || limit < 1 || limit > LIMITS.max) {
-    throw invalid(`"limit" must be a whole number from 1 to ${LIMITS.max}`);
+  if (typeof limit !== "number" || !Number.isInteger(limit) || limit < 1 || limit > PAGE_SIZES.max) {
+    throw invalid(`"limit" must be a whole number from 1 to ${PAGE_SIZES.max}`);
   }
   if (sort !== undefined && typeof sort !== "string") throw invalid('"sort" names a field');
   const filters = joinFilters(
@@ -71,7 +85,7 @@ function boundsOf(name: string, wanted: unknown): Bounds {
 }
 
 function conditionOf(name: string, how: string, value: unknown): Bounds {
-  const isOrdered = typeof value === "string" || typeof value === "number";
+  const isOrdered = typeof value === "string" || Number.isFinite(value);
   const encoded = encodeValue(asIndexValue(value));
   const type = { from: encoded.charAt(0), to: behind(encoded.charAt(0)) };
   if (how === "eq" && (isOrdered || value === null || typeof value === "boolean")) {
@@ -112,7 +126,7 @@ export function cursorOf(position: string, query: Ordered): string {
 }
 
 function readCursor(cursor: unknown, query: Ordered): string {
-  const text = typeof cursor === "string" && cursor.length <= CURSOR_LENGTH_MAX ? cursor : "";
+  const text = typeof cursor === "string" && cursor.length <= QUERY_BYTES_MAX ? cursor : "";
   const [, mark, position] = /^(\w+)\.([\w-]+)$/.exec(text) ?? [];
   if (mark === markOf(query) && position !== undefined) {
     return Buffer.from(position, "base64url").toString("latin1");

@@ -17,6 +17,7 @@ const TABLE = {
   send_signal: change("invocations", "Send a signal to an invocation"),
   complete_promise: change("state", "Complete a promise of a workflow"),
   peek_promise: readPayloads("state", "Get the value of a promise of a workflow"),
+  find_objects: readPayloads("state", "List objects by the values of their index"),
   serve: change("deployments", "Dial in as a deployment, and run its handlers"),
   health: read("server", "Tell whether this node serves, and which services"),
   reflect: read("services", "Describe services and their messages to clients of gRPC"),

@@ -29,6 +29,27 @@ export function isPrefixWithin(limits: TokenRestrictions, belongings: Belongings
   return anyOf === undefined || anyOf.some((each) => isPrefixWithin(each, belongings));
 }
 
+/**
+ * Whether a client may list objects: only if it sees all that the list covers. A cursor names an
+ * object and its value, so leaving others out of a page would not hide them.
+ */
+export function mayList(
+  limits: TokenRestrictions,
+  service: string,
+  range: { readonly scope: string | undefined } | "all-scopes",
+): boolean {
+  const { services, scopes, keys, anyOf } = limits;
+  const fitsAll = (patterns: readonly string[] | undefined) => patterns?.includes("*") ?? true;
+  const seesRange = range === "all-scopes" ? fitsAll(scopes) : fits(scopes, range.scope);
+  if (!(fits(services, service) && fitsAll(keys) && seesRange)) return false;
+  return anyOf === undefined || anyOf.some((each) => mayList(each, service, range));
+}
+
+/** Why `mayList` says no. */
+export function describeListRefusal(limits: TokenRestrictions): string {
+  return `${describeRefusal(limits)}. To list objects, name a scope whose keys it may all use`;
+}
+
 /** Limits within which is exactly what is within one of the given ones. */
 export function uniteLimits(all: readonly Patterns[]): TokenRestrictions {
   const unite = (kind: keyof Patterns) =>

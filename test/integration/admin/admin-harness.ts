@@ -282,6 +282,7 @@ export async function startAdmin(
       subscribe: () => ({ hasNews: false, next: async () => undefined, close: () => undefined }),
     },
     schedules: async function* () {},
+    objectLists: { list: () => Promise.reject(new Error("These tests list no objects")) },
     streamService: {
       read: () => Promise.reject(new Error("No stream is read here")),
       write: () => Promise.reject(new Error("No stream is written here")),

@@ -19,6 +19,7 @@ import {
   listNeeds,
 } from "./deployments.ts";
 import { eventRoutes } from "./events.ts";
+import { findObjects } from "./find-objects.ts";
 import { invocationLists } from "./invocation-lists.ts";
 import { kafkaClusterRoutes } from "./kafka-clusters.ts";
 import { viewLimitUsage } from "./limit-usage.ts";
@@ -80,6 +81,7 @@ export const ALL_ROUTES: readonly Route[] = [
   ...invocationLists,
   ...consoleRoutes,
   ...streamViewRoutes,
+  findObjects,
   ...boardRoutes,
   ...kafkaClusterRoutes,
   ...changeFeedRoutes,

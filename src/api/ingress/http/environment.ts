@@ -10,6 +10,7 @@ import type { StreamedResponse } from "#platform/listener/streamed-response";
 import type { CallTracer } from "#runtime/calls/call-tracer";
 import type { HandlerCache } from "#runtime/calls/handler-cache";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
+import type { ObjectLists } from "#runtime/objects/object-lists";
 import type { Admission, PartitionClient } from "#runtime/partition/index";
 import type { LinkFacts, LinkSubject } from "#runtime/partition/inspection/link-question";
 import type { Audit } from "#security/audit/no-audit";
@@ -74,6 +75,9 @@ export interface RouteEnvironment {
   /** Messages that users have given their services. */
   readonly contracts: ContractSource | undefined;
   readonly links?: LinkServices | undefined;
+  readonly objects?:
+    | { readonly lists: Pick<ObjectLists, "list">; isPublic(service: string): boolean }
+    | undefined;
   /** Largest body, and what a packed one may become. */
   readonly requestBytesMax: number;
   /** What arrives, over all connections. */

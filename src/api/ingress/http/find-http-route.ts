@@ -1,7 +1,10 @@
+import { OBJECTS_SERVICE } from "#core/model/index";
+import type { HandlerCache } from "#runtime/calls/handler-cache";
 import { notFound } from "#runtime/submit/ingress-error";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import { invoke } from "./invoke.ts";
 import { parseShortInvokePath } from "./invoke-path.ts";
+import { LIST_OBJECTS } from "./list-objects.ts";
 import { findRestateRoute, type HttpRoute } from "./restate-routes.ts";
 
 /** `/{service}/{handler}` and its like. */
@@ -12,12 +15,15 @@ const SHORT_CALL: HttpRoute = {
 };
 
 /** Finds what answers a path over HTTP. @throws IngressError if nothing does */
-export function findHttpRoute(segments: readonly string[]): HttpRoute {
+export function findHttpRoute(segments: readonly string[], handlers?: HandlerCache): HttpRoute {
   switch (segments[0]) {
     case "restate":
       return findRestateRoute(segments);
     case "openapi":
       throw notFound();
+    case OBJECTS_SERVICE:
+      // An earlier release may have registered a service of this name.
+      return handlers?.service(OBJECTS_SERVICE) === undefined ? LIST_OBJECTS : SHORT_CALL;
     default:
       return SHORT_CALL;
   }

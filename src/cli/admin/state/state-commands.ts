@@ -4,6 +4,7 @@ import { changingCommand, commandGroup, type Run, runs, watchedCommand } from ".
 import { describeFailure, notFound, usageError } from "../../operator/operator-error.ts";
 import { printPayload, typedJson } from "../calls/payloads.ts";
 import { editText } from "../editor.ts";
+import { listObjectsCommand } from "./list-objects.ts";
 import { patchJson } from "./patch-json.ts";
 import { setValueCommand } from "./set-value.ts";
 import { stateBeforeCommand } from "./state-before.ts";
@@ -41,6 +42,7 @@ export function stateCommands(): Command {
     editCommand(),
     patchCommand(),
     clearCommand(),
+    listObjectsCommand(),
   ]);
 }
 

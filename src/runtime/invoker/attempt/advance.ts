@@ -10,7 +10,7 @@ import { encodeCommandAck, encodeFrames, encodeRunAck } from "#core/service-prot
 import type { Attempt, AttemptAction, AttemptInputEvent } from "./attempt.ts";
 import { causeOf } from "./failure-cause.ts";
 import { advanceHead } from "./head.ts";
-import { advanceMessage } from "./message.ts";
+import { advanceCommand, advanceMessage } from "./message.ts";
 import { fail, halfClose, NOTHING } from "./transitions.ts";
 
 /** Applies one event; returns what to do, in order. The list must not be changed. */
@@ -21,6 +21,8 @@ export function advance(attempt: Attempt, event: AttemptInputEvent): readonly At
       return advanceHead(attempt, event);
     case "message":
       return advanceMessage(attempt, event.frame);
+    case "looked-up":
+      return advanceCommand(attempt, event.frame, event.resolved);
     case "end-of-stream":
       return fail(attempt, causeOf("RT0007", "unknown"));
     case "stream-failed":

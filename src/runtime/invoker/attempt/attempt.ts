@@ -66,8 +66,15 @@ export type ResolvedCommand =
   | { readonly ok: true; readonly command: JournalCommand }
   | { readonly ok: false; readonly refusal: CommandRefusal };
 
+/** A command whose answer has to be looked up first, such as a list of objects. */
+export interface LateCommand {
+  readonly ok?: undefined;
+  /** Never rejects. */
+  lookUp(): Promise<ResolvedCommand>;
+}
+
 /** Turns ids and names of a decoded command into what the partition needs; answers at once. */
-export type ResolveCommand = (command: WireCommand) => ResolvedCommand;
+export type ResolveCommand = (command: WireCommand) => ResolvedCommand | LateCommand;
 
 export type AttemptInputEvent =
   | {
@@ -78,6 +85,7 @@ export type AttemptInputEvent =
       readonly retryAfterMs: number | undefined;
     }
   | { readonly kind: "message"; readonly frame: Frame | OversizeFrame }
+  | { readonly kind: "looked-up"; readonly frame: Frame; readonly resolved: ResolvedCommand }
   | { readonly kind: "end-of-stream" }
   | { readonly kind: "stream-failed"; readonly message: string }
   | { readonly kind: "inactivity-timeout" }
@@ -92,6 +100,8 @@ export type AttemptAction =
   | { readonly kind: "report"; readonly event: AttemptEvent }
   | { readonly kind: "write"; readonly buffers: readonly Uint8Array[] }
   | { readonly kind: "half-close" }
+  /** No further message may come before the event `looked-up`. */
+  | { readonly kind: "look-up"; readonly frame: Frame; readonly late: LateCommand }
   | { readonly kind: "finish"; readonly outcome: AttemptOutcome };
 
 export type AttemptOutcome =

@@ -20,7 +20,7 @@ import {
   type WireCommand,
 } from "#core/service-protocol/index";
 import { readUsed } from "#runtime/calls/call-flow";
-import type { Attempt, AttemptAction, CommandRefusal } from "./attempt.ts";
+import type { Attempt, AttemptAction, CommandRefusal, ResolvedCommand } from "./attempt.ts";
 import { causeOf, causeOfCommand, type RelatedCommand, violation } from "./failure-cause.ts";
 import { noteStep } from "./own-steps.ts";
 import { findFailedPrecondition } from "./precondition.ts";
@@ -114,8 +114,18 @@ function advanceEntry(attempt: Attempt, frame: Frame): readonly AttemptAction[] 
   if (command === undefined) return unexpected(attempt, type);
   if ("reason" in command) return refuse(attempt, frame, command);
   const resolved = attempt.facts.resolveCommand(command);
-  if (!resolved.ok) return refuse(attempt, frame, resolved.refusal);
+  if (resolved.ok === undefined) return [{ kind: "look-up", frame, late: resolved }];
+  return advanceCommand(attempt, frame, resolved);
+}
 
+/** Stores a command, or fails the attempt for it. */
+export function advanceCommand(
+  attempt: Attempt,
+  frame: Frame,
+  resolved: ResolvedCommand,
+): readonly AttemptAction[] {
+  if (!resolved.ok) return refuse(attempt, frame, resolved.refusal);
+  const { type, body } = frame;
   if (type === COMMAND_TYPES.run) {
     attempt.unfinishedSteps ??= new Map();
     noteStep(attempt.unfinishedSteps, { index: attempt.commandCount, type, body });

@@ -1,0 +1,80 @@
+/** Lists of objects: `/stet.objects/{service}` and `/stet.objects/@{scope}/{service}`. */
+import { ERRORS, ServerError } from "#core/errors/index";
+import { joinConditions, type WrittenCondition } from "#core/model/object-filters";
+import type { IngressResponse } from "#platform/listener/server-exchange";
+import { parseQuery, QUERY_BYTES_MAX } from "#runtime/objects/read-query";
+import {
+  badPathShape,
+  IngressError,
+  invalidArgument,
+  methodNotAllowed,
+  notFound,
+} from "#runtime/submit/ingress-error";
+import { overloaded } from "#runtime/submit/routing-failure";
+import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
+import { describeListRefusal, mayList } from "#security/permissions/limits";
+import type { RouteEnvironment } from "./environment.ts";
+import { type IngressRequest, readBoundedBody } from "./ingress-request.ts";
+import { findService } from "./invoke-path.ts";
+import { decodeKey } from "./request-path.ts";
+import { jsonResponse } from "./responses.ts";
+import type { HttpRoute } from "./restate-routes.ts";
+
+const SHAPE = "either /stet.objects/:service or /stet.objects/@:scope/:service";
+
+/** No path covers all scopes, so nobody learns the names of tenants here. */
+export const LIST_OBJECTS: HttpRoute = { operation: INGRESS_OPERATIONS.find_objects, answer };
+
+async function answer(
+  request: IngressRequest,
+  { objects, handlers, limits, onOutside }: RouteEnvironment,
+): Promise<IngressResponse> {
+  if (objects === undefined) throw notFound();
+  const { service, scope } = readPath(request.segments);
+  if (limits !== undefined && !mayList(limits, service, { scope })) {
+    onOutside?.();
+    throw new IngressError("ROLE_INSUFFICIENT", describeListRefusal(limits));
+  }
+  if (!objects.isPublic(findService(service, handlers).name)) {
+    throw new IngressError("SERVICE_NOT_PUBLIC", "the listed service is not public");
+  }
+  try {
+    const list = jsonResponse(await objects.lists.list(service, { scope }, await queryOf(request)));
+    return { ...list, headers: [...list.headers, "cache-control", "no-store"] };
+  } catch (error) {
+    if (!(error instanceof ServerError) || ERRORS[error.code].status === 500) throw error;
+    if (error.code === "TOO_MANY_REQUESTS") throw overloaded();
+    throw new IngressError(error.code, error.message);
+  }
+}
+
+function readPath(segments: readonly string[]): { service: string; scope: string | undefined } {
+  const [first = "", second, ...others] = segments.slice(1).map(decodeKey);
+  const isScoped = first.startsWith("@");
+  if (others.length > 0 || isScoped !== (second !== undefined)) throw badPathShape(SHAPE);
+  return { service: second ?? first, scope: isScoped ? first.slice(1) : undefined };
+}
+
+async function queryOf({ exchange, query }: IngressRequest): Promise<object> {
+  if (exchange.method === "GET" || exchange.method === "HEAD") return readParameters(query ?? "");
+  if (exchange.method !== "POST") throw methodNotAllowed("GET, HEAD, POST");
+  if (query) throw invalidArgument("a POST has its query in the body, and none in the URL");
+  const problem = `a query has at most ${QUERY_BYTES_MAX} bytes`;
+  return parseQuery(await readBoundedBody(exchange, QUERY_BYTES_MAX, problem));
+}
+
+/** Reads `status=open&touched.gte=5&sort=-touched&limit=20`. Names of fields have no dots. */
+function readParameters(query: string): object {
+  const conditions: WrittenCondition[] = [];
+  const others = new Map<string, string | number>();
+  for (const [name, value] of new URLSearchParams(query)) {
+    if (others.has(name)) throw invalidArgument(`the query has ${name} twice`);
+    const [field = "", ...how] = name.split(".");
+    if (name === "limit") others.set(name, Number(value));
+    else if (name === "sort" || name === "cursor") others.set(name, value);
+    else conditions.push([field, how.join(".") || "eq", value]);
+  }
+  const where = joinConditions(conditions);
+  if (typeof where === "string") throw invalidArgument(where);
+  return { where, ...Object.fromEntries(others) };
+}

@@ -1,0 +1,71 @@
+/** The paths that list the objects of a service with an index, as OpenAPI 3.1. */
+import { OBJECTS_SERVICE } from "#core/model/index";
+import { PAGE_SIZES } from "#runtime/objects/read-query";
+import { componentRef } from "./openapi-components.ts";
+
+type JsonObject = Readonly<Record<string, unknown>>;
+
+const TEXT = { type: "string" };
+const VALUE = { type: ["string", "number", "boolean", "null"] };
+const BOUND = { type: ["string", "number"] };
+const CONDITIONS = { eq: VALUE, gt: BOUND, gte: BOUND, lt: BOUND, lte: BOUND, prefix: TEXT };
+
+export function listPathsOf(service: string, fields: readonly string[]): JsonObject {
+  if (fields.length === 0) return {};
+  const path = [OBJECTS_SERVICE, service];
+  return {
+    [["", ...path].join("/")]: operationsOf(fields, false),
+    [["", ...path.toSpliced(1, 0, "@{scope}")].join("/")]: operationsOf(fields, true),
+  };
+}
+
+function operationsOf(fields: readonly string[], isScoped: boolean): JsonObject {
+  const byField = (schema: JsonObject) => Object.fromEntries(fields.map((name) => [name, schema]));
+  const options = {
+    sort: { ...TEXT, enum: ["key", ...fields].flatMap((name) => [name, `-${name}`]) },
+    limit: { type: "integer", minimum: 1, maximum: PAGE_SIZES.max, default: PAGE_SIZES.usual },
+    cursor: { ...TEXT, description: "From the page before" },
+  };
+  const filters = fields.flatMap((field) =>
+    Object.keys(CONDITIONS).map((how) => {
+      const isPlain = how === "eq" && !Object.hasOwn(options, field);
+      return [isPlain ? field : `${field}.${how}`, TEXT] as const;
+    }),
+  );
+  const inQuery = [...filters, ...Object.entries(options)].map(([name, schema]) => {
+    return { name, in: "query", schema };
+  });
+  const where = objectOf(byField({ oneOf: [VALUE, objectOf(CONDITIONS)] }));
+  const listed = {
+    scope: { type: ["string", "null"] },
+    key: TEXT,
+    values: objectOf(byField(VALUE)),
+  };
+  const page = {
+    objects: { type: "array", items: { ...objectOf(listed), required: Object.keys(listed) } },
+    cursor: { type: ["string", "null"], description: "Null on the last page" },
+    building: { type: "boolean", description: "The index is still being built" },
+    complete: { type: "boolean", description: "False if objects may be missing for that reason" },
+  };
+  const content = jsonOf({ ...objectOf(page), required: Object.keys(page) });
+  // The names of handlers have no dots, so these ids are free.
+  const operation = (name: string, parameters: readonly JsonObject[]) => ({
+    operationId: `objects.${name}${isScoped ? "Scoped" : ""}`,
+    summary: isScoped ? "List the objects of a scope" : "List the objects without a scope",
+    parameters: isScoped ? [componentRef("parameters", "scope"), ...parameters] : parameters,
+    responses: {
+      "200": { description: "A page of objects", content },
+      default: componentRef("responses", "GenericError"),
+    },
+  });
+  const requestBody = { content: jsonOf(objectOf({ where, ...options })) };
+  return { get: operation("list", inQuery), post: { ...operation("find", []), requestBody } };
+}
+
+function objectOf(properties: JsonObject): JsonObject {
+  return { type: "object", properties };
+}
+
+function jsonOf(schema: JsonObject): JsonObject {
+  return { "application/json": { schema } };
+}

@@ -1,0 +1,26 @@
+import { urlPath } from "#base/url-path";
+import type { ListPage, ListQuery } from "../client/object-lists.ts";
+
+/** Reads all pages through the admin API, which lists private services too. */
+export async function readObjects(
+  adminUrl: string,
+  service: string,
+  { scope = "", ...query }: Pick<ListQuery, "scope" | "where" | "sort">,
+): Promise<ListPage["objects"]> {
+  const failure = (why: string) => new Error(`The objects of ${service} cannot be listed: ${why}`);
+  const objects: ListPage["objects"] = [];
+  let cursor: string | null = null;
+  do {
+    const response = await fetch(adminUrl + urlPath`/stet/object-lists/${service}`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ ...query, scope, cursor, limit: 1_000 }),
+    });
+    if (!response.ok) throw failure(await response.text());
+    const page = (await response.json()) as ListPage;
+    if (!page.complete) throw failure("the index is still being built");
+    objects.push(...page.objects);
+    cursor = page.cursor;
+  } while (cursor !== null);
+  return objects;
+}

@@ -1,0 +1,69 @@
+/** Answers what a handler asks of the built-in service `stet.objects`. */
+import { errorMessage } from "#base/error-message";
+import { encodeJson } from "#base/json-bytes";
+import { ERRORS, type ErrorCode, ServerError } from "#core/errors/index";
+import { failureOf, OBJECTS_SERVICE } from "#core/model/index";
+import type { CallRequest } from "#core/service-protocol/index";
+import type { BuiltInAnswer, BuiltInCalls } from "#runtime/invoker/index";
+import type { ListRange, ObjectLists } from "./object-lists.ts";
+import { parseQuery } from "./read-query.ts";
+
+/** The handler gets these as terminal errors. After all others, Stet retries its attempt. */
+const TERMINAL: ReadonlySet<ErrorCode> = new Set([
+  "INVALID_ARGUMENT",
+  "SERVICE_NOT_FOUND",
+  "INDEX_MISSING",
+  "LIST_TOO_LARGE",
+  "KEY_DESTROYED",
+]);
+
+/** The call starts no invocation: its command and its result reach the journal in one record. */
+export function handlerLists(lists: Pick<ObjectLists, "list">): BuiltInCalls {
+  return (request, { isSend, callerScope }) => {
+    const { handler, key, limitKey, idempotencyKey } = request;
+    if (handler !== "list") return { problem: `${OBJECTS_SERVICE} has only the handler list` };
+    if (isSend) return { problem: `${OBJECTS_SERVICE}/list has to be called, not sent` };
+    if (key || limitKey || idempotencyKey) {
+      return { problem: `${OBJECTS_SERVICE} takes no key, limit key or idempotency key` };
+    }
+    return { lookUp: () => answer(lists, request, callerScope).catch(refuse) };
+  };
+}
+
+async function answer(
+  lists: Pick<ObjectLists, "list">,
+  request: CallRequest,
+  ownScope: string | undefined,
+): Promise<BuiltInAnswer> {
+  const { service, scope, all_scopes: isAll, ...query } = parseQuery(request.parameter);
+  if (typeof service !== "string") throw invalid('"service" must name the objects to list');
+  const named = { scope: scope ?? (request.scope || undefined), isAll: isAll ?? false };
+  if (request.scope && named.scope !== request.scope) {
+    throw invalid('"scope" differs from the scope of the call');
+  }
+  const value = encodeJson(await lists.list(service, rangeOf(named, ownScope), query));
+  return { kind: "answered", result: { kind: "success", value } };
+}
+
+function rangeOf(
+  { scope, isAll }: { readonly scope: unknown; readonly isAll: unknown },
+  ownScope: string | undefined,
+): ListRange {
+  if (typeof isAll !== "boolean") throw invalid('"all_scopes" is true or false');
+  if (scope === undefined) return isAll ? "all-scopes" : { scope: ownScope };
+  if (isAll) throw invalid('Give either "scope" or "all_scopes"');
+  if (typeof scope !== "string") throw invalid('"scope" is a text; an empty one means no scope');
+  return { scope: scope || undefined };
+}
+
+function refuse(error: unknown): BuiltInAnswer {
+  if (!(error instanceof ServerError && TERMINAL.has(error.code))) {
+    return { notYet: `objects cannot be listed now: ${errorMessage(error)}` };
+  }
+  const failure = failureOf(ERRORS[error.code].status, error.message);
+  return { kind: "answered", result: { kind: "failure", failure } };
+}
+
+function invalid(text: string): ServerError {
+  return new ServerError("INVALID_ARGUMENT", text);
+}
